@@ -7,7 +7,7 @@ const UNITS = 'bkmgtp'
 /** A parser: "512m", "1.5g", "512MiB", "4096" -> octets. As Docker has it, "m" and "MB" are 2^20, too. */
 export function memoryOf(option: string): (text: string) => number {
   return text => {
-    const [, number, unit = 'b'] = /^(\d{1,15}(?:\.\d{1,9})?) ?(?:([kmgtp])i?)?b?$/i.exec(text) ?? []
+    const [, number, unit = 'b'] = /^(\d{1,16}(?:\.\d{1,9})?) ?(?:([kmgtp])i?)?b?$/i.exec(text) ?? []
     const octets = Math.floor(Number(number) * 1024 ** UNITS.indexOf(unit.toLowerCase()))
     if (Number.isSafeInteger(octets)) return octets
     throw new UsageError(`${option} "${text}" is not a size such as 512m or 2g`)

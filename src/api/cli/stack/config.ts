@@ -1,11 +1,16 @@
 // tapmesh stack config: what the files say together, as `docker stack config` prints it.
 import type { Command } from 'commander'
-import { stringify } from 'yaml'
+import { Document, Scalar, visit } from 'yaml'
+import { UNUSUAL_SPACE } from '../../../base/encoding.ts'
 import { UsageError } from '../../../base/errors.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, collect } from '../words.ts'
 import { readStack } from './file/read.ts'
+import type { Stack } from './file/shape.ts'
+
+/** Only escapes keep these characters as they are. */
+const INVISIBLE = new RegExp(`(?!\\n)\\p{Cc}|[\\u2028\\u2029]|${UNUSUAL_SPACE.source}`, 'gu')
 
 export function define(command: Command): void {
   command
@@ -16,7 +21,21 @@ export function define(command: Command): void {
       if (composeFile.length === 0) throw new UsageError('specify a Compose file with --compose-file')
       const { stack, warnings } = readStack(composeFile, process.env)
       for (const line of warnings) complain(line)
-      print(stringify(stack, { sortMapEntries: true, aliasDuplicateObjects: false }).trimEnd())
+      print(stackText(stack))
     })
   addExample(command, 'tapmesh stack config -c stack.yml -c production.yml')
+}
+
+/** A stack file with the same effect, in any directory and environment. Docker reads it as YAML 1.1. */
+function stackText(stack: Stack): string {
+  const document = new Document(stack, { sortMapEntries: true, aliasDuplicateObjects: false, compat: 'yaml-1.1' })
+  // Their variables are in "environment".
+  for (const name of Object.keys(stack.services ?? {})) document.deleteIn(['services', name, 'env_file'])
+  visit(document, { Scalar(role, node) {
+    if (typeof node.value !== 'string') return
+    if (node.value === '<<' || node.value.search(INVISIBLE) >= 0) node.type = Scalar.QUOTE_DOUBLE
+    if (role !== 'key') node.value = node.value.replaceAll('$', () => '$$')
+  } })
+  return document.toString({ blockQuote: false, doubleQuotedAsJSON: true }).trimEnd()
+    .replaceAll(INVISIBLE, character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

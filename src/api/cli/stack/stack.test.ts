@@ -3,6 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { clusterLab, stubLab } from '../cli.test-kit.ts'
+import { planStack } from './file/plan.ts'
+import { parseStack, readStack } from './file/read.ts'
 
 const FILE = `
 services:
@@ -94,4 +96,35 @@ test('config writes out what anchors stand for', async t => {
   writeFileSync(path, 'x-logs: &logs {driver: local}\nservices: {web: {image: site, logging: *logs}}\n')
   t.like(await run('stack', 'config', '-c', path), { code: 0,
     stdout: 'services:\n  web:\n    image: site\n    logging:\n      driver: local\nversion: "3.13"\nx-logs:\n  driver: local\n' })
+})
+
+test('config prints a file that has the same effect in another directory and environment', async t => {
+  const { folder, run } = await stubLab(t, {})
+  const path = join(folder, 'stack.yml')
+  writeFileSync(join(folder, 'app.env'), 'HASH=$2a$10\n')
+  writeFileSync(join(folder, 'key'), 'a')
+  writeFileSync(path, `
+services:
+  web:
+    image: site
+    env_file: app.env
+    environment: [YES=no, "N=1e3", "PRICE=$$5", "LINES=a\\n\\n"]
+    ports: ["published=8080,target=80,source=preserve", {target: 81, source: preserve}, "[::]:82:82", "90-91:90"]
+    volumes: [./html:/html:ro, data:/data]
+    tmpfs: /run:size=1m,mode=700
+    secrets: [{source: key, mode: 0440}, old]
+    stop_grace_period: 1.5h
+    deploy: {resources: {limits: {memory: 1p}}, update_config: {max_failure_ratio: 0.0000001}}
+volumes: {data: {external: true}}
+secrets: {key: {file: key}, old: {external: {name: real}}}
+x-tapmesh-policy: {web: {targets: service=web, ingress: [{from: any, ports: 80}], egress: }}
+x-note: "$$x\\n\\n"
+`)
+  const { stdout } = await run('stack', 'config', '-c', path)
+  t.regex(stdout, /"YES": "no"/)
+  const printed = parseStack([{ path, bytes: Buffer.from(stdout) }], '/elsewhere', { x: 'other' })
+  const [before, after] = [readStack([path], {}), printed].map(({ stack }) => planStack('s', { stack, locate: () => '' }))
+  const sorted = (plan: typeof before) => (plan!.services[0]!.body.env!.sort(), { ...plan, external: new Set(plan!.external) })
+  t.deepEqual(sorted(after), sorted(before))
+  t.like(printed, { warnings: [], stack: { 'x-note': '$x\n\n' } })
 })
