@@ -126,12 +126,13 @@ const subjects: readonly Subject[] = [
   {
     name: 'services',
     paths: [...under('src/cluster', 'services/ features/ legacy/'), 'src/daemon/orchestrator/services/',
-      ...under('src/api/cli', 'service/ stack/')],
+      ...under('src/api', 'cli/service/ cli/stack/ options/')],
     jobs: [
       'services/node-death services/planned-restart',
       'services/stacks-with-images services/updates',
       'services/drain services/cli services/large',
       'src/cluster/services/simulation/evacuation.simulation.long',
+      'src/api/options/round-trip.long',
       'services/health services/readiness',
       'services/first-steps',
       'services/many-services',
@@ -178,7 +179,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'request limits',
-    paths: [...under('src/api', 'docker/ engines/ schema/ server/'), 'src/cluster/services/spec/requests'],
+    paths: [...under('src/api', 'docker/ engines/ options/ schema/ server/'), 'src/cluster/services/spec/requests'],
     jobs: ['src/api/server/request-cost.long'],
   },
   {
