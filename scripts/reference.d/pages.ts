@@ -7,6 +7,7 @@ import { dockerApiPage } from './docker-api.ts'
 import { doctorPage } from './doctor.ts'
 import { limitsPage } from './limits.ts'
 import { metricsPage } from './metrics.ts'
+import { optionsPage } from './options.ts'
 import { routesPage } from './routes.ts'
 import { settingsPage } from './settings.ts'
 
@@ -14,6 +15,7 @@ export const DIRECTORY = join(import.meta.dirname, '../../docs/reference')
 
 export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'cli.md': cliPage,
+  'options.md': optionsPage,
   'settings.md': settingsPage,
   'counters.md': countersPage,
   'drop-reasons.md': dropReasonsPage,
