@@ -1,6 +1,7 @@
 // Converts the body of Docker's POST /networks/create.
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
+import { labels } from '../../base/schemas.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
@@ -20,7 +21,7 @@ const request = z.object({
   Driver: z.enum(['', 'overlay'], 'only the "overlay" driver is supported; specify --driver overlay').optional(),
   Scope: z.enum(['', 'swarm'], 'an overlay network has the scope "swarm"').optional(),
   Labels: networkCreate.shape.labels,
-  Options: strings,
+  Options: labels.default({}),
   Attachable: z.boolean().default(false),
   Internal: z.boolean().default(false),
   Ingress: z.boolean().default(false),
@@ -58,7 +59,8 @@ export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: str
     mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
     ...defaultDeny && { defaultDeny },
   })
-  return { spec, warnings: Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`) }
+  return { spec: { ...spec, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
+    warnings: Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`) }
 }
 
 function isEnabled(option: string, text: string | undefined): boolean {

@@ -12,7 +12,7 @@ test('a network is created with its options, and unknown options are reported', 
   t.regex(Warning, /"color" is not supported/)
   t.like(await docker.get('/networks/back?scope=swarm'), { Id, Internal: true, Attachable: false, Mtu: 1300,
     IPAM: { Config: [{ Subnet: '10.9.0.0/24', Gateway: '10.9.0.9' }, { Subnet: 'fd00:9::/64', Gateway: 'fd00:9::9' }] },
-    EnableIPv6: true, Options: { encrypted: '', color: undefined } })
+    EnableIPv6: true, Options: { 'com.docker.network.driver.mtu': '1300', 'encrypted': 'yes', 'color': 'red' } })
   t.is((await docker.call('GET', '/networks/back?scope=local')).status, 404)
   t.is((await docker.call('POST', '/networks/create', { Name: 'back' })).status, 409)
   t.is((await docker.call('DELETE', `/networks/${Id}`)).status, 204)

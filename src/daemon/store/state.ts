@@ -27,6 +27,8 @@ const network = z.object({
   expose: z.boolean().optional(),
   /** Its tasks accept only what a policy allows. */
   defaultDeny: z.boolean().optional(),
+  /** As a client of the Docker API specified them, only to be shown. */
+  driverOptions: z.record(z.string(), z.string()).optional(),
   isHiddenHere: z.boolean().optional(),
   skipped: z.array(z.object({ subnet: z.string(), reason: z.string() })),
   /** Address that was given last, for serial allocation; null before the first. */

@@ -30,7 +30,7 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
     }])),
     Options: driver === 'bridge' ? GATEWAY_OPTIONS
       : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' },
-        ...network.defaultDeny === true && { 'default-deny': '' } },
+        ...network.defaultDeny === true && { 'default-deny': '' }, ...network.driverOptions },
     Labels: labels,
     Peers: peersOf(network),
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,

@@ -267,6 +267,7 @@ export class Networks {
       attachable: spec.attachable,
       internal: spec.internal,
       ...spec.expose === true && { expose: true },
+      ...spec.driverOptions && { driverOptions: spec.driverOptions },
       skipped: [...choice.skipped],
       lastGiven: null,
     }
@@ -360,7 +361,7 @@ function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { se
   const { name, subnet, subnet6, gateway, vni, labels, createdAt, attachable, internal } = network
   const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
     ...subnet6 !== undefined && { subnet6 }, ...spec.expose === true && { expose: true },
-    ...spec.defaultDeny === true && { defaultDeny: true } }
+    ...spec.defaultDeny === true && { defaultDeny: true }, driverOptions: spec.driverOptions }
   return spec.encrypted === true ? { sealed: row } : row
 }
 

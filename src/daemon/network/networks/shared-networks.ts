@@ -81,6 +81,7 @@ export class SharedNetworks {
       ...(subnet6 ?? known?.subnet6) !== undefined && { subnet6 },
       ...claim.expose === true || known?.expose === true ? { expose: claim.expose === true } : {},
       ...isDenying || known?.defaultDeny === true ? { defaultDeny: isDenying } : {},
+      ...(claim.driverOptions ?? known?.driverOptions) && { driverOptions: claim.driverOptions },
       skipped: known?.skipped ?? [], mtu: Math.min(claim.mtu ?? mtuMax, mtuMax),
       ...encrypted || known?.encrypted === true ? { encrypted } : {},
     }

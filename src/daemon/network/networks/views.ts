@@ -47,6 +47,7 @@ export const networkShape = z.strictObject({
   attachable: z.boolean().describe('Standalone tasks (POST /v1/tasks) can attach, in addition to service tasks'),
   internal: z.boolean().describe('The network provides no egress'),
   defaultDeny: z.boolean().optional().describe('Its tasks accept only what a policy allows; absent if false'),
+  driverOptions: labels.optional().describe('As a client of the Docker API specified them; they have no further effect'),
   encrypted: z.boolean().optional().describe('Traffic between nodes is encrypted; absent if it is not'),
   sealing: sealingShape.optional().describe('Encryption state of an encrypted cluster network'),
   expose: z.boolean().optional().describe('The network is exposed on every node where it was not hidden'),
@@ -97,6 +98,7 @@ export type NetworkSpec = {
   encrypted?: boolean | undefined
   expose?: boolean | undefined
   defaultDeny?: boolean | undefined
+  driverOptions?: Record<string, string> | undefined
 }
 
 export const networkServiceShape = z.strictObject({
