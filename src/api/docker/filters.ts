@@ -1,7 +1,11 @@
 // The `filters` query parameter of the Docker Engine API.
 import { UsageError } from '../../base/errors.ts'
+import { hasLabel } from '../../base/labels.ts'
 
-export { hasLabel } from '../../base/labels.ts'
+export { hasLabel }
+
+/** For the objects of Swarm, "KEY=" matches any value. */
+export const hasSwarmLabel: typeof hasLabel = (labels, wanted) => hasLabel(labels, wanted.replace(/^([^=]*)=$/, '$1'))
 
 export type Filters = ReadonlyMap<string, readonly string[]>
 export type FilterTests<T> = Readonly<Record<string, (item: T, value: string) => boolean>>

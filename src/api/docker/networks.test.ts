@@ -35,6 +35,7 @@ test('networks are filtered, connected and pruned', async t => {
   const names = async (wanted: object) => (await docker.get(`/networks?${filters(wanted)}`)).map((one: any) => one.Name).sort()
   t.deepEqual(await names({ scope: ['swarm'] }), ['mynet', 'mynet2'])
   t.deepEqual(await names({ name: ['^mynet$'] }), ['mynet'])
+  t.deepEqual(await names({ label: ['a='] }), [])
   t.deepEqual(await names({ dangling: ['true'] }), ['mynet2'])
   await docker.post('/networks/mynet2/connect', { Container: 'web', EndpointConfig: { Aliases: null } })
   t.like(Object.values((await docker.get('/networks/mynet2')).Containers), [{ Name: 'web' }])

@@ -5,7 +5,7 @@ import { labels, oneOf } from '../../base/schemas.ts'
 import type { NodeView } from '../client.ts'
 import { decode } from './body.ts'
 import { OUT_OF_SEQUENCE } from './errors.ts'
-import { filtered, type FilterTests, hasLabel } from './filters.ts'
+import { filtered, type FilterTests, hasSwarmLabel } from './filters.ts'
 import { isSet, versionIndex } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { nodeInspection } from './views/node.ts'
@@ -20,7 +20,7 @@ const FILTERS: FilterTests<NodeView> = {
   'membership': (_, value) => value.toLowerCase() === 'accepted',
   // It selects by the labels of the engine, and tapmesh has none.
   'label': () => false,
-  'node.label': (node, value) => hasLabel(node.labels, value),
+  'node.label': (node, value) => hasSwarmLabel(node.labels, value),
 }
 
 /** `Name` is ignored: Docker also names a node by its hostname, and the view does not return the field. */

@@ -6,7 +6,7 @@ import { CONTENT_OCTETS_MAX, type ContentKind } from '../../cluster/secrets/limi
 import { templateDriver } from '../../cluster/secrets/rows.ts'
 import type { SecretView } from '../client.ts'
 import { decode } from './body.ts'
-import { filtered, type FilterTests, hasLabel } from './filters.ts'
+import { filtered, type FilterTests, hasSwarmLabel } from './filters.ts'
 import { versionIndex } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { configInspection, secretInspection } from './views/secret.ts'
@@ -15,7 +15,7 @@ const FILTERS: FilterTests<SecretView> = {
   id: (one, value) => one.id.startsWith(value),
   name: (one, value) => one.name.startsWith(value),
   names: (one, value) => one.name === value,
-  label: (one, value) => hasLabel(one.labels, value),
+  label: (one, value) => hasSwarmLabel(one.labels, value),
 }
 
 const driver = z.object({ Name: z.string().default('') }).optional()

@@ -37,7 +37,7 @@ test('a service is created, listed, inspected and removed', async t => {
   t.like((await docker.get('/services/web?insertDefaults=true')).Spec, { RollbackConfig: { Parallelism: 1 } })
   t.like(await docker.get('/services?status=true'), [{ ServiceStatus: { DesiredTasks: 2 } }])
   for (const [values, count] of [[{ name: ['we'] }, 1], [{ label: ['tier=back'] }, 0], [{ mode: ['global'] }, 0],
-    [{ id: [created.body.ID] }, 1]] as const) t.is((await docker.get(`/services?${filters(values)}`)).length, count)
+    [{ label: ['tier='] }, 1], [{ label: ['other='] }, 0], [{ id: [created.body.ID] }, 1]] as const) t.is((await docker.get(`/services?${filters(values)}`)).length, count)
   t.is((await docker.call('POST', '/services/create', specOf())).status, 409)
   await docker.delete('/services/web')
   t.is((await docker.call('GET', '/services/web')).status, 404)

@@ -1,6 +1,6 @@
 // The routes of the Docker Engine API for services.
 import type { ServiceView } from '../client.ts'
-import { filtered, type FilterTests, hasLabel } from './filters.ts'
+import { filtered, type FilterTests, hasSwarmLabel } from './filters.ts'
 import { keepDigits } from './force-update.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
@@ -9,7 +9,7 @@ import { createService, updateService } from './service-writes.ts'
 
 const FILTERS: FilterTests<ServiceView> = {
   id: ({ id }, value) => id.startsWith(value),
-  label: ({ spec }, value) => hasLabel(dockerLabels(spec), value),
+  label: ({ spec }, value) => hasSwarmLabel(dockerLabels(spec), value),
   mode: ({ spec }, value) => spec.mode === value,
   name: ({ name }, value) => name.startsWith(value),
   runtime: (_, value) => value === 'container',

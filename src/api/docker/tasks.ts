@@ -3,7 +3,7 @@ import { findNamed } from '../../base/ids.ts'
 import { taskName } from '../../cluster/services/rows.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
-import { type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
+import { type FilterTests, hasSwarmLabel, matches, parseFilters } from './filters.ts'
 import type { Context, Route } from './route.ts'
 import { dockerLabels } from './service-view.ts'
 import { desiredState, dockerTasks, nodeId, taskId } from './task-view.ts'
@@ -20,7 +20,7 @@ const FILTERS: FilterTests<NamedTask> = {
   'desired-state': ({ task }, value) => desiredState(task) === value.toLowerCase(),
   'id': ({ id }, value) => id.startsWith(value),
   // As in Docker, these are the labels of the service: `docker stack ps` relies on it.
-  'label': ({ task }, value) => hasLabel(dockerLabels(task.spec), value),
+  'label': ({ task }, value) => hasSwarmLabel(dockerLabels(task.spec), value),
   'name': ({ name }, value) => name.startsWith(value),
   'node': ({ task }, id) => nodeId(task) === id,
   'runtime': (_, value) => value === 'container',
