@@ -44,7 +44,8 @@ export const contentFile = z.object({
     .describe('File path in the task. Default: /run/secrets/NAME for a secret, /NAME for a config'),
   uid: id.optional().describe('User ID that owns the file. Default: 0'),
   gid: id.optional().describe('Group ID that owns the file. Default: 0'),
-  mode: z.int().min(0).max(0o777).optional().describe('File mode. Default: 292 (octal 0444)'),
+  mode: z.int().min(0).max(0o777, 'must be at most 0777; a mode without a leading 0 is decimal, so 0440 is 288')
+    .optional().describe('File mode. Default: 292 (octal 0444)'),
 })
 export type ContentFile = z.output<typeof contentFile>
 

@@ -157,6 +157,8 @@ for (const [what, text, line, why] of [
   ['an image without a value', 'services:\n  a:\n    command: x\n    image:\n', 4, /image: must be a string/],
   ['an unknown key without a value', service('deplyo:'), 4, /unknown key "deplyo"/],
   ['a network that every object has', service('networks: [constructor]'), 4, /undefined network "constructor"/],
+  ['a decimal mode', `${service('secrets: [{source: k, mode: 600}]')}secrets: {k: {external: true}}`, 4,
+    /secrets: mode: must be at most 0777; a mode without a leading 0 is decimal/],
   ['an empty secret', `${service('user: a')}secrets: {k: {file: empty}}`, 5, /empty is empty/],
   ['an endless config', `${service('user: a')}configs: {k: {file: /dev/zero}}`, 5, /larger than the limit/],
   ['two services of one name', 'services:\n  a.b: {image: x}\n  a-b: {image: x}', 3,
