@@ -41,7 +41,9 @@ export function sendError(response: ServerResponse, error: unknown, log: Log): v
   }
   if (!response.req.complete) response.setHeader('Connection', 'close')
   const message = isExpected ? error.message : 'internal error; see the log of the tapmesh daemon'
-  sendJson(response, statusOf(error), { message })
+  // Clients look for these words of Docker's.
+  const prefix = error instanceof NotManagerError ? 'This node is not a swarm manager: ' : ''
+  sendJson(response, statusOf(error), { message: prefix + message })
 }
 
 /** Docker's clients compare the content type literally, so it has no charset. */

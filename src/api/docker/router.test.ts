@@ -74,7 +74,7 @@ test('routes for managers respond with 503 on a worker and outside a cluster', a
   await check(lab.docker, /not part of a cluster/)
   await lab.client.initCluster({})
   const worker = await serveDocker(t, await addWorker(t, lab))
-  await check(worker, /only managers can .*node1/)
+  await check(worker, /^This node is not a swarm manager: .*only managers can .*node1/)
   t.like((await worker.get('/info')).Swarm, { LocalNodeState: 'active', ControlAvailable: false, Cluster: undefined })
 })
 

@@ -1,7 +1,7 @@
 // Serves one request of the Docker Engine API: version, route, access, body, handler and response.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
-import { ConflictError, UsageError } from '../../base/errors.ts'
+import { ConflictError, NotManagerError, UsageError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Control } from '../../daemon/control.ts'
 import { BODY_OCTETS_MAX, type Exchange, OversizeError, readJson } from '../server/http.ts'
@@ -71,7 +71,8 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
     else sendJson(response, route.status ?? 200, route.status === 204 ? undefined : result)
   } catch (error) {
     if (!isHijacked) {
-      throw error instanceof ConflictError ? new DockerError(statusOf(error, route.conflict), error.message) : error
+      const isConflict = error instanceof ConflictError && !(error instanceof NotManagerError)
+      throw isConflict ? new DockerError(statusOf(error, route.conflict), error.message) : error
     }
     if (!signal.aborted && !socket.destroyed) served.log.warn({ err: error, path }, 'Docker API stream failed')
     socket.destroy()
