@@ -49,7 +49,7 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Name of a policy', `${count(POLICY_NAME_MAX)} characters`, ERROR],
   ['Targets or rules of a policy; peers or ports of a rule', count(POLICY_LIST_MAX), ERROR],
   ['Size of a policy', `${bytes(POLICY_BYTES_MAX)}; compressed, ${bytes(LARGE_VALUE_OCTETS_MAX)}, or `
-    + `${bytes(VALUE_OCTETS_MAX)} while a node runs an older release`, ERROR],
+    + `${bytes(VALUE_OCTETS_MAX)} below feature level 3`, ERROR],
   ['Wait for a node to apply a policy', duration(APPLY_WAIT_MS), 'The command succeeds and names the node.'],
   ['Published ports of all services', count(PUBLISHED_MAX), OMITTED],
   ['Automatically assigned published ports', `${PORT_CHOSEN_MIN} to ${PORT_CHOSEN_MAX}`, 'Error; specify a port.'],
