@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
-import { loadPacketProgram } from '../../src/kernel/device/ebpf.ts'
+import { loadProgram } from '../../src/kernel/device/ebpf.ts'
 import { probeSteering } from '../../src/kernel/device/features.ts'
 import { makeTap, type Tap } from '../../src/kernel/device/tap-device.ts'
 import { makeArena } from '../../src/kernel/io/arena.ts'
@@ -163,7 +163,7 @@ t.test('children that end meanwhile do not stop the verifier', { skip }, async t
     ends.push(once(spawn('true'), 'exit'))
     // Signals of children come within these calls, each of which may meet EAGAIN by it.
     for (let load = 0; load < 5; load++) {
-      close(loadPacketProgram(program))
+      close(loadProgram(program))
       loaded += 1
     }
     await new Promise(setImmediate)

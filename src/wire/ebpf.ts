@@ -9,6 +9,7 @@ type Instruction = Readonly<{
   to?: Register
   from?: Register
   jump?: string
+  offset?: number
   immediate?: number
 }>
 /** A text is a label: the place of the next instruction. */
@@ -19,11 +20,12 @@ export const INSTRUCTION_OCTETS = 8
 const SIZES = { 1: 0x10, 2: 0x08, 4: 0x00 } as const
 const LOAD_ABSOLUTE = 0x20
 const LOAD_INDEXED = 0x40
+const LOAD_MEMORY = 0x61
 const COMPUTE = {
   set: 0xb4, and: 0x54, xor: 0xa4, times: 0x24, left: 0x64, right: 0x74, plus: 0x04,
 } as const
 const FROM_REGISTER = 0x08
-const JUMPS = { equals: 0x15, hasBits: 0x45 } as const
+const JUMPS = { equals: 0x15, differs: 0x55, hasBits: 0x45 } as const
 const JUMP_ALWAYS = 0x05
 const EXIT = 0x95
 const COPY_WHOLE = 0xbf
@@ -42,6 +44,11 @@ export function load(octets: keyof typeof SIZES, at: number): Instruction {
 /** As load(), of the octets at `index` + `at`. */
 export function loadFrom(index: Register, octets: keyof typeof SIZES, at: number): Instruction {
   return { opcode: LOAD_INDEXED | SIZES[octets], from: index, immediate: at }
+}
+
+/** `to` becomes the 32-bit field at this offset of the program's context, which r1 must still point to. */
+export function loadField(to: Register, offset: number): Instruction {
+  return { opcode: LOAD_MEMORY | SIZES[4], to, from: 'r1', offset }
 }
 
 /** 32-bit arithmetic: `to` = `to` operation `value`, a register or a number. */
@@ -77,11 +84,11 @@ export function assemble(lines: readonly Line[]): Uint8Array {
   }
   const octets = new Uint8Array(instructions.length * INSTRUCTION_OCTETS)
   const view = new DataView(octets.buffer)
-  instructions.forEach(({ opcode, to = 'r0', from = 'r0', jump: label, immediate = 0 }, n) => {
+  instructions.forEach(({ opcode, to = 'r0', from = 'r0', jump: label, offset = 0, immediate = 0 }, n) => {
     const at = n * INSTRUCTION_OCTETS
     view.setUint8(at, opcode)
     view.setUint8(at + 1, Number(from.slice(1)) << 4 | Number(to.slice(1)))
-    view.setInt16(at + 2, label === undefined ? 0 : distance(places, label, n), true)
+    view.setInt16(at + 2, label === undefined ? offset : distance(places, label, n), true)
     view.setInt32(at + 4, immediate | 0, true)
   })
   return octets

@@ -17,13 +17,13 @@ const LICENSE_AT = 16
 const LICENSE = new TextEncoder().encode('Dual MIT/GPL\0')
 
 /**
- * Load a program that looks at packets; it may be attached where the kernel takes a socket filter.
+ * Load a program. By default it looks at packets, and may be attached where the kernel takes a socket filter.
  * @param program instructions, such as wire/ebpf.ts assembles
  * @returns descriptor; the program lives as long as it, or whatever it is attached to
  * @throws KernelError EPERM (no CAP_BPF and CAP_NET_ADMIN, or forbidden here), EINVAL and EACCES
  * (refused by the verifier), EAGAIN (a signal came in each of LOAD_TRIES_MAX tries), ENOSYS
  */
-export function loadPacketProgram(program: Uint8Array): number {
+export function loadProgram(program: Uint8Array, type = BPF_PROG_TYPE_SOCKET_FILTER): number {
   // All in one memory: what only an address refers to could be collected before the kernel reads.
   const licenseAt = ATTRIBUTE_OCTETS + program.length
   const memory = new Uint8Array(licenseAt + LICENSE.length)
@@ -31,7 +31,7 @@ export function loadPacketProgram(program: Uint8Array): number {
   memory.set(LICENSE, licenseAt)
   const view = new DataView(memory.buffer)
   const address = addressOf(memory)
-  view.setUint32(0, BPF_PROG_TYPE_SOCKET_FILTER, true)
+  view.setUint32(0, type, true)
   view.setUint32(INSTRUCTIONS, program.length / INSTRUCTION_OCTETS, true)
   view.setBigUint64(INSTRUCTIONS_AT, BigInt(address + ATTRIBUTE_OCTETS), true)
   view.setBigUint64(LICENSE_AT, BigInt(address + licenseAt), true)

@@ -6,7 +6,7 @@ import {
 } from '../constants.ts'
 import { inFreshNetns } from '../namespace/netns.ts'
 import { close, readWith } from '../syscalls.ts'
-import { loadPacketProgram } from './ebpf.ts'
+import { loadProgram } from './ebpf.ts'
 import { makeTap, type Tap, type TapSpec } from './tap-device.ts'
 
 const TCP = TUN_F_CSUM | TUN_F_TSO4 | TUN_F_TSO6 | TUN_F_TSO_ECN
@@ -73,7 +73,7 @@ export function tapOffload(features: TapFeatures): number {
 export function probeSteering(program: Uint8Array, onLack: OnLack): number {
   let steering = -1
   const isThere = has('multiQueue', onLack, () => {
-    steering = loadPacketProgram(program)
+    steering = loadProgram(program)
     const { isMultiQueue } = tryTap({ count: 2, steering })
     if (!isMultiQueue) throw new AbsentError('this kernel does not support multiqueue TAP devices')
   })

@@ -91,6 +91,12 @@ export function findHierarchies(): Hierarchies {
   return { cpu: visible(cpu), memory: visible(memory), pids: visible(pids) }
 }
 
+/** The mount of the version 1 controller for devices, if tasks can use it. Version 2 needs no controller for them. */
+export function findDevicesHierarchy(): [mount: string] | [] {
+  const found = visible(singleHierarchy('devices', readOrEmpty('/proc/self/mountinfo'), readOrEmpty('/proc/self/cgroup')))
+  return typeof found === 'string' ? [] : [found.mount]
+}
+
 function visible(found: Hierarchy | string): Hierarchy | string {
   if (typeof found === 'string' || existsSync(`${found.mount}/cgroup.procs`)) return found
   return `another file system is mounted over ${found.mount}`
@@ -113,7 +119,7 @@ export function hierarchiesOf(mountinfo: string, own: string, unified: string): 
  * One of version 1. A group there that is not of our unit of systemd is somebody's who counts or holds us by
  * it: a task must not leave that.
  */
-function singleHierarchy(name: Controller, mountinfo: string, own: string): Hierarchy | string {
+function singleHierarchy(name: Controller | 'devices', mountinfo: string, own: string): Hierarchy | string {
   const line = mountinfo.split('\n').findLast(one => {
     const [type, , options = ''] = (one.split(' - ')[1] ?? '').split(' ')
     return type === 'cgroup' && options.split(',').includes(name)
