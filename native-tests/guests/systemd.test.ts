@@ -84,6 +84,27 @@ t.test('a task can use the devices that it sees, unless the unit of tasks has a 
   await guest.out('systemctl', 'set-property', '--runtime', TASKS_UNIT, 'DevicePolicy=auto')
 })
 
+t.test('--device works with its permissions, or is refused with the setting to change', async t => {
+  await resetUnit() // systemd keeps enforcing the policy of the previous test until then
+  await guest.sh('mknod /run/zero c 1 5')
+  const script = 'true </dev/disk && true <>/dev/zeros && echo opened; true >/dev/disk'
+  const options = { image: IMAGE, devices: ['/dev/vda:/dev/disk:r', '/run/zero:/dev/zeros'] }
+  const expected = /^opened\n.*disk: Operation not permitted$/
+  await node.start(`trap '${script}; exit' QUIT; echo ready; sleep 10000 & wait`, { ...options, name: 'reader' })
+  await node.untilReady('reader')
+  await guest.out('systemctl', 'daemon-reload')
+  await node.post('tasks/reader/stop', {})
+  t.match((await node.log('reader')).replace('ready\n', ''), expected, 'also after systemd has reloaded')
+
+  await guest.out('systemctl', 'set-property', '--runtime', TASKS_UNIT, 'DevicePolicy=closed')
+  const advice = 'systemctl set-property tapmesh-tasks DeviceAllow="/dev/vda r"'
+  const refusal = await node.run(script, options).then(() => '', (error: Error) => error.message)
+  t.match(refusal.replaceAll('\\', ''), advice)
+  await guest.sh(`${advice} --runtime`)
+  t.match((await node.run(script, options)).output, expected)
+  await guest.out('systemctl', 'set-property', '--runtime', TASKS_UNIT, 'DevicePolicy=auto', 'DeviceAllow=')
+})
+
 t.test('no task runs outside its cgroup, and the daemon repairs one that is domain threaded', async t => {
   await resetUnit()
   // What 77db80c0 did for a first task with a CPU limit.

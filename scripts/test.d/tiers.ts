@@ -147,6 +147,7 @@ const subjects: readonly Subject[] = [
       'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
       'tasks/crun tasks/terminals tasks/logs',
       'tasks/many-tasks tasks/options',
+      'tasks/devices',
       'tasks/secrets',
       'tasks/images',
     ],

@@ -32,7 +32,8 @@ const SOCKET = '/var/run/docker.sock'
 const JOB: Sample = { value: 'replicated-job', needs: none(...POLICIES) }
 const CRUN: Sample = { value: 'crun' }
 const ROOTFS: Sample = { value: '/srv/root' }
-const PROGRAM = { ...none('image', 'entrypoint', 'noHealthcheck', ...HEALTH_TIMES), command: command('app', '-v') }
+const PROGRAM = { ...none('image', 'devices', 'entrypoint', 'noHealthcheck', ...HEALTH_TIMES),
+  command: command('app', '-v') }
 const STACK_VOLUME = { 'com.docker.stack.namespace': 's' }
 
 const SAMPLES: Partial<Record<Field, Sample[]>> = {
@@ -79,6 +80,8 @@ const SAMPLES: Partial<Record<Field, Sample[]>> = {
   'groups': plain(['video', '44']),
   'sysctls': plain({ 'net.core.somaxconn': '1024', 'kernel.sem': '1 2 3 4' }),
   'hosts': plain(['db:10.0.0.5', 'a:::1', 'db:10.0.0.4']),
+  'devices': [{ value: ['/dev/fuse', '/dev/serial/by-path/pci-0000:00:14.0-usb-0:2:1.0:/dev/zigbee:rw', '/dev/sda:r'],
+    keys: ['/dev/fuse', '/dev/serial/by-path/pci-0000:00:14.0-usb-0:2:1.0', '/dev/sda'] }],
   'dns': plain(['10.0.0.2', '10.0.0.1']),
   'dnsSearch': plain(['b.test', 'a.test'], ['.']),
   'dnsOptions': plain(['rotate', 'ndots:2']),

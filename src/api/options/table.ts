@@ -10,6 +10,7 @@ import { GRACE_MS_MAX } from '../limits.ts'
 import { BOOLEAN, choice, COMMAND, count, CPUS, each, LIST, MAPPING, MEMORY, OPTIONAL_TIME, RATIO, TEXT, TEXT_OR_LIST,
   time } from './codecs.ts'
 import { CONTAINER_LABELS, dockerUlimits, ENV, ENV_FILE, HOSTS, LOG_DRIVER, LOG_OPTIONS, ULIMITS } from './container.ts'
+import { DEVICES, dockerDevices } from './devices.ts'
 import { files } from './files.ts'
 import { HEALTH_COMMAND, HEALTH_PORT, healthSetting, NO_HEALTHCHECK } from './health.ts'
 import { MOUNTS } from './mounts.ts'
@@ -152,6 +153,10 @@ export const OPTIONS: readonly Option[] = [
   option('mounts', TMPFS, NEW).compose('tmpfs')
     .flag('--tmpfs <directory[:options]>', 'mount a tmpfs', { hint: '--tmpfs is only valid for service create; use '
       + '--mount-add type=tmpfs,target=DIRECTORY or --mount-rm DIRECTORY' }),
+  option('devices', DEVICES).compose('devices').container('Devices').host('Devices', dockerDevices)
+    .flag('--device <device>', 'give a container a device of its node, or the devices in a directory: '
+      + 'SOURCE[:TARGET][:PERMISSIONS], with any of r, w and m (default: rwm)',
+      edit('a device', '<source>', { addHelp: 'add a device; to change one, also specify --device-rm SOURCE' })),
   option('dockerApi', inLabels('dockerApi')).compose('deploy.labels').docker('Labels').inspect(`${CONTAINER}.DockerApi`)
     .flag('--docker-api <access>', "what a bind mount of /var/run/docker.sock provides: tapmesh's Docker API with "
       + "read-only or full access (root on every node), or host for the socket of the host's Docker engine (default: "

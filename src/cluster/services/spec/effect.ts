@@ -6,6 +6,7 @@ import { parseSignal } from '../../../base/signals.ts'
 import { compareText } from '../../../base/text.ts'
 import { filesOf } from '../../secrets/rows.ts'
 import type { ServiceSpec, ServiceTemplate } from '../rows.ts'
+import { parseDevice } from './devices.ts'
 import { isDockerSocketMount } from './docker-socket.ts'
 import { familiarName } from './image-names.ts'
 import { cleanPath } from './mounts.ts'
@@ -26,6 +27,7 @@ export function effectOf(template: ServiceTemplate): string {
       env: setOf(task.env),
       capAdd: setOf(task.capAdd),
       capDrop: setOf(task.capDrop),
+      devices: setOf(task.devices?.map(parseDevice)),
       groups: setOf(task.groups),
       constraints: setOf(task.constraints.map(text => text.trim().replace(/\s*(==|!=)\s*/, '$1'))),
       networks: setOf(task.networks.map(({ aliases, id }) => [id, setOf(aliases)])),

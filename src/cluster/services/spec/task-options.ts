@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
 import { oneOf, text, whole } from '../../../base/schemas.ts'
 import { parseSignal } from '../../../base/signals.ts'
+import { deviceList } from './devices.ts'
 import { DURATION_MS_MAX } from './limits.ts'
 import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
 
@@ -73,6 +74,7 @@ export const taskOptions = z.object({
   capAdd: linuxCapabilities('ALL').describe('Linux capabilities to add, such as "CAP_NET_ADMIN" or "ALL"'),
   capDrop: linuxCapabilities('ALL').describe('Linux capabilities to drop'),
   hosts: listOf(host).describe('Entries for /etc/hosts, as "NAME:ADDRESS"'),
+  devices: deviceList.describe('Devices of the node, as "SOURCE[:TARGET][:PERMISSIONS]"'),
   dns: nameServers.describe('DNS servers for names outside the cluster'),
   dnsSearch: listOf(text.regex(/^[\w.-]{1,253}$/, 'must be a domain name')).describe('DNS search domains; ".": none'),
   dnsOptions: listOf(text.regex(/^[a-z][a-z0-9-]{0,31}(?::\d{1,9})?$/, 'must be a resolver option, such as ndots:2'))

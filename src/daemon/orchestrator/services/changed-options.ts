@@ -1,10 +1,11 @@
 // How an update changes the options that are lists or mappings, with the rules of `docker service update`.
+import { parseDevice } from '../../../cluster/services/spec/devices.ts'
 import { serviceOptions, type ServiceOptions, storedHost } from '../../../cluster/services/spec/task-options.ts'
 import type { ServiceChange } from '../../../cluster/services/spec/requests.ts'
 
 type Collection = readonly string[] | Readonly<Record<string, string>>
 
-/** Applies FIELDRemove, then FIELDAdd. An entry of `hosts` can be removed by its name alone. */
+/** Applies FIELDRemove, then FIELDAdd. An entry of `hosts` can be removed by its name alone, and a device by its source. */
 export function changedOptions(before: ServiceOptions, change: Omit<ServiceChange, 'image'>): ServiceOptions {
   const [options, edits] = [{ ...before, ...change }, change] as Readonly<Record<string, Collection | undefined>>[]
   const changed = Object.keys(serviceOptions.shape).flatMap(field => {
@@ -13,7 +14,8 @@ export function changedOptions(before: ServiceOptions, change: Omit<ServiceChang
     const current = options![field]
     if (added === undefined && (removed.length === 0 || current === undefined)) return []
     const [keys, entries] = [new Set(removed), new Set(field === 'hosts' ? removed.map(storedHost) : removed)]
-    const isKept = (entry: string): boolean => !entries.has(entry) && !keys.has(entry.split(':')[0]!)
+    const keyOf = (entry: string): string => field === 'devices' ? parseDevice(entry).source : entry.split(':')[0]!
+    const isKept = (entry: string): boolean => !entries.has(entry) && !keys.has(keyOf(entry))
     return [[field, Array.isArray(added ?? current)
       ? [...new Set([...Object.values(current ?? []).filter(isKept), ...Object.values(added ?? [])])]
       : { ...Object.fromEntries(Object.entries(current ?? {}).filter(([key]) => !keys.has(key))), ...added }]]

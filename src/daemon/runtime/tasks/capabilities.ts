@@ -26,7 +26,7 @@ export function hostCapabilities(task: Changes): string[] | null {
 export function checkCapabilities({ capAdd = [] }: Changes, isContainer: boolean): void {
   if (isContainer && capAdd.includes(MKNOD)) {
     throw new UsageError(`cannot add ${MKNOD}: it would give the container every device of the host; `
-      + 'bind-mount the devices that it needs')
+      + 'specify --device for those that it needs')
   }
   const missing = capAdd.find(name => name !== 'ALL' && !ownCapabilities().includes(name))
   if (missing === undefined) return

@@ -9,8 +9,8 @@ import {
   isCgroupPopulated, makeCgroup, moveCgroup, moveProcessTree, openCgroupRoot, removeCgroup,
 } from '../../../kernel/process/cgroup.ts'
 import {
-  type Controller, CONTROLLERS, enableControllers, findHierarchies, type GroupLimits, type Hierarchies, oomKillsIn,
-  repairThreadedCgroup, settingsOf, writeSettings,
+  type Controller, CONTROLLERS, enableControllers, findDevicesHierarchy, findHierarchies, type GroupLimits,
+  type Hierarchies, oomKillsIn, repairThreadedCgroup, settingsOf, writeSettings,
 } from '../../../kernel/process/cgroup-limits.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { TaskGroup } from './cgroup-view.ts'
@@ -21,7 +21,7 @@ const TASKS_SLICE = 'tapmesh.slice'
 const TASKS_UNIT = 'tapmesh-tasks.service'
 const TASKS_PATH = `${TASKS_SLICE}/${TASKS_UNIT}`
 
-type Task = Pick<TaskRecord, 'id' | 'resources'>
+type Task = Pick<TaskRecord, 'devices' | 'id' | 'resources'>
 
 export class TaskCgroups {
   readonly #log: Log
@@ -29,6 +29,7 @@ export class TaskCgroups {
   readonly #root = openCgroupRoot(TASKS_PATH)
   /** Found when the first limit asks for it. */
   #hierarchies: Hierarchies | null = null
+  #devicesHierarchy: string[] | undefined
 
   constructor(log: Log) {
     this.#log = log
@@ -47,12 +48,14 @@ export class TaskCgroups {
     return this.#root === null ? null : `${this.#root}/${task.id}`
   }
 
-  /** Its groups in hierarchies of version 1, which it has for limits alone. */
-  limitingOf({ id, resources }: Task): string[] {
-    return [...new Set(controllersFor(resources).flatMap(name => {
+  /** Its groups in hierarchies of version 1, which it has for limits and devices alone. */
+  limitingOf({ devices = [], id, resources }: Task): string[] {
+    const mounts = controllersFor(resources).flatMap(name => {
       const found = this.#found()[name]
-      return typeof found === 'string' || found.version === 2 ? [] : [`${found.mount}/${TASKS_PATH}/${id}`]
-    }))]
+      return typeof found === 'string' || found.version === 2 ? [] : [found.mount]
+    })
+    if (devices.length > 0) mounts.push(...this.#devicesHierarchy ??= findDevicesHierarchy())
+    return [...new Set(mounts)].map(mount => `${mount}/${TASKS_PATH}/${id}`)
   }
 
   /** All groups of a task. */

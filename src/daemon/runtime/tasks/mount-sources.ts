@@ -12,6 +12,7 @@ import { isDirectory, makeDirectory } from '../../../kernel/directory.ts'
 import type { MountedVolume } from '../volumes/mounted.ts'
 import type { TaskSpec } from './views.ts'
 import { checkVolumeName, type Volumes } from '../volumes/volumes.ts'
+import { checkDevices } from './devices.ts'
 import { dockerAccessOf, engineSocketAt } from './docker-socket.ts'
 import { hidesEngineSocket, inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
 import { HOST_ROOT, inRoot, isBelow, withoutLinks } from './rootfs.ts'
@@ -32,6 +33,7 @@ const ANY_FILE = '/dev/null'
  */
 export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSpec,
   change: (ready: TaskSpec) => Promise<T>): Promise<T> {
+  checkDevices(spec, node)
   if (spec.mounts === undefined || spec.mounts.length === 0) return change(spec)
   const mounts = spec.mounts.map(named)
   const root = spec.rootfs ?? HOST_ROOT

@@ -22,6 +22,7 @@ import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import { rootIn } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hostCapabilities } from './capabilities.ts'
+import { applyDevices } from './devices.ts'
 import { openDockerSocket } from './docker-socket.ts'
 import { mountedAmong } from './files.ts'
 import { inNetns, pidsOfTask } from './host-network.ts'
@@ -96,7 +97,7 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   const hostname = hostnameOf(task)
   // Room for the exit code, so that it is kept when the disk is full.
   overwriteFile(statusPath(directory), '    \n', 0o600)
-  if (cgroup !== null) makeCgroup(cgroup)
+  for (const group of [cgroup, ...limiting]) if (group !== null) makeCgroup(group)
   const handed = contents.length === 0 ? undefined : openMemory(layOut(directory, contents))
   let listener: number | undefined
   try {
@@ -194,7 +195,9 @@ function hostCommand(task: TaskRecord, command: readonly string[]): Launch {
 }
 
 /** crun(1), told by a config.json what to run; it passes the exit code back. The shim adds the last words. */
-function rootfsCommand(task: TaskRecord, { directory, layer }: Home, { mounts, window }: StartParts): Launch {
+function rootfsCommand(task: TaskRecord, home: Home, parts: StartParts): Launch {
+  const { directory, layer } = home
+  const mounts = [...parts.mounts, ...applyDevices(task, home, parts.mounts)]
   const rootfs = task.rootfs!
   const user = userOf(task)
   const env = { ...environmentOf(task, user.home), PATH: searchPathOf(task) }
@@ -203,7 +206,7 @@ function rootfsCommand(task: TaskRecord, { directory, layer }: Home, { mounts, w
     directory, user, mounts, command: task.command, workdir: task.workdir, isReadonly: task.readOnly,
     env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     hostname: hostnameOf(task), ulimits: task.resources?.ulimits ?? [],
-    tty: task.tty, window, options: task,
+    tty: task.tty, window: parts.window, options: task,
   })
   writeFileSync(`${directory}/config.json`, JSON.stringify(config, null, 1), { mode: 0o600 })
   return crunCommand(directory, 'run', '--bundle', directory)

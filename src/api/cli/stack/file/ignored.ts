@@ -9,6 +9,7 @@ import { DEFAULT_DENY } from '../../network/options.ts'
 import type { Path } from './mistake.ts'
 import { IGNORED, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from './words.ts'
+import { CDI_NAME } from '../../../../cluster/services/spec/devices.ts'
 
 type Rule<T> = readonly [key: string, isSet: (part: T) => boolean, why: string]
 type Definition<K extends 'networks' | 'volumes' | 'secrets'> = NonNullable<Stack[K]>[string]
@@ -26,6 +27,9 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
   ...Object.entries(IGNORED).map(([key, why]) => ignoredIf(() => true, key, why)),
   ['extra_hosts', ({ extra_hosts: hosts = [] }) => hosts.some(isHostGateway),
     'entries with "host-gateway" are not supported; use an address of the node'],
+  ignoredIf(({ image }) => image === undefined, 'devices', 'a program of the host sees all of /dev'),
+  ['devices', service => (valueAt(service, 'devices') as string[] | undefined)?.some(one => CDI_NAME.test(one)) === true,
+    'CDI names are not supported; specify a path, such as /dev/dri'],
   ['environment', ({ environment = {} }) => Object.entries(environment).some(([name, value]) =>
     value === null && /[\s:]/.test(name)), 'a list entry without "=" sets nothing; use NAME=VALUE'],
   ['healthcheck', service => service.image === undefined && !isUnchecked(service) && has(service.healthcheck)

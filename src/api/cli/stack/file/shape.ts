@@ -33,7 +33,6 @@ export const IGNORED: Readonly<Record<string, string>> = {
   depends_on: 'services start together, and failed tasks are restarted',
   'deploy.resources.reservations.devices': 'only CPU and memory can be reserved',
   'deploy.resources.reservations.generic_resources': 'only CPU and memory can be reserved',
-  devices: 'host devices cannot be added to tasks',
   domainname: 'include the domain in hostname',
   expose: 'all ports are reachable within a network',
   external_links: 'services on the same network resolve each other by name',
