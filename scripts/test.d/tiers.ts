@@ -148,6 +148,7 @@ const subjects: readonly Subject[] = [
       'tasks/crun tasks/terminals tasks/logs',
       'tasks/many-tasks tasks/options',
       'tasks/devices',
+      'tasks/host-gateway',
       'tasks/secrets',
       'tasks/images',
     ],

@@ -29,7 +29,7 @@ const REFUSED: [path: string, value: unknown][] = [
 ]
 const IGNORED: [path: string, value: unknown][] = [
   [`${CONTAINER}.OpenStdin`, true], [`${CONTAINER}.OomScoreAdj`, 5], [`${CONTAINER}.Env`, ['UNSET']],
-  [`${CONTAINER}.Hosts`, ['host-gateway host']], [`${CONTAINER}.Healthcheck.StartInterval`, 1e9],
+  [`${CONTAINER}.Healthcheck.StartInterval`, 1e9],
   [`${CONTAINER}.Mounts.0.Consistency`, 'cached'], [`${CONTAINER}.Mounts.0.Future`, 1], ['Future', { a: 'b' }],
   ['TaskTemplate.Placement.Platforms', [{ OS: 'linux' }]], ['TaskTemplate.Networks.0.DriverOpts', { a: 'b' }],
   ['TaskTemplate.Placement.Preferences.0.Spread.SpreadDescriptor', 'zone'], ['EndpointSpec.Ports.0.Name', 'http'],

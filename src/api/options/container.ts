@@ -57,9 +57,6 @@ export const CONTAINER_LABELS: Codec<Labels> = {
   update: (labels, _, { current }) => withoutInheritedLabels(current.labels, labels),
 }
 
-/** Docker's name for the address of the host. */
-export const isHostGateway = (entry: string): boolean => /[:=]host-gateway$/.test(entry)
-
 /** Docker has the lines of a hosts file: "ADDRESS NAME [ALIAS...]". */
 export const HOSTS: Codec<string[]> = {
   ...LIST,
@@ -67,17 +64,12 @@ export const HOSTS: Codec<string[]> = {
     list,
     z.record(z.string(), text).transform(all => Object.entries(all).map(entry => entry.join(':'))),
   ]),
-  fromStack: (hosts?: string[]) => hosts?.filter(entry => !isHostGateway(entry)),
   fromDocker(container, name) {
     let count = 0
     return container.texts(name)?.flatMap(line => {
       const [address = '', ...names] = line.trim().split(/\s+/, OPTION_ENTRIES_MAX + 2)
       if (names.length === 0 || address.length > ADDRESS_LENGTH_MAX) {
         throw container.error(name, 'must have entries of the form "ADDRESS NAME"')
-      }
-      if (address === 'host-gateway') {
-        container.warn(name, 'has an entry for "host-gateway", which is ignored: specify an IP address of the node')
-        return []
       }
       count += names.length
       if (count > OPTION_ENTRIES_MAX) throw container.error(name, `must have at most ${OPTION_ENTRIES_MAX} names`)

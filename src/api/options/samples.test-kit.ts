@@ -79,7 +79,7 @@ const SAMPLES: Partial<Record<Field, Sample[]>> = {
   'capDrop': plain(['ALL'], ['MKNOD', 'chown']),
   'groups': plain(['video', '44']),
   'sysctls': plain({ 'net.core.somaxconn': '1024', 'kernel.sem': '1 2 3 4' }),
-  'hosts': plain(['db:10.0.0.5', 'a:::1', 'db:10.0.0.4']),
+  'hosts': plain(['db:10.0.0.5', 'a:::1', 'db:10.0.0.4', 'node:host-gateway']),
   'devices': [{ value: ['/dev/fuse', '/dev/serial/by-path/pci-0000:00:14.0-usb-0:2:1.0:/dev/zigbee:rw', '/dev/sda:r'],
     keys: ['/dev/fuse', '/dev/serial/by-path/pci-0000:00:14.0-usb-0:2:1.0', '/dev/sda'] }],
   'dns': plain(['10.0.0.2', '10.0.0.1']),

@@ -122,8 +122,9 @@ export const OPTIONS: readonly Option[] = [
   option('sysctls', MAPPING).compose('sysctls').container('Sysctls').host('Sysctls', all => all)
     .flag('--sysctl <key=value>', 'set a namespaced kernel parameter', edit('a kernel parameter', '<key>')),
   option('hosts', HOSTS).compose('extra_hosts').container('Hosts').host('ExtraHosts')
-    .flag('--host <name:address>', 'add an entry to /etc/hosts', edit('an entry of /etc/hosts', '<name[:address]>',
-      { addHelp: 'add an entry to /etc/hosts; to change an address, also specify --host-rm NAME' }))
+    .flag('--host <name:address>', 'add an entry to /etc/hosts; host-gateway is the address of the node',
+      edit('an entry of /etc/hosts', '<name[:address]>',
+        { addHelp: 'add an entry to /etc/hosts; to change an address, also specify --host-rm NAME' }))
     .flag('--add-host <name:address>', 'same as --host', { only: RUN }),
   option('dns', TEXT_OR_LIST).compose('dns').container('DNSConfig.Nameservers').host('Dns')
     .flag('--dns <address>', 'DNS server for names outside the cluster', edit('a DNS server', '<address>')),

@@ -10,7 +10,7 @@ import { present } from '../../base/present.ts'
 import type { ServiceSpec, ServiceTemplate, TemplateIdentity } from '../services/rows.ts'
 import { basicTaskOf, partsOf } from '../services/shown-spec.ts'
 import { shownConstraint } from '../services/spec/constraints.ts'
-import { optionsOf, serviceOptions } from '../services/spec/task-options.ts'
+import { isHostGateway, optionsOf, serviceOptions } from '../services/spec/task-options.ts'
 import { type Capability, LEGACY_OPTIONS, levelOfCapability, requiredBy, requirementOf } from './capabilities.ts'
 
 /** The name of an option, and the number and text of one piece of its JSON. */
@@ -40,7 +40,8 @@ export function legacyIds(task: ServiceTemplate): readonly string[] {
 
 /** The names of the options that nodes below level 4 lack. */
 export function newerOptions(task: ServiceTemplate): string[] {
-  return Object.keys(optionsOf(serviceOptions, task)).filter(name => !LEGACY_OPTIONS.some(one => one === name))
+  const names = Object.keys(optionsOf(serviceOptions, task)).filter(name => !LEGACY_OPTIONS.some(one => one === name))
+  return task.hosts?.some(isHostGateway) === true ? [...names, 'host-gateway'] : names
 }
 
 /**

@@ -1,5 +1,5 @@
-// Task options that release 3c06d54 does not have. A field added here is part of requests, service specs, task records
-// and inspection, and nodes advertise a capability for it. An absent field means the default.
+// A field added here is part of requests, service specs, task records and inspection, and needs feature level 4 unless
+// cluster/legacy lists it. An absent field means the default. Its other forms are in api/options/table.ts.
 import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
 import { oneOf, text, whole } from '../../../base/schemas.ts'
@@ -42,10 +42,10 @@ export const linuxCapabilities = (...words: string[]) => listOf(text
 /** Docker also accepts "NAME=ADDRESS", and brackets around the address. */
 export const storedHost = (entry: string): string => entry.replace(/^([^:=]*)[:=]\[?(.*?)\]?$/, '$1:$2')
 
+export const isHostGateway = (entry: string): boolean => /^[\w.-]{1,253}[:=]host-gateway$/.test(entry)
+
 const host = text.overwrite(storedHost)
-  .refine(entry => !entry.endsWith(':host-gateway'),
-    { error: '"host-gateway" is not supported; specify an IP address of the node instead', abort: true })
-  .refine(entry => isIp(/^[\w.-]{1,253}:(.*)$/.exec(entry)?.[1] ?? ''), { error: ({ input }) =>
+  .refine(entry => isHostGateway(entry) || isIp(/^[\w.-]{1,253}:(.*)$/.exec(entry)?.[1] ?? ''), { error: ({ input }) =>
     String(input).includes('%') ? NO_ZONE : 'must have the form NAME:ADDRESS, such as db:10.0.0.5' })
 
 /** A task always asks 127.0.0.11 first. As a server to forward to, it would send each query back to itself. */
@@ -73,7 +73,7 @@ export const taskOptions = z.object({
     .describe("Signal that stops the task; default: the image's, or SIGTERM"),
   capAdd: linuxCapabilities('ALL').describe('Linux capabilities to add, such as "CAP_NET_ADMIN" or "ALL"'),
   capDrop: linuxCapabilities('ALL').describe('Linux capabilities to drop'),
-  hosts: listOf(host).describe('Entries for /etc/hosts, as "NAME:ADDRESS"'),
+  hosts: listOf(host).describe('Entries for /etc/hosts, as "NAME:ADDRESS"; "host-gateway" is the node of the task'),
   devices: deviceList.describe('Devices of the node, as "SOURCE[:TARGET][:PERMISSIONS]"'),
   dns: nameServers.describe('DNS servers for names outside the cluster'),
   dnsSearch: listOf(text.regex(/^[\w.-]{1,253}$/, 'must be a domain name')).describe('DNS search domains; ".": none'),

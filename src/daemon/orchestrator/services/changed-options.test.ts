@@ -48,7 +48,7 @@ for (const [fields, message] of [
   [{ hosts: ['a\nb:10.0.0.1'] }, /NAME:ADDRESS/], [{ dns: ['example.org'] }, /IP address/],
   [{ sysctls: { 'vm.swappiness': '1' } }, /not namespaced/], [{ sysctls: { 'net./../vm': '1' } }, /separate its parts/],
   [{ sysctls: { 'net/ipv4/ip_forward': '1' } }, /contains .*; separate its parts with dots/],
-  [{ hosts: ['x:host-gateway'] }, /host-gateway.* is not supported; specify an IP address of the node/],
+  [{ hosts: [':host-gateway'] }, /NAME:ADDRESS/],
   [{ placementPrefs: ['spread=node.hostname'] }, /spread=node\.labels\.KEY/],
   [{ mode: 'global', maxReplicasPerNode: 1 }, /require --mode replicated/],
 ] as const) {

@@ -27,6 +27,7 @@ import {
 } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { hostGatewayWarnings } from '../../runtime/tasks/host-gateway.ts'
 import { lostAddressWarnings } from './client-addresses.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
 import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
@@ -442,7 +443,7 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec, before?: ServiceSpec): string[] {
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
-    ...lostAddressWarnings(spec, before, records.networks),
+    ...lostAddressWarnings(spec, before, records.networks), ...hostGatewayWarnings(spec, records.networks),
     ...mountWarnings(spec.task.mounts), ...hostNetworkWarnings(spec),
     ...closedPortWarnings(records, spec), ...nameServerWarnings(records, spec)]
 }

@@ -12,6 +12,7 @@ import { prepareLayer } from '../images/layers.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { prepareCgroupView, type TaskGroup } from './cgroup-view.ts'
 import { writeGenerated } from './generated-files.ts'
+import { resolveHosts } from './host-gateway.ts'
 import { hostHosts, hostResolvConf } from './host-network.ts'
 import { inOrder, mountAbove, type OwnMount, ownMount, ownMounts } from './own-mounts.ts'
 import { type Covering, HOST_ROOT, inRoot, withoutLinks } from './rootfs.ts'
@@ -43,11 +44,12 @@ export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
   makeDirectory(directory, 0o700)
   const hostname = hostnameOf(task)
   const resolvConf = readOrEmpty(HOST_RESOLV_CONF)
+  const hosts = resolveHosts(parts, task)
   writeGenerated(directory, {
     'resolv.conf': task.hostNetwork === true ? hostResolvConf(resolvConf, task)
       : renderResolvConf(resolvConf, task.dnsSearch, task.dnsOptions),
-    'hosts': task.hostNetwork === true ? hostHosts(task.hosts)
-      : renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), task.hosts),
+    'hosts': task.hostNetwork === true ? hostHosts(hosts)
+      : renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), hosts),
     'hostname': `${hostname}\n`,
     ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory),
   })

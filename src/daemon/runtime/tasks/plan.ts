@@ -19,6 +19,7 @@ import type { TaskSpec } from './views.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
 import { crunWords, searchPathOf } from './processes.ts'
 import { findGivenNetns } from '../../network/attachment/netns.ts'
+import { checkHostsWithoutEgress } from './host-gateway.ts'
 import { checkOptions } from './option-checks.ts'
 import { HOST_ROOT, isBelow, resolveProgram } from './rootfs.ts'
 import { missingPlaces } from './secret-files.ts'
@@ -167,6 +168,7 @@ function planEndpoints(parts: Parts, networks: Networks, wayOut: WayOut, id: str
   // Engines lead their containers outside by themselves, and a routed task leaves through its only interface.
   const hasWayOut = spec.isHandedOver !== true && spec.routed !== true && spec.hostNetwork !== true
     && wayOut.isFor(spec.networks.map(({ network }) => networks.find(network)))
+  if (!hasWayOut) checkHostsWithoutEgress(parts, spec)
   try {
     for (const [n, wanted] of spec.networks.entries()) {
       const network = networks.find(wanted.network)

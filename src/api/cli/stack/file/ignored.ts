@@ -2,7 +2,7 @@
 import { loggingOf } from '../../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes.ts'
 import { NO_QUOTA } from '../../../../cluster/services/spec/volume-options.ts'
-import { isHostGateway, stackLogOptions } from '../../../options/container.ts'
+import { stackLogOptions } from '../../../options/container.ts'
 import { valueAt } from '../../../options/paths.ts'
 import { spreadsOverLabel } from '../../../options/service.ts'
 import { DEFAULT_DENY } from '../../network/options.ts'
@@ -25,8 +25,6 @@ const ignoredIf = (applies: (service: StackService) => boolean, key: string, why
 
 const SERVICE_RULES: readonly Rule<StackService>[] = [
   ...Object.entries(IGNORED).map(([key, why]) => ignoredIf(() => true, key, why)),
-  ['extra_hosts', ({ extra_hosts: hosts = [] }) => hosts.some(isHostGateway),
-    'entries with "host-gateway" are not supported; use an address of the node'],
   ignoredIf(({ image }) => image === undefined, 'devices', 'a program of the host sees all of /dev'),
   ['devices', service => (valueAt(service, 'devices') as string[] | undefined)?.some(one => CDI_NAME.test(one)) === true,
     'CDI names are not supported; specify a path, such as /dev/dri'],

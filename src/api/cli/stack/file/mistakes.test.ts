@@ -179,7 +179,6 @@ for (const [text, key] of [
   [service('deploy: {resources: {reservations: {devices: []}}}'), 'deploy.resources.reservations.devices of a'],
   [service('deploy: {mode: global, placement: {max_replicas_per_node: 1}}'), 'deploy.placement.max_replicas_per_node of a'],
   [service('devices: [nvidia.com/gpu=all]'), 'devices of a'],
-  [service('extra_hosts: ["host:host-gateway"]'), 'extra_hosts of a'],
   [service('ports: [{target: 1, name: x}]'), 'ports.name of a'],
   [service('environment: ["A: b"]'), 'environment of a'],
   [service('volumes: ["/a:/b:r0"]'), 'the mount option "r0"'],
