@@ -21,6 +21,7 @@ import { mergeService } from './service-merge.ts'
 import { parseServiceSpec, type SubmittedSpec } from './service-spec.ts'
 import { canonicalSpec, submittedSpec } from './service-view.ts'
 import { differences } from './submitted.ts'
+import { atLevel } from '../../cluster/legacy/ignored-options.ts'
 
 export async function createService(context: Context): Promise<object> {
   const spec = parseServiceSpec(context.body)
@@ -97,7 +98,10 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
     resolveNetworks(json, context.control.networks())
     return differences(json, canonicalSpec(shownSpec(planned)))
   }
-  return { input: { ...input, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...notes] }
+  const { request, warnings: ignored } = atLevel(context.control.services.featureLevel().level, input)
+  // If they came back, the client's next update, such as a scale, would apply them and replace the tasks.
+  if (ignored.length > 0) for (const name of ['Devices', 'Hosts']) delete (valueAt(json, CONTAINER) as JsonObject)[name]
+  return { input: { ...request, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...ignored, ...notes] }
 }
 
 /** Docker shows the IDs of networks, also if the client specified their names. */

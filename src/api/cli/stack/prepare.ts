@@ -11,6 +11,7 @@ import { attempt, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
 import { withHostNetwork } from './host-network.ts'
 import { policiesOf, type PolicyChanges, policyChanges } from './policies.ts'
+import { atLevel, newerOptionsIn } from '../../../cluster/legacy/ignored-options.ts'
 
 /** Docker's predefined networks. */
 const PREDEFINED = [HOST_NETWORK, 'bridge', 'none']
@@ -62,7 +63,13 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   const policies = policyChanges(stack, plan, allPolicies, prune, refuse)
   warnings.push(...policies.warnings)
   const wanted = new Set([...plan.services.map(({ body }) => body.name), ...plan.refused.service])
-  const services = plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place }))
+  const needsLevel = plan.services.some(({ body }) => newerOptionsIn(body).length > 0)
+  const level = needsLevel ? (await client.featureLevel()).level : Infinity
+  const services = plan.services.map(({ body, place }) => {
+    const { request, warnings: ignored } = atLevel(level, withVersions(body, contents))
+    warnings.push(...ignored.map(line => `${place}: ${line}`))
+    return { body: request, place }
+  })
   const changes = {
     networks: distinct(plan.networks, ({ body }) => body.name)
       .filter(({ body }) => !networks.some(({ name }) => name === body.name)),
