@@ -100,7 +100,9 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
   }
   const { request, warnings: ignored } = atLevel(context.control.services.featureLevel().level, input)
   // If they came back, the client's next update, such as a scale, would apply them and replace the tasks.
-  if (ignored.length > 0) for (const name of ['Devices', 'Hosts']) delete (valueAt(json, CONTAINER) as JsonObject)[name]
+  if (ignored.length > 0) {
+    for (const name of ['Devices', 'Hosts']) delete (valueAt(json, CONTAINER) as JsonObject)[name]
+  }
   return { input: { ...request, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...ignored, ...notes] }
 }
 

@@ -23,7 +23,8 @@ test('flags are refused, and what level 3 ignores in stacks and the Docker API s
   }
   t.regex((await deploy()).stderr, /services\.db: ignored until the cluster has feature level 4: devices, host-gateway/)
   t.like(await taskOf('s_db'), { devices: undefined, hosts: ['a:10.0.0.1'] })
-  t.regex((await docker.post('/services/create', { Name: 'api', TaskTemplate: { ContainerSpec } })).Warnings[0], /ignored/)
+  t.regex((await docker.post('/services/create', { Name: 'api', TaskTemplate: { ContainerSpec } })).Warnings[0],
+    /ignored/)
 
   await run('cluster', 'feature-level', '--max', 'none')
   const { Spec, Version } = await docker.get('/services/api')
