@@ -8,6 +8,9 @@ import { taskResources } from '../../cluster/services/spec/resources.ts'
 import { healthCheck } from '../../cluster/services/rows.ts'
 import { taskOptions } from '../../cluster/services/spec/task-options.ts'
 
+export const taskState = z.enum(['created', 'running', 'stopping', 'exited', 'failed'])
+export const taskStdin = z.enum(['none', 'open', 'once'])
+
 const endpoint = z.object({
   /** Never used twice: tells a new port from an old one in the same slot. */
   portId: z.int(),
@@ -33,7 +36,7 @@ const plug = z.object({
   device: z.string(),
 })
 
-const taskService = z.object({
+export const taskService = z.object({
   /** 25 digits each */
   service: z.string(),
   slot: z.string(),
@@ -69,7 +72,7 @@ export const taskRecord = z.object({
   ...recordedOptions.shape,
   id: z.string(),
   name: z.string(),
-  state: z.enum(['created', 'running', 'stopping', 'exited', 'failed']),
+  state: taskState,
   /** False while its kernel objects are being made: a start then finds them half-made. */
   complete: z.boolean(),
   error: z.string().nullable(),
@@ -125,7 +128,7 @@ export const taskRecord = z.object({
   /** Its only endpoint is on its way, and the task has no namespace; absent: it has one. */
   handedOver: handedOver.readonly().optional(),
   /** "once": the first who has nothing more to say closes it; "none": it is empty. */
-  stdin: z.enum(['none', 'open', 'once']).default('none'),
+  stdin: taskStdin.default('none'),
   keepers: z.array(keeper).readonly().default([]),
   promiscuous: z.boolean(),
   remove: z.boolean(),

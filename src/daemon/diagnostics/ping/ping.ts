@@ -12,6 +12,7 @@ import type { Needs } from '../../network/parts.ts'
 import { pingLineOf } from '../../orchestrator/membership/ping.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
+import { hasEnded } from '../../store/task-record.ts'
 import type { EchoSpec, EchoView } from './views.ts'
 
 /** As `ping` sends it: the IP header, 8 bytes of ICMP and 56 of data. */
@@ -86,8 +87,7 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   const isTarget = ({ endpoints }: TaskRecord): boolean => endpoints.some(({ address, network }) =>
     addresses.has(address) || addresses.has(ipv6Of(parts.state.networks.get(network)!, address)))
   // A task that asks itself shows little.
-  const living = parts.state.tasks.list().filter(({ complete, handedOver, state }) =>
-    complete && handedOver === undefined && state !== 'exited' && state !== 'failed')
+  const living = parts.state.tasks.list().filter(task => task.complete && task.handedOver === undefined && !hasEnded(task))
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))
   for (const task of from === undefined ? living : [findTask(from)]) {
     if (from !== undefined && task.hostNetwork === true) {

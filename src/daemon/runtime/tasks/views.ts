@@ -8,11 +8,10 @@ import { count, labels, portShape, time } from '../../common/view-parts.ts'
 import { plugShape } from '../../network/egress/views.ts'
 import { endpointShape, type Attachment } from '../../network/networks/views.ts'
 import { routedShape } from '../../network/routed/views.ts'
-import { recordedOptions } from '../../store/task-record.ts'
+import { recordedOptions, taskService, taskState, taskStdin } from '../../store/task-record.ts'
 import type { Covering } from './rootfs.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 
-export const taskState = z.enum(['created', 'running', 'stopping', 'exited', 'failed'])
 export type TaskState = z.output<typeof taskState>
 
 export const taskShape = z.strictObject({
@@ -53,11 +52,9 @@ export const taskShape = z.strictObject({
   oomKilled: z.boolean().describe('The task was killed for running out of memory'),
   cgroups: z.array(z.string()).describe('Cgroup directories, while the task is running'),
   tty: z.boolean().describe('The task has a pseudo-TTY'),
-  stdin: z.enum(['none', 'open', 'once'])
-    .describe('"none": stdin is empty; "once": the first client to send EOF closes stdin'),
+  stdin: taskStdin.describe('"none": stdin is empty; "once": the first client to send EOF closes stdin'),
   labels,
-  service: z.strictObject({ service: z.string(), slot: z.string(), taskId: z.string() })
-    .nullable().describe('The service that owns the task; null for a standalone task'),
+  service: taskService.strict().nullable().describe('The service that owns the task; null for a standalone task'),
   ports: z.array(portShape).describe('Ports published by its service, while the task is running'),
   createdAt: time,
   startedAt: time.nullable(),
@@ -70,11 +67,7 @@ export const taskShape = z.strictObject({
 }).meta({ id: 'Task' })
 export interface TaskView extends z.output<typeof taskShape> {}
 
-export const waitShape = z.strictObject({
-  exitCode: z.int().nullable(),
-  state: taskState,
-  error: z.string().nullable().describe('Why the task failed, or that its process daemonized'),
-}).meta({ id: 'Ended' })
+export const waitShape = taskShape.pick({ exitCode: true, state: true, error: true }).meta({ id: 'Ended' })
 /** GET /v1/tasks/:task/wait */
 export interface WaitView extends z.output<typeof waitShape> {}
 
