@@ -1,6 +1,6 @@
 import test from 'ava'
 import {
-  formatCidr, formatIpv4, formatMac, linkLocalOfMac, macOfAddress, parseCidr,
+  formatIpv4, formatMac, linkLocalOfMac, macOfAddress, parseCidr,
   parseIpv4, parseMac, tryIpv4,
 } from './text.ts'
 
@@ -25,7 +25,6 @@ for (const [text, value] of addresses) {
 test('a subnet has first and last address', t => {
   const cidr = parseCidr('10.0.1.8/24')
   t.deepEqual(cidr, { address: 0x0a000108, network: 0x0a000100, prefix: 24, last: 0x0a0001ff })
-  t.is(formatCidr(cidr), '10.0.1.0/24')
 })
 
 test('the whole space and a single address are subnets', t => {

@@ -43,10 +43,6 @@ export function parseCidr(text: string): Cidr {
   return { address, network, prefix, last: network + size - 1 }
 }
 
-export function formatCidr(cidr: Pick<Cidr, 'network' | 'prefix'>): string {
-  return `${formatIpv4(cidr.network)}/${cidr.prefix}`
-}
-
 /** The MAC of an overlay address: 02:42 and the four octets (10.0.1.8 <-> 02:42:0a:00:01:08). */
 export function macOfAddress(address: number): string {
   return `02:42:${hexOctets(address)}`

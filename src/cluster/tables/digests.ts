@@ -23,13 +23,11 @@ const GREETED = 3
 /** A peer that is sending many rows is waited for so long, before another may. */
 const BULK_SILENCE_MS = 1_000
 
-type Equality = Readonly<{ isEqual: boolean; atMs: number }>
-
 export class Digests {
   readonly #parts: Parts
   readonly #antiEntropy: AntiEntropy
   readonly #gossiper: Gossiper
-  readonly #equal = new Map<string, Equality>()
+  readonly #equal = new Map<string, boolean>()
   /** rounds that follow each other quickly */
   #hotRounds = 0
   #floodUntilMs = -Infinity
@@ -42,9 +40,9 @@ export class Digests {
     this.#gossiper = gossiper
   }
 
-  /** What the peer's last digest said, and when it came. */
-  equality(peer: string): Equality | undefined {
-    return this.#equal.get(peer)
+  /** Whether the peer's last digest was ours; null before it has sent one. */
+  isEqual(peer: string): boolean | null {
+    return this.#equal.get(peer) ?? null
   }
 
   forget(peer: string): void {
@@ -95,7 +93,7 @@ export class Digests {
   /** A peer's digest came. */
   compare(peer: string, roots: readonly Root[]): void {
     const isEqual = this.#antiEntropy.isEqual(roots)
-    this.#equal.set(peer, { isEqual, atMs: this.#parts.nowMs })
+    this.#equal.set(peer, isEqual)
     if (!isEqual) this.hurry()
   }
 

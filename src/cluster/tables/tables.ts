@@ -37,9 +37,8 @@ type PeerView = Readonly<{
   name: string
   node: string
   state: Peer['state']
-  /** whether its last digest was ours, or null before it sent one; and how long ago that was */
+  /** whether its last digest was ours, or null before it sent one */
   isEqual: boolean | null
-  comparedMs: number | null
   /** how far its wall clock is ahead of ours, or null when it was not heard for a minute */
   clockAheadMs: number | null
 }>
@@ -154,14 +153,10 @@ export class Tables {
 
   peers(): PeerView[] {
     const { nowMs, peerClocks, wallMs } = this.#parts
-    return [...this.#membership.peers()].map(({ name, node, state }) => {
-      const equality = this.#digests.equality(name)
-      return {
-        name, node, state, isEqual: equality?.isEqual ?? null,
-        comparedMs: equality === undefined ? null : nowMs - equality.atMs,
-        clockAheadMs: peerClocks.aheadMs(nowMs, wallMs, name),
-      }
-    })
+    return [...this.#membership.peers()].map(({ name, node, state }) => ({
+      name, node, state, isEqual: this.#digests.isEqual(name),
+      clockAheadMs: peerClocks.aheadMs(nowMs, wallMs, name),
+    }))
   }
 
   /** The nodes that are waited for, by id: for how much longer, and whether they have not announced it. */

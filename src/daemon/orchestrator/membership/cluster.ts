@@ -285,10 +285,9 @@ export class Cluster {
       .map(peer => sealed.length === 0 ? peer : { ...peer, sealed: peerSealing(peer.name, sealed) })
   }
 
-  /** Find out now whether the tunnels to a node, or to all, are open. It takes 3 seconds at most. */
-  async lookAtTunnels(which?: string): Promise<void> {
-    const { tunnels } = this.#needed().health
-    await tunnels.look(which === undefined ? undefined : this.node(which).name)
+  /** Find out now whether the tunnels to all nodes are open. It takes 3 seconds at most. */
+  async lookAtTunnels(): Promise<void> {
+    await this.#needed().health.tunnels.look()
   }
 
   /** What is wrong with tunnels that begin or end here. */
