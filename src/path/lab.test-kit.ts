@@ -4,10 +4,11 @@ import { assert } from '../base/assert.ts'
 import { FakeClock } from '../base/fake-clock.test-kit.ts'
 import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
 import { makeArena } from '../kernel/io/arena.ts'
+import { FaultyQueue, type WireFaults } from '../kernel/io/faulty-queue.test-kit.ts'
 import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
 } from '../kernel/io/memory-port.ts'
-import { MemoryQueue, type WireFaults } from '../kernel/io/memory-wire.ts'
+import { MemoryQueue } from '../kernel/io/memory-wire.ts'
 import type { FramePort, PortWrites } from '../kernel/io/port.ts'
 import { makeRing, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
 import { makeFlowMemory } from './conntrack/memory.ts'
@@ -149,7 +150,7 @@ export class LabHost {
     this.#queueMax = options.queueMax ?? 4096
     this.address = address
     this.underlay = new MemoryUnderlay(ring, address, lab.network,
-      new MemoryQueue(this.#queueMax, options.faults))
+      new FaultyQueue(this.#queueMax, options.faults))
     this.#area = makeMemoryArea(ring)
     this.plane = makePlane({ ring, underlay: this.underlay, counters: makeCounters(),
       clock: lab.clock, inheritDscp, offload: { tcp: true, udp: true }, folds, seed: 7,
@@ -167,8 +168,8 @@ export class LabHost {
   addEndpoint(address: string, options: EndpointOptions = {}): LabEndpoint {
     const { network = 0, promiscuous = false, mac = macOfAddress(parseIpv4(address)) } = options
     const slot = this.plane.ports.indexOf(undefined)
-    const port = new MemoryFramePort(this.plane.ring, this.#area, new MemoryQueue(this.#queueMax),
-      new MemoryQueue(this.#queueMax))
+    const port = new MemoryFramePort(this.plane.ring, this.#area, new FaultyQueue(this.#queueMax),
+      new FaultyQueue(this.#queueMax))
     const [macHigh, macLow] = parseMac(mac)
     this.plane.ports[slot] = this.#writes?.before(port, this.plane.ring) ?? port
     this.waiter.makeWatched(TOKEN_FIRST_PORT + slot, port.inbound)

@@ -1,9 +1,10 @@
 import test from 'ava'
 import { makeRandom } from '../../base/prng.ts'
+import { FaultyQueue, type WireFaults } from './faulty-queue.test-kit.ts'
 import {
   makeMemoryArea, MEMORY_BATCH, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
 } from './memory-port.ts'
-import { type Delivery, MemoryQueue, type WireFaults } from './memory-wire.ts'
+import { type Delivery, MemoryQueue } from './memory-wire.ts'
 import { FRAME_OCTETS_MAX, makeRing, makeRoom, type Ring, VNET_HEADER_OCTETS } from './ring.ts'
 
 const ENETUNREACH = 101
@@ -30,7 +31,7 @@ function noisyRing(pages = 40): Ring {
 }
 
 test('a full queue refuses and counts, and keeps what it has', t => {
-  const queue = new MemoryQueue(2)
+  const queue = new FaultyQueue(2)
   t.deepEqual([1, 2, 3].map(n => queue.push(delivery(n))), [true, true, false])
   t.is(queue.overflowed, 1)
   t.deepEqual(numbers(queue), [1, 2])
@@ -38,7 +39,7 @@ test('a full queue refuses and counts, and keeps what it has', t => {
 
 test('the same seed loses the same frames, and every one is counted', t => {
   const run = () => {
-    const queue = new MemoryQueue(4096, faults({ lossPercent: 30 }))
+    const queue = new FaultyQueue(4096, faults({ lossPercent: 30 }))
     for (let n = 0; n < 200; n++) t.true(queue.push(delivery(n)))
     const lost = queue.lost
     return { lost, arrived: numbers(queue) }
@@ -50,7 +51,7 @@ test('the same seed loses the same frames, and every one is counted', t => {
 })
 
 test('reordering loses nothing and doubles nothing', t => {
-  const queue = new MemoryQueue(4096, faults({ reorderPercent: 20 }))
+  const queue = new FaultyQueue(4096, faults({ reorderPercent: 20 }))
   for (let n = 0; n < 200; n++) queue.push(delivery(n))
   t.true(queue.reordered > 10)
   const arrived = numbers(queue)
@@ -59,7 +60,7 @@ test('reordering loses nothing and doubles nothing', t => {
 })
 
 test('a wire that keeps flows reorders only what belongs to different ones', t => {
-  const queue = new MemoryQueue(4096, faults({ reorderPercent: 50, keepsFlows: true }))
+  const queue = new FaultyQueue(4096, faults({ reorderPercent: 50, keepsFlows: true }))
   for (let n = 0; n < 240; n++) queue.push(delivery(n, n % 3))
   t.true(queue.reordered > 10)
   const arrived = numbers(queue)
@@ -71,7 +72,7 @@ test('a wire that keeps flows reorders only what belongs to different ones', t =
 })
 
 test('two senders with the same flow number are two flows', t => {
-  const queue = new MemoryQueue(4096, faults({ reorderPercent: 100, keepsFlows: true }))
+  const queue = new FaultyQueue(4096, faults({ reorderPercent: 100, keepsFlows: true }))
   queue.push(delivery(1, 7, 100))
   queue.push(delivery(2, 7, 200))
   t.deepEqual(numbers(queue), [2, 1])
