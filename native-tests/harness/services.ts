@@ -1,6 +1,6 @@
 // What tests of services ask of a lab.
+import { text as textOf } from 'node:stream/consumers'
 import { NotFoundError } from '../../src/api/client.ts'
-import { textOf } from '../../src/api/http-client.ts'
 import { ENDED_STATES } from '../../src/cluster/services/rows.ts'
 import type { BalancedView } from '../../src/daemon/network/lb/views.ts'
 import type { ServiceTaskView, ServiceView } from '../../src/daemon/orchestrator/services/views.ts'

@@ -1,6 +1,6 @@
 // The output of tasks: no line is lost to a reopened stream, a rotation, or a daemon or copier that is killed.
+import { text as textOf } from 'node:stream/consumers'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { textOf } from '../../src/api/http-client.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'

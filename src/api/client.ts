@@ -1,5 +1,6 @@
 // The library export "./client": everything that can be asked of a daemon over its socket, typed,
 // bounded in time, with the errors that the daemon itself threw.
+import { text as textOf } from 'node:stream/consumers'
 import type { DnsNameView, DnsWhySpec, DnsWhyView } from '../daemon/network/dns/views.ts'
 import type { Diagnosis, Finding } from '../daemon/diagnostics/doctor/views.ts'
 import type { FaultView } from '../daemon/diagnostics/faults/views.ts'
@@ -25,7 +26,7 @@ import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views
 import type { TrafficView } from '../daemon/diagnostics/traffic/views.ts'
 import type { VolumeView } from '../daemon/runtime/volumes/views.ts'
 import { UsageError } from '../base/errors.ts'
-import { makeCall, textOf } from './http-client.ts'
+import { makeCall } from './http-client.ts'
 import { GRACE_MS_MAX, PING_COUNT, PULL_MS_MAX, SETUP_MS_MAX, VOLUME_COPY_MS_MAX } from './limits.ts'
 import { loggedOutput } from './log-frames.ts'
 import type { MountInput } from '../cluster/services/spec/mounts.ts'

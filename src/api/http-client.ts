@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import {
   ApiError, AbsentError, ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
 } from '../base/errors.ts'
+import { readAtMost } from '../base/read-stream.ts'
 import { TaskConnection, UPGRADE_HEADERS, type Upgraded } from './attach-client.ts'
 import { request as httpRequest } from './node-http.ts'
 import { type Arguments, hasInput, type Result, type Route, type RouteId, type RouteOf, ROUTES } from './routes.ts'
@@ -83,12 +84,6 @@ async function upgradeOf(socketPath: string, question: Ask): Promise<TaskConnect
   throw await refusalOf(socketPath, answer)
 }
 
-export async function textOf(octets: AsyncIterable<Uint8Array>): Promise<string> {
-  const parts: Uint8Array[] = []
-  for await (const part of octets) parts.push(part)
-  return Buffer.concat(parts).toString('utf8')
-}
-
 /** One JSON value a line. */
 async function* linesOf<T>(octets: AsyncIterable<Uint8Array>): AsyncGenerator<T> {
   const decoder = new TextDecoder()
@@ -139,18 +134,11 @@ function begin(socketPath: string, question: Ask, more: Record<string, string> =
 }
 
 async function answerOf(socketPath: string, response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = []
-  let lengthOctets = 0
   try {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      lengthOctets += chunk.length
-      if (lengthOctets > ANSWER_OCTETS_MAX) throw strange(socketPath)
-      parts.push(chunk)
-    }
+    return (await readAtMost(response, ANSWER_OCTETS_MAX, () => strange(socketPath))).toString('utf8')
   } catch (error) {
     throw unanswered(socketPath, error)
   }
-  return Buffer.concat(parts).toString('utf8')
 }
 
 function parsed(socketPath: string, text: string): unknown {

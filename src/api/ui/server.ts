@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { systemClock } from '../../base/clock.ts'
 import { ConfigError, LimitError, NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { readAtMost } from '../../base/read-stream.ts'
 import { withSeverities } from '../../daemon/diagnostics/doctor/findings.ts'
 import type { Client, Diagnosis } from '../client.ts'
 import { createServer } from '../node-http.ts'
@@ -206,16 +207,11 @@ async function readObject(request: IncomingMessage): Promise<Record<string, unkn
   if (!/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
     throw new UsageError('content-type must be application/json')
   }
-  const parts: Buffer[] = []
-  let lengthOctets = 0
-  for await (const part of request as AsyncIterable<Buffer>) {
-    lengthOctets += part.length
-    if (lengthOctets > BODY_OCTETS_MAX) throw new UsageError(`request body exceeds ${BODY_OCTETS_MAX} bytes`)
-    parts.push(part)
-  }
+  const body = await readAtMost(request, BODY_OCTETS_MAX,
+    () => new UsageError(`request body exceeds ${BODY_OCTETS_MAX} bytes`))
   let value: unknown
   try {
-    value = JSON.parse(Buffer.concat(parts).toString('utf8'))
+    value = JSON.parse(body.toString('utf8'))
   } catch {
     throw new UsageError('request body is not valid JSON')
   }

@@ -2,6 +2,7 @@
 import { accessSync, constants } from 'node:fs'
 import { Socket } from 'node:net'
 import { LimitError, TapmeshError } from '../../base/errors.ts'
+import { readAtMost } from '../../base/read-stream.ts'
 import { openPipe } from '../descriptor.ts'
 import * as sys from '../syscalls.ts'
 import { signalProcess } from './processes.ts'
@@ -36,15 +37,9 @@ export async function readProgram(argv: readonly string[], { octetsMax, timeoutM
   const pipe = new Socket({ fd: output, readable: true, writable: false })
   const timer = setTimeout(() => pipe.destroy(new TapmeshError('TM_TIMEOUT',
     `${name}: timed out after ${timeoutMs} ms`)), timeoutMs)
-  const parts: Buffer[] = []
-  let octets = 0
   try {
-    for await (const part of pipe as AsyncIterable<Buffer>) {
-      octets += part.length
-      if (octets > octetsMax) throw new LimitError(`the output of ${name} exceeds ${octetsMax} bytes`)
-      parts.push(part)
-    }
-    return Buffer.concat(parts).toString()
+    const tooLong = () => new LimitError(`the output of ${name} exceeds ${octetsMax} bytes`)
+    return (await readAtMost(pipe, octetsMax, tooLong)).toString()
   } catch (error) {
     signalProcess(-pid, 'SIGKILL') // it leads a session
     throw error

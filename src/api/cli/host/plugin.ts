@@ -1,6 +1,7 @@
 // tapmesh _plugin: what container engines call by bin/tapmesh-plugin. Netavark says a verb, CNI no word at all.
 import type { Command } from 'commander'
 import { LimitError } from '../../../base/errors.ts'
+import { readAtMost } from '../../../base/read-stream.ts'
 import { ownManifest } from '../../../base/version.ts'
 import { answerCni } from '../../engines/cni.ts'
 import { answerNetavark } from '../../engines/netavark.ts'
@@ -20,12 +21,6 @@ export function define(command: Command): void {
 }
 
 async function readInput(): Promise<string> {
-  const parts: Buffer[] = []
-  let lengthOctets = 0
-  for await (const part of process.stdin as AsyncIterable<Buffer>) {
-    lengthOctets += part.length
-    if (lengthOctets > INPUT_OCTETS_MAX) throw new LimitError(`input on stdin exceeds ${INPUT_OCTETS_MAX} bytes`)
-    parts.push(part)
-  }
-  return Buffer.concat(parts).toString('utf8')
+  const tooLong = () => new LimitError(`input on stdin exceeds ${INPUT_OCTETS_MAX} bytes`)
+  return (await readAtMost(process.stdin, INPUT_OCTETS_MAX, tooLong)).toString('utf8')
 }

@@ -1,5 +1,6 @@
 // tapmesh report: one file with what somebody needs who looks for a fault, and without secrets.
 import { open } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
 import type { Command } from 'commander'
 import { AbsentError } from '../../../base/errors.ts'
 import { octetsText } from '../../../base/text.ts'
@@ -21,7 +22,7 @@ export function define(command: Command): void {
     .action(async ({ output }: { output?: string }) => {
       const client = clientOf(command)
       let isAlone = false
-      const octets = await working('collecting diagnostics', wholeOf(client.report()).catch(async error => {
+      const octets = await working('collecting diagnostics', buffer(client.report()).catch(async error => {
         const { absenceReport, isAbsence } = await import('./absent-daemon.ts')
         if (!isAbsence(error)) throw error
         isAlone = true
@@ -47,12 +48,6 @@ async function write(path: string, octets: Buffer, flags: string): Promise<void>
     throw new AbsentError(`cannot write ${path}: ${(error as Error).message}; specify another file with -o`,
       { path }, error)
   }
-}
-
-async function wholeOf(parts: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const all: Uint8Array[] = []
-  for await (const part of parts) all.push(part)
-  return Buffer.concat(all)
 }
 
 /** "20261224-183000", by the clock here */

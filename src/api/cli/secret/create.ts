@@ -3,6 +3,7 @@
 import { createReadStream } from 'node:fs'
 import type { Command } from 'commander'
 import { LimitError, UsageError } from '../../../base/errors.ts'
+import { readAtMost } from '../../../base/read-stream.ts'
 import { errnoName, storageText } from '../../../base/storage-error.ts'
 import { CONTENT_OCTETS_MAX } from '../../../cluster/secrets/limits.ts'
 import { clientOf } from '../connect.ts'
@@ -40,18 +41,12 @@ export function define(command: Command): void {
 
 /** @throws LimitError as soon as there is too much of it */
 async function contentOf(file: string, octetsMax: number): Promise<Buffer> {
-  const parts: Buffer[] = []
-  let octets = 0
   try {
-    for await (const part of file === '-' ? process.stdin : createReadStream(file)) {
-      parts.push(part as Buffer)
-      octets += (part as Buffer).length
-      if (octets > octetsMax) throw new LimitError(`${file} is larger than the limit of ${octetsMax} bytes`)
-    }
+    return await readAtMost(file === '-' ? process.stdin : createReadStream(file), octetsMax,
+      () => new LimitError(`${file} is larger than the limit of ${octetsMax} bytes`))
   } catch (error) {
     const errno = errnoName(error)
     if (errno === null) throw error
     throw new UsageError(errno === 'ENOENT' ? `no such file: ${file}` : storageText('cannot read', file, errno))
   }
-  return Buffer.concat(parts)
 }
