@@ -127,16 +127,11 @@ async function bind(server: Server, socketPath: string): Promise<void> {
   }
   try {
     makeDirectory(dirname(socketPath), 0o755)
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      // The socket is made inside this call, so it is never there with wider rights than 0660.
-      const before = process.umask(0o117)
-      server.listen(socketPath, () => {
-        server.off('error', reject)
-        resolve()
-      })
-      process.umask(before)
-    })
+    // The socket is made inside this call, so it is never there with wider rights than 0660.
+    const before = process.umask(0o117)
+    server.listen(socketPath)
+    process.umask(before)
+    await once(server, 'listening')
   } catch (error) {
     throw new ConfigError(`cannot listen on the socket ${socketPath}: ${(error as Error).message}`,
       { socketPath }, error)

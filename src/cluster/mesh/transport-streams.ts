@@ -1,5 +1,6 @@
 // The streams of the mesh over TCP. Each has a time limit and a limit of octets; those that speak
 // TLS are not for the mesh and are given away whole.
+import { once } from 'node:events'
 import { createConnection, createServer, type Server, type Socket } from 'node:net'
 import { familyOf } from '../../base/ip.ts'
 import type { MeshAddress } from './address.ts'
@@ -54,13 +55,7 @@ export class NodeStreams {
   async listen(address: MeshAddress, handlers: TransportHandlers): Promise<number> {
     this.#handlers = handlers
     if (familyOf(address.host) === 6) this.#source = { localAddress: address.host }
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
-      this.#server.listen(address, () => {
-        this.#server.off('error', reject)
-        resolve()
-      })
-    })
+    await once(this.#server.listen(address), 'listening')
     this.#server.on('error', () => { this.#counters.streamsFailed += 1 })
     const bound = this.#server.address()
     return typeof bound === 'object' && bound !== null ? bound.port : address.port

@@ -1,6 +1,7 @@
 // The mesh over the sockets of the system: one UDP socket and one TCP listener at one address, which
 // may be another one later, or not be there yet. A dual-stack node has a second pair for IPv6.
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
+import { once } from 'node:events'
 import { familyOf } from '../../base/ip.ts'
 import { zeroCounters } from '../swim/context.ts'
 import { type MeshAddress, sameAddress } from './address.ts'
@@ -172,13 +173,9 @@ export class NodeTransport implements MeshTransport {
 }
 
 async function bind(udp: DatagramSocket, address: string, port: number): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    udp.once('error', reject)
-    udp.bind({ address, port, exclusive: true }, () => {
-      udp.off('error', reject)
-      resolve()
-    })
-  })
+  const listening = once(udp, 'listening') // first, because bind() may emit it at once
+  udp.bind({ address, port, exclusive: true })
+  await listening
 }
 
 async function closeSockets({ streams, udp }: Pick<Sockets, 'streams' | 'udp'>): Promise<void> {

@@ -1,5 +1,6 @@
 // The web server of the examples: tells who answered and who asked, in the words of the image
 // containous/whoami, so that its tutorials read the same here.
+import { once } from 'node:events'
 import type { IncomingMessage, Server } from 'node:http'
 import { hostname, networkInterfaces } from 'node:os'
 import type { AddressInfo } from 'node:net'
@@ -56,7 +57,7 @@ async function acceptBacklog(server: Server): Promise<void> {
 
 async function listen(server: Server, port: number): Promise<void> {
   try {
-    await listenOn(server, port, '::')
+    await once(server.listen(port, '::'), 'listening')
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EADDRINUSE') {
@@ -67,18 +68,8 @@ async function listen(server: Server, port: number): Promise<void> {
     }
     // A kernel that was started without IPv6.
     if (code !== 'EAFNOSUPPORT' && code !== 'EADDRNOTAVAIL') throw error
-    await listenOn(server, port, '0.0.0.0')
+    await once(server.listen(port, '0.0.0.0'), 'listening')
   }
-}
-
-function listenOn(server: Server, port: number, host: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen({ port, host }, () => {
-      server.off('error', reject)
-      resolve()
-    })
-  })
 }
 
 function whoamiText(request: IncomingMessage): string {

@@ -1,5 +1,6 @@
 // Running a command beside a task: with our stdin, stdout and stderr, or in the background.
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { constants } from 'node:os'
 import { AbsentError } from '../../../base/errors.ts'
 import { EXIT_SIGNAL_BASE } from '../failure.ts'
@@ -36,9 +37,7 @@ export async function runInherited({ argv, env }: ExecWords): Promise<number> {
 export async function runInBackground({ argv, env }: ExecWords): Promise<void> {
   const [file = '', ...args] = argv
   const child = spawn(file, args, { stdio: 'ignore', detached: true, env })
-  await new Promise<void>((resolve, reject) => {
-    child.on('spawn', resolve).on('error', error => reject(notInstalled(file, error)))
-  })
+  await once(child, 'spawn').catch((error: Error) => { throw notInstalled(file, error) })
   child.unref()
 }
 
