@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { assert } from '../../base/assert.ts'
+import { parseJson } from '../../base/parse-json.ts'
 
 /** memberlist takes 16, 24 or 32; with 32 it is AES-256. */
 export const KEY_OCTETS = 32
@@ -202,7 +203,7 @@ export function encodeRing(ring: KeyRing): string {
 
 /** The ring, or null when `text` is none. */
 export function decodeRing(text: string): KeyRing | null {
-  const found = parseJson(text, ringText)
+  const found = parseBounded(text, ringText)
   if (found === null) return null
   const keys = (texts: typeof found.current) => texts.map(({ key, lamport }) => {
     return { octets: Uint8Array.from(Buffer.from(key, 'base64')), lamport }
@@ -218,16 +219,11 @@ export function encodeNotice(ring: KeyRing): Uint8Array {
 }
 
 export function decodeNotice(octets: Uint8Array): RingNotice | null {
-  return parseJson(Buffer.from(octets).toString(), ringNotice)
+  return parseBounded(Buffer.from(octets).toString(), ringNotice)
 }
 
-function parseJson<T>(text: string, schema: z.ZodType<T>): T | null {
-  if (text.length > RING_TEXT_LENGTH_MAX) return null
-  try {
-    return schema.safeParse(JSON.parse(text)).data ?? null
-  } catch {
-    return null
-  }
+function parseBounded<T>(text: string, schema: z.ZodType<T>): T | null {
+  return text.length > RING_TEXT_LENGTH_MAX ? null : parseJson(text, schema)
 }
 
 function numbered(keys: readonly Uint8Array[], firstLamport: number): GossipKey[] {

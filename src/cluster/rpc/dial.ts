@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { connect, type TLSSocket } from 'node:tls'
 import { z } from 'zod'
 import type { Clock } from '../../base/clock.ts'
+import { parseJson } from '../../base/parse-json.ts'
 import {
   type AuthorityCertificate, CLOCK_TOLERANCE_MS, formatPem, type NodeCertificate, readAuthority, readNodeCertificate,
   validityFault,
@@ -17,7 +18,7 @@ import { refusalError, RpcError } from './error.ts'
 import { LineReader } from './line-reader.ts'
 import {
   ANSWER_OCTETS_MAX, CONNECTION_TIMEOUT_MS, EXPORTER_LABEL, EXPORTER_OCTETS, type Hello, hello as helloSchema,
-  isRefused, otherProtocolOf, readLine, type Refused, refused, RPC_ALPN, RPC_PROTOCOL, writeLine,
+  isRefused, otherProtocolOf, type Refused, refused, RPC_ALPN, RPC_PROTOCOL, writeLine,
 } from './protocol.ts'
 
 const ANSWERS = Object.fromEntries((Object.keys(CALLS) as CallName[]).map(name => [name, z.union([refused,
@@ -107,7 +108,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
     throw faults.of('other-protocol', `${name} uses join protocol ${protocol}, but this node uses ${RPC_PROTOCOL}; `
       + 'run the same tapmesh version on all nodes')
   }
-  const hello = readLine(text, helloSchema)
+  const hello = parseJson(text, helloSchema)
   if (hello === null) throw faults.unclear(name)
   const nowMs = clock.wallMs()
   const wrong = clockFault(hello, peer, calledMs, nowMs)
@@ -120,7 +121,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
     socket.write(writeLine({ type, protocol: RPC_PROTOCOL, version, ...request }))
     const line = await lines.next()
     if (line === null) throw faults.silent(name)
-    const answer = readLine(line, ANSWERS[type]!)
+    const answer = parseJson(line, ANSWERS[type]!)
     if (answer === null) throw faults.unclear(name)
     return answer as Response<K> | Refused
   }

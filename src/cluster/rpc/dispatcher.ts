@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
+import { parseJson } from '../../base/parse-json.ts'
 import { type NodeCertificate, readNodeCertificate, validityFault } from '../identity/certificates.ts'
 import type { Identity } from '../identity/identity.ts'
 import type { MeshAddress } from '../mesh/address.ts'
@@ -9,7 +10,7 @@ import { type Call, type CallName, CALLS, type ResponseType, responseTypeOf } fr
 import { isRoutine, type Refusal, REFUSALS } from './error.ts'
 import type { RpcHandlers } from './handlers.ts'
 import {
-  ADDRESSES_MAX, header, type Hello, isRefused, otherProtocolOf, readLine, refuse, type Refused, RPC_PROTOCOL,
+  ADDRESSES_MAX, header, type Hello, isRefused, otherProtocolOf, refuse, type Refused, RPC_PROTOCOL,
 } from './protocol.ts'
 
 const NAMES = Object.keys(CALLS) as CallName[]
@@ -79,7 +80,7 @@ export class RpcDispatcher {
       return refuse('other-protocol', `the remote node uses join protocol ${RPC_PROTOCOL} `
         + `(tapmesh ${this.#options.version}), not ${protocol}; run the same tapmesh version on all nodes`)
     }
-    const request = readLine(line, anyRequest)
+    const request = parseJson(line, anyRequest)
     if (request === null) return refuse('bad-request', 'malformed request')
     const call: Call = CALLS[request.type]
     const member = this.#authorize(call, request, connection)

@@ -3,6 +3,7 @@
 import { isIP } from 'node:net'
 import { z } from 'zod'
 import { canonicalIp, ipv6Problem } from '../../base/ip.ts'
+import { parseJson } from '../../base/parse-json.ts'
 import { NODE_NAME } from '../identity/member.ts'
 import { type Refusal, REFUSALS } from './error.ts'
 
@@ -78,7 +79,7 @@ export function isRefused(value: unknown): value is Refused {
 
 /** The protocol number of a line if it is not ours, which tells a later version from invalid input. */
 export function otherProtocolOf(line: string): number | null {
-  const protocol = readLine(line, anyProtocol)?.protocol ?? RPC_PROTOCOL
+  const protocol = parseJson(line, anyProtocol)?.protocol ?? RPC_PROTOCOL
   return protocol === RPC_PROTOCOL ? null : protocol
 }
 
@@ -87,12 +88,4 @@ export function writeLine(message: object): string {
   const fields = Object.entries(message)
     .map(([name, value]) => [name, value instanceof Uint8Array ? Buffer.from(value).toString('base64') : value])
   return `${JSON.stringify(Object.fromEntries(fields))}\n`
-}
-
-export function readLine<T>(line: string, schema: z.ZodType<T>): T | null {
-  try {
-    return schema.safeParse(JSON.parse(line)).data ?? null
-  } catch {
-    return null
-  }
 }

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import { z } from 'zod'
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import { ConflictError } from '../../../base/errors.ts'
+import { parseJson } from '../../../base/parse-json.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
@@ -429,9 +430,5 @@ function encodeMeta({ id, epoch, ip6, local }: NodeMeta): Uint8Array {
 /** null: this member is no node of ours, but another program that speaks the same gossip. */
 function decodeMeta(octets: Uint8Array): NodeMeta | null {
   if (octets.length === 0 || octets.length > META_OCTETS_MAX) return null
-  try {
-    return shape.parse(JSON.parse(Buffer.from(octets).toString('utf8')))
-  } catch {
-    return null
-  }
+  return parseJson(Buffer.from(octets).toString('utf8'), shape)
 }

@@ -1,8 +1,10 @@
 // Files that the daemon generates in a task's directory and the task may edit, such as /etc/hosts. A file is
 // written only when its generated text changes, so edits last, also across a restart of the daemon.
-import { chmodSync, existsSync, readFileSync } from 'node:fs'
+import { chmodSync, existsSync } from 'node:fs'
 import { z } from 'zod'
 import { overwriteFile } from '../../../base/atomic-files.ts'
+import { parseJson } from '../../../base/parse-json.ts'
+import { readOrEmpty } from '../../../base/read-file.ts'
 import { overwriteUntrusted, readUntrusted } from './untrusted-files.ts'
 
 /** Holds the texts that were written last, by file name. No task sees it. */
@@ -31,9 +33,5 @@ export function writeGenerated(directory: string, texts: Readonly<Record<string,
 }
 
 function lastWritten(directory: string): Record<string, string> {
-  try {
-    return record.parse(JSON.parse(readFileSync(`${directory}/${RECORD}`, 'utf8')))
-  } catch {
-    return {}
-  }
+  return parseJson(readOrEmpty(`${directory}/${RECORD}`), record) ?? {}
 }

@@ -1,13 +1,13 @@
 // Volumes on disk: VOLUMES/NAME/_data has the files, volume.json beside it what is known of them. One
 // is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
-import {
-  chmodSync, chownSync, mkdirSync, opendirSync, readdirSync, readFileSync, renameSync, type Stats, statSync,
-} from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, opendirSync, readdirSync, renameSync, type Stats, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { z } from 'zod'
 import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
 import { LimitError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
+import { parseJson } from '../../../base/parse-json.ts'
+import { readOrEmpty } from '../../../base/read-file.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import { VOLUME_NAME } from '../../../cluster/services/spec/mounts.ts'
 import { volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
@@ -76,12 +76,9 @@ export class VolumeStore {
   find(name: string): VolumeFacts | null {
     const found = VOLUME_NAME.test(name) ? statSync(`${this.#folder}/${name}`, { throwIfNoEntry: false }) : undefined
     if (found === undefined) return null
-    try {
-      return facts.parse(JSON.parse(readFileSync(`${this.#folder}/${name}/${FACTS}`, 'utf8')))
-    } catch {
-      // Somebody has put it there by hand.
-      return { createdAt: found.birthtime.toISOString(), labels: {}, isOwn: false }
-    }
+    // Without valid facts, somebody has put it there by hand.
+    return parseJson(readOrEmpty(`${this.#folder}/${name}/${FACTS}`), facts)
+      ?? { createdAt: found.birthtime.toISOString(), labels: {}, isOwn: false }
   }
 
   isEmpty(name: string): boolean {
