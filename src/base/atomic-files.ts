@@ -6,6 +6,7 @@ import {
   writeFileSync, writeSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { unlessMissing } from './read-file.ts'
 
 export type FileContent = Readonly<{ name: string; text: string; mode: number }>
 
@@ -121,12 +122,7 @@ function writeSynced(path: string, text: string, mode: number): void {
 }
 
 function openOrMake(path: string, mode: number): number {
-  try {
-    return openSync(path, 'r+')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-    return openSync(path, 'wx+', mode)
-  }
+  return unlessMissing(() => openSync(path, 'r+')) ?? openSync(path, 'wx+', mode)
 }
 
 function writeAll(fd: number, octets: Uint8Array, from: number): void {

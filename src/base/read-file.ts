@@ -1,6 +1,19 @@
 // For files that may be absent, or gone at any moment, such as those in /proc.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 
+/**
+ * The result of a file operation, or undefined if its path does not exist.
+ * @param explain converts any other error before it is thrown
+ */
+export function unlessMissing<T>(action: () => T, explain = (error: unknown): unknown => error): T | undefined {
+  try {
+    return action()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw explain(error)
+  }
+}
+
 /** The text of a file, or "" if it cannot be read. */
 export function readOrEmpty(path: string): string {
   try {

@@ -2,6 +2,7 @@
 // the file system has no space raises SIGBUS, so every page is reserved before it is read or written.
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
+import { unlessMissing } from '../../base/read-file.ts'
 import { addressOf, allocateFile, mapPrivateAt, mapShared, viewAddress } from '../syscalls.ts'
 
 /** A multiple of every page size. The content starts at this offset in the file, after the header. */
@@ -98,12 +99,7 @@ export function reserveShared(memory: SharedMemory, offset: number, bytes: numbe
 
 /** A descriptor of the file, or undefined if there is none. */
 export function openExisting(path: string, flags: 'r' | 'r+'): number | undefined {
-  try {
-    return openSync(path, flags)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
-  }
+  return unlessMissing(() => openSync(path, flags))
 }
 
 /** Why the open file does not have this format, or undefined if it does. */

@@ -1,10 +1,11 @@
 // The directory /run/netns: how it comes to be, and what lies in it.
 import { lstatSync, mkdirSync, readdirSync, statfsSync, unlinkSync } from 'node:fs'
 import { ConflictError } from '../../base/errors.ts'
+import { unlessMissing } from '../../base/read-file.ts'
 import {
   EAGAIN, EINVAL, LOCK_EX, LOCK_NB, MS_BIND, MS_REC, MS_SHARED, NSFS_MAGIC, O_CLOEXEC, O_RDONLY,
 } from '../constants.ts'
-import { checkResult, kernelErrorOf, nodeErrorCode } from '../node-error.ts'
+import { checkResult, kernelErrorOf } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
 
 export const NETNS_DIRECTORY = '/run/netns'
@@ -55,21 +56,11 @@ function lockBriefly(fd: number): void {
 }
 
 export function namesInNetnsDirectory(): string[] {
-  try {
-    return readdirSync(NETNS_DIRECTORY).sort()
-  } catch (error) {
-    if (nodeErrorCode(error) === 'ENOENT') return []
-    throw kernelErrorOf(error)
-  }
+  return unlessMissing(() => readdirSync(NETNS_DIRECTORY), kernelErrorOf)?.sort() ?? []
 }
 
 export function isNamespace(path: string): boolean {
-  try {
-    return statfsSync(path).type === NSFS_MAGIC
-  } catch (error) {
-    if (nodeErrorCode(error) === 'ENOENT') return false
-    throw kernelErrorOf(error)
-  }
+  return unlessMissing(() => statfsSync(path), kernelErrorOf)?.type === NSFS_MAGIC
 }
 
 /**
@@ -86,9 +77,5 @@ export function removeLeftover(path: string): void {
 }
 
 export function unlinkIfThere(path: string): void {
-  try {
-    unlinkSync(path)
-  } catch (error) {
-    if (nodeErrorCode(error) !== 'ENOENT') throw kernelErrorOf(error, ROOT_HINT)
-  }
+  unlessMissing(() => unlinkSync(path), error => kernelErrorOf(error, ROOT_HINT))
 }

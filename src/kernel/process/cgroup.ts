@@ -6,7 +6,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { NotFoundError } from '../../base/errors.ts'
-import { readOrEmpty } from '../../base/read-file.ts'
+import { readOrEmpty, unlessMissing } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 import { childrenOf } from './processes.ts'
 
@@ -107,12 +107,8 @@ export function emptyCgroup(from: string, to: string): void {
 
 /** Those who live in the group itself; none when it is not there. */
 export function pidsInCgroup(path: string): number[] {
-  try {
-    return readFileSync(`${path}/cgroup.procs`, 'utf8').split('\n').map(Number).filter(pid => pid > 0)
-  } catch (error) {
-    if (nodeErrorCode(error) === 'ENOENT') return []
-    throw kernelErrorOf(error)
-  }
+  const text = unlessMissing(() => readFileSync(`${path}/cgroup.procs`, 'utf8'), kernelErrorOf) ?? ''
+  return text.split('\n').map(Number).filter(pid => pid > 0)
 }
 
 /** Moves a process and its descendants into a cgroup. */
@@ -144,11 +140,8 @@ function moveProcess(pid: number, to: string): void {
 
 /** SIGKILL for all that live in the group and below; one that is not there is no error. */
 export function killCgroup(path: string): void {
-  try {
-    writeFileSync(`${path}/cgroup.kill`, '1', { flag: 'r+' })
-  } catch (error) {
-    if (nodeErrorCode(error) !== 'ENOENT') throw kernelErrorOf(error, '', `${path}/cgroup.kill`)
-  }
+  const file = `${path}/cgroup.kill`
+  unlessMissing(() => writeFileSync(file, '1', { flag: 'r+' }), error => kernelErrorOf(error, '', file))
 }
 
 /** Whether anybody lives in the group or below. */

@@ -5,6 +5,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { rm } from 'node:fs/promises'
+import { unlessMissing } from '../../../base/read-file.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 
@@ -63,12 +64,7 @@ export async function removeLayer(state: string, task: string): Promise<void> {
 
 /** Take away what a daemon that was killed has left. @param tasks ids of those that there are */
 export async function sweepLayers(state: string, tasks: ReadonlySet<string>): Promise<void> {
-  let names: string[] = []
-  try {
-    names = readdirSync(layersFolder(state))
-  } catch (error) {
-    if (errnoName(error) !== 'ENOENT') throw error
-  }
+  const names = unlessMissing(() => readdirSync(layersFolder(state))) ?? []
   for (const name of names) {
     if (name.startsWith(GONE)) await clear(`${layersFolder(state)}/${name}`)
     // A task whose record was lost still has its directory, and may still run.

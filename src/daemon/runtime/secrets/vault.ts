@@ -2,8 +2,8 @@
 // <paths.state>/secrets. The name of a file says what is in it: ID-DIGEST, as in the row.
 import { readdirSync, rmSync } from 'node:fs'
 import { removeDirectory, replaceFile } from '../../../base/atomic-files.ts'
-import { readOrEmpty } from '../../../base/read-file.ts'
-import { errnoName, unwritable } from '../../../base/storage-error.ts'
+import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
+import { unwritable } from '../../../base/storage-error.ts'
 import { sealingKey } from '../../../cluster/identity/sealing-key.ts'
 import { seal, unseal } from '../../../cluster/secrets/seal.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
@@ -80,10 +80,6 @@ function unsealed(key: Uint8Array, text: string, entry: string): Uint8Array | nu
 }
 
 function namesIn(directory: string): string[] {
-  try {
-    return readdirSync(directory).filter(name => NAME.test(name))
-  } catch (error) {
-    if (errnoName(error) === 'ENOENT') return []
-    throw unwritable(directory, error)
-  }
+  const names = unlessMissing(() => readdirSync(directory), error => unwritable(directory, error)) ?? []
+  return names.filter(name => NAME.test(name))
 }

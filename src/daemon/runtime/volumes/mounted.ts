@@ -5,8 +5,8 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, realpathSync, rmdirSync } from 'node:fs'
 import { basename } from 'node:path'
 import { AbsentError, messageOf } from '../../../base/errors.ts'
+import { unlessMissing } from '../../../base/read-file.ts'
 import { withoutPasswords } from '../../../base/redact.ts'
-import { errnoName } from '../../../base/storage-error.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { VolumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
@@ -120,11 +120,7 @@ export class MountedVolumes {
 
   async #unmount(point: string): Promise<void> {
     for (let count = mountCount(point); count > 0; count--) await (await this.#commands()).unmountVolume(point)
-    try {
-      rmdirSync(point)
-    } catch (error) {
-      if (errnoName(error) !== 'ENOENT') throw error
-    }
+    unlessMissing(() => rmdirSync(point))
   }
 
   #isUsed(point: string): boolean {

@@ -7,7 +7,7 @@ import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
 import { LimitError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { parseJson } from '../../../base/parse-json.ts'
-import { readOrEmpty } from '../../../base/read-file.ts'
+import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import { VOLUME_NAME } from '../../../cluster/services/spec/mounts.ts'
 import { volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
@@ -60,12 +60,7 @@ export class VolumeStore {
   }
 
   names(): string[] {
-    try {
-      return readdirSync(this.#folder).filter(name => VOLUME_NAME.test(name)).sort()
-    } catch (error) {
-      if (errnoName(error) === 'ENOENT') return []
-      throw error
-    }
+    return unlessMissing(() => readdirSync(this.#folder))?.filter(name => VOLUME_NAME.test(name)).sort() ?? []
   }
 
   dataOf(name: string): string {
