@@ -1,5 +1,5 @@
 // For files that may be absent, or gone at any moment, such as those in /proc.
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { accessSync, constants, readdirSync, readFileSync, statSync } from 'node:fs'
 
 /**
  * The result of a file operation, or undefined if its path does not exist.
@@ -40,6 +40,17 @@ export function pathExists(path: string): boolean {
   try {
     statSync(path)
     return true
+  } catch {
+    return false
+  }
+}
+
+/** Whether there is a regular file that this process may execute. */
+export function isExecutable(path: string | null): boolean {
+  if (path === null) return false
+  try {
+    accessSync(path, constants.X_OK)
+    return statSync(path).isFile()
   } catch {
     return false
   }

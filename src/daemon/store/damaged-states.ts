@@ -1,6 +1,6 @@
 // Files with records that could not be loaded. They stay until the administrator removes them.
 import { createHash } from 'node:crypto'
-import { readdirSync } from 'node:fs'
+import { listOrEmpty } from '../../base/read-file.ts'
 
 const NAME = /^state\.damaged-[0-9a-f]{12}\.json$/
 
@@ -11,9 +11,5 @@ export function damagedStateName(text: string): string {
 
 /** Paths of the copies. */
 export function damagedStates(directory: string): string[] {
-  try {
-    return readdirSync(directory).filter(name => NAME.test(name)).sort().map(name => `${directory}/${name}`)
-  } catch {
-    return []
-  }
+  return listOrEmpty(directory).filter(name => NAME.test(name)).sort().map(name => `${directory}/${name}`)
 }

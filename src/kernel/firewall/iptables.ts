@@ -1,8 +1,8 @@
 // Rules of iptables, only read. There are two kinds: one keeps its rules in nftables, in words that
 // only it understands in full; the older one has tables of its own, of which nftables knows nothing.
 import type { Family } from '../../base/ip.ts'
-import { readOrEmpty } from '../../base/read-file.ts'
-import { isProgram, readProgram } from '../process/read-program.ts'
+import { isExecutable, readOrEmpty } from '../../base/read-file.ts'
+import { readProgram } from '../process/read-program.ts'
 
 export type IptablesKind = `${'iptables' | 'ip6tables'}-${'nft' | 'legacy'}`
 
@@ -15,7 +15,7 @@ const NAMES = { 4: '/proc/thread-self/net/ip_tables_names', 6: '/proc/thread-sel
  * thread; null when there is no such command, or it cannot tell.
  */
 export async function savedFilter(kind: IptablesKind): Promise<string | null> {
-  const program = FOLDERS.map(folder => `${folder}/${kind}-save`).find(isProgram)
+  const program = FOLDERS.map(folder => `${folder}/${kind}-save`).find(isExecutable)
   if (program === undefined) return null
   const text = await readProgram([program, '-t', 'filter'], LIMITS)
   return text.includes('\nCOMMIT') ? text : null

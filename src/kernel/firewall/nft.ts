@@ -4,10 +4,11 @@ import { spawn } from 'node:child_process'
 import { closeSync } from 'node:fs'
 import netlink from 'netlink'
 import { AbsentError, TapmeshError } from '../../base/errors.ts'
+import { isExecutable } from '../../base/read-file.ts'
 import { openMemory } from '../descriptor.ts'
 import { parseAttributes } from '../netlink/message.ts'
 import { openRtnetlink, type Rtnetlink } from '../netlink/rtnetlink.ts'
-import { isProgram, readProgram } from '../process/read-program.ts'
+import { readProgram } from '../process/read-program.ts'
 
 /** What stands in one of the lists of libnftables-json(5). */
 export type NftCommand = Readonly<Record<string, unknown>>
@@ -28,7 +29,7 @@ const NFGENMSG_OCTETS = 4
 
 /** @throws AbsentError when the command is not there, or nobody may execute it */
 function findNft(): string {
-  const path = NFT_PATHS.find(isProgram)
+  const path = NFT_PATHS.find(isExecutable)
   if (path !== undefined) return path
   throw new AbsentError('nft is not installed; run `apt install nftables`')
 }

@@ -1,5 +1,4 @@
 // What a program prints, read without a copy of this process: see spawn.ts.
-import { accessSync, constants } from 'node:fs'
 import { Socket } from 'node:net'
 import { LimitError, TapmeshError } from '../../base/errors.ts'
 import { readAtMost } from '../../base/read-stream.ts'
@@ -46,15 +45,5 @@ export async function readProgram(argv: readonly string[], { octetsMax, timeoutM
   } finally {
     clearTimeout(timer)
     pipe.destroy()
-  }
-}
-
-/** Whether there is a program at this path. */
-export function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
   }
 }

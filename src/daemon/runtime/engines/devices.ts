@@ -1,7 +1,8 @@
 // The devices that a container engine is given. Each is a TAP of ours that is made in the host's own namespace and
 // waits there, without an address and switched off, until the engine moves it into that of a container. At the end
 // the engine brings it back.
-import { closeSync, fstatSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readdirSync } from 'node:fs'
+import { readOrEmpty } from '../../../base/read-file.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { deleteLink, type Link, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
@@ -83,12 +84,8 @@ export async function findNetnsOf(mac: string): Promise<number | null> {
  */
 export function containerIn(fd: number): string | undefined {
   for (const pid of pidsInNetns(`/proc/self/fd/${fd}`)) {
-    try {
-      const [id] = /[0-9a-f]{64}/.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? []
-      if (id !== undefined) return id
-    } catch {
-      // It has ended this moment.
-    }
+    const [id] = /[0-9a-f]{64}/.exec(readOrEmpty(`/proc/${pid}/cgroup`)) ?? [] // it may have just ended
+    if (id !== undefined) return id
   }
   return undefined
 }

@@ -1,7 +1,8 @@
 // The words that run a command beside a task: nsenter(1) and unshare(1), or crun(1) for one that has a
 // root file system of its own.
-import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { parseKeepingNumbers } from '../../../base/exact-json.ts'
+import { isExecutable } from '../../../base/read-file.ts'
 import { launchOf } from '../../../kernel/process/launch.ts'
 import { setprivArguments } from '../../../kernel/process/setpriv.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
@@ -131,14 +132,5 @@ function programOf(program: string, taskPath: string, ownPath: string): string {
 function absolute(program: string, path: string): string | null {
   if (program.includes('/')) return program
   return path.split(':').filter(folder => folder.startsWith('/')).map(folder => `${folder}/${program}`)
-    .find(isProgram) ?? null
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
+    .find(isExecutable) ?? null
 }

@@ -1,8 +1,9 @@
 // Paths as a task sees them: below the root of its file system, which is that of the host or an
 // unpacked one. Links of an unpacked one are followed inside it, never to the host's files.
-import { accessSync, constants, existsSync, lstatSync, readlinkSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readlinkSync } from 'node:fs'
 import { posix } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
+import { isExecutable } from '../../../base/read-file.ts'
 import { isSurelyImage } from '../../../cluster/services/spec/image-names.ts'
 import { isDirectory } from '../../../kernel/directory.ts'
 import { readUntrusted } from './untrusted-files.ts'
@@ -152,13 +153,3 @@ export function hostProgram(name: string): string {
 export const IMAGE_HINT = 'to run an image, omit the "--" before its name or specify --image'
 
 export const isExecutableMode = (mode: number): boolean => (mode & 0o111) !== 0
-
-function isExecutable(path: string | null): boolean {
-  try {
-    if (path === null) return false
-    accessSync(path, constants.X_OK)
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
-}
