@@ -1,7 +1,9 @@
 // IP addresses of either family between text and the octets that rtnetlink carries.
-import { isIPv6, SocketAddress } from 'node:net'
+import { SocketAddress } from 'node:net'
 import { UsageError } from '../base/errors.ts'
-import { formatIpv4, parseCidr, tryIpv4 } from '../base/text.ts'
+import { addressBytes } from '../base/ip-bytes.ts'
+import { isIp } from '../base/ip.ts'
+import { formatIpv4, parseCidr } from '../base/text.ts'
 import { AF_INET, AF_INET6 } from './constants.ts'
 
 export type Family = typeof AF_INET | typeof AF_INET6
@@ -12,13 +14,11 @@ export function familyOf(octets: Uint8Array): Family {
 
 /** "10.0.1.8" or "fe80::42:aff:fe00:108" -> 4 or 16 octets. @throws UsageError */
 export function octetsOfIp(text: string): Buffer {
-  const address = tryIpv4(text)
-  if (address >= 0) return octetsOfIpv4(address)
-  if (isIPv6(text) && !text.includes('%')) return octetsOfIpv6(text)
+  if (isIp(text)) return Buffer.from(addressBytes(text).buffer)
   throw new UsageError(`invalid IP address "${text}": expected an address such as 10.0.1.8 or fe80::1`)
 }
 
-export function octetsOfIpv4(address: number): Buffer {
+function octetsOfIpv4(address: number): Buffer {
   const octets = Buffer.alloc(4)
   octets.writeUInt32BE(address)
   return octets
@@ -43,16 +43,4 @@ export function parseIpPrefix(text: string): { octets: Buffer; prefix: number } 
     throw new UsageError(`invalid address "${text}": expected CIDR notation such as fe80::1/64`)
   }
   return { octets: octetsOfIp(parts[1]), prefix }
-}
-
-/** `text` has the form of an IPv6 address; an IPv4 address may be its tail. */
-function octetsOfIpv6(text: string): Buffer {
-  const hex = text.replace(/[\d.]+\.[\d.]+$/, tail => {
-    const digits = octetsOfIpv4(tryIpv4(tail)).toString('hex')
-    return `${digits.slice(0, 4)}:${digits.slice(4)}`
-  })
-  const [left, right] = hex.split('::').map(side => (side === '' ? [] : side.split(':')))
-  const given = (left?.length ?? 0) + (right?.length ?? 0)
-  const groups = [...(left ?? []), ...Array<string>(8 - given).fill('0'), ...(right ?? [])]
-  return Buffer.from(groups.map(group => group.padStart(4, '0')).join(''), 'hex')
 }

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { systemClock } from '../../base/clock.ts'
 import { ConfigError, LimitError, NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { formatHostPort } from '../../base/ip.ts'
 import { readAtMost } from '../../base/read-stream.ts'
 import { withSeverities } from '../../daemon/diagnostics/doctor/findings.ts'
 import type { Client, Diagnosis } from '../client.ts'
@@ -86,7 +87,7 @@ export async function startUi(options: UiOptions): Promise<{ port: number; close
 }
 
 function listen(server: Server, host: string, port: number): Promise<void> {
-  const where = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+  const where = formatHostPort(host, port)
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => reject(new ConfigError(
       error.code === 'EADDRINUSE' ? `${where} is already in use; specify another port with --listen`
