@@ -1,8 +1,8 @@
 // Assembles the daemon's components, and lists the order in which they start.
-import { readFileSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
+import { ownManifest } from '../base/version.ts'
 import { RpcHandlers } from '../cluster/rpc/handlers.ts'
 import { addressedDevices } from '../kernel/netlink/device.ts'
 import { startMallocTrim } from '../kernel/process/malloc-trim.ts'
@@ -59,7 +59,6 @@ import { UnderlayFollower } from './network/underlay/follower.ts'
 import { hostAddresses } from './network/underlay/host-addresses.ts'
 import { TunnelGso } from './network/underlay/tunnel-gso.ts'
 
-const MANIFEST = new URL('../../package.json', import.meta.url)
 
 export type Daemon = Readonly<{
   control: Control
@@ -104,7 +103,7 @@ export async function startDaemon(config: Config, log: Log, clock: Clock = syste
 export function assemble(initial: Config, log: Log, clock: Clock, machine: Machine,
 ): Omit<Daemon, 'stop'> & { order: Component[] } {
   const { host, state, tunnel } = machine
-  const version = (JSON.parse(readFileSync(MANIFEST, 'utf8')) as { version: string }).version
+  const { version } = ownManifest()
   const changes = new Exclusive()
   const config = { ...initial } // reload() changes this copy
   const plane = new DataPlane({ ...machine, config, log })

@@ -9,7 +9,7 @@ import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { OVERLAY_PREFIXES } from '../exposure/names.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import { GSO_DEVICE } from '../underlay/gso-device.ts'
-import { ACCEPT, COUNTED, device, DROP, field, match, meta, NftTable, otherDevice, PRIORITY_FILTER,
+import { ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, otherDevice, PRIORITY_FILTER,
   PRIORITY_SOURCE_NAT } from './nft-rules.ts'
 
 export const CLUSTER_PORTS_TABLE = new NftTable('inet', 'tapmesh_cluster')
@@ -133,8 +133,4 @@ function addressTests(name: 'saddr' | 'daddr', addresses: readonly string[]): Nf
 
 function port(protocol: 'tcp' | 'udp', name: 'sport' | 'dport', number: number): NftCommand {
   return match('==', field(name, protocol), number)
-}
-
-function goto(target: string): NftCommand {
-  return { goto: { target } }
 }

@@ -82,6 +82,10 @@ export function match(op: string, left: object, right: unknown): NftCommand {
   return { match: { op, left, right } }
 }
 
+export function goto(target: string): NftCommand {
+  return { goto: { target } }
+}
+
 export function meta(key: string): object {
   return { meta: { key } }
 }

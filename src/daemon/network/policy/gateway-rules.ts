@@ -9,7 +9,9 @@ import {
   type AddressSelector, type Direction, DIRECTIONS, type PolicyRule, type PolicySpec, type TaskSelector,
 } from '../../../cluster/policy/spec.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { ACCEPT, COUNTED, device, DROP, field, match, meta, NftTable, PRIORITY_FILTER } from '../host/nft-rules.ts'
+import {
+  ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, PRIORITY_FILTER,
+} from '../host/nft-rules.ts'
 import type { Verdict } from './views.ts'
 
 export const POLICY_TABLE = new NftTable('inet', 'tapmesh_policy')
@@ -181,10 +183,6 @@ function element({ first, last }: Range, format: (value: bigint) => unknown): un
 
 function protocolIn(set: readonly string[]): NftCommand {
   return match('==', meta('l4proto'), { set })
-}
-
-function goto(target: string): NftCommand {
-  return { goto: { target } }
 }
 
 function log(prefix: string, group: keyof typeof LOG_GROUPS): NftCommand {
