@@ -1,6 +1,6 @@
 // Identifiers: tasks have 64 hex digits, as containers do; networks have 25 digits of base 36, as
 // Swarm's objects do.
-import { randomBytes } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { ConflictError, NotFoundError } from './errors.ts'
 
 export const HOSTNAME_DIGITS = 12
@@ -12,6 +12,12 @@ export function makeTaskId(): string {
 export function makeObjectId(): string {
   const digits = BigInt(`0x${randomBytes(17).toString('hex')}`).toString(36)
   return digits.padStart(25, '0').slice(-25)
+}
+
+/** An object ID that follows from the name, so that managers on both sides of a partition choose the same one. */
+export function idFromName(kind: string, name: string): string {
+  const digest = createHash('sha256').update(`${kind} ${name}`).digest('hex')
+  return BigInt(`0x${digest}`).toString(36).padStart(50, '0').slice(-25)
 }
 
 /**

@@ -1,8 +1,8 @@
 // The replicated table of network policies. Only managers write it, and older releases do not replicate it.
-import { createHash } from 'node:crypto'
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { z } from 'zod'
 import { LimitError } from '../../base/errors.ts'
+import { idFromName } from '../../base/ids.ts'
 import type { TableSpec } from '../tables/events.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
 import { type PolicySpec, policySpec } from './spec.ts'
@@ -34,8 +34,7 @@ export const policyRow = z.union([compressedRow, plainRow])
 
 /** Managers that create a policy of the same name during a partition get the same ID. */
 export function policyIdOf(name: string): string {
-  const digest = createHash('sha256').update(`policy ${name}`).digest('hex')
-  return BigInt(`0x${digest}`).toString(36).padStart(50, '0').slice(-25)
+  return idFromName('policy', name)
 }
 
 const sizes = new WeakMap<PolicySpec, number>()

@@ -1,8 +1,8 @@
 // What the shared tables say of secrets and configs: everything but their content, which managers keep
 // and hand to nodes that need it. And how a service says as which files its tasks see them.
-import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
 import { z } from 'zod'
+import { idFromName } from '../../base/ids.ts'
 import type { TableSpec } from '../tables/events.ts'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX, type ContentKind } from './limits.ts'
 
@@ -88,6 +88,5 @@ export function filesOf({ secrets = [], configs = [] }: ContentFiles): PlacedFil
 
 /** Two managers on both sides of a split that create "the same" secret get the same id. */
 export function contentId(kind: ContentKind, contentName: string): string {
-  const digest = createHash('sha256').update(`${kind} ${contentName}`).digest('hex')
-  return BigInt(`0x${digest}`).toString(36).padStart(50, '0').slice(-25)
+  return idFromName(kind, contentName)
 }
