@@ -1,11 +1,12 @@
 // Rewrites services in the layout of feature level 3, so that nodes can return to that release. No task is replaced.
+import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../base/errors.ts'
 import { DOWNGRADE_LEVEL } from '../features/level.ts'
 import { type OuterNeeds, withIdentity } from '../services/identity.ts'
 import { existingRow, serviceOfKey } from '../services/removals.ts'
-import { previousKey, type ServiceRow, type ServiceSpec } from '../services/rows.ts'
+import { previousKey, type ServiceRow, type ServiceSpec, type ServiceTemplate } from '../services/rows.ts'
+import { partsOf } from '../services/shown-spec.ts'
 import { hasSameTasks } from '../services/spec/effect.ts'
-import { templateOf } from '../services/templates.ts'
 import { isLegacy, newerOptions } from './template.ts'
 
 /**
@@ -35,11 +36,19 @@ export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>,
   const changed = new Map(own.map(([key, row]) => [key, obstaclesOf(row).length > 0 ? null : converted(row)]))
   for (const id of new Set([...changed.keys()].map(serviceOfKey))) {
     const [current, previous] = [id, previousKey(id)].map(key => (changed.has(key) ? changed : rows).get(key))
-    if (!current || !previous || templateOf(current) !== templateOf(previous)) continue
-    // The hash leaves out fields in which the two may differ, and a rollback must still replace the tasks.
-    const { task } = previous.spec
-    if (hasSameTasks(current.spec.task, task)) continue
-    changed.set(previousKey(id), { ...previous, spec: { ...previous.spec, task: { ...task, force: task.force + 1 } } })
+    if (!current || !previous || !hasUncountedChange(current.spec.task, previous.spec.task)) continue
+    // Preferably the current version changes: tasks of the previous one may already have its hash.
+    if (changed.has(id)) changed.set(id, withOtherHash(current))
+    else changed.set(previousKey(id), withOtherHash(previous))
   }
   return changed
+}
+
+/** The hash leaves out the parts, so level 3 relies on `force` to distinguish versions in which they differ. */
+function hasUncountedChange(a: ServiceTemplate, b: ServiceTemplate): boolean {
+  return a.force === b.force && !isDeepStrictEqual(partsOf(a), partsOf(b)) && !hasSameTasks(a, b)
+}
+
+function withOtherHash({ spec, ...row }: ServiceRow): ServiceRow {
+  return { ...row, spec: { ...spec, task: { ...spec.task, force: spec.task.force + 1 } } }
 }

@@ -19,7 +19,9 @@ test('services return to level 3 with their tasks, versions and rollback', async
   const [before, shown] = [rows(), services.get('web')]
   t.like(services.setMaxLevel(3), { level: 3, max: 3, warnings: [] })
   t.is(levelInUse(records), 3)
-  t.like(services.get('web'), { version: shown.version, generation: shown.generation, spec: shown.spec })
+  // Level 3 counts a change of the limits in `force`.
+  const spec = { ...shown.spec, task: { ...shown.spec.task, force: 1 } }
+  t.like(services.get('web'), { version: shown.version, generation: shown.generation, spec })
   t.deepEqual(before.map(old => rows().map(row => isCurrent({ template: templateOf(old) }, row))),
     [[true, false], [false, true]])
   t.not(templateOf(rows()[0]!), templateOf(rows()[1]!))
