@@ -43,18 +43,25 @@ function neededLevels(task: ServiceTemplate, needs: OuterNeeds): Map<string, num
 export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | undefined, needs: OuterNeeds,
   level: number): ServiceTemplate {
   const isSame = before !== undefined && hasSameTasks(task, before)
-  const ids = isSame ? [...new Set(idsOf(before))].slice(0, FORMER_IDS_MAX) : []
   if (level >= FEATURES.serviceFields || newerOptions(task).length > 0) {
-    const [id = newTemplateId(task), ...formerIds] = ids
-    const identity = present({ id, formerIds: formerIds.length > 0 ? formerIds : undefined,
-      level: FEATURES.serviceFields, needsCipher: needs.includes('sealing') || undefined })
-    return { ...task, identity }
+    const needsCipher = needs.includes('sealing') || undefined
+    const own = { ...task, identity: { id: newTemplateId(task), level: FEATURES.serviceFields, needsCipher } }
+    return isSame ? withIdsOf(own, before) : own
   }
   // Older nodes would take another spelling for another template.
   if (isSame && isLegacy(before)) return before
   const legacy = legacyTemplate(task, needs, isSame ? undefined : before)
-  return isSame ? { ...legacy, identity: { ...legacy.identity!, formerIds: ids } } : legacy
+  return isSame ? { ...legacy, identity: { ...legacy.identity!, formerIds: inheritedIds(before) } } : legacy
 }
+
+/** A template of level 4 for which the tasks of `earlier` are up to date. */
+export function withIdsOf(task: ServiceTemplate, earlier: ServiceTemplate): ServiceTemplate {
+  const [id, ...others] = inheritedIds(earlier)
+  const { level, needsCipher } = task.identity!
+  return { ...task, identity: present({ id, formerIds: others.length > 0 ? others : undefined, level, needsCipher }) }
+}
+
+const inheritedIds = (task: ServiceTemplate): string[] => [...new Set(idsOf(task))].slice(0, FORMER_IDS_MAX)
 
 /** Starts an iteration if the spec is a job's. @param before the spec that it replaces */
 export function withNextIteration(spec: ServiceSpec, before: ServiceSpec | undefined, wallMs: number): ServiceSpec {

@@ -1,10 +1,10 @@
 // The rows that a command writes for a service. The previous row is what a rollback returns to, so a version that
 // has not run never takes its place.
 import { isDeepStrictEqual } from 'node:util'
-import { requiresPolicy, specRequiringPolicy } from '../../legacy/template.ts'
+import { isLegacy, requiresPolicy, specRequiringPolicy } from '../../legacy/template.ts'
 import type { Write } from '../../tables/events.ts'
 import type { TaskFact } from '../facts.ts'
-import { withNextIteration } from '../identity.ts'
+import { withIdsOf, withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
 import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
 import {
@@ -45,13 +45,20 @@ export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wal
   const current = tables.rows.get(id)!
   if (isJob(current)) return iteration(current, id, spec, wallMs)
   const previous = tables.rows.get(previousKey(id))
-  const next = successor(current, spec, wallMs)
+  const next = successor(current, withEarlierIds(spec, current, previous), wallMs)
   const isSameTasks = next.generation === current.generation
   const spreads = isForced || !isDeepStrictEqual(spec.task.placementPrefs, current.spec.task.placementPrefs)
   const row: ServiceRow = (isSameTasks ? current.spreads : spreads) ? { ...next, spreads: true } : next
   const target = previous === undefined || hasRun(tables, id, wallMs) ? current
     : isSameTasks ? { ...previous, spec: withSettings(previous.spec, current.spec, spec) } : previous
   return { row, writes: [serviceWrite(id, row), previousWrite(id, target)] }
+}
+
+/** An update that returns to the previous template keeps the tasks that still run it, as a rollback does. */
+function withEarlierIds(spec: ServiceSpec, current: ServiceRow, previous: ServiceRow | undefined): ServiceSpec {
+  const { task } = spec
+  if (previous === undefined || isLegacy(task) || hasSameTasks(task, current.spec.task)) return spec
+  return hasSameTasks(task, previous.spec.task) ? { ...spec, task: withIdsOf(task, previous.spec.task) } : spec
 }
 
 /** A new version with the same effect. It keeps the previous row, so that a rollback still undoes the last real change. */

@@ -52,3 +52,11 @@ test('back at level 3, a rollback replaces the tasks of a service that a policy 
   await services.rollback('web')
   t.false(isCurrent(task, row()))
 })
+
+test('deploying the earlier specification after a failed update keeps the tasks that still run it', async t => {
+  const { firstTask, row, services } = await upgraded({ env: ['A=1'] })
+  await services.replace('web', input({ env: ['A=wrong'] }))
+  const failedTask = { template: templateOf(row()) }
+  await services.replace('web', input({ env: ['A=1'] }))
+  t.deepEqual([firstTask, failedTask].map(task => isCurrent(task, row())), [true, false])
+})
