@@ -290,7 +290,9 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   // The default access to the Docker API is removed together with the mount.
   const isDefault = task.dockerApi === 'read-only' && before?.task.dockerApi !== undefined
   const template = { ...task, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
-    dockerApi: dockerApiOf(isDefault ? { mounts: task.mounts } : task) }
+    dockerApi: dockerApiOf(isDefault ? { mounts: task.mounts } : task),
+    // Without an image they have no effect, and neither a row of level 3 nor the API has a place for them.
+    ...task.image === undefined && { entrypoint: undefined, noHealthcheck: undefined } }
   const planned = planPorts(serviceIdOf(name), name, ports, facts)
   if (hasPortOptions(planned) && !hasPortOptions(before?.ports ?? [])) {
     requireLevel({ nodes: [], ...facts }, FEATURES.portOptions,

@@ -60,3 +60,11 @@ test('deploying the earlier specification after a failed update keeps the tasks 
   await services.replace('web', input({ env: ['A=1'] }))
   t.deepEqual([firstTask, failedTask].map(task => isCurrent(task, row())), [true, false])
 })
+
+test('options of an image replace no task of a service that has none', async t => {
+  for (const fields of [{ noHealthcheck: true }, { entrypoint: [] }]) {
+    const { firstTask, row, services } = await upgraded(fields)
+    t.is((await services.replace('web', input(fields))).service.generation, 1)
+    t.true(isCurrent(firstTask, row()))
+  }
+})
