@@ -39,10 +39,3 @@ export function hostNetworkPorts(ports: readonly PortInput[]): PortInput[] {
     { port: `${target}/${protocol}` })
   })
 }
-
-export function hostNetworkWarnings({ ports, rollback, task, update }: ServiceSpec): string[] {
-  const overlaps = task.hostNetwork === true && ports.length > 0 && [update, rollback].some(({ order }) =>
-    order === 'start-first')
-  return !overlaps ? [] : ['with the order start-first, a new task on the host network starts while the old one still '
-    + 'listens on its ports; use stop-first unless the program sets SO_REUSEPORT']
-}

@@ -8,7 +8,6 @@ import * as changes from '../../../cluster/services/rollout/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
 import { noLogsError } from '../../../cluster/services/spec/log-options.ts'
-import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rollout/rebalance.ts'
 import {
   previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
@@ -20,39 +19,32 @@ import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { PinnedImage } from '../../runtime/images/images.ts'
-import { checkElsewhere, unservedAddresses } from '../../network/ingress/host-ports.ts'
+import { checkElsewhere } from '../../network/ingress/host-ports.ts'
 import type { IngressPorts } from '../../network/ingress/ports.ts'
 import {
-  clusterLevels, contentFacts, nodeFacts, portConflictsOf, requireFeature, serviceFacts, serviceTables,
+  clusterLevels, contentFacts, portConflictsOf, requireFeature, serviceFacts, serviceTables,
 } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
-import { hostGatewayWarnings } from '../../runtime/tasks/host-gateway.ts'
-import { lostAddressWarnings } from './client-addresses.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
-import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { featureLevelView, setMaxLevel } from './feature-level.ts'
-import { hostNetworkWarnings } from './host-network.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { LostChanges } from './lost-changes.ts'
 import { makeServiceName } from './names.ts'
 import {
   changeService, type ForcibleInput, planService, restoreService, type PlanFacts, type ServiceImage,
 } from './plan.ts'
-import { lackOfRoom } from './room.ts'
-import {
-  awayNodes, awayTasks, type NamedService, namedServices, serviceTaskViews, serviceView,
-} from './show.ts'
+import { type NamedService, namedServices, serviceTaskViews, serviceView } from './show.ts'
 import { checkLength } from './size.ts'
 import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
 import { findService, listTasks, type ListedTask } from './task-list.ts'
-import { unusedHealth } from './unused-health.ts'
 import type {
   AcceptedService, ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
   ServiceProblem, ServiceRebalanced, ServicesCheck, ServiceTaskView, ServiceView,
 } from './views.ts'
+import { deferredChanges, deferredStarts, unusedHealth, warningsOf } from './warnings.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
   state: Readonly<{ link: ClusterLink | null }>
@@ -141,10 +133,8 @@ export class Services {
     const id = serviceIdOf(name)
     this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
     this.#parts.log.info({ service: name, id }, 'service created')
-    const pending = spec.mode === 'replicated' ? [] : awayNodes(link.records, spec)
-      .map(node => `${node} is down: its ${name} task will start when the node returns`)
-    return { service: this.get(id), pending: [...note, ...pending, ...warningsOf(link, spec)],
-      ...missing === null ? {} : { missing }, ...pinned && { pinned } }
+    const pending = [...note, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
+    return { service: this.get(id), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
   }
 
   /** Why these services could not be written. It changes nothing. */
@@ -155,7 +145,7 @@ export class Services {
       this.#checkLength(spec.name, encodeService(withPolicyMarks(firstVersion(spec, this.#clock.wallMs()), link.records)))
       this.#checkPorts(spec, before)
       if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
-      return warningsOf(link, spec, before)
+      return warningsOf(link.records, spec, before)
     }, accept)
   }
 
@@ -218,7 +208,7 @@ export class Services {
       this.#write(link, changes.renewal(serviceTables(link.records), service.id, spec, this.#clock.wallMs()))
     }
     return { service: this.get(service.id), ...pinned && { pinned },
-      pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec, service.spec)] }
+      pending: [...note, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
   }
 
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
@@ -236,7 +226,7 @@ export class Services {
     link.checkDisk()
     this.#write(link, next)
     this.#tell(service, next.row, 'service rolled back')
-    return { service: this.get(service.id), pending: pendingOf(link, service) }
+    return { service: this.get(service.id), pending: deferredChanges(link.records, service) }
   }
 
   /** Move the fewest tasks that spread it evenly. @throws ConflictError when its tasks cannot move */
@@ -259,7 +249,7 @@ export class Services {
     const link = this.#managing('remove services')
     const service = this.#find(which)
     checkVersion(service, version)
-    const pending = pendingOf(link, service)
+    const pending = deferredChanges(link.records, service)
     const { id, name } = service
     link.write([...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
       ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []])
@@ -439,16 +429,4 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
     const added = parts.filter(part => !known.has(portLabel(part)))
     return added.length === parts.length ? port : added
   })
-}
-
-function warningsOf({ records }: ClusterLink, spec: ServiceSpec, before?: ServiceSpec): string[] {
-  return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
-    ...lostAddressWarnings(spec, before, records.networks), ...hostGatewayWarnings(spec, records.networks),
-    ...mountWarnings(spec.task.mounts), ...hostNetworkWarnings(spec),
-    ...closedPortWarnings(records, spec), ...nameServerWarnings(records, spec)]
-}
-
-function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
-  return awayTasks(records, id).map(({ node, slots }) => `${node} is down: its tasks of ${name} `
-    + `(${slots.map(slot => `${name}.${slot}`).join(', ')}) will be reconciled when the node returns`)
 }

@@ -3,7 +3,6 @@ import { parsePrefix } from '../../../base/ip.ts'
 import { compareText } from '../../../base/text.ts'
 import { ipv6CidrOf, type Subnets } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
-import { fits } from '../../../cluster/services/spec/constraints.ts'
 import { withDigest } from '../../../cluster/services/spec/image-names.ts'
 import { decide } from '../../../cluster/services/placement/decide.ts'
 import type { NodeFact, TaskFact } from '../../../cluster/services/facts.ts'
@@ -119,21 +118,6 @@ export type Plans = ReturnType<typeof decide>
 export function clusterPlans(records: ClusterRecords): Plans {
   const { rollouts, services } = records.facts
   return decide({ nodes: nodeFacts(records), rollouts, services: [...services.values()], tasks: taskFacts(records) })
-}
-
-/** Nodes that are down and have tasks of the service that would have to change. */
-export function awayTasks(records: ClusterRecords, serviceId: string): { node: string
-  slots: string[] }[] {
-  const tasks = tasksOf(records, serviceId).filter(task => task.isHidden && isLive(task))
-  return [...Map.groupBy(tasks, task => task.node)].map(([node, own]) => ({
-    node: records.nodes.get(node)?.name ?? node, slots: own.map(({ slot }) => slot).sort(),
-  }))
-}
-
-/** Nodes that a global service is for, and that are down. */
-export function awayNodes(records: ClusterRecords, spec: ServiceSpec): string[] {
-  return nodeFacts(records).filter(node => !node.isAlive && node.availability === 'active'
-    && fits(spec.task, node)).map(({ name }) => name).sort()
 }
 
 function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {

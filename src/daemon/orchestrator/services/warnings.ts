@@ -1,0 +1,78 @@
+// What a user should know about a service that was accepted.
+import { octetsText } from '../../../base/text.ts'
+import type { NodeFact } from '../../../cluster/services/facts.ts'
+import { isChecked, type ServiceSpec } from '../../../cluster/services/rows.ts'
+import { isLive } from '../../../cluster/services/slots.ts'
+import { fits } from '../../../cluster/services/spec/constraints.ts'
+import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
+import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
+import { unservedAddresses } from '../../network/ingress/host-ports.ts'
+import { hostGatewayWarnings } from '../../runtime/tasks/host-gateway.ts'
+import { nodeFacts } from '../../store/records/facts.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
+import { lostAddressWarnings } from './client-addresses.ts'
+import type { NamedService } from './show.ts'
+
+export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: ServiceSpec): string[] {
+  return [
+    ...lackOfRoom(spec, nodeFacts(records)),
+    ...unservedAddresses(records, spec.ports),
+    ...lostAddressWarnings(spec, before, records.networks),
+    ...hostGatewayWarnings(spec, records.networks),
+    ...mountWarnings(spec.task.mounts),
+    ...hostNetworkWarnings(spec),
+    ...closedPortWarnings(records, spec),
+    ...nameServerWarnings(records, spec),
+  ]
+}
+
+/** The nodes that are down, and that a new global service is for. */
+export function deferredStarts(records: ClusterRecords, { mode, name, task }: ServiceSpec): string[] {
+  if (mode === 'replicated') return []
+  const away = nodeFacts(records).filter(node => !node.isAlive && node.availability === 'active' && fits(task, node))
+  return away.map(node => node.name).sort()
+    .map(node => `${node} is down: its ${name} task will start when the node returns`)
+}
+
+/** The nodes that are down, and have tasks that a change of the service does not reach. */
+export function deferredChanges({ facts, nodes }: ClusterRecords, { id, name }: NamedService): string[] {
+  const away = [...facts.tasksOf(id).values()].filter(task => task.isHidden && isLive(task))
+  return [...Map.groupBy(away, task => task.node)].map(([node, tasks]) => {
+    const names = tasks.map(({ slot }) => `${name}.${slot}`).sort().join(', ')
+    return `${nodes.get(node)?.name ?? node} is down: its tasks of ${name} (${names}) will be reconciled when the node `
+      + 'returns'
+  })
+}
+
+/**
+ * Health options that would change the check of an image that has none. Docker accepts them, so they are no error.
+ * @param lacksCheck whether the image of the service is known to have no health check
+ */
+export async function unusedHealth({ task }: ServiceSpec, lacksCheck: () => Promise<boolean>): Promise<string[]> {
+  const { health, imageName, noHealthcheck } = task
+  if (imageName === undefined || health === undefined || isChecked(health)) return []
+  // A start period also is the time that tasks without a check have to listen.
+  if (Object.keys(givenHealth(health)).every(key => key === 'startPeriodMs')) return []
+  if (noHealthcheck !== true && !await lacksCheck()) return []
+  return [`the health options have no effect: image ${imageName} has no health check; add --health-cmd`]
+}
+
+/** The reservations that no suitable node could meet, even without other tasks. */
+function lackOfRoom({ name, task }: ServiceSpec, nodes: readonly NodeFact[]): string[] {
+  const fitting = nodes.filter(node => node.availability === 'active' && fits(task, node))
+  const most = (of: 'memoryOctets' | 'nanoCpus') => Math.max(0, ...fitting.map(node => node.resources?.[of] ?? 0))
+  const { reserveMemoryOctets: octets = 0, reserveNanoCpus: nanoCpus = 0 } = task.resources ?? {}
+  const lacks = [
+    ...octets > most('memoryOctets') ? [`${octetsText(octets)} of memory`] : [],
+    ...nanoCpus > most('nanoCpus') ? [`${nanoCpus / 1e9} CPUs`] : [],
+  ]
+  return lacks.map(what => `no node has ${what} available: tasks of ${name} stay pending until one does`)
+}
+
+function hostNetworkWarnings({ ports, rollback, task, update }: ServiceSpec): string[] {
+  const overlaps = task.hostNetwork === true && ports.length > 0
+    && [update, rollback].some(({ order }) => order === 'start-first')
+  return !overlaps ? [] : ['with the order start-first, a new task on the host network starts while the old one still '
+    + 'listens on its ports; use stop-first unless the program sets SO_REUSEPORT']
+}
