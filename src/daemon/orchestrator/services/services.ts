@@ -62,6 +62,15 @@ type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
   flowsTo: (task: string) => number
 }>
 
+type WantedImage = Readonly<{
+  /** Undefined: the request names none. */
+  name: string | undefined
+  /** What the name resolved to for an earlier service of the same deploy. */
+  known: PinnedImage | undefined
+  /** The word that was taken for an image because no node has such a program. */
+  program?: string | undefined
+}>
+
 export class Services {
   readonly #parts: Parts
   readonly #clock: Clock
@@ -89,10 +98,8 @@ export class Services {
 
   /** As they are stored. After an update that changed nothing, `previous` is the current one, as in Docker. */
   specsOf(which: string): { current: ServiceSpec; previous: ServiceSpec | undefined } {
-    const { records } = this.#needed()
-    const { id, spec } = findService(records, which)
-    const isRenewal = records.services.get(id)?.isRenewal === true
-    return { current: spec, previous: isRenewal ? spec : records.services.get(previousKey(id))?.spec }
+    const { id, isRenewal, spec } = this.#find(which)
+    return { current: spec, previous: isRenewal ? spec : this.#needed().records.services.get(previousKey(id))?.spec }
   }
 
   /** By slot, the newest of each first. */
@@ -122,18 +129,15 @@ export class Services {
     // All else is looked at before an image is pulled, which may take long.
     const planned = planService(name, { ...input, ...said, image: provisional(said.image) }, facts())
     const missing = said.image === undefined ? await this.#missingProgram(planned) : null
-    this.#checkPorts(planned)
-    const pinned = await this.#pin(said.image, known)
-    const { image, note } = imageOf(pinned, input.image === undefined ? said.image : undefined)
-    note.push(...await this.#unusedHealth(planned, image))
-    if (usesIngress(planned)) await this.#parts.makeIngress()
+    const program = input.image === undefined ? said.image : undefined
+    const { image, notes, pinned } = await this.#prepare(planned, { name: said.image, known, program })
     // No await from here on: the plan must still hold when it is written.
     const spec = planService(name, { ...input, ...said, image }, facts())
     const link = this.#needed()
     const id = serviceIdOf(name)
     this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
     this.#parts.log.info({ service: name, id }, 'service created')
-    const pending = [...note, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
+    const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
     return { service: this.get(id), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
   }
 
@@ -178,16 +182,11 @@ export class Services {
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('update services'))
-    this.#managing('update services')
-    const base = this.#find(which)
+    const base = findService(this.#managing('update services').records, which)
     checkVersion(base, version)
     const first = planned(base, provisional(name), facts())
     if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
-    this.#checkPorts(first, base.spec)
-    const pinned = await this.#pin(name, known)
-    const { image, note } = imageOf(pinned, undefined, base.spec)
-    note.push(...await this.#unusedHealth(first, image))
-    if (usesIngress(first)) await this.#parts.makeIngress()
+    const { image, notes, pinned } = await this.#prepare(first, { name, known }, base.spec)
     // No await from here on.
     const link = this.#needed()
     const service = namedServices(link.records).find(({ id }) => id === base.id)
@@ -208,7 +207,7 @@ export class Services {
       this.#write(link, changes.renewal(serviceTables(link.records), service.id, spec, this.#clock.wallMs()))
     }
     return { service: this.get(service.id), ...pinned && { pinned },
-      pending: [...note, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
+      pending: [...notes, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
   }
 
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
@@ -321,15 +320,19 @@ export class Services {
     return isProgram ? { command, image: undefined } : { command: args, image: first }
   }
 
-  /** @param known the result for an earlier service of the same deploy */
-  async #pin(name: string | undefined, known: PinnedImage | undefined): Promise<PinnedImage | undefined> {
-    if (known === undefined) return name === undefined ? undefined : this.#parts.pinImage(name)
-    if (name !== undefined && known.name === withTag(name)) return known
-    throw new UsageError(`"pinned" describes image ${known.name}, which the service does not use; omit it`)
-  }
-
-  #unusedHealth(spec: ServiceSpec, pinned: ServiceImage | undefined): Promise<string[]> {
-    return unusedHealth(spec, () => this.#parts.lacksHealthcheck(pinned?.reference ?? spec.task.image!))
+  /** What must precede the write of a plan: its ports are free, its image is pinned, and the ingress network exists. */
+  async #prepare(plan: ServiceSpec, wanted: WantedImage, before?: ServiceSpec) {
+    const { lacksHealthcheck, makeIngress, pinImage } = this.#parts
+    const { known, name, program } = wanted
+    this.#checkPorts(plan, before)
+    if (known !== undefined && (name === undefined || known.name !== withTag(name))) {
+      throw new UsageError(`"pinned" describes image ${known.name}, which the service does not use; omit it`)
+    }
+    const pinned = name === undefined ? undefined : known ?? await pinImage(name)
+    const { image, notes } = imageOf(pinned, program, before)
+    notes.push(...await unusedHealth(plan, () => lacksHealthcheck(image?.reference ?? plan.task.image!)))
+    if (plan.ports.length > 0 && plan.task.hostNetwork !== true) await makeIngress()
+    return { image, notes, pinned }
   }
 
   /** @throws ConflictError when a program of a node has one of the ports that `before` did not publish */
@@ -387,7 +390,7 @@ export class Services {
   }
 
   #find(which: string): NamedService {
-    return findNamed('service', namedServices(this.#needed().records), which)
+    return findService(this.#needed().records, which)
   }
 
   #tell({ id, name }: NamedService, { version, generation }: ServiceRow, what: string): void {
@@ -397,19 +400,18 @@ export class Services {
 
 /**
  * The image as all nodes are to have it, with a warning if no registry knows it.
- * @param program the word that was taken for an image because no node has such a program
  * @param before keeps its digest if it has the same image name and the registry does not answer
  */
 function imageOf(image: PinnedImage | undefined, program: string | undefined, before?: ServiceSpec,
-): { image: ServiceImage | undefined; note: string[] } {
-  if (image === undefined || image.fault === null) return { image, note: [] }
+): { image: ServiceImage | undefined; notes: string[] } {
+  if (image === undefined || image.fault === null) return { image, notes: [] }
   const { fault, name } = image
   const recorded = before?.task.imageName === name ? before.task.image : undefined
   if (recorded?.includes('@') === true) {
-    return { image: { name, reference: recorded }, note: [`image ${name} could not be accessed on `
+    return { image: { name, reference: recorded }, notes: [`image ${name} could not be accessed on `
       + `a registry${fault === '' ? '' : ` (${fault})`}. The service keeps its recorded digest`] }
   }
-  return { image, note: [(program === undefined ? '' : `executable "${program}" not found on any node, and `)
+  return { image, notes: [(program === undefined ? '' : `executable "${program}" not found on any node, and `)
     + `image ${name} could not be accessed on a registry to record its digest`
     + ` (${fault === '' ? 'not found' : fault}). Each node will access it independently, possibly leading to different `
     + 'nodes running different versions of the image'] }
@@ -419,8 +421,6 @@ function imageOf(image: PinnedImage | undefined, program: string | undefined, be
 function provisional(name: string | undefined): ServiceImage | undefined {
   return name === undefined ? undefined : { name: withTag(name), reference: name }
 }
-
-const usesIngress = ({ ports, task }: ServiceSpec): boolean => ports.length > 0 && task.hostNetwork !== true
 
 function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
   const known = new Set(perFamily(before?.ports ?? []).map(portLabel))

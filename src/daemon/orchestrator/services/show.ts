@@ -26,9 +26,7 @@ export type NamedService = ServiceRow & Readonly<{ id: string; name: string }>
 
 /** All services by name, without their previous specs. */
 export function namedServices(records: ClusterRecords): NamedService[] {
-  return existingServices(records.services)
-    .map(([id, { spec, version, generation, spreads, createdAt, updatedAt, lineage }]) =>
-      ({ id, name: spec.name, spec, version, generation, spreads, createdAt, updatedAt, lineage }))
+  return existingServices(records.services).map(([id, row]) => ({ ...row, id, name: row.spec.name }))
     .sort((a, b) => compareText(a.name, b.name))
 }
 
