@@ -4,21 +4,20 @@ import { compareText } from '../../../base/text.ts'
 import { ipv6CidrOf, type Subnets } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { withDigest } from '../../../cluster/services/spec/image-names.ts'
-import { decide } from '../../../cluster/services/placement/decide.ts'
-import type { NodeFact, TaskFact } from '../../../cluster/services/facts.ts'
-import { isJob, iterationOf } from '../../../cluster/services/jobs.ts'
+import { decide, deciderOf } from '../../../cluster/services/placement/decide.ts'
+import type { ClusterFacts, TaskFact } from '../../../cluster/services/facts.ts'
+import { isJob, iterationOf, type Outcomes } from '../../../cluster/services/jobs.ts'
 import { existingServices } from '../../../cluster/services/removals.ts'
 import {
   leaseKey, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
 } from '../../../cluster/services/rows.ts'
 import { basicTaskOf, shownSpec } from '../../../cluster/services/shown-spec.ts'
-import type { SlotPlan } from '../../../cluster/services/placement/slot-plans.ts'
-import { isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
+import type { ServiceSlots, SlotPlan } from '../../../cluster/services/placement/slot-plans.ts'
+import { compareSlots, isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
 import { nodeFacts, taskFacts } from '../../store/records/facts.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { lostKey } from '../../store/records/shapes.ts'
-import { jobSlots, jobStatus } from './job-status.ts'
 import type { ServiceTaskView, ServiceUpdateView, ServiceView } from './views.ts'
 
 /** A service with the id that its row stands under. */
@@ -66,11 +65,10 @@ function lostChangeOf(records: ClusterRecords, { createdAt, id }: NamedService):
  */
 export function serviceTaskViews(records: ClusterRecords, service: NamedService,
   allPlans = () => clusterPlans(records)): ServiceTaskView[] {
-  const nodes = nodeFacts(records)
-  const plans = plansOf(records, service, allPlans)
-  const waiting = plans
-    .filter(plan => plan.isVacant && plan.delayMs !== null)
-    .map(plan => waitingView(service, plan))
+  const needsNode = (plan: SlotPlan): boolean => plan.isVacant && plan.delayMs !== null
+  const alone = slotsAlone(records.facts, service.id).ordered
+  const plans = alone.some(needsNode) ? allPlans().get(service.id)! : alone
+  const waiting = plans.filter(needsNode).map(plan => waitingView(service, plan))
   if (isJob(service)) {
     return [...jobTaskViews(records, service), ...waiting].map(task => ({ ...task, iteration: iterationOf(task) }))
       .sort((a, b) => (a.slot === b.slot ? b.generation - a.generation : 0) || bySlotAndAge(a, b))
@@ -79,13 +77,12 @@ export function serviceTaskViews(records: ClusterRecords, service: NamedService,
   const unwanted = new Set(plans.filter(plan => !plan.isWanted).map(plan => plan.slot))
   const shown = tasksOf(records, service.id)
     .filter(task => isLive(task) || !unwanted.has(task.slot))
-    .map(task => taskView(service, task, nodes, records))
+    .map(task => taskView(service, task, records))
   return [...shown, ...waiting].sort(bySlotAndAge)
 }
 
 /** The tasks of a job, and an entry for each finished slot whose task was removed with its node. */
 function jobTaskViews(records: ClusterRecords, service: NamedService): ServiceTaskView[] {
-  const nodes = nodeFacts(records)
   const { outcomes, plans } = jobSlots(records.facts, service.id)
   // The generation of a task from a lost update, or from an earlier job of this name, must not pass for the current one.
   const tasks = tasksOf(records, service.id).flatMap(task => isCurrent(task, service) ? task
@@ -99,15 +96,38 @@ function jobTaskViews(records: ClusterRecords, service: NamedService): ServiceTa
     return state === undefined || hasTask ? [] : [{ ...waitingView(service, plan), state, desired: 'shutdown',
       ...state === 'complete' ? { exitCode: 0 } : { error: 'task failed on a node that has been removed' } }]
   })
-  return [...tasks.map(task => taskView(service, task, nodes, records)), ...withoutTask]
+  return [...tasks.map(task => taskView(service, task, records)), ...withoutTask]
 }
 
-/** What all nodes find out from the rows as they are now. Other services matter only to a slot that needs a node. */
-function plansOf(records: ClusterRecords, { id }: NamedService, allPlans: () => Plans): readonly SlotPlan[] {
-  const { rollouts, services } = records.facts
-  const nodes = nodeFacts(records)
-  const alone = decide({ nodes, rollouts, services: [services.get(id)!], tasks: tasksOf(records, id) }).get(id)!
-  return !alone.some(plan => plan.isVacant && plan.delayMs !== null) ? alone : allPlans().get(id)!
+/** The slots that count, and the outcomes of those that have finished. */
+function jobSlots(facts: ClusterFacts, id: string): { plans: SlotPlan[]; outcomes: Outcomes } {
+  const service = facts.services.get(id)!
+  const { job, ordered } = slotsAlone(facts, id)
+  const { outcomes } = job!
+  // A node counts for a global job if it has run it, or can run it now.
+  const plans = ordered.filter(({ holder, isWanted, slot }) => service.spec.mode === 'replicated' ? isWanted
+    : outcomes.has(slot) || (isWanted && (holder !== null || facts.nodes.get(slot)!.availability === 'active')))
+  return { plans, outcomes }
+}
+
+/** `wanted` leaves out the slots that wait for their turn, so a job that proceeds normally lacks no task. */
+function jobStatus(facts: ClusterFacts, id: string): Pick<ServiceView, 'completed' | 'job' | 'running' | 'wanted'> {
+  const service = facts.services.get(id)!
+  const { maxConcurrent = Infinity, startedAt } = service.spec.task.job!
+  const { outcomes, plans } = jobSlots(facts, id)
+  const { complete = [], failed = [], open = [] } = Object.groupBy(plans, ({ slot }) => outcomes.get(slot) ?? 'open')
+  return {
+    running: plans.filter(({ holder }) => holder?.state === 'running').length,
+    wanted: complete.length + failed.length + Math.min(open.length, maxConcurrent),
+    completed: complete.length,
+    job: { iteration: iterationOf(service), startedAt: moment(startedAt), total: plans.length, failed: failed.length },
+  }
+}
+
+/** The plans of a service as if it were the only one. Other services matter only to a slot that needs a node. */
+function slotsAlone({ nodes, rollouts, services, tasksOf }: ClusterFacts, id: string): ServiceSlots {
+  return deciderOf({ nodes: [...nodes.values()], rollouts, services: [services.get(id)!],
+    tasks: [...tasksOf(id).values()] }).slotsOf(id)!
 }
 
 /** By service id. */
@@ -122,22 +142,24 @@ function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {
   return [...records.facts.tasksOf(serviceId).values()]
 }
 
-function taskView(service: NamedService, task: TaskFact, nodes: readonly NodeFact[],
-  records: ClusterRecords): ServiceTaskView {
+function taskView(service: NamedService, task: TaskFact, records: ClusterRecords): ServiceTaskView {
   const { id, slot, generation, state, error, exitCode, container, isHidden } = task
-  const node = nodes.find(one => one.id === task.node)
+  const isActive = isLive(task) && !isHidden
+  // A task of a generation that is no longer stored is shown with the current one.
+  const previous = records.services.get(previousKey(service.id))
+  const { spec } = generation !== service.generation && previous?.generation === generation ? previous : service
   return {
     id, slot, generation, state, error, exitCode, container,
     service: service.id,
     name: `${service.name}.${slot}`,
-    node: { id: task.node, name: node?.name ?? task.node },
-    ...commandOf(service, generation, records),
+    node: { id: task.node, name: records.facts.nodes.get(task.node)?.name ?? task.node },
+    ...commandIn(spec),
     // What a node that is down should do has been given to another one, and what has ended is over.
-    desired: isHidden || !isLive(task) ? 'shutdown' : task.desired,
+    desired: isActive ? task.desired : 'shutdown',
     createdAt: moment(task.createdAt),
     stateAt: moment(task.stateAt),
-    ports: isLive(task) && !isHidden ? service.spec.ports.filter(port => port.mode === 'host') : [],
-    addresses: isLive(task) && !isHidden ? addressesOf(service, task, records) : [],
+    ports: isActive ? service.spec.ports.filter(port => port.mode === 'host') : [],
+    addresses: isActive ? addressesOf(service, task, records) : [],
     isAway: isHidden,
     flows: null,
   }
@@ -164,14 +186,6 @@ function waitingView(service: NamedService, plan: SlotPlan): ServiceTaskView {
     exitCode: null, container: null, createdAt: since, stateAt: since, ports: [], addresses: [], isAway: false,
     flows: null,
   }
-}
-
-/** Of the generation that the task is of; of one that is forgotten, what stands now. */
-function commandOf({ id, spec, generation }: NamedService, of: number,
-  records: ClusterRecords): ReturnType<typeof commandIn> {
-  const previous = records.services.get(previousKey(id))
-  const row = of !== generation && previous?.generation === of ? previous : { spec }
-  return commandIn(row.spec)
 }
 
 function commandIn({ task }: ServiceSpec): Pick<ServiceTaskView, 'command' | 'image'> {
@@ -210,7 +224,7 @@ function moment(wallMs: number): string {
 }
 
 function bySlotAndAge(a: ServiceTaskView, b: ServiceTaskView): number {
-  return Number(a.slot) - Number(b.slot) || compareText(a.slot, b.slot)
+  return compareSlots(a.slot, b.slot)
     || Number(b.state === 'pending') - Number(a.state === 'pending')
     || compareText(b.createdAt, a.createdAt) || compareText(b.id, a.id)
 }
