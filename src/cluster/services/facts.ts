@@ -4,8 +4,7 @@ import { type Watched, WatchedMap } from '../../base/watched-map.ts'
 import type { Contact } from '../mesh/contact.ts'
 import type { HostResources } from './spec/resources.ts'
 import {
-  ENDED_STATES, type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceSpec,
-  type ServiceTaskRow,
+  ENDED_STATES, type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceTaskRow,
 } from './rows.ts'
 
 export type NodeFact = Readonly<{
@@ -29,14 +28,7 @@ export type NodeFact = Readonly<{
 
 export type NetworkFact = Readonly<{ id: string; name: string }>
 
-export type ServiceFact = Readonly<{
-  id: string
-  spec: ServiceSpec
-  version: number
-  generation: number
-  /** The update to this generation spreads the tasks over the nodes again. */
-  spreads?: true | undefined
-}>
+export type ServiceFact = Readonly<Pick<ServiceRow, 'generation' | 'spec' | 'spreads' | 'version'> & { id: string }>
 
 export type TaskFact = ServiceTaskRow & Readonly<{
   /** 25 digits */

@@ -1,6 +1,7 @@
 // Converts a service to and from its row. From feature level 4, the row has the specification as it is, under the key
 // `service`. Older nodes look for `spec`, so they cannot mistake such a row for a service without its options.
 import { z } from 'zod'
+import { LimitError } from '../../base/errors.ts'
 import { legacySpec, legacySpecOf } from '../legacy/service-layout.ts'
 import { isLegacy } from '../legacy/template.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
@@ -41,6 +42,13 @@ export function encodeService(row: ServiceRow): Uint8Array {
   if (value.length <= VALUE_OCTETS_MAX) return value
   const bare = new TextEncoder().encode(JSON.stringify(stored))
   return bare.length <= VALUE_OCTETS_MAX || value.length > LARGE_VALUE_OCTETS_MAX ? bare : value
+}
+
+/** @param value the row of the service @throws LimitError */
+export function checkLength(name: string, { length }: Uint8Array): void {
+  if (length <= LARGE_VALUE_OCTETS_MAX) return
+  throw new LimitError(`service "${name}" is too large (${length} bytes, limit ${LARGE_VALUE_OCTETS_MAX}); `
+    + 'shorten its command, environment or labels, or move data into a config', { service: name })
 }
 
 /** The specification as every node will decode it, or why none can. */

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { isLegacy, legacyIds } from '../legacy/template.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
-import { ENDED_STATES, type RolloutRow, type ServiceTemplate } from './rows.ts'
+import type { RolloutRow, ServiceTemplate } from './rows.ts'
 import { effectOf } from './spec/effect.ts'
 
 /** The ID of a template whose tasks differ from those before. Two managers that make the same change agree on it. */
@@ -18,19 +18,6 @@ export function idsOf(task: ServiceTemplate): string[] {
 
 export function templateOf({ spec: { task } }: Pick<ServiceFact, 'spec'>): string {
   return task.identity?.id ?? legacyIds(task)[0]!
-}
-
-/**
- * On how many ports tasks of a service listen, null when nothing is known: those tell it that are what is
- * wanted now, and first of them those that live. Not all may do the same: the fewest count.
- */
-export function listensBefore(service: Pick<ServiceFact, 'id' | 'spec'>, tasks: readonly TaskFact[],
-): number | null {
-  const known = tasks.filter(task => task.service === service.id && task.listens !== undefined)
-  const current = known.filter(task => isCurrent(task, service))
-  const live = current.filter(task => !ENDED_STATES.includes(task.state))
-  const told = [live, current, known].find(tasks => tasks.length > 0)
-  return told === undefined ? null : Math.min(...told.map(task => task.listens!))
 }
 
 export function isCurrent(task: Pick<TaskFact, 'template'>,

@@ -3,7 +3,7 @@ import type { SlotState } from './claims.ts'
 import type { ServiceFact, TaskFact } from '../facts.ts'
 import type { JobSlots } from './job-slots.ts'
 import { compareSlots, isLive } from '../slots.ts'
-import { listensBefore } from '../templates.ts'
+import { isCurrent } from '../templates.ts'
 
 export type NextTask = Readonly<{
   /** Another task is to be started in it, if there is a node for it and `delayMs` says when. */
@@ -66,7 +66,7 @@ export class ServiceSlots {
   /** The slots whose holder has an earlier template. */
   readonly old = new Set<Slot>()
   #ordered: Slot[] | null = null
-  /** One task of each kind that listensBefore() distinguishes, and how many there are. */
+  /** One task of each kind that `listens` distinguishes, and how many there are. */
   readonly #listeners = new Map<string, { task: TaskFact; count: number }>()
 
   constructor(id: string) {
@@ -77,9 +77,15 @@ export class ServiceSlots {
     return this.#ordered ??= [...this.slots.values()].sort((a, b) => compareSlots(a.slot, b.slot))
   }
 
-  /** See listensBefore(). */
+  /**
+   * On how many ports the tasks listen; null: unknown. Current tasks count before earlier ones, and live tasks before
+   * ended ones. If they differ, the fewest count.
+   */
   get listens(): number | null {
-    return listensBefore(this.service!, [...this.#listeners.values()].map(({ task }) => task))
+    const known = [...this.#listeners.values()].map(({ task }) => task)
+    const current = known.filter(task => isCurrent(task, this.service!))
+    const tasks = [current.filter(isLive), current, known].find(some => some.length > 0)
+    return tasks === undefined ? null : Math.min(...tasks.map(task => task.listens!))
   }
 
   add(name: string): Slot {

@@ -80,7 +80,8 @@ export class PortClaims<T extends HostPort> {
   }
 }
 
-function numberKey({ protocol, published }: HostPort): string {
+/** "8080/tcp" */
+export function numberKey({ protocol, published }: HostPort): string {
   return `${published}/${protocol}`
 }
 

@@ -4,14 +4,13 @@ import { clusterLevel, type DOWNGRADE_LEVEL, levelOf } from '../../../cluster/fe
 import { downgradedRows } from '../../../cluster/legacy/downgrade.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import { previousKey, serviceIdOf, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
-import { encodeService } from '../../../cluster/services/service-codec.ts'
+import { checkLength, encodeService } from '../../../cluster/services/service-codec.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { clusterLevels } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { settingsWrite } from '../membership/settings.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
 import { outerNeeds, type PlanFacts } from './plan.ts'
-import { checkLength } from './size.ts'
 
 export function featureLevelView({ records }: ClusterLink, warnings: string[] = []): FeatureLevelView {
   const cluster = clusterLevels(records)

@@ -22,7 +22,7 @@ import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/spec
 import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
 import { checkPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import {
-  canCoexist, type HostPort, PortClaims, type PortConflict, portLabel,
+  canCoexist, type HostPort, numberKey, PortClaims, type PortConflict, portLabel,
 } from '../../../cluster/services/spec/port-claims.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/spec/port-ranges.ts'
 import { changeResources } from '../../../cluster/services/spec/resources.ts'
@@ -30,7 +30,7 @@ import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
   serviceIdOf, type ServiceSpec, type ServiceTemplate, storedTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
-import { decodedSpec } from '../../../cluster/services/service-codec.ts'
+import { checkLength, decodedSpec } from '../../../cluster/services/service-codec.ts'
 import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceOptions } from '../../../cluster/services/spec/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/spec/task-template.ts'
@@ -46,7 +46,6 @@ import {
 import { checkJob, plannedJob, restartOf } from './job-plan.ts'
 import { hostNetworkEdits, hostNetworkPorts } from './host-network.ts'
 import { afterRemoval, withAddedPorts, withFamilies } from './port-families.ts'
-import { checkLength } from './size.ts'
 
 /** Of a task: the kernel's devices are eth0 to eth7. */
 export const SERVICE_NETWORKS_MAX = 8
@@ -316,13 +315,12 @@ const hasPortOptions = (ports: readonly PublishedPort[]): boolean => ports.some(
 /** A service stays updatable while it needs nothing new. @throws ConflictError that names the nodes to upgrade */
 function identified(name: string, draft: ServiceTemplate, before: ServiceTemplate | undefined, needs: OuterNeeds,
   { maxLevel, nodes = [] }: PlanFacts): ServiceTemplate {
-  const level = clusterLevel({ maxLevel, nodes })
   // A request has more fields, which must not count as changes.
   const task = Object.fromEntries(Object.entries(draft).filter(([key]) => key in storedTemplate.shape)) as ServiceTemplate
   for (const [feature, needed] of addedFeatures(task, before, needs)) {
     requireLevel({ maxLevel, nodes }, needed, `"${feature}" in service "${name}"`)
   }
-  return withIdentity(task, before, needs, level)
+  return withIdentity(task, before, needs, clusterLevel({ maxLevel, nodes }))
 }
 
 /** As it is written: a ratio that says nothing is absent, as it is in rows of older releases. */
@@ -433,7 +431,7 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
   }
   const own = new PortClaims()
   for (const port of wanted.filter(hasNumber)) {
-    const key = keyOf(port)
+    const key = numberKey(port)
     if (reserved.includes(key)) {
       throw new ConflictError(`port ${key} is reserved for cluster traffic; choose another port`, { port: key })
     }
@@ -461,7 +459,7 @@ function hasNumber(port: PortInput): port is PortInput & HostPort {
 function portTaken(port: HostPort, { hostIp, owner }: HostPort & { owner: string }): ConflictError {
   const where = hostIp === port.hostIp ? '' : ` on ${hostIp ?? 'all addresses'}`
   return new ConflictError(`port ${portLabel(port)} is already published by service "${owner}"${where}; `
-    + `choose another port${hostIp === undefined ? '' : ' or address'}`, { port: keyOf(port), service: owner })
+    + `choose another port${hostIp === undefined ? '' : ' or address'}`, { port: numberKey(port), service: owner })
 }
 
 /** The search begins where the name says, so that managers who choose at once seldom meet. */
@@ -476,12 +474,7 @@ function choose(name: string, { protocol, target }: PortInput, numbers: Readonly
     + 'specify a published port')
 }
 
-/** As unique as keyOf(), and cheap enough for every port of the cluster. */
+/** As unique as numberKey(), and cheap enough for every port of the cluster. */
 function numberOf({ published, protocol }: HostPort): number {
   return protocol === 'udp' ? -published : published
-}
-
-/** "8080/tcp" */
-function keyOf({ published, protocol }: HostPort): string {
-  return `${published}/${protocol}`
 }

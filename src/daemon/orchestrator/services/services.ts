@@ -13,7 +13,7 @@ import {
   previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
 import { firstVersion } from '../../../cluster/services/versions.ts'
-import { encodeService } from '../../../cluster/services/service-codec.ts'
+import { checkLength, encodeService } from '../../../cluster/services/service-codec.ts'
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
@@ -37,7 +37,6 @@ import {
   changeService, type ForcibleInput, planService, restoreService, type PlanFacts, type ServiceImage,
 } from './plan.ts'
 import { type NamedService, namedServices, serviceTaskViews, serviceView } from './show.ts'
-import { checkLength } from './size.ts'
 import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
 import { findService, listTasks, type ListedTask } from './task-list.ts'
 import type {
