@@ -86,8 +86,8 @@ export function rollback(tables: ServiceTables, id: string, spec: ServiceSpec, w
 export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number, message: string,
 ): RowChange {
   const row = successor(current, spec, wallMs)
-  return { row, writes: [rolloutWrite(id, { generation: row.generation, state: 'rollback_started', slots: [],
-    startedAt: wallMs, finishedAt: null, message }), serviceWrite(id, row)] }
+  const rollout = newRollout(row.generation, 'rollback_started', wallMs, message)
+  return { row, writes: [rolloutWrite(id, rollout), serviceWrite(id, row)] }
 }
 
 /** The next version keeps what the row records about policies. */
@@ -108,6 +108,11 @@ function iteration(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: n
 /** The tombstone comes first, so that no node is without both rows for a moment. */
 export function removal({ rows }: ServiceTables, id: string, wallMs: number): Write[] {
   return [serviceWrite(tombstoneKey(id), tombstoneOf(rows.get(id)!, wallMs)), ...deletions(id)]
+}
+
+export function newRollout(generation: number, state: 'updating' | 'rollback_started', wallMs: number,
+  message = state === 'updating' ? 'update in progress' : 'rollback in progress'): RolloutRow {
+  return { generation, state, slots: [], startedAt: wallMs, finishedAt: null, message }
 }
 
 export function rolloutWrite(id: string, row: RolloutRow): Write {

@@ -3,7 +3,7 @@
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
 import { plural, printableLine } from '../../../base/text.ts'
 import type { Write } from '../../tables/events.ts'
-import { reversal, rolloutWrite } from './changes.ts'
+import { newRollout, reversal, rolloutWrite } from './changes.ts'
 import { UNHEALTHY } from '../placement/claims.ts'
 import type { Decider } from '../placement/decide.ts'
 import { hasFailed, isDown, isGivenUp, isUnplaced, parallelismOf } from './disruption.ts'
@@ -47,16 +47,15 @@ type Drive = {
 
 /** What one step of the orchestrator goes by. */
 export type Scene = Readonly<{ now: Now; facts: ClusterFacts; decider: Decider; majority: Majority }>
+type Wake = (atMs: number) => void
 type Step = Scene & Readonly<{ service: ServiceFact; row: RolloutRow; slots: readonly SlotPlan[]
-  policy: UpdatePolicy; drive: Drive }>
+  policy: UpdatePolicy; drive: Drive; wake: Wake }>
 
 export class RolloutDriver {
   readonly #node: string
   readonly #drives = new Map<string, Drive>()
   /** Since when the row of a rollout has been newer than its service. */
   readonly #aheadMs = new Map<string, number>()
-  #writes: Write[] = []
-  #wake: (atMs: number) => void = () => {}
 
   constructor(node: string) {
     this.#node = node
@@ -68,7 +67,7 @@ export class RolloutDriver {
   }
 
   /** Must be called when the rows or plans of a service, or the managers, have changed. */
-  step(id: string, scene: Scene, wake: (atMs: number) => void): Write[] {
+  step(id: string, scene: Scene, wake: Wake): Write[] {
     const { decider, facts, now } = scene
     const known = this.#drives.get(id)
     this.#drives.delete(id)
@@ -79,134 +78,121 @@ export class RolloutDriver {
     const policy = policyOf(service, row)
     const isSettled = policy === null && group.old.size === 0 && (row?.generation ?? 1) === service.generation
     if (isSettled || rendezvousFirst(id, facts.managers) !== this.#node) return []
-    this.#writes = []
-    this.#wake = wake
     const slots = (policy === null ? [...group.old] : group.ordered)
       .filter(plan => plan.isWanted && mayBeReplaced(plan, facts))
-    if (row?.generation !== service.generation) this.#begin(now, service, row, slots)
-    else if (policy === null) this.#reopen(now, service, row, slots)
-    else {
-      const drive = driveOf(known, service, row, policy, now.nowMs)
-      this.#drives.set(id, drive)
-      this.#drive({ ...scene, service, row, slots, policy, drive })
-    }
-    return this.#writes
+    if (row?.generation !== service.generation) return this.#begin(now, service, row, slots, wake)
+    if (policy === null) return reopen(now, service, row, slots)
+    const drive = driveOf(known, service, row, policy, now.nowMs)
+    this.#drives.set(id, drive)
+    return advance({ ...scene, service, row, slots, policy, drive, wake })
   }
 
-  #drive(step: Step): void {
-    const { now, service, row, slots, policy, drive } = step
-    const failed = failedTasks(step)
-    for (const { slot } of failed) drive.failed.add(slot)
-    const isTooMuch = drive.failed.size / slots.length > (policy.maxFailureRatio ?? 0)
-    if (failed.length > 0 && (row.cause === 'rebalance' || (isTooMuch && policy.failureAction !== 'continue'))) {
-      return this.#fail(step, failed[0]!)
-    }
-    this.#watchTrial(step)
-    const named = new Set(row.slots)
-    const inWork = stillAllowed(step, slots.filter(plan => named.has(plan.slot) && !isDone(plan, row)))
-    if (inWork.length < named.size) drive.doneAtMs = now.nowMs
-    const waiting = waitingSlots(step, inWork)
-    // A restarting node would not learn of new tasks, and would lose the service when the old ones stop.
-    const [restarting] = step.facts.restarting.map(({ name }) => name).sort()
-    const ready = restarting === undefined ? nextSlots(step, inWork, waiting) : []
-    const isFirst = named.size === 0 && isFresh(slots, service)
-    const nextAtMs = isFirst ? now.nowMs : drive.doneAtMs + policy.delayMs
-    if (ready.length > 0 && nextAtMs > now.nowMs) this.#wake(nextAtMs)
-    const working = nextAtMs <= now.nowMs ? [...inWork, ...fittingBeside(inWork, ready)] : inWork
-    // The row is full of slots that stay named because their new task fails.
-    if (ready.length > 0 && fittingBeside(inWork, ready).length === 0 && inWork.every(keepsOld)) {
-      return this.#fail(step, inWork[0]!.ended[0]!)
-    }
-    const names = working.map(plan => plan.slot)
-    const obstacle = waiting.length > 0 && ready.length === 0 && inWork.length === 0
-      ? slots.find(plan => isUnplaced(plan) && isDown(plan, policy)) : undefined
-    const message = row.message.split(WAITING)[0]!
-      + (restarting !== undefined && waiting.length > 0 ? `${WAITING}node ${restarting} to restart`
-        : obstacle === undefined ? '' : `${WAITING}slot ${obstacle.slot}, which has no task: ${obstacle.reason}`)
-    if (names.join() !== row.slots.join() || message !== row.message) {
-      return this.#writeRow(service.id, { ...row, slots: names, message, moving: movingTasks(step, working) })
-    }
-    if (waiting.length > 0 || !inWork.every(keepsOld) || (restarting !== undefined && row.cause === 'rebalance')) return
-    const mayYetProve = (plan: SlotPlan): boolean => !isGivenUp(plan, policy) && !isUnplaced(plan)
-      && (isOnTrial(step, plan) || isDown(plan, policy))
-    if (!drive.isProven && slots.some(mayYetProve)) return
-    const overAtMs = drive.doneAtMs + policy.monitorMs
-    if (overAtMs > now.nowMs) return this.#wake(overAtMs)
-    this.#complete(step, names.length)
-  }
-
-  /** Notes when the first task of the new version has lasted for the monitor period. */
-  #watchTrial({ drive, now, policy, row, service, slots }: Step): void {
-    for (const { holder } of drive.isProven ? [] : slots) {
-      if (holder?.state !== 'running' || !isCurrent(holder, service)) continue
-      const provenAtMs = drive.runningMs.get(holder.id)! + policy.monitorMs
-      const ranBefore = !drive.starting.has(holder.id) && holder.stateAt + policy.monitorMs <= row.startedAt
-      if (ranBefore || provenAtMs <= now.nowMs) drive.isProven = true
-      else this.#wake(provenAtMs)
-    }
-  }
-
-  /** @param kept slots whose old task runs on, because the new one fails: they stay named */
-  #complete({ drive, now, row, service }: Step, kept: number): void {
-    const what = `${nameOf(row)} completed`
-    this.#writeRow(service.id, { ...row, state: row.state === 'updating' ? 'completed' : 'rollback_completed',
-      ...drive.failed.size > 0 && !drive.isProven ? { hasFailed: true } : {},
-      finishedAt: now.wallMs, message: kept === 0 ? what
-        : `${what}, but in ${plural(kept, 'slot')} the new task failed and the old task is still running` })
-  }
-
-  #begin({ nowMs, wallMs }: Now, service: ServiceFact, row: RolloutRow | undefined,
-    slots: readonly SlotPlan[]): void {
+  #begin({ nowMs, wallMs }: Now, service: ServiceFact, row: RolloutRow | undefined, slots: readonly SlotPlan[],
+    wake: Wake): Write[] {
     const { id, generation } = service
     const isFirst = row === undefined && generation === 1
-    if (isFirst && !slots.some(plan => isOld(plan, service))) return
+    if (isFirst && !slots.some(plan => isOld(plan, service))) return []
     if (row !== undefined && row.generation > generation) {
       const aheadMs = this.#aheadMs.get(id) ?? nowMs
       this.#aheadMs.set(id, aheadMs)
-      if (aheadMs + AHEAD_WAIT_MS > nowMs) return this.#wake(aheadMs + AHEAD_WAIT_MS)
+      if (aheadMs + AHEAD_WAIT_MS > nowMs) return waitUntil(aheadMs + AHEAD_WAIT_MS, wake)
     }
     this.#aheadMs.delete(id)
-    this.#writeRow(id, begun(generation, 'updating', wallMs))
-  }
-
-  /** A node that was away brings back tasks of before. */
-  #reopen({ wallMs }: Now, service: ServiceFact, row: RolloutRow,
-    slots: readonly SlotPlan[]): void {
-    const isOver = row.state === 'completed' || row.state === 'rollback_completed'
-    const isBack = slots.some(plan => isOld(plan, service) && !row.slots.includes(plan.slot))
-    if (!isOver || !isBack) return
-    const next = begun(row.generation, row.state === 'completed' ? 'updating' : 'rollback_started', wallMs)
-    this.#writeRow(service.id, row.hasFailed === true ? next : { ...next, cause: 'straggler' })
-  }
-
-  #fail({ now, facts, majority, service, row, policy }: Step, failed: TaskFact): void {
-    const isUpdate = row.state === 'updating'
-    const previous = facts.rows.get(previousKey(service.id))
-    const current = facts.rows.get(service.id)
-    const why = `due to failure or early termination of task ${failed.id}${failureDetail(failed)}`
-    const isWanted = nameOf(row) === 'update' && policy.failureAction === 'rollback'
-    // Behind a split tasks may fail because others are missing; most of the cluster is not undone
-    // for that.
-    const mayDecide = majority.isAllThereCanBe
-    if (!isWanted || !mayDecide || previous === undefined || current === undefined) {
-      const hint = isWanted && !mayDecide ? '; not rolled back because most nodes are unreachable' : ''
-      return this.#writeRow(service.id, { ...row, slots: [],
-        state: isUpdate ? 'paused' : 'rollback_paused',
-        message: `${nameOf(row)} paused ${why}${hint}` })
-    }
-    this.#writes.push(...reversal(current, service.id, previous.spec, now.wallMs, `update rolled back ${why}`).writes)
-  }
-
-  #writeRow(service: string, row: RolloutRow): void {
-    this.#writes.push(rolloutWrite(service, row))
+    return [rolloutWrite(id, newRollout(generation, 'updating', wallMs))]
   }
 }
 
-/** A rollout at its beginning. */
-function begun(generation: number, state: 'updating' | 'rollback_started',
-  wallMs: number): RolloutRow {
-  return { generation, state, slots: [], startedAt: wallMs, finishedAt: null,
-    message: state === 'updating' ? 'update in progress' : 'rollback in progress' }
+function advance(step: Step): Write[] {
+  const { now, service, row, slots, policy, drive, wake } = step
+  const failed = failedTasks(step)
+  for (const { slot } of failed) drive.failed.add(slot)
+  const isTooMuch = drive.failed.size / slots.length > (policy.maxFailureRatio ?? 0)
+  if (failed.length > 0 && (row.cause === 'rebalance' || (isTooMuch && policy.failureAction !== 'continue'))) {
+    return fail(step, failed[0]!)
+  }
+  watchTrial(step)
+  const named = new Set(row.slots)
+  const inWork = stillAllowed(step, slots.filter(plan => named.has(plan.slot) && !isDone(plan, row)))
+  if (inWork.length < named.size) drive.doneAtMs = now.nowMs
+  const waiting = waitingSlots(step, inWork)
+  // A restarting node would not learn of new tasks, and would lose the service when the old ones stop.
+  const [restarting] = step.facts.restarting.map(({ name }) => name).sort()
+  const ready = restarting === undefined ? nextSlots(step, inWork, waiting) : []
+  const isFirst = named.size === 0 && isFresh(slots, service)
+  const nextAtMs = isFirst ? now.nowMs : drive.doneAtMs + policy.delayMs
+  if (ready.length > 0 && nextAtMs > now.nowMs) wake(nextAtMs)
+  const working = nextAtMs <= now.nowMs ? [...inWork, ...fittingBeside(inWork, ready)] : inWork
+  // The row is full of slots that stay named because their new task fails.
+  if (ready.length > 0 && fittingBeside(inWork, ready).length === 0 && inWork.every(keepsOld)) {
+    return fail(step, inWork[0]!.ended[0]!)
+  }
+  const names = working.map(plan => plan.slot)
+  const obstacle = waiting.length > 0 && ready.length === 0 && inWork.length === 0
+    ? slots.find(plan => isUnplaced(plan) && isDown(plan, policy)) : undefined
+  const message = row.message.split(WAITING)[0]!
+    + (restarting !== undefined && waiting.length > 0 ? `${WAITING}node ${restarting} to restart`
+      : obstacle === undefined ? '' : `${WAITING}slot ${obstacle.slot}, which has no task: ${obstacle.reason}`)
+  if (names.join() !== row.slots.join() || message !== row.message) {
+    return [rolloutWrite(service.id, { ...row, slots: names, message, moving: movingTasks(step, working) })]
+  }
+  if (waiting.length > 0 || !inWork.every(keepsOld) || (restarting !== undefined && row.cause === 'rebalance')) return []
+  const mayYetProve = (plan: SlotPlan): boolean => !isGivenUp(plan, policy) && !isUnplaced(plan)
+    && (isOnTrial(step, plan) || isDown(plan, policy))
+  if (!drive.isProven && slots.some(mayYetProve)) return []
+  const overAtMs = drive.doneAtMs + policy.monitorMs
+  if (overAtMs > now.nowMs) return waitUntil(overAtMs, wake)
+  return [rolloutWrite(service.id, completed(step, names.length))]
+}
+
+/** Notes when the first task of the new version has lasted for the monitor period. */
+function watchTrial({ drive, now, policy, row, service, slots, wake }: Step): void {
+  for (const { holder } of drive.isProven ? [] : slots) {
+    if (holder?.state !== 'running' || !isCurrent(holder, service)) continue
+    const provenAtMs = drive.runningMs.get(holder.id)! + policy.monitorMs
+    const ranBefore = !drive.starting.has(holder.id) && holder.stateAt + policy.monitorMs <= row.startedAt
+    if (ranBefore || provenAtMs <= now.nowMs) drive.isProven = true
+    else wake(provenAtMs)
+  }
+}
+
+/** @param kept slots whose old task runs on, because the new one fails: they stay named */
+function completed({ drive, now, row }: Step, kept: number): RolloutRow {
+  const what = `${nameOf(row)} completed`
+  return { ...row, state: row.state === 'updating' ? 'completed' : 'rollback_completed',
+    ...drive.failed.size > 0 && !drive.isProven ? { hasFailed: true } : {},
+    finishedAt: now.wallMs, message: kept === 0 ? what
+      : `${what}, but in ${plural(kept, 'slot')} the new task failed and the old task is still running` }
+}
+
+/** A node that was away brings back tasks of before. */
+function reopen({ wallMs }: Now, service: ServiceFact, row: RolloutRow, slots: readonly SlotPlan[]): Write[] {
+  const isOver = row.state === 'completed' || row.state === 'rollback_completed'
+  const isBack = slots.some(plan => isOld(plan, service) && !row.slots.includes(plan.slot))
+  if (!isOver || !isBack) return []
+  const next = newRollout(row.generation, row.state === 'completed' ? 'updating' : 'rollback_started', wallMs)
+  return [rolloutWrite(service.id, row.hasFailed === true ? next : { ...next, cause: 'straggler' })]
+}
+
+function fail({ now, facts, majority, service, row, policy }: Step, failed: TaskFact): Write[] {
+  const isUpdate = row.state === 'updating'
+  const previous = facts.rows.get(previousKey(service.id))
+  const current = facts.rows.get(service.id)
+  const why = `due to failure or early termination of task ${failed.id}${failureDetail(failed)}`
+  const isWanted = nameOf(row) === 'update' && policy.failureAction === 'rollback'
+  // Behind a split tasks may fail because others are missing; most of the cluster is not undone
+  // for that.
+  const mayDecide = majority.isAllThereCanBe
+  if (!isWanted || !mayDecide || previous === undefined || current === undefined) {
+    const hint = isWanted && !mayDecide ? '; not rolled back because most nodes are unreachable' : ''
+    return [rolloutWrite(service.id, { ...row, slots: [], state: isUpdate ? 'paused' : 'rollback_paused',
+      message: `${nameOf(row)} paused ${why}${hint}` })]
+  }
+  return reversal(current, service.id, previous.spec, now.wallMs, `update rolled back ${why}`).writes
+}
+
+function waitUntil(atMs: number, wake: Wake): Write[] {
+  wake(atMs)
+  return []
 }
 
 /** ": task: non-zero exit (1)"; empty if the task has neither an error nor an exit code. */
