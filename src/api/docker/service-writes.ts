@@ -1,13 +1,17 @@
 // Creates, updates and rolls back services for clients of the Docker Engine API.
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import { findNamed } from '../../base/ids.ts'
+import { FEATURES } from '../../cluster/features/level.ts'
 import { HOST_NETWORK_ID, isHostNetwork } from '../../cluster/networks/host-network.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
+import { encodeService } from '../../cluster/services/service-codec.ts'
 import { shownSpec } from '../../cluster/services/shown-spec.ts'
 import { parseConstraint, storedConstraint } from '../../cluster/services/spec/constraints.ts'
 import { DOCKER_API_LABEL, isDockerSocketMount } from '../../cluster/services/spec/docker-socket.ts'
 import { familiarName, withTag } from '../../cluster/services/spec/image-names.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
+import { firstVersion } from '../../cluster/services/versions.ts'
+import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../cluster/tables/rows.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { ServiceView, ShownSpec } from '../client.ts'
 import { CONTAINER } from '../options/option.ts'
@@ -22,6 +26,9 @@ import { parseServiceSpec, type SubmittedSpec } from './service-spec.ts'
 import { canonicalSpec, submittedSpec } from './service-view.ts'
 import { differences } from './submitted.ts'
 import { atLevel } from '../../cluster/legacy/ignored-options.ts'
+
+/** Enough for the counters, times and policy stamps that a row has besides its specification. */
+const HISTORY_BYTES = 512
 
 export async function createService(context: Context): Promise<object> {
   const spec = parseServiceSpec(context.body)
@@ -96,7 +103,7 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
   setAt(json, FORCE_UPDATE, storedForceUpdate(forceUpdate))
   const describe = (planned: ServiceSpec) => {
     resolveNetworks(json, context.control.networks())
-    return differences(json, canonicalSpec(shownSpec(planned)))
+    return differences(json, canonicalSpec(shownSpec(planned)), spareBytes(context, planned))
   }
   const { request, warnings: ignored } = atLevel(context.control.services.featureLevel().level, input)
   // If they came back, the client's next update, such as a scale, would apply them and replace the tasks.
@@ -104,6 +111,12 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
     for (const name of ['Devices', 'Hosts']) delete (valueAt(json, CONTAINER) as JsonObject)[name]
   }
   return { input: { ...request, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...ignored, ...notes] }
+}
+
+/** What the row of a service can hold besides `planned`. No service is refused because of its spelling. */
+function spareBytes({ control }: Context, planned: ServiceSpec): number {
+  const max = control.services.featureLevel().level >= FEATURES.largeRows ? LARGE_VALUE_OCTETS_MAX : VALUE_OCTETS_MAX
+  return max - HISTORY_BYTES - encodeService(firstVersion(planned, 0)).length
 }
 
 /** Docker shows the IDs of networks, also if the client specified their names. */

@@ -9,18 +9,27 @@ import { present } from '../../base/present.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { CONTAINER } from '../options/option.ts'
 import { isObject, type JsonObject, setAt, valueAt } from '../options/paths.ts'
+import { FORCE_UPDATE } from './force-update.ts'
 
 /** By path: the digest and the differences. */
-export type Submitted = ServiceSpec['submitted']
+type Submitted = ServiceSpec['submitted']
 
 const DIGEST_LENGTH = 8
 
-export function differences(json: JsonObject, canonical: JsonObject): Submitted {
+/**
+ * @param bytesMax The longest differences are left out to stay below it. That of ForceUpdate always stays: otherwise
+ *   the client's next update would replace the tasks.
+ */
+export function differences(json: JsonObject, canonical: JsonObject, bytesMax: number): Submitted {
   const entries = pathsOf(json).flatMap(path => {
     const difference = differenceOf(valueAt(json, path), valueAt(canonical, path))
-    return difference === undefined ? [] : [[path, [digestOf(valueAt(canonical, path)), difference]]]
+    return difference === undefined ? [] : [[path, [digestOf(valueAt(canonical, path)), difference]] as const]
   })
-  return entries.length === 0 ? undefined : Object.fromEntries(entries)
+  const bytesOf = (entry: unknown): number => Buffer.byteLength(JSON.stringify(entry))
+  let bytes = 0
+  const kept = entries.sort((a, b) => bytesOf(a) - bytesOf(b))
+    .filter(entry => (bytes += bytesOf(entry)) <= bytesMax || entry[0] === FORCE_UPDATE)
+  return kept.length === 0 ? undefined : Object.fromEntries(kept)
 }
 
 /** Changes `view`, which is `canonical` or has defaults in addition. */
