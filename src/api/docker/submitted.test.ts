@@ -188,3 +188,9 @@ test('a service that fits its row is accepted, even if its spelling does not', a
     { Image: 'web:1', Env, Isolation: 'default' })
   t.is(await generation(), 1)
 })
+
+test('read-only access does not see an environment entry without "="', async t => {
+  const { docker, readOnly } = await lab(t)
+  await docker.post('/services/create', specOf({ Env: ['A=1', 'PASSWORD: hunter2'] }))
+  t.deepEqual((await readOnly.get('/services/web')).Spec.TaskTemplate.ContainerSpec.Env, ['A='])
+})

@@ -16,8 +16,8 @@ type Labels = Record<string, string>
 /** More than any IP address has. */
 const ADDRESS_LENGTH_MAX = 64
 
-/** The names of the variables, without their values. */
-export const hiddenEnv = (env: readonly string[]): string[] => env.map(entry => `${entry.split('=', 1)[0]}=`)
+/** The names of the variables, without their values. An entry without "=" may be a mistyped "NAME: VALUE". */
+export const hiddenEnv = (env: readonly string[]): string[] => env.flatMap(entry => /^[^=]*=/.exec(entry) ?? [])
 
 export const ENV: Codec<string[]> = {
   list: environmentOf,
