@@ -45,6 +45,7 @@ export async function updateService(context: Context): Promise<object> {
     throw new UsageError(`invalid rollback option '${rollback}': must be "previous" or "none"`)
   }
   const service = services.get(params['id']!)
+  // From here on it is found by its name, which has precedence over an ID.
   // The merge starts from this version. The daemon checks it again when it writes.
   if (service.version !== version) throw outOfSequence(service, version)
   try {
@@ -56,22 +57,22 @@ export async function updateService(context: Context): Promise<object> {
 }
 
 /** Returns to the PreviousSpec that the client was shown. @returns warnings */
-async function rollBack({ control: { services } }: Context, { id, name, version }: ServiceView): Promise<string[]> {
-  const { current, previous } = services.specsOf(id)
-  if (previous !== current) return (await services.rollback(id, version)).pending
+async function rollBack({ control: { services } }: Context, { name, version }: ServiceView): Promise<string[]> {
+  const { current, previous } = services.specsOf(name)
+  if (previous !== current) return (await services.rollback(name, version)).pending
   return [`the last update of service "${name}" changed nothing, so there is nothing to roll back; to undo the last `
     + `change, run \`tapmesh service rollback ${name}\``]
 }
 
 /** @returns warnings */
-async function replace(context: Context, { id, name, spec: current, version }: ServiceView): Promise<string[]> {
+async function replace(context: Context, { name, spec: current, version }: ServiceView): Promise<string[]> {
   const { control: { services }, body, request } = context
   const userAgent = request.headers['user-agent'] ?? ''
   const spec = parseServiceSpec(body)
   if ((spec.input.name ?? name) !== name) {
     throw new DockerError(501, `renaming services is not supported; create a new service and remove "${name}"`)
   }
-  const shown = submittedSpec(services.specsOf(id).current)
+  const shown = submittedSpec(services.specsOf(name).current)
   const shownCount = BigInt(valueAt(shown, FORCE_UPDATE) as number | string)
   const forceUpdate = isReturned(spec.forceUpdate, shownCount, userAgent) ? shownCount : spec.forceUpdate
   const isForced = forceUpdate !== 0n && forceUpdate !== shownCount
@@ -90,7 +91,7 @@ async function replace(context: Context, { id, name, spec: current, version }: S
   const merged = mergeService(current, spec.input, keepsImage)
   const { input, pinned, warnings } = await prepare(context, { ...spec, forceUpdate, input: merged }, kept)
   const force = current.task.force + Number(isForced)
-  const { pending } = await services.replace(id, { ...input, force }, version, pinned, true)
+  const { pending } = await services.replace(name, { ...input, force }, version, pinned, true)
   return [...warnings, ...socketNotice(spec.input, current), ...pending]
 }
 

@@ -16,7 +16,7 @@ const FILTERS: FilterTests<ServiceView> = {
 }
 
 function view({ access, control, query }: Context, service: ServiceView): object {
-  return dockerService(service, control.services.specsOf(service.id),
+  return dockerService(service, control.services.specsOf(service.name),
     { access, insertDefaults: isSet(query, 'insertDefaults'), status: isSet(query, 'status') })
 }
 

@@ -194,3 +194,13 @@ test('read-only access does not see an environment entry without "="', async t =
   await docker.post('/services/create', specOf({ Env: ['A=1', 'PASSWORD: hunter2'] }))
   t.deepEqual((await readOnly.get('/services/web')).Spec.TaskTemplate.ContainerSpec.Env, ['A='])
 })
+
+test('a service whose name is the ID of another is not mistaken for it', async t => {
+  const { docker, update } = await lab(t)
+  const { ID } = await docker.post('/services/create', specOf())
+  await docker.post('/services/create', specOf({ Image: 'other:1' }, {}, { Name: ID }))
+  t.is((await update(specOf({ Image: 'web:2' }))).status, 200)
+  for (const [name, Image] of [['web', 'web:2'], [ID, 'other:1']]) {
+    t.like((await docker.get(`/services/${name}`)).Spec, { Name: name, TaskTemplate: { ContainerSpec: { Image } } })
+  }
+})

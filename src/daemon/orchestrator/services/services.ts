@@ -137,7 +137,7 @@ export class Services {
     this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
     this.#parts.log.info({ service: name, id }, 'service created')
     const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
-    return { service: this.get(id), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
+    return { service: this.get(name), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
   }
 
   /** Why these services could not be written. It changes nothing. */
@@ -205,7 +205,7 @@ export class Services {
       link.checkDisk()
       this.#write(link, changes.renewal(serviceTables(link.records), service.id, spec, this.#clock.wallMs()))
     }
-    return { service: this.get(service.id), ...pinned && { pinned },
+    return { service: this.get(service.name), ...pinned && { pinned },
       pending: [...notes, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
   }
 
@@ -224,7 +224,7 @@ export class Services {
     link.checkDisk()
     this.#write(link, next)
     this.#tell(service, next.row, 'service rolled back')
-    return { service: this.get(service.id), pending: deferredChanges(link.records, service) }
+    return { service: this.get(service.name), pending: deferredChanges(link.records, service) }
   }
 
   /** Move the fewest tasks that spread it evenly. @throws ConflictError when its tasks cannot move */
@@ -239,7 +239,7 @@ export class Services {
       link.write([changes.rolloutWrite(id, row)])
       this.#parts.log.info({ service: name, id, moves }, 'service rebalance started')
     }
-    return { service: this.get(id), moves }
+    return { service: this.get(name), moves }
   }
 
   /** @returns what must wait for nodes that are down */
