@@ -204,3 +204,9 @@ test('a service whose name is the ID of another is not mistaken for it', async t
     t.like((await docker.get(`/services/${name}`)).Spec, { Name: name, TaskTemplate: { ContainerSpec: { Image } } })
   }
 })
+
+test('a health check of CMD-SHELL needs a command', async t => {
+  const { docker } = await lab(t)
+  const { body } = await docker.call('POST', '/services/create', specOf({ Healthcheck: { Test: ['CMD-SHELL'] } }))
+  t.regex(body.message ?? '', /Healthcheck\.Test must be/)
+})

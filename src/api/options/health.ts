@@ -33,8 +33,9 @@ export const HEALTH_COMMAND: Codec<string[]> = {
     throw new UsageError('must be a string, [NONE], or a list of CMD or CMD-SHELL followed by the command')
   },
   fromDocker(check, name) {
-    const command = commandIn(check.texts(name))
-    if (command !== null) return command
+    const test = check.texts(name)
+    const command = commandIn(test)
+    if (command !== null && test?.join() !== 'CMD-SHELL') return command
     throw check.error(name, 'must be ["NONE"], or "CMD" or "CMD-SHELL" followed by the command')
   },
   toDocker(command = [], { isDocker }) {
