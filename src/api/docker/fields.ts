@@ -72,8 +72,10 @@ export class Fields {
   }
 
   mapping(name: string): Record<string, string> | undefined {
-    const entries = Object.entries(this.#typed<Record<string, string | null>>(name, 'an object of strings',
-      value => isObject(value) && Object.values(value).every(item => item === null || isText(item))) ?? {})
+    const given = this.#typed<Record<string, string | null>>(name, 'an object of strings',
+      value => isObject(value) && Object.values(value).every(item => item === null || isText(item))) ?? {}
+    if (Object.hasOwn(given, '__proto__')) this.warn(`${name}.__proto__`, 'is ignored: this key cannot be stored')
+    const entries = Object.entries(given).filter(([key]) => key !== '__proto__')
     return this.show(name,
       entries.length === 0 ? undefined : Object.fromEntries(entries.map(([key, value]) => [key, value ?? ''])))
   }

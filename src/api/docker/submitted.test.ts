@@ -210,3 +210,10 @@ test('a health check of CMD-SHELL needs a command', async t => {
   const { body } = await docker.call('POST', '/services/create', specOf({ Healthcheck: { Test: ['CMD-SHELL'] } }))
   t.regex(body.message ?? '', /Healthcheck\.Test must be/)
 })
+
+test('the label "__proto__" is not stored, so it gets a warning and does not come back', async t => {
+  const { docker } = await lab(t)
+  const body = JSON.stringify(specOf({}, {}, { Labels: { '@': 'a', constructor: 'b' } })).replace('@', '__proto__')
+  t.regex(String((await docker.post('/services/create', body)).Warnings), /^Labels\.__proto__ is ignored/)
+  t.deepEqual(Object.entries((await docker.get('/services/web')).Spec.Labels), [['constructor', 'b']])
+})
