@@ -199,9 +199,8 @@ export const OPTIONS: readonly Option[] = [
   option('health.timeoutMs', healthSetting(OPTIONAL_TIME)).compose('healthcheck.timeout')
     .container('Healthcheck.Timeout')
     .flag('--health-timeout <duration>', "maximum time for one check (default: the image's, or 30s)"),
-  option('health.retries', healthSetting(count(1, 1000))).compose('healthcheck.retries').container(
-    'Healthcheck.Retries',
-  )
+  option('health.retries', healthSetting(count(1, 1000))).compose('healthcheck.retries')
+    .container('Healthcheck.Retries')
     .flag('--health-retries <n>', "consecutive failures needed to report unhealthy (default: the image's, or 3)"),
   option('health.startPeriodMs', healthSetting(OPTIONAL_TIME)).compose('healthcheck.start_period')
     .container('Healthcheck.StartPeriod')
@@ -213,9 +212,8 @@ export const OPTIONS: readonly Option[] = [
   option('constraints', LIST, SERVICE).compose('deploy.placement.constraints').template('Placement.Constraints')
     .flag('--constraint <constraint>', 'placement constraint, such as node.labels.zone!=b',
       edit('a placement constraint', '<constraint>')),
-  option('placementPrefs', PREFERENCES, SERVICE).compose('deploy.placement.preferences').template(
-    'Placement.Preferences',
-  )
+  option('placementPrefs', PREFERENCES, SERVICE).compose('deploy.placement.preferences')
+    .template('Placement.Preferences')
     .flag('--placement-pref <preference>',
       'spread tasks evenly over the values of a node label, as in spread=node.labels.zone',
       edit('a placement preference', '<preference>')),
