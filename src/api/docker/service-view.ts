@@ -74,13 +74,14 @@ export function dockerLabels({ labels, task }: ShownSpec): Readonly<Record<strin
 /** The spec in Docker's format, however it was submitted. */
 export function canonicalSpec(spec: ShownSpec, insertDefaults = false): JsonObject {
   const { restart, restartWindowMs, stopGraceMs } = spec.task
-  const isDefault: Readonly<Record<string, boolean>> = insertDefaults ? {} : {
+  const isDefault = insertDefaults ? {} : {
     StopGracePeriod: stopGraceMs === DEFAULTS.stopGraceMs,
     RestartPolicy: isDeepStrictEqual(restart, DEFAULTS.restart) && restartWindowMs === undefined,
     UpdateConfig: isDeepStrictEqual(spec.update, DEFAULTS.update),
     RollbackConfig: isDeepStrictEqual(spec.rollback, DEFAULTS.rollback),
   }
-  const options = OPTIONS.filter(({ dockerPath = '' }) => !dockerPath.split('.').some(name => isDefault[name]))
+  const omitted = Object.entries(isDefault).flatMap(([name, isOmitted]) => isOmitted ? name : [])
+  const options = OPTIONS.filter(({ dockerPath = '' }) => !omitted.some(name => dockerPath.includes(name)))
   const TaskTemplate = { ContainerSpec: {}, Resources: {}, Placement: {}, Runtime: 'container' }
   return withOptions({ Name: spec.name, Labels: {}, TaskTemplate }, { spec, isDocker: true }, options)
 }
@@ -95,8 +96,8 @@ export function submittedSpec(stored: ServiceSpec, insertDefaults = false): Json
 /** Removes whatever may be a credential, unless the client has full access. */
 export function concealed(json: JsonObject, access: Access): JsonObject {
   for (const { codec, dockerPath = '' } of access === 'full' ? [] : OPTIONS) {
-    const value = valueAt(json, dockerPath)
-    if (value !== undefined) setAt(json, dockerPath, codec.conceal?.(value))
+    const value = codec.conceal && valueAt(json, dockerPath)
+    if (value !== undefined) setAt(json, dockerPath, codec.conceal!(value))
   }
   return json
 }
