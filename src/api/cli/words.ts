@@ -59,15 +59,18 @@ export function momentMs(text: string, nowMs: number): number {
   return Number.isNaN(ms) ? nowMs - duration('until', AGE_MS_MAX)(text) : ms
 }
 
+/** "a=b=c" -> ["a", "b=c"], "a" -> ["a", undefined] */
+export function keyAndValue(word: string, separator = '='): [key: string, value: string | undefined] {
+  const at = word.indexOf(separator)
+  return at < 0 ? [word, undefined] : [word.slice(0, at), word.slice(at + 1)]
+}
+
 /** The fields of "KEY=VALUE,KEY=VALUE". @throws UsageError if a key is not one of `keys` */
 export function pairsOf(option: string, words: string, keys: string[]): [string, string][] {
   return words.split(',').map(word => {
-    const at = word.indexOf('=')
-    const key = word.slice(0, Math.max(0, at))
-    if (!keys.includes(key)) {
-      throw new UsageError(`${option} "${words}": invalid field "${word}"; expected ${keys.join('=, ')}=`)
-    }
-    return [key, word.slice(at + 1)]
+    const [key, value] = keyAndValue(word)
+    if (keys.includes(key) && value !== undefined) return [key, value]
+    throw new UsageError(`${option} "${words}": invalid field "${word}"; expected ${keys.join('=, ')}=`)
   })
 }
 
@@ -99,9 +102,9 @@ export function collect(text: string, before: string[] | undefined): string[] {
 /** ["a=b", "c"] -> { a: "b", c: "" } */
 export function labelsOf(words: string[], option = '--label'): Record<string, string> {
   return Object.fromEntries(words.map(word => {
-    const at = word.indexOf('=')
-    if (at === 0) throw new UsageError(`${option} "${word}" has no key; expected KEY=VALUE`)
-    return at < 0 ? [word, ''] : [word.slice(0, at), word.slice(at + 1)]
+    const [key, value = ''] = keyAndValue(word)
+    if (word.startsWith('=')) throw new UsageError(`${option} "${word}" has no key; expected KEY=VALUE`)
+    return [key, value]
   }))
 }
 

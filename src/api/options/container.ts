@@ -21,7 +21,7 @@ export const hiddenEnv = (env: readonly string[]): string[] => env.flatMap(entry
 
 export const ENV: Codec<string[]> = {
   list: environmentOf,
-  shape: mapping(),
+  shape: mapping,
   fromStack: (variables: Record<string, string | null> = {}) =>
     Object.entries(variables).flatMap(([name, value]) => value === null ? [] : `${name}=${value}`),
   fromDocker(container, name) {

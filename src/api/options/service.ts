@@ -53,7 +53,7 @@ export function inLabels(field: 'labels' | 'dockerApi'): Codec {
 }
 
 const attachment = object({ aliases: list.optional(), ipv4_address: text.optional(), ipv6_address: text.optional(),
-  driver_opts: mapping().optional() }).nullable()
+  driver_opts: mapping.optional() }).nullable()
 export type StackNetworks = Record<string, z.output<typeof attachment>>
 
 export const DEFAULT_NETWORK = 'default'

@@ -6,6 +6,7 @@ import { plainText } from '../../../../base/encoding.ts'
 import { TapmeshError, UsageError } from '../../../../base/errors.ts'
 import { readEnvFile, variableOf, type Variables } from '../../env-file.ts'
 import { readInput } from '../../input-file.ts'
+import { keyAndValue } from '../../words.ts'
 import { mergeStacks } from './merge.ts'
 import { at, attempt, type Locate, mistake, mistakeLine, type Path, type Refuse, stop } from './mistake.ts'
 import { type Stack, stackFile } from './shape.ts'
@@ -147,7 +148,7 @@ function withEnvironment(stack: Stack, folder: string, variables: Variables,
       .filter(({ path, required = true }) => required || existsSync(resolve(folder, path)))
       .flatMap(({ path }) => attempt(refuse, () =>
         at(locate(['services', name, 'env_file']), () => readEnvFile(resolve(folder, path), variables))) ?? [])
-      .map(entry => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)])
+      .map(entry => keyAndValue(entry))
     const own = Object.entries(environment ?? {}).map(([key, value]) =>
       [key, value ?? variableOf(variables, key) ?? null])
     return [name, { ...service, environment: Object.fromEntries([...inFiles, ...own]) }]

@@ -84,16 +84,16 @@ function named<T extends { name?: string | undefined; external?: boolean | { nam
 }
 
 const common = { name: text.optional(), external: external.optional(), labels: labels.optional() }
-const network = object({ ...common, driver: text.optional(), driver_opts: mapping().optional(), attachable: flag.optional(),
+const network = object({ ...common, driver: text.optional(), driver_opts: mapping.optional(), attachable: flag.optional(),
   internal: flag.optional(), enable_ipv6: flag.optional(),
-  ipam: object({ driver: text.optional(), options: mapping().optional(),
+  ipam: object({ driver: text.optional(), options: mapping.optional(),
     config: z.array(object({ subnet: text.optional(), gateway: text.optional(), ip_range: text.optional() })).optional() }).optional() })
-const volume = object({ ...common, driver: text.optional(), driver_opts: mapping().optional() })
+const volume = object({ ...common, driver: text.optional(), driver_opts: mapping.optional() })
 
 /** @param folder from which relative paths go */
 export function stackFile(folder: string) {
   const content = object({ ...common, file: text.transform(path => pathIn(folder, path)).optional(), driver: text.optional(),
-    driver_opts: mapping().optional(), template_driver: text.optional() })
+    driver_opts: mapping.optional(), template_driver: text.optional() })
   return object({
     version: text.optional(), name: text.optional(),
     services: z.record(z.string(), service(folder), 'must be a mapping').optional(),

@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { UsageError } from '../../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../../limits.ts'
 import { memoryOf } from '../../resource-words.ts'
-import { commandOf, duration as durationOf, timeText } from '../../words.ts'
+import { commandOf, duration as durationOf, keyAndValue, timeText } from '../../words.ts'
 
 /** Also when it is misspelled or misplaced: ignoring it would leave the tasks open. */
 const isPolicyKey = (key: string): boolean => /^x-tapmesh[-_.]?(?:network[-_]?)?polic/i.test(key)
@@ -59,16 +59,14 @@ export const list = z.array(text, 'must be a list')
 export const textOrList = z.union([text.transform(word => [word]), list], 'must be a string or a list')
 
 /** {A: 1} or ["A=1", "B"]: a value that is not there is null. */
-export function mapping(separator: '=' | ':' = '=') {
-  const value = z.union([text, z.null()], 'must be a string, number or null; quote true and false')
-  return z.union([z.record(z.string(), value), list.transform(entries => Object.fromEntries(entries.map(entry => {
-    const at = entry.indexOf(separator)
-    return at < 0 ? [entry, null] : [entry.slice(0, at), entry.slice(at + 1)]
-  })))], `must be a mapping or a list of NAME${separator}VALUE`)
-}
+export const mapping = z.union([
+  z.record(z.string(), z.union([text, z.null()], 'must be a string, number or null; quote true and false')),
+  list.transform(entries =>
+    Object.fromEntries(entries.map(entry => keyAndValue(entry)).map(([key, value = null]) => [key, value]))),
+], 'must be a mapping or a list of NAME=VALUE')
 
 /** Labels without a value are empty. */
-export const labels = mapping().transform(entries =>
+export const labels = mapping.transform(entries =>
   Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, value ?? ''])))
 
 /** As a shell takes it apart. */
