@@ -5,6 +5,7 @@ import { labels } from '../../base/schemas.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
+import { isEmpty } from '../options/codecs.ts'
 import { networkCreate } from '../schema/schema.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
@@ -13,7 +14,6 @@ const MTU_OPTION = 'com.docker.network.driver.mtu'
 const VNI_OPTION = 'com.docker.network.driver.overlay.vxlanid_list'
 
 const strings = z.record(z.string(), z.string()).default({})
-const isEmpty = (map: object): boolean => Object.keys(map).length === 0
 const NO_CONFIG_NETWORKS = 'configuration-only networks are not supported; specify the subnet on the network itself'
 
 const request = z.object({

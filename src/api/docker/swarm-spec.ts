@@ -4,8 +4,9 @@ import { UsageError } from '../../base/errors.ts'
 import { labels, text } from '../../base/schemas.ts'
 import { MEMBER_LIFE_MS } from '../../cluster/identity/ca.ts'
 import { HISTORY_TASKS } from '../../cluster/services/placement/restarts.ts'
+import { NS_PER_MS } from '../options/codecs.ts'
+import { isObject } from '../options/paths.ts'
 
-export const NANOSECONDS_PER_MS = 1e6
 const DAY_MS = 86_400_000
 
 const place = z.string().max(255).default('')
@@ -58,12 +59,11 @@ export function checkSpec(spec: SwarmSpec): void {
     throw unsupported('Orchestration.TaskHistoryRetentionLimit',
       `tapmesh always keeps ${HISTORY_TASKS} exited tasks per slot, which placement and updates rely on`)
   }
-  if (expiry !== 0 && expiry !== MEMBER_LIFE_MS * NANOSECONDS_PER_MS) {
+  if (expiry !== 0 && expiry !== MEMBER_LIFE_MS * NS_PER_MS) {
     throw unsupported('CAConfig.NodeCertExpiry', `certificates are always valid for ${MEMBER_LIFE_MS / DAY_MS} days`)
   }
   for (const [section, value] of Object.entries({ ...others, Orchestration: orchestration, CAConfig: ca })) {
-    const isSection = typeof value === 'object' && value !== null && !Array.isArray(value)
-    const fields = isSection ? Object.entries(value).map(([name, field]) => [`${section}.${name}`, field] as const)
+    const fields = isObject(value) ? Object.entries(value).map(([name, field]) => [`${section}.${name}`, field] as const)
       : [[section, value] as const]
     const [name] = fields.find(([, field]) => !isZero(field)) ?? []
     if (name !== undefined) throw unsupported(name, REASONS.get(section.toLowerCase()) ?? 'tapmesh has no such setting')

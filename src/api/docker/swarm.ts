@@ -2,13 +2,12 @@
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { AddressSpec } from '../../daemon/orchestrator/membership/views.ts'
+import { NS_PER_MS } from '../options/codecs.ts'
 import { decode } from './body.ts'
 import { DockerError } from './errors.ts'
 import { isSet, versionIndex } from './query.ts'
 import type { Context, Route } from './route.ts'
-import {
-  checkSpec, initRequest, joinRequest, NANOSECONDS_PER_MS, NO_AUTOLOCK, swarmSpec, unsupported,
-} from './swarm-spec.ts'
+import { checkSpec, initRequest, joinRequest, NO_AUTOLOCK, swarmSpec, unsupported } from './swarm-spec.ts'
 
 /** Docker's name for every swarm. Clients send it when they mean none in particular. */
 const ANY_NAME = ['', 'default']
@@ -21,7 +20,7 @@ export function swarmView({ cluster }: Control) {
     Spec: {
       Name: settings.name, Labels: settings.labels,
       Orchestration: { TaskHistoryRetentionLimit: settings.taskHistory }, Raft: {}, Dispatcher: {},
-      CAConfig: { NodeCertExpiry: settings.certificateLifeMs * NANOSECONDS_PER_MS },
+      CAConfig: { NodeCertExpiry: settings.certificateLifeMs * NS_PER_MS },
       TaskDefaults: {}, EncryptionConfig: { AutoLockManagers: false },
     },
     TLSInfo: { TrustRoot: settings.authority }, RootRotationInProgress: false,

@@ -1,11 +1,10 @@
 // Several files of a stack as one, each over those before it, by the rules of `docker stack deploy`.
+import { isObject, type JsonObject } from '../../../options/paths.ts'
 import { POLICY_KEY } from './policy-shape.ts'
 import type { Stack } from './shape.ts'
 
-type Value = Readonly<Record<string, unknown>>
-
 /** Entries of a later file replace those with the same key, which also orders the list. Other lists are joined. */
-const KEY_OF: Readonly<Record<string, (entry: Value) => string>> = {
+const KEY_OF: Readonly<Record<string, (entry: JsonObject) => string>> = {
   ports: ({ protocol = 'tcp', published, target }) =>
     `${String(published ?? `${String(target)} chosen`).padStart(5)}/${String(protocol)}`,
   volumes: ({ target }) => String(target),
@@ -19,8 +18,8 @@ export function mergeStacks([first = {}, ...rest]: readonly Stack[]): Stack {
   return rest.reduce((all, next) => mergeValues(all, next) as Stack, first)
 }
 
-function mergeValues(before: Value, next: Value): Value {
-  const merged: Record<string, unknown> = { ...before }
+function mergeValues(before: JsonObject, next: JsonObject): JsonObject {
+  const merged = { ...before }
   for (const [key, value] of Object.entries(next)) {
     if (value === undefined || (value === null && merged[key] !== undefined)) continue
     merged[key] = mergeOne(key, merged[key], value)
@@ -30,24 +29,20 @@ function mergeValues(before: Value, next: Value): Value {
 
 function mergeOne(key: string, before: unknown, value: unknown): unknown {
   // The lists of a policy are taken whole, so that a later file can remove a permission.
-  if (key === POLICY_KEY && isMapping(before) && isMapping(value)) {
+  if (key === POLICY_KEY && isObject(before) && isObject(value)) {
     return { ...before, ...Object.fromEntries(Object.entries(value).map(([name, policy]) => {
       const old = Object.hasOwn(before, name) ? before[name] : undefined
-      return [name, isMapping(old) && isMapping(policy) ? { ...old, ...policy } : policy]
+      return [name, isObject(old) && isObject(policy) ? { ...old, ...policy } : policy]
     })) }
   }
   if (Array.isArray(before) && Array.isArray(value)) {
     if (WHOLE.includes(key)) return value
     const keyOf = Object.hasOwn(KEY_OF, key) ? KEY_OF[key] : undefined
     // An extension may use these key names for lists of anything.
-    if (keyOf === undefined || ![...before, ...value].every(isMapping)) return [...before, ...value]
+    if (keyOf === undefined || ![...before, ...value].every(isObject)) return [...before, ...value]
     const replaced = new Set(value.map(keyOf))
     return [...before.filter(entry => !replaced.has(keyOf(entry))), ...value]
       .toSorted((a, b) => Number(keyOf(a) > keyOf(b)) - Number(keyOf(a) < keyOf(b)))
   }
-  return isMapping(before) && isMapping(value) ? mergeValues(before, value) : value
-}
-
-function isMapping(value: unknown): value is Value {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return isObject(before) && isObject(value) ? mergeValues(before, value) : value
 }

@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { z } from 'zod'
 import { UsageError } from '../../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../../limits.ts'
+import { isObject } from '../../../options/paths.ts'
 import { memoryOf } from '../../resource-words.ts'
 import { commandOf, duration as durationOf, keyAndValue, timeText } from '../../words.ts'
 
@@ -16,7 +17,7 @@ export const isExtension = (key: string): boolean => key.startsWith('x-') && !is
 
 /** Drops extensions, and sections and lists without a value, such as "deploy:" with all its lines commented out. */
 function relevantKeys(value: unknown, shape: z.ZodRawShape): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  if (!isObject(value)) return value
   const isSection = (key: string): boolean =>
     Object.hasOwn(shape, key) && [{}, []].some(empty => z.safeParse(shape[key]!, empty).success)
   return Object.fromEntries(Object.entries(value)
@@ -90,14 +91,13 @@ export const duration = z.string('must be a duration such as 1m30s')
   .transform(parsedBy(word => timeText(durationMsOf(word))))
 
 /** "50M" -> "52428800" */
-export const memory = text.transform((word, context) => {
+export const memory = text.transform(parsedBy(word => {
   try {
     return String(memoryOf('memory')(word))
   } catch {
-    context.addIssue({ code: 'custom', message: `invalid size "${word}"; use a value such as 512m or 2g` })
-    return z.NEVER
+    throw new UsageError(`invalid size "${word}"; use a value such as 512m or 2g`)
   }
-})
+}))
 
 const longMount = object({
   type: z.enum(['bind', 'volume', 'tmpfs'], 'must be bind, volume or tmpfs'), source: text.optional(), target: text,
@@ -118,30 +118,27 @@ export function ignoredMountModes(entry: unknown): string[] {
 
 /** @param folder from which relative paths go */
 export function mount(folder: string) {
-  const written = z.union([text, longMount], 'must be SOURCE:TARGET or a mapping with "type" and "target"')
-  return written.transform((entry, context): StackMount => {
-    if (typeof entry !== 'string') {
+  return z.union([text, longMount], 'must be SOURCE:TARGET or a mapping with "type" and "target"')
+    .transform(parsedBy((entry): StackMount => {
+      const long = typeof entry === 'string' ? shortMount(entry) : entry
+      if (long.type !== 'bind' || long.source === undefined) return long
       // An unset variable must not turn into a bind of the stack's directory.
-      if (entry.type === 'bind' && entry.source === '') {
-        context.addIssue({ code: 'custom', message: 'bind source must not be empty' })
-      }
-      return entry.type === 'bind' && entry.source !== undefined ? { ...entry, source: pathIn(folder, entry.source) } : entry
-    }
-    const parts = entry.split(':')
-    const [source, target, modes = ''] = parts.length === 1 ? [undefined, entry] : parts
-    if (target === undefined || target === '' || source === '' || parts.length > 3) {
-      context.addIssue({ code: 'custom', message: `invalid volume specification "${entry}"; use SOURCE:TARGET[:ro]` })
-      return z.NEVER
-    }
-    const said = modes.split(',')
-    const propagation = said.find(mode => PROPAGATION.test(mode))
-    const more = { ...said.includes('ro') ? { read_only: true } : {},
-      ...propagation === undefined ? {} : { bind: { propagation } },
-      ...said.includes('nocopy') ? { volume: { nocopy: true } } : {} }
-    return source !== undefined && /^[/.~]/.test(source)
-      ? { type: 'bind', source: pathIn(folder, source), target, ...more }
-      : { type: 'volume', ...source === undefined ? {} : { source }, target, ...more }
-  })
+      if (long.source === '') throw new UsageError('bind source must not be empty')
+      return { ...long, source: pathIn(folder, long.source) }
+    }))
+}
+
+function shortMount(entry: string): StackMount {
+  const parts = entry.split(':')
+  const [source, target, modes = ''] = parts.length === 1 ? [undefined, entry] : parts
+  if (!target || source === '' || parts.length > 3) {
+    throw new UsageError(`invalid volume specification "${entry}"; use SOURCE:TARGET[:ro]`)
+  }
+  const options = modes.split(',')
+  const propagation = options.find(mode => PROPAGATION.test(mode))
+  return { type: /^[/.~]/.test(source ?? '') ? 'bind' : 'volume', ...source && { source }, target,
+    ...options.includes('ro') && { read_only: true }, ...propagation && { bind: { propagation } },
+    ...options.includes('nocopy') && { volume: { nocopy: true } } }
 }
 
 export const pathIn = (folder: string, path: string): string =>
