@@ -12,6 +12,7 @@ type Publish = NonNullable<ServiceCreate['ports']>[number]
 const PORT_MAX = 65_535
 /** Ports of one range. */
 const RANGE_MAX = 1024
+const CHOICES = { mode: ['ingress', 'host'], protocol: ['tcp', 'udp'], family: PORT_FAMILIES } as const
 const SHORT = /^(?:(\w+),)?(?:(\[.*\]|[^:]*):(?=[^:]*:))?(?:([\d-]*):)?([\d-]*)(?:\/(\w+))?$/
 
 /**
@@ -23,7 +24,7 @@ export function portsOf(words: string): Publish[] {
   const [, mode = 'ingress', address, published = '', target = '', protocol = 'tcp'] = SHORT.exec(words)
     ?? []
   if (target === '' && /^[^[]*:[^[]*:[^[]*:/.test(words) && /::|(?::.*){7}/.test(words)) {
-    throw new UsageError(`--publish "${words}": an IPv6 address needs brackets, as in [::1]:8080:80`)
+    refuse(words, 'an IPv6 address needs brackets, as in [::1]:8080:80')
   }
   if (target === '') {
     throw new UsageError(`--publish "${words}" has no target port; expected PUBLISHED:TARGET, such as 8080:80 or `
@@ -32,10 +33,10 @@ export function portsOf(words: string): Publish[] {
   const targets = rangeOf(words, target)
   const publisheds = published === '' ? [] : rangeOf(words, published)
   if (publisheds.length > 0 && publisheds.length !== targets.length) {
-    throw new UsageError(`--publish "${words}": the two ranges have different lengths`)
+    refuse(words, 'the two ranges have different lengths')
   }
-  return targets.map((port, n) => ({ mode: modeOf(words, mode), published: publisheds[n],
-    target: port, protocol: protocolOf(words, protocol), ...hostIpOf(words, address) }))
+  return targets.map((port, n) => ({ mode: choiceOf(words, 'mode', mode), published: publisheds[n],
+    target: port, protocol: choiceOf(words, 'protocol', protocol), ...hostIpOf(words, address) }))
 }
 
 /** "80" or "80/udp", as --publish-rm has it; also "8080:80", whose target counts, and a host address. */
@@ -58,40 +59,25 @@ export function weightsOf(words: string[]): Record<string, number> {
 function longPort(words: string): Publish {
   const pairs = pairsOf('--publish', words,
     ['published', 'target', 'protocol', 'mode', 'source', 'host_ip', 'family', 'allow'])
-  const allow = pairs.filter(([key]) => key === 'allow').map(([, text]) => cidrOf(words, text))
+  const allow = pairs.filter(([key]) => key === 'allow')
+    .map(([, text]) => allowedCidr(text) ?? refuse(words, `invalid allow "${text}"; ${ALLOW_EXPECTED}`))
   const { target, published, protocol = 'tcp', mode = 'ingress', source, host_ip: address, family }
     = Object.fromEntries(pairs) as Record<string, string | undefined>
-  if (target === undefined) {
-    throw new UsageError(`--publish "${words}" has no target port; add target=PORT`)
-  }
+  if (target === undefined) throw new UsageError(`--publish "${words}" has no target port; add target=PORT`)
   if (source !== undefined && source !== 'node' && source !== 'preserve') {
-    throw new UsageError(`--publish "${words}": source must be "node" or "preserve"`)
+    refuse(words, 'source must be "node" or "preserve"')
   }
-  return { target: portOf(words, target), mode: modeOf(words, mode), source,
+  return { target: portOf(words, target), mode: choiceOf(words, 'mode', mode), source,
     published: published === undefined ? undefined : portOf(words, published),
-    protocol: protocolOf(words, protocol), ...hostIpOf(words, address), ...familyOf(words, family),
-    ...allow.length > 0 && { allow } }
-}
-
-function cidrOf(words: string, text: string): string {
-  const cidr = allowedCidr(text)
-  if (cidr !== null) return cidr
-  throw new UsageError(`--publish "${words}": invalid allow "${text}"; ${ALLOW_EXPECTED}`)
+    protocol: choiceOf(words, 'protocol', protocol), ...hostIpOf(words, address),
+    ...family !== undefined && { family: choiceOf(words, 'family', family) }, ...allow.length > 0 && { allow } }
 }
 
 function hostIpOf(words: string, address: string | undefined): Pick<Publish, 'hostIp'> {
   if (address === undefined) return {}
   const host = address.replace(/^\[(.*)\]$/, '$1')
   const problem = hostIpProblem(host)
-  if (problem === null) return { hostIp: canonicalIp(host) }
-  throw new UsageError(`--publish "${words}": invalid host address "${address}": ${problem}`)
-}
-
-function familyOf(words: string, text: string | undefined): Pick<Publish, 'family'> {
-  if (text === undefined) return {}
-  const family = PORT_FAMILIES.find(one => one === text)
-  if (family !== undefined) return { family }
-  throw new UsageError(`--publish "${words}": invalid family "${text}"; expected "ipv4", "ipv6" or "both"`)
+  return problem === null ? { hostIp: canonicalIp(host) } : refuse(words, `invalid host address "${address}": ${problem}`)
 }
 
 /** "80" -> [80], "80-82" -> [80, 81, 82] */
@@ -100,23 +86,22 @@ function rangeOf(words: string, text: string): number[] {
   const from = portOf(words, first)
   const length = portOf(words, last) - from + 1
   if (rest.length > 0 || length < 1 || length > RANGE_MAX) {
-    throw new UsageError(`--publish "${words}": "${text}" is not a range of 1 to ${RANGE_MAX} ports`)
+    refuse(words, `"${text}" is not a range of 1 to ${RANGE_MAX} ports`)
   }
   return Array.from({ length }, (_, n) => from + n)
 }
 
 function portOf(words: string, text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0
-  if (port >= 1 && port <= PORT_MAX) return port
-  throw new UsageError(`--publish "${words}": "${text}" is not a port from 1 to ${PORT_MAX}`)
+  return port >= 1 && port <= PORT_MAX ? port : refuse(words, `"${text}" is not a port from 1 to ${PORT_MAX}`)
 }
 
-function modeOf(words: string, text: string): 'ingress' | 'host' {
-  if (text === 'ingress' || text === 'host') return text
-  throw new UsageError(`--publish "${words}": invalid mode "${text}"; expected "ingress" or "host"`)
+function choiceOf<K extends keyof typeof CHOICES>(words: string, key: K, text: string): typeof CHOICES[K][number] {
+  const quoted = CHOICES[key].map(one => `"${one}"`)
+  return CHOICES[key].find(one => one === text)
+    ?? refuse(words, `invalid ${key} "${text}"; expected ${quoted.slice(0, -1).join(', ')} or ${quoted.at(-1)}`)
 }
 
-function protocolOf(words: string, text: string): 'tcp' | 'udp' {
-  if (text === 'tcp' || text === 'udp') return text
-  throw new UsageError(`--publish "${words}": invalid protocol "${text}"; expected "tcp" or "udp"`)
+function refuse(words: string, why: string): never {
+  throw new UsageError(`--publish "${words}": ${why}`)
 }
