@@ -1,5 +1,4 @@
 // Writes the changes of a stack that prepare.ts has checked.
-import { setTimeout as delay } from 'node:timers/promises'
 import { ConflictError, TapmeshError } from '../../../base/errors.ts'
 import type { Client, ServiceChanged, ServiceView } from '../../client.ts'
 import { complain } from '../failure.ts'
@@ -8,14 +7,13 @@ import { print } from '../output.ts'
 import { failedTasks } from '../service/wait.ts'
 import { createContent, obsoleteOf, removeContent } from './contents.ts'
 import type { NamedService } from './file/plan.ts'
-import { untilDropped } from './networks.ts'
 import { removePolicies, reportPolicyWarnings } from './policies.ts'
 import { type Changes, withReplicas } from './prepare.ts'
+import { untilDropped, untilRemoved } from './removal.ts'
 
 /** Of an update that other changes of the same service overtake. */
 export const ATTEMPTS_MAX = 5
 const TAKE_BACK_MS = 30_000
-const LOOK_MS = 200
 
 /** `known`: its tasks that had failed before. */
 export type Deployed = Readonly<{ service: ServiceView; known: ReadonlySet<string> }>
@@ -70,7 +68,10 @@ export async function apply(client: Client, { before, contents, networks, polici
     }
   } catch (error) {
     if (changed.length === 0) {
-      for (const step of [...undo, () => untilDropped(client, removedNetworks)]) await untilDone(step)
+      for (const step of [...undo, () => untilDropped(client, removedNetworks)]) {
+        await untilRemoved(step, TapmeshError, TAKE_BACK_MS)
+          .catch((cause: Error) => complain(`failed to clean up after the failed deployment: ${cause.message}`))
+      }
     } else complain(`the stack is partly deployed (changed or removed: ${changed.join(', ')}); deploy it again`)
     throw error
   }
@@ -120,22 +121,6 @@ async function update(client: Client, body: NamedService, old: ServiceView): Pro
       const now = await client.service(old.id)
       if (now.version === current.version) throw error
       current = now
-    }
-  }
-}
-
-/** A network may be in use until the last task in it has ended. */
-async function untilDone(step: () => Promise<unknown>): Promise<void> {
-  const untilMs = performance.now() + TAKE_BACK_MS
-  for (;;) {
-    try {
-      await step()
-      return
-    } catch (error) {
-      if (!(error instanceof TapmeshError) || performance.now() > untilMs) {
-        return complain(`failed to clean up after the failed deployment: ${(error as Error).message}`)
-      }
-      await delay(LOOK_MS)
     }
   }
 }

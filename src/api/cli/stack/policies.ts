@@ -8,7 +8,7 @@ import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import type { Refuse } from './file/mistake.ts'
 import { type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
-import { untilTasksEnded } from './tasks.ts'
+import { untilTasksEnded } from './removal.ts'
 
 export type PolicyChanges = Readonly<{
   /** In the order in which they are to be written. */

@@ -1,5 +1,4 @@
 // tapmesh stack rm: the services of a stack end, and its networks, policies, secrets and configs go with them.
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import type { Client } from '../../client.ts'
@@ -8,12 +7,11 @@ import { complain } from '../failure.ts'
 import { forEachName, print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { STACK_LABEL } from './file/plan.ts'
-import { untilDropped } from './networks.ts'
 import { policiesOf, removePolicies } from './policies.ts'
+import { untilDropped, untilRemoved } from './removal.ts'
 
 /** Tasks end within their grace period, and hold networks until then. */
 const FREE_MS = 120_000
-const LOOK_MS = 200
 
 export function define(command: Command): void {
   command
@@ -50,21 +48,8 @@ async function removeStack(client: Client, stack: string): Promise<void> {
   }
   for (const { remove, what } of rest) {
     print(`Removing ${what}`)
-    await untilFree(remove)
+    await untilRemoved(remove, ConflictError, FREE_MS)
   }
   await untilDropped(client, networks.filter(isOurs).map(({ id }) => id))
   await removePolicies(client, policies, services)
-}
-
-async function untilFree(remove: () => Promise<unknown>): Promise<void> {
-  const untilMs = performance.now() + FREE_MS
-  for (;;) {
-    try {
-      await remove()
-      return
-    } catch (error) {
-      if (!(error instanceof ConflictError) || performance.now() > untilMs) throw error
-      await delay(LOOK_MS)
-    }
-  }
 }
