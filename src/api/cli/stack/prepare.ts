@@ -5,16 +5,15 @@ import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
-import { withoutBridgeNetwork } from './bridge-network.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
 import { attempt, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
-import { withHostNetwork } from './host-network.ts'
 import { policiesOf, type PolicyChanges, policyChanges } from './policies.ts'
 import { atLevel, newerOptionsIn } from '../../../cluster/legacy/ignored-options.ts'
+import { BRIDGE_NETWORK, withPredefinedNetworks } from './predefined-networks.ts'
 
 /** Docker's predefined networks. */
-const PREDEFINED = [HOST_NETWORK, 'bridge', 'none']
+const PREDEFINED = [HOST_NETWORK, BRIDGE_NETWORK, 'none']
 const PROBLEMS_SHOWN_MAX = 8
 
 type Accepted = Awaited<ReturnType<Client['checkServices']>>['accepted']
@@ -39,14 +38,13 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
 ): Promise<Changes> {
   const [all, networks, secret, config, allPolicies] =
     await Promise.all([client.services(), client.networks(), client.secrets(), client.configs(), policiesOf(client)])
-  const bridgeless = withoutBridgeNetwork(written, networks)
-  const { plan, warnings: hostWarnings } = withHostNetwork(bridgeless.plan, networks)
+  const { plan, warnings: networkWarnings } = withPredefinedNetworks(written, networks)
   const before = new Map(all.map(service => [service.name, service]))
   checkNames(stack, plan, before, refuse)
   attempt(refuse, () => checkExternal(plan, { network: networks, secret, config }))
   const warnings = plan.networks.flatMap(one =>
     attempt(refuse, () => differencesOf(one, networks.find(({ name }) => name === one.body.name))) ?? [])
-  warnings.push(...bridgeless.warnings, ...hostWarnings)
+  warnings.push(...networkWarnings)
   for (const { name, place } of plan.external.filter(one => isPredefined(one))) {
     warnings.push(`${place}: "${name}" is an ordinary overlay network here, not Docker's ${name} network`)
   }
