@@ -149,18 +149,21 @@ class Names {
     return (kind === 'networks' && key === DEFAULT_NETWORK) || Object.hasOwn(this.#file[kind] ?? {}, key)
   }
 
-  /** Refuses a reference to something that the file does not define. */
-  isKnown(kind: Definition, key: string, where: Path): boolean {
-    if (this.isDefined(kind, key)) return true
-    this.reject([...where, kind], `undefined ${kind.slice(0, -1)} "${key}"; declare it under the top-level "${kind}" key`)
-    return false
+  /** For the codecs of the table, while they convert the key at `path` of this service. */
+  scopeOf(key: string, service: StackService, path: Path): StackScope {
+    return {
+      service: key, valueOf: other => valueAt(service, other), reject: why => this.reject(path, why),
+      nameOf: (kind, name) => {
+        if (this.isDefined(kind, name)) return this.of(kind, name)
+        this.reject(path, `undefined ${kind.slice(0, -1)} "${name}"; declare it under the top-level "${kind}" key`)
+        return undefined
+      },
+      volumeOf: name => ({ labels: { ...this.#file.volumes?.[name]?.labels, [STACK_LABEL]: this.stack },
+        driverOptions: this.#driverOptionsOf(name) }),
+    }
   }
 
-  labelsOfVolume(key: string): Record<string, string> {
-    return { ...this.#file.volumes?.[key]?.labels, [STACK_LABEL]: this.stack }
-  }
-
-  driverOptionsOf(key: string): MountInput['driverOptions'] {
+  #driverOptionsOf(key: string): MountInput['driverOptions'] {
     const { driver, driver_opts: { size: _, ...given } = {}, external } = this.#file.volumes?.[key] ?? {}
     if (external === true) return undefined
     if (driver && driver !== 'local') {
@@ -265,11 +268,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
   for (const { codec, composeKey, field } of OPTIONS) {
     if (composeKey === undefined) continue
     const path = [...where, ...composeKey.split('.')]
-    const scope: StackScope = {
-      service: key, valueOf: other => valueAt(service, other), reject: why => names.reject(path, why),
-      nameOf: (kind, name) => names.isKnown(kind, name, where) ? names.of(kind, name) : undefined,
-      volumeOf: name => ({ labels: names.labelsOfVolume(name), driverOptions: names.driverOptionsOf(name) }),
-    }
+    const scope = names.scopeOf(key, service, path)
     const normal = valueAt(service, composeKey)
     addAt(request, field, codec.fromStack ? names.read(path, () => codec.fromStack!(normal, scope)) : normal)
   }
