@@ -5,7 +5,7 @@ import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
-import { serviceOutput, tapmeshInSync, taskOutput, untilRunning } from '../harness/services.ts'
+import { serviceOutput, tapmeshInSync, taskOutput, untilConverged, untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { cpuShare } from './cpu-share.ts'
 
@@ -161,6 +161,12 @@ lab.test('a host that cannot keep a limit refuses the task, and has others', asy
   t.same(await lab.api('node2', 'tasks'), [])
   await lab.out('node2', ...words, '--', 'sleep', '1000')
   await lab.tapmesh('node2', 'rm', '-f', 'one')
+  await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'db', '--constraint', 'node.hostname==node2', 'sleep', '1000')
+  const [before] = await untilConverged(lab, 'db', 1)
+  t.match((await lab.run(NODE, 'tapmesh', 'service', 'update', '--limit-pids', '10', 'db')).stderr, /cannot set a PID/)
+  t.match((await lab.client(NODE).serviceTasks('db')).find(({ id }) => id === before!.id), { state: 'running' })
+  await lab.tapmesh(NODE, 'service', 'rm', 'db')
+  await until('node2 has no task', async () => (await lab.client('node2').tasks()).length === 0)
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', 'umount /sys/fs/cgroup')
   await lab.daemon('node2', 'start')

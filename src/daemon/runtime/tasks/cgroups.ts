@@ -65,19 +65,23 @@ export class TaskCgroups {
       .map(path => ({ path, hierarchy: path.slice(0, -`/${TASKS_PATH}/${task.id}`.length) }))
   }
 
-  /**
-   * Make the groups of a task that has limits, and write those down, before anybody is in them.
-   * @throws AbsentError this host cannot keep one of them
-   */
+  /** @throws AbsentError if this host cannot enforce one of the limits */
+  check(resources: TaskResources | null): void {
+    for (const name of controllersFor(resources)) {
+      const found = this.#found()[name]
+      // A reservation matters only for placement.
+      if (typeof found !== 'string' || (name === 'memory' && resources?.limitMemoryOctets === undefined)) continue
+      throw new AbsentError(`cannot set a ${NOUNS[name]} limit on this host: ${found}; or omit the limit`,
+        { controller: name })
+    }
+  }
+
+  /** Make the groups of a task whose limits have passed check(), and write those down, before anybody is in them. */
   limit({ id, resources }: Task): void {
     const limits = groupLimitsOf(resources)
     for (const name of controllersFor(resources)) {
       const found = this.#found()[name]
-      if (typeof found === 'string') {
-        if (name === 'memory' && limits.memoryOctets === undefined) continue // what is reserved is a matter of placement
-        throw new AbsentError(`cannot set a ${NOUNS[name]} limit on this host: ${found}; or omit the limit`,
-          { controller: name })
-      }
+      if (typeof found === 'string') continue
       const { mount, version } = found
       const group = `${mount}/${TASKS_PATH}/${id}`
       makeCgroup(dirname(group))

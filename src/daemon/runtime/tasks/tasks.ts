@@ -10,6 +10,7 @@ import { Turns } from '../../../base/turns.ts'
 import { SETUP_MS_MAX } from '../../../cluster/services/spec/limits.ts'
 import { outOfMemoryText } from '../../../cluster/services/spec/resources.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
+import { changeResources } from '../../../cluster/services/spec/resources.ts'
 import { untilEnded } from '../../../kernel/process/adopted.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import { attachmentOf } from '../../network/attachment/kinds.ts'
@@ -138,6 +139,8 @@ export class Tasks {
 
   /** Have the image of a task and all that it mounts, and make the change that runs it. It may take long, so not in a turn. */
   async withFiles<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
+    // Here, so that an update finds out before it stops the old task.
+    this.#cgroups.check(changeResources(undefined, spec.resources ?? {}) ?? null)
     return this.images.withImage(spec, inImage =>
       withMounts(this.volumes, this.#parts.config.node.name, inImage, change))
   }
