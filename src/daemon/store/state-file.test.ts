@@ -212,3 +212,21 @@ test('a request that could not be loaded again is refused', t => {
   file.stop()
   t.like(restart(at).tasks[0], { pid: 7, error: null })
 })
+
+test('older releases refuse the file exactly while a task with options of feature level 4 runs', t => {
+  const task = { ...OLD_TASK, hosts: ['node:host-gateway'] }
+  const directory = directoryWith(t, { tasks: [task] })
+  const formatAfter = (change: (file: StateFile) => void) => {
+    const { file } = open(directory)
+    file.start()
+    change(file)
+    file.stop()
+    using database = new DatabaseSync(join(directory, 'state.db'))
+    return database.prepare('PRAGMA user_version').get()!['user_version']
+  }
+  t.is(formatAfter(() => {}), 2)
+  t.is(formatAfter(file => file.commit('tasks', task.id, { ...task, state: 'exited' })), 1)
+  t.is(formatAfter(file => file.commit('tasks', task.id, { ...OLD_TASK, devices: ['/dev/fuse'] })), 2)
+  t.throws(() => open(directory).file.export(), { message: /cannot adopt these tasks: web;/ })
+  t.is(formatAfter(file => file.note('tasks', task.id, undefined)), 1)
+})

@@ -8,16 +8,17 @@ import type { StatementSync } from 'node:sqlite'
 import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-files.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ConfigError, LimitError } from '../../base/errors.ts'
+import { ConfigError, ConflictError, LimitError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { errnoName, isThere, storageText, unwritable } from '../../base/storage-error.ts'
+import { newerOptionsIn } from '../../cluster/legacy/ignored-options.ts'
 import { rowsOfStateJson, stateJson, stateJsonOf } from '../../cluster/legacy/state-json.ts'
 import { damagedStateName } from './damaged-states.ts'
 import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
-import { emptyState, settings, type State, TABLES } from './state.ts'
+import { emptyState, settings, type State, TABLES, type TaskRecord } from './state.ts'
 import type { RowKind, StateWriter } from './table.ts'
-import { issuesOf } from './task-record.ts'
+import { hasEnded, issuesOf } from './task-record.ts'
 
 export const STATE_OCTETS_MAX = 64 << 20
 
@@ -27,6 +28,8 @@ const MARKER = JSON.stringify({ format: 2, note: 'The state is in state.db. Do n
 
 const STATE_DB: DatabaseKind = {
   applicationId: 0x544d534c, // "TMSL"
+  // Format 2: a task with options of feature level 4 runs. An older daemon would not adopt it, or ignore its options.
+  formatMax: 2,
   schema:
     'CREATE TABLE records (kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, UNIQUE (kind, key)) STRICT;',
   remedy: path => `move it, ${path}-wal and ${JSON_FILE} aside to start with an empty state`,
@@ -58,6 +61,8 @@ export class StateFile implements StateWriter {
   #damaged: string | null = null
   readonly #sizes = new Map<string, number>()
   #size = 0
+  /** The IDs of the tasks that make it format 2. */
+  #newerTasks: ReadonlySet<string>
 
   /**
    * Reads the state, and changes nothing.
@@ -73,6 +78,7 @@ export class StateFile implements StateWriter {
       this.#database = new Database(this.#path, STATE_DB, { mustExist: true })
     }
     this.loaded = this.#load(json?.format === 1 ? rowsOfStateJson(json, TABLES, settings.shape) : this.#readRows(), log)
+    this.#newerTasks = new Set(this.loaded.tasks.filter(isNewer).map(TABLES.tasks.keyOf))
   }
 
   /** Migrates the state of an older release: now, or as soon as the disk has room. */
@@ -122,6 +128,9 @@ export class StateFile implements StateWriter {
       this.#database.close()
     }
     removeDatabase(this.#path)
+    const names = this.loaded.tasks.filter(isNewer).map(({ name }) => name).join(', ')
+    if (names === '') return
+    throw new ConflictError(`an older release cannot adopt these tasks: ${names}; start the daemon, and remove them`)
   }
 
   #readRows(): Row[] {
@@ -193,12 +202,18 @@ export class StateFile implements StateWriter {
     // What happens to an existing task needs no fsync: a power failure ends the task anyway.
     const isSynced = request !== null || !this.#isMarked
       || writes.some(one => one.kind !== 'tasks' || one.json === null)
+    const newer = new Set(this.#newerTasks)
     database.transaction(() => {
       for (const { json, key, kind } of writes) {
         if (json === null) remove.run(kind, key)
         else put.run(kind, key, json)
+        if (kind !== 'tasks') continue
+        if (json !== null && isNewer(JSON.parse(json))) newer.add(key)
+        else newer.delete(key)
       }
+      if (newer.size + this.#newerTasks.size > 0) database.setFormat(newer.size > 0 ? 2 : 1)
     }, isSynced)
+    this.#newerTasks = newer
     this.#pending.clear()
   }
 
@@ -215,6 +230,8 @@ export class StateFile implements StateWriter {
     }
   }
 }
+
+const isNewer = (task: TaskRecord): boolean => !hasEnded(task) && newerOptionsIn(task).length > 0
 
 const idOf = ({ key, kind }: Write): string => `${kind} ${key}`
 
