@@ -34,6 +34,8 @@ test('flags are refused, and what level 3 ignores in stacks and the Docker API s
   t.like(await taskOf('s_db'), { devices: ['/dev/fuse'], hosts: ['a:10.0.0.1', 'node:host-gateway'] })
 
   t.regex((await run('cluster', 'feature-level', '--max', '3')).stderr, /s_db \(devices, host-gateway\); remove/)
+  t.regex((await run('service', 'update', '-d', '--device-rm', '/dev/full', 's_db')).stderr,
+    /has no device \/dev\/full/)
   await run('service', 'update', '-d', '--device-rm', '/dev/fuse', '--host-rm', 'node', 's_db')
   t.like(await run('cluster', 'feature-level', '--max', '3'), { code: 0 })
 })

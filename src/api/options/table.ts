@@ -157,7 +157,8 @@ export const OPTIONS: readonly Option[] = [
   option('devices', DEVICES).compose('devices').container('Devices').host('Devices', dockerDevices)
     .flag('--device <device>', 'give a container a device of its node, or the devices in a directory: '
       + 'SOURCE[:TARGET][:PERMISSIONS], with any of r, w and m (default: rwm)',
-      edit('a device', '<source>', { addHelp: 'add a device; to change one, also specify --device-rm SOURCE' })),
+      edit('a device', '<path>',
+        { how: ' by its source or target', addHelp: 'add a device; to change one, also specify --device-rm' })),
   option('dockerApi', inLabels('dockerApi')).compose('deploy.labels').docker('Labels').inspect(`${CONTAINER}.DockerApi`)
     .flag('--docker-api <access>', "what a bind mount of /var/run/docker.sock provides: tapmesh's Docker API with "
       + "read-only or full access (root on every node), or host for the socket of the host's Docker engine (default: "

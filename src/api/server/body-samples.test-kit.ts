@@ -43,7 +43,7 @@ async function createService({ client }: Lab, field: string | 0 = '') {
   await client.createService({ ...SERVICE, name: 'old', networks: [{ network: 'other' }], mounts: [{ target: '/old' }],
     constraints: many('constraints', 1024, n => `node.id!=old${n}`), hosts: many('hosts', 255, n => `old${n}:10.0.0.1`),
     ports: many('ports', 1023, n => ({ target: n + 1, published: n + 20_000 })), secrets: [{ name: 'old' }],
-    configs: [{ name: 'old' }] })
+    configs: [{ name: 'old' }], devices: ['/dev/old'] })
   return 'old'
 }
 
@@ -125,6 +125,7 @@ const ENTRIES: Readonly<Record<string, unknown>> = {
   hops: 'dropped',
   hosts: 'a#:10.0.0.1',
   devices: '/dev/a#',
+  devicesRemove: '/dev/old',
   ingress: RULE,
   logOptions: { 'max-file': '2' },
   mounts: { target: '/#' },

@@ -1,11 +1,12 @@
 // How an update changes the options that are lists or mappings, with the rules of `docker service update`.
+import { ConflictError } from '../../../base/errors.ts'
 import { parseDevice } from '../../../cluster/services/spec/devices.ts'
 import { serviceOptions, type ServiceOptions, storedHost } from '../../../cluster/services/spec/task-options.ts'
 import type { ServiceChange } from '../../../cluster/services/spec/requests.ts'
 
 type Collection = readonly string[] | Readonly<Record<string, string>>
 
-/** Applies FIELDRemove, then FIELDAdd. An entry of `hosts` can be removed by its name alone, and a device by its source. */
+/** Applies FIELDRemove, then FIELDAdd. An entry of `hosts` can be removed by its name alone. */
 export function changedOptions(before: ServiceOptions, change: Omit<ServiceChange, 'image'>): ServiceOptions {
   const [options, edits] = [{ ...before, ...change }, change] as Readonly<Record<string, Collection | undefined>>[]
   const changed = Object.keys(serviceOptions.shape).flatMap(field => {
@@ -14,13 +15,23 @@ export function changedOptions(before: ServiceOptions, change: Omit<ServiceChang
     const current = options![field]
     if (added === undefined && (removed.length === 0 || current === undefined)) return []
     const [keys, entries] = [new Set(removed), new Set(field === 'hosts' ? removed.map(storedHost) : removed)]
-    const keyOf = (entry: string): string => field === 'devices' ? parseDevice(entry).source : entry.split(':')[0]!
-    const isKept = (entry: string): boolean => !entries.has(entry) && !keys.has(keyOf(entry))
+    const isKept = (entry: string): boolean => !entries.has(entry) && !keys.has(entry.split(':')[0]!)
     return [[field, Array.isArray(added ?? current)
       ? [...new Set([...Object.values(current ?? []).filter(isKept), ...Object.values(added ?? [])])]
       : { ...Object.fromEntries(Object.entries(current ?? {}).filter(([key]) => !keys.has(key))), ...added }]]
   })
-  return { ...Object.fromEntries(changed), ...changedCapabilities(before, change) }
+  return { ...Object.fromEntries(changed), ...changedCapabilities(before, change),
+    devices: changedDevices(change.devices ?? before.devices ?? [], change) }
+}
+
+/** A device is removed by its entry, source or target. @throws ConflictError if none matches */
+function changedDevices(devices: readonly string[],
+  { devicesAdd = [], devicesRemove = [] }: Pick<ServiceChange, 'devicesAdd' | 'devicesRemove'>): string[] {
+  const names = devices.map(entry => [entry, parseDevice(entry).source, parseDevice(entry).target])
+  const [known, removed] = [new Set(names.flat()), new Set(devicesRemove)]
+  const missing = devicesRemove.find(name => !known.has(name))
+  if (missing !== undefined) throw new ConflictError(`the service has no device ${missing}; specify its source or target`)
+  return [...new Set([...devices.filter((_, n) => !names[n]!.some(name => removed.has(name))), ...devicesAdd])]
 }
 
 /** Adding a dropped capability, or dropping an added one, restores its default. "RESET" empties its list first. */
