@@ -19,7 +19,7 @@ export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>,
   // The progress of a job is recorded under its template ID, so with another ID it would run again.
   const obstaclesOf = (
     { spec: { task } }: ServiceRow,
-  ): string[] => [...newerOptions(task), ...(task.job ? ['job'] : [])]
+  ): string[] => [...newerOptions(task), ...(task.job ? ['a job'] : [])]
   const converted = (row: ServiceRow): ServiceRow => {
     const { task } = row.spec
     return { ...row, spec: { ...row.spec, task: withIdentity(task, task, needsOf(row.spec), DOWNGRADE_LEVEL) } }
@@ -31,7 +31,7 @@ export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>,
   if (refused.length > 0) {
     const names = refused.map(([, row]) => `${row.spec.name} (${obstaclesOf(row).join(', ')})`).sort()
     throw new ConflictError(`these services cannot return to feature level ${DOWNGRADE_LEVEL}: ${names.join(', ')}; `
-      + 'remove those options or services first')
+      + 'remove the options or the services first')
   }
   const changed = new Map(own.map(([key, row]) => [key, obstaclesOf(row).length > 0 ? null : converted(row)]))
   for (const id of new Set([...changed.keys()].map(serviceOfKey))) {

@@ -54,7 +54,7 @@ test('a job prevents it, because it would run again, and nothing is written', as
   const { services, writes } = await updated()
   await services.create(input({ name: 'batch', mode: 'replicated-job' }))
   const count = writes.length
-  t.throws(() => services.setMaxLevel(3), { message: /cannot return to feature level 3: batch \(job\); remove/ })
+  t.throws(() => services.setMaxLevel(3), { message: /cannot return to feature level 3: batch \(a job\); remove/ })
   t.is(writes.length, count)
   await services.remove('batch')
   t.is(services.setMaxLevel(3).level, 3)

@@ -216,8 +216,8 @@ export class Services {
     checkVersion(service, version)
     const previous = link.records.services.get(previousKey(service.id))
     if (previous === undefined) {
-      throw new ConflictError(`service "${service.name}" does not have a previous spec: it has never `
-        + 'been updated', { service: service.name })
+      throw new ConflictError(`service "${service.name}" does not have a previous spec to roll back to`,
+        { service: service.name })
     }
     const spec = restoreService(previous.spec, this.#facts(link))
     const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())

@@ -103,7 +103,8 @@ function devicesOf({ permissions, source, target }: DeviceMapping, node: string)
       target: posix.resolve(target + path.slice(top.length)),
       permissions,
     }))
-  if (devices.length === 0) throw unusable('it is neither a device nor a directory with device files')
+  if (devices.length === 0)
+    throw unusable('it is neither a device nor a directory with device files; links in it are skipped')
   return devices.filter(device => device.source === top || !TERMINALS.includes(device.target))
 }
 
