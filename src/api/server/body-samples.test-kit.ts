@@ -124,7 +124,7 @@ const ENTRIES: Readonly<Record<string, unknown>> = {
   groups: '#',
   hops: 'dropped',
   hosts: 'a#:10.0.0.1',
-  devices: '/dev/a#',
+  devices: '/dev/zero:/dev/a#',
   devicesRemove: '/dev/old',
   ingress: RULE,
   logOptions: { 'max-file': '2' },

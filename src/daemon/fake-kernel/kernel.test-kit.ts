@@ -80,7 +80,9 @@ const KERNEL: Record<string, object> = {
   'netlink/route': { deviceTowards: async () => 2 },
   'netlink/rtnetlink': { openRtnetlink: openNetlink },
   'process/cgroup': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },
+  'process/cgroup-devices': { denyDevices: nothing, probeDevices: (_: unknown, paths: string[]) => paths.map(() => 'rw') },
   'process/cgroup-limits': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
+    findDevicesHierarchy: () => [],
     findHierarchies: () => Object.fromEntries(['cpu', 'memory', 'pids'].map(name =>
       [name, { mount: '/nonexistent', version: 2 }])) },
   'process/processes': processFakes,

@@ -12,7 +12,7 @@ export type DeviceMapping = Readonly<{ source: string; target: string; permissio
 /** Not the colons in names such as /dev/serial/by-path/pci-0000:af:00.0-usb-0:2:1.0-port0. */
 const SEPARATOR = /:(?!\d|[0-9a-f]{2}:)/
 /** Each letter at most once, in any order. */
-const PERMISSIONS = /^(?!.*(.).*\1)[rwm]+$/
+const PERMISSIONS = /^(?=[rwm]{1,3}$)(?!.*(.).*\1)/
 export const CDI_NAME = /^[\w.-]+\/[\w.-]+=/
 
 /** @throws UsageError */
