@@ -98,10 +98,12 @@ lab.test('draining the node that has all replicas loses no request', async t => 
   for (const node of lab.nodes) await untilSteered(lab, node, 8080)
   const load = await underLoad(lab, urls, async untilServers => {
     await client().updateNode('node1', { availability: 'drain' })
-    await until('service ps shows why tasks still run', async () =>
-      /Running.*node is drained/.test(await lab.tapmesh('node1', 'service', 'ps', 'slow')))
+    await until('tasks show why they still run', async () =>
+      (await tasksOf('slow')).some(({ error, state }) => state === 'running' && error.startsWith('node is drained')))
     await untilServers(6)
   }, { ...ADAPTIVE, perSecond: 50 })
   t.strictSame(load.faults.slice(0, 5), [], `${load.faults.length} faults, ${load.answers} answers`)
   t.notOk((await homes()).includes('node1'))
+  await client().updateNode('node1', { availability: 'active' })
+  await untilEqual(lab)
 })
