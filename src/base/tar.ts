@@ -27,6 +27,13 @@ export function tarOf(entries: readonly TarEntry[]): Buffer {
   return Buffer.concat([...parts, Buffer.alloc(2 * BLOCK_OCTETS)])
 }
 
+/** A global header with a comment, to put before an archive. */
+export function commentHeader(comment: string): Buffer {
+  const content = Buffer.from(record('comment', comment))
+  const entry = { path: 'pax_global_header', uid: 0, gid: 0, mode: 0o600, content }
+  return Buffer.concat([header('g', entry, content.length), ...padded(content)])
+}
+
 /** "LENGTH KEY=VALUE\n", where the length counts its own digits. */
 function record(key: string, value: string): string {
   const rest = ` ${key}=${value}\n`

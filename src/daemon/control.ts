@@ -51,7 +51,7 @@ import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts
 import type { TrafficControl } from './diagnostics/traffic/views.ts'
 import type { Resumption } from './resumption.ts'
 import { withHostNetwork } from './runtime/tasks/host-network.ts'
-import { makeVolumeControl } from './runtime/volumes/volumes.ts'
+import { makeVolumeControl } from './runtime/volumes/control.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>

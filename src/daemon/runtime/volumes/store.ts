@@ -110,6 +110,7 @@ export class VolumeStore {
     if (this.find(name) !== null) {
       try {
         renameSync(dataIn(prepared), this.dataOf(name))
+        syncDirectory(`${this.#folder}/${name}`)
       } catch (error) {
         // It has files, or has been given these already.
         if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(errnoName(error) ?? '')) throw error

@@ -40,4 +40,8 @@ export interface VolumeControl {
   remove(name: string): Promise<void>
   /** Removes volumes that no task has, and answers their names. */
   prune(spec: VolumePruneSpec): Promise<string[]>
+  /** A tar archive. @param force even if a running task can write to the volume */
+  export(name: string, force: boolean, signal: AbortSignal): AsyncIterable<Buffer>
+  /** Creates the volume, or fills an empty one. */
+  import(name: string, archive: AsyncIterable<Buffer>, signal: AbortSignal): Promise<VolumeView>
 }

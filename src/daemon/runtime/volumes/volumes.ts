@@ -6,17 +6,19 @@ import { present } from '../../../base/present.ts'
 import { withoutPasswords } from '../../../base/redact.ts'
 import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/spec/mounts.ts'
 import type { VolumeOptions } from '../../../cluster/services/spec/volume-options.ts'
-import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { hasEnded } from '../../store/task-record.ts'
 import { MountedVolumes } from './mounted.ts'
 import { dataIn, type VolumeFacts, VolumeStore } from './store.ts'
-import type { VolumeControl, VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
+import type { VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
+type Transfer = 'exported' | 'imported'
+
 /** Of a volume that nobody has prepared: Docker's. */
-const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
+export const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
 
 export class Volumes {
   readonly #parts: Parts
@@ -24,6 +26,8 @@ export class Volumes {
   readonly mounted: MountedVolumes
   /** The volumes of each task that is being prepared. */
   readonly #reserved = new Set<readonly string[]>()
+  /** The volumes that are being exported or imported. */
+  readonly #transfers = new Map<string, Transfer>()
   /** The names of the tasks that mount each volume. */
   readonly #users = new Map<string, Set<string>>()
 
@@ -111,8 +115,37 @@ export class Volumes {
   /** Keeps a starting task's volumes from being removed: it would get empty ones. @returns the release */
   reserve(mounts: TaskRecord['mounts']): () => void {
     const names = volumesOf({ mounts })
+    for (const name of names) this.#checkNoTransfer(name)
     this.#reserved.add(names)
     return () => void this.#reserved.delete(names)
+  }
+
+  /**
+   * Keeps tasks from starting on a volume, and others from creating or removing it.
+   * @returns the release
+   * @throws ConflictError
+   */
+  lock(name: string, transfer: Transfer): () => void {
+    this.#checkNoTransfer(name)
+    if (this.#isReserved(name)) {
+      throw new ConflictError(`volume "${name}" is in use by a task that is starting; stop that task first`, { name })
+    }
+    this.#transfers.set(name, transfer)
+    return () => void this.#transfers.delete(name)
+  }
+
+  #checkNoTransfer(name: string): void {
+    const transfer = this.#transfers.get(name)
+    if (transfer === undefined) return
+    throw new ConflictError(`volume "${name}" is being ${transfer}; try again when that has finished`, { name })
+  }
+
+  /** The names of the tasks that have the volume mounted now. */
+  runningUsersOf(name: string, access: 'any' | 'write'): string[] {
+    return this.#parts.state.tasks.list()
+      .filter(task => !hasEnded(task) && task.mounts.some(({ readOnly, source, type }) =>
+        type === 'volume' && source === name && (access === 'any' || readOnly !== true)))
+      .map(task => task.name)
   }
 
   #isReserved(name: string): boolean {
@@ -127,6 +160,7 @@ export class Volumes {
   create({ labels, name = makeTaskId(), options }: VolumeSpec, isOwn: boolean, wallMs: number): VolumeView {
     checkVolumeName(name)
     const found = this.store.find(name)
+    if (found === null) this.#checkNoTransfer(name)
     if (found === null) this.settle(name, { labels, isOwn, options, createdAt: new Date(wallMs).toISOString() }, null)
     else if (options !== undefined && !isSame(found.options, options)) {
       throw new ConflictError(this.#otherOptions(name, found), { name })
@@ -145,6 +179,7 @@ export class Volumes {
   }
 
   remove(name: string): void {
+    this.#checkNoTransfer(name)
     const { tasks } = this.get(name)
     if (tasks.length > 0) {
       throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; remove the tasks that use it first, `
@@ -160,13 +195,14 @@ export class Volumes {
   removeOwn(task: Pick<TaskRecord, 'mounts'>): void {
     const own = task.mounts.filter(({ isOwn, type }) => type === 'volume' && isOwn === true)
     for (const { source = '' } of own) {
+      if (this.#transfers.has(source)) continue // left for `volume prune`
       if (this.store.find(source) !== null && !this.#users.has(source)) this.#clear(this.store.remove(source))
     }
   }
 
   prune({ all, labels, labelsNot }: VolumePruneSpec): string[] {
     const gone = this.list().filter(volume => volume.tasks.length === 0 && (all || volume.isOwn)
-      && !this.#isReserved(volume.name)
+      && !this.#isReserved(volume.name) && !this.#transfers.has(volume.name)
       && labels.every(label => hasLabel(volume.labels, label)) && !labelsNot.some(label => hasLabel(volume.labels, label)))
     for (const { name } of gone) this.remove(name)
     return gone.map(({ name }) => name)
@@ -199,16 +235,6 @@ export function checkVolumeName(name: string): void {
     + 'and "-", starting with a letter or digit; for a host directory, use an absolute path', { name })
 }
 
-export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: () => number): VolumeControl {
-  return {
-    list: () => volumes.list(),
-    get: name => volumes.get(name),
-    create: spec => changes.run(() => volumes.create(spec, spec.name === undefined, wallMs())),
-    remove: name => changes.run(() => volumes.remove(name)),
-    prune: spec => changes.run(() => volumes.prune(spec)),
-  }
-}
-
 function isSame(a: VolumeOptions | undefined, b: VolumeOptions | undefined): boolean {
   return a?.type === b?.type && a?.device === b?.device && (a?.o ?? '') === (b?.o ?? '')
 }
@@ -219,7 +245,7 @@ function volumesOf({ mounts }: Pick<TaskRecord, 'mounts'>): string[] {
 
 const TOLD_MAX = 3
 
-function listOf(tasks: readonly string[]): string {
+export function listOf(tasks: readonly string[]): string {
   const told = tasks.slice(0, TOLD_MAX).map(name => `"${name}"`).join(', ')
   return `task ${told}${tasks.length > TOLD_MAX ? ` and ${tasks.length - TOLD_MAX} more` : ''}`
 }
