@@ -143,6 +143,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/runtime/', ...under('src/kernel', 'process/ namespace/'), 'src/cluster/secrets/',
       ...under('src/api/cli', 'task image secret/ volume/')],
     jobs: [
+      'src/api/cli/volume/transfer.long',
       'tasks/unprivileged',
       'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
       'tasks/crun tasks/terminals tasks/logs',
@@ -214,6 +215,7 @@ const subjects: readonly Subject[] = [
       'src/cluster/services/simulation/cuts.simulation.long',
       'src/cluster/services/simulation/moves.simulation.long',
       'integrations/databases',
+      'integrations/volume-move',
       'daemon/soak daemon/sigkill-everything',
     ],
   },

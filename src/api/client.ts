@@ -258,6 +258,12 @@ export function makeClient(options: ClientOptions = {}) {
     volume: (name: string): Promise<VolumeView> => call('volume', name),
     createVolume: (body: VolumeCreate): Promise<VolumeView> => call('createVolume', body),
     removeVolume: (name: string) => call('removeVolume', name),
+    /** A tar archive, which is complete only if the iteration ends without an error. */
+    exportVolume: (name: string, { force, signal }: { force?: boolean; signal?: AbortSignal } = {}) =>
+      call('exportVolume', name, { force: force || undefined }, { timeoutMs: 0, signal }),
+    /** Creates the volume from a tar archive, or fills an empty one. */
+    importVolume: (name: string, archive: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<VolumeView> =>
+      call('importVolume', name, archive, { timeoutMs: 0, signal }),
     /** Answers the names of those that are gone. */
     pruneVolumes: (body: VolumePrune) => call('pruneVolumes', body),
 

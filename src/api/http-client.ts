@@ -1,7 +1,8 @@
 // One question to a daemon over its socket: sent, answered as JSON or as a stream, bounded in time and
 // size, with the errors that the daemon itself threw.
-import type { IncomingMessage } from 'node:http'
+import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import { Readable } from 'node:stream'
 import {
   ApiError, AbsentError, ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
 } from '../base/errors.ts'
@@ -19,6 +20,7 @@ type Ask = {
   method: 'GET' | 'POST' | 'DELETE'
   path: string
   body?: unknown
+  upload?: Readonly<{ type: string; content: AsyncIterable<Uint8Array> }> | undefined
   /** Zero: as long as it takes. */
   timeoutMs?: number
   signal?: AbortSignal | undefined
@@ -36,7 +38,8 @@ export function makeCall(socketPath: string, timeoutMs: number) {
     const args: unknown[] = given
     const path = route.path.replace(/:\w+/, () => encodeURIComponent(args.shift() as string))
     const input = hasInput(route) ? args.shift() as Parameters<typeof query>[0] : {}
-    const ask: Ask = { method: route.method, timeoutMs, ...args.shift() as Options | undefined,
+    const upload = route.upload && { type: route.upload, content: args.shift() as AsyncIterable<Uint8Array> }
+    const ask: Ask = { method: route.method, upload, timeoutMs, ...args.shift() as Options | undefined,
       ...route.body === undefined ? { path: path + query(input) } : { path, body: input } }
     return responseOf(socketPath, route, ask) as Response<RouteOf<Id>>
   }
@@ -111,10 +114,12 @@ async function refusalOf(socketPath: string, response: IncomingMessage): Promise
 
 function begin(socketPath: string, question: Ask, more: Record<string, string> = {},
 ): Promise<IncomingMessage | Upgraded> {
-  const { method, path, body, timeoutMs = 0, signal } = question
+  const { method, path, body, timeoutMs = 0, signal, upload } = question
   const text = body === undefined ? '' : JSON.stringify(body)
   const headers = {
     host: 'tapmesh', ...more,
+    // With "close", a refusal would end the connection, and the next write could fail before the refusal is read.
+    ...upload && { 'content-type': upload.type, connection: 'keep-alive' },
     ...body === undefined
       ? {}
       : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) },
@@ -129,8 +134,25 @@ function begin(socketPath: string, question: Ask, more: Record<string, string> =
     })
     asked.on('response', resolve)
     asked.on('upgrade', (response, socket: Socket, head) => resolve({ response, socket, head }))
-    asked.end(text)
+    if (upload === undefined) asked.end(text)
+    else sendUpload(asked, upload.content, reject)
   })
+}
+
+/** Sends until the content ends or the daemon responds. */
+function sendUpload(request: ClientRequest, content: AsyncIterable<Uint8Array>, fail: (error: Error) => void): void {
+  const source = Readable.from(content, { objectMode: false })
+  source.on('error', error => {
+    fail(error)
+    request.destroy()
+  })
+  request.on('response', response => {
+    source.unpipe(request)
+    response.on('close', () => request.destroy())
+  })
+  request.on('close', () => source.destroy())
+  request.flushHeaders()
+  source.pipe(request)
 }
 
 async function answerOf(socketPath: string, response: IncomingMessage): Promise<string> {

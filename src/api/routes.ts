@@ -15,6 +15,8 @@ export type Route = Readonly<{
   path: string
   body?: SchemaName<Requests>
   query?: SchemaName<Requests>
+  /** The request body is a stream of this media type, with no limit on its size or duration. */
+  upload?: 'application/x-tar'
   status?: 201
   json?: SchemaName<Responses>
   /** A JSON array of this shape. */
@@ -265,6 +267,13 @@ export const ROUTES = {
   volume: { method: 'GET', path: '/v1/volumes/:volume', json: 'volumeShape', summary: 'Inspect a volume' },
   removeVolume: { method: 'DELETE', path: '/v1/volumes/:volume', summary: 'Remove a volume and its data',
     description: 'Returns 409, naming the tasks, if it is in use.' },
+  exportVolume: { method: 'GET', path: '/v1/volumes/:volume/export', query: 'volumeExport', raw: 'bytes',
+    summary: 'Export a volume as a tar archive',
+    description: 'Returns 409 if a running task can write to it. After an error, the connection closes before the end '
+      + 'of the archive.' },
+  importVolume: { method: 'POST', path: '/v1/volumes/:volume/import', upload: 'application/x-tar', status: 201,
+    json: 'volumeShape', summary: 'Create a volume from a tar archive',
+    description: 'Returns 409 if the volume has data or a running task. A failed import changes nothing.' },
 
   images: { method: 'GET', path: '/v1/images', list: 'imageShape', summary: 'List the images on this node' },
   pulls: { method: 'GET', path: '/v1/images/pulls', list: 'pullShape', summary: 'List image pulls in progress' },
@@ -290,13 +299,14 @@ export const ROUTES = {
 export type RouteId = keyof typeof ROUTES
 export type RouteOf<Id extends RouteId> = typeof ROUTES[Id]
 
-/** The arguments of handlers and calls: the path parameter, then the body or query, each if the route has one. */
+/** The arguments of handlers and calls: the path parameter, then the body, query or upload, each if the route has one. */
 export type Arguments<R, Side extends 'client' | 'server'> = [
   ...R extends { path: `${string}:${string}` } ? [parameter: string] : [],
   ...R extends { body: infer Name extends Exclude<keyof Requests, 'nothing'> }
     ? [body: Side extends 'client' ? z.input<Requests[Name]> : z.output<Requests[Name]>]
     : R extends { query: infer Name extends keyof Requests }
       ? [query: Side extends 'client' ? Query<z.input<Requests[Name]>> : z.output<Requests[Name]>] : [],
+  ...R extends { upload: string } ? [upload: AsyncIterable<Side extends 'client' ? Uint8Array : Buffer>] : [],
 ]
 type Query<Input> = { [Key in keyof Input]: string | number | boolean }
 

@@ -20,9 +20,8 @@ import { BODY_OCTETS_MAX, FAULTS_MAX } from '../../../src/api/server/http.ts'
 import { BODY_ENTRIES_MAX, LIST_ENTRIES_MAX } from '../../../src/api/server/json-limits.ts'
 import { CONNECTIONS_MAX as METRICS_CONNECTIONS_MAX } from '../../../src/api/server/metrics-listener.ts'
 import { PARAM_LENGTH_MAX } from '../../../src/api/server/router.ts'
-import {
-  CONNECTIONS_MAX, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS, REQUEST_TIMEOUT_MS,
-} from '../../../src/api/server/server.ts'
+import { CONNECTIONS_MAX, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS } from '../../../src/api/server/server.ts'
+import { REQUEST_TIMEOUT_MS } from '../../../src/api/server/streams.ts'
 import { WAITING_MAX } from '../../../src/api/ui/gate.ts'
 import { CONNECTIONS_MAX as UI_CONNECTIONS_MAX } from '../../../src/api/ui/server.ts'
 import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
@@ -68,7 +67,8 @@ export const API_LIMITS: readonly Limit[] = [
   ['Images that wait for inspection', count(WAITING_QUERIES_MAX), 'Error; try again.'],
   ['Name in a request path', `${count(PARAM_LENGTH_MAX)} characters`, 'Status 404.'],
   ['Time to send a request',
-    `${duration(HEADERS_TIMEOUT_MS)} for the headers, ${duration(REQUEST_TIMEOUT_MS)} in total`, 'Status 408.'],
+    `${duration(HEADERS_TIMEOUT_MS)} for the headers, ${duration(REQUEST_TIMEOUT_MS)} in total, except for a volume import`,
+    'Status 408.'],
   ['Idle connection', `${duration(IDLE_TIMEOUT_MS)}; ${duration(KEEP_ALIVE_MS)} between requests`,
     'Closed. `wait`, `logs -f`, `run` and `stop` are exempt from the first limit.'],
   ['Validation errors reported for a request', count(FAULTS_MAX), 'The others are not reported.'],

@@ -6,6 +6,7 @@ import { IN_FLIGHT_OCTETS_MAX } from '../../../src/api/outflow.ts'
 import { NETWORKS_PER_TASK_MAX } from '../../../src/api/schema/schema.ts'
 import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
 import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
+import { TRANSFER_IDLE_MS_MAX } from '../../../src/api/server/streams.ts'
 import { LABELS_MAX } from '../../../src/base/schemas.ts'
 import { ANNOUNCED_LABELS_BYTES_MAX } from '../../../src/daemon/network/policy/labels.ts'
 import { IMAGE_NAME_MAX } from '../../../src/cluster/services/spec/image-names.ts'
@@ -34,6 +35,7 @@ import {
   FILE_OCTETS_MAX, LINKS_MAX, PATH_COMPONENTS_MAX, SEARCHED_DIRECTORIES_MAX,
 } from '../../../src/daemon/runtime/tasks/rootfs.ts'
 import { ATTACHED_MAX, FIRST_CLIENT_MS } from '../../../src/daemon/runtime/tasks/task-streams.ts'
+import { ARCHIVE_LABELS_BYTES_MAX } from '../../../src/daemon/runtime/volumes/archive-labels.ts'
 import { COPY_MS_MAX, MOUNT_MS_MAX, VOLUMES_MAX } from '../../../src/daemon/runtime/volumes/store.ts'
 import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
 
@@ -76,6 +78,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Volumes on a node', count(VOLUMES_MAX), ERROR],
   ['Name of a volume', `${count(VOLUME_NAME_MAX)} characters`, ERROR],
   ['Driver option of a volume', `${count(VOLUME_OPTION_LENGTH_MAX)} characters`, ERROR],
+  ['Labels of an exported volume', bytes(ARCHIVE_LABELS_BYTES_MAX), ERROR],
+  ['Pause in the export or import of a volume', duration(TRANSFER_IDLE_MS_MAX), ERROR],
   ['Time to mount a volume', duration(MOUNT_MS_MAX), 'The task is rejected.'],
   ["A task's placeholders; its templated secrets and configs",
     `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],

@@ -2,6 +2,7 @@
 // answers over its socket fits what the file says of it.
 import { readFileSync } from 'node:fs'
 import { request } from 'node:http'
+import { text as textOf } from 'node:stream/consumers'
 import test from 'ava'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { until } from '../../base/until.test-kit.ts'
@@ -126,6 +127,8 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/volumes', [], { name: 'data', labels: { a: 'b' } }],
   ['GET /v1/volumes', []],
   ['GET /v1/volumes/:volume', ['data']],
+  ['GET /v1/volumes/:volume/export', ['data']],
+  ['POST /v1/volumes/:volume/import', ['copy']],
   ['DELETE /v1/volumes/:volume', ['data']],
   ['POST /v1/volumes/prune', [], { all: true, labels: ['a=b'] }],
   ['POST /v1/images/pull', [], { name: 'nginx' }],
@@ -209,7 +212,8 @@ test('what the server answers fits the file, route by route', async t => {
     if (route === 'POST /v1/cluster/keys/rotate') await untilKeysMayRotate(daemon)
     if (body !== undefined) t.is(bodyMisfit(route, body), '', route)
     const [method = ''] = route.split(' ')
-    const asking = ask(socketPath, method, pathOf(route, words), body === undefined ? '' : JSON.stringify(body))
+    const upload = route === 'POST /v1/volumes/:volume/import' ? await textOf(client.exportVolume('data')) : ''
+    const asking = ask(socketPath, method, pathOf(route, words), body === undefined ? upload : JSON.stringify(body))
     if (route === 'GET /v1/cluster/watch') {
       await until(() => requests('watchCluster').length === 1, 'the watch')
       await addWorker(t, daemon)

@@ -63,11 +63,11 @@ export function makeDocument(version: string): Json {
 }
 
 function operationOf(id: string, route: Route, shapes: Json): Json {
-  const { body, description, path, query = 'nothing', summary } = route
+  const { body, description, path, query = 'nothing', summary, upload } = route
   return {
     operationId: id, summary, description, tags: [tagOf(route)],
     parameters: [...pathParameters(path), ...queryParameters(requests[query])],
-    requestBody: body && {
+    requestBody: upload ? { required: true, content: { [upload]: {} } } : body && {
       required: !requests[body].safeParse({}).success,
       content: { 'application/json': { schema: taken(requests[body]) } },
     },

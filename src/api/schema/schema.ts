@@ -190,6 +190,11 @@ export const volumeCreate = z.strictObject({
 })
 export type VolumeCreate = z.input<typeof volumeCreate>
 
+/** GET /v1/volumes/:volume/export */
+export const volumeExport = z.strictObject({
+  force: flag.default(false).describe('Export even if a running task can write to the volume'),
+})
+
 /** POST /v1/volumes/prune */
 export const volumePrune = z.strictObject({
   all: z.boolean().default(false).describe('Remove all unused volumes, not just anonymous ones'),

@@ -129,7 +129,7 @@ export function answerError(response: ServerResponse, error: unknown, log: Log):
   const view: ErrorView = foreseen
     ? { error: { code: error.code, message: error.message, facts: { ...error.facts } } }
     : { error: { code: 'TM_INTERNAL', message: 'internal error; see the daemon log', facts: {} } }
-  if (!response.req.complete) response.setHeader('connection', 'close')
+  if (!response.req.complete && !response.hasHeader('connection')) response.setHeader('connection', 'close')
   answer(response, statusOf(error), view)
 }
 

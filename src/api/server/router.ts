@@ -7,6 +7,7 @@ import {
 } from '../routes.ts'
 import * as requests from '../schema/requests.ts'
 import { answer, check, type Exchange, MethodError, readJson, sendLines } from './http.ts'
+import { limitBodyTime, withUpload } from './streams.ts'
 
 /** Longest network, task or VTEP in a path: ids have 64 digits. */
 export const PARAM_LENGTH_MAX = 128
@@ -35,12 +36,15 @@ export function makeRouter(handlers: Handlers): Router {
     }
     const id = found.store as RouteId
     const route: Route = ROUTES[id]
+    if (route.upload === undefined) limitBodyTime(request, response)
     const query = check(requests[route.query ?? 'nothing'], found.searchParams)
     const input = route.body === undefined ? query : check(requests[route.body], await readJson(request))
     if (route.slow === true || route.lines !== undefined) request.socket.setTimeout(0)
     const handler = handlers[id] as (...args: unknown[]) => unknown
-    const result = await handler(...Object.values(found.params), ...hasInput(route) ? [input] : [],
-      { request, response, signal })
+    const exchange = { request, response, signal }
+    const handle = (...upload: unknown[]): unknown =>
+      handler(...Object.values(found.params), ...hasInput(route) ? [input] : [], ...upload, exchange)
+    const result = await (route.upload === undefined ? handle() : withUpload(exchange, handle))
     const status = statusOf(route)
     if (route.lines !== undefined) await sendLines(response, result as AsyncIterable<unknown>)
     else if (route.raw === undefined) answer(response, status, status === 204 ? undefined : result)

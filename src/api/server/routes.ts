@@ -9,6 +9,7 @@ import { attach } from './attach.ts'
 import { checkServices } from './check-services.ts'
 import { check, send } from './http.ts'
 import type { Handlers } from './router.ts'
+import { sendStream } from './streams.ts'
 import { sendTaskLog } from './task-log.ts'
 
 export function makeHandlers(control: Control): Handlers {
@@ -125,6 +126,8 @@ export function makeHandlers(control: Control): Handlers {
     pruneVolumes: spec => volumes.prune(spec),
     volume: name => volumes.get(name),
     removeVolume: name => volumes.remove(name),
+    exportVolume: (name, { force }, exchange) => sendStream(volumes.export(name, force, exchange.signal), exchange),
+    importVolume: (name, archive, { signal }) => volumes.import(name, archive, signal),
 
     images: () => images.list(),
     pulls: () => images.pulls(),

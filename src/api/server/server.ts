@@ -13,11 +13,11 @@ import { makeClient } from '../client.ts'
 import { createServer, ServerResponse as Response } from '../node-http.ts'
 import { StoppingError, answerError } from './http.ts'
 import { type Handlers, makeRouter, type Router } from './router.ts'
+import { REQUEST_TIMEOUT_MS } from './streams.ts'
 
 /** Each `logs --follow`, `wait` and foreground `run` holds one or two connections. */
 export const CONNECTIONS_MAX = 512
 export const HEADERS_TIMEOUT_MS = 10_000
-export const REQUEST_TIMEOUT_MS = 30_000
 export const KEEP_ALIVE_MS = 5_000
 /** For a connection on which nothing moves; routes that wait for a task lift it. */
 export const IDLE_TIMEOUT_MS = 120_000
@@ -52,6 +52,7 @@ export async function startServer(options: ServerOptions): Promise<{ close(): Pr
     void exchange(router, request, response, stopping.signal, log)
   })
   await listen(server, socketPath, CONNECTIONS_MAX, log)
+  server.requestTimeout = 0 // it would end uploads; the router applies the limit to other routes
   return { close: () => close(server, stopping) }
 }
 

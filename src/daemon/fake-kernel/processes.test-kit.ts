@@ -1,9 +1,10 @@
-// Processes under the fake kernel. None is started: a task's process runs until a signal or the test ends it.
+// Processes under the fake kernel. Only tar is started: a task's process runs until a signal or the test ends it.
 import { writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { closeDescriptor, copyDescriptor } from '../../kernel/descriptor.ts'
-import type { Listener, Ran, SpawnSpec } from '../../kernel/process/spawn.ts'
+import { signalProcess as signalReal } from '../../kernel/process/processes.ts'
+import { type Listener, type Ran, spawnProgram as spawnReal, type SpawnSpec } from '../../kernel/process/spawn.ts'
 import { openUnixListener } from '../../kernel/socket/unix-listener.ts'
 import { logPath } from '../runtime/tasks/log-files.ts'
 import { LogWriter } from '../runtime/tasks/log-writer.ts'
@@ -53,7 +54,15 @@ export class FakeProcess {
   }
 }
 
-function spawnProgram(spec: SpawnSpec): FakeProcess {
+const realPids = new Set<number>()
+
+function spawnProgram(spec: SpawnSpec): ReturnType<typeof spawnReal> {
+  if (spec.cwd.endsWith('/_data') && spec.argv.includes('--numeric-owner')) {
+    const tar = spawnReal(spec)
+    realPids.add(tar.pid)
+    void tar.ended.then(() => realPids.delete(tar.pid))
+    return tar
+  }
   const child = new FakeProcess(spec.argv, spec.listener)
   if (spec.argv.some(word => word.endsWith('/log-copier-main.ts'))) serveCopier(child, spec as never)
   return child
@@ -88,7 +97,8 @@ export const listenerFakes = {
 export const processFakes = {
   processStart: (pid: number) => processes.has(pid) ? '1' : null,
   isProcess: (pid: number) => processes.has(pid),
-  signalProcess: (pid: number, signal: NodeJS.Signals | number) => processes.get(Math.abs(pid))?.signal(signal),
+  signalProcess: (pid: number, signal: NodeJS.Signals | number) =>
+    realPids.has(Math.abs(pid)) ? signalReal(pid, signal) : processes.get(Math.abs(pid))?.signal(signal),
   childrenOf: () => [],
   pidsInNetns: () => [],
 }
