@@ -142,5 +142,7 @@ test('gossip from another port or address is reported, but not from the local ad
   t.deepEqual([from(), from(peer.mesh), from(peer.localMesh)], [null, null, null])
   t.like(from('203.0.113.2:40000'), { node: 'b → a', text: 'gossip arrives from 203.0.113.2:40000 instead of the '
     + 'advertised 203.0.113.2:7946: NAT between the nodes changes ports' })
-  t.regex(from('203.0.113.9:7946')!.mend, /translate b to 203.0.113.2 only[^]*--advertise-addr 203.0.113.9$/)
+  t.regex(from('203.0.113.9:7946')!.mend,
+    /translate b to 203.0.113.2 only[^]*set mesh.advertiseAddress to 203.0.113.9 /)
+  t.notRegex(from('203.0.113.9:7946')!.mend, /leave/)
 })

@@ -54,13 +54,15 @@ export function sourceProblem(peer: Peer | undefined, self: string): Problem | n
   const [host, port, sourceHost] = [hostOf(mesh), mesh.split(':').at(-1), hostOf(source)]
   const node = `${name} → ${self}`
   const text = `gossip arrives from ${source} instead of the advertised ${mesh}`
+  // The setting applies only to IPv4.
+  const readdress = source.startsWith('[') ? `leave the cluster on ${name} and join with --advertise-addr ${sourceHost}`
+    : `set mesh.advertiseAddress to ${sourceHost} in tapmesh.yaml on ${name}, and restart its daemon`
   return sourceHost === host ? {
     node, text: `${text}: NAT between the nodes changes ports`,
     mend: `use 1:1 NAT, or map port ${port} to itself in both directions, then flush the NAT's connection tracking`,
   } : {
     node, text: `${text}: NAT translates it to another address`,
     mend: `make the NAT translate ${name} to ${host} only, then flush its connection tracking\n`
-      + `if ${sourceHost} is the right address, leave the cluster on ${name} and join with `
-      + `--advertise-addr ${sourceHost}`,
+      + `if ${sourceHost} is the right address, ${readdress}`,
   }
 }
