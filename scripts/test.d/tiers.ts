@@ -136,6 +136,7 @@ const subjects: readonly Subject[] = [
       'services/health services/readiness',
       'services/first-steps',
       'services/many-services',
+      'services/lost-records',
     ],
   },
   {

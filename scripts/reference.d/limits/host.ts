@@ -1,4 +1,5 @@
 // User-visible limits: node.
+import { UNKNOWN_GRACE_MS } from '../../../src/daemon/runtime/tasks/remnants.ts'
 import { name } from '../../../src/base/schemas.ts'
 import { RESTART_EXTRA_MS, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
 import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/server/server.ts'
@@ -61,6 +62,8 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Daemon starts after failures under systemd',
     `${unitSetting('tapmesh', 'StartLimitBurst')} in ${unitSetting('tapmesh', 'StartLimitIntervalSec')} s`,
     'The unit fails; run `systemctl reset-failed tapmesh`.'],
+  ['Grace period of a service task whose record and stop settings were lost', `${UNKNOWN_GRACE_MS / 1000} s`,
+    'It gets SIGKILL.'],
   ['Time for leftover processes at shutdown, after all tasks have stopped',
     `${unitSetting('tapmesh-tasks', 'TimeoutStopSec')} s`, 'systemd sends SIGKILL.'],
   ['Wait of `run` for `tapmesh-tasks.service` to start', duration(UNIT_WAIT_MS), 'The command fails.'],

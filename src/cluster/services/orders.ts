@@ -16,6 +16,11 @@ export type Surroundings = Readonly<{
   isCaughtUp: boolean
   /** false while the host boots or shuts down, when it can start no task. It is called only before a claim. */
   acceptsTasks?: () => boolean
+  /**
+   * Why a slot is not free on this node: a process lives in it whose task has ended or is unknown to the orchestrator.
+   * Empty: that is not known yet. null: there is none.
+   */
+  occupantOf?: (service: string, slot: string) => string | null
 }>
 
 /** What became of local tasks. */
@@ -77,8 +82,8 @@ export type Now = Readonly<{ nowMs: number; wallMs: number }>
 export type RestoredTask = Readonly<{
   id: string
   row: ServiceTaskRow
-  /** "starting": it runs, and is not in service yet. */
-  local: 'starting' | 'running' | 'ended' | 'none'
+  /** "starting": it runs, and is not in service yet. "unrecorded": its record is lost, and it is being stopped. */
+  local: 'starting' | 'running' | 'unrecorded' | 'ended' | 'none'
   /** Id of the local task. */
   container: string | null
   exitCode: number | null

@@ -20,6 +20,8 @@ const SETTLE_MS = 100
 const LEASE_WAIT_MS = 5000
 /** How often that report is updated. */
 const LACK_LOOK_MS = 1000
+/** How often a task checks whether an earlier process has left its slot. */
+const OCCUPANT_POLL_MS = 100
 
 export class Starts {
   readonly #due: TaskAgenda
@@ -51,6 +53,7 @@ export class Starts {
     own.apply({ type: 'settled' }, now)
     const networks = this.#hasPolicies(step, service, own) ? this.#addresses(step, service, own) : null
     if (networks === null) return null
+    if (own.row.standby === undefined && !this.#isSlotFree(step, own)) return null
     this.#batches.get(own)!.servedMs = now.nowMs
     own.apply({ type: 'launched', hasImage: service.spec.task.image !== undefined }, now)
     const { slot, standby } = own.row
@@ -59,13 +62,22 @@ export class Starts {
   }
 
   /** Releases a standby task that has its slot to itself. */
-  release({ now }: Step, own: OwnTask, plan: SlotPlan): void {
+  release(step: Step, own: OwnTask, plan: SlotPlan): void {
+    const { now } = step
     if (own.state.phase !== 'standby') return
     if (!plan.lost.some(({ id }) => id === own.row.replaces)) this.#orphanedMs.delete(own)
     else if (!this.#orphanedMs.has(own)) this.#orphanedMs.set(own, now.nowMs)
     if (plan.holder?.id !== own.id || plan.leaving.length > 0 || this.#terms.holdsBack(own)) return
     if (this.#due.mustWait(own, now.nowMs, (this.#orphanedMs.get(own) ?? -Infinity) + VANISHED_MS)) return
-    own.apply({ type: 'released' }, now)
+    if (this.#isSlotFree(step, own)) own.apply({ type: 'released' }, now)
+  }
+
+  #isSlotFree({ now, occupantOf }: Step, own: OwnTask): boolean {
+    const error = occupantOf?.(own.row.service, own.row.slot) ?? null
+    if (error === null) return true
+    own.apply({ type: 'delayed', error }, now)
+    this.#due.markAt(own.id, now.nowMs + OCCUPANT_POLL_MS)
+    return false
   }
 
   /** Whether the policies that restrict a service have arrived. */

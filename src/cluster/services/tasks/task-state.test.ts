@@ -74,7 +74,7 @@ const TABLE: [path: Name[], phase: string, row: string, next: Next][] = [
   [['settled', 'pulling'], 'preparing', 'preparing running', { ...PREPARES, prepared: 'standby',
     listening: 'preparing' }],
   [['settled', 'pulling', 'prepared'], 'standby', 'preparing running', { ...PREPARES, released: 'starting',
-    listening: 'standby' }],
+    delayed: 'standby', listening: 'standby' }],
   [STARTING, 'starting', 'starting running',
     { ...ENDS, ...all('starting', 'started', 'late', 'listening'),
       ...all('cancelled', 'dismissed', 'removed', 'unhealthy'), running: 'running' }],

@@ -11,6 +11,7 @@ import { DRAIN_LEAST_MS, DRAIN_MOST_MS, isImmediate, type StopTime } from './dra
 /** 128 + SIGKILL, for a task whose exit nobody saw. */
 const LOST_EXIT_CODE = 137
 const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
+const UNRECORDED = 'the record of the task on its node was lost'
 
 /** The fields of the row that a state holds as they are. */
 type Report = Readonly<
@@ -84,7 +85,7 @@ export function transition(state: TaskState, event: TaskEvent, now: Now): TaskSt
     case 'settled':
       return phase === 'claimed' ? enter(state, { phase: 'waiting' }, now) : state
     case 'delayed':
-      return phase === 'waiting' || phase === 'running' ? amend(state, { error: event.error }) : state
+      return ['waiting', 'standby', 'running'].includes(phase) ? amend(state, { error: event.error }) : state
     case 'launched': {
       if (phase !== 'waiting') return state
       const mustPrepare = event.hasImage || state.report.standby !== undefined
@@ -252,6 +253,10 @@ export function restoredState(task: RestoredTask, now: Now): TaskState {
   }
   const known = { process, report: local === 'starting' ? report : { ...report, container: row.container ?? process } }
   const leaving = { ...known, hasServed: row.state === 'draining', illness: null }
+  if (local === 'unrecorded') {
+    return amend({ ...leaving, phase: 'stopping', hasServed: true, illness: UNRECORDED },
+      { error: `${UNRECORDED}; waiting for its processes to exit`, stateAt: now.wallMs })
+  }
   // One that was leaving may have got the signal. If it lives, the other nodes may not have heard of the drain.
   const state: TaskState = row.desired === 'running'
     ? { ...known, phase: row.state === 'running' ? 'running' : 'starting' }

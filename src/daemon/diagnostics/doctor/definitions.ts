@@ -84,7 +84,8 @@ export const DOCTOR_CHECKS = [
     description: 'Reports nodes that run an older version of tapmesh than the newest in the cluster, nodes below '
       + 'the feature level that services need, and a level that is held although all nodes are upgraded.' },
   { id: 'leftovers', severity: 'warning', scope: 'node', title: 'no resources remain from removed tasks',
-    description: 'Reports orphaned network namespaces and task directories, which `tapmesh doctor --clean` removes.' },
+    description: 'Reports orphaned network namespaces and task directories, which `tapmesh doctor --clean` removes, '
+      + 'and the processes of tasks that have no record.' },
 ] as const satisfies readonly CheckDefinition[]
 
 export type CheckId = typeof DOCTOR_CHECKS[number]['id']

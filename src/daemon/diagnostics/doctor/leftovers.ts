@@ -13,6 +13,7 @@ import type { Needs } from '../../network/parts.ts'
 import { TaskCgroups } from '../../runtime/tasks/cgroups.ts'
 import { netnsOf, withRtnetlink } from '../../network/networks/endpoints.ts'
 import { taskDirectory } from '../../runtime/tasks/files.ts'
+import { pidsByTask } from '../../runtime/tasks/remnants.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
@@ -37,8 +38,10 @@ export async function findLeftovers(parts: Parts): Promise<Leftover[]> {
     if (!await isOurs(name)) continue
     found.push({ kind: 'namespace', name, pids: pidsInNetns(`${NETNS_DIRECTORY}/${name}`) })
   }
-  // Somebody who lives on may write into one of the folders: no name tells into which.
-  return found.some(({ pids }) => pids.length > 0) ? found : [...found, ...foldersOf(parts)]
+  const listed = new Set(found.flatMap(({ pids }) => pids))
+  // A process in one of the namespaces may write into any folder that seems unused.
+  const folders = foldersOf(parts).filter(({ pids }) => listed.size === 0 || pids.some(pid => !listed.has(pid)))
+  return [...found, ...folders]
 }
 
 /** A change. @returns what is gone */
@@ -78,9 +81,10 @@ function foldersOf({ config, log, state }: Parts): Leftover[] {
   const known = new Set(state.tasks.list().map(({ id }) => id))
   const folderOf = (id: string): string => taskDirectory({ config }, { id })
   try {
-    return readdirSync(folderOf('')).filter(id => TASK_ID.test(id) && !known.has(id)
-      && !isCgroupPopulated(cgroups.pathOf({ id }) ?? '')).slice(0, LEFTOVERS_MAX)
-      .map(id => ({ kind: 'folder', name: folderOf(id), pids: [] }))
+    const ids = readdirSync(folderOf('')).filter(id => TASK_ID.test(id) && !known.has(id))
+    const running = ids.length === 0 ? undefined : pidsByTask()
+    return ids.filter(id => running!.has(id) || !isCgroupPopulated(cgroups.pathOf({ id }) ?? ''))
+      .slice(0, LEFTOVERS_MAX).map(id => ({ kind: 'folder', name: folderOf(id), pids: running!.get(id) ?? [] }))
   } catch {
     return [] // there was no task yet
   }

@@ -11,6 +11,7 @@ import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { filesOf, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
 import { renderContents } from '../../../cluster/secrets/templating.ts'
 import { UNHEALTHY } from '../../../cluster/services/placement/claims.ts'
+import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { Orchestrator } from '../../../cluster/services/tasks/orchestrator.ts'
 import { fillPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
@@ -37,6 +38,7 @@ const ADDRESS_LOOK_MS = 100
 const LATE_MS = 10_000
 /** What of an error's text gets into a row. */
 const ERROR_LETTERS_MAX = 1000
+const PIDS_SHOWN_MAX = 8
 
 type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readonly<{
   tasks: Tasks
@@ -61,12 +63,15 @@ export class ServiceAgent {
   /** After a failed step: when to try again. */
   #retryAtMs = -Infinity
   #isStopped = false
+  /** The tasks of the previous daemon have been checked for processes. */
+  #isRecovered = false
   /** Tasks of which it is being found out where they listen. */
   #learning = 0
 
   constructor(parts: AgentParts) {
     this.#parts = parts
     this.#steps = new Throttle(parts.clock, () => this.#step())
+    void parts.tasks.recovered.then(() => { this.#isRecovered = true })
   }
 
   /** Rows have changed. */
@@ -90,6 +95,7 @@ export class ServiceAgent {
     this.#left = state.link
     await Promise.all(state.tasks.list().filter(task => task.service !== null)
       .map(task => this.#remove(task.id)))
+    await this.#parts.tasks.remnants.stopped()
   }
 
   /** Tasks go on, and a later daemon takes them up. */
@@ -109,15 +115,22 @@ export class ServiceAgent {
   }
 
   #begin(link: ClusterLink): void {
-    const { log, state } = this.#parts
+    const { log, state, tasks: { remnants } } = this.#parts
     this.#rest()
     this.#link = link
     this.#waits = new AbortController()
     setMaxListeners(0, this.#waits.signal)
     const local = new Map(state.tasks.list().filter(task => task.service !== null)
       .map(task => [task.service!.taskId, task]))
+    remnants.stopUnrecorded(id => state.tasks.get(id) !== undefined,
+      new Map([...link.restoredTasks.values()].flatMap(row => row.container === null ? [] : [[row.container, row]])))
     const restored = [...link.restoredTasks].map(([id, row]): RestoredTask => {
       const task = local.get(id)
+      const remnant = task === undefined ? remnants.all.get(row.container ?? '') : undefined
+      if (remnant !== undefined) {
+        void remnant.gone.then(() => this.#tell(link, { type: 'ended', task: id, exitCode: null }))
+        return { id, row, local: 'unrecorded', container: row.container, exitCode: null }
+      }
       return { id, row, local: task === undefined ? 'none' : localState(task, row),
         container: task?.id ?? null, exitCode: task?.exitCode ?? null, error: task?.error ?? null,
         isInterrupted: task !== undefined && this.#isInterrupted(task.id) }
@@ -174,15 +187,33 @@ export class ServiceAgent {
     const { clock, config, plane, tasks } = this.#parts
     const restMs = config.addresses.restSeconds * 1000
     const lacks = new Map<string, ReadonlyMap<string, string>>()
+    let occupants: ReadonlyMap<string, string> | undefined
     return {
       isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
+      occupantOf: (service, slot) => !this.#isRecovered ? ''
+        : (occupants ??= this.#occupants()).get(slotKey(service, slot)) ?? null,
       lackOf(network, key) {
         if (!lacks.has(network)) lacks.set(network, link.records.leaseBook.lacksOf(network, clock.wallMs(), restMs))
         return lacks.get(network)!.get(key) ?? null
       },
     }
+  }
+
+  /** By slotKey(): why a slot is not free although the orchestrator has no live task in it. */
+  #occupants(): Map<string, string> {
+    const { state, tasks } = this.#parts
+    const occupants = new Map<string, string>()
+    for (const { id, name, service } of state.tasks.list()) {
+      if (service === null || this.#machine?.isLive(service.taskId) === true || tasks.isFinished(id)) continue
+      occupants.set(slotKey(service.service, service.slot), `waiting for the earlier task ${name} to exit`)
+    }
+    for (const { pids, service, slot } of tasks.remnants.all.values()) {
+      occupants.set(slotKey(service, slot), 'waiting for processes of an earlier task to exit: '
+        + `PID ${pids.slice(0, PIDS_SHOWN_MAX).join(', ')}; if they remain, check their storage or reboot the node`)
+    }
+    return occupants
   }
 
   #tell(link: ClusterLink | null, event: LocalEvent): void {

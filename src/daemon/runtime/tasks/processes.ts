@@ -258,8 +258,10 @@ function firstProcessOf(directory: string, id: string): number | null {
  * too, except host processes that only entered it (`ip netns exec`), which still have our UTS namespace.
  * The host's network namespace is never searched.
  * @param everyone all in its network namespace, where a shim may be that has not joined the cgroup yet
+ * @returns whether all are gone
  */
-export async function killRest({ id, netns, cgroup, limiting }: Home, everyone: boolean, clock: Clock): Promise<void> {
+export async function killRest({ id, netns, cgroup, limiting }: Home, everyone: boolean, clock: Clock,
+): Promise<boolean> {
   const isContained = !everyone && cgroup !== null && existsSync(cgroup)
   const ours = namespaceOf(process.pid, 'uts')
   const deadline = clock.nowMs() + KILL_TIMEOUT_MS
@@ -268,7 +270,8 @@ export async function killRest({ id, netns, cgroup, limiting }: Home, everyone: 
       : pidsInNetns(`${NETNS_DIRECTORY}/${netns}`).filter(pid => everyone || namespaceOf(pid, 'uts') !== ours)
     const left = [...new Set([...inside, ...limiting.flatMap(pidsInCgroup)])].filter(pid => processStart(pid) !== null)
     const isPopulated = cgroup !== null && isCgroupPopulated(cgroup)
-    if (left.length === 0 && !isPopulated || clock.nowMs() > deadline) return
+    if (left.length === 0 && !isPopulated) return true
+    if (clock.nowMs() > deadline) return false
     if (isPopulated) killCgroup(cgroup)
     for (const pid of left) signalProcess(pid, 'SIGKILL')
     await sleep(clock, KILL_POLL_MS)

@@ -35,6 +35,7 @@ import { ownMounts } from './own-mounts.ts'
 import { planTask } from './plan.ts'
 import { checkTaskPort } from './port-check.ts'
 import { exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess } from './processes.ts'
+import { Remnants } from './remnants.ts'
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
 import { interruptedPath, TasksUnit } from './tasks-unit.ts'
@@ -60,6 +61,7 @@ export class Tasks {
   readonly volumes: Volumes
   readonly unit: TasksUnit
   readonly streams: StreamsOfTasks
+  readonly remnants: Remnants
   /** Called before a signal is sent to a task. */
   onSignal: (task: TaskRecord, signal: number) => void = () => {}
   /** Settles when the ends of tasks from before a restart are watched: what waits for one needs it. */
@@ -76,6 +78,7 @@ export class Tasks {
     this.images = new Images(parts, clock)
     this.volumes = new Volumes(parts, id => cgroups.pathOf({ id }))
     this.unit = new TasksUnit(log)
+    this.remnants = new Remnants({ clock, log, directoryOf: id => taskDirectory(parts, { id }) })
     this.streams = new StreamsOfTasks({
       log: log, clock, bytesMax: () => config.tasks.logOctetsMax,
       pidPath: `${config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
@@ -227,6 +230,7 @@ export class Tasks {
     const lives = task.pid !== null && task.pidStart !== null && isProcess(task.pid, task.pidStart)
     this.#cgroups.gather(task, lives ? task.pid : null)
     if (lives) this.unit.register(task, this.#homeOf(task))
+    if (lives) this.remnants.saveOwner(task)
     this.streams.takeUp(task, this.#homeOf(task))
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
@@ -342,6 +346,7 @@ export class Tasks {
     this.unit.check(task)
     this.#cgroups.limit(task)
     makePlaces(task)
+    this.remnants.saveOwner(task)
     const home = this.#homeOf(task)
     if (task.rootfs !== null) prepareContainer(task.rootfs, home.directory, home.layer, this.#cgroups.groupsOf(task))
     const mounts = ownMounts(this.#parts, task, home.directory)
@@ -425,7 +430,7 @@ export class Tasks {
     const attachment = attachmentOf(task)
     await attachment.detach(this.#parts, task, async () => {
       if (attachment.netns === 'own' || attachment.netns === 'host') {
-        await killRest(this.#homeOf(task), isHalfMade(task), this.#clock)
+        if (!await killRest(this.#homeOf(task), isHalfMade(task), this.#clock)) this.remnants.addSurvivor(task)
       }
       if (task.places.length > 0) {
         const others = this.#parts.state.tasks.list().filter(one => one !== task && !hasEnded(one))

@@ -14,8 +14,9 @@ export const leftovers: Check = {
 export function leftoverWords(found: readonly Leftover[], node: string): Problem[] {
   const [used, unused] = [found.filter(({ pids }) => pids.length > 0), found.filter(({ pids }) => pids.length === 0)]
   return [
-    ...used.map(({ name, pids }) => ({
-      text: `processes are still running in namespace ${name} of a removed task: ${pids.join(', ')}`,
+    ...used.map(({ kind, name, pids }) => ({
+      text: kind === 'namespace' ? `processes are still running in namespace ${name} of a removed task: ${pids.join(', ')}`
+        : `processes of a task without a record are still running: ${pids.join(', ')}; its directory is ${name}`,
       mend: `kill ${pids.join(' ')} && tapmesh doctor --clean   # on ${node}` })),
     ...unused.length === 0 ? [] : [{
       text: `${plural(unused.length, 'orphaned resource')} of removed tasks: ${
