@@ -5,7 +5,6 @@ import { present } from '../../base/present.ts'
 import { redact } from '../../base/redact.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { shownSpec } from '../../cluster/services/shown-spec.ts'
-import { withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { serviceInput } from '../../cluster/services/spec/requests.ts'
 import type { ServiceView, ShownSpec } from '../client.ts'
 import { withoutEmpty } from '../options/codecs.ts'
@@ -65,10 +64,6 @@ export function isNetworkShown(id: string, { ports }: ShownSpec): boolean {
 /** Docker clears the status at every change. Its CLI stops waiting for tasks as soon as it sees "completed". */
 function isUpdateCurrent({ generation, update, updatedAt }: ServiceView): boolean {
   return update?.generation === generation && (update.finishedAt === null || update.finishedAt >= updatedAt)
-}
-
-export function dockerLabels({ labels, task }: ShownSpec): Readonly<Record<string, string>> {
-  return withDockerApiLabel(labels, task)
 }
 
 /** The spec in Docker's format, however it was submitted. */

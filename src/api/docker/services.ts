@@ -4,7 +4,8 @@ import { filtered, type FilterTests, hasSwarmLabel } from './filters.ts'
 import { keepDigits } from './force-update.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
-import { dockerLabels, dockerService } from './service-view.ts'
+import { dockerLabels } from '../options/service.ts'
+import { dockerService } from './service-view.ts'
 import { createService, updateService } from './service-writes.ts'
 
 const FILTERS: FilterTests<ServiceView> = {

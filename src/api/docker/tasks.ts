@@ -5,7 +5,7 @@ import type { Control } from '../../daemon/control.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
 import { type FilterTests, hasSwarmLabel, matches, parseFilters } from './filters.ts'
 import type { Context, Route } from './route.ts'
-import { dockerLabels } from './service-view.ts'
+import { dockerLabels } from '../options/service.ts'
 import { desiredState, dockerTasks, nodeId, taskId } from './task-view.ts'
 
 type NamedTask = Readonly<{ id: string; name: string; task: ListedTask }>

@@ -113,6 +113,9 @@ const SAMPLES: Partial<Record<Field, Sample[]>> = {
         words: [`type=bind,source=${SOCKET},target=${SOCKET}`], yaml: [`${SOCKET}:${SOCKET}`] },
     },
   })),
+  'onNodeLoss': [
+    { value: 'wait', yaml: { 'tapmesh.on-node-loss': 'wait' }, needs: none('update.order', 'rollback.order') },
+  ],
   'resources.limitMemoryOctets': [...bytes(1.5 * 2 ** 30, '1.5g'), ...bytes(2 ** 50, '1p')],
   'resources.limitNanoCpus': bytes(1.5e9, '1.5'),
   'resources.limitPids': plain(100),

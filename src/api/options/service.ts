@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
+import { splitNodeLossLabel, withNodeLossLabel } from '../../cluster/services/spec/node-loss.ts'
 import { serviceAttachmentOf } from '../cli/network-attachment.ts'
 import { list, mapping, object, text } from '../cli/stack/file/words.ts'
 import type { ShownSpec } from '../client.ts'
@@ -42,13 +43,23 @@ export function inMode(field: 'mode' | 'replicas' | 'maxConcurrent', codec: Code
   }
 }
 
-/** Stack files and Docker clients specify the option `dockerApi` as a label. */
-export function inLabels(field: 'labels' | 'dockerApi'): Codec {
+function splitLabels(all: Labels) {
+  const { dockerApi, labels } = splitDockerApiLabel(all)
+  return { dockerApi, ...splitNodeLossLabel(labels) }
+}
+
+/** The labels of a service, with those that stand for options. */
+export function dockerLabels({ labels, task }: ShownSpec): Readonly<Labels> {
+  return withNodeLossLabel(withDockerApiLabel(labels, task), task)
+}
+
+/** Stack files and Docker clients specify the options `dockerApi` and `onNodeLoss` as labels. */
+export function inLabels(field: 'labels' | 'dockerApi' | 'onNodeLoss'): Codec {
   return {
     shape: MAPPING.shape,
-    fromStack: (labels: Labels = {}) => splitDockerApiLabel(labels)[field],
-    fromDocker: (spec, name) => splitDockerApiLabel(spec.mapping(name) ?? {})[field],
-    toDocker: (value, { isDocker, spec }) => isDocker ? withDockerApiLabel(spec.labels, spec.task) : value,
+    fromStack: (labels: Labels = {}) => splitLabels(labels)[field],
+    fromDocker: (spec, name) => splitLabels(spec.mapping(name) ?? {})[field],
+    toDocker: (value, { isDocker, spec }) => isDocker ? dockerLabels(spec) : value,
   }
 }
 

@@ -223,6 +223,10 @@ export const OPTIONS: readonly Option[] = [
   option('maxReplicasPerNode', count(), SERVICE).compose('deploy.placement.max_replicas_per_node')
     .template('Placement.MaxReplicas')
     .flag('--replicas-max-per-node <n>', 'maximum number of tasks on one node (default: 0, unlimited)'),
+  option('onNodeLoss', inLabels('onNodeLoss'), SERVICE).compose('deploy.labels').docker('Labels')
+    .inspect('TaskTemplate.Placement.OnNodeLoss')
+    .flag('--on-node-loss <action>', 'replace the tasks of a node that is down, or wait until it confirms that they '
+      + 'have stopped or is removed, so that a slot never runs twice (default: replace)'),
   option('restart.condition', choice('none', 'on-failure', 'any'), SERVICE).compose('deploy.restart_policy.condition')
     .template('RestartPolicy.Condition')
     .flag('--restart-condition <condition>', 'when to restart a task: any, on-failure or none (default: any)'),

@@ -16,7 +16,7 @@ export function addedFeatures(task: ServiceTemplate, before: ServiceTemplate | u
   needs: OuterNeeds): [string, number][] {
   const all = [...neededLevels(task, needs)]
   if (before === undefined) return all
-  if (hasSameTasks(task, before)) return []
+  if (hasSameTasks(task, before)) return all.filter(([feature]) => feature === 'onNodeLoss' && !before.onNodeLoss)
   // A row written below level 3 mounts Docker's socket without the option.
   const dockerApi = before.dockerApi ?? dockerApiOf({ mounts: before.mounts })
   const had = neededLevels({ ...before, dockerApi }, isLegacy(before) ? recordedNeeds(before) : needs)

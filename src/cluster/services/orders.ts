@@ -21,6 +21,10 @@ export type Surroundings = Readonly<{
    * Empty: that is not known yet. null: there is none.
    */
   occupantOf?: (service: string, slot: string) => string | null
+  /** Whether the rows that this node has written are on its disk. */
+  isSaved?: () => boolean
+  /** Whether gossip knows another node of the cluster, even one that is down. */
+  hasPeers?: () => boolean
 }>
 
 /** What became of local tasks. */

@@ -298,6 +298,8 @@ export const taskRow = z.object({
   standby: z.enum(['preparing', 'ready']).optional(),
   /** It belongs to a job. */
   isJob: z.literal(true).optional(),
+  /** Its node may start tasks in this slot without asking the others: tasks/permits.ts. */
+  ownsSlot: z.literal(true).optional(),
 })
 
 export type HealthCheck = z.output<typeof healthCheck>

@@ -124,6 +124,7 @@ function templateLines(spec: ShownSpec): string[] {
     ['Rootfs:\t', task.rootfs ?? ''],
     ...Object.entries(valueAt(options, CONTAINER) ?? {}).map(([name, value]): [string, string] =>
       [`${name}:\t`, typeof value === 'string' ? value : JSON.stringify(value)]),
+    ['On node loss:\t', task.onNodeLoss ?? ''],
     ['Scheduler:\t', scheduler === 'rr' ? '' : scheduler],
     ['Weights:\t', Object.entries(weights).map(([slot, weight]) => `${slot}=${weight}`).join(' ')],
   ]

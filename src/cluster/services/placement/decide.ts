@@ -7,6 +7,7 @@ import { type Circumstances, compareAge, homeOf, settleSlot, type SlotState } fr
 import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import { JobSlots } from './job-slots.ts'
 import { isJob } from '../jobs.ts'
+import { waitForLostTask } from './lost-tasks.ts'
 import { Placement } from './placement.ts'
 import { restartAfter } from './restarts.ts'
 import type { RolloutRow } from '../rows.ts'
@@ -218,7 +219,7 @@ export class Decider {
     for (const [service, slots] of Map.groupBy(pending, slot => slot.service)) {
       const circumstances = this.#circumstances(service)
       // Those that stay where they were come first: new ones are spread around them.
-      const staying = slots.map(slot => nextPlace(this.placement, circumstances, slot))
+      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes) ?? nextPlace(this.placement, circumstances, slot))
       let full: Place | undefined
       slots.forEach((slot, n) => {
         const place = staying[n] ?? full ?? spread(this.placement, service, slot)

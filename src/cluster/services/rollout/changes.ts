@@ -95,7 +95,9 @@ function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): Serv
   const { awaitedPolicies, spec: { task } } = current
   // A rollback may return to a template that has the same effect under another ID.
   const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
-  return { ...nextVersion(current, specRequiringPolicy(isAlias ? { ...spec, task } : spec, requiresPolicy(task)), wallMs),
+  const { onNodeLoss } = spec.task
+  const alias = onNodeLoss === task.onNodeLoss ? task : withIdsOf(isLegacy(task) ? spec.task : { ...task, onNodeLoss }, task)
+  return { ...nextVersion(current, specRequiringPolicy(isAlias ? { ...spec, task: alias } : spec, requiresPolicy(task)), wallMs),
     ...awaitedPolicies && { awaitedPolicies } }
 }
 

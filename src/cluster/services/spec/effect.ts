@@ -13,7 +13,7 @@ import { cleanPath } from './mounts.ts'
 
 /** A text that is equal for two templates exactly when their tasks behave alike. */
 export function effectOf(template: ServiceTemplate): string {
-  const { configs, identity: _, secrets, ...task } = template
+  const { configs, identity: _, onNodeLoss: _onNodeLoss, secrets, ...task } = template
   const { entrypoint, hosts = [], imageName, mounts = [], resources, stopSignal } = task
   const hostName = (entry: string): string => entry.slice(0, entry.indexOf(':'))
   return canonical({
@@ -52,8 +52,8 @@ export function hasSameTasks(a: ServiceTemplate, b: ServiceTemplate): boolean {
 
 export function hasSameEffect(a: ServiceSpec, b: ServiceSpec): boolean {
   const settingsOf = (
-    { ports, submitted: _submitted, task: _task, ...settings }: ServiceSpec,
-  ) => [settings, setOf(ports)]
+    { ports, submitted: _submitted, task, ...settings }: ServiceSpec,
+  ) => [settings, setOf(ports), task.onNodeLoss]
   return isDeepStrictEqual(settingsOf(a), settingsOf(b)) && hasSameTasks(a.task, b.task)
 }
 

@@ -12,6 +12,7 @@ import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
 export const OPTION_ENTRIES_MAX = 256
 export const PLACEMENT_PREFS_MAX = 8
 export const DOCKER_API_LEVELS = ['read-only', 'full', 'host'] as const
+export const NODE_LOSS_ACTIONS = ['wait', 'replace'] as const
 
 /** In the order of their numbers: capabilities(7). */
 export const LINUX_CAPABILITIES: readonly string[] = [
@@ -99,6 +100,8 @@ export const serviceOptions = taskOptions.extend(z.object({
   placementPrefs: z.array(text.regex(/^spread=(?:node|engine)\.labels\.[\w./-]+$/,
     'must have the form spread=node.labels.KEY')).max(PLACEMENT_PREFS_MAX)
     .describe('Spread tasks evenly over the values of node labels, such as "spread=node.labels.zone"'),
+  onNodeLoss: oneOf(...NODE_LOSS_ACTIONS).describe('"wait": a task is not replaced until its node confirms that it has '
+    + 'stopped, or is removed; default: "replace"'),
 }).partial().shape)
 export type ServiceOptions = z.output<typeof serviceOptions>
 

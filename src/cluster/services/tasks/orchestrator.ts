@@ -7,6 +7,7 @@ import { compareText } from '../../../base/text.ts'
 import type { Write } from '../../tables/events.ts'
 import { claimRow, SLOT_TAKEN } from '../placement/claims.ts'
 import { fits } from '../spec/constraints.ts'
+import { isExclusive } from '../spec/node-loss.ts'
 import { Decider } from '../placement/decide.ts'
 import { mayStop } from '../rollout/disruption.ts'
 import { type DrainCounters, Drains, isImmediate } from './drains.ts'
@@ -18,6 +19,8 @@ import { Majority } from '../placement/majority.ts'
 import type { LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from '../orders.ts'
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
+import { PERMIT_MESSAGE } from './permit-message.ts'
+import { Permits } from './permits.ts'
 import { serviceOfKey, tombstoneKey, TombstoneSweeper } from '../removals.ts'
 import { RolloutDriver } from '../rollout/rollout.ts'
 import { previousKey } from '../rows.ts'
@@ -61,7 +64,8 @@ export class Orchestrator {
   readonly #terms = new Terms()
   /** By slotKey(), by the ids of own tasks, and by service id. */
   readonly #due = { slots: new Agenda(), tasks: new TaskAgenda(), services: new Agenda() }
-  readonly #starts = new Starts(this.#due.tasks, this.#terms)
+  readonly #permits: Permits
+  readonly #starts: Starts
   readonly #evacuation = new Evacuation(this.#due.tasks)
   #decider = new Decider()
   #unwatch: (() => void)[] = []
@@ -78,16 +82,18 @@ export class Orchestrator {
     this.#recorder = new JobRecorder(options.node)
     this.#own = new OwnTasks(options.node, options.restored, now)
     for (const own of this.#own) this.#terms.add(own, true)
+    this.#permits = new Permits(options.node, this.#own, this.#due.tasks)
+    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
     this.recompute()
   }
 
   /**
-   * Another node has said something about tasks that are about to stop. Answers whether to step.
+   * Another node has said something about tasks that are about to stop or start. Answers whether to step.
    * @param from its id; null when nobody is known where the message came from
    */
   hear(nowMs: number, from: string | null, octets: Uint8Array): boolean {
-    return this.#drains.hear(nowMs, from, octets)
+    return octets[0] === PERMIT_MESSAGE ? this.#permits.hear(from, octets) : this.#drains.hear(nowMs, from, octets)
   }
 
   /** Whether a task of this node has not ended, and was not taken back before it began. */
@@ -159,6 +165,7 @@ export class Orchestrator {
       this.#due.tasks.mark(event.task)
     }
     const { services, slots } = this.#takeChanges(step)
+    this.#permits.answer(step)
     this.#evacuation.begin(step, this.#own)
     const ids = this.#due.tasks.take(nowMs)
     const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
@@ -170,6 +177,7 @@ export class Orchestrator {
     const orders = this.#advanceAll(step, ids)
     let wakeAtMs = nowMs + (this.#isCaughtUp ? this.#terms.lookInMs : APART_LOOK_MS)
     const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
+    words.push(...this.#permits.takeWords(step))
     return { ...orders, writes: [...orders.writes, ...managed], words, isCalling: this.#terms.isCalling,
       wakeAtMs: Math.min(wakeAtMs, ...Object.values(this.#due).map(agenda => agenda.nextMs)) }
   }
@@ -221,6 +229,7 @@ export class Orchestrator {
     this.#due.tasks.awaited.delete(own.id)
     const plan = this.#decider.planOf(own.row)
     if (plan !== undefined) own.followId(plan.service)
+    if (plan !== undefined && !isExclusive(plan.service)) own.setOwnsSlot(false)
     if (!own.isLive || own.row.desired === 'shutdown') return
     if (plan === undefined) return own.apply({ type: 'dismissed', error: 'service was removed', isAtOnce: true }, now)
     if (step.self?.isRestarting === true && ['assigned', 'preparing'].includes(own.row.state)) {
@@ -258,6 +267,12 @@ export class Orchestrator {
     const rollout = this.#facts.rollouts.get(service.id)
     if (rollout === undefined || holder?.id !== own.id || this.#facts.restarting.length > 0) return false
     if (handover === null) return replaceOrder(service, rollout, slot) === 'stop-first' && !isCurrent(holder, service)
+    if (isExclusive(service) && successor !== null) {
+      // The successor would wait for the node that is down, with the slot empty.
+      if (this.#facts.awayCount > 0 && !(successor.node === own.node && own.row.ownsSlot)) return false
+      // It was claimed without knowledge of this task, and cannot start beside it.
+      if (successor.standby === undefined) return true
+    }
     if (successor?.standby !== 'ready') return false
     this.#due.tasks.awaited.set(own.id, service.id)
     return mayStop(plan, this.#decider.slotsOf(service.id)!.ordered, policyIn(service.spec, rollout))
@@ -298,9 +313,11 @@ export class Orchestrator {
     for (const own of [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)) {
       const plan = this.#decider.planOf(own.row)
       if (this.#isCaughtUp) this.#terms.step(own, plan, majority, now.nowMs)
-      const start = plan === undefined ? null : this.#starts.launch(step, own, plan.service)
+      const start = plan === undefined ? null : this.#starts.launch(step, own, plan)
       if (start !== null) starts.push(start)
       if (plan !== undefined) this.#starts.release(step, own, plan)
+      // It may have started before the service got the option.
+      if (plan !== undefined && own.state.phase === 'running') this.#permits.acquire(step, own, plan)
       const unheard = this.#stop(step, own, plan)
       if (unheard !== null) stops.set(own.id, unheard)
       // A node that was away for long fetches the services again, and must still know what it has completed.

@@ -59,6 +59,10 @@ export class OwnTask implements StoppingTask {
     this.#row = { ...this.#row, attempt: 0 }
   }
 
+  setOwnsSlot(ownsSlot: boolean): void {
+    if (ownsSlot !== (this.#row.ownsSlot === true)) this.#row = { ...this.#row, ownsSlot: ownsSlot || undefined }
+  }
+
   raiseTerm(term: number): void {
     if (term > this.#row.term) this.#row = { ...this.#row, term }
   }

@@ -11,11 +11,13 @@ import { ENDED_STATES, type ServiceTaskRow, TABLE_TASK, taskKey } from '../rows.
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { claimedState, isLaunched, restoredState, type TaskState } from './task-state.ts'
 import { isCurrent } from '../templates.ts'
+import { slotKey } from '../placement/vacancies.ts'
 import { volumeTaskOf } from '../placement/volume-homes.ts'
 
 export class OwnTasks {
   /** By task id, as of the last publish() of each. */
   readonly facts = new WatchedMap<TaskFact>()
+  readonly #bySlot = this.facts.index(({ service, slot }) => slotKey(service, slot))
   readonly #node: string
   readonly #tasks = new Map<string, OwnTask>()
   /** By service id: the exited tasks of a job that still have their logs. */
@@ -36,6 +38,11 @@ export class OwnTasks {
 
   get(id: string): OwnTask | undefined {
     return this.#tasks.get(id)
+  }
+
+  /** The published tasks of a slot. @param key its slotKey() */
+  inSlot(key: string): OwnTask[] {
+    return [...this.#bySlot(key).keys()].flatMap(id => this.#tasks.get(id) ?? [])
   }
 
   add(id: string, row: ServiceTaskRow, sinceMs: number, state: TaskState = claimedState(row)): OwnTask {

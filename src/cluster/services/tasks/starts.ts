@@ -10,6 +10,7 @@ import { VANISHED_MS } from '../placement/vacancies.ts'
 import { leaseKey } from '../rows.ts'
 import { leaseSlot } from '../slots.ts'
 import type { OwnTask } from './own-task.ts'
+import type { Permits } from './permits.ts'
 import type { Step, TaskAgenda } from './step.ts'
 import { isLaunched } from './task-state.ts'
 import type { Terms } from './terms.ts'
@@ -26,14 +27,16 @@ const OCCUPANT_POLL_MS = 100
 export class Starts {
   readonly #due: TaskAgenda
   readonly #terms: Terms
+  readonly #permits: Permits
   /** Shared by the tasks that were claimed together: when one of them last got its addresses. */
   readonly #batches = new WeakMap<OwnTask, { servedMs: number }>()
   /** Of standby tasks: since when the node of the task that they replace has been unreachable. */
   readonly #orphanedMs = new WeakMap<OwnTask, number>()
 
-  constructor(due: TaskAgenda, terms: Terms) {
+  constructor(due: TaskAgenda, terms: Terms, permits: Permits) {
     this.#due = due
     this.#terms = terms
+    this.#permits = permits
   }
 
   /** @param tasks claimed in one step */
@@ -43,7 +46,8 @@ export class Starts {
   }
 
   /** Launches a task if it has everything that it needs. */
-  launch(step: Step, own: OwnTask, service: ServiceFact): StartOrder | null {
+  launch(step: Step, own: OwnTask, plan: SlotPlan): StartOrder | null {
+    const { service } = plan
     const { decider, facts, now, self } = step
     if (self === undefined || !own.isLive || isLaunched(own.state) || this.#terms.holdsBack(own)) return null
     const awaitsManager = facts.managers.length === 0 && facts.restarting.some(({ role }) => role === 'manager')
@@ -53,7 +57,7 @@ export class Starts {
     own.apply({ type: 'settled' }, now)
     const networks = this.#hasPolicies(step, service, own) ? this.#addresses(step, service, own) : null
     if (networks === null) return null
-    if (own.row.standby === undefined && !this.#isSlotFree(step, own)) return null
+    if (own.row.standby === undefined && !this.#isSlotFree(step, own, plan)) return null
     this.#batches.get(own)!.servedMs = now.nowMs
     own.apply({ type: 'launched', hasImage: service.spec.task.image !== undefined }, now)
     const { slot, standby } = own.row
@@ -69,12 +73,13 @@ export class Starts {
     else if (!this.#orphanedMs.has(own)) this.#orphanedMs.set(own, now.nowMs)
     if (plan.holder?.id !== own.id || plan.leaving.length > 0 || this.#terms.holdsBack(own)) return
     if (this.#due.mustWait(own, now.nowMs, (this.#orphanedMs.get(own) ?? -Infinity) + VANISHED_MS)) return
-    if (this.#isSlotFree(step, own)) own.apply({ type: 'released' }, now)
+    if (this.#isSlotFree(step, own, plan)) own.apply({ type: 'released' }, now)
   }
 
-  #isSlotFree({ now, occupantOf }: Step, own: OwnTask): boolean {
+  #isSlotFree(step: Step, own: OwnTask, plan: SlotPlan): boolean {
+    const { now, occupantOf } = step
     const error = occupantOf?.(own.row.service, own.row.slot) ?? null
-    if (error === null) return true
+    if (error === null) return this.#permits.acquire(step, own, plan)
     own.apply({ type: 'delayed', error }, now)
     this.#due.markAt(own.id, now.nowMs + OCCUPANT_POLL_MS)
     return false

@@ -219,6 +219,10 @@ export class ClusterLife implements ClusterLink {
     return this.#isFirst || this.node.tables.peers().some(peer => peer.isEqual === true)
   }
 
+  get hasPeers(): boolean {
+    return this.node.members().some(({ id, state }) => id !== null && state !== 'left' && !this.isRemoved(id))
+  }
+
   get isFollowed(): boolean {
     return !this.#followers.isScheduled
   }

@@ -19,6 +19,7 @@ import { STREAMS_MAX } from '../../../cluster/mesh/transport.ts'
 import { NodeTransport } from '../../../cluster/mesh/transport.node.ts'
 import { ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { DRAIN_MESSAGE } from '../../../cluster/services/tasks/drain-message.ts'
+import { PERMIT_MESSAGE } from '../../../cluster/services/tasks/permit-message.ts'
 import { TUNNEL_MESSAGE } from '../../../cluster/path-probing/tunnel-message.ts'
 import type { MemberView } from '../../../cluster/swim/members.ts'
 import { TABLES_MESSAGE } from '../../../cluster/tables/codec.ts'
@@ -281,7 +282,7 @@ export class ClusterNode {
       case 'user':
         if (news.octets[0] === TABLES_MESSAGE) {
           this.#step({ type: 'message', from: news.from, octets: news.octets })
-        } else if (news.octets[0] === DRAIN_MESSAGE) {
+        } else if (news.octets[0] === DRAIN_MESSAGE || news.octets[0] === PERMIT_MESSAGE) {
           onDrain(memberId(this.mesh, news.from), news.octets)
         } else if (news.octets[0] === TUNNEL_MESSAGE) onTunnel(news.from, news.octets)
         return

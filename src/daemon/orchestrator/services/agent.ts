@@ -81,7 +81,7 @@ export class ServiceAgent {
     this.#step()
   }
 
-  /** A message about tasks that are about to stop has come. */
+  /** A message about tasks that are about to stop or start has come. */
   hear(link: ClusterLink, from: string | null, octets: Uint8Array): void {
     const nowMs = this.#parts.clock.nowMs()
     if (link !== this.#link || this.#machine?.hear(nowMs, from, octets) !== true) return
@@ -184,7 +184,7 @@ export class ServiceAgent {
   }
 
   #surroundings(link: ClusterLink): Surroundings {
-    const { clock, config, plane, tasks } = this.#parts
+    const { clock, config, plane, state, tasks } = this.#parts
     const restMs = config.addresses.restSeconds * 1000
     const lacks = new Map<string, ReadonlyMap<string, string>>()
     let occupants: ReadonlyMap<string, string> | undefined
@@ -192,6 +192,8 @@ export class ServiceAgent {
       isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
+      hasPeers: () => link.hasPeers,
+      isSaved: () => state.unsaved.size === 0,
       occupantOf: (service, slot) => !this.#isRecovered ? ''
         : (occupants ??= this.#occupants()).get(slotKey(service, slot)) ?? null,
       lackOf(network, key) {

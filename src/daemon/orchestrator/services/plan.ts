@@ -20,6 +20,7 @@ import { shownMode } from '../../../cluster/services/jobs.ts'
 import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/spec/modes.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
+import { checkNodeLoss } from '../../../cluster/services/spec/node-loss.ts'
 import { checkPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import {
   canCoexist, type HostPort, numberKey, PortClaims, type PortConflict, portLabel,
@@ -267,6 +268,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     throw new UsageError('an image and --rootfs cannot be used together; specify only one')
   }
   checkJob(draft)
+  checkNodeLoss(draft)
   refuseDockerApiLabel(draft.labels, task.containerLabels)
   checkFiles(task)
   checkLogging(task)
@@ -290,6 +292,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const isDefault = task.dockerApi === 'read-only' && before?.task.dockerApi !== undefined
   const template = { ...task, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
     dockerApi: dockerApiOf(isDefault ? { mounts: task.mounts } : task),
+    onNodeLoss: task.onNodeLoss === 'wait' ? task.onNodeLoss : undefined,
     // Without an image they have no effect, and neither a row of level 3 nor the API has a place for them.
     ...task.image === undefined && { entrypoint: undefined, noHealthcheck: undefined } }
   const planned = planPorts(serviceIdOf(name), name, ports, facts)

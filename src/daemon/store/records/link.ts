@@ -40,6 +40,8 @@ export interface ClusterLink {
   readonly isSplit: boolean
   /** The tables were found equal with those of another node, or this one begins the cluster. */
   readonly isCaughtUp: boolean
+  /** Gossip knows another node of the cluster, even one that is down. */
+  readonly hasPeers: boolean
   /** The packet path was given all that the rows say. */
   readonly isFollowed: boolean
   /** Rows of tasks of services that this node wrote before it was stopped, by task id. */

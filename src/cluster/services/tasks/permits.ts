@@ -1,0 +1,148 @@
+// Mutual exclusion for the slots of services with `--on-node-loss wait`, after Ricart and Agrawala, with the
+// optimization of Carvalho and Roucairol.
+//
+// A task starts only on the node that owns its slot. A node becomes the owner when every other node has granted a
+// permit. It grants none while it has a process in the slot or is asking for the slot itself, and it stops being the
+// owner, on disk, before it grants one. So there is at most one owner, whichever rows the nodes have seen, and the owner
+// restarts its task without asking again. Of two nodes that ask at once, claims.ts makes one withdraw.
+import { createHash } from 'node:crypto'
+import type { NodeFact } from '../facts.ts'
+import type { Word } from '../orders.ts'
+import { removalAdvice } from '../placement/lost-tasks.ts'
+import type { SlotPlan } from '../placement/slot-plans.ts'
+import { slotKey } from '../placement/vacancies.ts'
+import { isExclusive } from '../spec/node-loss.ts'
+import type { OwnTask } from './own-task.ts'
+import type { OwnTasks } from './own-tasks.ts'
+import { type Claim, decodePermit, encodePermit, PERMIT_CLAIMS_MAX, type PermitMessage } from './permit-message.ts'
+import type { Step, TaskAgenda } from './step.ts'
+import { isLaunched } from './task-state.ts'
+
+/** Between two requests to a node. A refusal is not sent. */
+const RETRY_MS = 200
+/** After this, a task reports what it waits for, and asks only this often. */
+const SLOW_MS = 2000
+/** Requests that wait for a step. Further ones are dropped, and their senders ask again. */
+const INBOX_MAX = 4096
+const NAMES_MAX = 3
+
+type Round = { readonly sinceMs: number; askedMs: number; readonly grantedBy: Set<string> }
+type Outgoing = Readonly<{ kind: PermitMessage['kind']; to: string; claim: Claim }>
+
+export class Permits {
+  readonly #node: string
+  readonly #own: OwnTasks
+  readonly #due: TaskAgenda
+  /** The tasks that have begun to ask. */
+  readonly #rounds = new WeakMap<OwnTask, Round>()
+  readonly #inbox: PermitMessage[] = []
+  readonly #outbox: Outgoing[] = []
+
+  constructor(node: string, own: OwnTasks, due: TaskAgenda) {
+    this.#node = node
+    this.#own = own
+    this.#due = due
+  }
+
+  /** Returns whether to step. @param from the node at whose address the message originated */
+  hear(from: string | null, bytes: Uint8Array): boolean {
+    const message = decodePermit(bytes)
+    if (message === null || message.from !== from) return false
+    if (message.kind === 'request') return this.#inbox.length < INBOX_MAX && this.#inbox.push(message) > 0
+    for (const own of message.claims.flatMap(({ task }) => this.#own.get(task) ?? [])) {
+      this.#rounds.get(own)?.grantedBy.add(from)
+      this.#due.mark(own.id)
+    }
+    return true
+  }
+
+  /** Answers the requests. Must be called before the step takes its tasks from the agenda. */
+  answer(step: Step): void {
+    if (this.#inbox.length === 0) return
+    const roster = rosterOf(step)
+    // A node that knows other nodes than this one does might not ask all of them.
+    for (const { claims, from } of this.#inbox.splice(0).filter(message => message.roster === roster)) {
+      for (const claim of claims) if (this.#yields(step, claim)) this.#outbox.push({ kind: 'grant', to: from, claim })
+    }
+  }
+
+  /** Whether a task may have a process. If not, it asks for its slot. */
+  acquire(step: Step, own: OwnTask, plan: SlotPlan): boolean {
+    if (!isExclusive(plan.service)) return true
+    const local = this.#own.inSlot(slotKey(plan.service.id, plan.slot))
+    if (plan.holder?.id !== own.id || local.some(other => other !== own && this.#isBusy(other))) return false
+    const isOwner = local.some(({ row }) => row.ownsSlot) || this.#ask(step, own)
+    if (isOwner) own.setOwnsSlot(true)
+    return isOwner
+  }
+
+  takeWords(step: Step): Word[] {
+    if (this.#outbox.length === 0) return []
+    const roster = rosterOf(step)
+    const words: Word[] = []
+    for (const all of Map.groupBy(this.#outbox.splice(0), ({ kind, to }) => `${kind} ${to}`).values()) {
+      const { kind, to } = all[0]!
+      for (let at = 0; at < all.length; at += PERMIT_CLAIMS_MAX) {
+        const claims = all.slice(at, at + PERMIT_CLAIMS_MAX).map(({ claim }) => claim)
+        words.push({ to, octets: encodePermit({ kind, from: this.#node, roster, claims }) })
+      }
+    }
+    return words
+  }
+
+  /** An owner first gives up the slot, and grants the next request, when that is saved. */
+  #yields({ facts, isSaved, occupantOf }: Step, { service, slot }: Claim): boolean {
+    // Until this node knows of the option, it would start a task without asking.
+    if (!isExclusive(facts.services.get(service))) return false
+    const local = this.#own.inSlot(slotKey(service, slot))
+    if (local.some(own => this.#isBusy(own)) || (occupantOf?.(service, slot) ?? null) !== null) return false
+    const owners = local.filter(({ row }) => row.ownsSlot)
+    for (const own of owners) {
+      own.setOwnsSlot(false)
+      this.#due.mark(own.id)
+    }
+    return owners.length === 0 && isSaved?.() !== false && local.every(own => !this.#own.facts.get(own.id)?.ownsSlot)
+  }
+
+  /** Whether a task is asking for its slot, or may have a process. */
+  #isBusy(own: OwnTask): boolean {
+    const { row, state } = own
+    const isOnStandby = row.standby !== undefined && (state.phase === 'preparing' || state.phase === 'standby')
+    return own.isLive && (this.#rounds.has(own) || (isLaunched(state) && !isOnStandby))
+  }
+
+  /** Returns whether all other nodes have granted a permit. */
+  #ask({ facts, hasPeers, now }: Step, own: OwnTask): boolean {
+    const { nowMs } = now
+    // A node that was away for long has discarded the rows of the others, and is fetching them again.
+    if (facts.nodes.size <= 1 && hasPeers?.() === true) return !this.#due.mustWait(own, nowMs, nowMs + RETRY_MS)
+    const round = this.#rounds.get(own) ?? { sinceMs: nowMs, askedMs: -Infinity, grantedBy: new Set() }
+    this.#rounds.set(own, round)
+    const missing = [...facts.nodes.values()].filter(({ id }) => id !== this.#node && !round.grantedBy.has(id))
+    if (missing.length === 0) return true
+    const reachable = missing.filter(({ isAlive }) => isAlive)
+    const nextMs = (): number => round.askedMs + (round.askedMs < round.sinceMs + SLOW_MS ? RETRY_MS : SLOW_MS)
+    if (reachable.length > 0 && nowMs >= nextMs()) {
+      round.askedMs = nowMs
+      const claim = { task: own.id, service: own.row.service, slot: own.row.slot }
+      for (const { id } of reachable) this.#outbox.push({ kind: 'request', to: id, claim })
+    }
+    if (reachable.length > 0) this.#due.markAt(own.id, nextMs())
+    if (own.state.phase !== 'running' && !this.#due.mustWait(own, nowMs, round.sinceMs + SLOW_MS)) {
+      own.apply({ type: 'delayed', error: waitingText(missing) }, now)
+    }
+    return false
+  }
+}
+
+function rosterOf({ facts }: Step): string {
+  return createHash('sha256').update([...facts.nodes.keys()].sort().join()).digest('hex').slice(0, 16)
+}
+
+function waitingText(missing: readonly NodeFact[]): string {
+  const down = missing.filter(({ isAlive }) => !isAlive)
+  const names = (down.length > 0 ? down : missing).map(({ name }) => name).sort()
+  const text = `waiting for ${names.slice(0, NAMES_MAX).join(', ')}${names.length > NAMES_MAX ? ' and others' : ''} `
+    + 'to confirm that no task of this slot runs there'
+  return down.length === 0 ? text : `${text}; ${removalAdvice(names[0]!)}`
+}
