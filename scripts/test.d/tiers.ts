@@ -137,6 +137,7 @@ const subjects: readonly Subject[] = [
       'services/first-steps',
       'services/many-services',
       'services/lost-records',
+      'services/node-loss',
     ],
   },
   {
@@ -215,6 +216,7 @@ const subjects: readonly Subject[] = [
       'src/daemon/orchestrator/services/updates.simulation.long',
       'src/cluster/services/simulation/cuts.simulation.long',
       'src/cluster/services/simulation/moves.simulation.long',
+      'src/cluster/services/simulation/node-loss.simulation.long',
       'integrations/databases',
       'integrations/volume-move',
       'daemon/soak daemon/sigkill-everything',
