@@ -49,6 +49,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     ingress: new Ingress({ ...base, host: absent, ipv6Forwarding: absent, changes }, absent),
     keeper: new SecretKeeper(base),
     services: new Services(base as never),
+    volumes: { follow() {} },
   }
   const followers = new Followers(link, [{ follow: () => publisher.publish() },
     ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })])

@@ -46,6 +46,7 @@ import { ServiceAgent } from './orchestrator/services/agent.ts'
 import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
 import { serveProgramLookups } from './orchestrator/services/programs.ts'
 import { Services } from './orchestrator/services/services.ts'
+import { VolumePublisher } from './orchestrator/services/volume-publisher.ts'
 import { TaskCgroups } from './runtime/tasks/cgroups.ts'
 import { type ServeDocker, serveTaskSockets } from './runtime/tasks/docker-listeners.ts'
 import { LogCutter } from './runtime/tasks/log-cutter.ts'
@@ -156,6 +157,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
     version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, services,
+      volumes: new VolumePublisher(base, tasks.volumes.store),
       networks: state.networks, published: plane.balancing.published }),
     onDrain: (link, from, octets) => agent.hear(link, from, octets),
     copyContents: nodeId => keeper.copyFrom(nodeId),

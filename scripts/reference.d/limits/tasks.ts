@@ -20,6 +20,7 @@ import { SERVICE_LABELS_MAX } from '../../../src/cluster/services/spec/requests.
 import { TEMPLATE_CHARACTERS_MAX, TEMPLATE_STEPS_MAX } from '../../../src/cluster/services/spec/template-context.ts'
 import { VOLUME_OPTION_LENGTH_MAX } from '../../../src/cluster/services/spec/volume-options.ts'
 import { HANDOVER_MS_MAX } from '../../../src/daemon/runtime/engines/endpoints.ts'
+import { VOLUME_USES_MAX } from '../../../src/cluster/services/volume-rows.ts'
 import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
 import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
 import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/runtime/images/podman.ts'
@@ -76,6 +77,7 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Entries of a host directory in which a mount target is missing', count(MIRRORED_ENTRIES_MAX),
     'Error; create the target.'],
   ['Volumes on a node', count(VOLUMES_MAX), ERROR],
+  ['Slots that a volume remembers', count(VOLUME_USES_MAX), 'The slot that used it longest ago is forgotten.'],
   ['Name of a volume', `${count(VOLUME_NAME_MAX)} characters`, ERROR],
   ['Driver option of a volume', `${count(VOLUME_OPTION_LENGTH_MAX)} characters`, ERROR],
   ['Labels of an exported volume', bytes(ARCHIVE_LABELS_BYTES_MAX), ERROR],

@@ -39,6 +39,8 @@ export const FEATURES = {
   /** Networks that every node exposes to its host. */
   exposure: 3,
   serviceFields: 4,
+  /** Placement by the volume table. */
+  volumeRows: 4,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -6,6 +6,7 @@ import type { HostResources } from './spec/resources.ts'
 import {
   ENDED_STATES, type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceTaskRow,
 } from './rows.ts'
+import type { VolumeFact } from './volume-rows.ts'
 
 export type NodeFact = Readonly<{
   id: string
@@ -50,6 +51,10 @@ export class ClusterFacts {
   readonly rollouts = new WatchedMap<RolloutRow>()
   /** By taskKey(), including those of nodes that are away and of services that were removed. */
   readonly tasks = new WatchedMap<TaskFact>()
+  /** By volumeKey(), including those of nodes that are away. */
+  readonly volumes = new WatchedMap<VolumeFact>()
+  /** By node id. */
+  readonly volumesOn = this.volumes.index(volume => volume.node)
   /** By policy id: the stamp of its last change, which may be its removal. */
   readonly policyStamps = new WatchedMap<bigint>()
   /** By leaseKey(). */

@@ -41,7 +41,7 @@ const hasSameNodes = (a: Snapshot, b: Snapshot): boolean => a.nodes.length === b
  * @param before what they were loaded from; its collections are skipped
  */
 export function factsOf(snapshot: Snapshot, facts = emptyFacts(), before?: Snapshot): ClusterFacts {
-  const { leases, networks, nodes, rollouts, rows, services, tasks } = snapshot
+  const { leases, networks, nodes, rollouts, rows, services, tasks, volumes } = snapshot
   if (before === undefined || !hasSameNodes(before, snapshot)) {
     load(facts.nodes, nodes.map(node => [node.id, { ...node, contact: undefined }]))
   }
@@ -49,6 +49,7 @@ export function factsOf(snapshot: Snapshot, facts = emptyFacts(), before?: Snaps
   if (services !== before?.services) load(facts.services, services.map(service => [service.id, service]))
   if (rollouts !== before?.rollouts) load(facts.rollouts, rollouts)
   if (tasks !== before?.tasks) load(facts.tasks, tasks.map(task => [taskKey(task.node, task.id), task]))
+  if (volumes !== before?.volumes) load(facts.volumes, volumes ?? [])
   if (leases !== before?.leases) load(facts.leases as WatchedMap<LeaseRow>, leases)
   if (networks !== before?.networks) load(facts.networks as WatchedMap<{ name: string }>, networks)
   return facts

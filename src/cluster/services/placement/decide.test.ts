@@ -15,6 +15,7 @@ import type { SlotPlan } from './slot-plans.ts'
 import { leaseSides, leaseSlot, replaceOrder, wantedSlots } from '../slots.ts'
 import { load } from '../snapshots.test-kit.ts'
 import { templateOf } from '../templates.ts'
+import type { VolumeFact } from '../volume-rows.ts'
 
 const NODES = ['n1', 'n2', 'n3'].map(id => nodeOf(id))
 
@@ -283,6 +284,8 @@ test('plans that follow each change equal those made from scratch', t => {
   services.watch((id, service) => decider.setService(id, service))
   rollouts.watch((id, rollout) => decider.setRollout(id, rollout))
   tasks.watch((_, after, before) => decider.setTask(after, before))
+  const copies = new WatchedMap<VolumeFact>()
+  copies.watch((key, volume) => decider.setVolume(key, volume))
   load(nodes, NODES.map(node => [node.id, node]))
   const templates = [{}, DATA, { resources: { reserveMemoryOctets: 2 ** 30 } }]
   const extras = [{},
@@ -306,8 +309,11 @@ test('plans that follow each change equal those made from scratch', t => {
       rollouts.set(id, { generation: service?.generation ?? 1, slots: oneOf([[], [slot]]), state: 'updating',
         moving: oneOf([undefined, [task]]), startedAt: 1, finishedAt: null, message: '' })
     } else if (dice < 10) {
-      nodes.set(node, nodeOf(node, { isAlive: pick(random, 5) > 0, labels: pick(random, 5) > 0 ? OWN_LABELS : {},
+      nodes.set(node, nodeOf(node, { isAlive: pick(random, 5) > 0, ...pick(random, 5) > 0 && { level: 4, labels: OWN_LABELS },
         availability: oneOf(['active', 'active', 'drain']), resources: { memoryOctets: 2 ** 31, nanoCpus: 1e9 } }))
+    } else if (dice < 12) {
+      const name = `data-${slot}`
+      copies.put(`${node}/${name}`, oneOf([undefined, { node, name, uses: oneOf([{}, { [`${id}/${slot}`]: round }]) }]))
     } else if (dice < 18) tasks.delete(task)
     else {
       const state = oneOf(['assigned', 'running', 'running', 'rejected', 'shutdown'] as const)
@@ -317,7 +323,7 @@ test('plans that follow each change equal those made from scratch', t => {
     if (pick(random, 2) === 0) continue
     decider.update()
     const full = decide({ nodes: [...nodes.values()], services: [...services.values()], rollouts,
-      tasks: [...tasks.values()] })
+      tasks: [...tasks.values()], volumes: copies })
     for (const [name, plans] of full) deepStrictEqual(plain(decider.slotsOf(name)!.ordered), plain(plans))
   }
   t.pass()

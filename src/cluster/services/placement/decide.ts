@@ -15,6 +15,8 @@ import { type NextTask, ServiceSlots, type Slot, type SlotPlan } from './slot-pl
 import { compareSlots, isWantedSlot, scaledSlots, wantedSlots } from '../slots.ts'
 import { isCurrent } from '../templates.ts'
 import { volumeOf, volumeTaskOf } from './volume-homes.ts'
+import { VolumeMap } from './volume-map.ts'
+import type { VolumeFact } from '../volume-rows.ts'
 
 export type OrchestrationFacts = Readonly<{
   nodes: readonly NodeFact[]
@@ -23,15 +25,18 @@ export type OrchestrationFacts = Readonly<{
   rollouts: ReadonlyMap<string, RolloutRow>
   /** Also those of nodes that are not here, and of services that are no more. */
   tasks: readonly TaskFact[]
+  /** By volumeKey(). They matter only to slots that need a node. */
+  volumes?: ReadonlyMap<string, VolumeFact>
 }>
 
 /** A Decider that has been given all these facts, and is up to date. */
-export function deciderOf({ nodes, rollouts, services, tasks }: OrchestrationFacts): Decider {
+export function deciderOf({ nodes, rollouts, services, tasks, volumes }: OrchestrationFacts): Decider {
   const decider = new Decider()
   for (const node of nodes) decider.setNode(node.id, node)
   for (const service of services) decider.setService(service.id, service)
   for (const [id, rollout] of rollouts) decider.setRollout(id, rollout)
   for (const task of tasks) decider.setTask(task, undefined)
+  for (const [key, volume] of volumes ?? []) decider.setVolume(key, volume)
   decider.update()
   return decider
 }
@@ -50,6 +55,7 @@ export function decide(facts: OrchestrationFacts): ReadonlyMap<string, readonly 
 export class Decider {
   readonly #nodes = new Map<string, NodeFact>()
   readonly placement = new Placement(this.#nodes)
+  readonly volumeMap = new VolumeMap(this.#nodes, this.placement)
   readonly #drained = new Set<string>()
   /** Nodes that are here and do not know standby tasks. */
   readonly #older = new Set<string>()
@@ -77,7 +83,7 @@ export class Decider {
   /** Whether a node could take the slot of a task on a drained node. */
   canMove(plan: SlotPlan): boolean {
     const { placement } = this
-    const place = () => stay(placement, plan.service, plan, false) ?? spread(placement, plan.service, plan)
+    const place = () => stay(this, plan.service, plan, false) ?? spread(placement, plan.service, plan)
     return placement.tentatively(place).node !== null
   }
 
@@ -127,6 +133,11 @@ export class Decider {
     }
     if (rollout === undefined) this.#rollouts.delete(id)
     else this.#rollouts.set(id, rollout)
+  }
+
+  setVolume(key: string, volume: VolumeFact | undefined): void {
+    this.volumeMap.volumes.put(key, volume)
+    this.#isPlaced = false
   }
 
   /** @param before the object that was last given for this task */
@@ -219,7 +230,7 @@ export class Decider {
     for (const [service, slots] of Map.groupBy(pending, slot => slot.service)) {
       const circumstances = this.#circumstances(service)
       // Those that stay where they were come first: new ones are spread around them.
-      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes) ?? nextPlace(this.placement, circumstances, slot))
+      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes) ?? nextPlace(this, circumstances, slot))
       let full: Place | undefined
       slots.forEach((slot, n) => {
         const place = staying[n] ?? full ?? spread(this.placement, service, slot)
@@ -246,25 +257,26 @@ type Place = Pick<NextTask, 'node' | 'others' | 'reason'>
 const NOTHING: NextTask = { isVacant: false, node: null, others: [], delayMs: 0, reason: '' }
 
 /** Null when another node has to be found. */
-function nextPlace(placement: Placement, { drained, hasStandby, rollout, service }: Circumstances, state: SlotState,
+function nextPlace(decider: Decider, { drained, hasStandby, rollout, service }: Circumstances, state: SlotState,
 ): Place | null {
+  const { placement } = decider
   const { handover, holder } = state
   const wait = holder === null || drained.has(holder.node) ? null : placement.waitFor(holder.node)
   if (wait !== null) return { ...wait, others: NOTHING.others }
-  if (holder === null || !hasStandby) return stay(placement, service, state, false)
+  if (holder === null || !hasStandby) return stay(decider, service, state, false)
   const mayMove = isCurrent(holder, service) ? rollout?.moving?.includes(holder.id) === true : service.spreads === true
   const moves = mayMove && placement.isCrowded(service, holder.node)
   placement.recount(holder, -1, handover === 'standby')
-  const next = stay(placement, service, state, moves) ?? spread(placement, service, state)
+  const next = stay(decider, service, state, moves) ?? spread(placement, service, state)
   if (next.node === null) placement.recount(holder, 1, handover === 'standby')
   return next
 }
 
 /** @param moves only a volume keeps the slot on its node */
-function stay(placement: Placement, service: ServiceFact, state: SlotState, moves: boolean): Place | null {
+function stay({ placement, volumeMap }: Decider, service: ServiceFact, state: SlotState, moves: boolean): Place | null {
   const keeper = volumeTaskOf(service, state)
-  const tied = keeper === null ? null
-    : placement.stayWithVolume(service, keeper.node, volumeOf(service.spec, state.slot)!)
+  const tied = volumeMap.place(service, state.slot, keeper)
+    ?? (keeper && placement.stayWithVolume(service, keeper.node, volumeOf(service.spec, state.slot)!))
   if (tied !== null) return { ...tied, others: NOTHING.others }
   const node = moves ? null : placement.stay(service, homeOf(state))
   return node === null ? null : { node, others: placement.othersFor(service, node), reason: '' }

@@ -86,7 +86,7 @@ export class Placement {
   stay(service: ServiceFact, home: string | null): string | null {
     if (home === null || !this.#candidatesOf(service).ids.has(home)) return null
     if (!this.#hasRoom(service.id, home) || !this.#hasPorts(service.id, home)) return null
-    if (this.#isTired(service.id, home) || this.#isFull(service, home)) return null
+    if (this.isTired(service.id, home) || this.#isFull(service, home)) return null
     this.#count(service.id, home)
     return home
   }
@@ -127,7 +127,7 @@ export class Placement {
     const own = this.#perService.get(id)
     const spread = this.#spreadOf(service)
     return nodes.some(node => (spread?.improves(home, node) ?? (own?.get(node) ?? 0) + 1 < (own?.get(home) ?? 0))
-      && !this.#isTired(id, node) && !this.#isFull(service, node)
+      && !this.isTired(id, node) && !this.#isFull(service, node)
       && this.#hasRoom(id, node) && this.#hasPorts(id, node))
   }
 
@@ -151,11 +151,16 @@ export class Placement {
       other === node || this.#hasRoom(service.id, other) && this.#hasPorts(service.id, other))
   }
 
-  /** The node for one more task, which is counted then; or why there is none. */
-  choose(service: ServiceFact, slot: string): { node: string | null; reason: string } {
+  hasTask(service: ServiceFact, node: string): boolean {
+    return this.#perService.get(service.id)?.has(node) === true
+  }
+
+  /** The node for one more task, which is counted then; or why there is none. @param among only these nodes */
+  choose(service: ServiceFact, slot: string, among?: ReadonlySet<string>): { node: string | null; reason: string } {
     const { ids, nodes, reasons } = this.#candidatesOf(service)
     const isGlobal = service.spec.mode === 'global'
-    const here = !isGlobal ? nodes : ids.has(slot) ? [slot] : []
+    const here = among !== undefined ? nodes.filter(node => among.has(node))
+      : !isGlobal ? nodes : ids.has(slot) ? [slot] : []
     const open = here.filter(node => !this.#isFull(service, node))
     const roomy = open.filter(node => this.#hasRoom(service.id, node))
     const free = roomy.filter(node => this.#hasPorts(service.id, node))
@@ -175,7 +180,7 @@ export class Placement {
 
   /** A node on which the service keeps failing comes last, whatever the placement preferences. */
   #preferred(service: ServiceFact, nodes: readonly string[]): readonly string[] {
-    const preferred = this.#spreadOf(service)?.emptiest(nodes.filter(node => !this.#isTired(service.id, node))) ?? []
+    const preferred = this.#spreadOf(service)?.emptiest(nodes.filter(node => !this.isTired(service.id, node))) ?? []
     return preferred.length > 0 ? preferred : nodes
   }
 
@@ -194,7 +199,7 @@ export class Placement {
     let bestRank = -1
     let bestHash = -1
     for (const node of nodes) {
-      const rank = (this.#isTired(service, node) ? 2 ** 40 : 0) + (own?.get(node) ?? 0) * 2 ** 20
+      const rank = (this.isTired(service, node) ? 2 ** 40 : 0) + (own?.get(node) ?? 0) * 2 ** 20
         + (this.#perNode.get(node) ?? 0)
       if (best !== null && rank > bestRank) continue
       const hash = hashOf(service, slot, node)
@@ -236,7 +241,7 @@ export class Placement {
       && total.nanoCpus - (this.#reservedCpus.get(node) ?? 0) >= needs.nanoCpus
   }
 
-  #isTired(service: string, node: string): boolean {
+  isTired(service: string, node: string): boolean {
     return (this.#failures.get(service)?.get(node) ?? 0) >= TIRED_FAILURES
   }
 

@@ -5,6 +5,7 @@ import {
   previousKey, SERVICE_TABLES, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_SERVICE,
 } from '../rows.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
+import { VOLUME_TABLE } from '../volume-rows.ts'
 import { rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 
@@ -12,7 +13,7 @@ const NODES = 3
 const SETTLE_MS = 40_000
 
 class Cluster {
-  readonly #world = new World(7, NODES, QUIET_NETWORK, SERVICE_TABLES)
+  readonly #world = new World(7, NODES, QUIET_NETWORK, [VOLUME_TABLE, ...SERVICE_TABLES])
   readonly #hosts: ServiceHost[] = []
   #row: ServiceRow
 
@@ -74,6 +75,28 @@ class Cluster {
     this.#world.runFor(SETTLE_MS)
   }
 
+  /** Removes the service, and creates it again while other tasks crowd one node. */
+  recreate(crowded: number): void {
+    this.#hosts[0]!.write(rowWrite(TABLE_SERVICE, 'db', null))
+    const constraints = [`node.hostname==${this.#hosts[crowded]!.node.name}`]
+    this.#hosts[0]!.write(rowWrite(TABLE_SERVICE, 'load', firstVersion(specOf('load', 3, { constraints }), this.#wallMs)))
+    this.#world.runFor(SETTLE_MS)
+    this.#row = firstVersion(this.#row.spec, this.#wallMs)
+    this.#hosts[0]!.write(rowWrite(TABLE_SERVICE, 'db', this.#row))
+    this.#world.runFor(SETTLE_MS)
+  }
+
+  /** The node is down for a while, and returns with its volumes but without its tables. */
+  loseTables(node: number): void {
+    this.kill(node)
+    this.#hosts[node]!.node.disk = { meta: null, rows: new Map() }
+    this.boot(node)
+  }
+
+  get volumes(): string[] {
+    return this.#hosts.flatMap(({ node, volumes }) => [...volumes.keys()].map(name => `${name} ${node.name}`))
+  }
+
   setAvailability(node: number, availability: 'active' | 'drain'): void {
     const { id } = this.#hosts[node]!.node
     this.#hosts[0]!.write(rowWrite(TABLE_NODE_SPEC, id, { availability, labels: {} }))
@@ -121,3 +144,16 @@ test('slots with volumes wait for their node, however long, and go back to it', 
   cluster.boot(1)
   t.is(cluster.places, before)
 })
+
+for (const [replicas, source] of [[1, 'data'], [2, 'data'], [3, 'data-{{.Task.Slot}}']] as const) {
+  test(`${replicas} of "${source}": slots find their volumes without their task rows`, t => {
+    const cluster = new Cluster(replicas, { mounts: [{ type: 'volume', source, target: '/data' }] })
+    const { places, volumes } = cluster
+    const home = Number(/^1 node(\d)/.exec(places)![1])
+    cluster.recreate(home)
+    t.is(cluster.places, places, 'removed and created again')
+    cluster.loseTables(home)
+    t.is(cluster.places, places, 'the node lost its tables')
+    t.deepEqual(cluster.volumes, volumes, 'no task started on an empty volume')
+  })
+}

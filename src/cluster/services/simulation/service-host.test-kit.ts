@@ -13,6 +13,9 @@ import {
   type ServiceTaskRow, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
 } from '../rows.ts'
 import { encodeService, serviceRow } from '../service-codec.ts'
+import { slotKey } from '../placement/vacancies.ts'
+import { volumeNamesOf } from '../placement/volume-names.ts'
+import { TABLE_VOLUME, volumeFactOf, volumeKey, type VolumeRow } from '../volume-rows.ts'
 import { SimulatedAllocator } from './service-leases.test-kit.ts'
 import { CheckedOrchestrator, type Snapshot } from '../snapshots.test-kit.ts'
 
@@ -23,6 +26,7 @@ export const BAD_COMMAND = 'bad'
 /** A command that fails soon after it is in service. */
 export const CRASHING_COMMAND = 'crashing'
 const CRASH_SPREAD_MS = 800
+const USED_TABLES = [TABLE_VOLUME, ...SERVICE_TABLES.map(({ name }) => name)]
 const GATHER_MS = 25
 const START_MIN_MS = 20
 const START_SPREAD_MS = 300
@@ -77,6 +81,8 @@ export class ServiceHost {
   readonly isManager: boolean
   /** Processes that outlive their daemon. */
   readonly local = new Map<string, LocalTask>()
+  /** Its volumes directory, by name. It is published only in a world that has the volume table. */
+  readonly volumes = new Map<string, VolumeRow>()
   /** Called before a task is stopped. @param isUnheard not all nodes have said that they know */
   onStop: (id: string, isUnheard: boolean) => void = () => {}
   onStart: (task: LocalTask) => void = () => {}
@@ -134,7 +140,7 @@ export class ServiceHost {
     this.#allocator = this.isManager ? new SimulatedAllocator(node.id, this.#machine.facts) : null
     this.#world.start(node)
     this.#facts.clear()
-    for (const { name } of SERVICE_TABLES) {
+    for (const name of node.tables!.tableNames().filter(one => USED_TABLES.includes(one))) {
       this.#tables.set(name, new Map([...node.tables!.allRows(name)]
         .filter(({ row }) => row.value !== null)
         .map(({ row, isShown }) => [row.key, { value: decode(row.value!), isShown }])))
@@ -203,6 +209,8 @@ export class ServiceHost {
     return {
       nodes: this.#nodes(), services, tasks, rows: this.rows<ServiceRow>(TABLE_SERVICE),
       rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), leases: this.rows<LeaseRow>(TABLE_LEASE),
+      volumes: this.#made('volumes', TABLE_VOLUME, rows =>
+        new Map([...rows].map(([key, { value }]) => [key, volumeFactOf(key, value as VolumeRow)]))),
       networks: NETWORKS, isCaughtUp: this.node.tables!.peers().some(peer => peer.isEqual),
       isFollowed: true,
     }
@@ -267,7 +275,17 @@ export class ServiceHost {
     })
   }
 
+  #publishVolumes(): void {
+    if (!this.#tables.has(TABLE_VOLUME)) return
+    const rows = this.rows<VolumeRow>(TABLE_VOLUME)
+    const own = new Map([...this.volumes].map(([name, row]) => [volumeKey(this.node.id, name), row]))
+    const keys = new Set([...own.keys(), ...[...rows.keys()].filter(key => key.startsWith(`${this.node.id}/`))])
+    this.write(...[...keys].filter(key => JSON.stringify(own.get(key)) !== JSON.stringify(rows.get(key)))
+      .map(key => rowWrite(TABLE_VOLUME, key, own.get(key) ?? null)))
+  }
+
   #step(): void {
+    this.#publishVolumes()
     const events = this.#events
     this.#events = []
     const { facts } = this
@@ -318,6 +336,10 @@ export class ServiceHost {
     const task: LocalTask = { id, service: service.id, slot, generation: service.generation, program,
       address: networks[0]?.address ?? null, begunMs: this.#world.nowMs, state: 'running' }
     this.local.set(id, task)
+    for (const name of volumeNamesOf(service, slot)) {
+      const uses = { ...this.volumes.get(name)?.uses, [slotKey(service.id, slot)]: this.#now().wallMs }
+      this.volumes.set(name, { uses })
+    }
     this.#tell({ type: 'running', task: id, container: id })
     this.onStart(task)
     if (program !== CRASHING_COMMAND) return

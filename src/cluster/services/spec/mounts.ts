@@ -72,8 +72,12 @@ export type MountInput = z.input<typeof mount>
 
 /** The first volume that other tasks could find again by its name, but only on the same node. */
 export function namedVolumeOf(mounts: readonly TaskMount[] | undefined): string | null {
-  return mounts?.find(({ driverOptions, source, type }) =>
-    type === 'volume' && source !== undefined && keepsDataOnNode(driverOptions))?.source ?? null
+  return namedVolumesOf(mounts)[0] ?? null
+}
+
+export function namedVolumesOf(mounts: readonly TaskMount[] = []): string[] {
+  return mounts.flatMap(({ driverOptions, source, type }) =>
+    type === 'volume' && source !== undefined && keepsDataOnNode(driverOptions) ? [source] : [])
 }
 
 /** "/a//b/../c/" -> "/a/c" */

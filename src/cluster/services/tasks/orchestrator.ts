@@ -141,6 +141,7 @@ export class Orchestrator {
         this.#drains.follow(after, before)
       }),
       this.#own.facts.watch((_, after, before) => decider.setTask(after, before)),
+      facts.volumes.watch((key, after) => decider.setVolume(key, after)),
       facts.leases.watch(key => tasks.markWaiters(key)),
       facts.networks.watch(id => tasks.markWaiters(id)),
       facts.policyStamps.watch(id => tasks.markWaiters(id)),

@@ -9,7 +9,8 @@ import type { StatusView } from '../status/views.ts'
 import type { TaskView } from '../../runtime/tasks/views.ts'
 
 /** Rows of others are named, and what is in them is not: keys of the mesh, secrets, and what is not known yet. */
-const TOLD_TABLES = ['node', 'network', 'endpoint', 'subnets', 'ports', 'service', 'rollout', 'node-spec', 'lease', 'task', 'request']
+const TOLD_TABLES = ['node', 'network', 'endpoint', 'subnets', 'ports', 'service', 'rollout', 'node-spec', 'lease', 'task', 'request',
+  'volume']
 
 type NodeParts = Readonly<{ config: Config; status: StatusView; tasks: readonly TaskView[] }>
 

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Watcher } from '../../../base/watched-map.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
+import { ownerOf } from '../../store/records/shapes.ts'
 
 type Source<V, K> = Readonly<{ watch(watcher: Watcher<V, K>): () => void }>
 type Input = Readonly<{ watch(onChange: () => void): () => void }>
@@ -71,8 +72,8 @@ export class Followers {
   }
 }
 
-type Parts = Readonly<Record<'agent' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'services' | 'subnets',
-  Pick<Follower, 'follow'>> & {
+type Parts = Readonly<Record<'agent' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'services' | 'subnets'
+  | 'volumes', Pick<Follower, 'follow'>> & {
   /** The networks of this node, and the ports that its load balancer publishes. */
   networks: Input
   published: Input
@@ -84,6 +85,9 @@ export function daemonFollowers(parts: Parts): Follower[] {
     ({ follow: link => part.follow(link), inputs })
   return [
     follower(parts.leases),
+    // Before the agent claims slots.
+    follower(parts.volumes, ({ nodeId, records }) => [records.removed, where(records.nodes, id => id === nodeId),
+      where(records.facts.volumes, key => ownerOf(key) === nodeId || !records.nodes.has(ownerOf(key)))]),
     follower(parts.agent),
     follower(parts.subnets, ({ records }) => [records.subnets, parts.networks]),
     follower(parts.ports, () => []),

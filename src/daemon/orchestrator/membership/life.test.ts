@@ -75,7 +75,7 @@ for (const table of ['policy', 'network', 'cluster', 'service', 'rollout', 'node
 test('a row in the name of another node is refused only in the tables that need a signature', t => {
   const { trust } = lifeOf(t)
   const forged = { ...nodeRowOf(manager, {}), proof: new Uint8Array() }
-  for (const table of [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING]) {
+  for (const table of [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING, 'volume']) {
     const row = { ...forged, table }
     t.deepEqual([trust.faultOf(row), trust.faultOf({ ...row, proof: signRow(worker, row) })],
       ['no-proof', 'wrong-signer'], table)

@@ -5,6 +5,7 @@ import { TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { SIGNED_CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
 import { SIGNED_SERVICE_TABLES } from '../../../cluster/services/rows.ts'
+import { TABLE_VOLUME } from '../../../cluster/services/volume-rows.ts'
 import { EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
 import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
 import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
@@ -13,7 +14,7 @@ import { decodeRow, nodeRow, TABLE_CLUSTER, TABLE_NETWORK, TABLE_NODE } from '..
 /** What only managers may say. */
 const SIGNED = [TABLE_NETWORK, TABLE_CLUSTER, TABLE_POLICY, ...SIGNED_SERVICE_TABLES, ...SIGNED_CONTENT_TABLES]
 /** Tables in which nobody may speak for another node. */
-const PROVEN = [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING]
+const PROVEN = [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING, TABLE_VOLUME]
 
 export function isForManagers(table: string): boolean {
   return SIGNED.includes(table)

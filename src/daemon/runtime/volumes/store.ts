@@ -11,6 +11,7 @@ import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import { VOLUME_NAME } from '../../../cluster/services/spec/mounts.ts'
 import { volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
+import { type VolumeUses, volumeUses } from '../../../cluster/services/volume-rows.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
@@ -27,6 +28,7 @@ const REMOVE_TRIES_MAX = 10
 const REMOVE_PAUSE_MS = 100
 const DATA = '_data'
 const FACTS = 'volume.json'
+const USES = 'uses.json'
 /** No name of a volume begins so: here they are made and taken apart. */
 const WORKSHOP = '.work'
 
@@ -51,6 +53,8 @@ export function volumeData(state: string, name: string): string {
 export const dataIn = (folder: string): string => `${folder}/${DATA}`
 
 export class VolumeStore {
+  /** Called when a volume is about to be created, described or removed. */
+  onChange: (name: string) => void = () => {}
   readonly #state: string
   readonly #folder: string
 
@@ -74,6 +78,15 @@ export class VolumeStore {
     // Without valid facts, somebody has put it there by hand.
     return parseJson(readOrEmpty(`${this.#folder}/${name}/${FACTS}`), facts)
       ?? { createdAt: found.birthtime.toISOString(), labels: {}, isOwn: false }
+  }
+
+  /** The slots of services that have used a volume. */
+  usesOf(name: string): VolumeUses {
+    return parseJson(readOrEmpty(`${this.#folder}/${name}/${USES}`), volumeUses) ?? {}
+  }
+
+  setUses(name: string, uses: VolumeUses): void {
+    replaceFile(`${this.#folder}/${name}`, { name: USES, text: JSON.stringify(uses), mode: 0o600 })
   }
 
   isEmpty(name: string): boolean {
@@ -107,6 +120,7 @@ export class VolumeStore {
    * @throws LimitError there are VOLUMES_MAX
    */
   settle(name: string, about: VolumeFacts, prepared: string): void {
+    this.onChange(name)
     if (this.find(name) !== null) {
       try {
         renameSync(dataIn(prepared), this.dataOf(name))
@@ -128,11 +142,13 @@ export class VolumeStore {
 
   /** Replaces the facts of an existing volume. */
   describe(name: string, about: VolumeFacts): void {
+    this.onChange(name)
     replaceFile(`${this.#folder}/${name}`, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
   }
 
   /** Its name is gone when this returns; its files go then, as many as there may be. */
   remove(name: string): Promise<void> {
+    this.onChange(name)
     const at = this.#makeWorkFolder()
     renameSync(`${this.#folder}/${name}`, `${at}/gone`)
     syncDirectory(this.#folder)

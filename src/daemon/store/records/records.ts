@@ -19,6 +19,7 @@ import {
   TABLE_NODE_SPEC, TABLE_REQUEST, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK, taskRow,
 } from '../../../cluster/services/rows.ts'
 import { serviceRow } from '../../../cluster/services/service-codec.ts'
+import { TABLE_VOLUME, volumeFactOf, type VolumeRow, volumeRow } from '../../../cluster/services/volume-rows.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
 import { type DataAddresses, dataAddressesOf } from './addresses.ts'
 import { KEY_SETTINGS, ROLE_PREFIX, type SettingsRow, settingsRow } from './cluster-rows.ts'
@@ -26,6 +27,7 @@ import {
   decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
   ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
   LOST_PREFIX, type LostRow, lostRow, TABLE_CLUSTER, TABLE_NODE, TABLE_PORTS, TABLE_SUBNETS,
+  removedKey, type RemovedRow, removedRow,
 } from './shapes.ts'
 
 /** A row as it is taken up: null when it was deleted. */
@@ -77,6 +79,8 @@ export class ClusterRecords {
   readonly rollouts = new WatchedMap<Known<RolloutRow>>()
   /** By lostKey(). */
   readonly lostChanges = new WatchedMap<Known<LostRow>>()
+  /** By removedKey(). */
+  readonly removed = new WatchedMap<Known<RemovedRow>>()
   /** Has only KEY_SETTINGS. */
   readonly settings = new WatchedMap<Known<SettingsRow>>()
   /** By node id. */
@@ -102,6 +106,7 @@ export class ClusterRecords {
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
   /** As the nodes wrote them, with the roles of their certificates. */
   readonly #nodeRows = new WatchedMap<Known<NodeRow>>()
+  readonly #volumeRows = new WatchedMap<Known<VolumeRow>>()
   #family: Family = 4
   #localPaths: ReadonlyMap<string, string> = new Map()
 
@@ -115,6 +120,7 @@ export class ClusterRecords {
     this.rollouts.watch((id, row) => facts.rollouts.put(id, row && plainRow(row)))
     this.tasks.watch((key, row) => facts.tasks.put(key, row && { ...plainRow(row),
       id: key.slice(key.indexOf('/') + 1), node: ownerOf(key), isHidden: row.hidden }))
+    this.#volumeRows.watch((key, row) => facts.volumes.put(key, row && volumeFactOf(key, row)))
     this.services.watch((key, row) => {
       facts.rows.put(key, row && plainRow(row))
       const id = serviceOfKey(key)
@@ -140,6 +146,7 @@ export class ClusterRecords {
       case TABLE_NODE_SPEC: return this.#put(this.nodeSpecs, row.key, row, nodeSpecRow)
       case TABLE_LEASE: return this.#put(this.leases, row.key, row, leaseRow)
       case TABLE_TASK: return this.#put(this.tasks, row.key, row, taskRow)
+      case TABLE_VOLUME: return this.#put(this.#volumeRows, row.key, row, volumeRow)
       case TABLE_REQUEST: return this.#put(this.requests, row.key, row, requestRow)
       case TABLE_POLICY:
         this.#put(this.policies, row.key, row, policyRow)
@@ -147,6 +154,7 @@ export class ClusterRecords {
         return true
       case TABLE_CLUSTER:
         if (row.key.startsWith(ROLE_PREFIX)) return this.#put(this.roles, row.key.slice(ROLE_PREFIX.length), row, roleRow)
+        if (row.key.startsWith(removedKey(''))) return this.#put(this.removed, row.key, row, removedRow)
         if (row.key === KEY_SETTINGS) return this.#put(this.settings, row.key, row, settingsRow)
         return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
       default: {

@@ -8,6 +8,7 @@ import { POLICY_TABLE } from '../../../cluster/policy/rows.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
 import { SERVICE_TABLES, TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
+import { VOLUME_TABLE } from '../../../cluster/services/volume-rows.ts'
 import type { TableSpec } from '../../../cluster/tables/events.ts'
 import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
 
@@ -39,6 +40,7 @@ export const SHARED_TABLES: readonly TableSpec[] = [
   { name: TABLE_SUBNETS, owned: true },
   { name: TABLE_PORTS, owned: true },
   { name: TABLE_CLUSTER, owned: false },
+  VOLUME_TABLE,
   ...SERVICE_TABLES,
   ...CONTENT_TABLES,
   POLICY_TABLE,

@@ -1,0 +1,40 @@
+// The names of the volumes that keep the data of a slot on its node.
+import { UsageError } from '../../../base/errors.ts'
+import type { NodeFact, ServiceFact } from '../facts.ts'
+import { namedVolumesOf } from '../spec/mounts.ts'
+import { fillPlaceholders } from '../spec/placeholders.ts'
+import { sampleContext } from '../spec/template-context.ts'
+
+const cache = new WeakMap<ServiceFact, Map<string, readonly string[]>>()
+
+/** A name that depends on the task or the node is filled with sample values, so no node has that volume. */
+export function volumeNamesOf(service: ServiceFact, slot: string): readonly string[] {
+  const bySlot = cache.get(service) ?? new Map<string, readonly string[]>()
+  cache.set(service, bySlot)
+  if (!bySlot.has(slot)) bySlot.set(slot, volumeNamesOn(service, slot))
+  return bySlot.get(slot)!
+}
+
+/** @param node also fills in names that depend on the node */
+export function volumeNamesOn({ id, spec }: ServiceFact, slot: string, node?: Pick<NodeFact, 'id' | 'name'>): string[] {
+  const names = spec.mode === 'global' ? [] : namedVolumesOf(spec.task.mounts)
+  if (!names.some(name => name.includes('{{'))) return names
+  const { Node, Service, Task } = sampleContext(spec.name, spec.labels)
+  const context = {
+    Service: { ...Service, ID: id },
+    Node: node === undefined ? Node : { ...Node, ID: node.id, Hostname: node.name },
+    Task: { ...Task, Slot: slot },
+  }
+  try {
+    const mounts = names.map(source => ({ type: 'volume' as const, source, target: '/' }))
+    return namedVolumesOf(fillPlaceholders({ env: [], mounts }, context).mounts)
+  } catch (error) {
+    if (error instanceof UsageError) return [] // the node rejects the task, and reports the template
+    throw error
+  }
+}
+
+/** Whether several slots mount a volume of this name, so that each of their nodes has its own. */
+export function isSharedName(service: ServiceFact, slot: string, name: string): boolean {
+  return (service.spec.replicas ?? 0) > 1 && volumeNamesOf(service, slot === '1' ? '2' : '1').includes(name)
+}

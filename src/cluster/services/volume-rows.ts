@@ -1,0 +1,34 @@
+// Which node has which named volume. A node writes its rows from its volumes directory. The table is not owned, because
+// a new boot voids owned rows, and a slot must not start elsewhere while they are written again.
+import { z } from 'zod'
+import type { TableSpec } from '../tables/events.ts'
+
+export const TABLE_VOLUME = 'volume'
+export const VOLUME_TABLE: TableSpec = { name: TABLE_VOLUME, owned: false }
+
+/** A volume remembers this many slots: those that used it last. */
+export const VOLUME_USES_MAX = 32
+
+/** By slotKey(): when the slot last started a task on this volume, in milliseconds since 1970. */
+export const volumeUses = z
+  .record(z.string().max(64), z.number().min(0))
+  .refine(uses => Object.keys(uses).length <= VOLUME_USES_MAX)
+export type VolumeUses = z.output<typeof volumeUses>
+
+/** By volumeKey(). Written by the node, and deleted by a manager once the node has been removed. */
+export const volumeRow = z.object({
+  uses: volumeUses,
+  /** It has no files, and no slot has used it. */
+  isBlank: z.boolean().optional(),
+})
+export type VolumeRow = z.output<typeof volumeRow>
+
+/** One node's volume. Other nodes can have volumes of the same name, with other data. */
+export type VolumeFact = Readonly<VolumeRow & { name: string; node: string }>
+
+export const volumeKey = (node: string, name: string): string => `${node}/${name}`
+
+export function volumeFactOf(key: string, { isBlank, uses }: VolumeRow): VolumeFact {
+  const slash = key.indexOf('/')
+  return { node: key.slice(0, slash), name: key.slice(slash + 1), uses, isBlank }
+}

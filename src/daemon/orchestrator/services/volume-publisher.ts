@@ -1,0 +1,132 @@
+// Keeps the volume table true: this node's rows follow its volumes directory, and managers delete those of removed nodes.
+import { isDeepStrictEqual } from 'node:util'
+import { Throttle } from '../../../base/throttle.ts'
+import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
+import { keepsDataOnNode } from '../../../cluster/services/spec/volume-options.ts'
+import { TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
+  type VolumeUses } from '../../../cluster/services/volume-rows.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { VolumeStore } from '../../runtime/volumes/store.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { encodeRow } from '../../store/records/shapes.ts'
+import type { TaskRecord } from '../../store/state.ts'
+
+const RETRY_MS = 5000
+
+type Parts = Needs<'clock' | 'log' | 'state'>
+
+const mountedBy = ({ mounts }: TaskRecord): string[] =>
+  mounts.flatMap(({ source, type }) => (type === 'volume' && source !== undefined ? [source] : []))
+
+export class VolumePublisher {
+  readonly #parts: Parts
+  readonly #store: VolumeStore
+  /** The named volumes that keep their data on this node. */
+  readonly #local = new Map<string, VolumeRow>()
+  /** Names to read from the disk again. */
+  readonly #stale = new Set<string>()
+  readonly #passes: Throttle
+  #link: ClusterLink | null = null
+  #isListed = false
+
+  constructor(parts: Parts, store: VolumeStore) {
+    this.#parts = parts
+    this.#store = store
+    this.#passes = new Throttle(parts.clock, () => this.#pass())
+    store.onChange = name => this.#changed(name)
+    parts.state.tasks.watch((_, after, before) => {
+      if (after?.state !== before?.state) { for (const name of mountedBy((after ?? before)!)) this.#changed(name) }
+    })
+  }
+
+  follow(link: ClusterLink): void {
+    if (link !== this.#link) this.#isListed = false
+    this.#link = link
+    this.#pass()
+  }
+
+  #changed(name: string): void {
+    if (this.#link === null || this.#link !== this.#parts.state.link) return
+    this.#stale.add(name)
+    this.#passes.callIn(0)
+  }
+
+  #pass(): void {
+    const link = this.#link
+    if (link === null || link !== this.#parts.state.link) return
+    try {
+      this.#read()
+      const writes = [...this.#ownWrites(link), ...(link.isManager ? removedWrites(link) : [])]
+      if (writes.length > 0) link.write(writes)
+    } catch (error) {
+      this.#parts.log.error({ err: error }, 'failed to publish the volumes of this node; retrying')
+      this.#passes.callIn(RETRY_MS)
+    }
+  }
+
+  #read(): void {
+    if (!this.#isListed) { for (const name of [...this.#local.keys(), ...this.#store.names()]) this.#stale.add(name) }
+    this.#isListed = true
+    if (this.#stale.size === 0) return
+    const users = Map.groupBy(
+      this.#parts.state.tasks.list().flatMap(task => mountedBy(task).map(name => ({ name, task }))),
+      ({ name }) => name,
+    )
+    for (const name of this.#stale) {
+      const found = this.#store.find(name)
+      if (found === null || found.isOwn || !keepsDataOnNode(found.options)) this.#local.delete(name)
+      else this.#local.set(name, this.#rowOf(name, users.get(name)?.map(({ task }) => task) ?? []))
+      this.#stale.delete(name)
+    }
+  }
+
+  #rowOf(name: string, tasks: readonly TaskRecord[]): VolumeRow {
+    const uses = this.#recordUses(name, tasks)
+    // With options, the files are not in the volume's directory.
+    const isBlank = Object.keys(uses).length === 0 && this.#store.find(name)?.options === undefined
+      && this.#store.isEmpty(name)
+    return { uses, ...(isBlank && { isBlank }) }
+  }
+
+  /** Adds the slots of these tasks to those that the volume remembers. */
+  #recordUses(name: string, tasks: readonly TaskRecord[]): VolumeUses {
+    const stored = this.#store.usesOf(name)
+    const all = { ...stored }
+    for (const { createdAt, service, state } of tasks) {
+      if (service === null || state === 'created') continue
+      const key = slotKey(service.service, service.slot)
+      all[key] = Math.max(all[key] ?? 0, Date.parse(createdAt))
+    }
+    const uses = Object.fromEntries(
+      Object.entries(all)
+        .sort(([, a], [, b]) => b - a)
+        .slice(0, VOLUME_USES_MAX),
+    )
+    try {
+      if (!isDeepStrictEqual(uses, stored)) this.#store.setUses(name, uses)
+    } catch (error) {
+      this.#parts.log.warn({ volume: name, err: error }, 'failed to save which slots use a volume')
+    }
+    return uses
+  }
+
+  #ownWrites({ nodeId, records: { facts } }: ClusterLink): Write[] {
+    const writes: Write[] = []
+    for (const [key, { name }] of facts.volumesOn(nodeId)) {
+      if (!this.#local.has(name)) writes.push({ table: TABLE_VOLUME, key, value: null })
+    }
+    for (const [name, row] of this.#local) {
+      const key = volumeKey(nodeId, name)
+      if (isDeepStrictEqual(facts.volumes.get(key), volumeFactOf(key, row))) continue
+      writes.push({ table: TABLE_VOLUME, key, value: encodeRow(row) })
+    }
+    return writes
+  }
+}
+
+function removedWrites({ nodeId, records: { facts, removed } }: ClusterLink): Write[] {
+  return [...removed.values()]
+    .flatMap(({ id }) => (id === nodeId ? [] : [...facts.volumesOn(id).keys()]))
+    .map(key => ({ table: TABLE_VOLUME, key, value: null }))
+}
