@@ -131,6 +131,7 @@ const subjects: readonly Subject[] = [
       'services/node-death services/planned-restart',
       'services/stacks-with-images services/updates',
       'services/drain services/cli services/large',
+      'services/volume-homes',
       'src/cluster/services/simulation/evacuation.simulation.long',
       'src/api/options/round-trip.long',
       'services/health services/readiness',

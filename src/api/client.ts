@@ -24,7 +24,7 @@ import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy
 import type { StatusView } from '../daemon/diagnostics/status/views.ts'
 import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views.ts'
 import type { TrafficView } from '../daemon/diagnostics/traffic/views.ts'
-import type { VolumeView } from '../daemon/runtime/volumes/views.ts'
+import type { ClusterVolumeView, VolumeView } from '../daemon/runtime/volumes/views.ts'
 import { UsageError } from '../base/errors.ts'
 import { makeCall } from './http-client.ts'
 import { GRACE_MS_MAX, PING_COUNT, PULL_MS_MAX, SETUP_MS_MAX, VOLUME_COPY_MS_MAX } from './limits.ts'
@@ -81,6 +81,7 @@ export type { ResourcesChange as TaskResourcesChange, Ulimit as TaskUlimit } fro
 export type { TaskHealthCheck } from '../cluster/services/spec/task-template.ts'
 export type { ServiceCreate, ServiceReplace, ServicesCheck, ServiceUpdate } from './schema/service.ts'
 export type { Diagnosis, FaultAdd, FaultView, Finding, ImagesRemoved, ImageView, MountInput, PullView, VolumeView }
+export type { ClusterVolumeView }
 export type { TraceFollow, TraceWhatIf } from './schema/trace.ts'
 
 export const DEFAULT_SOCKET_PATH = '/run/tapmesh/tapmesh.sock'
@@ -199,6 +200,7 @@ export function makeClient(options: ClientOptions = {}) {
     nodes: (): Promise<NodeView[]> => call('nodes'),
     node: (which: string): Promise<NodeView> => call('node', which),
     updateNode: (which: string, body: NodeUpdate): Promise<NodeView> => call('updateNode', which, body),
+    clusterVolumes: (): Promise<ClusterVolumeView[]> => call('clusterVolumes'),
     nodeTasks: (which: string): Promise<ServiceTaskView[]> => call('nodeTasks', which),
     removeNode: (which: string, force = false) => call('removeNode', which, { force: force || undefined }),
     pingNode: (which: string, count: number): Promise<PingView> =>

@@ -150,7 +150,7 @@ export const ROUTES = {
     description: 'Returns once the cluster state is saved to disk. Waits up to 20 seconds for a node with the same '
       + 'name to go down.' },
   leaveCluster: { method: 'POST', path: '/v1/cluster/leave', body: 'clusterLeave', summary: 'Leave the cluster',
-    description: 'The last manager must specify `force`.' },
+    description: 'The last manager, or a node whose volumes services use, must specify `force`.' },
   joinToken: { method: 'GET', path: '/v1/cluster/tokens/:role', json: 'tokenShape', summary: 'Get a join token',
     description: 'Managers only.' },
   rotateJoinToken: { method: 'POST', path: '/v1/cluster/tokens/:role/rotate', body: 'nothing', json: 'tokenShape',
@@ -162,6 +162,9 @@ export const ROUTES = {
     summary: 'Get the feature level' },
   setFeatureLevel: { method: 'POST', path: '/v1/cluster/feature-level', body: 'featureLevelSet', json: 'featureLevelShape',
     summary: 'Hold the feature level', description: 'Returns 409 if a service needs a higher level.' },
+  clusterVolumes: { method: 'GET', path: '/v1/cluster/volumes', list: 'clusterVolumeShape',
+    summary: 'List the named volumes of all nodes',
+    description: 'Includes nodes that are down, but not nodes below feature level 4.' },
   nodes: { method: 'GET', path: '/v1/nodes', list: 'nodeShape', summary: 'List nodes' },
   node: { method: 'GET', path: '/v1/nodes/:node', json: 'nodeShape', summary: 'Inspect a node' },
   removeNode: { method: 'DELETE', path: '/v1/nodes/:node', query: 'nodeRemove', summary: 'Remove a node',

@@ -85,6 +85,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/cluster/tables', []],
   ['GET /v1/cluster/tables/:table', ['network']],
   ['GET /v1/cluster/watch', []],
+  ['GET /v1/cluster/volumes', []],
   ['GET /v1/nodes', []],
   ['GET /v1/nodes/:node', ['node1']],
   ['POST /v1/nodes/:node/update', ['node1'], { availability: 'active', labelsAdd: { a: 'b' } }],

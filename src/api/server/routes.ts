@@ -77,6 +77,7 @@ export function makeHandlers(control: Control): Handlers {
     nodes: () => cluster.nodes(),
     node: which => cluster.node(which),
     removeNode: (which, { force }) => cluster.removeNode(which, force),
+    clusterVolumes: () => cluster.volumes(),
     nodeTasks: which => cluster.nodeTasks(which),
     updateNode: (which, change) => cluster.updateNode(which, change),
     pingNode: (which, { count }, { signal }) => cluster.ping(which, count, signal),

@@ -8,7 +8,8 @@ import { addExample } from '../words.ts'
 export function define(command: Command): void {
   command
     .description("Leave the cluster and discard this node's identity.")
-    .option('-f, --force', 'leave even if this is the last manager or tasks are attached to cluster networks')
+    .option('-f, --force', 'leave even if this is the last manager, tasks are attached to cluster networks, or '
+      + 'services keep data in its volumes')
     .action(async ({ force }: { force?: boolean }) => {
       const client = clientOf(command)
       await client.leaveCluster(force)

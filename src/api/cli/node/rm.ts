@@ -1,8 +1,10 @@
 // tapmesh node rm: forget nodes that will not come back. What they knew is worth nothing then.
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
 import { actOnEach } from '../output.ts'
 import { addExample } from '../words.ts'
+import { volumesInUseOn } from './volumes.ts'
 
 export function define(command: Command): void {
   command
@@ -10,6 +12,12 @@ export function define(command: Command): void {
     .option('-f, --force', 'remove a node even if it is up; with the full ID of a node that is no longer listed, '
       + 'revoke its certificate')
     .action((names: string[], { force }: { force?: boolean }) =>
-      actOnEach(names, name => clientOf(command).removeNode(name, force)))
+      actOnEach(names, async name => {
+        const client = clientOf(command)
+        const volumes = await volumesInUseOn(client, name)
+        await client.removeNode(name, force)
+        if (volumes === null) return
+        complain(`warning: services start on other nodes without the data in the volumes of ${name}: ${volumes}`)
+      }))
   addExample(command, 'tapmesh node rm node3')
 }

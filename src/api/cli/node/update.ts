@@ -3,9 +3,11 @@ import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { NodeUpdate } from '../../client.ts'
 import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
 import { reportPendingRole } from './role.ts'
+import { volumesInUseOn } from './volumes.ts'
 
 type Options = {
   availability?: string
@@ -24,7 +26,13 @@ export function define(command: Command): void {
     .option('--label-rm <key>', 'remove a label (repeatable)', collect)
     .option('--role <role>', '"worker" or "manager": see `tapmesh node promote` and `tapmesh node demote`')
     .action(async (node: string, options: Options) => {
-      reportPendingRole(await clientOf(command).updateNode(node, changeOf(options)))
+      const client = clientOf(command)
+      reportPendingRole(await client.updateNode(node, changeOf(options)))
+      const volumes = options.availability === 'drain' ? await volumesInUseOn(client, node) : null
+      if (volumes !== null) {
+        complain(`warning: tasks stop and wait for ${node}, which has their volumes: ${volumes}; `
+          + 'move the volumes, or make the node active again')
+      }
       print(node)
     })
   addExample(command, 'tapmesh node update --availability drain node2',

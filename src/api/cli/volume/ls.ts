@@ -1,7 +1,8 @@
 // tapmesh volume ls: Docker's columns.
 import type { Command } from 'commander'
-import type { VolumeView } from '../../client.ts'
-import { defineList, exactly, labelled, type Listing, part } from '../listing.ts'
+import type { ClusterVolumeView, VolumeView } from '../../client.ts'
+import { clientOf } from '../connect.ts'
+import { addListOptions, exactly, labelled, type Listing, type ListOptions, part, printList } from '../listing.ts'
 import { labelsText } from '../text.ts'
 import { addExample } from '../words.ts'
 import { DRIVER, SCOPE } from './text.ts'
@@ -26,8 +27,26 @@ const LISTING: Listing<VolumeView> = {
   labels: ({ labels }) => labels,
 }
 
+const CLUSTER_LISTING: Listing<ClusterVolumeView> = {
+  columns: {
+    Name: { heading: 'VOLUME NAME', of: ({ name }) => name },
+    Node: { heading: 'NODE', of: ({ node }) => node.name },
+    Services: { heading: 'SERVICES', of: ({ services }) => services.join(', ') },
+  },
+  table: ['Name', 'Node', 'Services'],
+  quiet: 'Name',
+  filters: { name: part(({ name }) => name), node: exactly(({ node }) => node.name) },
+}
+
 export function define(command: Command): void {
-  defineList(command, LISTING, client => client.volumes())
-  addExample(command, 'tapmesh volume ls', 'tapmesh volume ls -q --filter dangling=true',
+  command.option('--cluster', 'list the named volumes of all nodes, with the fields .Name, .Node and .Services, and the '
+    + 'filters name and node')
+  addListOptions(command, LISTING)
+  command.action(async (options: ListOptions & { cluster?: boolean }) => {
+    const client = clientOf(command)
+    if (options.cluster === true) printList(CLUSTER_LISTING, await client.clusterVolumes(), options)
+    else printList(LISTING, await client.volumes(), options)
+  })
+  addExample(command, 'tapmesh volume ls', 'tapmesh volume ls --cluster', 'tapmesh volume ls -q --filter dangling=true',
     "tapmesh volume ls --format '{{.Name}} {{.Mountpoint}}'")
 }

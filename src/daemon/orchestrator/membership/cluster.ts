@@ -21,6 +21,8 @@ import { namedServices, serviceTaskViews } from '../services/show.ts'
 import type { ServiceTaskView } from '../services/views.ts'
 import { peerSealing } from '../../network/sealing/show.ts'
 import { removeVault } from '../../runtime/secrets/vault.ts'
+import type { ClusterVolumeView } from '../../runtime/volumes/views.ts'
+import { volumesInUse } from '../../../cluster/services/volumes-in-use.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { LastCluster } from '../../store/state.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
@@ -39,6 +41,7 @@ import type {
   NodeRole, NodeView, PeerView, PingView, SettingsChange, SettingsView, TableRowView, TableView, TokenView,
   TriedDatagrams,
 } from './views.ts'
+import { clusterVolumes } from './volumes.ts'
 import { Watchers } from './watch.ts'
 
 const CLUSTER_NAME = 'tapmesh'
@@ -269,6 +272,11 @@ export class Cluster {
     return namedServices(records).flatMap(one => serviceTaskViews(records, one)).filter(task => task.node?.id === id)
   }
 
+  /** The named volumes of all nodes. */
+  volumes(): ClusterVolumeView[] {
+    return clusterVolumes(this.#needed().records.facts)
+  }
+
   /** @throws ConflictError for a node that is alive, unless `force` is true */
   async removeNode(which: string, force: boolean): Promise<void> {
     const life = this.#needed()
@@ -465,10 +473,16 @@ function checkLeave(life: ClusterLife, nodes: readonly NodeView[], state: NodeSt
   }
   const managers = nodes.filter(node => node.role === 'manager' && node.status === 'Ready')
   const isLast = life.isManager && managers.length === 1
-  if (!isLast) return
+  const volumes = volumesInUse(clusterVolumes(life.records.facts), life.nodeId)
+  if (!isLast && volumes === null) return
+  if (!isLast) {
+    throw new ConflictError(`services keep data in volumes on this node: ${volumes}; they would start on other nodes `
+      + 'without it; move the volumes first, or use --force')
+  }
+  const data = volumes === null ? '' : `; services keep data in volumes on this node: ${volumes}`
   const rest = nodes.length > 1 ? ', and no new nodes can join' : ''
   throw new ConflictError(
-    `this node is the last manager: leaving erases the cluster state${rest}; use --force to leave anyway`)
+    `this node is the last manager: leaving erases the cluster state${rest}${data}; use --force to leave anyway`)
 }
 
 /**

@@ -16,6 +16,14 @@ export const volumeShape = z.strictObject({
 /** A folder that outlives tasks, on this node. */
 export interface VolumeView extends z.output<typeof volumeShape> {}
 
+export const clusterVolumeShape = z.strictObject({
+  name: z.string(),
+  node: z.strictObject({ id: z.string(), name: z.string() }),
+  services: z.array(z.string()).describe('Names of the replicated services that keep data in this volume'),
+}).meta({ id: 'ClusterVolume' })
+/** A named volume that keeps its data on a node of the cluster. */
+export interface ClusterVolumeView extends z.output<typeof clusterVolumeShape> {}
+
 export type VolumeSpec = {
   name?: string | undefined
   labels: Record<string, string>
