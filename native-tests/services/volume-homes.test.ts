@@ -52,12 +52,22 @@ lab.test('stack rm and deploy', async t => {
   await startsAtHome(t, deploy)
 })
 
-lab.test('a restore from before the volume existed', t =>
-  startsAtHome(t, () => whileStopped('rm -rf identity cluster.db* && tar -xzf /var/lib/backup.tar.gz')))
+async function keepsRunning(t: Test, script: string): Promise<void> {
+  const [before] = await untilRunning(lab, 'node1', 'app_db', 1)
+  const count = await starts()
+  await whileStopped(script)
+  const [after] = await untilRunning(lab, 'node2', 'app_db', 1, DEATH_DEADLINE_MS)
+  t.same([after!.id, await starts()], [before!.id, count], 'the same task runs')
+  t.same(await lab.client('node1').volumes(), [], 'node1 has no empty volume')
+}
 
-lab.test('the loss of cluster.db', t => startsAtHome(t, () => whileStopped('rm cluster.db*')))
+lab.test('a restore from before the volume existed', t =>
+  keepsRunning(t, 'rm -rf identity cluster.db* && tar -xzf /var/lib/backup.tar.gz'))
+
+lab.test('the loss of cluster.db', t => keepsRunning(t, 'rm cluster.db*'))
 
 lab.test('the loss of state.db', async t => {
+  await untilRunning(lab, 'node2', 'load', 2)
   const running = (await lab.client('node2').tasks()).flatMap(({ pid }) => pid ?? [])
   await startsAtHome(t, () => whileStopped(`kill -KILL ${running.join(' ')} && rm -f state.db* state.json`))
 })

@@ -49,7 +49,7 @@ export class ClusterLife implements ClusterLink {
   readonly sealing: NetworkKeys
   readonly node: ClusterNode
   readonly health: PeerHealth
-  readonly restoredTasks: ReadonlyMap<string, ServiceTaskRow>
+  readonly restoredTasks: Map<string, ServiceTaskRow>
   readonly drainCounters = makeDrainCounters()
   /** Calls newcomers back. */
   readonly reachCaller = new ReachCaller((to, octets) => this.node.transport.send(to, octets),

@@ -27,6 +27,7 @@ import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import type { TaskSpec, TaskView } from '../../runtime/tasks/views.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { hasEnded } from '../../store/task-record.ts'
+import { Adoption, saveClaim } from './adoption.ts'
 import { type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, untilReady } from './readiness.ts'
 
 /** After a failure that is not a task's own, such as full tables. */
@@ -49,6 +50,7 @@ type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readon
 
 export class ServiceAgent {
   readonly #parts: AgentParts
+  readonly #adoption = new Adoption()
   readonly #local = new Map<string, string>()
   /** Standby tasks that are ready, each with the function that lets it go on. */
   readonly #standby = new Map<string, () => void>()
@@ -77,7 +79,10 @@ export class ServiceAgent {
   /** Rows have changed. */
   follow(link: ClusterLink): void {
     if (this.#isStopped || this.#parts.state.link !== link || link === this.#left) return
-    if (link !== this.#link) this.#begin(link)
+    if (link !== this.#link) {
+      if (!this.#adoption.restoreRows(link, this.#parts, () => this.follow(link))) return
+      this.#begin(link)
+    }
     this.#step()
   }
 
@@ -238,6 +243,7 @@ export class ServiceAgent {
       })
       // It was taken back in its last moment before it began.
       if (this.#machine?.isLive(order.task) === false) return void this.#remove(task.id)
+      saveClaim(this.#parts.state, link, order, task.id)
       this.#local.set(order.task, task.id)
       this.#watch(order.task, task.id)
       this.#tell(link, { type: 'started', task: order.task, container: task.id })

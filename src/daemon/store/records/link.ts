@@ -45,7 +45,7 @@ export interface ClusterLink {
   /** The packet path was given all that the rows say. */
   readonly isFollowed: boolean
   /** Rows of tasks of services that this node wrote before it was stopped, by task id. */
-  readonly restoredTasks: ReadonlyMap<string, ServiceTaskRow>
+  readonly restoredTasks: Map<string, ServiceTaskRow>
   /** What was said about tasks that are about to stop. */
   readonly drainCounters: DrainCounters
   /** Managers that are here, this node perhaps among them. */

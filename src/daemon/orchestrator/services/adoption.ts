@@ -1,0 +1,71 @@
+// Keeps a task with a volume running when this node has lost the task's row, as after a restore. Its slot waits for this
+// node, so nobody has replaced it. The row is rebuilt from the claim that the task's record holds.
+import { isJob } from '../../../cluster/services/jobs.ts'
+import type { StartOrder } from '../../../cluster/services/orders.ts'
+import { volumeOf } from '../../../cluster/services/placement/volume-homes.ts'
+import { tombstoneKey } from '../../../cluster/services/removals.ts'
+import { taskKey } from '../../../cluster/services/rows.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { hasEnded } from '../../store/task-record.ts'
+
+/** How long a start waits for the other nodes to send the services of such tasks. */
+const PATIENCE_MS = 30_000
+const POLL_MS = 100
+
+/** Copies what a new task with a named volume needs of its row into its record. */
+export function saveClaim(state: NodeState, link: ClusterLink, order: StartOrder, container: string): void {
+  const { service, slot, task } = order
+  const row = link.records.tasks.get(taskKey(link.nodeId, task))
+  const record = state.tasks.get(container)
+  if (row === undefined || record === undefined || isJob(service) || volumeOf(service.spec, slot) === null) return
+  const { generation, side, template, term } = row
+  state.tasks.update(record, { claim: { generation, side, template, term } })
+}
+
+export class Adoption {
+  readonly #deadlines = new WeakMap<ClusterLink, number>()
+  #cancelRetry = (): void => {}
+
+  /**
+   * Adds the lost rows to `link.restoredTasks`. While the tables are too old to judge the tasks by, it returns false and
+   * calls `retry` later: a service that is missing would count as removed.
+   */
+  restoreRows(link: ClusterLink, { clock, state }: Needs<'clock' | 'state'>, retry: () => void): boolean {
+    this.#cancelRetry()
+    const { rows, services } = link.records.facts
+    const orphans = state.tasks.list().filter(
+      task => task.claim !== undefined && !hasEnded(task) && !link.restoredTasks.has(task.service!.taskId),
+    )
+    if (orphans.length === 0) return true
+    const untilMs = this.#deadlines.get(link) ?? clock.nowMs() + PATIENCE_MS
+    this.#deadlines.set(link, untilMs)
+    const isKnown = orphans.every(({ service }) =>
+      services.has(service!.service) || rows.has(tombstoneKey(service!.service))
+    )
+    if (!(link.isCaughtUp && isKnown) && clock.nowMs() < untilMs) {
+      this.#cancelRetry = clock.after(POLL_MS, retry)
+      return false
+    }
+    for (const task of orphans) {
+      const { service, slot, taskId } = task.service!
+      const createdAt = Date.parse(task.createdAt)
+      link.restoredTasks.set(taskId, {
+        ...task.claim!,
+        service,
+        slot,
+        desired: 'running',
+        state: 'starting',
+        error: '',
+        exitCode: null,
+        container: task.id,
+        createdAt,
+        claimedAt: createdAt,
+        stateAt: clock.wallMs(),
+        attempt: 0,
+      })
+    }
+    return true
+  }
+}
