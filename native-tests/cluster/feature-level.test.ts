@@ -33,6 +33,7 @@ const FULL: ServiceCreate = {
   configs: [{ name: 'site' }],
   mounts: [
     { source: 'scratch', target: '/scratch', driverOptions: { type: 'tmpfs', device: 'tmpfs' } },
+    { source: 'data', target: '/data' },
     { type: 'bind', source: '/var/run/docker.sock', target: '/docker.sock' },
   ],
   init: true,
