@@ -1,6 +1,7 @@
 // A service task that is ordered while the daemon is still restoring the tasks of the previous one.
 import test from 'ava'
 import { until } from '../../base/until.test-kit.ts'
+import { Starts } from '../../cluster/services/tasks/starts.ts'
 import { importCopy } from '../../daemon/fake-kernel/loader.test-kit.ts'
 import { startTestDaemon } from './daemon.test-kit.ts'
 
@@ -20,16 +21,18 @@ test('the restore does not take a task that is starting for a partially created 
   await client.createService({ name: 'web', command: ['app'] })
   await until(() => starts === 1, 'the first daemon to order the task')
 
-  // The start arrives during the step between the start of the cluster and the restore of tasks.
-  const restoring = Promise.withResolvers<void>()
-  tasks.start = async function(...args) {
-    await restoring.promise
-    starts += 1
-    return start.apply(this, args)
+  // The slot is ready for its task during the step between the start of the cluster and the restore of tasks.
+  const launches = Starts.prototype
+  const { launch } = launches
+  let isReady = false
+  tasks.start = start
+  launches.launch = function(step, own, plan) {
+    const order = launch.call(this, step, own, plan)
+    isReady ||= own.state.phase !== 'claimed'
+    return order
   }
   exposures.restore = async function() {
-    restoring.resolve()
-    await until(() => starts === 2, 'the second daemon to order the task')
+    await until(() => isReady, 'the second daemon to claim the slot')
     await restore.call(this)
   }
   await restart()
