@@ -35,9 +35,7 @@ export function settingsView({ identity: { authority, cluster }, records }: Clus
 /** For a new cluster. */
 export function writeFirstSettings(life: ClusterLink, labels: Record<string, string>, pool: SubnetPool | undefined,
   wallMs: number): void {
-  if (pool !== undefined || Object.keys(labels).length > 0) {
-    life.write([settingsWrite(life, { version: 1, labels, pool }, wallMs)])
-  }
+  life.write([settingsWrite(life, { version: 1, labels, pool, onPartition: 'majority' }, wallMs)])
 }
 
 /** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
@@ -58,7 +56,7 @@ export function updateSettings(life: ClusterLink & { trust: ClusterTrust }, chan
 /** The next version of the settings, with these fields changed. */
 export function settingsWrite({ records }: ClusterLink, change: Partial<Omit<SettingsRow, 'pool'> & { pool: SubnetPool }>,
   wallMs: number): Write {
-  const { labels = {}, maxLevel, pool, version = 1 } = records.settings.get(KEY_SETTINGS) ?? {}
-  const row = { version: version + 1, updatedAt: wallMs, labels, maxLevel, pool, ...change }
+  const { labels = {}, maxLevel, onPartition, pool, version = 1 } = records.settings.get(KEY_SETTINGS) ?? {}
+  const row = { version: version + 1, updatedAt: wallMs, labels, maxLevel, onPartition, pool, ...change }
   return { table: TABLE_CLUSTER, key: KEY_SETTINGS, value: encodeRow(row) }
 }

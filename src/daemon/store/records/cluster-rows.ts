@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { tryPrefix } from '../../../base/ip.ts'
 
-/** Absent until a setting differs from its default. */
+/** In a cluster created by an older release, absent until a setting differs from its default. */
 export const KEY_SETTINGS = 'settings'
 export const settingsRow = z.object({
   version: z.int().min(1),
@@ -11,6 +11,8 @@ export const settingsRow = z.object({
   labels: z.record(z.string(), z.string()),
   /** See cluster/features/level.ts. */
   maxLevel: z.int().min(1).optional(),
+  /** Absent in an upgraded cluster, which means `continue`. */
+  onPartition: z.enum(['majority', 'continue']).optional(),
   pool: z.object({
     ranges: z.array(z.string().refine(text => tryPrefix(text) !== null)).min(1), subnetSize: z.int().min(1).max(32),
   }).optional(),
