@@ -33,7 +33,7 @@ import type { MountInput } from '../cluster/services/spec/mounts.ts'
 import type { FaultAdd } from './schema/fault.ts'
 import type { PolicyCreate, PolicyReplace } from './schema/policy.ts'
 import type {
-  ClusterInit, ClusterJoin, ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, RegistryLogin, TaskRun,
+  ClusterInit, ClusterJoin, ClusterUpdate, ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, RegistryLogin, TaskRun,
   VolumeCreate, VolumePrune,
   VtepAdd,
 } from './schema/schema.ts'
@@ -190,6 +190,7 @@ export function makeClient(options: ClientOptions = {}) {
     cluster: (): Promise<ClusterView | null> => call('cluster'),
     initCluster: (body: ClusterInit): Promise<{ cluster: ClusterView; worker: TokenView; notices?: string[] }> =>
       call('initCluster', body),
+    updateCluster: (body: ClusterUpdate): Promise<ClusterView> => call('updateCluster', body),
     joinCluster: (body: ClusterJoin): Promise<JoinedView> => call('joinCluster', body, { timeoutMs: JOIN_TIMEOUT_MS }),
     leaveCluster: (force = false) => call('leaveCluster', { force }),
     joinToken: (role: NodeRole): Promise<TokenView> => call('joinToken', role),

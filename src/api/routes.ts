@@ -145,6 +145,8 @@ export const ROUTES = {
     description: 'Returns null if this node is not part of a cluster.' },
   initCluster: { method: 'POST', path: '/v1/cluster/init', body: 'clusterInit', status: 201, json: 'newCluster',
     summary: 'Initialize a cluster with this node as its first manager' },
+  updateCluster: { method: 'POST', path: '/v1/cluster/update', body: 'clusterUpdate', json: 'clusterShape',
+    summary: 'Set what the cluster does during a partition' },
   joinCluster: { method: 'POST', path: '/v1/cluster/join', body: 'clusterJoin', status: 201, json: 'joinedShape',
     slow: true, summary: 'Join a cluster',
     description: 'Returns once the cluster state is saved to disk. Waits up to 20 seconds for a node with the same '

@@ -77,6 +77,7 @@ const CLUSTER: readonly Row[] = [
   ['cluster tables', 'List the replicated tables, or the rows of one table', () => import('./cluster/tables.ts')],
   ['cluster watch', 'Stream membership and table changes', () => import('./cluster/watch.ts')],
   ['cluster rotate-keys', 'Rotate the gossip encryption key', () => import('./cluster/rotate-keys.ts')],
+  ['cluster update', 'Set what the cluster does during a partition', () => import('./cluster/update.ts')],
   ['cluster feature-level', 'Display or hold the feature level', () => import('./cluster/feature-level.ts')],
   ['node ls', 'List the nodes in the cluster', () => import('./node/ls.ts')],
   ['node inspect', 'Display detailed information on one or more nodes', () => import('./node/inspect.ts')],

@@ -59,7 +59,7 @@ async function create(kind: ContentKind, { body, control }: Context): Promise<ob
   return { ID: (await control.secrets.create(kind, input)).id }
 }
 
-function update(kind: ContentKind, { body, control: { secrets }, params, query }: Context): void {
+async function update(kind: ContentKind, { body, control: { secrets }, params, query }: Context): Promise<void> {
   const version = versionIndex(query, kind)
   const spec = decode(contentSpec, body)
   const { id, name, templateDriver: current } = secrets.get(kind, params['id']!)
@@ -69,5 +69,5 @@ function update(kind: ContentKind, { body, control: { secrets }, params, query }
   if (spec.Name !== name) {
     throw new UsageError(`${kind} "${name}" cannot be renamed: only updates to Labels are allowed; send its current Name`)
   }
-  secrets.update(kind, id, { version, labels: spec.Labels, content: spec.Data?.length ? spec.Data : undefined })
+  await secrets.update(kind, id, { version, labels: spec.Labels, content: spec.Data?.length ? spec.Data : undefined })
 }

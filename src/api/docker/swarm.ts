@@ -119,7 +119,7 @@ async function update({ body, control: { cluster }, query }: Context): Promise<v
   if (isSet(query, 'rotateManagerUnlockKey')) throw unsupported('rotateManagerUnlockKey', NO_AUTOLOCK)
   const { name } = cluster.settings()
   if (![...ANY_NAME, name].includes(spec.Name)) throw new UsageError(`swarm "${name}" cannot be renamed`)
-  cluster.updateSettings({ version, labels: spec.Labels, rotateTokens: [
+  await cluster.updateSettings({ version, labels: spec.Labels, rotateTokens: [
     ...isSet(query, 'rotateWorkerToken') ? ['worker' as const] : [],
     ...isSet(query, 'rotateManagerToken') ? ['manager' as const] : [],
   ] })

@@ -174,6 +174,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['DELETE /v1/services/:service', ['web']],
   ['POST /v1/networks/prune', [], { labels: ['c=d'] }],
   ['DELETE /v1/networks/:network', ['other']],
+  ['POST /v1/cluster/update', [], { onPartition: 'continue' }],
   ['POST /v1/cluster/feature-level', [], { max: null }],
   ['GET /v1/cluster/feature-level', []],
   ['POST /v1/cluster/keys/rotate', [], {}],

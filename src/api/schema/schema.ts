@@ -229,6 +229,7 @@ const addresses = {
   listen: place.optional().describe('Local address or interface for gossip'),
   dataPath: place.optional().describe('Address or interface for VXLAN; default: that of gossip'),
 }
+const onPartition = oneOf('majority', 'continue')
 /** POST /v1/cluster/init */
 export const clusterInit = z.strictObject({
   ...addresses,
@@ -236,8 +237,13 @@ export const clusterInit = z.strictObject({
   addressPool: z.array(text).optional().describe('Ranges from which networks get their subnets; default: 10.0.0.0/8'),
   subnetSize: z.int().optional().describe('Prefix length of those subnets; default: 24'),
   insecure: z.boolean().default(false).describe('Leave gossip unencrypted, for debugging'),
+  onPartition: onPartition.optional().describe('Default: majority'),
 })
 export type ClusterInit = z.input<typeof clusterInit>
+
+/** POST /v1/cluster/update */
+export const clusterUpdate = z.strictObject({ onPartition })
+export type ClusterUpdate = z.input<typeof clusterUpdate>
 
 /** POST /v1/cluster/join */
 export const clusterJoin = z.strictObject({

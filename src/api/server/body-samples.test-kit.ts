@@ -60,6 +60,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   initCluster: { body: {}, isAlone: true, undo: leave },
   // A member refuses before it contacts a seed.
   joinCluster: { body: { token: 'a', seeds: ['127.0.0.1'] }, status: 409 },
+  updateCluster: { body: { onPartition: 'continue' } },
   setFeatureLevel: { body: { max: null } },
   updateNode: { body: {}, prepare: named('self') },
   createService: { body: SERVICE, undo: removeServices },

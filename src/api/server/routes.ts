@@ -67,6 +67,7 @@ export function makeHandlers(control: Control): Handlers {
 
     cluster: () => cluster.view(),
     initCluster: spec => cluster.init(spec),
+    updateCluster: change => cluster.updateSettings({ ...change, rotateTokens: [] }),
     joinCluster: spec => cluster.join(spec),
     leaveCluster: ({ force }) => cluster.leave(force),
     joinToken: role => cluster.token(check(roleName, { role }).role),

@@ -41,6 +41,8 @@ export const FEATURES = {
   serviceFields: 4,
   /** Placement by the volume table. */
   volumeRows: 4,
+  /** Changes that a majority of the managers has stored. */
+  majority: 4,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -33,12 +33,12 @@ test('a network, a VTEP and an endpoint reach the forwarding tables and DNS, and
   state.taps.set(portId, fakeTap())
   t.like(await forwarding(), { members: ['192.168.56.20:4789 p'], byAddress: ['slot 0'] })
   t.is(node.resolve(id, 'web')?.length, 1)
-  t.throws(() => networks.remove('mynet'), { message: /in use by web/ })
+  await t.throwsAsync(networks.remove('mynet'), { message: /in use by web/ })
 
   state.tasks.delete(state.tasks.find('web'))
   state.taps.delete(portId)
   t.like(await forwarding(), { byAddress: [null] })
-  networks.remove('mynet')
+  await networks.remove('mynet')
   t.is(await forwarding(), null)
 
   t.true(loaded.some(url => url.endsWith('/network/networks/networks.ts')))

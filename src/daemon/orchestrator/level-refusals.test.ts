@@ -42,7 +42,7 @@ test('networks, policies, templates and rebalancing are refused before anything 
   await t.throwsAsync(secrets.create('config', { name: 'a', content: Buffer.from('a'), templateDriver: 'golang' }),
     REFUSAL)
   await t.throwsAsync(services.update('web', { envAdd: ['A={{.Service.Labels}}'] }), REFUSAL)
-  t.throws(() => services.rebalance('web'), REFUSAL)
+  await t.throwsAsync(services.rebalance('web'), REFUSAL)
   t.is(writes.length, 1)
 })
 

@@ -1,17 +1,20 @@
 // tapmesh init: the first node of a cluster. It prints what the other machines are to say.
 import { type Command, Option } from 'commander'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
+import type { ClusterUpdate } from '../../schema/schema.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, collect } from '../words.ts'
 import { addAddressOptions, addressesOf, type AddressOptions } from './address-options.ts'
+import { onPartitionOption } from './update.ts'
 
 type Options = AddressOptions & {
   cluster?: string
   defaultAddrPool?: string[]
   defaultAddrPoolMaskLength?: string
   insecure?: boolean
+  onPartition?: ClusterUpdate['onPartition']
   encryptIngress?: boolean
   sealIngress?: boolean
 }
@@ -24,15 +27,16 @@ export function define(command: Command): void {
     .option('--default-addr-pool <cidr>', 'range from which networks get their subnets (repeatable; default: 10.0.0.0/8)',
       collect)
     .option('--default-addr-pool-mask-length <length>', 'prefix length of those subnets (default: 24)')
+    .addOption(onPartitionOption(' (default: majority)'))
     .option('--insecure', 'disable gossip encryption, for debugging on a trusted network only')
     .addOption(new Option('--encrypt-ingress', 'encrypt routing mesh traffic between nodes').conflicts('insecure'))
     // The released name of --encrypt-ingress.
     .addOption(new Option('--seal-ingress').hideHelp().conflicts('insecure'))
     .action(async ({ cluster: name, insecure, encryptIngress, sealIngress, ...options }: Options) => {
-      const { defaultAddrPool, defaultAddrPoolMaskLength: length, ...addresses } = options
+      const { defaultAddrPool, defaultAddrPoolMaskLength: length, onPartition, ...addresses } = options
       const { cluster, notices = [], worker } = await clientOf(command)
         .initCluster({ ...addressesOf(addresses), name, insecure, addressPool: defaultAddrPool?.flatMap(one => one.split(',')),
-          subnetSize: length === undefined ? undefined : Number(length) })
+          onPartition, subnetSize: length === undefined ? undefined : Number(length) })
       for (const notice of notices) complain(notice)
       if (encryptIngress === true || sealIngress === true) {
         await clientOf(command).createNetwork({ name: INGRESS_NETWORK, encrypted: true })

@@ -11,6 +11,7 @@ import { encodeRow, networkIdOf, TABLE_NETWORK } from '../../store/records/shape
 import { Networks } from './networks.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { SharedNetworks } from './shared-networks.ts'
+import { directWrites } from '../../store/records/link.test-kit.ts'
 
 const SPEC = { labels: {}, attachable: true, internal: false }
 const ROW = { subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' }
@@ -27,7 +28,7 @@ function bench() {
     written.push(...writes)
     writes.forEach(apply)
   }
-  const link = { records, write, identity: { cluster: { insecure: false } }, sealing: { view() {} },
+  const link = { records, ...directWrites(write), identity: { cluster: { insecure: false } }, sealing: { view() {} },
     checkManager() {}, checkDisk() {} } as unknown as ClusterLink
   const parts = { state: memoryState({ link }), clock: new FakeClock(0), log: pino({ level: 'silent' }),
     config: { addresses: { restSeconds: 0 } },
@@ -84,7 +85,7 @@ for (const name of ['host', 'bridge', 'none']) {
     arrive(name)
     t.like(networks.view(networks.find(name)), { name, subnet: ROW.subnet })
     await t.throwsAsync(networks.create({ ...SPEC, name }), { message: `network with name "${name}" already exists` })
-    networks.remove(name)
+    await networks.remove(name)
     t.deepEqual(networks.list(), [])
   })
 }

@@ -90,7 +90,7 @@ const prunes: [spec: Partial<Parameters<typeof pruneNetworks>[2]>, gone: string[
   [{ labelsNot: ['team=blue'] }, ['net-b']],
 ]
 for (const [spec, gone] of prunes) {
-  test(`prune ${JSON.stringify(spec)}`, t => {
+  test(`prune ${JSON.stringify(spec)}`, async t => {
     const { parts } = bench([
       network('a'), network('b'), network('ingress'),
       network('c', { createdAt: '2026-01-03T00:00:00Z', labels: { team: 'blue' } }),
@@ -100,7 +100,7 @@ for (const [spec, gone] of prunes) {
       view: ({ id }: NetworkRecord) => ({ ingress: id === 'ingress' }),
       remove: (id: string) => removed.push(id),
     } as unknown as Networks
-    t.deepEqual(pruneNetworks(parts, networks, { labels: [], labelsNot: [], ...spec }), gone)
+    t.deepEqual(await pruneNetworks(parts, networks, { labels: [], labelsNot: [], ...spec }), gone)
     t.deepEqual(removed, gone.map(name => name.slice('net-'.length)))
   })
 }

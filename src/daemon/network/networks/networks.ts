@@ -71,8 +71,28 @@ export class Networks {
   }
 
   async create(spec: NetworkSpec): Promise<NetworkView> {
-    // The only await comes first: the cluster's networks change outside the queue of changes.
     const ofHost = await hostSubnets(this.#host)
+    const { state, state: { link: cluster } } = this.#parts
+    if (cluster !== null) {
+      return cluster.change(() => {
+        const network = this.#planNew(spec, ofHost)
+        cluster.checkManager('create networks')
+        cluster.checkDisk()
+        return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
+          result: () => this.view(this.find(network.id)) } // following the tables has made it ours
+      })
+    }
+    const network = this.#planNew(spec, ofHost)
+    checkMembers(state.networks.size + 1, state.vteps.list())
+    const pool = poolOf(this.#parts, network)
+    state.networks.add(network)
+    this.#pools.set(network.id, pool)
+    this.#parts.log.info({ network: network.name, vni: network.vni, subnet: network.subnet },
+      'network created')
+    return this.view(network)
+  }
+
+  #planNew(spec: NetworkSpec, ofHost: Awaited<ReturnType<typeof hostSubnets>>): NetworkRecord {
     const { state, state: { link: cluster } } = this.#parts
     checkNetworkName(spec.name)
     if (cluster !== null) checkLevel(cluster.records, spec)
@@ -91,21 +111,7 @@ export class Networks {
     if (state.networks.size >= NETWORKS_MAX) {
       throw new LimitError(`this node has reached the limit of ${NETWORKS_MAX} networks`)
     }
-    const network = this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost)
-    if (cluster !== null) {
-      cluster.checkManager('create networks')
-      cluster.checkDisk()
-      cluster.write([{ table: TABLE_NETWORK, key: network.id,
-        value: encodeRow(sharedRow(network, spec)) }])
-      return this.view(this.find(network.id)) // following the tables has made it ours
-    }
-    checkMembers(state.networks.size + 1, state.vteps.list())
-    const pool = poolOf(this.#parts, network)
-    state.networks.add(network)
-    this.#pools.set(network.id, pool)
-    this.#parts.log.info({ network: network.name, vni: network.vni, subnet: network.subnet },
-      'network created')
-    return this.view(network)
+    return this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost)
   }
 
   /** The network of published ports, which the first one of a cluster brings with it. */
@@ -113,24 +119,38 @@ export class Networks {
     if (!lacksIngress(this.#parts.state.link)) return
     const ofHost = await hostSubnets(this.#host)
     const { log, state: { link: cluster } } = this.#parts
-    if (!lacksIngress(cluster)) return // created meanwhile, possibly encrypted
-    const spec = { name: INGRESS_NETWORK, labels: {}, attachable: false, internal: false }
-    const network = this.#plan(spec, ofHost)
-    cluster.write([{ table: TABLE_NETWORK, key: network.id,
-      value: encodeRow(sharedRow(network, spec)) }])
-    log.info({ network: network.name, subnet: network.subnet }, 'ingress network created')
+    await cluster?.change(() => {
+      if (!lacksIngress(cluster)) return { writes: [] } // created meanwhile, possibly encrypted
+      const spec = { name: INGRESS_NETWORK, labels: {}, attachable: false, internal: false }
+      const network = this.#plan(spec, ofHost)
+      return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
+        result: () => log.info({ network: network.name, subnet: network.subnet }, 'ingress network created') }
+    })
   }
 
-  remove(which: string): void {
-    checkNotGateway(this.#parts, which, 'removed')
-    const network = this.find(which)
-    checkUnused(this.#parts, network)
+  async remove(which: string): Promise<void> {
     const { link: cluster } = this.#parts.state
-    if (network.scope === 'swarm' && cluster !== null) {
-      cluster.checkManager('remove networks')
-      return cluster.write([{ table: TABLE_NETWORK, key: network.id, value: null }])
+    const unused = (): NetworkRecord => {
+      checkNotGateway(this.#parts, which, 'removed')
+      const network = this.find(which)
+      checkUnused(this.#parts, network)
+      return network
     }
-    this.drop(network)
+    // A local network needs no majority. One that is not known here may have just been created on another manager.
+    if (cluster === null || this.#isLocal(which)) return this.drop(unused())
+    return cluster.change(() => {
+      const network = unused()
+      cluster.checkManager('remove networks')
+      return { writes: [{ table: TABLE_NETWORK, key: network.id, value: null }] }
+    })
+  }
+
+  #isLocal(which: string): boolean {
+    try {
+      return this.#parts.state.networks.find(which).scope === 'local'
+    } catch {
+      return false
+    }
   }
 
   /** A network of the cluster's tables becomes one of this node, or has changed there. */
@@ -483,14 +503,14 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
  * published ports is nobody's to remove.
  * @throws ConflictError on a worker when one of them is the cluster's
  */
-export function pruneNetworks(parts: Parts, networks: Networks,
-  { untilMs, labels, labelsNot }: PruneSpec): string[] {
+export async function pruneNetworks(parts: Parts, networks: Networks,
+  { untilMs, labels, labelsNot }: PruneSpec): Promise<string[]> {
   const unused = parts.state.networks.list().filter(network =>
     usersOf(parts, network).length === 0 && !isExposed(parts, network) && !networks.view(network).ingress
     && (untilMs === undefined || Date.parse(network.createdAt) < untilMs)
     && labels.every(label => hasLabel(network.labels, label))
     && !labelsNot.some(label => hasLabel(network.labels, label)))
-  for (const network of unused) networks.remove(network.id)
+  for (const network of unused) await networks.remove(network.id)
   return unused.map(network => network.name)
 }
 

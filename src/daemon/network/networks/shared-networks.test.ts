@@ -5,6 +5,7 @@ import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { Networks } from './networks.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { SharedNetworks } from './shared-networks.ts'
+import { directWrites } from '../../store/records/link.test-kit.ts'
 
 const ROW = { name: 'private', subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' }
 
@@ -27,7 +28,7 @@ test('tasks that began sealed never speak in clear, and keep their default deny'
 test('none is made while a manager could not serve it', async t => {
   const nodes = new Map([['id', { name: 'fips', role: 'manager', level: 4, labels: { 'tapmesh.sealing': '0' } }]])
   const records = { nodes, facts: { nodes }, settings: new Map() }
-  const parts = { state: memoryState({ link: { identity: { cluster: { insecure: false } }, records } }) }
+  const parts = { state: memoryState({ link: { ...directWrites(() => {}), identity: { cluster: { insecure: false } }, records } }) }
   await t.throwsAsync(new Networks(parts, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
     { message: /these managers: fips; run their daemons outside FIPS mode/ })
 })

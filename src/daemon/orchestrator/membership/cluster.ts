@@ -165,7 +165,7 @@ export class Cluster {
         clusterName: spec.name ?? CLUSTER_NAME, insecure: spec.insecure,
         nodeName: config.node.name, address: own.mesh.advertised,
       }, clock.wallMs())))
-      writeFirstSettings(life, spec.labels ?? {}, pool, clock.wallMs())
+      writeFirstSettings(life, spec, pool, clock.wallMs())
       return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
     })
   }
@@ -212,8 +212,10 @@ export class Cluster {
   }
 
   /** @throws ConflictError on a worker, or for a stale version */
-  updateSettings(change: SettingsChange): void {
-    this.#needed().updateSettings(change)
+  async updateSettings(change: SettingsChange): Promise<ClusterView> {
+    const life = this.#needed()
+    await life.updateSettings(change)
+    return clusterView(life)
   }
 
   /** The UDP port of VXLAN. */

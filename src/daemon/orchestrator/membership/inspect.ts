@@ -17,7 +17,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { address, address6, addressFaults, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
-  const pool = life.records.settings.get(KEY_SETTINGS)?.pool
+  const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
     address: formatMeshAddress(address),
@@ -30,6 +30,7 @@ export function clusterView(life: ClusterLife): ClusterView {
       generation: noticeOf(ring).lamport, rotatedAt: new Date(ring.rotatedAtMs).toISOString(),
     },
     ...pool !== undefined && { addressPool: pool },
+    onPartition,
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),
       fingerprint: Buffer.from(digestOf(certificate.octets)).toString('hex'),

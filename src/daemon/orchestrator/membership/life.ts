@@ -15,6 +15,7 @@ import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { makeDrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
+import type { Plan } from '../../../cluster/tables/plan.ts'
 import { type AddressPair, meshAddressFor, meshAddressOf } from '../../store/records/addresses.ts'
 import { tasksOf } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -268,6 +269,16 @@ export class ClusterLife implements ClusterLink {
     this.node.write([...writes])
   }
 
+  async flush(): Promise<void> {}
+
+  async change<T = void>(plan: Plan<T>): Promise<T> {
+    const { result, writes } = plan()
+    this.write(writes)
+    return result?.() as T
+  }
+
+  async replicateContents(): Promise<void> {}
+
   publishRole(isCopying: boolean): void {
     this.#writeOwnNode(isCopying)
   }
@@ -305,8 +316,8 @@ export class ClusterLife implements ClusterLink {
     return settingsView(this)
   }
 
-  updateSettings(change: SettingsChange): void {
-    updateSettings(this, change, this.#host.clock.wallMs())
+  updateSettings(change: SettingsChange): Promise<void> {
+    return updateSettings(this, change, this.#host.clock.wallMs())
   }
 
   checkDisk(): void {

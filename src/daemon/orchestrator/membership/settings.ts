@@ -6,10 +6,11 @@ import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-
 import { HISTORY_TASKS } from '../../../cluster/services/placement/restarts.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { KEY_SETTINGS, type SettingsRow } from '../../store/records/cluster-rows.ts'
+import { requireFeature } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import type { ClusterTrust } from './trust.ts'
-import type { SettingsChange, SettingsView } from './views.ts'
+import type { InitSpec, SettingsChange, SettingsView } from './views.ts'
 
 /** As JSON. The rest of the row is left for the address pool. */
 export const CLUSTER_LABELS_BYTES_MAX = 3072
@@ -33,23 +34,27 @@ export function settingsView({ identity: { authority, cluster }, records }: Clus
 }
 
 /** For a new cluster. */
-export function writeFirstSettings(life: ClusterLink, labels: Record<string, string>, pool: SubnetPool | undefined,
-  wallMs: number): void {
-  life.write([settingsWrite(life, { version: 1, labels, pool, onPartition: 'majority' }, wallMs)])
+export function writeFirstSettings(life: ClusterLink, { labels = {}, onPartition = 'majority' }: InitSpec,
+  pool: SubnetPool | undefined, wallMs: number): void {
+  life.write([settingsWrite(life, { version: 1, labels, onPartition, pool }, wallMs)])
 }
 
 /** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
-export function updateSettings(life: ClusterLink & { trust: ClusterTrust }, change: SettingsChange, wallMs: number,
-): void {
+export async function updateSettings(life: ClusterLink & { trust: ClusterTrust }, change: SettingsChange, wallMs: number,
+): Promise<void> {
   life.checkManager('update the cluster')
-  life.checkDisk()
   checkLabels(change.labels)
-  const { labels, version } = settingsView(life)
-  if (change.version !== version) {
-    throw new ConflictError(`update out of sequence: the cluster is at version ${version}, not ${change.version}; `
-      + 'inspect it again and retry', { version })
-  }
-  life.write([settingsWrite(life, { labels: change.labels ?? labels }, wallMs)])
+  await life.change(() => {
+    life.checkDisk()
+    const { labels, version } = settingsView(life)
+    if (change.version !== undefined && change.version !== version) {
+      throw new ConflictError(`update out of sequence: the cluster is at version ${version}, not ${change.version}; `
+        + 'inspect it again and retry', { version })
+    }
+    const { onPartition } = change
+    if (onPartition === 'majority') requireFeature(life.records, 'majority', '--on-partition majority')
+    return { writes: [settingsWrite(life, { labels: change.labels ?? labels, ...onPartition && { onPartition } }, wallMs)] }
+  })
   for (const role of change.rotateTokens) life.trust.rotateToken(role)
 }
 

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import type { SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import { peerSealingShape } from '../../store/records/views.ts'
 import { count, counters, labels, time } from '../../common/view-parts.ts'
+import { ON_PARTITION, type OnPartition } from '../../store/records/cluster-rows.ts'
 
 export const role = z.enum(['manager', 'worker'])
 export type NodeRole = z.output<typeof role>
@@ -26,6 +27,7 @@ export const clusterShape = z.strictObject({
     .describe('Key ring generation and time of the last rotation; null in an insecure cluster'),
   addressPool: z.strictObject({ ranges: z.array(z.string()), subnetSize: count }).optional()
     .describe('Ranges and prefix length for the subnets of new networks; absent for the default'),
+  onPartition: z.enum(ON_PARTITION).describe('"majority": only a majority accepts changes and replaces tasks'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),
@@ -186,6 +188,7 @@ export type InitSpec = AddressSpec & {
   labels?: Record<string, string> | undefined
   addressPool?: string[] | undefined
   subnetSize?: number | undefined
+  onPartition?: OnPartition | undefined
 }
 export type SettingsView = Readonly<{
   id: string; name: string; version: number; createdAt: string; updatedAt: string
@@ -197,9 +200,9 @@ export type SettingsView = Readonly<{
   /** Exited tasks kept per slot. */
   taskHistory: number
 }>
-/** It is refused unless the settings have this `version`. Without `labels`, they stay. */
+/** It is refused if the settings have another `version`. A field that is absent stays. */
 export type SettingsChange = Readonly<{
-  version: number; labels?: Record<string, string> | undefined; rotateTokens: readonly NodeRole[]
+  version?: number; labels?: Record<string, string> | undefined; onPartition?: OnPartition; rotateTokens: readonly NodeRole[]
 }>
 export type JoinSpec = AddressSpec & { token: string; seeds: string[] }
 

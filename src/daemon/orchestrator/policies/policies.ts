@@ -8,6 +8,7 @@ import {
 } from '../../../cluster/policy/rows.ts'
 import { DEFAULT_DENY_PREFIX } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import { requireFeature } from '../../store/records/facts.ts'
@@ -51,38 +52,47 @@ export class Policies {
     const link = this.#managing('create policies')
     const { name } = spec
     const id = policyIdOf(name)
-    requireFeature(link.records, 'policy', `policy "${name}"`)
-    if (link.records.policies.has(id)) {
-      throw new ConflictError(`policy "${name}" already exists; change it with \`tapmesh policy update\``, { name })
-    }
-    if (link.records.policies.size >= POLICIES_MAX) {
-      throw new LimitError(`limit of ${POLICIES_MAX} policies reached; run \`tapmesh policy rm\` to remove some`)
-    }
-    const now = this.#parts.clock.wallMs()
-    this.#write(link, id, { spec, version: 1, createdAt: now, updatedAt: now })
+    const policy = await link.change(() => {
+      requireFeature(link.records, 'policy', `policy "${name}"`)
+      if (link.records.policies.has(id)) {
+        throw new ConflictError(`policy "${name}" already exists; change it with \`tapmesh policy update\``, { name })
+      }
+      if (link.records.policies.size >= POLICIES_MAX) {
+        throw new LimitError(`limit of ${POLICIES_MAX} policies reached; run \`tapmesh policy rm\` to remove some`)
+      }
+      const now = this.#parts.clock.wallMs()
+      return { writes: [policyWrite(link, id, { spec, version: 1, createdAt: now, updatedAt: now })],
+        result: () => this.get(id) }
+    })
     this.#parts.log.info({ policy: name, id }, 'policy created')
-    return this.#changed(link, id)
+    return { policy, pending: await this.#settle(link, id) }
   }
 
   /** A policy that is the same already keeps its version. @param version compare-and-set */
   async replace(which: string, spec: PolicySpec, version?: number): Promise<PolicyChanged> {
     const link = this.#managing('update policies')
-    const before = findVersion(link.records, which, version)
-    const { createdAt, id, name } = before
-    if (spec.name !== name) {
-      throw new UsageError(`policy "${name}" cannot be renamed; create "${spec.name}", then remove "${name}"`, { name })
-    }
-    if (!isDeepStrictEqual(spec, before.spec)) {
-      this.#write(link, id, { spec, version: before.version + 1, createdAt, updatedAt: this.#parts.clock.wallMs() })
-      this.#parts.log.info({ policy: name, id, version: before.version + 1 }, 'policy updated')
-    }
-    return this.#changed(link, id)
+    const policy = await link.change(() => {
+      const before = findVersion(link.records, which, version)
+      const { createdAt, id, name } = before
+      if (spec.name !== name) {
+        throw new UsageError(`policy "${name}" cannot be renamed; create "${spec.name}", then remove "${name}"`, { name })
+      }
+      if (isDeepStrictEqual(spec, before.spec)) return { writes: [], result: () => this.get(id) }
+      const row = { spec, version: before.version + 1, createdAt, updatedAt: this.#parts.clock.wallMs() }
+      return { writes: [policyWrite(link, id, row)], result: () => {
+        this.#parts.log.info({ policy: name, id, version: row.version }, 'policy updated')
+        return this.get(id)
+      } }
+    })
+    return { policy, pending: await this.#settle(link, policy.id) }
   }
 
   async remove(which: string, version?: number): Promise<{ pending: string[] }> {
     const link = this.#managing('remove policies')
-    const { id, name } = findVersion(link.records, which, version)
-    link.write([{ table: TABLE_POLICY, key: id, value: null }])
+    const { id, name } = await link.change(() => {
+      const policy = findVersion(link.records, which, version)
+      return { writes: [{ table: TABLE_POLICY, key: policy.id, value: null }], result: () => policy }
+    })
     this.#parts.log.info({ policy: name, id }, 'policy removed')
     return { pending: await this.#settle(link, id) }
   }
@@ -96,24 +106,10 @@ export class Policies {
     this.#acknowledgements.stop()
   }
 
-  #write(link: ClusterLink, id: string, row: PolicyRow): void {
-    const value = encodePolicy(row)
-    const before = link.records.policies.get(id)
-    checkRoom(link.records, id, row.spec)
-    if (largeOctetsOf(value) > 0 && before !== undefined && largeOctetsOf(encodePolicy(before)) === 0) {
-      requireFeature(link.records, 'largeRows', `policy "${row.spec.name}", at ${value.length} bytes (over 4 KiB),`)
-    }
-    link.checkDisk()
-    link.write([{ table: TABLE_POLICY, key: id, value }])
-  }
-
-  async #changed(link: ClusterLink, id: string): Promise<PolicyChanged> {
-    const policy = this.get(id) // it may be removed during the wait
-    return { policy, pending: await this.#settle(link, id) }
-  }
-
   async #settle(link: ClusterLink, id: string): Promise<string[]> {
-    return [...this.#marker.mark(link), ...await this.#acknowledgements.collect(link, id)]
+    const unmarked = this.#marker.mark(link)
+    await link.flush()
+    return [...unmarked, ...await this.#acknowledgements.collect(link, id)]
   }
 
   #link(): ClusterLink {
@@ -127,6 +123,18 @@ export class Policies {
     link.checkManager(what)
     return link
   }
+}
+
+/** @throws LimitError, StorageError */
+function policyWrite(link: ClusterLink, id: string, row: PolicyRow): Write {
+  const value = encodePolicy(row)
+  const before = link.records.policies.get(id)
+  checkRoom(link.records, id, row.spec)
+  if (largeOctetsOf(value) > 0 && before !== undefined && largeOctetsOf(encodePolicy(before)) === 0) {
+    requireFeature(link.records, 'largeRows', `policy "${row.spec.name}", at ${value.length} bytes (over 4 KiB),`)
+  }
+  link.checkDisk()
+  return { table: TABLE_POLICY, key: id, value }
 }
 
 function namedPolicies({ policies }: ClusterRecords): NamedPolicy[] {

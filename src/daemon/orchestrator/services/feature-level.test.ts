@@ -5,6 +5,7 @@ import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { levelProblems } from '../../diagnostics/doctor/checks/versions.ts'
 import { levelInUse } from '../../store/records/facts.ts'
 import { bench, input, putNode, WEB } from './services.test-kit.ts'
+import { directWrites } from '../../store/records/link.test-kit.ts'
 
 /** The two versions differ only in a field that level 3 does not hash. */
 async function updated() {
@@ -17,7 +18,7 @@ async function updated() {
 test('services return to level 3 with their tasks, versions and rollback', async t => {
   const { records, rows, services } = await updated()
   const [before, shown] = [rows(), services.get('web')]
-  t.like(services.setMaxLevel(3), { level: 3, max: 3, warnings: [] })
+  t.like(await services.setMaxLevel(3), { level: 3, max: 3, warnings: [] })
   t.is(levelInUse(records), 3)
   // Level 3 counts a change of the limits in `force`.
   const spec = { ...shown.spec, task: { ...shown.spec.task, force: 1 } }
@@ -29,7 +30,7 @@ test('services return to level 3 with their tasks, versions and rollback', async
   t.is(levelInUse(records), 3)
   t.regex(levelProblems(records)[0]!.text, /held at feature level 3/)
 
-  t.like(services.setMaxLevel(null), { level: 4, max: null })
+  t.like(await services.setMaxLevel(null), { level: 4, max: null })
   t.is((await services.update('web', { replicas: 3 })).service.generation, shown.generation)
   t.true(isCurrent({ template: templateOf(before[0]!) }, rows()[0]!))
   t.deepEqual([levelInUse(records), levelProblems(records)], [4, []])
@@ -40,11 +41,12 @@ test('a node that has only some of the converted rows keeps the tasks, and the c
     const { parts, records, rows, services } = await updated()
     const [{ link }, ids] = [parts.state, rows().map(templateOf)]
     const { write } = link
-    link.write = writes => write(writes.slice(0, kept))
-    services.setMaxLevel(3)
+    let left = kept
+    Object.assign(link, directWrites(writes => write(writes.filter(() => left-- > 0))))
+    await services.setMaxLevel(3)
     t.true(rows().every((row, n) => isCurrent({ template: ids[n]! }, row)))
-    link.write = write
-    services.setMaxLevel(3)
+    Object.assign(link, directWrites(write))
+    await services.setMaxLevel(3)
     t.is(levelInUse(records), 3)
     t.not(templateOf(rows()[0]!), templateOf(rows()[1]!))
   }
@@ -54,10 +56,10 @@ test('a job prevents it, because it would run again, and nothing is written', as
   const { services, writes } = await updated()
   await services.create(input({ name: 'batch', mode: 'replicated-job' }))
   const count = writes.length
-  t.throws(() => services.setMaxLevel(3), { message: /cannot return to feature level 3: batch \(a job\); remove/ })
+  await t.throwsAsync(services.setMaxLevel(3), { message: /cannot return to feature level 3: batch \(a job\); remove/ })
   t.is(writes.length, count)
   await services.remove('batch')
-  t.is(services.setMaxLevel(3).level, 3)
+  t.is((await services.setMaxLevel(3)).level, 3)
 })
 
 test('a node that went back too early gets no task, and the doctor names it', async t => {
@@ -67,6 +69,6 @@ test('a node that went back too early gets no task, and the doctor names it', as
   t.like(levelProblems(records)[0], { node: 'node1', severity: 'error' })
 })
 
-test('a worker cannot hold the level', t => {
-  t.throws(() => bench(false).services.setMaxLevel(3), { message: /only managers/ })
+test('a worker cannot hold the level', async t => {
+  await t.throwsAsync(bench(false).services.setMaxLevel(3), { message: /only managers/ })
 })

@@ -20,8 +20,23 @@ export function featureLevelView({ records }: ClusterLink, warnings: string[] = 
 }
 
 /** It can be repeated. @param max null: the cluster follows its nodes again @throws ConflictError, LimitError */
-export function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null, facts: PlanFacts,
-  wallMs: number): FeatureLevelView {
+export async function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null, facts: () => PlanFacts,
+  wallMs: number): Promise<FeatureLevelView> {
+  // Two steps, because all services together may exceed one agreed change. At the lower level, managers write directly.
+  await link.change(() => {
+    conversion(link, max, facts())
+    link.checkDisk()
+    return { writes: [settingsWrite(link, { maxLevel: max ?? undefined }, wallMs)] }
+  })
+  return link.change(() => {
+    const { warnings, writes } = conversion(link, max, facts())
+    return { writes, result: () => featureLevelView(link, warnings) }
+  })
+}
+
+/** @throws ConflictError, LimitError if a service does not fit the level */
+function conversion(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null,
+  facts: PlanFacts): { warnings: string[]; writes: Write[] } {
   const { records } = link
   const rows = max === null ? [] : [...downgradedRows(records.facts.rows, spec => outerNeeds(spec, facts))]
   const writes = rows.map(([key, row]): Write => {
@@ -34,7 +49,5 @@ export function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | nul
     .map(({ spec }) =>
       `service ${spec.name} can no longer be rolled back: its previous specification needs a higher level`
     )
-  link.checkDisk()
-  link.write([settingsWrite(link, { maxLevel: max ?? undefined }, wallMs), ...writes])
-  return featureLevelView(link, warnings)
+  return { warnings, writes }
 }

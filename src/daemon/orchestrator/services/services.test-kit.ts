@@ -11,6 +11,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, networkIdOf, TABLE_NETWORK, TABLE_NODE, TABLE_PORTS } from '../../store/records/shapes.ts'
 import { Services } from './services.ts'
 import type { ServiceInput } from './views.ts'
+import { directWrites } from '../../store/records/link.test-kit.ts'
 
 export const NOW = Date.parse('2026-01-02T03:04:05Z')
 export const WEB = serviceIdOf('web')
@@ -25,12 +26,12 @@ export function bench(isManager = true, level = FEATURE_LEVEL) {
       value: value === null ? null : encodeRow({ ...value }) })
   const link = {
     nodeId: 'n1', records, isManager,
-    write: (all: readonly Write[]) => {
+    ...directWrites((all: readonly Write[]) => {
       writes.push([...all])
       for (const { table, key, value } of all) {
         records.apply({ table, key, value, hidden: false, stamp: 2n, writer: 'n1' })
       }
-    },
+    }),
     checkDisk: () => {},
     rpc: { node: () => Promise.reject(new Error('unreachable')) },
     checkManager: (what: string) => {

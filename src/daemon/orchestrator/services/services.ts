@@ -16,6 +16,8 @@ import { firstVersion } from '../../../cluster/services/versions.ts'
 import { checkLength, encodeService } from '../../../cluster/services/service-codec.ts'
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import type { Plan } from '../../../cluster/tables/plan.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { PinnedImage } from '../../runtime/images/images.ts'
@@ -122,6 +124,7 @@ export class Services {
   /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
   async create(input: ForcibleInput, known?: PinnedImage): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
+    await this.#managing('create services').change(() => ({ writes: [] })) // the checks must see every change
     const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name.toLowerCase())))
     this.#managing('create services').checkDisk()
     const said = await this.#imageIn(name, input)
@@ -130,14 +133,17 @@ export class Services {
     const missing = said.image === undefined ? await this.#missingProgram(planned) : null
     const program = input.image === undefined ? said.image : undefined
     const { image, notes, pinned } = await this.#prepare(planned, { name: said.image, known, program })
-    // No await from here on: the plan must still hold when it is written.
-    const spec = planService(name, { ...input, ...said, image }, facts())
     const link = this.#needed()
     const id = serviceIdOf(name)
-    this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
-    this.#parts.log.info({ service: name, id }, 'service created')
-    const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
-    return { service: this.get(name), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
+    return this.#store(link, () => {
+      const spec = planService(name, { ...input, ...said, image }, facts())
+      const writes = this.#writesOf(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
+      return { writes, result: () => {
+        this.#parts.log.info({ service: name, id }, 'service created')
+        const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
+        return { service: this.get(name), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
+      } }
+    })
   }
 
   /** Why these services could not be written. It changes nothing. */
@@ -159,14 +165,14 @@ export class Services {
   replace(which: string, input: ForcibleInput, version?: number, known?: PinnedImage, renews = false,
   ): Promise<ServiceChanged> {
     return this.#change(which, { version, image: input.image, known, isCommandNew: true, renews,
-      isForced: input.force !== undefined && input.force > this.#find(which).spec.task.force,
+      isForced: ({ spec }) => input.force !== undefined && input.force > spec.task.force,
       planned: ({ name, spec }, image, facts) => planService(name, { ...input, image }, facts, spec) })
   }
 
   /** @param version in every write: a ConflictError refuses it unless the service has this version */
   update(which: string, change: ServiceChange, version?: number): Promise<ServiceChanged> {
     return this.#change(which, { version, image: change.image, isCommandNew: change.command !== undefined,
-      isForced: change.force,
+      isForced: () => change.force === true,
       planned: ({ spec }, image, facts) => changeService(spec, { ...change, image }, facts) })
   }
 
@@ -176,92 +182,102 @@ export class Services {
     image: string | undefined
     known?: PinnedImage | undefined
     isCommandNew: boolean
-    isForced?: boolean | undefined
+    isForced: (service: NamedService) => boolean
     renews?: boolean
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('update services'))
-    const base = findService(this.#managing('update services').records, which)
+    // Through change(), so that these checks see every acknowledged change too.
+    const link = this.#managing('update services')
+    const base = await link.change(() => ({ writes: [], result: () => findService(link.records, which) }))
     checkVersion(base, version)
     const first = planned(base, provisional(name), facts())
     if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
     const { image, notes, pinned } = await this.#prepare(first, { name, known }, base.spec)
-    // No await from here on.
-    const link = this.#needed()
-    const service = namedServices(link.records).find(({ id }) => id === base.id)
-    if (service?.createdAt !== base.createdAt) {
-      throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update was pending`,
-        { service: base.name })
-    }
-    checkVersion(service, version)
-    const spec = planned(service, image, facts())
-    checkUndoesNothing(base.spec, service.spec, spec)
-    if (isJob(service) || !hasSameEffect(spec, service.spec)) {
-      const next = changes.update(serviceTables(link.records), service.id, spec, this.#clock.wallMs(), isForced)
-      link.checkDisk()
-      this.#write(link, next, isForced)
-      this.#tell(service, next.row, 'service updated')
-    } else if (renews === true || !isSameSpec(spec, service.spec)) {
-      link.checkDisk()
-      this.#write(link, changes.renewal(serviceTables(link.records), service.id, spec, this.#clock.wallMs()))
-    }
-    return { service: this.get(service.name), ...pinned && { pinned },
-      pending: [...notes, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
+    return this.#store(link, () => {
+      const service = namedServices(link.records).find(({ id }) => id === base.id)
+      if (service?.createdAt !== base.createdAt) {
+        throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update was pending`,
+          { service: base.name })
+      }
+      checkVersion(service, version)
+      const spec = planned(service, image, facts())
+      checkUndoesNothing(base.spec, service.spec, spec)
+      const tables = serviceTables(link.records)
+      const isUpdate = isJob(service) || !hasSameEffect(spec, service.spec)
+      const next = isUpdate ? changes.update(tables, service.id, spec, this.#clock.wallMs(), isForced(base))
+        : renews === true || !isSameSpec(spec, service.spec) ? changes.renewal(tables, service.id, spec, this.#clock.wallMs())
+        : null
+      if (next !== null) link.checkDisk()
+      return { writes: next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base)), result: () => {
+        if (isUpdate) this.#tell(service, next!.row, 'service updated')
+        return { service: this.get(service.name), ...pinned && { pinned },
+          pending: [...notes, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
+      } }
+    })
   }
 
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
   async rollback(which: string, version?: number): Promise<ServiceChanged> {
     const link = this.#managing('roll back services')
-    const service = this.#find(which)
-    checkVersion(service, version)
-    const previous = link.records.services.get(previousKey(service.id))
-    if (previous === undefined) {
-      throw new ConflictError(`service "${service.name}" does not have a previous spec to roll back to`,
-        { service: service.name })
-    }
-    const spec = restoreService(previous.spec, this.#facts(link))
-    const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
-    link.checkDisk()
-    this.#write(link, next)
-    this.#tell(service, next.row, 'service rolled back')
-    return { service: this.get(service.name), pending: deferredChanges(link.records, service) }
+    return this.#store(link, () => {
+      const service = this.#find(which)
+      checkVersion(service, version)
+      const previous = link.records.services.get(previousKey(service.id))
+      if (previous === undefined) {
+        throw new ConflictError(`service "${service.name}" does not have a previous spec to roll back to`,
+          { service: service.name })
+      }
+      const spec = restoreService(previous.spec, this.#facts(link))
+      const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
+      link.checkDisk()
+      return { writes: this.#writesOf(link, next), result: () => {
+        this.#tell(service, next.row, 'service rolled back')
+        return { service: this.get(service.name), pending: deferredChanges(link.records, service) }
+      } }
+    })
   }
 
   /** Move the fewest tasks that spread it evenly. @throws ConflictError when its tasks cannot move */
-  rebalance(which: string): ServiceRebalanced {
+  async rebalance(which: string): Promise<ServiceRebalanced> {
     const link = this.#managing('rebalance services')
-    const { id, name } = this.#find(which)
     const { records } = link
-    const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records) }
-    const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
-    if (row !== null) {
-      link.checkDisk()
-      link.write([changes.rolloutWrite(id, row)])
-      this.#parts.log.info({ service: name, id, moves }, 'service rebalance started')
-    }
-    return { service: this.get(name), moves }
+    return link.change(() => {
+      const { id, name } = this.#find(which)
+      const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records) }
+      const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
+      if (row !== null) link.checkDisk()
+      return { writes: row === null ? [] : [changes.rolloutWrite(id, row)], result: () => {
+        if (row !== null) this.#parts.log.info({ service: name, id, moves }, 'service rebalance started')
+        return { service: this.get(name), moves }
+      } }
+    })
   }
 
   /** @returns what must wait for nodes that are down */
   async remove(which: string, version?: number): Promise<{ pending: string[] }> {
     const link = this.#managing('remove services')
-    const service = this.#find(which)
-    checkVersion(service, version)
-    const pending = deferredChanges(link.records, service)
-    const { id, name } = service
-    link.write([...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
-      ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []])
-    this.#parts.log.info({ service: name, id }, 'service removed')
-    return { pending }
+    return link.change(() => {
+      const service = this.#find(which)
+      checkVersion(service, version)
+      const pending = deferredChanges(link.records, service)
+      const { id, name } = service
+      const writes = [...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
+        ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []]
+      return { writes, result: () => {
+        this.#parts.log.info({ service: name, id }, 'service removed')
+        return { pending }
+      } }
+    })
   }
 
   featureLevel(): FeatureLevelView {
     return featureLevelView(this.#needed())
   }
 
-  setMaxLevel(max: Parameters<typeof setMaxLevel>[1]): FeatureLevelView {
+  async setMaxLevel(max: Parameters<typeof setMaxLevel>[1]): Promise<FeatureLevelView> {
     const link = this.#managing('change the feature level')
-    const view = setMaxLevel(link, max, this.#facts(link), this.#clock.wallMs())
+    const view = await setMaxLevel(link, max, () => this.#facts(link), this.#clock.wallMs())
     this.#parts.log.info({ max }, 'feature level limit changed')
     return view
   }
@@ -358,15 +374,24 @@ export class Services {
    * @param isForced the service no longer waits for policies that this manager does not have
    * @throws LimitError when a row would be too long
    */
-  #write(link: ClusterLink, { row, writes: unmarked }: changes.RowChange, isForced = false): void {
+  #writesOf(link: ClusterLink, { row, writes: unmarked }: changes.RowChange, isForced = false): Write[] {
     const marked = withPolicyMarks(isForced ? { ...row, awaitedPolicies: undefined } : row, link.records, true)
     const id = serviceIdOf(row.spec.name)
     const writes = unmarked.map(write => write.table === TABLE_SERVICE && write.key === id
       ? { ...write, value: encodeService(marked) } : write)
     for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)
-    this.#lost.follow(link)
-    link.write(writes)
-    this.#lost.follow(link)
+    return writes
+  }
+
+  #store<T>(link: ClusterLink, plan: Plan<T>): Promise<T> {
+    return link.change(() => {
+      this.#lost.follow(link)
+      const { result, writes } = plan()
+      return { writes, result: () => {
+        this.#lost.follow(link)
+        return result!()
+      } }
+    })
   }
 
   #facts({ records }: ClusterLink): PlanFacts {

@@ -19,6 +19,7 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords, recordOf } from '../../store/records/records.ts'
 import { input } from './services.test-kit.ts'
 import { Services } from './services.ts'
+import { directWrites } from '../../store/records/link.test-kit.ts'
 
 const NAME = 'web'
 const ID = serviceIdOf(NAME)
@@ -69,7 +70,7 @@ class Manager {
     const records = (): ClusterRecords => this.#read()
     const link = { nodeId: host.node.id, get records() { return records() }, checkDisk: () => {},
       checkManager: () => {},
-      write: (writes: readonly Write[]) => host.write(...writes.filter(({ table }) => table !== 'cluster')),
+      ...directWrites((writes: readonly Write[]) => host.write(...writes.filter(({ table }) => table !== 'cluster'))),
     } as unknown as ClusterLink
     this.services = new Services({
       state: { link }, config: CONFIG, log, version: '0.1.0', readLog: async () => null, makeIngress: async () => {},

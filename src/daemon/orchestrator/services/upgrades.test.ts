@@ -11,9 +11,9 @@ import type { ServiceInput } from './views.ts'
 async function upgraded(fields: Partial<ServiceInput>) {
   const lab = bench()
   const row = () => lab.records.facts.rows.get(WEB)!
-  lab.services.setMaxLevel(3)
+  await lab.services.setMaxLevel(3)
   await lab.services.create(input(fields))
-  lab.services.setMaxLevel(null)
+  await lab.services.setMaxLevel(null)
   return { ...lab, row, firstTask: { template: templateOf(row()) } }
 }
 
@@ -21,7 +21,7 @@ test('returning to level 3 during an update does not take the old tasks for new 
   const { firstTask, row, services } = await upgraded({ resources: { limitPids: 5 } })
   await services.update('web', { resources: { limitPids: 6 } })
   const secondTask = { template: templateOf(row()) }
-  services.setMaxLevel(3)
+  await services.setMaxLevel(3)
   const areCurrent = () => [firstTask, secondTask].map(task => isCurrent(task, row()))
   t.deepEqual(areCurrent(), [false, true])
   await services.rollback('web')
@@ -34,7 +34,7 @@ test('back at level 3, a rollback undoes an update that follows a failed one', a
     const row = () => records.facts.rows.get(WEB)!
     await services.create(input({ env: ['A=1'], resources: { limitPids: 5 } }))
     await services.replace('web', input({ env, resources: { limitPids: 6 } }))
-    services.setMaxLevel(3)
+    await services.setMaxLevel(3)
     await services.replace('web', input({ env: ['A=1'], resources: { limitPids: env[0] === 'A=1' ? 7 : 6 } }))
     const task = { template: templateOf(row()) }
     await services.rollback('web')
@@ -47,7 +47,7 @@ test('back at level 3, a rollback replaces the tasks of a service that a policy 
   const marked = encodeService({ ...row(), spec: specRequiringPolicy(row().spec, true) })
   parts.state.link.write([{ table: TABLE_SERVICE, key: WEB, value: marked }])
   await services.update('web', { resources: { limitPids: 6 } })
-  services.setMaxLevel(3)
+  await services.setMaxLevel(3)
   const task = { template: templateOf(row()) }
   await services.rollback('web')
   t.false(isCurrent(task, row()))

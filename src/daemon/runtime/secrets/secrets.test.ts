@@ -12,6 +12,7 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import { Secrets } from './secrets.ts'
+import { directWrites } from '../../store/records/link.test-kit.ts'
 
 const WEB = serviceIdOf('web')
 
@@ -20,7 +21,7 @@ function bench(isManager = true, managers = [{ id: 'n1' }]) {
   const write = (writes: readonly Write[]) => {
     for (const one of writes) records.apply({ ...one, hidden: false, stamp: 1n, writer: 'n1' })
   }
-  const link = { records, write, checkDisk: () => {}, managers: () => managers,
+  const link = { records, ...directWrites(write), checkDisk: () => {}, managers: () => managers,
     checkManager: (what: string) => {
       if (!isManager) throw new ConflictError(`only managers ${what}`)
     } } as unknown as ClusterLink

@@ -58,31 +58,35 @@ export class Secrets {
     const link = this.#managing(`create ${kind}s`)
     const { clock, keeper, log } = this.#parts
     checkInput(kind, name, content)
-    const known = namedOf(link, kind)
-    const before = known.find(one => one.name === name)
-    if (keep && before?.digest === keeper.digestOf(link, kind, name, content)
-      && before.templateDriver === templateDriver) return this.get(kind, before.id)
-    if (before !== undefined && !replace) {
-      throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
-        + 'with another name and update the services to use it', { name })
-    }
-    if (before === undefined && known.length >= CONTENTS_MAX) {
-      throw new LimitError(`limit of ${CONTENTS_MAX} ${kind}s reached; run \`tapmesh ${kind} rm\` to remove some`)
-    }
-    if (templateDriver !== undefined) {
-      checkContentTemplate({ kind, name, content })
-      requireFeature(link.records, 'templates', `the template driver of ${kind} "${name}"`)
-    }
-    link.checkDisk()
-    const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs() }
-    checkRow(kind, row)
-    const digest = keeper.put(link, kind, name, content)
-    const others = link.managers().length - 1
-    const copied = others === 0 ? null : keeper.isCopied(kind, name, digest, COPY_WAIT_MS)
     const id = contentId(kind, name)
-    link.write([{ table: kind, key: id, value: encodeRow({ ...row, digest }) }])
-    log.info({ kind, name, id }, 'secret or config created')
-    const view = this.get(kind, id) // it may be removed during the wait
+    let copied: Promise<boolean> | null = null
+    const view = await link.change(() => {
+      const known = namedOf(link, kind)
+      const before = known.find(one => one.name === name)
+      if (keep && before?.digest === keeper.digestOf(link, kind, name, content)
+        && before.templateDriver === templateDriver) return { writes: [], result: () => this.get(kind, id) }
+      if (before !== undefined && !replace) {
+        throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
+          + 'with another name and update the services to use it', { name })
+      }
+      if (before === undefined && known.length >= CONTENTS_MAX) {
+        throw new LimitError(`limit of ${CONTENTS_MAX} ${kind}s reached; run \`tapmesh ${kind} rm\` to remove some`)
+      }
+      if (templateDriver !== undefined) {
+        checkContentTemplate({ kind, name, content })
+        requireFeature(link.records, 'templates', `the template driver of ${kind} "${name}"`)
+      }
+      link.checkDisk()
+      const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs() }
+      checkRow(kind, row)
+      const digest = keeper.put(link, kind, name, content)
+      return { writes: [{ table: kind, key: id, value: encodeRow({ ...row, digest }) }], result: () => {
+        if (link.managers().length > 1) copied = keeper.isCopied(kind, name, digest, COPY_WAIT_MS)
+        log.info({ kind, name, id }, 'secret or config created')
+        return this.get(kind, id)
+      } }
+    })
+    await link.replicateContents()
     if (copied !== null && !await copied) {
       log.warn({ kind, name }, 'secret or config not yet replicated to another manager')
     }
@@ -90,41 +94,45 @@ export class Secrets {
   }
 
   /** Replaces the labels. @throws ConflictError for a stale version; UsageError for other content */
-  update(kind: ContentKind, which: string, { content, labels, version }: SecretUpdate): SecretView {
+  async update(kind: ContentKind, which: string, { content, labels, version }: SecretUpdate): Promise<SecretView> {
     const link = this.#managing(`update ${kind}s`)
     const { clock, keeper } = this.#parts
-    const before = findNamed(kind, namedOf(link, kind), which)
-    const { id, name, version: current = 1 } = before
-    if (version !== current) {
-      throw new ConflictError(`update out of sequence: ${kind} "${name}" is at version ${current}, not ${version}; `
-        + 'inspect it again and retry', { name, version: current })
-    }
-    if (content !== undefined && keeper.digestOf(link, kind, name, content) !== before.digest) {
-      throw new UsageError(`the data of ${kind} "${name}" cannot be changed: only updates to Labels are allowed; `
-        + 'create one with another name and update the services to use it', { name })
-    }
-    if (!isDeepStrictEqual(labels, before.labels)) {
+    return link.change(() => {
+      const before = findNamed(kind, namedOf(link, kind), which)
+      const { id, name, version: current = 1 } = before
+      if (version !== current) {
+        throw new ConflictError(`update out of sequence: ${kind} "${name}" is at version ${current}, not ${version}; `
+          + 'inspect it again and retry', { name, version: current })
+      }
+      if (content !== undefined && keeper.digestOf(link, kind, name, content) !== before.digest) {
+        throw new UsageError(`the data of ${kind} "${name}" cannot be changed: only updates to Labels are allowed; `
+          + 'create one with another name and update the services to use it', { name })
+      }
+      const result = (): SecretView => this.get(kind, id)
+      if (isDeepStrictEqual(labels, before.labels)) return { writes: [], result }
       const row = { ...contentRow.parse(before), labels, version: current + 1, updatedAt: clock.wallMs() }
       checkRow(kind, row)
       link.checkDisk()
-      link.write([{ table: kind, key: id, value: encodeRow(row) }])
-    }
-    return this.get(kind, id)
+      return { writes: [{ table: kind, key: id, value: encodeRow(row) }], result }
+    })
   }
 
   /** @throws ConflictError that names the services that use it */
   async remove(kind: ContentKind, which: string): Promise<void> {
     const link = this.#managing(`remove ${kind}s`)
-    const { id, name, services } = this.get(kind, which)
-    if (services.length > 0) {
-      const [first] = services
-      throw new ConflictError(`${kind} "${name}" is in use by ${services.length === 1 ? 'service' : 'services'} `
-        + `${services.join(', ')}; run \`tapmesh service update --${kind}-rm ${name} ${first}\` first`,
-      { name })
-    }
-    link.write([{ table: kind, key: id, value: null }])
-    this.#parts.keeper.drop(link, kind, name)
-    this.#parts.log.info({ kind, name, id }, 'secret or config removed')
+    return link.change(() => {
+      const { id, name, services } = this.get(kind, which)
+      if (services.length > 0) {
+        const [first] = services
+        throw new ConflictError(`${kind} "${name}" is in use by ${services.length === 1 ? 'service' : 'services'} `
+          + `${services.join(', ')}; run \`tapmesh service update --${kind}-rm ${name} ${first}\` first`,
+        { name })
+      }
+      return { writes: [{ table: kind, key: id, value: null }], result: () => {
+        this.#parts.keeper.drop(link, kind, name)
+        this.#parts.log.info({ kind, name, id }, 'secret or config removed')
+      } }
+    })
   }
 
   #needed(): ClusterLink {

@@ -2,6 +2,9 @@
 import { z } from 'zod'
 import { tryPrefix } from '../../../base/ip.ts'
 
+export const ON_PARTITION = ['majority', 'continue'] as const
+export type OnPartition = (typeof ON_PARTITION)[number]
+
 /** In a cluster created by an older release, absent until a setting differs from its default. */
 export const KEY_SETTINGS = 'settings'
 export const settingsRow = z.object({
@@ -12,7 +15,7 @@ export const settingsRow = z.object({
   /** See cluster/features/level.ts. */
   maxLevel: z.int().min(1).optional(),
   /** Absent in an upgraded cluster, which means `continue`. */
-  onPartition: z.enum(['majority', 'continue']).optional(),
+  onPartition: z.enum(ON_PARTITION).optional(),
   pool: z.object({
     ranges: z.array(z.string().refine(text => tryPrefix(text) !== null)).min(1), subnetSize: z.int().min(1).max(32),
   }).optional(),

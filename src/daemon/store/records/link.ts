@@ -9,6 +9,7 @@ import type { SealingRow } from '../../../cluster/sealing/rows.ts'
 import type { DrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
+import type { Plan } from '../../../cluster/tables/plan.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { AddressPair } from './addresses.ts'
 import type { SealingView } from './views.ts'
@@ -50,8 +51,21 @@ export interface ClusterLink {
   readonly drainCounters: DrainCounters
   /** Managers that are here, this node perhaps among them. */
   managers(): { id: string; address: MeshAddress }[]
-  /** Rows that are this node's to write, all at once. Signed tables: see checkManager(). */
+  /**
+   * Writes this node's own rows and leases at once. Where managers need a majority, their other rows are written later,
+   * together, and only if none of them has changed meanwhile. Commands use change().
+   */
   write(writes: readonly Write[]): void
+  /** Settles when the rows of earlier calls of write() are in the tables, were dropped, or must wait for a majority. */
+  flush(): Promise<void>
+  /**
+   * Runs `plan` on the latest rows, and resolves when its writes are stored: by a majority of the managers, if the cluster
+   * requires that. A plan without writes only brings this node up to date.
+   * @throws what `plan` throws; NoMajorityError
+   */
+  change<T = void>(plan: Plan<T>): Promise<T>
+  /** Where managers need a majority, resolves when that many have this manager's secrets and configs. */
+  replicateContents(): Promise<void>
   /** A message that fits into a datagram, to the node of this id. It may be lost. */
   send(to: string, octets: Uint8Array): void
   /** How well this node hears that of this id; null when it has not met it. */

@@ -1,0 +1,13 @@
+// The writing part of a ClusterLink that needs no majority.
+export function directWrites(write) {
+  return {
+    write,
+    flush: async () => {},
+    replicateContents: async () => {},
+    change: async plan => {
+      const { result, writes } = plan()
+      if (writes.length > 0) write(writes)
+      return result?.()
+    },
+  }
+}
