@@ -111,7 +111,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'cluster',
-    paths: [...under('src/cluster', 'identity/ leases/ mesh/ networks/ rpc/ swim/ tables/'),
+    paths: [...under('src/cluster', 'agreement/ identity/ leases/ mesh/ networks/ rpc/ swim/ tables/'),
       'src/daemon/orchestrator/membership/', ...under('src/daemon/network', 'leases/ networks/'),
       ...under('src/api/cli', 'cluster/ network/ node/')],
     jobs: [

@@ -46,6 +46,14 @@ export class ConflictError extends TapmeshError {
 /** The request needs a manager, and this node is a worker or in no cluster. */
 export class NotManagerError extends ConflictError {}
 
+/** No majority of the managers has stored a change: 503 in the API. */
+export class NoMajorityError extends TapmeshError {
+  /** @param outcome `unknown`: some managers have stored the change, so it may still take effect */
+  constructor(message: string, outcome: 'unchanged' | 'unknown') {
+    super('TM_NO_MAJORITY', message, { outcome })
+  }
+}
+
 /** A limit with a name has been reached: 409 in the API. */
 export class LimitError extends TapmeshError {
   constructor(message: string, facts?: Facts) {

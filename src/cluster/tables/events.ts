@@ -1,5 +1,6 @@
 // What goes into the tables and what comes out of them.
 import type { Random32 } from '../../base/prng.ts'
+import type { AgedRow } from './row-codec.ts'
 import type { Row } from './rows.ts'
 
 export type TableSpec = Readonly<{
@@ -29,6 +30,10 @@ export type TablesEvent =
   /** First of all, once: the own boot epoch is announced, own rows of earlier boots are dropped or kept. */
   | Readonly<{ type: 'start' }>
   | Readonly<{ type: 'write'; writes: readonly Write[] }>
+  /** Rows that the managers have agreed on. `isNews`: no other node may have them yet. */
+  | Readonly<{ type: 'agreed'; rows: readonly AgedRow[]; isNews: boolean }>
+  /** Persists the rows that wait for that. */
+  | Readonly<{ type: 'flush' }>
   /** `from` is null when it came over a stream from where several members may be. */
   | Readonly<{ type: 'message'; from: string | null; octets: Uint8Array }>
   /** Everybody but this node; who is missing here is taken for failed. */

@@ -82,15 +82,21 @@ export class OwnRows {
    *         ConflictError after this node has left
    */
   write(writes: readonly Write[]): void {
+    for (const row of this.stamp(writes)) this.#store(row)
+  }
+
+  /** The rows that write() would store. @throws as write() */
+  stamp(writes: readonly Write[]): Row[] {
     if (this.#hasLeft) throw new ConflictError('this node has left the cluster; run `tapmesh join` first')
     for (const write of writes) this.#check(write)
     this.#checkRoom(writes)
     this.#checkLarge(writes)
-    for (const { table, key, value } of writes) {
-      const entry = this.#parts.replica.get(table, key)
-      if (value === null && (entry === undefined || entry.row.value === null)) continue
-      this.#put(table, key, value)
-    }
+    const written = new Set<string>()
+    return writes.flatMap(({ table, key, value }) => {
+      if (value !== null) written.add(`${table}/${key}`)
+      const exists = written.has(`${table}/${key}`) || (this.#parts.replica.get(table, key)?.row.value ?? null) !== null
+      return exists ? this.#stamped(table, key, value) : []
+    })
   }
 
   leave(): void {
@@ -192,7 +198,11 @@ export class OwnRows {
   }
 
   #put(table: string, key: string, value: Uint8Array | null): void {
-    const { agreedMs, clock, epoch, node, options, replica, runMs } = this.#parts
+    this.#store(this.#stamped(table, key, value))
+  }
+
+  #stamped(table: string, key: string, value: Uint8Array | null): Row {
+    const { agreedMs, clock, epoch, node, options } = this.#parts
     const stamp = { ...clock.next(agreedMs), node, epoch }
     const octets = value === null ? null : Uint8Array.from(value)
     const bare = { table, key, value: octets, proof: NO_OCTETS, stamp }
@@ -200,7 +210,12 @@ export class OwnRows {
     if (proof.length > PROOF_OCTETS_MAX) {
       throw new LimitError(`proof is too large: ${proof.length} bytes (maximum ${PROOF_OCTETS_MAX})`)
     }
-    const row = { ...bare, proof }
+    return { ...bare, proof }
+  }
+
+  #store(row: Row): void {
+    const { replica, runMs } = this.#parts
+    const { table } = row
     const before = table === EPOCHS_TABLE ? this.#membership.epochOf(row) : null
     replica.put(row, runMs, this.#parts)
     if (table === EPOCHS_TABLE) this.#membership.epochCame(row, before)

@@ -7,7 +7,7 @@ import { CONTACT_MARGIN_MS, TOMBSTONE_MS } from './away.ts'
 import { Bulk } from './bulk.ts'
 import type { TablesCounters } from './counters.ts'
 import { Digests, DIGEST_MS } from './digests.ts'
-import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions } from './events.ts'
+import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions, Write } from './events.ts'
 import { Gossiper } from './gossip.ts'
 import { Intake } from './intake.ts'
 import { Mailbox } from './mailbox.ts'
@@ -16,6 +16,7 @@ import type { Entry } from './merkle-tree.ts'
 import { FUTURE_MAX_MS, OwnRows } from './own-rows.ts'
 import { Parts } from './parts.ts'
 import { Post } from './post.ts'
+import type { AgedRow } from './row-codec.ts'
 import { ownerOfKey, type Row } from './rows.ts'
 
 /** Between two looks for graces that are over and tombstones that may go. */
@@ -126,6 +127,33 @@ export class Tables {
     return entry?.isShown === true ? entry.row : null
   }
 
+  /** The row, also if it is hidden or a tombstone. */
+  latest(table: string, key: string): Row | null {
+    return this.#parts.replica.get(table, key)?.row ?? null
+  }
+
+  /** For how long a tombstone has been known. */
+  ageMs(row: Row): number {
+    return this.#parts.ageMs(row)
+  }
+
+  /** The rows for these writes, to be stored later by an `agreed` event. @throws as step() does for a write */
+  stamp(nowMs: number, writes: readonly Write[]): Row[] {
+    this.#parts.setNow(nowMs)
+    return this.#own.stamp(writes)
+  }
+
+  /** Whether a row would be held back, because its stamp is in the future. */
+  isEarly(nowMs: number, row: Row): boolean {
+    this.#parts.setNow(nowMs)
+    return row.stamp.ms > this.#parts.agreedMs + FUTURE_MAX_MS
+  }
+
+  /** After a long absence, it may have rows that the others have deleted. */
+  get hasStaleRows(): boolean {
+    return this.#parts.away.state !== 'here'
+  }
+
   /** The rows of a table that are to be seen, in no order. */
   * rows(table: string): Generator<Row> {
     for (const entry of this.#parts.replica.table(table)?.tree.entries() ?? []) {
@@ -204,6 +232,7 @@ export class Tables {
       case 'write':
         this.#digests.noteNews(event.writes.length)
         return this.#own.write(event.writes)
+      case 'agreed': return this.#adopt(event.rows, event.isNews)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
       case 'tick': return
@@ -212,10 +241,19 @@ export class Tables {
       case 'restart':
         this.#own.announceRestart(event.waitMs)
         return this.#parts.timers.soon('inform', this.#parts.nowMs + 1)
+      case 'flush':
       case 'stop': {
         this.#mustPersist = true
       }
     }
+  }
+
+  #adopt(rows: readonly AgedRow[], isNews: boolean): void {
+    const accepted = rows.filter(aged => this.#intake.take(aged) === 'accepted')
+    if (!isNews) return
+    this.#digests.noteNews(accepted.length)
+    for (const { row } of accepted) this.counters.newsDropped += this.#gossiper.put(row, 0, true)
+    this.#gossiper.flush(this.#parts.nowMs, null)
   }
 
   #start(): void {

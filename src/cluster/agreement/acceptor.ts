@@ -1,0 +1,156 @@
+// One manager's votes, and how it learns the entries that were chosen.
+import { ConflictError } from '../../base/errors.ts'
+import { chosenAt, compareBallots, emptyVotes, type Entry, ENTRY_BYTES_MAX, type Head, headAfter, type Reply,
+  type Request, type Votes } from './messages.ts'
+import { type AgreementParts, randomId } from './parts.ts'
+
+/** A manager that is further behind fetches all rows. */
+const RECENT_ENTRIES_MAX = 256
+
+export class Acceptor {
+  readonly #parts: AgreementParts
+  /** A newer head need not be saved at once: the entry remains accepted on disk, and can be learned again. */
+  #votes: Votes
+  /** The rows of the last entries, up to the head. */
+  #recent: string[] = []
+  #savedPosition: number
+  /** Since when another manager has had a promise that it has not used for an entry of its own. */
+  turnSinceMs: number | null = null
+
+  constructor(parts: AgreementParts) {
+    this.#parts = parts
+    this.#votes = parts.votes ?? emptyVotes(randomId(parts.random))
+    this.#savedPosition = this.#votes.head.position
+  }
+
+  /** With what gossip has revealed meanwhile. */
+  get votes(): Votes {
+    const { accepted, head } = this.#votes
+    // The proposer of the first voters accepts last: see Proposer.activate().
+    const isLast = head.voters.length === 0 && accepted?.entry.proposer === this.#parts.node
+    if (accepted !== null && (isLast || this.#parts.rows.hasAny(accepted.entry.rows))) {
+      this.#learnQuietly(head, accepted.entry, isLast)
+    }
+    const row = this.#parts.votersRow()
+    if (row?.voters.length === 0 && row.position > this.#votes.head.position) this.jump({ ...row, ids: [] })
+    return this.#votes
+  }
+
+  /** The votes as they are stored. Unlike `votes`, reading them never changes the tables. */
+  get known(): Votes {
+    return this.#votes
+  }
+
+  /** @throws if this node cannot vote now */
+  async handle(from: string, request: Request): Promise<Reply> {
+    if (this.#parts.hasStaleRows()) throw new ConflictError('it is still comparing its tables after a long absence')
+    switch (request.type) {
+      case 'prepare':
+        if (compareBallots(request.ballot, this.votes.promised) > 0) {
+          this.#save({ promised: request.ballot })
+          this.turnSinceMs = from === this.#parts.node ? null : this.#parts.clock.nowMs()
+        }
+        return this.#votes
+      case 'accept':
+        return this.#accept(from, request)
+      case 'rows':
+        return this.#rows(request)
+      case 'copy':
+        await this.catchUp(from, request.base)
+        await this.#parts.copy(from, request.what)
+        this.saveHead()
+        return { ...this.#votes, accepted: null }
+    }
+  }
+
+  /** Does nothing unless the head is `base`. @param isNews no other node may have the rows yet */
+  learn(base: Head, entry: Entry, isNews = false): void {
+    const before = this.#votes
+    if (before.head.position !== base.position) return
+    this.#parts.rows.check(entry.rows)
+    // First, because the readers of the new rows may ask who votes.
+    this.#votes = { ...before, head: headAfter(base, entry), accepted: null }
+    this.#recent.push(entry.rows)
+    let bytes = this.#recent.reduce((sum, rows) => sum + rows.length, 0)
+    while (this.#recent.length > RECENT_ENTRIES_MAX || bytes > ENTRY_BYTES_MAX) bytes -= this.#recent.shift()!.length
+    this.#parts.rows.adopt(entry.rows, isNews)
+  }
+
+  /** Gets the rows of all entries up to `target`, which `from` has. */
+  async catchUp(from: string, target: Head): Promise<void> {
+    const { accepted, head } = this.votes
+    if (accepted !== null && chosenAt(target, head.position + 1) === accepted.entry.id) this.learn(head, accepted.entry)
+    if (this.#votes.head.position < target.position) await this.fetch(from)
+  }
+
+  /** Gets the rows that `from` has and this node may lack, and its head. */
+  async fetch(from: string): Promise<void> {
+    const { position, voters } = this.#votes.head
+    // Without voters, rows may have been written directly, which no entry records.
+    const since = voters.length === 0 ? null : position
+    let head: Head | undefined
+    let after: string | null = null
+    do {
+      const reply: Reply = await this.#parts.call(from, { type: 'rows', since, after })
+      // A node that has lost its state between two pages would leave a gap.
+      if (reply.head.position < (head?.position ?? 0)) throw new ConflictError('it has lost its state')
+      head ??= reply.head
+      for (const rows of reply.page!.rows) this.#parts.rows.adopt(rows)
+      after = reply.page!.next
+    } while (after !== null)
+    if (head.position > this.#votes.head.position) this.jump(head)
+  }
+
+  jump(head: Head): void {
+    this.#votes = { ...this.#votes, head, accepted: null }
+    this.#recent = []
+  }
+
+  /** Withdraws the vote for a first entry that its proposer can no longer complete. */
+  abandon(entry: Entry): void {
+    if (this.#votes.accepted?.entry.id === entry.id) this.#save({ accepted: null })
+  }
+
+  /** Stores a head that was only learned. */
+  saveHead(): void {
+    if (this.votes.head.position !== this.#savedPosition) this.#save({})
+  }
+
+  async #accept(from: string, { ballot, base, entry }: Extract<Request, { type: 'accept' }>): Promise<Reply> {
+    // A voter stores an entry only on top of all earlier ones, so a majority always has the whole state.
+    if (from !== this.#parts.node) await (base.voters.length === 0 ? this.fetch(from) : this.catchUp(from, base))
+    const { head, promised } = this.votes
+    const isAccepted = head.position === base.position && compareBallots(ballot, promised) >= 0
+    if (isAccepted) {
+      this.#parts.rows.check(entry.rows)
+      this.#save({ promised: ballot, accepted: { ballot, entry } })
+      if (entry.proposer === from) this.turnSinceMs = null
+    }
+    return { ...this.#votes, accepted: null, isAccepted }
+  }
+
+  #rows({ after, since }: Extract<Request, { type: 'rows' }>): Reply {
+    const votes = this.votes
+    const missed = votes.head.position - (since ?? -Infinity)
+    const isRecent = after === null && missed >= 0 && missed <= this.#recent.length
+    const page = isRecent
+      ? { rows: this.#recent.slice(this.#recent.length - missed), next: null }
+      : this.#parts.rows.page(after)
+    return { ...votes, accepted: null, page }
+  }
+
+  #learnQuietly(base: Head, entry: Entry, isNews: boolean): void {
+    try {
+      this.learn(base, entry, isNews)
+    } catch {
+      // The clock was set back. The next request reports that.
+    }
+  }
+
+  #save(change: Partial<Votes>): void {
+    const votes = { ...this.#votes, ...change }
+    this.#parts.save(votes)
+    this.#votes = votes
+    this.#savedPosition = votes.head.position
+  }
+}

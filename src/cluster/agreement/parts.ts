@@ -1,0 +1,52 @@
+// What the agreement needs from the node that runs it.
+import type { Clock } from '../../base/clock.ts'
+import type { Random32 } from '../../base/prng.ts'
+import type { Write } from '../tables/events.ts'
+import type { Copyable, Reply, Request, Voters, Votes, VotersRow } from './messages.ts'
+import type { AgreedRows } from './rows.ts'
+
+/** The other manager has a row by which this node is no longer a manager. */
+export class DismissedError extends Error {}
+
+/** Who should vote once some rows are written. */
+export type Electorate = Readonly<{
+  /** The cluster's settings and its managers' releases allow majority writes. */
+  isEnabled: boolean
+  /** IDs of the known managers. A node's own row may be missing, so absence from this list does not end a vote. */
+  managers: readonly string[]
+  /** The node was demoted or removed. */
+  isExcluded: (node: string) => boolean
+}>
+
+export type AgreementParts = Readonly<{
+  node: string
+  clock: Clock
+  random: Random32
+  rows: AgreedRows
+  /** What save() stored last; null if that was lost, or may have been replaced by an older copy. */
+  votes: Votes | null
+  /** This node has been a voter, according to a record that survives the loss of its votes. */
+  wasVoter: boolean
+  /** Stores the votes, and all rows that the tables have now, before it returns. @throws if the disk refuses */
+  save: (votes: Votes) => void
+  /** `to` may be this node. @throws DismissedError, or any error if there is no reply */
+  call: (to: string, request: Request) => Promise<Reply>
+  copy: (from: string, what: Copyable) => Promise<void>
+  /** Writes without a majority. */
+  write: (writes: readonly Write[]) => void
+  isManager: () => boolean
+  /** @throws unless this node may change the cluster */
+  checkManager: () => void
+  electorate: (writes: readonly Write[]) => Electorate
+  votersRow: () => VotersRow | null
+  votersWrite: (row: Readonly<{ position: number; voters: Voters }>) => Write
+  /** Failure detection has given up on the node. */
+  isDown: (node: string) => boolean
+  nameOf: (node: string) => string
+  /** After a long absence, the tables may have rows whose deletion no tombstone records any more. */
+  hasStaleRows: () => boolean
+}>
+
+export function randomId(random: Random32): string {
+  return random().toString(36) + random().toString(36)
+}
