@@ -116,6 +116,7 @@ const subjects: readonly Subject[] = [
       ...under('src/api/cli', 'cluster/ network/ node/')],
     jobs: [
       'cluster/partition cluster/attacks',
+      'src/api/server/majority.long src/cluster/agreement/history.long',
       'src/api/server/trust.long',
       'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
       'src/cluster/tables/tables.long',
@@ -207,6 +208,12 @@ const subjects: readonly Subject[] = [
       'integrations/serf',
       'src/cluster/simulation/whole.simulation.long',
     ],
+  },
+  {
+    name: 'agreement at scale',
+    isReleaseOnly: true,
+    paths: ['src/cluster/agreement/'],
+    jobs: ['src/cluster/agreement/history-release.long'],
   },
   {
     name: 'services at scale',

@@ -1,7 +1,7 @@
 // Turns errors into the status codes and the `{message}` body of the Docker Engine API.
 import type { ServerResponse } from 'node:http'
 import {
-  ConflictError, LimitError, NotFoundError, NotManagerError, TapmeshError, UsageError,
+  ConflictError, LimitError, NoMajorityError, NotFoundError, NotManagerError, TapmeshError, UsageError,
 } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { answer, OversizeError, StoppingError } from '../server/http.ts'
@@ -21,7 +21,7 @@ export const OUT_OF_SEQUENCE = 'update out of sequence'
 export function statusOf(error: unknown, conflictStatus = 409): number {
   if (error instanceof DockerError) return error.status
   if (error instanceof OversizeError) return 413
-  if (error instanceof NotManagerError || error instanceof StoppingError) return 503
+  if (error instanceof NotManagerError || error instanceof NoMajorityError || error instanceof StoppingError) return 503
   if (error instanceof UsageError) return 400
   if (error instanceof NotFoundError) return 404
   // Docker reports a stale version index as 500. To its clients, 409 means that a name is in use.

@@ -78,7 +78,6 @@ test('a setting that has no effect is refused, and no cluster is created', async
     [{ Spec: { TaskDefaults: { LogDriver: { Name: 'syslog' } } } }, /TaskDefaults.LogDriver/],
     [{ Spec: { Labels: { a: 'x'.repeat(4000), b: 'x'.repeat(4000) } } }, /labels of the cluster/],
     [{ AutoLockManagers: true }, /cannot lock managers/],
-    [{ ForceNewCluster: true }, /needs no quorum/],
     [{ DataPathPort: 4242 }, /underlay.port/],
     [{ DefaultAddrPool: ['10.0.0.0/25'] }, /smaller than one \/24 subnet/],
   ]

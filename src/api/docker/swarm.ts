@@ -39,21 +39,19 @@ async function init(context: Context): Promise<string> {
   const { body, control: { cluster } } = context
   const request = decode(initRequest, body)
   const { Availability, DataPathPort, DefaultAddrPool, Spec, SubnetSize } = request
-  if (request.ForceNewCluster) {
-    throw unsupported('ForceNewCluster', 'tapmesh needs no quorum, so any remaining manager keeps working; '
-      + 'remove lost managers with `docker node rm`')
-  }
   if (request.AutoLockManagers) throw unsupported('AutoLockManagers', NO_AUTOLOCK)
   if (DataPathPort !== 0 && DataPathPort !== cluster.dataPathPort) {
     throw unsupported('DataPathPort', `this node uses port ${cluster.dataPathPort}; `
       + 'set underlay.port in the configuration file of each node instead')
   }
   checkSpec(Spec)
-  const { cluster: { nodeId } } = await enter(context, () => cluster.init({
+  const spec = {
     ...addressesOf(request, context), insecure: false, labels: Spec.Labels,
     name: ANY_NAME.includes(Spec.Name) ? undefined : Spec.Name,
     addressPool: DefaultAddrPool.length === 0 ? undefined : DefaultAddrPool, subnetSize: SubnetSize || undefined,
-  }))
+  }
+  const { cluster: { nodeId } } = request.ForceNewCluster ? await cluster.init({ ...spec, forceNewCluster: true })
+    : await enter(context, () => cluster.init(spec))
   if (Availability === 'pause' || Availability === 'drain') await cluster.updateNode(nodeId, { availability: Availability })
   return nodeId
 }

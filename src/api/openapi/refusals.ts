@@ -13,7 +13,8 @@ const REFUSALS: Record<string, string> = {
     + 'reached; see docs/reference/limits.md',
   413: 'TM_LIMIT: the request body exceeds 4 MiB',
   default: '405 TM_USAGE: method not allowed; the "allow" header lists the supported methods. 503 TM_STOPPING: the '
-    + 'daemon is shutting down. 500 with any other code: the host or the daemon failed. TM_ABSENT: a prerequisite is '
+    + 'daemon is shutting down. 503 TM_NO_MAJORITY: no majority of the managers stored the change; `facts.outcome` is '
+    + '"unchanged" or "unknown". 500 with any other code: the host or the daemon failed. TM_ABSENT: a prerequisite is '
     + 'missing; TM_KERNEL: the kernel rejected an operation; TM_INTERNAL: unexpected error, see the daemon log. 404 '
     + 'and 409 are also returned for objects named in the body or query',
 }

@@ -237,6 +237,8 @@ export const clusterInit = z.strictObject({
   addressPool: z.array(text).optional().describe('Ranges from which networks get their subnets; default: 10.0.0.0/8'),
   subnetSize: z.int().optional().describe('Prefix length of those subnets; default: 24'),
   insecure: z.boolean().default(false).describe('Leave gossip unencrypted, for debugging'),
+  forceNewCluster: z.boolean().optional().describe('On a manager whose cluster has lost a majority of its managers: keep '
+    + 'all objects and tasks, and demote the other managers. It takes no other option than the current addresses'),
   onPartition: onPartition.optional().describe('Default: majority'),
 })
 export type ClusterInit = z.input<typeof clusterInit>

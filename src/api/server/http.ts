@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { z } from 'zod'
 import {
-  ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
+  ConflictError, LimitError, NoMajorityError, NotFoundError, TapmeshError, UsageError,
 } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { ErrorView } from '../schema/error.ts'
@@ -139,5 +139,5 @@ function statusOf(error: unknown): number {
   if (error instanceof UsageError) return 400
   if (error instanceof NotFoundError) return 404
   if (error instanceof ConflictError || error instanceof LimitError) return 409
-  return error instanceof StoppingError ? 503 : 500
+  return error instanceof StoppingError || error instanceof NoMajorityError ? 503 : 500
 }

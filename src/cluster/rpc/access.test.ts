@@ -40,6 +40,7 @@ const EXPECTED: Record<CallName, [request: object, outcomes: object]> = {
   'log': [{ container: 'a'.repeat(64), from: null, tail: null }, FROM_MANAGERS],
   'program': [{ program: 'sh', path: null, workdir: null, rootfs: null }, FROM_MANAGERS],
   'call-back': [{ address: '192.168.56.13', port: 7946, word: '0'.repeat(32) }, FROM_MANAGERS],
+  'agreement': [{ message: { type: 'rows', since: null, after: null } }, FROM_MANAGERS],
   'observe': [{ subject: 'traffic', body: {} }, FROM_MANAGERS],
 }
 

@@ -1,6 +1,7 @@
 // Every call that one node can make to another: who may make it, its request and its response. Released nodes reject
 // unknown fields, so a new field needs a flag in the hello.
 import { z } from 'zod'
+import { MESSAGE_BYTES_MAX, replyShape, requestShape } from '../agreement/messages.ts'
 import { RING_TEXT_LENGTH_MAX } from '../identity/keyring.ts'
 import { NODE_NAME, OBJECT_ID, ROLES } from '../identity/member.ts'
 import { STREAM_RESULTS } from '../identity/reach.ts'
@@ -123,6 +124,11 @@ export const CALLS = {
     responseOctetsMax: OBSERVED_OCTETS_MAX,
     request: { subject: z.string().regex(/^[a-z][a-z-]{0,31}$/), body: z.unknown() },
     response: { body: z.unknown() },
+  },
+  /** A vote on a change, or a transfer of rows: see agreement/messages.ts. */
+  'agreement': {
+    access: 'manager', action: () => 'change the cluster', isRepeatable: true, responseOctetsMax: MESSAGE_BYTES_MAX,
+    request: { message: requestShape }, response: { reply: replyShape },
   },
   /** Connect back to a node before it joins. The optional fields are only for a request with `localAddress`. */
   'reach': {

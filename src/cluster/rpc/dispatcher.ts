@@ -3,6 +3,7 @@ import { z } from 'zod'
 import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { parseJson } from '../../base/parse-json.ts'
+import { MESSAGE_BYTES_MAX } from '../agreement/messages.ts'
 import { type NodeCertificate, readNodeCertificate, validityFault } from '../identity/certificates.ts'
 import type { Identity } from '../identity/identity.ts'
 import type { MeshAddress } from '../mesh/address.ts'
@@ -10,7 +11,7 @@ import { type Call, type CallName, CALLS, type ResponseType, responseTypeOf } fr
 import { isRoutine, type Refusal, REFUSALS } from './error.ts'
 import type { RpcHandlers } from './handlers.ts'
 import {
-  ADDRESSES_MAX, header, type Hello, isRefused, otherProtocolOf, refuse, type Refused, RPC_PROTOCOL,
+  ADDRESSES_MAX, header, type Hello, isRefused, otherProtocolOf, refuse, type Refused, REQUEST_OCTETS_MAX, RPC_PROTOCOL,
 } from './protocol.ts'
 
 const NAMES = Object.keys(CALLS) as CallName[]
@@ -58,6 +59,12 @@ export class RpcDispatcher {
       clusterName: identity().cluster.name, managers: managers().slice(0, ADDRESSES_MAX), hasStoredLogs: true,
       knowsNat: true, repeatsContent: true, ...families?.(),
     }
+  }
+
+  /** Only a manager may send a long request. */
+  requestBytesMax(connection: Connection): number {
+    const member = connection.certificate === null ? null : this.#authenticate(connection)
+    return member !== null && !isRefused(member) && member.role === 'manager' ? MESSAGE_BYTES_MAX : REQUEST_OCTETS_MAX
   }
 
   /** Responds to any line, and never fails. */

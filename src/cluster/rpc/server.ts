@@ -8,7 +8,7 @@ import { type Call, CALLS } from './calls.ts'
 import type { RpcDispatcher } from './dispatcher.ts'
 import { LineReader } from './line-reader.ts'
 import {
-  CONNECTION_TIMEOUT_MS, EXPORTER_LABEL, EXPORTER_OCTETS, REQUEST_OCTETS_MAX, RPC_ALPN, writeLine,
+  CONNECTION_TIMEOUT_MS, EXPORTER_LABEL, EXPORTER_OCTETS, RPC_ALPN, writeLine,
 } from './protocol.ts'
 
 /** Of more, the address that has most of them loses one: connection-limit.ts. */
@@ -100,7 +100,8 @@ export class RpcServer {
     const certificate = socket.getPeerX509Certificate()?.raw ?? null
     const source = plainAddress(socket.remoteAddress ?? '')
     const place = placeOf(socket)
-    const lines = new LineReader(socket, REQUEST_OCTETS_MAX)
+    const connection = { source, certificate, exporter }
+    const lines = new LineReader(socket, this.#dispatcher.requestBytesMax(connection))
     socket.write(writeLine(this.#dispatcher.hello()))
     for (let isFirst = true; ; isFirst = false) {
       const line = await lines.next()
@@ -110,7 +111,7 @@ export class RpcServer {
         return
       }
       this.#connections.settle(place)
-      const answer = await this.#dispatcher.answer(line, { source, certificate, exporter })
+      const answer = await this.#dispatcher.answer(line, connection)
       this.counters.answered += 1
       socket.write(writeLine(answer))
       if ((CALLS as Record<string, Call>)[answer.type]?.isRepeatable !== true) return void socket.end()

@@ -2,6 +2,7 @@
 // them: then they wait here, each row once, and other members have them, too.
 import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { ConflictError } from '../../base/errors.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import type { Persist, StoredRow } from '../../cluster/tables/events.ts'
 import { Saver, type SaverParts } from './saver.ts'
@@ -22,6 +23,7 @@ export class StoreKeeper {
   readonly #rows = new Map<string, StoredRow>()
   readonly #removed = new Map<string, Removed>()
   #meta: Persist['meta'] | null = null
+  #votes: unknown
 
   constructor(store: Saved, parts: Omit<SaverParts, 'write'>) {
     this.epoch = store.epoch
@@ -45,6 +47,22 @@ export class StoreKeeper {
     this.#saver.saveSurely()
   }
 
+  /**
+   * Stores votes in one transaction with the rows that wait.
+   * @param flush makes the tables call save()
+   * @throws StorageError
+   */
+  saveVotes(votes: unknown, flush: () => void): void {
+    this.#votes = votes
+    try {
+      flush()
+      if (this.#saver.isWaiting) this.#saver.save()
+      if (this.#votes !== undefined) throw new ConflictError('the daemon is stopping')
+    } finally {
+      this.#votes = undefined
+    }
+  }
+
   /** @throws StorageError when a row that is written now would not come to disk */
   check(): void {
     if (this.#saver.isWaiting) this.#saver.save()
@@ -61,7 +79,8 @@ export class StoreKeeper {
     if (this.#meta === null) return
     store.save({
       rows: [...this.#rows.values()], removed: [...this.#removed.values()], meta: this.#meta,
-    })
+    }, this.#votes)
+    this.#votes = undefined
     this.#rows.clear()
     this.#removed.clear()
     this.#meta = null

@@ -31,6 +31,7 @@ const CLUSTER_DB: DatabaseKind = {
 
 const EPOCH_PIECE = 'boot-epoch'
 const REPLICA_PIECE = 'replica'
+const VOTES_PIECE = 'votes'
 
 const replicaMeta = z.object({
   epoch: z.int().min(0).max(EPOCH_MAX),
@@ -67,6 +68,8 @@ export class Store {
   readonly epoch: number
   /** What the tables had, or null when they had nothing. */
   readonly restored: Restored | null
+  /** See votes.ts. */
+  readonly votes: unknown
   readonly #database: Database
   readonly #putRow: StatementSync
   readonly #deleteRow: StatementSync
@@ -85,11 +88,13 @@ export class Store {
     const rows = this.#readRows()
     for (const { row } of rows) this.#note(row)
     this.restored = meta === null ? null : { meta, rows }
+    const votes = this.#piece(VOTES_PIECE)
+    this.votes = votes && JSON.parse(new TextDecoder().decode(votes))
     this.epoch = this.#nextEpoch(wallMs, meta)
   }
 
   /** All of it or nothing, and on disk when this returns. @throws StorageError */
-  save({ meta, removed, rows }: Persist): void {
+  save({ meta, removed, rows }: Persist, votes?: unknown): void {
     this.#database.transaction(() => {
       for (const { bornRunMs, row } of rows) {
         const octets = rowOctets(row)
@@ -99,6 +104,7 @@ export class Store {
       }
       for (const { key, table } of removed) this.#deleteRow.run(table, key)
       this.#putJson(REPLICA_PIECE, meta)
+      if (votes !== undefined) this.#putJson(VOTES_PIECE, votes)
       const services = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => table === TABLE_SERVICE)
       for (const row of services) this.#note(row)
       if (services.length > 0) this.#database.setFormat(this.#newRows.size > 0 ? 2 : 1)

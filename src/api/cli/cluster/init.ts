@@ -13,6 +13,7 @@ type Options = AddressOptions & {
   cluster?: string
   defaultAddrPool?: string[]
   defaultAddrPoolMaskLength?: string
+  forceNewCluster?: boolean
   insecure?: boolean
   onPartition?: ClusterUpdate['onPartition']
   encryptIngress?: boolean
@@ -28,15 +29,18 @@ export function define(command: Command): void {
       collect)
     .option('--default-addr-pool-mask-length <length>', 'prefix length of those subnets (default: 24)')
     .addOption(onPartitionOption(' (default: majority)'))
+    .addOption(new Option('--force-new-cluster', 'after a majority of the managers was lost, make this one the only '
+      + 'manager; all objects and tasks stay').conflicts(['cluster', 'defaultAddrPool', 'defaultAddrPoolMaskLength',
+      'insecure', 'encryptIngress', 'sealIngress', 'onPartition']))
     .option('--insecure', 'disable gossip encryption, for debugging on a trusted network only')
     .addOption(new Option('--encrypt-ingress', 'encrypt routing mesh traffic between nodes').conflicts('insecure'))
     // The released name of --encrypt-ingress.
     .addOption(new Option('--seal-ingress').hideHelp().conflicts('insecure'))
     .action(async ({ cluster: name, insecure, encryptIngress, sealIngress, ...options }: Options) => {
-      const { defaultAddrPool, defaultAddrPoolMaskLength: length, onPartition, ...addresses } = options
+      const { defaultAddrPool, defaultAddrPoolMaskLength: length, forceNewCluster, onPartition, ...addresses } = options
       const { cluster, notices = [], worker } = await clientOf(command)
         .initCluster({ ...addressesOf(addresses), name, insecure, addressPool: defaultAddrPool?.flatMap(one => one.split(',')),
-          onPartition, subnetSize: length === undefined ? undefined : Number(length) })
+          forceNewCluster, onPartition, subnetSize: length === undefined ? undefined : Number(length) })
       for (const notice of notices) complain(notice)
       if (encryptIngress === true || sealIngress === true) {
         await clientOf(command).createNetwork({ name: INGRESS_NETWORK, encrypted: true })

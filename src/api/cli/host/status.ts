@@ -35,6 +35,7 @@ function factsText(status: StatusView, nowMs: number): string {
   const rows: [name: string, value: string][] = [
     ['Node', `${node} (tapmesh ${version}, pid ${pid}, up ${up.toLowerCase()})`],
     ['Cluster', clusterText(cluster)],
+    ...partitionRows(cluster),
     ...(cluster?.addressFaults ?? []).map((fault): [string, string] => ['Addresses', fault]),
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),
@@ -121,6 +122,13 @@ function clusterText(cluster: StatusView['cluster']): string {
   return `${name}, ${role}, ${plural(members, 'member')}, gossip on ${address}`
     + (localAddress === undefined ? '' : ` (local ${localAddress})`)
     + (address6 === undefined ? '' : ` and ${address6}`) + (insecure ? ', unencrypted' : '')
+}
+
+/** An older daemon has no such setting. */
+function partitionRows(cluster: StatusView['cluster']): [string, string][] {
+  if (cluster?.onPartition === undefined) return []
+  const { onPartition, voters } = cluster
+  return [['On partition', voters === undefined ? onPartition : `${onPartition}, voters ${voters.join(', ')}`]]
 }
 
 function metricsRows({ metrics }: StatusView): [string, string][] {

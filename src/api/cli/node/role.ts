@@ -4,17 +4,20 @@ import type { NodeView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { forEachName } from '../output.ts'
+import { TWO_MANAGERS } from '../../../cluster/agreement/advice.ts'
 
 /** Changes the role of each node, in the words of Docker. */
-export function changeRoles(command: Command, names: string[], role: NodeView['role']): Promise<void> {
+export async function changeRoles(command: Command, names: string[], role: NodeView['role']): Promise<void> {
   const client = clientOf(command)
-  return forEachName(names, async name => {
+  await forEachName(names, async name => {
     const before = await client.node(name)
     if (before.role === role && before.pendingRole === undefined) return `Node ${name} is already a ${role}.`
     reportPendingRole(await client.updateNode(before.id, { role }))
     return role === 'manager' ? `Node ${name} promoted to a manager in the cluster.`
       : `Manager ${name} demoted in the cluster.`
   })
+  const managers = (await client.nodes()).filter(node => (node.pendingRole ?? node.role) === 'manager')
+  if (managers.length === 2) complain(TWO_MANAGERS)
 }
 
 export function reportPendingRole({ name, pendingRole, status }: NodeView): void {

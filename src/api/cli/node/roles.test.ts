@@ -13,6 +13,7 @@ import { serveDocker } from '../../docker/docker.test-kit.ts'
 import { startNode, type TestDaemon } from '../../server/daemon.test-kit.ts'
 import { makeHandlers } from '../../server/routes.ts'
 import { clusterLab } from '../cli.test-kit.ts'
+import { TWO_MANAGERS } from '../../../cluster/agreement/advice.ts'
 
 const SECRET = { name: 'key', data: Buffer.from('correct horse').toString('base64') }
 
@@ -67,7 +68,7 @@ test('two nodes swap roles and back while their tasks run, and a later node acce
     [(await client.joinToken('worker')).token, (await client.joinToken('manager')).token]
   const [workerToken, managerToken] = await tokens(first)
 
-  t.deepEqual(await first.run('node', 'promote', 'node2', 'node1'), { code: 0, stderr: '',
+  t.deepEqual(await first.run('node', 'promote', 'node2', 'node1'), { code: 0, stderr: `tapmesh: ${TWO_MANAGERS}\n`,
     stdout: 'Node node2 promoted to a manager in the cluster.\nNode node1 is already a manager.\n' })
   t.deepEqual(managerFiles(second), ALL)
   t.deepEqual(await first.run('node', 'demote', 'self'),

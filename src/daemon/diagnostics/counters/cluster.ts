@@ -60,6 +60,7 @@ export const JOIN_TEXTS: CounterTexts<
   'content': 'Requests for the content of a secret or config served.',
   'network-key': 'Requests for the key of an encrypted network served.',
   'program': 'Requests to check whether a program exists on this host served.',
+  'agreement': 'Requests from managers for a vote on a change, or for rows, served.',
   'observe': 'Diagnostic requests from managers served.',
   'call-back': 'Reachability checks of joining nodes performed for a manager behind the same NAT.',
   'reach': 'Reachability checks performed for joining nodes.',

@@ -11,6 +11,7 @@ import { generation } from './checks/generation.ts'
 import { gossip } from './checks/gossip.ts'
 import { hostAccess } from './checks/host-access.ts'
 import { leftovers } from './checks/leftovers.ts'
+import { majority } from './checks/majority.ts'
 import { names } from './checks/names.ts'
 import { nodes } from './checks/nodes.ts'
 import { ports } from './checks/ports.ts'
@@ -27,7 +28,7 @@ import { versions } from './checks/versions.ts'
 import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
-  status, nodes, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
+  status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, subnets, hostAccess,
   clocks, tables, generation, buffers, flows,
   services, names, certificate, versions, leftovers,

@@ -29,6 +29,9 @@ export const DOCTOR_CHECKS = [
   { id: 'nodes', severity: 'error', scope: 'cluster', title: 'all nodes are up',
     description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon and a '
       + 'blocked gossip port.' },
+  { id: 'majority', severity: 'error', scope: 'cluster', title: 'a majority of the managers is reachable',
+    description: 'Reports that this manager cannot change the cluster, and which managers it lacks; warns if three or '
+      + 'more managers should vote on changes but do not.' },
   { id: 'gossip', severity: 'error', scope: 'node', title: 'gossip works in both directions',
     description: 'Reports pairs of nodes between which UDP gossip is blocked in one direction, and peers whose gossip '
       + 'arrives from another address or port than they advertise.' },

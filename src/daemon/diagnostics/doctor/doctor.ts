@@ -9,6 +9,7 @@ import { untestable } from './addons.ts'
 import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, SUBJECTS } from './check.ts'
 import { type Examined, merge, readExamined, readUntestable } from './merge.ts'
 import type { Checked, Diagnosis, DoctorControl } from './views.ts'
+import { partitionAdvice } from '../../orchestrator/membership/voting.ts'
 
 type Parts = Omit<DoctorParts, 'status'> & Readonly<{
   statusOf: () => Promise<DoctorParts['status']>
@@ -53,7 +54,8 @@ function others({ cluster, state }: Parts): NodeView[] {
 }
 
 function notesOf({ cluster, state }: Parts): string[] {
-  if (state.link === null || state.link.isManager || cluster.nodes().length === 1) return []
+  if (state.link === null || cluster.nodes().length === 1) return []
+  if (state.link.isManager) return partitionAdvice(state.link.records)
   return ['only this worker node was checked; run `tapmesh doctor` on a manager to check all nodes']
 }
 

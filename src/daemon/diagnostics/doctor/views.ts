@@ -22,7 +22,7 @@ export interface Checked extends z.output<typeof checkedShape> {}
 
 export const diagnosisShape = z.strictObject({
   nodes: z.array(z.string()).describe('Names of the nodes that were checked'),
-  notes: z.array(z.string()).describe('Nodes that were not checked, or only in part, with the reason'),
+  notes: z.array(z.string()).describe('Advice, and nodes that were not checked, or only in part, with the reason'),
   checks: z.array(checkedShape),
 }).meta({ id: 'Diagnosis' })
 export interface Diagnosis extends z.output<typeof diagnosisShape> {}

@@ -5,8 +5,8 @@ import { TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NODE } from '../../store/records/shapes.ts'
-import { updateNode } from './cluster.ts'
 import type { ClusterLife } from './life.ts'
+import { planNodeUpdate } from './node-decisions.ts'
 import { nodeViews } from './show.ts'
 
 /** Node 2 as it is shown, and a way to change what managers say of it. */
@@ -31,8 +31,8 @@ function nodeBench(isManager = true) {
     },
   } as unknown as ClusterLife
   const view = () => nodeViews({ records, nodeId: 'n2', epoch: 1, members: [], restarts: new Map() })[1]!
-  return { records, view, update: (change: Parameters<typeof updateNode>[3]) =>
-    updateNode(life, [view()], view(), change) }
+  return { records, view, update: (change: Parameters<typeof planNodeUpdate>[3]) =>
+    life.write(planNodeUpdate(life, [view()], view(), change).writes) }
 }
 
 test('what managers say of a node stands beside what it says itself', t => {

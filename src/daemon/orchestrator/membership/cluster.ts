@@ -4,19 +4,16 @@
 import { rmSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../../../base/clock.ts'
-import { ConflictError, NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, messageOf, NotManagerError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
-import { OBJECT_ID } from '../../../cluster/identity/member.ts'
 import { isSteppingDown, pendingRole } from '../../../cluster/identity/roles.ts'
-import { shellWordOf } from '../../../cluster/mesh/address.ts'
+import { formatMeshAddress, shellWordOf } from '../../../cluster/mesh/address.ts'
 import { subnetPoolOf } from '../../../cluster/networks/subnet-pool.ts'
-import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import { notInCluster } from '../../store/records/link.ts'
-import { encodeRow } from '../../store/records/shapes.ts'
 import { namedServices, serviceTaskViews } from '../services/show.ts'
 import type { ServiceTaskView } from '../services/views.ts'
 import { peerSealing } from '../../network/sealing/show.ts'
@@ -30,11 +27,11 @@ import { chooseAddresses, type WayBack } from './address.ts'
 import type { ClusterHost } from './host.ts'
 import { clusterView, tableRows, tableSums } from './inspect.ts'
 import type { ClusterLife } from './life.ts'
+import { planNewCluster, planNodeRemoval, planNodeUpdate } from './node-decisions.ts'
 import type { Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
-import type { Gone } from './revocations.ts'
-import { checkRoleChange, ROLE_WAIT_MS, roleWrite } from './role-decisions.ts'
-import { nodeViews, specVersionOf } from './show.ts'
+import { ROLE_WAIT_MS } from './role-decisions.ts'
+import { nodeViews } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
 import type {
   ClusterChangeView, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
@@ -42,7 +39,9 @@ import type {
   TriedDatagrams,
 } from './views.ts'
 import { clusterVolumes } from './volumes.ts'
+import { sizeAdvice, untilVoting } from './voting.ts'
 import { Watchers } from './watch.ts'
+import { removeVoterFile } from '../../store/votes.ts'
 
 const CLUSTER_NAME = 'tapmesh'
 const JOIN_TIMEOUT_MS = 15_000
@@ -154,6 +153,7 @@ export class Cluster {
   /** @throws ConflictError when this node is in a cluster already */
   init(spec: InitSpec): Promise<{ cluster: ClusterView; worker: TokenView; notices?: string[] }> {
     return this.#turns.run(async () => {
+      if (spec.forceNewCluster === true) return this.#forceNew(spec)
       this.#checkAlone()
       const { clock, config } = this.#host
       const { createCluster } = await import('../../../cluster/identity/identity.ts')
@@ -170,6 +170,20 @@ export class Cluster {
     })
   }
 
+  /** Makes this manager the only one. @throws ConflictError on a worker, or if there is a majority */
+  async #forceNew(spec: InitSpec): Promise<{ cluster: ClusterView; worker: TokenView; notices?: string[] }> {
+    const life = this.#life
+    if (life === null) {
+      throw new NotManagerError('--force-new-cluster needs the state of a manager, and this node is not part of a cluster; '
+        + 'run `tapmesh restore` first, or omit the option to create an empty cluster')
+    }
+    life.checkManager('force a new cluster')
+    checkUnchanged(life, spec)
+    const notices = await life.agreement.force(() => planNewCluster(life, this.nodes()))
+    this.#host.log.warn({ notices }, 'forced a new cluster with this node as its only manager')
+    return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
+  }
+
   /** @throws ConflictError in a cluster already, or what the others refuse */
   join(spec: JoinSpec): Promise<JoinedView> {
     return this.#turns.run(async () => {
@@ -180,7 +194,9 @@ export class Cluster {
         const joined = await joinCluster(this.#host, spec, own)
         const life = await this.#become(joined.identity, joined)
         await this.#untilJoined(life)
-        return { ...clusterView(life), through: joined.place, ...noticesField([...notices, ...joined.notices]) }
+        await untilVoting(life, life.nodeId)
+        const all = [...notices, ...joined.notices, ...sizeAdvice(life.records)]
+        return { ...clusterView(life), through: joined.place, ...noticesField(all) }
       })
     })
   }
@@ -190,6 +206,7 @@ export class Cluster {
     return this.#turns.run(async () => {
       const life = this.#needed()
       if (!force) checkLeave(life, this.nodes(), this.#host.state)
+      if (life.isManager) await resign(life, force)
       this.#parting = life.nodeId
       await release(this.#host)
       this.#host.state.set({ link: null }) // our rows go with the goodbye, and are not written again
@@ -215,6 +232,7 @@ export class Cluster {
   async updateSettings(change: SettingsChange): Promise<ClusterView> {
     const life = this.#needed()
     await life.updateSettings(change)
+    if (change.onPartition === 'majority') await life.agreement.settle()
     return clusterView(life)
   }
 
@@ -229,12 +247,15 @@ export class Cluster {
   }
 
   async rotateToken(role: NodeRole): Promise<TokenView> {
-    return this.#needed().trust.rotateToken(role)
+    const life = this.#needed()
+    life.checkManager('rotate join tokens')
+    return life.changeKeys(() => ({ writes: [life.trust.keys.rotateSecrets([role])], result: () => life.trust.token(role) }))
   }
 
   async rotateKeys(): Promise<ClusterView> {
     const life = this.#needed()
-    life.trust.keys.rotate()
+    await life.change(() => ({ writes: [], result: () => life.trust.keys.rotate() }))
+    await life.agreement.replicate('keys')
     return clusterView(life)
   }
 
@@ -257,12 +278,16 @@ export class Cluster {
    */
   async updateNode(which: string, change: NodeChange): Promise<NodeView> {
     const life = this.#needed()
-    const node = this.node(which)
-    const { id } = node
-    const isStranded = isSteppingDown(life.trust.roles.own) && life.managers().length === 0
-    if (node.self && change.role === 'manager' && isStranded) life.trust.roles.remain()
-    if (updateNode(life, this.nodes(), this.node(id), change) && node.status === 'Ready') {
+    const isStranded = isSteppingDown(life.trust.roles.own) && life.managers().length === 0 && !life.agreement.isRequired
+    if (isStranded && change.role === 'manager' && this.node(which).self) life.trust.roles.remain()
+    const { id, isNewRole, status } = await life.changeKeys(() => {
+      const node = this.node(which)
+      const { isNewRole, writes } = planNodeUpdate(life, this.nodes(), node, change)
+      return { writes, result: () => ({ ...node, isNewRole }) }
+    })
+    if (isNewRole && status === 'Ready') {
       await life.node.until(() => pendingRole(life.records.roleOf(id)) !== change.role, ROLE_WAIT_MS)
+      if (change.role === 'manager') await untilVoting(life, id)
     }
     return this.node(id)
   }
@@ -282,9 +307,7 @@ export class Cluster {
   /** @throws ConflictError for a node that is alive, unless `force` is true */
   async removeNode(which: string, force: boolean): Promise<void> {
     const life = this.#needed()
-    const node = findRemovable(life, this.nodes(), which, force)
-    if ('status' in node) removeNode(life, node, force)
-    else life.trust.revoke(node)
+    await life.changeKeys(() => planNodeRemoval(life, this.nodes(), which, force))
   }
 
   peers(): PeerView[] {
@@ -457,6 +480,18 @@ export class Cluster {
   }
 }
 
+/** Docker users pass this node's address out of habit. @throws UsageError for an option that would change something */
+function checkUnchanged({ address, dataAddress, localAddress }: ClusterLife, spec: InitSpec): void {
+  const { advertise, dataPath, forceNewCluster: _, insecure, labels = {}, listen, ...others } = spec
+  const isCurrent = (given: string | undefined, ...hosts: string[]): boolean => given === undefined
+    || hosts.some(host => [host, formatMeshAddress({ ...address, host }), formatMeshAddress({ host, port: 2377 })].includes(given))
+  if (isCurrent(advertise, address.host) && isCurrent(listen, localAddress.host, '0.0.0.0')
+    && isCurrent(dataPath, dataAddress.advertised) && !insecure && Object.keys(labels).length === 0
+    && Object.values(others).every(value => value === undefined)) return
+  throw new UsageError(`--force-new-cluster keeps the settings of the cluster and this node's address, ${address.host}; `
+    + 'omit the other options')
+}
+
 // ---- leaving: what speaks against it, and what goes with it ----
 
 /** The others hear the goodbye within this time, or find out by themselves. */
@@ -485,6 +520,15 @@ function checkLeave(life: ClusterLife, nodes: readonly NodeView[], state: NodeSt
   const rest = nodes.length > 1 ? ', and no new nodes can join' : ''
   throw new ConflictError(
     `this node is the last manager: leaving erases the cluster state${rest}${data}; use --force to leave anyway`)
+}
+
+/** Otherwise the others would go on counting this manager, and might have no majority to remove it. */
+async function resign(life: ClusterLife, force: boolean): Promise<void> {
+  try {
+    await life.agreement.resign()
+  } catch (error) {
+    if (!force) throw new ConflictError(`this manager cannot leave: ${messageOf(error)}; use --force to leave anyway`)
+  }
 }
 
 /**
@@ -526,72 +570,5 @@ function removeStore(stateDirectory: string): void {
   for (const ending of ['', '-wal', '-shm', '-journal']) {
     rmSync(`${stateDirectory}/cluster.db${ending}`, { force: true })
   }
-}
-
-// ---- what managers decide about nodes: availability, labels, role, and that one is to be forgotten ----
-// It stands in the table `node-spec`, apart from what each node says of itself.
-
-/** @returns whether it changes the role @throws ConflictError on a worker, or if the role cannot be changed */
-export function updateNode(life: ClusterLife, nodes: readonly NodeView[], node: NodeView, change: NodeChange): boolean {
-  life.checkManager('update nodes')
-  life.checkDisk()
-  const { availability, labelsAdd = {}, labelsRemove = [], role } = change
-  const before = life.records.nodeSpecs.get(node.id)
-  const version = specVersionOf(before)
-  if (change.specVersion !== undefined && change.specVersion !== version) {
-    throw new ConflictError(`update out of sequence: node ${node.name} is at spec version ${version}, `
-      + `not ${change.specVersion}; inspect the node again and retry`, { node: node.name, version })
-  }
-  const labels = { ...before?.labels, ...labelsAdd }
-  for (const key of labelsRemove) delete labels[key]
-  const spec: NodeSpecRow = {
-    availability: availability ?? before?.availability ?? 'active', labels, version: version + 1,
-  }
-  const isNewRole = role !== undefined && role !== (node.pendingRole ?? node.role)
-  if (isNewRole) checkRoleChange(life.records, nodes, node, role)
-  const writes = [{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) },
-    ...isNewRole ? [roleWrite(node.id, { role })] : []]
-  // First, so that a crash cannot leave the old token valid. For this node, the manager that takes over does it.
-  if (isNewRole && role === 'worker' && !node.self) life.trust.rotateToken('manager')
-  life.write(writes)
-  return isNewRole
-}
-
-/**
- * The node that is to be removed. By force also one that is in no list any more: who has a copy of
- * its identity could otherwise come back.
- * @throws ConflictError on a worker; NotFoundError
- */
-function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: string,
-  force: boolean): NodeView | Gone {
-  life.checkManager('remove nodes')
-  try {
-    return findNamed('node', nodes, which)
-  } catch (error) {
-    if (!(error instanceof NotFoundError)) throw error
-    const gone = life.trust.revocations.find(which)
-      ?? (OBJECT_ID.test(which) ? { id: which, name: which, role: null } : null)
-    if (gone === null) throw error
-    if (force) return gone
-    throw new NotFoundError(`node "${which}" is no longer in the cluster; `
-      + 'use --force to revoke its certificate and rotate any keys it holds', { which })
-  }
-}
-
-/** @throws ConflictError for a node that is alive unless `force` is true */
-function removeNode(life: ClusterLife, node: NodeView, force: boolean): void {
-  if (node.self) {
-    throw new ConflictError('a node cannot remove itself; run `tapmesh leave` instead',
-      { node: node.name })
-  }
-  if (node.status === 'Ready' && !force) {
-    throw new ConflictError(`node ${node.name} is not down and cannot be removed; `
-      + 'run `tapmesh leave` on that node, or use --force', { node: node.name })
-  }
-  life.checkDisk() // new keys must come there, which nobody else has yet
-  if (life.records.nodeSpecs.has(node.id)) {
-    life.write([{ table: TABLE_NODE_SPEC, key: node.id, value: null }])
-  }
-  // During a change of its role, in either direction, a node may hold what a manager holds.
-  life.trust.revoke(node.pendingRole === undefined ? node : { ...node, role: 'manager' }, node.epoch)
+  removeVoterFile(stateDirectory)
 }

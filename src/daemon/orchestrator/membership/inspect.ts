@@ -18,6 +18,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
+  const voters = life.agreement.voters.map(({ node }) => life.records.nodes.get(node)?.name ?? node).sort()
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
     address: formatMeshAddress(address),
@@ -31,6 +32,7 @@ export function clusterView(life: ClusterLife): ClusterView {
     },
     ...pool !== undefined && { addressPool: pool },
     onPartition,
+    ...voters.length > 0 && { voters },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),
       fingerprint: Buffer.from(digestOf(certificate.octets)).toString('hex'),

@@ -8,9 +8,11 @@ import {
   type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys, rotate, rotationDueMs,
   rotationWaitMs,
 } from '../../../cluster/identity/keyring.ts'
-import { digestOfSecrets, type JoinSecrets } from '../../../cluster/identity/token.ts'
+import type { Role } from '../../../cluster/identity/member.ts'
+import { digestOfSecrets, type JoinSecrets, makeJoinSecrets, rotateSecret } from '../../../cluster/identity/token.ts'
 import type { MeshKeys } from '../../../cluster/mesh/events.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
 import { decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { isPresent } from './show.ts'
@@ -32,6 +34,8 @@ export class KeyRotation {
   #mustFetch = true
   #mustAnnounce = false
   #fetchAfterMs = 0
+  /** The join secrets before the last rotateSecrets(), whose plan may run again. */
+  #replaced: JoinSecrets | null = null
 
   constructor(parts: TrustParts) {
     this.#parts = parts
@@ -92,12 +96,24 @@ export class KeyRotation {
     if (isDue && this.#rotationWaitMs() === 0) this.rotate()
   }
 
-  /** The other managers fetch them. @throws ConfigError the disk refuses, and nothing has changed */
-  changeSecrets(secrets: JoinSecrets): void {
+  /**
+   * Stores new join secrets for these roles, and returns the row that puts them in force; the other managers then fetch
+   * them. A manager that lacks the secrets in force replaces both, since it could otherwise bring back a rotated token.
+   * @throws ConfigError the disk refuses, and nothing has changed
+   */
+  rotateSecrets(roles: readonly Role[]): Write {
+    const known = [this.#identity.secrets!, this.#replaced].find(one => one !== null && areInForce(this.#node.tables, one))
+    const secrets = known == null ? makeJoinSecrets() : roles.reduce((next, role) => rotateSecret(next, role), known)
     this.#parts.identity.saveNewSecrets(secrets)
     this.#parts.identity.update({ secrets })
-    const value = encodeRow({ digest: digestOfSecrets(secrets) })
-    this.#node.write([{ table: TABLE_CLUSTER, key: KEY_SECRETS, value }])
+    this.#replaced = known ?? null
+    return { table: TABLE_CLUSTER, key: KEY_SECRETS, value: encodeRow({ digest: digestOfSecrets(secrets) }) }
+  }
+
+  /** The row of the last rotateSecrets() will never be written. */
+  undoRotation(): void {
+    const secrets = this.#replaced
+    if (secrets !== null && areInForce(this.#node.tables, secrets)) this.#parts.identity.update({ secrets })
   }
 
   /** After a replacement, switches to the new keys and later forgets the old ones. */

@@ -94,7 +94,7 @@ test('a manager that is leaving refuses changes, which it could no longer publis
   const clock = new FakeClock(NOW_MS)
   const life = lifeOf(t, clock)
   const left = life.node.leave(0, async () => {
-    for (const change of [() => life.checkManager('update nodes'), () => life.trust.rotateToken('worker')]) {
+    for (const change of [() => life.checkManager('update nodes'), () => life.trust.keys.rotate()]) {
       t.throws(change, { instanceOf: ConflictError, message: /^this node is leaving the cluster/ })
     }
   })

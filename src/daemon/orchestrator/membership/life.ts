@@ -2,8 +2,9 @@
 // networks, addresses and table images here, and what this node has becomes rows there.
 import { cpus, totalmem } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { messageOf, NotManagerError } from '../../../base/errors.ts'
+import { messageOf, NoMajorityError, NotManagerError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
+import type { Agreement } from '../../../cluster/agreement/agreement.ts'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
@@ -31,6 +32,7 @@ import { StoreKeeper } from '../../store/store-keeper.ts'
 import { familyFault } from './families.ts'
 import { Followers, where } from './followers.ts'
 import type { ClusterHost } from './host.ts'
+import { ManagerWrites } from './manager-writes.ts'
 import { ClusterNode, type Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
@@ -38,6 +40,7 @@ import { isForManagers } from './row-verification.ts'
 import { settingsView, updateSettings } from './settings.ts'
 import { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
+import { VoteStore } from '../../store/votes.ts'
 
 type RowAddresses = Pick<NodeRow, 'address' | 'localAddress' | 'meshAddress' | 'localMeshAddress'>
 
@@ -60,6 +63,7 @@ export class ClusterLife implements ClusterLink {
   readonly #store: Store
   readonly #keeper: StoreKeeper
   readonly #followers: Followers
+  readonly #writes: ManagerWrites
   /** Changes that the packet path does not have yet. */
   readonly #pending: Change[] = []
   /** The addresses in this node's row. */
@@ -103,6 +107,9 @@ export class ClusterLife implements ClusterLink {
       onRemoved, onDrain: (from, octets) => host.onDrain(this, from, octets),
       onEvent: (what, name, detail) => host.notify({ what, name, detail }),
     })
+    const votes = new VoteStore(config.paths.state, this.#store.votes,
+      stored => this.#keeper.saveVotes(stored, () => this.node.step({ type: 'flush' })))
+    this.#writes = new ManagerWrites(host, this, votes, handlers)
     this.health = new PeerHealth(host, this, identity.certificate.nodeName)
     const { state } = host
     this.#followers = new Followers(this, [
@@ -237,6 +244,7 @@ export class ClusterLife implements ClusterLink {
     this.#writeOwnNode()
     this.trust.begin()
     this.health.start()
+    this.#writes.start()
     this.#followers.start()
   }
 
@@ -266,18 +274,42 @@ export class ClusterLife implements ClusterLink {
   /** @throws ConflictError if this node was demoted after the caller checked: no other node would accept the rows */
   write(writes: readonly Write[]): void {
     if (!this.isManager && writes.some(({ table }) => isForManagers(table))) this.checkManager('change the cluster')
-    this.node.write([...writes])
+    this.#writes.write(writes)
   }
 
-  async flush(): Promise<void> {}
-
-  async change<T = void>(plan: Plan<T>): Promise<T> {
-    const { result, writes } = plan()
-    this.write(writes)
-    return result?.() as T
+  get agreement(): Agreement {
+    return this.#writes.agreement
   }
 
-  async replicateContents(): Promise<void> {}
+  flush(): Promise<void> {
+    return this.#writes.flush()
+  }
+
+  change<T = void>(plan: Plan<T>): Promise<T> {
+    return this.agreement.change(plan)
+  }
+
+  /** A change() whose plan may rotate the join secrets. The majority then has those too. */
+  async changeKeys<T = void>(plan: Plan<T>): Promise<T> {
+    const { keys } = this.trust
+    let hasRotated = false
+    const result = await this.change(() => {
+      const before = this.identity.secrets
+      const planned = plan()
+      hasRotated ||= this.identity.secrets !== before
+      return planned
+    }).catch((error: unknown) => {
+      if (hasRotated && error instanceof NoMajorityError && error.facts['outcome'] === 'unknown') keys.follow()
+      else if (hasRotated) keys.undoRotation()
+      throw error
+    })
+    if (hasRotated && this.isManager) await this.agreement.replicate('keys')
+    return result
+  }
+
+  replicateContents(): Promise<void> {
+    return this.agreement.replicate('contents')
+  }
 
   publishRole(isCopying: boolean): void {
     this.#writeOwnNode(isCopying)
@@ -327,6 +359,7 @@ export class ClusterLife implements ClusterLink {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#followers.stop()
+    this.#writes.close()
     this.trust.close()
     this.sealing.close()
     this.health.close()

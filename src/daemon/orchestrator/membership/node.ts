@@ -219,6 +219,11 @@ export class ClusterNode {
     if (writes.length > 0) this.#step({ type: 'write', writes })
   }
 
+  /** For the events of the agreement. */
+  step(event: TablesEvent): void {
+    this.#step(event)
+  }
+
   /** To a member; with `isReliable` in a stream, else it may be lost. */
   send(to: string, octets: Uint8Array, isReliable = false): void {
     this.#driver.handle({ type: 'send', to, octets, reliable: isReliable })

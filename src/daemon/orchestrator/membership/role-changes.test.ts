@@ -80,6 +80,7 @@ class SimulatedNode {
     const cluster = {
       records: this.records, isCaughtUp: true, address: { host: '192.168.56.12', port: 7946 }, checkDisk: () => {},
       node: { tables, write: (writes: Write[]) => this.write(writes) },
+      write: (writes: Write[]) => this.write(writes),
       publishRole: (isCopying: boolean) => this.#publish(isCopying),
       rpc: { anyManager: (use: (line: Line) => Promise<unknown>) => this.#ask(use) },
     }
@@ -87,7 +88,8 @@ class SimulatedNode {
       await sleep(clock, this.#world.below(300))
       this.hasSecret ||= this.identity.authorityKey !== null && nodes.find(({ id }) => id === from)!.hasSecret
     }
-    const keys = { follow: () => {}, fetchFrom: async () => {}, changeSecrets: () => {} } as unknown as KeyRotation
+    const keys = { follow: () => {}, fetchFrom: async () => {},
+      rotateSecrets: () => ({ table: 'cluster', key: 'secrets', value: null }) } as unknown as KeyRotation
     this.roles = new RoleChanges({ cluster, identity, closing: this.#closing.signal, host: { clock, log, copyContents } } as
       unknown as TrustParts, keys, () => {})
     this.handlers = new RpcHandlers()

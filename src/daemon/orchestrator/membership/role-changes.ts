@@ -11,7 +11,6 @@ import type { Member, Role } from '../../../cluster/identity/member.ts'
 import {
   isSteppingDown, isUnconfirmed, mayGrant, mustRemain, pendingRole, type RoleState,
 } from '../../../cluster/identity/roles.ts'
-import { rotateSecret } from '../../../cluster/identity/token.ts'
 import type { Request } from '../../../cluster/rpc/calls.ts'
 import { refuse, type Refused } from '../../../cluster/rpc/protocol.ts'
 import { CONTENT_KINDS } from '../../../cluster/secrets/limits.ts'
@@ -81,8 +80,8 @@ export class RoleChanges {
 
   /** The decisions about nodes that have left or were removed. */
   sweep(): void {
-    const { cluster: { node, records }, revocations } = this.#parts
-    node.write([...records.roles.keys()].filter(id => revocations.has(id)).map(id => roleWrite(id, null)))
+    const { cluster, revocations } = this.#parts
+    cluster.write([...cluster.records.roles.keys()].filter(id => revocations.has(id)).map(id => roleWrite(id, null)))
   }
 
   // ---- on the node that changes its role ----
@@ -195,15 +194,14 @@ export class RoleChanges {
     commit: (member, request) => {
       const refusal = this.#refusal(member, request)
       if (refusal !== null || !this.#needsConfirmation(member)) return refusal
-      const { cluster, host: { clock }, identity } = this.#parts
+      const { cluster, host: { clock } } = this.#parts
       cluster.checkDisk()
       // A node that demoted itself could not replace the token without learning the new one.
-      if (cluster.records.roles.get(member.nodeId)?.writer === member.nodeId) {
-        this.#keys.changeSecrets(rotateSecret(identity.current.secrets!, 'manager'))
-      }
+      const isOwn = cluster.records.roles.get(member.nodeId)?.writer === member.nodeId
+      const token = isOwn ? [this.#keys.rotateSecrets(['manager'])] : []
       const wallMs = clock.wallMs()
       const retiredAt = Math.min(Math.max(wallMs, request.handover?.signedUntil ?? 0), wallMs + BACKDATE_MS)
-      cluster.node.write([roleWrite(member.nodeId, { role: 'worker', retiredAt })])
+      cluster.write([...token, roleWrite(member.nodeId, { role: 'worker', retiredAt })])
       return null
     },
   }

@@ -1,8 +1,9 @@
 // The RPC server of one membership, with the rules for admitting a node.
 import type { Socket } from 'node:net'
+import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
-import { DOWNGRADE_LEVEL } from '../../../cluster/features/level.ts'
+import { DOWNGRADE_LEVEL, FEATURES } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { type Candidate, JoinAuthority, type Objection, type RoleGrant } from '../../../cluster/identity/join-authority.ts'
 import { levelOfJoinVersion } from '../../../cluster/legacy/capabilities.ts'
@@ -10,7 +11,7 @@ import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { refuse } from '../../../cluster/rpc/protocol.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
-import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
+import { KEY_SETTINGS, KEY_VOTERS } from '../../store/records/cluster-rows.ts'
 import { levelInUse } from '../../store/records/facts.ts'
 import { familiesOf, familyFault, type NodeAddresses } from './families.ts'
 import type { KeyRotation } from './key-rotation.ts'
@@ -55,6 +56,8 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
       return refuse('not-admitted', familyFault(newcomer, members())!)
     },
     objection: async candidate => {
+      const noMajority = candidate.isRenewal ? null : await cluster.change(() => ({ writes: [] })).then(() => null, messageOf)
+      if (noMajority !== null) return { reason: 'not-admitted', retryAfterMs: null, text: noMajority }
       if (!candidate.isRenewal) await keys.untilSwitched()
       const { address, address6, isRenewal, nodeName: name } = candidate
       const text = isRenewal ? null
@@ -123,5 +126,6 @@ function levelToJoin(cluster: TrustParts['cluster']): number {
   const usesLevel3 = node.tables.hasLargeRows || cluster.steppingDown(true).length > 0 || records.policies.size > 0
     || records.settings.get(KEY_SETTINGS)?.pool !== undefined
     || [...records.networks.values()].some(({ defaultDeny, subnet6 }) => defaultDeny === true || subnet6 !== undefined)
-  return Math.max(levelInUse(records), usesLevel3 ? 3 : 1)
+  const hasVoters = (records.voters.get(KEY_VOTERS)?.voters.length ?? 0) > 0
+  return Math.max(levelInUse(records), hasVoters ? FEATURES.majority : usesLevel3 ? 3 : 1)
 }

@@ -40,11 +40,11 @@ export function writeFirstSettings(life: ClusterLink, { labels = {}, onPartition
 }
 
 /** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
-export async function updateSettings(life: ClusterLink & { trust: ClusterTrust }, change: SettingsChange, wallMs: number,
-): Promise<void> {
+export async function updateSettings(life: ClusterLink & { trust: ClusterTrust; changeKeys: ClusterLink['change'] },
+  change: SettingsChange, wallMs: number): Promise<void> {
   life.checkManager('update the cluster')
   checkLabels(change.labels)
-  await life.change(() => {
+  await life.changeKeys(() => {
     life.checkDisk()
     const { labels, version } = settingsView(life)
     if (change.version !== undefined && change.version !== version) {
@@ -52,10 +52,20 @@ export async function updateSettings(life: ClusterLink & { trust: ClusterTrust }
         + 'inspect it again and retry', { version })
     }
     const { onPartition } = change
-    if (onPartition === 'majority') requireFeature(life.records, 'majority', '--on-partition majority')
-    return { writes: [settingsWrite(life, { labels: change.labels ?? labels, ...onPartition && { onPartition } }, wallMs)] }
+    if (onPartition === 'majority') checkCanSwitch(life)
+    return { writes: [settingsWrite(life, { labels: change.labels ?? labels, ...onPartition && { onPartition } }, wallMs),
+      ...change.rotateTokens.length > 0 ? [life.trust.keys.rotateSecrets(change.rotateTokens)] : []] }
   })
-  for (const role of change.rotateTokens) life.trust.rotateToken(role)
+}
+
+/** A manager that misses the switch would go on writing alone. @throws ConflictError */
+function checkCanSwitch({ records }: ClusterLink): void {
+  requireFeature(records, 'majority', '--on-partition majority')
+  if (records.settings.get(KEY_SETTINGS)?.onPartition === 'majority') return
+  const down = [...records.nodes.values()].filter(({ hidden, role }) => hidden && role === 'manager').map(({ name }) => name)
+  if (down.length === 0) return
+  throw new ConflictError(`--on-partition majority needs all managers, and these are down: ${down.sort().join(', ')}; `
+    + 'start them, or remove them with `tapmesh node rm`')
 }
 
 /** The next version of the settings, with these fields changed. */

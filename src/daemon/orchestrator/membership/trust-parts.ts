@@ -3,6 +3,8 @@ import type { Family } from '../../../base/ip.ts'
 import type { ReachCaller } from '../../../cluster/identity/reach.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import type { Plan } from '../../../cluster/tables/plan.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'
@@ -36,6 +38,9 @@ export interface ClusterAccess {
   steppingDown(all?: boolean): { id: string; address: MeshAddress }[]
   /** Where a node with a main address of this family reaches this node and the others that are here. */
   places(family: Family): MeshAddress[]
+  /** See ClusterLink. `node.write()` bypasses the majority. */
+  write(writes: readonly Write[]): void
+  change<T = void>(plan: Plan<T>): Promise<T>
   /** @throws ConflictError on a worker */
   checkManager(what: string): void
   /** @throws StorageError when rows that are written now would not outlive a restart */

@@ -5,8 +5,8 @@ import { LogOnce } from '../../../base/log-once.ts'
 import { renewalDueMs } from '../../../cluster/identity/certificates.ts'
 import { type Identity, joinToken } from '../../../cluster/identity/identity.ts'
 import { isRotator } from '../../../cluster/identity/keyring.ts'
+import { ROLES } from '../../../cluster/identity/member.ts'
 import { makeTrust, signerOf, type Trust } from '../../../cluster/identity/signature.ts'
-import { rotateSecret } from '../../../cluster/identity/token.ts'
 import { shellWordOf } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
@@ -118,23 +118,18 @@ export class ClusterTrust {
     return { role, token, command: `tapmesh join --token ${token} ${place}` }
   }
 
-  rotateToken(role: NodeRole): TokenView {
-    this.#cluster.checkManager('rotate join tokens')
-    this.keys.changeSecrets(rotateSecret(this.identity.secrets!, role))
-    return this.token(role)
+  /**
+   * The rows by which nothing that a node signs from now on counts. Call expel() once they are written.
+   * @throws ConfigError the disk refuses
+   */
+  revocation(node: Gone): Write[] {
+    return [this.revocations.write(node, this.#host.clock.wallMs(), null),
+      ...node.role === 'manager' ? [this.keys.rotateSecrets(ROLES)] : []]
   }
 
-  /**
-   * Nothing that a node says counts any more, and it cannot read what the others say.
-   * @param epoch its latest boot that is known
-   */
-  revoke(node: Gone, epoch = 0): void {
-    const wallMs = this.#host.clock.wallMs()
-    this.#cluster.node.write([this.revocations.write(node, wallMs, null)])
-    this.#cluster.node.remove(node.id, Math.max(epoch, Math.floor(wallMs / 1000)), node.name)
-    if (node.role === 'manager') {
-      this.keys.changeSecrets(rotateSecret(rotateSecret(this.identity.secrets!, 'worker'), 'manager'))
-    }
+  /** Deletes the rows of a revoked node, and replaces the keys that it has. @param epoch its latest known boot */
+  expel(node: Gone, epoch = 0): void {
+    this.#cluster.node.remove(node.id, Math.max(epoch, Math.floor(this.#host.clock.wallMs() / 1000)), node.name)
     if (!this.identity.cluster.insecure) this.keys.replace()
   }
 
@@ -213,8 +208,7 @@ export class ClusterTrust {
     if (!this.#cluster.isManager || !this.#hasCaughtUp) return
     if (!isLate && !isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) return
     try {
-      const { node } = this.#cluster
-      node.write([...node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))
+      this.#cluster.write([...this.#cluster.node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))
     } catch (error) {
       this.#host.log.debug({ err: error }, 'failed to record departed nodes; will retry')
     }
@@ -240,7 +234,7 @@ export class ClusterTrust {
     this.#sweepAfterMs = nowMs + SWEEP_EVERY_MS
     this.roles.sweep()
     const { cut } = this.revocations
-    this.#cluster.node.write(this.revocations.writeEnds(wallMs))
+    this.#cluster.write(this.revocations.writeEnds(wallMs))
     if (this.revocations.cut === cut) return
     this.#host.log.warn({ nodes: this.revocations.cut - cut },
       'revocation list is full, so certificates of some departed nodes are valid again; rotate the keys')

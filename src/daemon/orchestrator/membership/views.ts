@@ -28,6 +28,8 @@ export const clusterShape = z.strictObject({
   addressPool: z.strictObject({ ranges: z.array(z.string()), subnetSize: count }).optional()
     .describe('Ranges and prefix length for the subnets of new networks; absent for the default'),
   onPartition: z.enum(ON_PARTITION).describe('"majority": only a majority accepts changes and replaces tasks'),
+  voters: z.array(z.string()).optional()
+    .describe('Names of the managers of which a majority must store each change; absent if one manager is enough'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),
@@ -189,6 +191,7 @@ export type InitSpec = AddressSpec & {
   addressPool?: string[] | undefined
   subnetSize?: number | undefined
   onPartition?: OnPartition | undefined
+  forceNewCluster?: boolean | undefined
 }
 export type SettingsView = Readonly<{
   id: string; name: string; version: number; createdAt: string; updatedAt: string

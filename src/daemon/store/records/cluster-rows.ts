@@ -22,6 +22,9 @@ export const settingsRow = z.object({
 })
 export type SettingsRow = z.output<typeof settingsRow>
 
+/** See cluster/agreement/. */
+export const KEY_VOTERS = 'voters'
+
 /** See cluster/identity/roles.ts. */
 export const ROLE_PREFIX = 'role/'
 export const roleKey = (nodeId: string): string => ROLE_PREFIX + nodeId

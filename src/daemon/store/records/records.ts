@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Family } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { type VotersRow, votersRow } from '../../../cluster/agreement/messages.ts'
 import { levelOf } from '../../../cluster/features/level.ts'
 import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../cluster/identity/roles.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
@@ -22,7 +23,7 @@ import { serviceRow } from '../../../cluster/services/service-codec.ts'
 import { TABLE_VOLUME, volumeFactOf, type VolumeRow, volumeRow } from '../../../cluster/services/volume-rows.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
 import { type DataAddresses, dataAddressesOf } from './addresses.ts'
-import { KEY_SETTINGS, ROLE_PREFIX, type SettingsRow, settingsRow } from './cluster-rows.ts'
+import { KEY_SETTINGS, KEY_VOTERS, ROLE_PREFIX, type SettingsRow, settingsRow } from './cluster-rows.ts'
 import {
   decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
   ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
@@ -83,6 +84,8 @@ export class ClusterRecords {
   readonly removed = new WatchedMap<Known<RemovedRow>>()
   /** Has only KEY_SETTINGS. */
   readonly settings = new WatchedMap<Known<SettingsRow>>()
+  /** Has only KEY_VOTERS. */
+  readonly voters = new WatchedMap<Known<VotersRow>>()
   /** By node id. */
   readonly nodeSpecs = new WatchedMap<Known<NodeSpecRow>>()
   /** By leaseKey(). */
@@ -155,6 +158,7 @@ export class ClusterRecords {
       case TABLE_CLUSTER:
         if (row.key.startsWith(ROLE_PREFIX)) return this.#put(this.roles, row.key.slice(ROLE_PREFIX.length), row, roleRow)
         if (row.key.startsWith(removedKey(''))) return this.#put(this.removed, row.key, row, removedRow)
+        if (row.key === KEY_VOTERS) return this.#put(this.voters, row.key, row, votersRow)
         if (row.key === KEY_SETTINGS) return this.#put(this.settings, row.key, row, settingsRow)
         return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
       default: {

@@ -1,0 +1,152 @@
+// Majority writes, between real daemons on the fake kernel.
+import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
+import test from 'ava'
+import { until } from '../../base/until.test-kit.ts'
+import { startNode, startTestDaemon } from './daemon.test-kit.ts'
+
+const SECRET = { name: 'key', data: Buffer.from('correct horse').toString('base64') }
+const service = name => ({ name, replicas: 0, command: ['sleep', '1'] })
+const votersOf = async ({ client }) => (await client.cluster()).voters?.join(' ')
+const namesOf = async ({ client }) => (await client.services()).map(({ name }) => name).sort().join(' ')
+
+async function join(t, to, name, role = 'manager') {
+  const node = await startNode(t, name)
+  const { notices } = await node.client.joinCluster({ token: (await to.client.joinToken(role)).token,
+    seeds: [to.address] })
+  return { ...node, notices }
+}
+
+async function threeManagers(t, init = {}) {
+  const first = await startTestDaemon(t)
+  await first.client.initCluster(init)
+  const nodes = [first, await join(t, first, 'node2'), await join(t, first, 'node3')]
+  for (const node of nodes) await until(async () => (await node.client.nodes()).length === 3, 'all node rows')
+  if (init.onPartition === undefined) { for (const node of nodes) await votes(node, 'node1 node2 node3') }
+  return nodes
+}
+
+function votes(node, names) {
+  return until(async () => await votersOf(node) === names, `the voters ${names}`)
+}
+
+test('a change on one manager is the base of the next on another, and one of two conflicting changes fails', async t => {
+  const nodes = await threeManagers(t)
+  t.regex(nodes[1].notices.join(), /three nodes, all managers, are recommended/)
+  await nodes[0].client.createService(service('web'))
+  for (let n = 0; n < 9; n += 1) await nodes[(n + 1) % 3].client.updateService('web', { labelsAdd: { [`l${n}`]: '' } })
+  const { service: web } = await nodes[1].client.updateService('web', { labelsAdd: { last: '' } })
+  t.is(Object.keys(web.spec.labels).length, 10)
+  const networks = await Promise.allSettled(nodes.map(({ client }) => client.createNetwork({ name: 'net' })))
+  t.deepEqual(networks.map(({ reason }) => reason?.code ?? 'ok').sort(), ['TM_CONFLICT', 'TM_CONFLICT', 'ok'])
+  await nodes[2].client.createService({ ...service('large'), env: [`A=${'x'.repeat(3000)}`, `B=${'x'.repeat(3000)}`] })
+  await nodes[0].client.removeService('large')
+})
+
+test('without a majority, every kind of change is refused and reads work, until a new cluster is forced', async t => {
+  const [first, second, third] = await threeManagers(t)
+  const { client } = first
+  await t.throwsAsync(client.initCluster({ forceNewCluster: true }), {
+    message: /a majority of the managers is reachable/,
+  })
+  await third.stop()
+  await second.client.createService(service('web'))
+  await second.client.createSecret(SECRET)
+  await second.stop()
+  t.is(readdirSync(`${first.folder}/state/secrets`).length, 1, 'the majority has the value of an acknowledged secret')
+  const { token } = await client.joinToken('worker')
+  const changes = [
+    () => client.createService(service('db')),
+    () => client.updateService('web', { replicas: 1 }),
+    () => client.removeService('web'),
+    () => client.createNetwork({ name: 'net' }),
+    () => client.removeSecret('key'),
+    () => client.createPolicy({ name: 'p', targets: [{ service: 'web' }], ingress: [] }),
+    () => client.updateNode('node2', { role: 'worker' }),
+    () => client.removeNode('node2'),
+    () => client.rotateJoinToken('worker'),
+    () => client.rotateKeys(),
+    () => client.updateCluster({ onPartition: 'continue' }),
+  ]
+  const [diagnosis] = await Promise.all([
+    client.doctor(),
+    t.throwsAsync(join(t, first, 'node4', 'worker'), { message: /it needs 2 of 3 managers/ }),
+    ...changes.map(async change => {
+      const { facts } = await t.throwsAsync(change, {
+        code: 'TM_NO_MAJORITY',
+        message: /^the change was not made: it needs 2 of 3 .*node2 \(.*node3 \(.*--force-new-cluster/,
+      })
+      t.is(facts.outcome, 'unchanged')
+    }),
+  ])
+  t.is((await client.joinToken('worker')).token, token)
+  t.is(await namesOf(first), 'web')
+  t.regex(diagnosis.checks.find(({ name }) => name === 'majority').findings[0].text, /cannot change the cluster/)
+
+  await t.throwsAsync(client.initCluster({ forceNewCluster: true, name: 'other' }), { code: 'TM_USAGE' })
+  const { notices } = await client.initCluster({ forceNewCluster: true, advertise: first.address })
+  t.is(notices[0], 'demoted 2 managers: node2, node3')
+  await client.createService({ ...service('db'), secrets: [{ name: 'key' }] })
+  await Promise.all([second.restart(), third.restart()])
+  for (const old of [second, third]) {
+    await t.throwsAsync(old.client.removeService('web'), {
+      message: /only managers|no longer regards this node as a manager/,
+    })
+    await until(async () => await namesOf(old) === 'db web', 'the services on an old manager')
+    await until(() => !existsSync(`${old.folder}/state/identity/ca.key`), 'an old manager to erase the CA key')
+  }
+  for (const name of ['node2', 'node3']) await client.updateNode(name, { role: 'manager' })
+  await votes(first, 'node1 node2 node3')
+  await third.client.removeService('web')
+})
+
+test('a manager with a restored cluster.db does not vote until a majority of the others has admitted it', async t => {
+  const [first, second, third] = await threeManagers(t)
+  const [state, backup] = [`${second.folder}/state`, `${second.folder}/backup.db`]
+  await second.restart(() => cpSync(`${state}/cluster.db`, backup))
+  await third.stop()
+  await first.client.createService(service('web'))
+  await first.stop()
+  await second.restart(() => cpSync(backup, `${state}/cluster.db`))
+  await third.restart()
+  // These two would form a majority that has never heard of the service.
+  await t.throwsAsync(third.client.createService(service('web')), {
+    code: 'TM_NO_MAJORITY',
+    message: /node2 \(its state was lost or restored\)/,
+  })
+  await first.restart()
+  await until(() => second.client.updateService('web', { replicas: 0 }).then(() => true, () => false), 'a majority')
+  await first.restart(() => rmSync(`${first.folder}/state/cluster.db`))
+  await until(() => first.client.createService(service('db')).then(() => true, () => false),
+    'the manager without tables')
+  t.is(await namesOf(first), 'db web')
+})
+
+test('an upgraded cluster switches, and the voters follow demotions, departures and the feature level', async t => {
+  const [first, second, third] = await threeManagers(t, { onPartition: 'continue' })
+  t.is(await votersOf(first), undefined)
+  t.regex((await first.client.doctor()).notes.join(), /cluster update --on-partition majority/)
+  t.deepEqual((await second.client.updateCluster({ onPartition: 'majority' })).voters, ['node1', 'node2', 'node3'])
+  await first.client.setFeatureLevel({ max: 3 })
+  await votes(third, undefined)
+  await third.client.setFeatureLevel({ max: null })
+  await votes(first, 'node1 node2 node3')
+  const fourth = await join(t, first, 'node4')
+  t.is(await votersOf(fourth), 'node1 node2 node3 node4')
+  await first.client.updateNode('self', { role: 'worker' })
+  await votes(second, 'node2 node3 node4')
+  await fourth.client.leaveCluster()
+  await votes(second, undefined)
+  await third.stop()
+  await second.client.createService(service('web'))
+  t.regex((await second.client.doctor()).notes.join(), /three managers are recommended/)
+})
+
+test('a rotated join token is on a majority when the command returns', async t => {
+  const [first, second, third] = await threeManagers(t)
+  await third.stop()
+  const manager = await second.client.joinToken('manager')
+  const { token } = await first.client.rotateJoinToken('worker')
+  await first.stop()
+  t.is((await second.client.joinToken('worker')).token, token)
+  t.is((await second.client.joinToken('manager')).token, manager.token)
+})

@@ -1,0 +1,49 @@
+// Whether the cluster accepts changes, and whether a partition could lose one.
+import { NoMajorityError } from '../../../../base/errors.ts'
+import { settlesWithin } from '../../../../base/promises.ts'
+import { VOTERS_MIN } from '../../../../cluster/agreement/messages.ts'
+import { FEATURES, supports } from '../../../../cluster/features/level.ts'
+import { electorateOf } from '../../../orchestrator/membership/electorate.ts'
+import { KEY_SETTINGS, KEY_VOTERS } from '../../../store/records/cluster-rows.ts'
+import type { ClusterLink } from '../../../store/records/link.ts'
+import { type Check, CHECK_MS_MAX, described, type DoctorParts, findingsOf, IN_NO_CLUSTER,
+  type Problem } from '../check.ts'
+
+const NAME = 'majority'
+const PROBE_MS = CHECK_MS_MAX - 1000
+
+export const majority: Check = {
+  ...described(NAME),
+  run: async parts => {
+    const { link } = parts.state
+    if (link === null) return IN_NO_CLUSTER
+    return findingsOf(NAME, parts, [...await refusal(link, parts), ...notVoting(link)])
+  },
+}
+
+/** An empty change needs the same majority as any other. */
+async function refusal(link: ClusterLink, { clock }: DoctorParts): Promise<Problem[]> {
+  let reason: string | null = 'the other managers do not reply; check TCP on the gossip port between the managers'
+  const probe = link.change(() => ({ writes: [] })).then(() => null, (error: unknown) => {
+    return error instanceof NoMajorityError ? error.message.replace(/^.*?: /, '') : null
+  }).then(found => reason = found)
+  await settlesWithin(probe, PROBE_MS, clock)
+  if (reason === null) return []
+  const at = reason.search(/; (?=start|run|try|check)/)
+  return [{ text: `this manager cannot change the cluster: ${reason.slice(0, at)}`, mend: reason.slice(at + 2) }]
+}
+
+function notVoting({ records }: ClusterLink): Problem[] {
+  const { maxLevel = Infinity, onPartition } = records.settings.get(KEY_SETTINGS) ?? {}
+  const managers = electorateOf(records, []).managers.map(id => records.nodes.get(id)!)
+  const hasVoters = (records.voters.get(KEY_VOTERS)?.voters.length ?? 0) > 0
+  if (onPartition !== 'majority' || maxLevel < FEATURES.majority || hasVoters || managers.length < VOTERS_MIN) return []
+  const old = managers.filter(node => !supports(node, 'majority')).map(({ name }) => name)
+  return [{
+    severity: 'warning',
+    text: 'the managers do not vote on changes yet, so a partition can lose one',
+    mend: old.length > 0
+      ? `upgrade tapmesh on ${old.sort().join(', ')}`
+      : 'they begin when all of them reach each other; start or remove the managers that are down',
+  }]
+}

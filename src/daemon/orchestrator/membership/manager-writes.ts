@@ -1,0 +1,130 @@
+// Connects the agreement of the managers to this node's tables, disk and connections.
+import { randomInt } from 'node:crypto'
+import type { Cancel } from '../../../base/clock.ts'
+import { messageOf } from '../../../base/errors.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import { Agreement } from '../../../cluster/agreement/agreement.ts'
+import { BackgroundWrites } from '../../../cluster/agreement/background.ts'
+import { AgreedRows } from '../../../cluster/agreement/rows.ts'
+import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import type { VoteStore } from '../../store/votes.ts'
+import { AgreementCalls } from './agreement-calls.ts'
+import { AGREED_TABLES, electorateOf, needsMajority } from './electorate.ts'
+import type { ClusterHost } from './host.ts'
+import type { ClusterNode } from './node.ts'
+import type { ClusterTrust } from './trust.ts'
+
+const MAINTAIN_MS = 1000
+
+type Membership =
+  & Pick<ClusterLink, 'checkManager' | 'isManager' | 'nodeId' | 'records' | 'rpc'>
+  & Readonly<{ node: ClusterNode; trust: ClusterTrust }>
+
+export class ManagerWrites {
+  readonly agreement: Agreement
+  readonly #host: ClusterHost
+  readonly #cluster: Membership
+  readonly #store: VoteStore
+  readonly #background: BackgroundWrites
+  readonly #closing = new AbortController()
+  readonly #once = new LogOnce()
+  readonly #soon: Throttle
+  #cancel: Cancel | undefined
+
+  constructor(host: ClusterHost, cluster: Membership, store: VoteStore, handlers: RpcHandlers) {
+    const { clock, log } = host
+    const { node, nodeId, records, rpc } = cluster
+    const closing = this.#closing.signal
+    this.#host = host
+    this.#cluster = cluster
+    this.#store = store
+    this.#soon = new Throttle(clock, () => void this.#maintain())
+    const calls = new AgreementCalls({ nodeId, rpc, closing,
+      handle: (from, request) => this.agreement.handle(from, request) })
+    handlers.register('agreement', calls.serve)
+    const rows = new AgreedRows({
+      tables: node.tables,
+      step: event => node.step(event),
+      nowMs: () => clock.nowMs(),
+      names: AGREED_TABLES,
+    })
+    this.agreement = new Agreement({
+      node: nodeId,
+      clock,
+      random: () => randomInt(2 ** 32),
+      rows,
+      votes: store.votes,
+      wasVoter: store.wasVoter,
+      save: votes => store.save(votes),
+      call: calls.call,
+      copy: async (from, what) => {
+        if (from !== nodeId) await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from))
+      },
+      write: writes => node.write(writes),
+      isManager: () => cluster.isManager && !node.tables.hasLeft,
+      checkManager: () => cluster.checkManager('change the cluster'),
+      electorate: writes => electorateOf(records, writes),
+      votersRow: () => {
+        const row = records.voters.get(KEY_VOTERS)
+        return row === undefined ? null : { position: row.position, voters: row.voters }
+      },
+      votersWrite: row => ({ table: TABLE_CLUSTER, key: KEY_VOTERS, value: encodeRow(row) }),
+      isDown: id => id !== nodeId && (records.nodes.get(id)?.hidden ?? true),
+      nameOf: id => records.nodes.get(id)?.name ?? id,
+      hasStaleRows: () => node.tables.hasStaleRows,
+    })
+    this.#background = new BackgroundWrites({
+      agreement: this.agreement,
+      rows,
+      clock,
+      closing,
+      onError: err => log.warn({ err }, 'failed to write cluster state'),
+    })
+  }
+
+  start(): void {
+    const { nodes, roles, settings } = this.#cluster.records
+    this.#cancel = this.#host.clock.every(MAINTAIN_MS, () => void this.#maintain())
+    for (const table of [nodes, roles, settings]) table.watch(() => this.#soon.callIn(0))
+  }
+
+  /** See ClusterLink.write(). */
+  write(writes: readonly Write[]): void {
+    const { node } = this.#cluster
+    if (!writes.some(needsMajority) || !this.agreement.isRequired) return node.write(writes)
+    node.write(writes.filter(write => !needsMajority(write)))
+    this.#background.add(writes.filter(needsMajority))
+  }
+
+  flush(): Promise<void> {
+    return this.#background.flush()
+  }
+
+  /** Call it before the tables close. */
+  close(): void {
+    this.#cancel?.()
+    this.#soon.close()
+    this.#closing.abort()
+    this.agreement.close()
+    try {
+      this.#store.endRun()
+    } catch (err) {
+      this.#host.log.warn({ err }, 'failed to save the votes of this manager')
+    }
+  }
+
+  async #maintain(): Promise<void> {
+    if (!this.#cluster.isManager || this.#cluster.node.tables.hasLeft) return
+    try {
+      await this.agreement.maintain()
+    } catch (err) {
+      if (this.#closing.signal.aborted || !this.#once.isNew('voters', messageOf(err))) return
+      this.#host.log.warn({ reason: messageOf(err) }, 'failed to agree with the other managers; retrying')
+    }
+  }
+}

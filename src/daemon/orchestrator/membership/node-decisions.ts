@@ -1,0 +1,103 @@
+// What managers decide about nodes: availability, labels, role and removal. These rows are separate from those that each
+// node writes about itself.
+import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import { plural } from '../../../base/text.ts'
+import { OBJECT_ID } from '../../../cluster/identity/member.ts'
+import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import type { Planned } from '../../../cluster/tables/plan.ts'
+import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
+import { encodeRow } from '../../store/records/shapes.ts'
+import type { ClusterLife } from './life.ts'
+import type { Gone } from './revocations.ts'
+import { checkRoleChange, roleWrite } from './role-decisions.ts'
+import { specVersionOf } from './show.ts'
+import type { NodeChange, NodeView } from './views.ts'
+
+/** @throws ConflictError on a worker, or if the role cannot be changed */
+export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], node: NodeView,
+  change: NodeChange): Readonly<{ isNewRole: boolean; writes: Write[] }> {
+  life.checkManager('update nodes')
+  life.checkDisk()
+  const { availability, labelsAdd = {}, labelsRemove = [], role } = change
+  const before = life.records.nodeSpecs.get(node.id)
+  const version = specVersionOf(before)
+  if (change.specVersion !== undefined && change.specVersion !== version) {
+    throw new ConflictError(`update out of sequence: node ${node.name} is at spec version ${version}, `
+      + `not ${change.specVersion}; inspect the node again and retry`, { node: node.name, version })
+  }
+  const labels = { ...before?.labels, ...labelsAdd }
+  for (const key of labelsRemove) delete labels[key]
+  const spec: NodeSpecRow = { availability: availability ?? before?.availability ?? 'active', labels,
+    version: version + 1 }
+  const writes = [{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) }]
+  if (role === undefined || role === (node.pendingRole ?? node.role)) return { isNewRole: false, writes }
+  checkRoleChange(life.records, nodes, node, role)
+  // If this node demotes itself, the manager that takes over rotates the token.
+  const token = role === 'worker' && !node.self ? [life.trust.keys.rotateSecrets(['manager'])] : []
+  return { isNewRole: true, writes: [...token, ...writes, roleWrite(node.id, { role })] }
+}
+
+/** @throws ConflictError on a worker, or for a node that is up unless `force` is true; NotFoundError */
+export function planNodeRemoval(life: ClusterLife, nodes: readonly NodeView[], which: string,
+  force: boolean): Planned<void> {
+  const { trust } = life
+  life.checkManager('remove nodes')
+  const node = findRemovable(life, nodes, which, force)
+  if (!('status' in node)) return { writes: trust.revocation(node), result: () => trust.expel(node) }
+  if (node.self)
+    throw new ConflictError('a node cannot remove itself; run `tapmesh leave` instead', { node: node.name })
+  if (node.status === 'Ready' && !force) {
+    throw new ConflictError(`node ${node.name} is not down and cannot be removed; `
+      + 'run `tapmesh leave` on that node, or use --force', { node: node.name })
+  }
+  life.checkDisk() // for the new keys, which no other node has yet
+  // During a change of its role, in either direction, a node may hold what a manager holds.
+  const revocation = trust.revocation(node.pendingRole === undefined ? node : { ...node, role: 'manager' })
+  return { writes: [{ table: TABLE_NODE_SPEC, key: node.id, value: null }, ...revocation],
+    result: () => trust.expel(node, node.epoch) }
+}
+
+/**
+ * Demotes all other managers. One that returns keeps its tasks and volumes, and hands over its secrets like any demoted
+ * manager. The result is advice for the user.
+ */
+export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): Planned<string[]> {
+  const { nodeId, records, trust } = life
+  life.checkDisk()
+  const managers = nodes.filter(({ pendingRole, role }) => (pendingRole ?? role) === 'manager').map(({ id }) => id)
+  const voters = records.voters.get(KEY_VOTERS)?.voters.map(({ node }) => node) ?? []
+  const others = [...new Set([...managers, ...voters])].filter(id => id !== nodeId)
+  const names = others.map(id => records.nodes.get(id)?.name ?? id).sort()
+  const down = nodes.filter(({ status }) => status === 'Down').map(({ name }) => name)
+  return {
+    writes: others.length === 0
+      ? []
+      : [trust.keys.rotateSecrets(['manager']), ...others.map(id => roleWrite(id, { role: 'worker' }))],
+    result: () => [
+      ...others.length === 0 ? [] : [`demoted ${plural(others.length, 'manager')}: ${names.join(', ')}`],
+      ...down.length === 0 ? [] : [
+        `these nodes are down: ${
+          down.join(', ')
+        }; remove those that are gone for good with \`tapmesh node rm\`, because `
+        + 'their tasks are replaced only while most nodes are up',
+      ],
+    ],
+  }
+}
+
+/** With `force`, also a node that is no longer listed: a copy of its identity could otherwise come back. */
+function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: string, force: boolean): NodeView | Gone {
+  try {
+    return findNamed('node', nodes, which)
+  } catch (error) {
+    if (!(error instanceof NotFoundError)) throw error
+    const gone = life.trust.revocations.find(which)
+      ?? (OBJECT_ID.test(which) ? { id: which, name: which, role: null } : null)
+    if (gone === null) throw error
+    if (force) return gone
+    throw new NotFoundError(`node "${which}" is no longer in the cluster; `
+      + 'use --force to revoke its certificate and rotate any keys it holds', { which })
+  }
+}
