@@ -150,3 +150,11 @@ test('a rotated join token is on a majority when the command returns', async t =
   t.is((await second.client.joinToken('worker')).token, token)
   t.is((await second.client.joinToken('manager')).token, manager.token)
 })
+
+// The fault affects all daemons of this process.
+test.serial('an injected partition also cuts the connections between managers that are open', async t => {
+  const [, , third] = await threeManagers(t)
+  await third.client.createService(service('web'))
+  await third.client.addFault({ partition: true })
+  await t.throwsAsync(third.client.removeService('web'), { code: 'TM_NO_MAJORITY' })
+})

@@ -11,7 +11,7 @@ import {
 } from '../identity/certificates.ts'
 import type { Identity } from '../identity/identity.ts'
 import { formatMeshAddress, type Target } from '../mesh/address.ts'
-import { placeOf } from '../mesh/cables.ts'
+import { placeOf, whenWhole } from '../mesh/cables.ts'
 import { type Call, type CallName, CALLS, type Request, type Response, responseTypeOf } from './calls.ts'
 import { DialFaults } from './dial-faults.ts'
 import { refusalError, RpcError } from './error.ts'
@@ -118,7 +118,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
   const exporter = socket.exportKeyingMaterial(EXPORTER_OCTETS, EXPORTER_LABEL, Buffer.alloc(0))
   const exchange = async <K extends CallName>(type: K, request: Request<K>): Promise<Response<K> | Refused> => {
     lines.octetsMax = (CALLS[type] as Call).responseOctetsMax ?? ANSWER_OCTETS_MAX
-    socket.write(writeLine({ type, protocol: RPC_PROTOCOL, version, ...request }))
+    whenWhole(target.host, () => socket.write(writeLine({ type, protocol: RPC_PROTOCOL, version, ...request })))
     const line = await lines.next()
     if (line === null) throw faults.silent(name)
     const answer = parseJson(line, ANSWERS[type]!)

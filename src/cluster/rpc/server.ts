@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
 import { formatPem } from '../identity/certificates.ts'
 import type { Identity } from '../identity/identity.ts'
+import { isCut } from '../mesh/cables.ts'
 import { ConnectionLimit } from '../mesh/connection-limit.ts'
 import { type Call, CALLS } from './calls.ts'
 import type { RpcDispatcher } from './dispatcher.ts'
@@ -111,6 +112,7 @@ export class RpcServer {
         return
       }
       this.#connections.settle(place)
+      if (isCut(source)) return void socket.destroy()
       const answer = await this.#dispatcher.answer(line, connection)
       this.counters.answered += 1
       socket.write(writeLine(answer))
