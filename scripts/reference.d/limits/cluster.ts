@@ -1,6 +1,8 @@
 // User-visible limits: cluster.
 import { REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from '../../../src/api/kubernetes/api.ts'
 import { ABSENT_MS } from '../../../src/api/kubernetes/membership.ts'
+import { CHANGE_TIMEOUT_MS, CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/agreement.ts'
+import { ENTRY_BYTES_MAX, VOTERS_MAX } from '../../../src/cluster/agreement/messages.ts'
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
 import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
@@ -44,6 +46,10 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'A node that was disconnected for longer discards stale rows; counter `tables.staleDropped`.'],
   ['Clock skew: timestamps in the future', duration(FUTURE_MAX_MS),
     'The row is held until its time; counter `tables.quarantined`.'],
+  ['Managers that vote on changes', count(VOTERS_MAX), 'Further managers make changes, but do not count toward the majority.'],
+  ['Wait for a majority of the managers', duration(CHANGE_TIMEOUT_MS), 'Error that names the missing managers.'],
+  ['Changes that wait for their turn on one manager', count(CHANGES_WAITING_MAX), ERROR],
+  ['Rows of one change', bytes(ENTRY_BYTES_MAX), ERROR],
   ['Wait for an address', duration(REQUEST_WAIT_MS), 'Error that names the allocating node.'],
   ['Blocks into which a subnet is divided while a manager is unreachable', count(BLOCKS_MAX),
     'Error when a manager has used up its own blocks.'],
