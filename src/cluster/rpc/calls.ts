@@ -7,7 +7,7 @@ import { NODE_NAME, OBJECT_ID, ROLES } from '../identity/member.ts'
 import { STREAM_RESULTS } from '../identity/reach.ts'
 import { networkKey } from '../sealing/keys.ts'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX } from '../secrets/limits.ts'
-import { CONTENT_NAME } from '../secrets/rows.ts'
+import { CONTENT_NAME, contentRow } from '../secrets/rows.ts'
 import { addresses, ip, ipv6, port, REQUEST_OCTETS_MAX } from './protocol.ts'
 
 /** Of a task's output in one response, which is a third longer in base64. */
@@ -105,7 +105,11 @@ export const CALLS = {
   'content': {
     access: 'member', isCheckedAgain: true, isRepeatable: true,
     responseOctetsMax: base64Length(CONTENT_OCTETS_MAX.config) + 1024,
-    request: { kind: z.enum(CONTENT_KINDS), name: z.string().regex(CONTENT_NAME) },
+    request: {
+      kind: z.enum(CONTENT_KINDS), name: z.string().regex(CONTENT_NAME),
+      /** Of the content that a service has pinned. Default: the one that the server lists. */
+      digest: contentRow.shape.digest.optional(),
+    },
     response: { octets: bytes(CONTENT_OCTETS_MAX.config) },
   },
   /** The newest key of an encrypted network. */

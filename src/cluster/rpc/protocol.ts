@@ -51,6 +51,8 @@ export const hello = z.object({
   knowsNat: z.boolean().optional(),
   /** The server keeps the connection open after a content request. */
   repeatsContent: z.boolean().optional(),
+  /** The server accepts `digest` in a content request. */
+  knowsPins: z.boolean().optional(),
   /** The address families of the server, which accepts IPv6 addresses in requests. Earlier releases have only IPv4. */
   families: z.array(z.literal([4, 6])).max(2).optional(),
   /** The cluster has an IPv6-only node. */

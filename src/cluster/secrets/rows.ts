@@ -33,6 +33,10 @@ export const contentRow = z.object({
 })
 export type ContentRow = z.output<typeof contentRow>
 
+/** What a service records of a secret or config: pins.ts. */
+export const contentPin = contentRow.pick({ digest: true, templateDriver: true })
+export type ContentPin = z.output<typeof contentPin>
+
 /**
  * A secret or config as a file that a task sees. It is known by its name, from which its id follows;
  * fileOf() fills in what is absent.

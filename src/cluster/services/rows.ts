@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { isAddress, isIp, Prefix } from '../../base/ip.ts'
 import { FEATURE_LEVEL } from '../features/level.ts'
-import { contentFile } from '../secrets/rows.ts'
+import { contentFile, contentPin } from '../secrets/rows.ts'
 import type { TableSpec } from '../tables/events.ts'
 import { MOUNTS_MAX, taskMount } from './spec/mounts.ts'
 import { portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
@@ -209,6 +209,8 @@ export const serviceHistory = z.object({
   lineage: z.array(z.int()).optional(),
   /** Stamps by policy id. A node starts no task before it has these rows: policy/service-marks.ts. */
   awaitedPolicies: z.record(id, z.string().regex(/^\d{1,20}$/)).optional(),
+  /** The contents of its secrets and configs, by their ids: secrets/pins.ts. */
+  pins: z.record(id, contentPin).optional(),
 })
 
 /** In hex, with slot 1 as the lowest bit. */

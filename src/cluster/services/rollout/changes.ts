@@ -90,15 +90,15 @@ export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wal
   return { row, writes: [rolloutWrite(id, rollout), serviceWrite(id, row)] }
 }
 
-/** The next version keeps what the row records about policies. */
+/** The next version keeps what the row records about policies, secrets and configs. */
 function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const { awaitedPolicies, spec: { task } } = current
+  const { awaitedPolicies, pins, spec: { task } } = current
   // A rollback may return to a template that has the same effect under another ID.
   const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
   const { onNodeLoss } = spec.task
   const alias = onNodeLoss === task.onNodeLoss ? task : withIdsOf(isLegacy(task) ? spec.task : { ...task, onNodeLoss }, task)
   return { ...nextVersion(current, specRequiringPolicy(isAlias ? { ...spec, task: alias } : spec, requiresPolicy(task)), wallMs),
-    ...awaitedPolicies && { awaitedPolicies } }
+    ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins } }
 }
 
 /** Any update or rollback of a job runs it again. */
@@ -126,7 +126,7 @@ function serviceWrite(key: string, row: ServiceRow): Write {
 }
 
 function previousWrite(id: string, row: ServiceRow): Write {
-  return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined })
+  return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined, pins: undefined })
 }
 
 /** Whether the current version of a service has run, so that a rollback may return to it. */

@@ -22,7 +22,7 @@ import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
-import { SecretKeeper } from './keeper.ts'
+import { KEPT_LOG_DELAY_MS, SecretKeeper, SURPLUS_MS } from './keeper.ts'
 import { Vault } from './vault.ts'
 
 const CONTENT = Buffer.from('correct horse')
@@ -89,6 +89,40 @@ test('a worker gets it when it has a task that uses it', async t => {
   t.like(file![0], { target: '/run/secrets/own', mode: 0o444 })
   t.deepEqual([file![0]!.content, same![0]!.content].map(one => Buffer.from(one)), [CONTENT, CONTENT])
 })
+
+for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(64) }]] as const) {
+  test(`a service keeps the content of a secret that another manager has ${what}`, async t => {
+    const { digest, handlers, keeper, link, managers, put, records, state } = await bench(t)
+    const [id, web] = [contentId('secret', 'key'), serviceIdOf('web')]
+    const spec = { ...specOf('web', 1), secrets: [{ name: 'key' }] }
+    put(TABLE_SERVICE, web, { ...firstVersion(spec, 0), pins: { [id]: { digest, templateDriver: 'golang' } } })
+    put(TABLE_TASK, `${worker.certificate.nodeId}/task1`, { service: web, slot: '1', generation: 1, desired: 'running',
+      state: 'preparing', error: '', exitCode: null, container: null, createdAt: 0, stateAt: 0 })
+    records.apply({ table: 'secret', key: id, hidden: false, stamp: 2n, writer: 'b',
+      value: row && encodeRow({ ...records.contents.secret.get(id), stamp: undefined, ...row }) })
+    const clock = new FakeClock(NOW_MS)
+    const logged: string[] = []
+    const later = new SecretKeeper({ state: { link }, handlers: new RpcHandlers(), config: { paths: { state } }, clock,
+      log: pino({}, { write: line => logged.push(line) }) })
+    t.teardown(() => later.close())
+    later.follow(link)
+    clock.advance(KEPT_LOG_DELAY_MS - 1)
+    t.false(logged.some(line => line.includes('in use')), 'the removal of the service may be on its way')
+    clock.advance(2 * SURPLUS_MS)
+    t.is(logged.filter(line => line.includes('in use was removed or replaced')).length, 1)
+
+    const node = nodeOf(t, worker, records, managers)
+    const [file] = await node.keeper.filled(node.link, filesOf(spec), web)
+    t.deepEqual([Buffer.from(file!.content), file!.isTemplate], [CONTENT, true])
+    const other = nodeOf(t, second, records, managers)
+    other.keeper.follow(other.link)
+    t.true(await keeper.isCopied('secret', 'key', digest, 30_000))
+
+    put(TABLE_SERVICE, web, firstVersion(specOf('web', 1), 0))
+    t.like(await handlers.get('content')!({ kind: 'secret', name: 'key', digest }, { member: second.certificate }),
+      { reason: 'no-content' })
+  })
+}
 
 test('what cannot be had is named', async t => {
   const { managers, records } = await bench(t)

@@ -15,10 +15,10 @@ import { refuse } from '../../../cluster/rpc/protocol.ts'
 import { CONTENT_KINDS, type ContentKind } from '../../../cluster/secrets/limits.ts'
 import { loginScopeOf, mayHaveLogin } from '../../../cluster/secrets/registry-logins.ts'
 import { mayHave } from '../../../cluster/secrets/rights.ts'
-import { contentId, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
+import { contentId, type ContentPin, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
 import { digestOf } from '../../../cluster/secrets/seal.ts'
 import type { Needs } from '../../network/parts.ts'
-import { rightsFacts } from '../../store/records/facts.ts'
+import { keptContents, rightsFacts } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { entryOf, Vault } from './vault.ts'
 
@@ -38,10 +38,12 @@ const COPIES_PER_CONNECTION = 32
 /** The row of a task may come to a manager after the node that asks for it. */
 const ROW_WAIT_MS = 4000
 const ROW_LOOK_MS = 50
+/** The removal of a secret may arrive before that of its service. */
+export const KEPT_LOG_DELAY_MS = 5000
 
 type KeeperParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state'>
 
-type Wanted = Readonly<{ kind: ContentKind; name: string; digest: string; entry: string }>
+type Wanted = Readonly<{ kind: ContentKind; name: string; digest: string; entry: string; isPinned: boolean }>
 
 export class SecretKeeper {
   readonly #parts: KeeperParts
@@ -51,6 +53,8 @@ export class SecretKeeper {
   readonly #asked = new Map<string, Promise<Uint8Array>>()
   /** Since when an entry has no row. */
   readonly #surplus = new Map<string, number>()
+  /** Since when each service has kept a content that has no row, by its name and the entry. */
+  #keptSince = new Map<string, number>()
   /** Who waits until another manager has taken an entry. */
   readonly #copied = new Map<string, () => void>()
   readonly #once = new LogOnce()
@@ -105,10 +109,11 @@ export class SecretKeeper {
   }
 
   /** @throws NotFoundError there is no such one any more; ConflictError no manager that answers has it */
-  async content(link: ClusterLink, kind: ContentKind, name: string): Promise<Uint8Array> {
-    const row = link.records.contents[kind].get(contentId(kind, name))
+  async content(link: ClusterLink, kind: ContentKind, name: string, pin?: ContentPin): Promise<Uint8Array> {
+    const row = pin ?? link.records.contents[kind].get(contentId(kind, name))
     if (row === undefined) throw new NotFoundError(`${kind} "${name}" no longer exists`, { name })
-    const wanted = { kind, name, digest: row.digest, entry: entryOf(contentId(kind, name), row.digest) }
+    const wanted = { kind, name, digest: row.digest, entry: entryOf(contentId(kind, name), row.digest),
+      isPinned: pin !== undefined }
     const kept = hasVault(link) ? this.#vaultOf(link).read(wanted.entry) : null
     if (kept !== null) return kept
     this.follow(link) // a manager that lacks it gets it again
@@ -120,11 +125,13 @@ export class SecretKeeper {
     }
   }
 
-  /** What a task is to have, all of it. @throws as content() */
-  filled(link: ClusterLink, files: readonly PlacedFile[]): Promise<FilledFile[]> {
+  /** What a task is to have, all of it. @param service the id of the task's service @throws as content() */
+  filled(link: ClusterLink, files: readonly PlacedFile[], service = ''): Promise<FilledFile[]> {
     return Promise.all(files.map(async file => {
-      const row = link.records.contents[file.kind].get(contentId(file.kind, file.name))
-      const content = await this.content(link, file.kind, file.name)
+      const id = contentId(file.kind, file.name)
+      const pin = link.records.services.get(service)?.pins?.[id]
+      const row = pin ?? link.records.contents[file.kind].get(id)
+      const content = await this.content(link, file.kind, file.name, pin)
       return { ...file, content, ...row?.templateDriver !== undefined && { isTemplate: true } }
     }))
   }
@@ -150,7 +157,7 @@ export class SecretKeeper {
     }
   }
 
-  readonly #give: Handler<'content'> = async ({ kind, name }, { member }) => {
+  readonly #give: Handler<'content'> = async ({ digest, kind, name }, { member }) => {
     const missing = refuse('no-content', `${kind} ${name} not found on this manager`)
     const { link } = this.#parts.state
     if (link === null) return missing
@@ -158,9 +165,9 @@ export class SecretKeeper {
       return refuse('not-entitled', `${member.nodeName} runs no task of a service that uses ${kind} ${name}`)
     }
     if (!hasVault(link)) return missing
-    const row = link.records.contents[kind].get(contentId(kind, name))
-    const entry = row === undefined ? '' : entryOf(contentId(kind, name), row.digest)
-    const content = this.#vaultOf(link).read(entry)
+    const id = contentId(kind, name)
+    const entry = entryOf(id, digest ?? link.records.contents[kind].get(id)?.digest ?? '')
+    const content = isWanted(link, { kind, name, entry }) ? this.#vaultOf(link).read(entry) : null
     if (content === null) return missing
     if (member.role === 'manager') this.#copied.get(entry)?.()
     return { octets: content }
@@ -207,6 +214,7 @@ export class SecretKeeper {
       const vault = this.#vaultOf(link)
       const wanted = wantedOf(link)
       this.#sweep(link, vault, new Set(wanted.map(({ entry }) => entry)))
+      this.#logKept(link)
       const lacking = wanted.filter(({ entry }) => !vault.entries.has(entry))
       if (lacking.length > 0 && !this.#isFetching) void this.#copy(link, lacking)
     } catch (error) {
@@ -234,6 +242,23 @@ export class SecretKeeper {
     else if (!link.isCaughtUp) this.#looks.callIn(AGAIN_MS)
   }
 
+  #logKept({ records }: ClusterLink): void {
+    const { clock, log } = this.#parts
+    const before = this.#keptSince
+    this.#keptSince = new Map()
+    for (const { digest, id, kind, name, service } of keptContents(records)) {
+      const key = `${service} ${entryOf(id, digest)}`
+      const sinceMs = before.get(key) ?? clock.nowMs()
+      const waitMs = sinceMs + KEPT_LOG_DELAY_MS - clock.nowMs()
+      this.#keptSince.set(key, sinceMs)
+      if (waitMs > 0) this.#looks.callIn(waitMs)
+      else if (this.#once.isNew(key, String(sinceMs))) {
+        log.warn({ kind, name, service }, 'secret or config in use was removed or replaced on another manager; '
+          + 'the service keeps its content')
+      }
+    }
+  }
+
   async #copy(link: ClusterLink, lacking: readonly Wanted[]): Promise<void> {
     const { log, state } = this.#parts
     this.#isFetching = true
@@ -245,8 +270,7 @@ export class SecretKeeper {
         if (this.#vaultOf(link).entries.has(entry)) continue // by copyFrom()
         const content = await this.#fetch(link, wanted)
         if (state.link !== link || !link.isManager) break
-        const row = link.records.contents[kind].get(contentId(kind, name))
-        if (row?.digest !== wanted.digest) continue // removed meanwhile
+        if (!isWanted(link, wanted)) continue // removed meanwhile
         this.#vaultOf(link).save(entry, content)
         this.#once.forget(entry)
       } catch (error) {
@@ -266,14 +290,29 @@ function hasVault({ identity }: ClusterLink): boolean {
 }
 
 /** A manager makes sure that it is the right content; a worker cannot, and believes managers. */
-async function askFor(line: Line, { identity: { authorityKey } }: ClusterLink, { digest, kind, name }: Wanted,
-): Promise<Uint8Array> {
-  const { octets } = await line.call('content', { kind, name })
-  if (authorityKey === null || digestOf(authorityKey, contentId(kind, name), octets) === digest) return octets
+async function askFor(line: Line, { identity: { authorityKey }, records }: ClusterLink,
+  { digest, isPinned, kind, name }: Wanted): Promise<Uint8Array> {
+  const id = contentId(kind, name)
+  const isByDigest = isPinned && line.hello.knowsPins === true
+  if (isPinned && !isByDigest && records.contents[kind].get(id)?.digest !== digest) {
+    throw new RpcError('no-content', `${line.peer.nodeName} runs an older release, which does not keep ${kind} ${name}`)
+  }
+  const { octets } = await line.call('content', { kind, name, ...isByDigest && { digest } })
+  if (authorityKey === null || digestOf(authorityKey, id, octets) === digest) return octets
   throw new RpcError('no-content', `${line.peer.nodeName} returned different content for ${kind} ${name}`)
 }
 
 function wantedOf({ records }: ClusterLink): Wanted[] {
-  return CONTENT_KINDS.flatMap(kind => [...records.contents[kind]].map(([id, { digest, name }]) =>
-    ({ kind, name, digest, entry: entryOf(id, digest) })))
+  const listed = CONTENT_KINDS.flatMap(kind => [...records.contents[kind]].map(([id, { digest, name }]) =>
+    ({ kind, name, digest, entry: entryOf(id, digest), isPinned: false })))
+  const kept = keptContents(records).map(({ digest, id, kind, name }) =>
+    ({ kind, name, digest, entry: entryOf(id, digest), isPinned: true }))
+  return [...listed, ...new Map(kept.map(one => [one.entry, one])).values()]
+}
+
+function isWanted({ records }: ClusterLink, { entry, kind, name }: Pick<Wanted, 'entry' | 'kind' | 'name'>): boolean {
+  const id = contentId(kind, name)
+  const row = records.contents[kind].get(id)
+  return (row !== undefined && entry === entryOf(id, row.digest))
+    || keptContents(records).some(kept => entry === entryOf(kept.id, kept.digest))
 }

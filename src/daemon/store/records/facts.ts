@@ -2,6 +2,7 @@
 import { type ClusterLevels, type Feature, FEATURES, requireLevel } from '../../../cluster/features/level.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'
+import { type PinnedContent, pinnedContents, unlistedContents } from '../../../cluster/secrets/pins.ts'
 import type { RightsFacts } from '../../../cluster/secrets/rights.ts'
 import type { ServiceTables } from '../../../cluster/services/rollout/changes.ts'
 import type { NetworkFact, NodeFact, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
@@ -31,11 +32,20 @@ export function requireFeature(records: ClusterRecords, feature: Feature, subjec
 
 type ContentFact = NetworkFact & Readonly<{ templateDriver: string | undefined }>
 
-/** Names of secrets and configs. */
-export function contentFacts({ contents }: ClusterRecords): Record<ContentKind, ContentFact[]> {
-  const named = (kind: ContentKind) =>
-    [...contents[kind]].map(([id, { name, templateDriver }]) => ({ id, name, templateDriver }))
+/** Names of secrets and configs. @param service also those that were removed, but that this service keeps */
+export function contentFacts({ contents, facts }: ClusterRecords, service = ''): Record<ContentKind, ContentFact[]> {
+  const kept = facts.services.has(service) ? pinnedContents(facts.rows.get(service)!) : []
+  const named = (kind: ContentKind) => [
+    ...[...contents[kind]].map(([id, { name, templateDriver }]) => ({ id, name, templateDriver })),
+    ...kept.filter(one => one.kind === kind && !contents[kind].has(one.id)).map(one => ({ templateDriver: undefined, ...one })),
+  ]
   return { secret: named('secret'), config: named('config') }
+}
+
+/** The contents that services keep although the cluster no longer lists them, each with the name of its service. */
+export function keptContents({ contents, facts }: ClusterRecords): (PinnedContent & { service: string })[] {
+  return [...facts.services.values()].flatMap(({ id, spec }) =>
+    unlistedContents(facts.rows.get(id)!, contents).map(kept => ({ ...kept, service: spec.name })))
 }
 
 export function serviceFacts(records: ClusterRecords): ServiceFact[] {
