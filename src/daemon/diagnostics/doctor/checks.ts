@@ -3,6 +3,7 @@ import type { Check } from './check.ts'
 import { arrival } from './checks/arrival.ts'
 import { buffers } from './checks/buffers.ts'
 import { certificate } from './checks/certificate.ts'
+import { changes } from './checks/changes.ts'
 import { clocks } from './checks/clocks.ts'
 import { firewall } from './checks/firewall.ts'
 import { flows } from './checks/flows.ts'
@@ -31,5 +32,5 @@ export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, subnets, hostAccess,
   clocks, tables, generation, buffers, flows,
-  services, names, certificate, versions, leftovers,
+  services, changes, names, certificate, versions, leftovers,
 ]

@@ -78,6 +78,10 @@ export const DOCTOR_CHECKS = [
   { id: 'services', severity: 'error', scope: 'cluster', title: 'all services run their desired tasks',
     description: 'Reports services with no running task, with the tasks\' errors; warns about missing replicas and '
       + 'paused updates while some tasks run.' },
+  { id: 'changes', severity: 'warning', scope: 'cluster', title: 'no change was lost to a concurrent one',
+    description: 'Reports each object whose change a concurrent change on another manager has replaced, until the '
+      + 'change is repeated or a week has passed, and services '
+      + 'whose secret or config was removed or replaced in that way.' },
   { id: 'names', severity: 'error', scope: 'node', title: 'upstream DNS servers respond',
     description: 'Queries the servers in `/etc/resolv.conf` once a task\'s external lookup has failed; only warns if '
       + 'at least one responds.' },

@@ -27,9 +27,9 @@ export const KEY_RING = 'keyring'
 export const KEY_SECRETS = 'secrets'
 /** How many removed nodes have no row any more. */
 export const KEY_FORGOTTEN = 'forgotten'
-/** The last change of a service that a concurrent one replaced. */
+/** The last change of an object that a concurrent one replaced: orchestrator/conflicts/lost-changes.ts. */
 export const LOST_PREFIX = 'lost/'
-export const lostKey = (serviceId: string): string => LOST_PREFIX + serviceId
+export const lostKey = (object: string): string => LOST_PREFIX + object
 export const removedKey = (nodeId: string): string => `removed/${nodeId}`
 
 /** Of owned tables each node writes its own rows, which are hidden while it is not there. */
@@ -164,6 +164,9 @@ export const portsRow = z.object({
 
 export const LOST_FIELDS_MAX = 16
 export const lostRow = z.object({
+  /** Older releases report only services, and write neither this nor `name`. */
+  kind: z.enum(['service', 'network', 'policy', 'secret', 'config', 'node', 'cluster']).default('service'),
+  name: z.string().optional(),
   /** Of the service; a later service with the same name has another. */
   createdAt: z.number(),
   version: z.int(),
@@ -172,6 +175,8 @@ export const lostRow = z.object({
   node: name,
   winner: name,
   fields: z.array(z.string()).max(LOST_FIELDS_MAX),
+  /** The winner removed the object. */
+  isRemoved: z.boolean().optional(),
 })
 export type LostRow = z.output<typeof lostRow>
 
