@@ -29,6 +29,7 @@ import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
 import { openStore, type Store } from '../../store/store.ts'
 import { StoreKeeper } from '../../store/store-keeper.ts'
+import { ConflictResolver } from '../conflicts/resolver.ts'
 import { familyFault } from './families.ts'
 import { Followers, where } from './followers.ts'
 import type { ClusterHost } from './host.ts'
@@ -64,6 +65,7 @@ export class ClusterLife implements ClusterLink {
   readonly #keeper: StoreKeeper
   readonly #followers: Followers
   readonly #writes: ManagerWrites
+  readonly #conflicts: ConflictResolver
   /** Changes that the packet path does not have yet. */
   readonly #pending: Change[] = []
   /** The addresses in this node's row. */
@@ -82,6 +84,7 @@ export class ClusterLife implements ClusterLink {
     this.#host = host
     this.own = own
     this.records.setFamily(own.family)
+    this.#conflicts = new ConflictResolver(host, this)
     this.sealing = new NetworkKeys(host, this)
     const path = `${config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
@@ -128,6 +131,7 @@ export class ClusterLife implements ClusterLink {
       for (const { row, isShown } of tables.allRows(name)) {
         const change = { table: name, key: row.key, new: row, isShown }
         this.records.apply(recordOf(change))
+        this.#conflicts.follow(change)
         this.trust.follow(change)
       }
     }
@@ -274,7 +278,7 @@ export class ClusterLife implements ClusterLink {
   /** @throws ConflictError if this node was demoted after the caller checked: no other node would accept the rows */
   write(writes: readonly Write[]): void {
     if (!this.isManager && writes.some(({ table }) => isForManagers(table))) this.checkManager('change the cluster')
-    this.#writes.write(writes)
+    this.#writes.write(this.#conflicts.prepare(writes, 'background'))
   }
 
   get agreement(): Agreement {
@@ -286,7 +290,10 @@ export class ClusterLife implements ClusterLink {
   }
 
   change<T = void>(plan: Plan<T>): Promise<T> {
-    return this.agreement.change(plan)
+    return this.agreement.change(() => {
+      const planned = plan()
+      return { ...planned, writes: this.#conflicts.prepare(planned.writes, 'command') }
+    })
   }
 
   /** A change() whose plan may rotate the join secrets. The majority then has those too. */
@@ -436,6 +443,7 @@ export class ClusterLife implements ClusterLink {
     let acts = false
     for (const change of changes) {
       acts = this.records.apply(recordOf(change)) || acts
+      this.#conflicts.follow(change)
       this.trust.follow(change)
     }
     this.#pending.push(...changes)
