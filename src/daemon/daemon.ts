@@ -156,7 +156,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
-    version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, services,
+    version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper,
       volumes: new VolumePublisher(base, tasks.volumes.store),
       networks: state.networks, published: plane.balancing.published }),
     onDrain: (link, from, octets) => agent.hear(link, from, octets),

@@ -72,7 +72,7 @@ export class Followers {
   }
 }
 
-type Parts = Readonly<Record<'agent' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'services' | 'subnets'
+type Parts = Readonly<Record<'agent' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'subnets'
   | 'volumes', Pick<Follower, 'follow'>> & {
   /** The networks of this node, and the ports that its load balancer publishes. */
   networks: Input
@@ -97,6 +97,5 @@ export function daemonFollowers(parts: Parts): Follower[] {
         !isDeepStrictEqual(after?.spec.ports ?? [], before?.spec.ports ?? []))]),
     follower(parts.keeper, ({ nodeId, records }) =>
       [...Object.values(records.contents), where(records.nodes, id => id === nodeId)]),
-    follower(parts.services),
   ]
 }

@@ -4,8 +4,6 @@ import { policyIdOf, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { missingPolicies } from '../../../cluster/policy/service-marks.ts'
 import { reversal } from '../../../cluster/services/rollout/changes.ts'
 import { requiresPolicy } from '../../../cluster/legacy/template.ts'
-import { TABLE_SERVICE } from '../../../cluster/services/rows.ts'
-import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { bench, input, NOW, WEB } from '../services/services.test-kit.ts'
@@ -109,16 +107,4 @@ test('no rollback loses the marks', async t => {
   const automatic = reversal(row(), WEB, first, NOW, '').row
   t.true(requiresPolicy(automatic.spec.task))
   t.deepEqual(automatic.awaitedPolicies, row().awaitedPolicies)
-})
-
-test('an update that a concurrent marking replaced is restored', async t => {
-  const { mark, parts, records, row, services, setPolicy } = setUp()
-  await services.create(input())
-  const first = row()
-  await services.update('web', { replicas: 7 })
-  setPolicy('a', { ingress: [] })
-  records.apply({ table: TABLE_SERVICE, key: WEB, value: encodeService(first), hidden: false, stamp: 9n, writer: 'n2' })
-  services.follow(parts.state.link)
-  mark()
-  t.deepEqual([row().spec.replicas, requiresPolicy(row().spec.task), records.lostChanges.size], [7, true, 0])
 })

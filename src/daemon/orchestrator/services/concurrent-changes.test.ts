@@ -1,11 +1,8 @@
-// Commands that overlap on one manager, and changes that cross between two.
+// Commands that overlap on one manager.
 import test from 'ava'
-import { pino } from 'pino'
-import { TABLE_SERVICE } from '../../../cluster/services/rows.ts'
-import { nextVersion } from '../../../cluster/services/versions.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
-import { bench, input, NOW, port, WEB } from './services.test-kit.ts'
+import { bench, input, port, WEB } from './services.test-kit.ts'
 import { Services } from './services.ts'
 
 const pinned = name => ({ name, reference: `registry/${name}@sha256:${'1'.repeat(64)}`, fault: null })
@@ -15,15 +12,13 @@ async function manager() {
   const base = bench()
   const gate = Promise.withResolvers()
   const registry = { isDown: false }
-  const logged = []
   const pinImage = async name => {
     if (name.startsWith('slow')) await gate.promise
     return registry.isDown ? { name, reference: name, fault: 'connection refused' } : pinned(name)
   }
-  const log = pino({ level: 'warn' }, { write: line => logged.push(JSON.parse(line)) })
-  const services = new Services({ ...base.parts, log, pinImage })
+  const services = new Services({ ...base.parts, pinImage })
   await services.create(input({ image: 'app:1', command: [] }))
-  return { ...base, services, registry, logged, finish: gate.resolve }
+  return { ...base, services, registry, finish: gate.resolve }
 }
 
 test('an image update keeps the changes that were made during its pull', async t => {
@@ -82,38 +77,6 @@ test('an unreachable registry changes no digest', async t => {
   }
   t.is((await services.update('web', { image: 'app:2' })).service.spec.image.reference, 'app:2')
 })
-
-/** Node 2 writes `count` versions on top of `row`, and only the last one arrives here. */
-function arrive({ parts, records, services }, row, count) {
-  for (let n = 1; n <= count; n++) row = nextVersion(row, { ...row.spec, labels: { n: String(n) } }, NOW + n)
-  records.apply({ table: TABLE_SERVICE, key: WEB, value: encodeService(row), hidden: false, stamp: 3n, writer: 'n2' })
-  services.follow(parts.state.link)
-}
-
-for (const count of [1, 3]) {
-  test(`a change that ${count} concurrent ones replace is logged and shown`, async t => {
-    const node = await manager()
-    const common = node.records.services.get(WEB)
-    await node.services.update('web', { envAdd: ['PASSWORD=hunter2'] })
-    arrive(node, common, count)
-    t.like(node.services.get('web').lostChange, { version: 2, node: 'node1', winner: 'node2', fields: ['env.PASSWORD', 'labels.n'] })
-    t.is(node.logged.length, 1)
-    t.like(node.logged[0], { service: 'web', version: 2, winner: 'node2' })
-    t.notRegex(JSON.stringify(node.logged), /hunter2/)
-    await node.services.remove('web')
-    t.is(node.records.lostChanges.size, 0)
-  })
-}
-
-for (const count of [1, 3, 20]) {
-  test(`${count} later changes of another manager are no loss`, async t => {
-    const node = await manager()
-    await node.services.update('web', { replicas: 2 })
-    arrive(node, node.records.services.get(WEB), count)
-    t.is(node.services.get('web').lostChange, undefined)
-    t.deepEqual(node.logged, [])
-  })
-}
 
 test('the lineage never makes a service too long', async t => {
   const { records, services } = await manager()

@@ -17,7 +17,6 @@ import { checkLength, encodeService } from '../../../cluster/services/service-co
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
-import type { Plan } from '../../../cluster/tables/plan.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { PinnedImage } from '../../runtime/images/images.ts'
@@ -27,13 +26,11 @@ import {
   clusterLevels, contentFacts, portConflictsOf, requireFeature, serviceFacts, serviceTables,
 } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
-import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { featureLevelView, setMaxLevel } from './feature-level.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
-import { LostChanges } from './lost-changes.ts'
 import { makeServiceName } from './names.ts'
 import {
   changeService, type ForcibleInput, planService, restoreService, type PlanFacts, type ServiceImage,
@@ -75,17 +72,10 @@ type WantedImage = Readonly<{
 export class Services {
   readonly #parts: Parts
   readonly #clock: Clock
-  readonly #lost: LostChanges
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#clock = parts.clock
-    this.#lost = new LostChanges(parts.log)
-  }
-
-  /** Rows have changed. */
-  follow(link: ClusterLink): void {
-    if (link.isManager) this.#lost.follow(link)
   }
 
   list(): ServiceView[] {
@@ -135,7 +125,7 @@ export class Services {
     const { image, notes, pinned } = await this.#prepare(planned, { name: said.image, known, program })
     const link = this.#needed()
     const id = serviceIdOf(name)
-    return this.#store(link, () => {
+    return link.change(() => {
       const spec = planService(name, { ...input, ...said, image }, facts())
       const writes = this.#writesOf(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
       return { writes, result: () => {
@@ -194,7 +184,7 @@ export class Services {
     const first = planned(base, provisional(name), facts())
     if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
     const { image, notes, pinned } = await this.#prepare(first, { name, known }, base.spec)
-    return this.#store(link, () => {
+    return link.change(() => {
       const service = namedServices(link.records).find(({ id }) => id === base.id)
       if (service?.createdAt !== base.createdAt) {
         throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update was pending`,
@@ -220,7 +210,7 @@ export class Services {
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
   async rollback(which: string, version?: number): Promise<ServiceChanged> {
     const link = this.#managing('roll back services')
-    return this.#store(link, () => {
+    return link.change(() => {
       const service = this.#find(which)
       checkVersion(service, version)
       const previous = link.records.services.get(previousKey(service.id))
@@ -262,9 +252,7 @@ export class Services {
       checkVersion(service, version)
       const pending = deferredChanges(link.records, service)
       const { id, name } = service
-      const writes = [...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
-        ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []]
-      return { writes, result: () => {
+      return { writes: changes.removal(serviceTables(link.records), id, this.#clock.wallMs()), result: () => {
         this.#parts.log.info({ service: name, id }, 'service removed')
         return { pending }
       } }
@@ -381,17 +369,6 @@ export class Services {
       ? { ...write, value: encodeService(marked) } : write)
     for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)
     return writes
-  }
-
-  #store<T>(link: ClusterLink, plan: Plan<T>): Promise<T> {
-    return link.change(() => {
-      this.#lost.follow(link)
-      const { result, writes } = plan()
-      return { writes, result: () => {
-        this.#lost.follow(link)
-        return result!()
-      } }
-    })
   }
 
   #facts({ records }: ClusterLink): PlanFacts {
