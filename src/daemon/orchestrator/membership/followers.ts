@@ -96,6 +96,7 @@ export function daemonFollowers(parts: Parts): Follower[] {
       where(records.facts.services, (_, after, before) =>
         !isDeepStrictEqual(after?.spec.ports ?? [], before?.spec.ports ?? []))]),
     follower(parts.keeper, ({ nodeId, records }) =>
-      [...Object.values(records.contents), where(records.nodes, id => id === nodeId)]),
+      [...Object.values(records.contents), where(records.nodes, id => id === nodeId),
+        where(records.services, (_, after, before) => !isDeepStrictEqual(after?.pins, before?.pins))]),
   ]
 }

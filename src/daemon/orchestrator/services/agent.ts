@@ -45,7 +45,7 @@ type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readon
   tasks: Tasks
   openPorts: (container: string, served: readonly string[]) => ReadonlySet<string> | null
   /** What is in the secrets and configs of a task. @throws TapmeshError that says which cannot be had */
-  contentsOf: (link: ClusterLink, files: readonly PlacedFile[]) => Promise<FilledFile[]>
+  contentsOf: (link: ClusterLink, files: readonly PlacedFile[], service: string) => Promise<FilledFile[]>
 }>
 
 export class ServiceAgent {
@@ -232,7 +232,7 @@ export class ServiceAgent {
   async #start(order: StartOrder, link: ClusterLink): Promise<void> {
     const { log, tasks } = this.#parts
     try {
-      const contents = await this.#parts.contentsOf(link, filesOf(order.service.spec.task))
+      const contents = await this.#parts.contentsOf(link, filesOf(order.service.spec.task), order.service.id)
       for (const { id } of order.service.spec.task.networks) {
         if (link.records.networks.get(id)?.encrypted === true) await link.sealing.awaitKey(id)
       }
