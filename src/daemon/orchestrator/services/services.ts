@@ -3,7 +3,10 @@
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
+import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
+import { nextPins } from '../../../cluster/secrets/pins.ts'
+import { existingRow } from '../../../cluster/services/removals.ts'
 import * as changes from '../../../cluster/services/rollout/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
@@ -176,10 +179,10 @@ export class Services {
     renews?: boolean
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
-    const facts = (): PlanFacts => this.#facts(this.#managing('update services'))
     // Through change(), so that these checks see every acknowledged change too.
     const link = this.#managing('update services')
     const base = await link.change(() => ({ writes: [], result: () => findService(link.records, which) }))
+    const facts = (): PlanFacts => this.#facts(this.#managing('update services'), base.id)
     checkVersion(base, version)
     const first = planned(base, provisional(name), facts())
     if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
@@ -218,7 +221,7 @@ export class Services {
         throw new ConflictError(`service "${service.name}" does not have a previous spec to roll back to`,
           { service: service.name })
       }
-      const spec = restoreService(previous.spec, this.#facts(link))
+      const spec = restoreService(previous.spec, this.#facts(link, service.id))
       const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
       link.checkDisk()
       return { writes: this.#writesOf(link, next), result: () => {
@@ -363,20 +366,25 @@ export class Services {
    * @throws LimitError when a row would be too long
    */
   #writesOf(link: ClusterLink, { row, writes: unmarked }: changes.RowChange, isForced = false): Write[] {
-    const marked = withPolicyMarks(isForced ? { ...row, awaitedPolicies: undefined } : row, link.records, true)
+    const { records } = link
     const id = serviceIdOf(row.spec.name)
+    // The pins may take the row over 4 KiB.
+    const pins = clusterLevel(clusterLevels(records)) < FEATURES.largeRows ? undefined
+      : nextPins(row.spec.task, existingRow(records.facts.rows, id), records.contents)
+    const marked = withPolicyMarks({ ...row, pins, ...isForced && { awaitedPolicies: undefined } }, records, true)
     const writes = unmarked.map(write => write.table === TABLE_SERVICE && write.key === id
       ? { ...write, value: encodeService(marked) } : write)
     for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)
     return writes
   }
 
-  #facts({ records }: ClusterLink): PlanFacts {
+  /** @param service the id of the one that is changed */
+  #facts({ records }: ClusterLink, service?: string): PlanFacts {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
     const networks = [...records.networks].map(([id, { encrypted, name, subnet6 }]) => ({ id, name, encrypted, subnet6 }))
     return { networks, services: namedServices(records), reserved, ...clusterLevels(records),
-      contents: contentFacts(records), portConflicts: portConflictsOf(records) }
+      contents: contentFacts(records, service), portConflicts: portConflictsOf(records) }
   }
 
   #needed(): ClusterLink {
