@@ -125,6 +125,11 @@ const subjects: readonly Subject[] = [
     ],
   },
   {
+    name: 'concurrent changes',
+    paths: ['src/daemon/orchestrator/conflicts/', 'src/cluster/secrets/pins', 'src/daemon/runtime/secrets/keeper'],
+    jobs: ['cluster/conflicts', 'src/api/server/conflicts.long', 'src/daemon/orchestrator/conflicts/resolver.long'],
+  },
+  {
     name: 'services',
     paths: [...under('src/cluster', 'services/ features/ legacy/'), 'src/daemon/orchestrator/services/',
       ...under('src/api', 'cli/service/ cli/stack/ options/')],
