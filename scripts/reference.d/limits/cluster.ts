@@ -20,6 +20,8 @@ import { FUTURE_MAX_MS } from '../../../src/cluster/tables/own-rows.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
 import { REQUEST_WAIT_MS } from '../../../src/daemon/network/leases/client.ts'
+import { HISTORY_WRITERS_MAX } from '../../../src/daemon/orchestrator/conflicts/history.ts'
+import { LOST_REPORT_MS } from '../../../src/daemon/orchestrator/conflicts/lost-changes.ts'
 import { NAME_WAIT_MS } from '../../../src/daemon/orchestrator/membership/join.ts'
 import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/orchestrator/membership/revocations.ts'
 import { ROLE_WAIT_MS } from '../../../src/daemon/orchestrator/membership/role-decisions.ts'
@@ -44,6 +46,9 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Size of any other row, such as a network with its labels', bytes(VALUE_OCTETS_MAX), ERROR],
   ['Retention of deletions', duration(TOMBSTONE_MS),
     'A node that was disconnected for longer discards stale rows; counter `tables.staleDropped`.'],
+  ['Managers whose writes to one object are tracked', `the last ${count(HISTORY_WRITERS_MAX)}; none in a row at its size limit`,
+    'Of concurrent changes, the later write wins, perhaps without a report.'],
+  ['Report of a lost change', duration(LOST_REPORT_MS), '`doctor` no longer shows it.'],
   ['Clock skew: timestamps in the future', duration(FUTURE_MAX_MS),
     'The row is held until its time; counter `tables.quarantined`.'],
   ['Managers that vote on changes', count(VOTERS_MAX), 'Further managers make changes, but do not count toward the majority.'],

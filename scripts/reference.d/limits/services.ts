@@ -75,7 +75,7 @@ export const SERVICES_LIMITS: readonly Limit[] = [
     `about ${namedSlots(3)}, or ${namedSlots(25)} of a global service`,
     'The others wait. If the new tasks fail in all of them, the update pauses.'],
   ['Tasks that a rebalance moves at once', count(MOVING_TASKS_MAX), 'The others wait.'],
-  ['Time in which a removal overrides concurrent updates', duration(TOMBSTONE_KEEP_MS),
+  ['Time in which a removal overrides concurrent updates by managers of 0.1.0', duration(TOMBSTONE_KEEP_MS),
     'After a longer partition, the later write wins.'],
   ['Failed tasks of a service on one node', `${count(TIRED_FAILURES)}, or one rejected task`,
     'The scheduler prefers other nodes.'],
