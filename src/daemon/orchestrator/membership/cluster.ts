@@ -179,7 +179,7 @@ export class Cluster {
     }
     life.checkManager('force a new cluster')
     checkUnchanged(life, spec)
-    const notices = await life.agreement.force(() => planNewCluster(life, this.nodes()))
+    const notices = await life.force(() => planNewCluster(life, this.nodes()))
     this.#host.log.warn({ notices }, 'forced a new cluster with this node as its only manager')
     return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
   }

@@ -290,10 +290,12 @@ export class ClusterLife implements ClusterLink {
   }
 
   change<T = void>(plan: Plan<T>): Promise<T> {
-    return this.agreement.change(() => {
-      const planned = plan()
-      return { ...planned, writes: this.#conflicts.prepare(planned.writes, 'command') }
-    })
+    return this.agreement.change(this.#withHistory(plan))
+  }
+
+  /** See Agreement.force(). */
+  force<T>(plan: Plan<T>): Promise<T> {
+    return this.agreement.force(this.#withHistory(plan))
   }
 
   /** A change() whose plan may rotate the join secrets. The majority then has those too. */
@@ -373,6 +375,13 @@ export class ClusterLife implements ClusterLink {
     await this.node.close()
     this.#keeper.close()
     this.#store.close()
+  }
+
+  #withHistory<T>(plan: Plan<T>): Plan<T> {
+    return () => {
+      const planned = plan()
+      return { ...planned, writes: this.#conflicts.prepare(planned.writes, 'command') }
+    }
   }
 
   #nodesWhere(all: boolean, holds: (id: string, node: NodeRow) => boolean): { id: string; address: MeshAddress }[] {

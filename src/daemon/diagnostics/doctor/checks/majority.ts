@@ -44,6 +44,6 @@ function notVoting({ records }: ClusterLink): Problem[] {
     text: 'the managers do not vote on changes yet, so a partition can lose one',
     mend: old.length > 0
       ? `upgrade tapmesh on ${old.sort().join(', ')}`
-      : 'they begin when all of them reach each other; start or remove the managers that are down',
+      : 'they start to vote when all of them reach each other; start or remove the managers that are down',
   }]
 }
