@@ -160,7 +160,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       volumes: new VolumePublisher(base, tasks.volumes.store),
       networks: state.networks, published: plane.balancing.published }),
     onDrain: (link, from, octets) => agent.hear(link, from, octets),
-    copyContents: nodeId => keeper.copyFrom(nodeId),
+    copyContents: (nodeId, isThorough) => keeper.copyFrom(nodeId, isThorough),
     leavers: [() => agent.leave(), () => ingress.leave()],
     advertise: async wanted => {
       const goBack = await advertise(base, tasks, host, wanted)

@@ -31,7 +31,7 @@ export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
    */
   onDrain: (cluster: ClusterLink, from: string | null, octets: Uint8Array) => void
   /** Stores the secrets and configs that another manager has and this one lacks. */
-  copyContents: (nodeId: string) => Promise<void>
+  copyContents: (nodeId: string, isThorough?: boolean) => Promise<void>
   /** Called before this node leaves its cluster, and when it starts in none. */
   leavers: (() => Promise<void>)[]
   /** To whoever watches. */

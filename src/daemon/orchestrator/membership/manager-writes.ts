@@ -63,7 +63,8 @@ export class ManagerWrites {
       save: votes => store.save(votes),
       call: calls.call,
       copy: async (from, what) => {
-        if (from !== nodeId) await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from))
+        if (from !== nodeId)
+          await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from, false))
       },
       write: writes => node.write(writes),
       isManager: () => cluster.isManager && !node.tables.hasLeft,

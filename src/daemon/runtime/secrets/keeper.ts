@@ -136,12 +136,17 @@ export class SecretKeeper {
     }))
   }
 
-  /** Stores everything that another manager has and this one lacks. @throws RpcError, StorageError */
-  async copyFrom(nodeId: string): Promise<void> {
+  /**
+   * Stores everything that another manager has and this one lacks.
+   * @param isThorough read every file, in order to replace damaged ones too
+   * @throws RpcError, StorageError
+   */
+  async copyFrom(nodeId: string, isThorough = true): Promise<void> {
     const { link } = this.#parts.state
     if (link === null) return
     const isCurrent = (): boolean => this.#parts.state.link === link && hasVault(link)
-    const left = isCurrent() ? wantedOf(link).filter(({ entry }) => this.#vaultOf(link).read(entry) === null) : []
+    const left = isCurrent() ? wantedOf(link).filter(({ entry }) =>
+      isThorough ? this.#vaultOf(link).read(entry) === null : !this.#vaultOf(link).entries.has(entry)) : []
     while (left.length > 0 && isCurrent()) {
       await link.rpc.node(nodeId, async line => {
         const count = line.hello.repeatsContent === true ? COPIES_PER_CONNECTION : 1
