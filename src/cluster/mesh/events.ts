@@ -15,7 +15,7 @@ export type MeshEvent =
   /** All datagrams are read that had come when the effect `read-all` of this `id` asked for it. */
   | Readonly<{ type: 'all-read'; id: number }>
   | Readonly<{ type: 'tick' }>
-  /** Ask all members that were not heard for a moment for a sign of life. */
+  /** Ping all members. */
   | Readonly<{ type: 'call' }>
   /** Become a member through these; they replace the seeds that were given before. `behindNat`: some of the seeds. */
   | Readonly<{ type: 'join'; seeds: readonly MeshAddress[]; behindNat?: readonly NatAddress[] }>

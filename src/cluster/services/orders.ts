@@ -74,7 +74,7 @@ export type Orders = Readonly<{
   unheard: ReadonlyMap<string, readonly string[]>
   /** Ended tasks of which nothing needs to be kept any more. */
   forgets: readonly string[]
-  /** Ask all nodes that were not heard for a moment for a sign of life. */
+  /** Ping all nodes. */
   isCalling: boolean
   /** When to step again although nothing has happened; Infinity: not at all. */
   wakeAtMs: number

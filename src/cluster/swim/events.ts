@@ -15,7 +15,7 @@ export type SwimEvent =
   | Readonly<{ type: 'heard'; name: string }>
   /** Keepalives show that it is silent: probe it next. */
   | Readonly<{ type: 'doubt'; name: string }>
-  /** Ask all members that were not heard for a moment for a sign of life. */
+  /** Ping all members. */
   | Readonly<{ type: 'call' }>
   /** All datagrams are read that had come when the effect `read-all` of this `id` asked for it. */
   | Readonly<{ type: 'all-read'; id: number }>

@@ -66,12 +66,10 @@ export class Prober {
     if (member !== undefined) this.#start(member)
   }
 
-  /** Whoever was not heard for half a probe is asked at once; no answer means nothing. */
+  /** Pings every member at once. A missing answer has no consequence. */
   callAll(): void {
-    const { members, nowMs, self, timings } = this.#context
-    const isQuiet = (member: Member) => !isGone(member)
-      && nowMs - member.heardMs > timings.probeTimeoutMs
-    for (const member of members.others(isQuiet)) {
+    const { members, self, timings } = this.#context
+    for (const member of members.others(other => !isGone(other))) {
       const number = this.#pings.open(timings.probeIntervalMs, { onAck: () => {} })
       this.#post.send(member.address, pingOf(self, member.name, number))
     }

@@ -39,7 +39,7 @@ export class Terms {
   /** Ids of own tasks that wait to hear from a majority, and of those that wait until one is even seen. */
   readonly #onTrial = new Set<string>()
   readonly #inMinority = new Set<string>()
-  /** Everybody who was not heard for a moment is to be asked for a sign of life. */
+  /** All nodes are to be pinged. */
   isCalling = false
 
   /** Must be called for each task that is claimed or adopted. */

@@ -229,7 +229,7 @@ export class ClusterNode {
     this.#driver.handle({ type: 'send', to, octets, reliable: isReliable })
   }
 
-  /** Ask all members that were not heard for a moment for a sign of life. */
+  /** Ping all members. */
   callAll(): void {
     this.#driver.handle({ type: 'call' })
   }

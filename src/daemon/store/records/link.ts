@@ -70,7 +70,7 @@ export interface ClusterLink {
   send(to: string, octets: Uint8Array): void
   /** How well this node hears that of this id; null when it has not met it. */
   contact(nodeId: string): Contact | null
-  /** Ask all nodes that were not heard for a moment for a sign of life. */
+  /** Ping all nodes. */
   callAll(): void
   /** @throws ConflictError on a worker; @param what what only managers do: "create networks" */
   checkManager(what: string): void
