@@ -1,4 +1,4 @@
-// A network that falls apart and heals: both sides go on, and are one again soon after.
+// A network that falls apart and heals: with --on-partition continue both sides go on, and are one again soon after.
 import { cut, DEATH_DEADLINE_MS, digestsOf, nodesOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilRunning } from '../harness/services.ts'
@@ -17,6 +17,7 @@ const TASKS = 6
 let ofMajority: string[] = []
 
 lab.test('a network with a task on each node', async () => {
+  await lab.tapmesh('node1', 'cluster', 'update', '--on-partition', 'continue')
   await lab.createNetwork('before', ['node1'])
   await untilEqual(lab)
   for (const [n, node] of lab.nodes.entries()) {

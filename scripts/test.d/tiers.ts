@@ -145,6 +145,7 @@ const subjects: readonly Subject[] = [
       'services/many-services',
       'services/lost-records',
       'services/node-loss',
+      'services/minority',
     ],
   },
   {

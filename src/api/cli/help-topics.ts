@@ -45,8 +45,9 @@ until the job has ended, and exits with 1 if a task has failed and will not be
 restarted.
 
 Tasks run at least once: one that is interrupted by a drain, or whose node is
-unreachable before it reports completion, starts again elsewhere. Each side of
-a network partition runs the unfinished tasks, with its own --max-concurrent.`,
+unreachable before it reports completion, starts again elsewhere. With
+--on-partition continue, each side of a network partition runs the unfinished
+tasks, with its own --max-concurrent.`,
 
   'Constraints': `
 ATTRIBUTE==VALUE or ATTRIBUTE!=VALUE. The attributes are node.hostname,

@@ -43,6 +43,8 @@ export const FEATURES = {
   volumeRows: 4,
   /** Changes that a majority of the managers has stored. */
   majority: 4,
+  /** Slots that wait for a majority of the nodes. */
+  nodeMajority: 4,
 } as const
 export type Feature = keyof typeof FEATURES
 

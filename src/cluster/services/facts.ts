@@ -27,6 +27,9 @@ export type NodeFact = Readonly<{
   contact?: Contact
 }>
 
+/** The cluster setting `onPartition`. */
+export type PartitionRule = 'majority' | 'continue'
+
 export type NetworkFact = Readonly<{ id: string; name: string }>
 
 export type ServiceFact = Readonly<Pick<ServiceRow, 'generation' | 'spec' | 'spreads' | 'version'> & { id: string }>
@@ -57,6 +60,8 @@ export class ClusterFacts {
   readonly volumesOn = this.volumes.index(volume => volume.node)
   /** By policy id: the stamp of its last change, which may be its removal. */
   readonly policyStamps = new WatchedMap<bigint>()
+  /** The settings of the cluster, as its only entry. */
+  readonly settings = new WatchedMap<Readonly<{ onPartition?: PartitionRule | undefined }>>()
   /** By leaseKey(). */
   readonly leases: Watched<LeaseRow>
   readonly networks: Watched<Readonly<{ name: string }>>
@@ -87,6 +92,10 @@ export class ClusterFacts {
   /** The nodes that are waited for. They forward by the tables that they had when they stopped. */
   get restarting(): NodeFact[] {
     return [...this.#nodesBy('restarting').values()]
+  }
+
+  get onPartition(): PartitionRule | undefined {
+    return this.settings.values().next().value?.onPartition
   }
 
   get awayCount(): number {

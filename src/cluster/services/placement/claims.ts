@@ -107,6 +107,9 @@ export function claimRow(service: ServiceFact, state: SlotState, wallMs: number)
 /** What is said of a task that stops because another one has its slot. Nodes of all releases compare this text. */
 export const SLOT_TAKEN = 'another task has its slot'
 
+/** The error of a task that its host stopped. */
+export const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
+
 /** How it begins what is said of a task that its health check has found ill. */
 export const UNHEALTHY = 'unhealthy'
 

@@ -4,10 +4,11 @@
 import { compareText } from '../../../base/text.ts'
 import { supports } from '../../features/level.ts'
 import { type Circumstances, compareAge, homeOf, settleSlot, type SlotState } from './claims.ts'
-import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
+import type { NodeFact, PartitionRule, ServiceFact, TaskFact } from '../facts.ts'
 import { JobSlots } from './job-slots.ts'
 import { isJob } from '../jobs.ts'
 import { waitForLostTask } from './lost-tasks.ts'
+import { keeperOf, minorityReason, needsMajority } from './minority.ts'
 import { Placement } from './placement.ts'
 import { restartAfter } from './restarts.ts'
 import type { RolloutRow } from '../rows.ts'
@@ -27,11 +28,13 @@ export type OrchestrationFacts = Readonly<{
   tasks: readonly TaskFact[]
   /** By volumeKey(). They matter only to slots that need a node. */
   volumes?: ReadonlyMap<string, VolumeFact>
+  onPartition?: PartitionRule | undefined
 }>
 
 /** A Decider that has been given all these facts, and is up to date. */
-export function deciderOf({ nodes, rollouts, services, tasks, volumes }: OrchestrationFacts): Decider {
+export function deciderOf({ nodes, onPartition, rollouts, services, tasks, volumes }: OrchestrationFacts): Decider {
   const decider = new Decider()
+  decider.setOnPartition(onPartition)
   for (const node of nodes) decider.setNode(node.id, node)
   for (const service of services) decider.setService(service.id, service)
   for (const [id, rollout] of rollouts) decider.setRollout(id, rollout)
@@ -69,6 +72,7 @@ export class Decider {
   /** Slots that wait for a node. */
   readonly #pending = new Set<Slot>()
   #isPlaced = true
+  #onPartition: PartitionRule | undefined
 
   /** Undefined if there is no such service. */
   slotsOf(service: string): ServiceSlots | undefined {
@@ -85,6 +89,11 @@ export class Decider {
     const { placement } = this
     const place = () => stay(this, plan.service, plan, false) ?? spread(placement, plan.service, plan)
     return placement.tentatively(place).node !== null
+  }
+
+  setOnPartition(onPartition: PartitionRule | undefined): void {
+    this.#onPartition = onPartition
+    this.#isPlaced = false
   }
 
   setNode(id: string, node: NodeFact | undefined): void {
@@ -227,10 +236,12 @@ export class Decider {
   #place(changed: Set<Slot>): void {
     const pending = [...this.#pending].sort((a, b) =>
       compareText(a.group.id, b.group.id) || compareSlots(a.slot, b.slot))
+    const lack = pending.length > 0 && needsMajority(this.#onPartition, this.#nodes) ? minorityReason(this.#nodes) : null
     for (const [service, slots] of Map.groupBy(pending, slot => slot.service)) {
       const circumstances = this.#circumstances(service)
       // Those that stay where they were come first: new ones are spread around them.
-      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes) ?? nextPlace(this, circumstances, slot))
+      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes)
+        ?? (lack === null ? nextPlace(this, circumstances, slot) : minorityPlace(this, slot, lack)))
       let full: Place | undefined
       slots.forEach((slot, n) => {
         const place = staying[n] ?? full ?? spread(this.placement, service, slot)
@@ -272,11 +283,33 @@ function nextPlace(decider: Decider, { drained, hasStandby, rollout, service }: 
   return next
 }
 
-/** @param moves only a volume keeps the slot on its node */
-function stay({ placement, volumeMap }: Decider, service: ServiceFact, state: SlotState, moves: boolean): Place | null {
+/** Without a majority a slot stays on its node or waits, and then takes no room from the slots that stay. */
+function minorityPlace(decider: Decider, plan: SlotPlan, reason: string): Place {
+  const { placement } = decider
+  const { handover, holder, service, slot } = plan
+  const keeper = keeperOf(plan)
+  const tied = placement.tentatively(() => volumePlace(decider, service, plan))
+  if (tied?.node === null) return { ...tied, others: NOTHING.others }
+  if (keeper === null || (tied !== null && tied.node !== keeper)) return { node: null, others: NOTHING.others, reason }
+  if (holder !== null) placement.recount(holder, -1, handover === 'standby')
+  const chosen = placement.choose(service, slot, new Set([keeper]))
+  if (holder !== null && chosen.node === null) placement.recount(holder, 1, handover === 'standby')
+  const isLacking = chosen.node === null && service.spec.mode === 'replicated'
+  return { node: chosen.node, others: NOTHING.others, reason: isLacking ? reason : chosen.reason }
+}
+
+/** Null if no volume decides. */
+function volumePlace({ placement, volumeMap }: Decider, service: ServiceFact, state: SlotState,
+): Omit<Place, 'others'> | null {
   const keeper = volumeTaskOf(service, state)
-  const tied = volumeMap.place(service, state.slot, keeper)
+  return volumeMap.place(service, state.slot, keeper)
     ?? (keeper && placement.stayWithVolume(service, keeper.node, volumeOf(service.spec, state.slot)!))
+}
+
+/** @param moves only a volume keeps the slot on its node */
+function stay(decider: Decider, service: ServiceFact, state: SlotState, moves: boolean): Place | null {
+  const { placement } = decider
+  const tied = volumePlace(decider, service, state)
   if (tied !== null) return { ...tied, others: NOTHING.others }
   const node = moves ? null : placement.stay(service, homeOf(state))
   return node === null ? null : { node, others: placement.othersFor(service, node), reason: '' }

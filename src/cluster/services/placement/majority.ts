@@ -13,6 +13,7 @@ export class Majority {
   readonly #source: Iterable<NodeFact>
   readonly #nowMs: number
   #read: readonly NodeFact[] | undefined
+  #isMostSteady: boolean | undefined
 
   /** @param nodes read once, at the first question */
   constructor(nodes: Iterable<NodeFact>, self: string, nowMs: number) {
@@ -48,19 +49,25 @@ export class Majority {
   }
 
   /**
-   * Most have spoken to this node since then, and were here without a pause before: who comes back
-   * from a split hears some before it hears that the others live, too. Of a large cluster only some
-   * are listened to all the time, and most of these must have been here.
+   * A majority has been here without a pause: a node that returns from a partition hears some nodes before it learns that
+   * the others live too. In a large cluster only some send it keepalives, and a majority of those must be here as well.
    */
+  get isSteady(): boolean {
+    const isSteady = (node: NodeFact): boolean => this.#isSteady(node)
+    return this.#isMostSteady ??= this.#isMost(this.#nodes, isSteady)
+      && this.#isMost(this.#nodes.filter(node => node.id === this.#self || node.contact?.isNear === true), isSteady)
+  }
+
+  /** A steady majority has been heard since then. */
   isHeardSince(sinceMs: number): boolean {
-    const steadyMs = this.#nowMs - STEADY_MS
-    const isSteady = (node: NodeFact): boolean => node.id === this.#self || (this.#isHere(node)
-      && (node.contact === undefined || node.contact.steadySinceMs <= steadyMs))
     const hasSpoken = (node: NodeFact): boolean =>
       node.id === this.#self || node.contact === undefined || node.contact.heardMs > sinceMs
-    const near = this.#nodes.filter(node => node.id === this.#self || node.contact?.isNear === true)
-    return this.#isMost(this.#nodes, node => isSteady(node) && hasSpoken(node))
-      && this.#isMost(near, isSteady)
+    return this.isSteady && this.#isMost(this.#nodes, node => this.#isSteady(node) && hasSpoken(node))
+  }
+
+  #isSteady(node: NodeFact): boolean {
+    return node.id === this.#self
+      || (this.#isHere(node) && (node.contact === undefined || node.contact.steadySinceMs <= this.#nowMs - STEADY_MS))
   }
 
   #isHere(node: NodeFact): boolean {

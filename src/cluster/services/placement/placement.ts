@@ -73,12 +73,14 @@ export class Placement {
 
   /** Runs `plan`, and then forgets the tasks that it has placed or recounted. */
   tentatively<T>(plan: () => T): T {
+    const outer = this.#undo
     const undo: (() => void)[] = this.#undo = []
     try {
       return plan()
     } finally {
       this.#undo = null
       for (const step of undo) step()
+      this.#undo = outer
     }
   }
 

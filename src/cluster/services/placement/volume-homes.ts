@@ -21,7 +21,7 @@ export function volumeOf({ mode, task: { mounts } }: ServiceFact['spec'], slot: 
 }
 
 /** One that was refused, or withdrawn before it came so far, has written nothing. */
-function hasBegun(task: TaskFact): boolean {
+export function hasBegun(task: TaskFact): boolean {
   return isLive(task) ? !['assigned', 'preparing'].includes(task.state)
     : task.container !== null || task.exitCode !== null
 }

@@ -16,6 +16,7 @@ import { changesManagers, type ClusterFacts, type NodeFact } from '../facts.ts'
 import { JobRecorder } from '../rollout/job-recorder.ts'
 import { isJob } from '../jobs.ts'
 import { Majority } from '../placement/majority.ts'
+import { MajorityGate } from './majority-gate.ts'
 import type { LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from '../orders.ts'
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
@@ -36,7 +37,7 @@ import { OTHERS_WAIT_MS, slotKey, Vacancies } from '../placement/vacancies.ts'
 const START_PATIENCE_MS = 5000
 /** Longer for a job: a row that has not arrived may show that a slot has completed. */
 const JOB_PATIENCE_MS = 30_000
-/** How often it looks whether it has heard that. */
+/** How often it looks whether it has heard that, or hears a majority. */
 const CAUGHT_UP_LOOK_MS = 100
 /** How often a node that accepts no tasks checks whether it does again. */
 const ACCEPT_POLL_MS = 500
@@ -65,6 +66,7 @@ export class Orchestrator {
   /** By slotKey(), by the ids of own tasks, and by service id. */
   readonly #due = { slots: new Agenda(), tasks: new TaskAgenda(), services: new Agenda() }
   readonly #permits: Permits
+  readonly #gate: MajorityGate
   readonly #starts: Starts
   readonly #evacuation = new Evacuation(this.#due.tasks)
   #decider = new Decider()
@@ -83,7 +85,8 @@ export class Orchestrator {
     this.#own = new OwnTasks(options.node, options.restored, now)
     for (const own of this.#own) this.#terms.add(own, true)
     this.#permits = new Permits(options.node, this.#own, this.#due.tasks)
-    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits)
+    this.#gate = new MajorityGate(options.node, this.#due.tasks)
+    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits, this.#gate)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
     this.recompute()
   }
@@ -123,6 +126,7 @@ export class Orchestrator {
         if (!changesManagers(after, before)) return
         for (const key of facts.rows.keys()) services.mark(serviceOfKey(key))
       }),
+      facts.settings.watch(() => decider.setOnPartition(facts.onPartition)),
       facts.rows.watch(key => services.mark(serviceOfKey(key))),
       facts.services.watch((id, after) => {
         decider.setService(id, after)
@@ -167,6 +171,7 @@ export class Orchestrator {
     }
     const { services, slots } = this.#takeChanges(step)
     this.#permits.answer(step)
+    this.#gate.begin(nowMs)
     this.#evacuation.begin(step, this.#own)
     const ids = this.#due.tasks.take(nowMs)
     const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
@@ -179,7 +184,8 @@ export class Orchestrator {
     let wakeAtMs = nowMs + (this.#isCaughtUp ? this.#terms.lookInMs : APART_LOOK_MS)
     const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
     words.push(...this.#permits.takeWords(step))
-    return { ...orders, writes: [...orders.writes, ...managed], words, isCalling: this.#terms.isCalling,
+    return { ...orders, writes: [...orders.writes, ...managed], words,
+      isCalling: this.#terms.isCalling || this.#gate.isCalling,
       wakeAtMs: Math.min(wakeAtMs, ...Object.values(this.#due).map(agenda => agenda.nextMs)) }
   }
 
@@ -289,15 +295,20 @@ export class Orchestrator {
     // Another node takes the slot meanwhile, if one may.
     const acceptsAtMs = offered.length > 0 && step.acceptsTasks?.() === false ? nowMs + ACCEPT_POLL_MS : nowMs
     const claimed = (self === undefined ? [] : offered).flatMap(plan => {
+      const freeAtMs = this.#vacancies.freeAtMs(plan)
+      // When a majority returns, the slot's node gets its time again.
       const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
-        this.#vacancies.freeAtMs(plan) + (plan.node === this.#node ? 0 : OTHERS_WAIT_MS))
-      if (atMs > nowMs) {
+        plan.node === this.#node ? freeAtMs : Math.max(freeAtMs, this.#gate.refusedMs) + OTHERS_WAIT_MS)
+      if (atMs > nowMs || !this.#gate.mayClaim(step, plan)) {
         const key = slotKey(plan.service.id, plan.slot)
-        if (!this.#isCaughtUp) this.#due.slots.mark(key)
-        this.#due.slots.markAt(key, this.#isCaughtUp ? atMs : Math.min(atMs, nowMs + CAUGHT_UP_LOOK_MS))
+        const isPolled = !this.#isCaughtUp || atMs <= nowMs
+        if (isPolled) this.#due.slots.mark(key)
+        if (isPolled) this.#due.slots.markAt(key, nowMs + CAUGHT_UP_LOOK_MS)
+        if (atMs > nowMs) this.#due.slots.markAt(key, atMs)
         return []
       }
       const own = this.#own.add(this.#makeId(), claimRow(plan.service, plan, wallMs), nowMs)
+      this.#gate.add(step, own, plan)
       this.#terms.add(own, majority.isAnyMissing)
       return [own]
     })

@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto'
 import type { NodeFact } from '../facts.ts'
 import type { Word } from '../orders.ts'
 import { removalAdvice } from '../placement/lost-tasks.ts'
+import { shortList } from '../placement/minority.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { slotKey } from '../placement/vacancies.ts'
 import { isExclusive } from '../spec/node-loss.ts'
@@ -24,7 +25,6 @@ const RETRY_MS = 200
 const SLOW_MS = 2000
 /** Requests that wait for a step. Further ones are dropped, and their senders ask again. */
 const INBOX_MAX = 4096
-const NAMES_MAX = 3
 
 type Round = { readonly sinceMs: number; askedMs: number; readonly grantedBy: Set<string> }
 type Outgoing = Readonly<{ kind: PermitMessage['kind']; to: string; claim: Claim }>
@@ -142,7 +142,6 @@ function rosterOf({ facts }: Step): string {
 function waitingText(missing: readonly NodeFact[]): string {
   const down = missing.filter(({ isAlive }) => !isAlive)
   const names = (down.length > 0 ? down : missing).map(({ name }) => name).sort()
-  const text = `waiting for ${names.slice(0, NAMES_MAX).join(', ')}${names.length > NAMES_MAX ? ' and others' : ''} `
-    + 'to confirm that no task of this slot runs there'
+  const text = `waiting for ${shortList(names)} to confirm that no task of this slot runs there`
   return down.length === 0 ? text : `${text}; ${removalAdvice(names[0]!)}`
 }

@@ -9,6 +9,7 @@ import type { SlotPlan } from '../placement/slot-plans.ts'
 import { VANISHED_MS } from '../placement/vacancies.ts'
 import { leaseKey } from '../rows.ts'
 import { leaseSlot } from '../slots.ts'
+import type { MajorityGate } from './majority-gate.ts'
 import type { OwnTask } from './own-task.ts'
 import type { Permits } from './permits.ts'
 import type { Step, TaskAgenda } from './step.ts'
@@ -28,15 +29,17 @@ export class Starts {
   readonly #due: TaskAgenda
   readonly #terms: Terms
   readonly #permits: Permits
+  readonly #gate: MajorityGate
   /** Shared by the tasks that were claimed together: when one of them last got its addresses. */
   readonly #batches = new WeakMap<OwnTask, { servedMs: number }>()
   /** Of standby tasks: since when the node of the task that they replace has been unreachable. */
   readonly #orphanedMs = new WeakMap<OwnTask, number>()
 
-  constructor(due: TaskAgenda, terms: Terms, permits: Permits) {
+  constructor(due: TaskAgenda, terms: Terms, permits: Permits, gate: MajorityGate) {
     this.#due = due
     this.#terms = terms
     this.#permits = permits
+    this.#gate = gate
   }
 
   /** @param tasks claimed in one step */
@@ -79,7 +82,7 @@ export class Starts {
   #isSlotFree(step: Step, own: OwnTask, plan: SlotPlan): boolean {
     const { now, occupantOf } = step
     const error = occupantOf?.(own.row.service, own.row.slot) ?? null
-    if (error === null) return this.#permits.acquire(step, own, plan)
+    if (error === null) return this.#permits.acquire(step, own, plan) && this.#gate.mayStart(step, own)
     own.apply({ type: 'delayed', error }, now)
     this.#due.markAt(own.id, now.nowMs + OCCUPANT_POLL_MS)
     return false

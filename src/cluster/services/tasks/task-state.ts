@@ -5,12 +5,12 @@
 //
 // A task may skip states, and never goes back.
 import type { LocalEvent, Now, RestoredTask } from '../orders.ts'
+import { INTERRUPTED } from '../placement/claims.ts'
 import { ENDED_STATES, type ServiceTaskRow, type ServiceTaskState } from '../rows.ts'
 import { DRAIN_LEAST_MS, DRAIN_MOST_MS, isImmediate, type StopTime } from './drains.ts'
 
 /** 128 + SIGKILL, for a task whose exit nobody saw. */
 const LOST_EXIT_CODE = 137
-const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
 const UNRECORDED = 'the record of the task on its node was lost'
 
 /** The fields of the row that a state holds as they are. */

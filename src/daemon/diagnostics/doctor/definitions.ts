@@ -28,7 +28,7 @@ export const DOCTOR_CHECKS = [
       + 'unacknowledged leave.' },
   { id: 'nodes', severity: 'error', scope: 'cluster', title: 'all nodes are up',
     description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon and a '
-      + 'blocked gossip port.' },
+      + 'blocked gossip port; reports that this node lacks the majority of nodes that services need.' },
   { id: 'majority', severity: 'error', scope: 'cluster', title: 'a majority of the managers is reachable',
     description: 'Reports that this manager cannot change the cluster, and which managers it lacks; warns if three or '
       + 'more managers should vote on changes but do not.' },

@@ -134,9 +134,9 @@ function slotsAlone({ nodes, rollouts, services, tasksOf }: ClusterFacts, id: st
 export type Plans = ReturnType<typeof decide>
 
 export function clusterPlans(records: ClusterRecords): Plans {
-  const { rollouts, services, volumes } = records.facts
+  const { onPartition, rollouts, services, volumes } = records.facts
   return decide({ nodes: nodeFacts(records), rollouts, services: [...services.values()], tasks: taskFacts(records),
-    volumes })
+    volumes, onPartition })
 }
 
 function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {

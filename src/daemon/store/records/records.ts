@@ -120,6 +120,7 @@ export class ClusterRecords {
     for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
       table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
     }
+    this.settings.watch((key, row) => facts.settings.put(key, row))
     this.rollouts.watch((id, row) => facts.rollouts.put(id, row && plainRow(row)))
     this.tasks.watch((key, row) => facts.tasks.put(key, row && { ...plainRow(row),
       id: key.slice(key.indexOf('/') + 1), node: ownerOf(key), isHidden: row.hidden }))

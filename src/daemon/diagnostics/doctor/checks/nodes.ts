@@ -2,6 +2,7 @@
 import { connect } from 'node:net'
 import { familyOf } from '../../../../base/ip.ts'
 import { formatMeshAddress, hostOf } from '../../../../cluster/mesh/address.ts'
+import { needsMajority, shortList } from '../../../../cluster/services/placement/minority.ts'
 import { meshAddressFor } from '../../../store/records/addresses.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
@@ -32,11 +33,21 @@ export const nodes: Check = {
       return answer === 'daemon' && status === 'Ready' ? []
         : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }) }]
     }))
-    return findingsOf(NAME, parts, found.flat())
+    const unheard = asked.filter(({ status }) => status !== 'Restarting').map(({ name }) => name)
+    const isMinority = needsMajority(records.facts.onPartition, records.facts.nodes) && unheard.length * 2 >= all.length
+    return findingsOf(NAME, parts, [...found.flat(), ...isMinority ? [minorityProblem(unheard, all.length)] : []])
   },
 }
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
+
+function minorityProblem(unheard: readonly string[], total: number): Problem {
+  return {
+    text: `this node has no majority of nodes (${total - unheard.length} of ${total}): it restarts its own service tasks, `
+      + 'but starts no others',
+    mend: `reconnect ${shortList(unheard.toSorted())}, or remove nodes that are gone for good: tapmesh node rm NODE`,
+  }
+}
 
 function restartWords(name: string, seconds: number): Problem {
   return { text: `the daemon is restarting; its tasks are moved if it is not back in ${seconds} s`, severity: 'warning',

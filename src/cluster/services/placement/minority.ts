@@ -1,0 +1,45 @@
+// With `--on-partition majority`, a node that does not hear a majority of the nodes starts tasks only in its own slots.
+import { supports } from '../../features/level.ts'
+import type { NodeFact, PartitionRule, TaskFact } from '../facts.ts'
+import { isJob } from '../jobs.ts'
+import { isCurrent } from '../templates.ts'
+import { compareAge, INTERRUPTED, lastOf } from './claims.ts'
+import type { SlotPlan } from './slot-plans.ts'
+import { hasBegun } from './volume-homes.ts'
+
+const NAMES_MAX = 3
+
+/** Of two nodes, the survivor takes over. Older nodes do not know the setting, and all nodes must decide alike. */
+export function needsMajority(onPartition: PartitionRule | undefined, nodes: ReadonlyMap<string, NodeFact>): boolean {
+  if (onPartition !== 'majority' || nodes.size <= 2) return false
+  return [...nodes.values()].every(node => supports(node, 'nodeMajority'))
+}
+
+/** Why slots wait, if at least half of the nodes are down; otherwise null. */
+export function minorityReason(nodes: ReadonlyMap<string, NodeFact>): string | null {
+  const down = [...nodes.values()].filter(({ isAlive }) => !isAlive).map(({ name }) => name).sort()
+  if (down.length * 2 < nodes.size) return null
+  return `only ${nodes.size - down.length} of ${nodes.size} nodes ${nodes.size - down.length === 1 ? 'is' : 'are'} `
+    + `reachable, so the slot may be running elsewhere; reconnect ${shortList(down)}, `
+    + 'or remove nodes that are gone for good with `tapmesh node rm`'
+}
+
+export function shortList(names: readonly string[]): string {
+  return `${names.slice(0, NAMES_MAX).join(', ')}${names.length > NAMES_MAX ? ' and others' : ''}`
+}
+
+/** The node that may start the next task of a slot without a majority, because the slot is still its own; or null. */
+export function keeperOf({ ended, holder, lost, service, slot }: SlotPlan): string | null {
+  if (service.spec.mode === 'global') return slot
+  if (holder !== null) return holder.node
+  const last = lastOf(ended.filter(task => task.state !== 'shutdown' || hasBegun(task)))
+  // A node gives up a slot when it stops the task on purpose. Each run of a job has new slots.
+  if (last === null || (last.state === 'shutdown' && last.error !== INTERRUPTED)) return null
+  if (isJob(service) && !isCurrent(last, service)) return null
+  return lost.some(task => hasTakenOver(task, last)) ? null : last.node
+}
+
+function hasTakenOver(task: TaskFact, last: TaskFact): boolean {
+  if (task.desired !== 'running' || (task.replaces === last.id && !hasBegun(task))) return false
+  return (task.term - last.term || compareAge(task, last)) > 0
+}

@@ -1,0 +1,79 @@
+// Holds back the tasks that need a majority of the nodes: see placement/minority.ts. A node that is cut off takes seconds
+// to declare the others dead, so such a task starts only when a majority has been heard since its slot was claimed.
+import { keeperOf, needsMajority } from '../placement/minority.ts'
+import type { SlotPlan } from '../placement/slot-plans.ts'
+import type { OwnTask } from './own-task.ts'
+import type { Step, TaskAgenda } from './step.ts'
+
+/** How often a waiting task is checked, because hearing from a node changes no row. */
+const POLL_MS = 25
+/** Nodes that were heard longer than this before a task was ready to start do not count. */
+const FRESH_MS = 1000
+/** How often all nodes are pinged, which is quicker than their keepalives and reaches those that send none. */
+const CALL_MS = 500
+const WITHDRAWN = 'node lost contact with the majority of nodes before the task started'
+
+export class MajorityGate {
+  readonly #node: string
+  readonly #due: TaskAgenda
+  /** Tasks in slots that were this node's own when it claimed them. */
+  readonly #exempt = new WeakSet<OwnTask>()
+  /** The tasks that wait, as of this step and the previous one: since when a majority must have been heard. */
+  #waiting = new Map<OwnTask, number>()
+  #waited = new Map<OwnTask, number>()
+  #steppedMs = -Infinity
+  #calledMs = -Infinity
+  /** When a claim was last refused. */
+  refusedMs = -Infinity
+  /** All nodes are to be pinged. */
+  isCalling = false
+
+  constructor(node: string, due: TaskAgenda) {
+    this.#node = node
+    this.#due = due
+  }
+
+  /** Must be called before the step takes its tasks from the agenda. */
+  begin(nowMs: number): void {
+    for (const { id } of this.#waiting.keys()) this.#due.mark(id)
+    // After the process was paused, what it heard before is out of date.
+    this.#waited = nowMs - this.#steppedMs > FRESH_MS ? new Map() : this.#waiting
+    this.#waiting = new Map()
+    this.#steppedMs = nowMs
+    this.isCalling = false
+  }
+
+  mayClaim({ facts, majority, now }: Step, plan: SlotPlan): boolean {
+    if (keeperOf(plan) === this.#node || !needsMajority(facts.onPartition, facts.nodes) || majority.isSteady)
+      return true
+    this.refusedMs = now.nowMs
+    return false
+  }
+
+  /** Must be called for each claim. @param plan of its slot before the claim */
+  add({ facts, now }: Step, own: OwnTask, plan: SlotPlan): void {
+    if (keeperOf(plan) === this.#node) this.#exempt.add(own)
+    else if (needsMajority(facts.onPartition, facts.nodes)) this.#call(now.nowMs)
+  }
+
+  /** For a task that has everything else. Without a majority it is withdrawn, so that another node can have the slot. */
+  mayStart({ facts, majority, now }: Step, own: OwnTask): boolean {
+    if (this.#exempt.has(own) || !needsMajority(facts.onPartition, facts.nodes)) return true
+    if (!majority.isSteady) {
+      own.apply({ type: 'dismissed', error: WITHDRAWN }, now)
+      return false
+    }
+    const sinceMs = this.#waited.get(own) ?? Math.max(own.sinceMs, now.nowMs - FRESH_MS)
+    if (majority.isHeardSince(sinceMs)) return true
+    this.#waiting.set(own, sinceMs)
+    this.#due.markAt(own.id, now.nowMs + POLL_MS)
+    this.#call(now.nowMs)
+    return false
+  }
+
+  #call(nowMs: number): void {
+    if (nowMs < this.#calledMs + CALL_MS) return
+    this.#calledMs = nowMs
+    this.isCalling = true
+  }
+}
