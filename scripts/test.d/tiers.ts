@@ -146,6 +146,7 @@ const subjects: readonly Subject[] = [
       'services/lost-records',
       'services/node-loss',
       'services/minority',
+      'src/api/server/lost-tables.long',
     ],
   },
   {

@@ -14,6 +14,8 @@ export type Surroundings = Readonly<{
   lackOf?: (network: string, key: string) => string | null
   /** The tables have been found equal with those of another node, or there is no other. */
   isCaughtUp: boolean
+  /** This node is still fetching the tables, so it does not know where the tasks and volumes of a slot are. */
+  lacksTables?: boolean
   /** false while the host boots or shuts down, when it can start no task. It is called only before a claim. */
   acceptsTasks?: () => boolean
   /**

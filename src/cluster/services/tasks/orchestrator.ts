@@ -299,7 +299,7 @@ export class Orchestrator {
       // When a majority returns, the slot's node gets its time again.
       const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
         plan.node === this.#node ? freeAtMs : Math.max(freeAtMs, this.#gate.refusedMs) + OTHERS_WAIT_MS)
-      if (atMs > nowMs || !this.#gate.mayClaim(step, plan)) {
+      if (atMs > nowMs || step.lacksTables === true || !this.#gate.mayClaim(step, plan)) {
         const key = slotKey(plan.service.id, plan.slot)
         const isPolled = !this.#isCaughtUp || atMs <= nowMs
         if (isPolled) this.#due.slots.mark(key)

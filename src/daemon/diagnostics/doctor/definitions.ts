@@ -67,7 +67,8 @@ export const DOCTOR_CHECKS = [
     description: 'Reports nodes whose clock is far enough from the majority to affect certificates and replicated '
       + 'state.' },
   { id: 'tables', severity: 'error', scope: 'node', title: 'cluster state is consistent across nodes',
-    description: 'Reports pairs of nodes whose replicated tables do not converge.' },
+    description: 'Reports pairs of nodes whose replicated tables do not converge, and a node that waits for them after '
+      + 'losing cluster.db.' },
   { id: 'generation', severity: 'error', scope: 'node', title: 'packet workers have current forwarding tables',
     description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },
   { id: 'buffers', severity: 'warning', scope: 'node', title: 'packet workers keep up with incoming traffic',

@@ -27,6 +27,7 @@ import {
 } from '../../store/records/shapes.ts'
 import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
+import { PeerMarker } from '../../store/peer-marker.ts'
 import { openStore, type Store } from '../../store/store.ts'
 import { StoreKeeper } from '../../store/store-keeper.ts'
 import { ConflictResolver } from '../conflicts/resolver.ts'
@@ -63,6 +64,7 @@ export class ClusterLife implements ClusterLink {
   readonly #host: ClusterHost
   readonly #store: Store
   readonly #keeper: StoreKeeper
+  readonly #peerMarker: PeerMarker
   readonly #followers: Followers
   readonly #writes: ManagerWrites
   readonly #conflicts: ConflictResolver
@@ -76,6 +78,7 @@ export class ClusterLife implements ClusterLink {
   #listenFault: string | null = null
   #loggedFaults: readonly string[] = []
   #isFirst = false
+  #staleDropped = 0
   #isClosed = false
 
   constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void,
@@ -89,6 +92,8 @@ export class ClusterLife implements ClusterLink {
     const path = `${config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
     this.#keeper = new StoreKeeper(this.#store, { path, unsaved: host.state.unsaved, clock, log })
+    this.#peerMarker = new PeerMarker(config.paths.state, identity.certificate.nodeId,
+      err => log.warn({ err }, 'failed to record whether this node has peers'))
     this.rpc = new RpcClient(this, host)
     const handlers = new RpcHandlers(host.handlers)
     handlers.register('network-key', this.sealing.give)
@@ -121,6 +126,7 @@ export class ClusterLife implements ClusterLink {
         where(state.endpoints, (_, after, before) =>
           after === undefined && state.endpointsIn(before!.endpoint.network).size === 0)] },
       { follow: () => this.#publish() },
+      { follow: () => this.#markPeers() },
       ...host.followers,
       { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
       { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
@@ -231,6 +237,16 @@ export class ClusterLife implements ClusterLink {
     return this.#isFirst || this.node.tables.peers().some(peer => peer.isEqual === true)
   }
 
+  get lacksTables(): boolean {
+    const { tables } = this.node
+    const marker = this.#peerMarker
+    // A node that was away for too long discards its rows, and fetches them again.
+    if (tables.counters.staleDropped > this.#staleDropped) marker.set('fetching')
+    this.#staleDropped = tables.counters.staleDropped
+    if (marker.state === 'fetching' && tables.peers().some(peer => peer.isEqual === true)) marker.set('synced')
+    return marker.state === 'fetching'
+  }
+
   get hasPeers(): boolean {
     return this.node.members().some(({ id, state }) => id !== null && state !== 'left' && !this.isRemoved(id))
   }
@@ -242,7 +258,8 @@ export class ClusterLife implements ClusterLink {
   /** Starts nothing if `close` is called meanwhile. @throws ConflictError when the address cannot be had */
   async open({ behindNat, seeds }: Seeds = NO_SEEDS): Promise<void> {
     const known = this.#knownSeeds()
-    this.#isFirst = seeds.length + known.seeds.length === 0
+    this.#isFirst = seeds.length + known.seeds.length === 0 && this.#peerMarker.state === 'alone'
+    if (known.seeds.length === 0 && !this.#isFirst) this.#peerMarker.set('fetching')
     await this.node.open([...seeds, ...known.seeds], [...behindNat, ...known.behindNat], () => this.#listenOnIpv6())
     if (this.#isClosed) return
     this.#writeOwnNode()
@@ -393,6 +410,10 @@ export class ClusterLife implements ClusterLink {
   /** IPv4 does not depend on this. The next move() tries again. */
   async #listenOnIpv6(): Promise<void> {
     this.#listenFault = await this.node.moveIpv6(this.own.address6).then(() => null, messageOf)
+  }
+
+  #markPeers(): void {
+    if (!this.lacksTables) this.#peerMarker.set(this.records.nodes.size > 1 || this.hasPeers ? 'synced' : 'alone')
   }
 
   #logFaults(): void {

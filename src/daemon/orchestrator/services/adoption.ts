@@ -39,6 +39,7 @@ export class Adoption {
       task => task.claim !== undefined && !hasEnded(task) && !link.restoredTasks.has(task.service!.taskId),
     )
     if (orphans.length === 0) return true
+    if (link.lacksTables) this.#deadlines.delete(link)
     const untilMs = this.#deadlines.get(link) ?? clock.nowMs() + PATIENCE_MS
     this.#deadlines.set(link, untilMs)
     const isKnown = orphans.every(({ service }) =>

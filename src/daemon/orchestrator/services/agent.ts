@@ -195,6 +195,7 @@ export class ServiceAgent {
     let occupants: ReadonlyMap<string, string> | undefined
     return {
       isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
+      lacksTables: link.lacksTables,
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
       hasPeers: () => link.hasPeers,

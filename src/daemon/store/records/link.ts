@@ -41,6 +41,8 @@ export interface ClusterLink {
   readonly isSplit: boolean
   /** The tables were found equal with those of another node, or this one begins the cluster. */
   readonly isCaughtUp: boolean
+  /** This node has joined, or has lost or discarded its rows, and has not yet received all tables from another node. */
+  readonly lacksTables: boolean
   /** Gossip knows another node of the cluster, even one that is down. */
   readonly hasPeers: boolean
   /** The packet path was given all that the rows say. */

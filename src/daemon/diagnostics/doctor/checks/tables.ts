@@ -1,4 +1,5 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
+import { PEER_MARKER } from '../../../store/peer-marker.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tables'
@@ -10,6 +11,14 @@ export const tables: Check = {
   run: async parts => {
     const { config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
+    if (state.link.lacksTables && parts.cluster.peers().every(peer => peer.state !== 'alive')) {
+      return findingsOf(NAME, parts, [{
+        text: 'cluster.db was lost or is incomplete; this node starts no service tasks until another has sent the '
+          + 'cluster state',
+        mend: 'start or reconnect another node, which then finds this one\n'
+          + `if all others are gone for good, run: rm ${config.paths.state}/${PEER_MARKER} && systemctl restart tapmesh`,
+      }])
+    }
     const self = config.node.name
     return findingsOf(NAME, parts, history.apartFor(APART_MS).map(peer => {
       // Both ends say the same, so that it is told once.

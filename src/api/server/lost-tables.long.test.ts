@@ -1,0 +1,48 @@
+// A daemon that starts without cluster.db.
+import { readdirSync, rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import test from 'ava'
+import { until } from '../../base/until.test-kit.ts'
+import { addWorker, startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
+
+const filesOf = ({ folder }: TestDaemon, name: RegExp): string[] =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(path => name.test(path)).map(path =>
+    `${folder}/${path}`
+  )
+
+function loseTables(daemon: TestDaemon): Promise<void> {
+  return daemon.restart(() => filesOf(daemon, /\bcluster\.db/).forEach(path => rmSync(path)))
+}
+
+test('a node that had peers starts no task until one of them has sent the tables', async t => {
+  t.timeout(120_000)
+  const manager = await startTestDaemon(t)
+  const { client } = manager
+  await client.initCluster({})
+  const worker = await addWorker(t, manager)
+  await worker.restart(async () => {
+    await loseTables(manager)
+    await client.createService({ name: 'db', constraints: ['node.hostname==node1'], command: ['app'] })
+    // Longer than a node with its tables waits for the others.
+    await sleep(6000)
+    t.deepEqual(await client.tasks(), [])
+    const findings = (await client.doctor()).checks.find(({ name }) => name === 'tables')!.findings
+    t.regex(findings[0]!.text, /^cluster\.db was lost/)
+  })
+  await manager.processOf('db.1')
+})
+
+test('a node whose last peer has left needs no other node after it loses the tables', async t => {
+  t.timeout(120_000)
+  const manager = await startTestDaemon(t)
+  const { client } = manager
+  await client.initCluster({})
+  const worker = await addWorker(t, manager)
+  await until(() => filesOf(manager, /has-peers$/).length === 1, 'the marker')
+  await worker.client.leaveCluster()
+  await until(() => filesOf(manager, /has-peers$/).length === 0, 'the removal of the marker')
+  await loseTables(manager)
+  await client.createService({ name: 'db', command: ['app'] })
+  await manager.processOf('db.1')
+  t.pass()
+})
