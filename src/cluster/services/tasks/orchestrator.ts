@@ -237,6 +237,8 @@ export class Orchestrator {
     const plan = this.#decider.planOf(own.row)
     if (plan !== undefined) own.followId(plan.service)
     if (plan !== undefined && !isExclusive(plan.service)) own.setOwnsSlot(false)
+    // A restore brings back the ownership of a slot that has moved since.
+    if (!own.isLive && plan?.holder?.ownsSlot && plan.holder.node !== this.#node) own.setOwnsSlot(false)
     if (!own.isLive || own.row.desired === 'shutdown') return
     if (plan === undefined) return own.apply({ type: 'dismissed', error: 'service was removed', isAtOnce: true }, now)
     if (step.self?.isRestarting === true && ['assigned', 'preparing'].includes(own.row.state)) {

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { ClusterFacts } from '../facts.ts'
+import { ClusterFacts, type TaskFact } from '../facts.ts'
 import type { LocalEvent, Orders, RestoredTask } from '../orders.ts'
 import type { ServiceTaskRow } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
@@ -19,11 +19,12 @@ class Node {
   isSaved = true
   #nowMs = 0
 
-  constructor(restored: readonly RestoredTask[] = []) {
+  constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = []) {
     let ids = 0
     this.facts.nodes.set('n1', nodeOf('n1'))
     this.facts.nodes.set('n2', nodeOf('n2', { availability: 'pause' }))
     this.facts.services.set('db', SERVICE)
+    for (const task of tasks) this.facts.tasks.set(`${task.node}/${task.id}`, task)
     this.#machine = new Orchestrator({ node: 'n1', facts: this.facts, makeId: () => `t${ids += 1}`, restored,
       drainCounters: makeDrainCounters() }, { nowMs: 0, wallMs: 0 })
     this.run()
@@ -84,6 +85,17 @@ test('the owner of a slot starts its task after a reboot without asking', t => {
   const row = taskOf('db.1@n1', 'running', { template: templateOf(SERVICE), container: 'c', ownsSlot: true })
   const node = new Node([{ id: 'old', row, local: 'ended', container: 'c', exitCode: 137 }])
   t.deepEqual([node.starts, node.sent('request')], [1, []])
+})
+
+test('a restored node gives up a slot when it learns that another node owns it', t => {
+  const owned = { template: templateOf(SERVICE), container: 'c', ownsSlot: true } as const
+  const row = taskOf('db.1@n1', 'running', owned)
+  const moved = taskOf('db.1@n2', 'running', { ...owned, createdAt: 2 })
+  const node = new Node([{ id: 'old', row, local: 'none', container: null, exitCode: null }], [moved])
+  node.facts.tasks.set(`n2/${moved.id}`, { ...moved, state: 'failed', isHidden: true })
+  node.facts.nodes.set('n2', DOWN)
+  node.run()
+  t.is(node.starts, 0, 'n2 may have restarted the task')
 })
 
 test('a node grants a permit only without a task, to a node that knows the same nodes, and once that is saved', t => {
