@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { measureLatency } from '../../src/cluster/tables/latency.test-kit.ts'
 import { runCutHistory } from '../../src/cluster/services/simulation/cut-history.test-kit.ts'
+import { runGuaranteesHistory } from '../../src/cluster/services/simulation/guarantees-history.test-kit.ts'
 import { runServiceHistory } from '../../src/cluster/services/simulation/service-history.test-kit.ts'
 import { runScenario } from '../../src/cluster/tables/scenario.test-kit.ts'
 
@@ -18,7 +19,7 @@ const SIZES: readonly [nodes: number, samples: number][] = [
 ]
 
 type Options = Readonly<{
-  seeds: number; first: number; jobs: number; story: boolean; services: boolean; cuts: boolean
+  seeds: number; first: number; jobs: number; story: boolean; services: boolean; cuts: boolean; guarantees: boolean
 }>
 
 const usage = (what: string): never => {
@@ -40,7 +41,7 @@ function readOptions(): Options | 'latency' {
     const { values } = parseArgs({
       options: {
         seeds: words, first: words, jobs: words, story: flag, latency: flag, services: flag,
-        cuts: flag,
+        cuts: flag, guarantees: flag,
       },
     })
     if (values.latency === true) return 'latency'
@@ -51,14 +52,15 @@ function readOptions(): Options | 'latency' {
       story: values.story === true,
       services: values.services === true,
       cuts: values.cuts === true,
+      guarantees: values.guarantees === true,
     }
   } catch (error) {
     return usage((error as Error).message)
   }
 }
 
-function runAll({ cuts, first, seeds, services, story: isTold }: Options): number {
-  const runHistory = cuts ? runCutHistory : services ? runServiceHistory : runScenario
+function runAll({ cuts, first, guarantees, seeds, services, story: isTold }: Options): number {
+  const runHistory = guarantees ? runGuaranteesHistory : cuts ? runCutHistory : services ? runServiceHistory : runScenario
   let failed = 0
   let shownMs = performance.now()
   for (let seed = first; seed < first + seeds; seed += 1) {
@@ -77,7 +79,7 @@ function runAll({ cuts, first, seeds, services, story: isTold }: Options): numbe
 }
 
 /** Each job is this program again, with a part of the seeds. */
-async function runJobs({ cuts, first, jobs, seeds, services, story }: Options): Promise<number> {
+async function runJobs({ cuts, first, guarantees, jobs, seeds, services, story }: Options): Promise<number> {
   const share = Math.ceil(seeds / jobs)
   const parts = Array.from({ length: jobs }, (_, i) => ({
     first: first + i * share, seeds: Math.min(share, seeds - i * share),
@@ -86,7 +88,7 @@ async function runJobs({ cuts, first, jobs, seeds, services, story }: Options): 
     const words = ['--first', String(part.first), '--seeds', String(part.seeds)]
     const child = spawn(process.execPath,
       [import.meta.filename, ...words, ...story ? ['--story'] : [],
-        ...services ? ['--services'] : [], ...cuts ? ['--cuts'] : []],
+        ...services ? ['--services'] : [], ...cuts ? ['--cuts'] : [], ...guarantees ? ['--guarantees'] : []],
       { stdio: ['ignore', 'pipe', 'inherit'] })
     createInterface({ input: child.stdout }).on('line', line => console.log(line))
     child.on('close', code => resolve(code ?? 1))

@@ -6,7 +6,7 @@ import type { OrchestrationFacts } from './placement/decide.ts'
 import { type DrainCounters, makeDrainCounters } from './tasks/drains.ts'
 import { ClusterFacts } from './facts.ts'
 import { Orchestrator } from './tasks/orchestrator.ts'
-import type { LocalEvent, Now, Orders, RestoredTask } from './orders.ts'
+import type { LocalEvent, Now, Orders, RestoredTask, Surroundings } from './orders.ts'
 import { type LeaseRow, type ServiceRow, taskKey } from './rows.ts'
 
 export type Snapshot = OrchestrationFacts & Readonly<{
@@ -15,7 +15,7 @@ export type Snapshot = OrchestrationFacts & Readonly<{
   networks: ReadonlyMap<string, Readonly<{ name: string }>>
   isCaughtUp: boolean
   isFollowed: boolean
-}>
+}> & Pick<Surroundings, 'lacksTables' | 'occupantOf'>
 
 /** Makes a map equal to `entries`, changing only the keys that differ. */
 export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, V]>): void {
@@ -41,10 +41,11 @@ const hasSameNodes = (a: Snapshot, b: Snapshot): boolean => a.nodes.length === b
  * @param before what they were loaded from; its collections are skipped
  */
 export function factsOf(snapshot: Snapshot, facts = emptyFacts(), before?: Snapshot): ClusterFacts {
-  const { leases, networks, nodes, rollouts, rows, services, tasks, volumes } = snapshot
+  const { leases, networks, nodes, onPartition, rollouts, rows, services, tasks, volumes } = snapshot
   if (before === undefined || !hasSameNodes(before, snapshot)) {
     load(facts.nodes, nodes.map(node => [node.id, { ...node, contact: undefined }]))
   }
+  if (onPartition !== facts.onPartition) facts.settings.set('settings', { onPartition })
   if (rows !== before?.rows) load(facts.rows, rows)
   if (services !== before?.services) load(facts.services, services.map(service => [service.id, service]))
   if (rollouts !== before?.rollouts) load(facts.rollouts, rollouts)
@@ -89,14 +90,15 @@ export class CheckedOrchestrator {
   }
 
   step(now: Now, snapshot: Snapshot, events: readonly LocalEvent[]): Orders {
-    const { isCaughtUp, isFollowed, nodes } = snapshot
+    const { isCaughtUp, isFollowed, lacksTables, nodes, occupantOf } = snapshot
     const contact = (id: string) => nodes.find(node => node.id === id)?.contact ?? null
     factsOf(snapshot, this.facts, this.#last)
     this.#last = snapshot
-    const orders = this.#machine.step(now, { isCaughtUp, isFollowed, contact }, events)
+    const surroundings = { isCaughtUp, isFollowed, contact, lacksTables, occupantOf }
+    const orders = this.#machine.step(now, surroundings, events)
     if (this.#twin === null) return orders
     this.#twin.recompute()
-    const full = this.#twin.step(now, { isCaughtUp, isFollowed, contact }, events)
+    const full = this.#twin.step(now, surroundings, events)
     if (!isIdle(orders) || !isIdle(full)) deepStrictEqual(comparable(orders), comparable(full))
     ok(orders.wakeAtMs <= full.wakeAtMs, 'a deadline was missed')
     return orders

@@ -1,5 +1,6 @@
 // A world of nodes with tables (../tables/simulation.test-kit.ts) whose membership is the real one:
 // each node finds out by itself, and not at the same moment, who is there.
+import { sameOctets } from '../../mesh/address.ts'
 import { type Contact, contactOf } from '../../mesh/contact.ts'
 import { SimulatedCluster, type SimulatedNode } from '../../simulation/mesh.test-kit.ts'
 import type { Peer, TableSpec } from '../../tables/events.ts'
@@ -8,6 +9,8 @@ import {
 } from '../../tables/simulation.test-kit.ts'
 
 const IN_MILLE = 1000
+
+const metaOf = ({ epoch, id }: SimNode): Uint8Array => new TextEncoder().encode(`${id} ${epoch}`)
 
 export class MeshWorld extends World {
   readonly mesh: SimulatedCluster
@@ -30,9 +33,7 @@ export class MeshWorld extends World {
     for (const node of nodes) node.peers = new Map()
     super.start(...nodes)
     for (const node of nodes) {
-      const member = this.mesh.add(node.name, node.index + 1, {
-        epoch: node.epoch, meta: new TextEncoder().encode(`${node.id} ${node.epoch}`),
-      })
+      const member = this.mesh.add(node.name, node.index + 1, { epoch: node.epoch, meta: metaOf(node) })
       this.#members.set(node, member)
     }
     const seeds = [...this.#members.values()].map(({ address }) => address)
@@ -70,8 +71,18 @@ export class MeshWorld extends World {
     return member === undefined ? null : contactOf(member.mesh, other.name)
   }
 
-  /** Who is there is found out by the mesh alone. */
-  protected override reachabilityChanged(): void {}
+  /** `node` pings all members. */
+  call(node: SimNode): void {
+    this.#members.get(node)?.handle({ type: 'call' })
+  }
+
+  /** Who is there is found out by the mesh alone. It only has to announce an epoch that the tables have raised. */
+  protected override reachabilityChanged(): void {
+    for (const [node, member] of this.#members) {
+      const meta = metaOf(node)
+      if (member.isRunning && !sameOctets(meta, member.mesh.swim.self.meta)) member.handle({ type: 'meta', meta })
+    }
+  }
 
   #learn(member: SimulatedNode): void {
     const node = this.nodes.find(({ name }) => name === member.name)!

@@ -5,7 +5,7 @@ import type { Change, Write } from '../../tables/events.ts'
 import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
 import { OWN_LABELS } from '../../features/node-labels.ts'
 import { makeDrainCounters } from '../tasks/drains.ts'
-import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
+import type { NodeFact, PartitionRule, ServiceFact, TaskFact } from '../facts.ts'
 import type { LocalEvent, Orders, RestoredTask, StartOrder } from '../orders.ts'
 import { existingServices } from '../removals.ts'
 import {
@@ -26,7 +26,10 @@ export const BAD_COMMAND = 'bad'
 /** A command that fails soon after it is in service. */
 export const CRASHING_COMMAND = 'crashing'
 const CRASH_SPREAD_MS = 800
-const USED_TABLES = [TABLE_VOLUME, ...SERVICE_TABLES.map(({ name }) => name)]
+/** In a world that has this table, a node knows only the nodes whose rows it has. */
+export const TABLE_NODE = 'node'
+export const TABLE_SETTINGS = 'cluster'
+const USED_TABLES = [TABLE_NODE, TABLE_SETTINGS, TABLE_VOLUME, ...SERVICE_TABLES.map(({ name }) => name)]
 const GATHER_MS = 25
 const START_MIN_MS = 20
 const START_SPREAD_MS = 300
@@ -40,6 +43,8 @@ export type LocalTask = {
   /** The first word of its command, without the tag of an image. */
   program: string
   address: string | null
+  /** When the orchestrator ordered its start, or released it from standby. */
+  orderedMs: number
   begunMs: number
   state: 'running' | 'ended'
   exitCode?: number
@@ -52,15 +57,27 @@ const OLD_LABELS = [{ zone: 'a' }, { zone: 'b' }] as const
 const LABELS = OLD_LABELS.map(labels => ({ ...labels, ...OWN_LABELS }))
 
 const decoded = new WeakMap<Uint8Array, unknown>()
+/** By their text: every node decodes the same rows. */
+const recent = new Map<string, unknown>()
+const RECENT_MAX = 256
+const utf8 = new TextDecoder()
 
 export function decode<T>(octets: Uint8Array): T {
   let value = decoded.get(octets)
   if (value === undefined) {
-    value = JSON.parse(new TextDecoder().decode(octets))
-    if (Object.hasOwn(value!, 'updatedAt')) value = serviceRow.parse(value)
+    const text = utf8.decode(octets)
+    value = recent.get(text) ?? parse(text)
     decoded.set(octets, value)
   }
   return value as T
+}
+
+function parse(text: string): unknown {
+  const json = JSON.parse(text) as object
+  const value = Object.hasOwn(json, 'updatedAt') ? serviceRow.parse(json) : json
+  if (recent.size >= RECENT_MAX) recent.clear()
+  recent.set(text, value)
+  return value
 }
 
 export function rowWrite(table: string, key: string, value: object | null): Write {
@@ -78,14 +95,18 @@ function taskFactOf(key: string, row: Shown<unknown>): TaskFact {
 
 export class ServiceHost {
   readonly node: SimNode
-  readonly isManager: boolean
+  isManager: boolean
   /** Processes that outlive their daemon. */
   readonly local = new Map<string, LocalTask>()
   /** Its volumes directory, by name. It is published only in a world that has the volume table. */
   readonly volumes = new Map<string, VolumeRow>()
   /** Called before a task is stopped. @param isUnheard not all nodes have said that they know */
   onStop: (id: string, isUnheard: boolean) => void = () => {}
-  onStart: (task: LocalTask) => void = () => {}
+  /** @param newVolumes those that its start has created */
+  onStart: (task: LocalTask, newVolumes: readonly string[]) => void = () => {}
+  /** The process of a task is gone. */
+  onEnd: (task: LocalTask) => void = () => {}
+  onCall: () => void = () => {}
   onWrite: (writes: readonly Write[]) => void = () => {}
   /** How long it takes to get the image of a task. */
   pullMs: (order: StartOrder) => number = () => 0
@@ -96,6 +117,8 @@ export class ServiceHost {
   isOld = false
   /** As in releases before 0.2, which stop a task before another takes its place, but for updates. */
   isStoppingFirst = false
+  /** Set when its disk is lost, as the daemon does when it finds its peer marker. */
+  lacksTables = false
   /** See remove(). */
   isRemoved = false
   /** Of all its lives together. */
@@ -107,6 +130,8 @@ export class ServiceHost {
   readonly #facts = new Map<string, Readonly<{ table: string; made: unknown }>>()
   /** Standby tasks that are ready, each with the function that starts it. */
   readonly #standby = new Map<string, () => void>()
+  /** Tasks without a row, which are being stopped. */
+  #orphans: LocalTask[] = []
   #machine: CheckedOrchestrator | null = null
   #allocator: SimulatedAllocator | null = null
   #events: LocalEvent[] = []
@@ -127,16 +152,22 @@ export class ServiceHost {
       .filter(row => row.table === TABLE_TASK && row.value !== null
         && row.key.startsWith(`${node.id}/`))
       .map(row => this.#restored(row.key.slice(node.id.length + 1), decode(row.value!)))
-    for (const id of this.local.keys()) {
-      if (!restored.some(one => one.id === id)) this.local.delete(id)
-    }
     this.#life += 1
+    this.#orphans = [...this.local.values()].filter(({ id }) => !restored.some(one => one.id === id))
+    for (const task of this.#orphans) {
+      this.#later(STOP_MAX_MS, () => {
+        this.end(task, 143)
+        this.local.delete(task.id)
+      }, false)
+    }
     this.bootedMs = this.#world.nowMs
     this.#events = []
     this.#standby.clear()
     this.#wakeMs = Infinity
+    // Occupants are polled, so a recomputation can notice their end a step earlier.
+    const hasOccupants = this.#orphans.some(({ state }) => state === 'running')
     this.#machine = new CheckedOrchestrator({ node: node.id, makeId: () => this.#makeId(), restored,
-      drainCounters: this.drainCounters }, this.#now(), this.isChecked)
+      drainCounters: this.drainCounters }, this.#now(), this.isChecked && !hasOccupants)
     this.#allocator = this.isManager ? new SimulatedAllocator(node.id, this.#machine.facts) : null
     this.#world.start(node)
     this.#facts.clear()
@@ -145,20 +176,34 @@ export class ServiceHost {
         .filter(({ row }) => row.value !== null)
         .map(({ row, isShown }) => [row.key, { value: decode(row.value!), isShown }])))
     }
+    if (this.#tables.has(TABLE_NODE)) this.write(rowWrite(TABLE_NODE, `${node.id}/node`, {}))
     this.#wake(this.#world.nowMs + GATHER_MS)
+  }
+
+  /** All nodes learn of it at once. */
+  setRole(isManager: boolean): void {
+    this.isManager = isManager
+    if (isManager && this.#machine !== null) this.#allocator ??= new SimulatedAllocator(this.node.id, this.#machine.facts)
+    for (const host of this.#hosts) if (host.node.tables !== null) host.changed([])
   }
 
   /** As kill -9 does. @param isPowerLost its tasks are gone, too */
   kill(isPowerLost: boolean): void {
     this.#machine = null
     this.#life += 1
-    if (isPowerLost) this.local.clear()
+    if (isPowerLost) this.#clearTasks()
     this.#world.kill(this.node)
+  }
+
+  #clearTasks(): void {
+    for (const task of this.local.values()) this.end(task, 137)
+    this.local.clear()
   }
 
   /** As `node rm` does: the node stops, and the others no longer have it or its tasks. */
   remove(): void {
     if (this.node.tables !== null) this.kill(true)
+    this.#clearTasks()
     this.isRemoved = true
     for (const host of this.#hosts.filter(({ node }) => node.tables !== null)) {
       host.#outdated(TABLE_TASK)
@@ -193,6 +238,7 @@ export class ServiceHost {
     if (task.state !== 'running') return
     task.state = 'ended'
     task.exitCode = exitCode
+    this.onEnd(task)
     this.#tell({ type: 'ended', task: task.id, exitCode })
   }
 
@@ -206,13 +252,16 @@ export class ServiceHost {
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
       .map(([key, row]) => taskFactOf(key, row))
       .filter(task => !task.isHidden || !this.#hosts.some(({ isRemoved, node }) => isRemoved && node.id === task.node)))
+    const isCaughtUp = this.node.tables!.peers().some(peer => peer.isEqual)
     return {
       nodes: this.#nodes(), services, tasks, rows: this.rows<ServiceRow>(TABLE_SERVICE),
       rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), leases: this.rows<LeaseRow>(TABLE_LEASE),
       volumes: this.#made('volumes', TABLE_VOLUME, rows =>
         new Map([...rows].map(([key, { value }]) => [key, volumeFactOf(key, value as VolumeRow)]))),
-      networks: NETWORKS, isCaughtUp: this.node.tables!.peers().some(peer => peer.isEqual),
-      isFollowed: true,
+      onPartition: this.rows<{ onPartition: PartitionRule }>(TABLE_SETTINGS).get('settings')?.onPartition,
+      networks: NETWORKS, isCaughtUp, isFollowed: true, lacksTables: this.lacksTables &&= !isCaughtUp,
+      occupantOf: (service, slot) => this.#orphans.some(task =>
+        task.state === 'running' && task.service === service && task.slot === slot) ? 'an earlier task' : null,
     }
   }
 
@@ -238,7 +287,8 @@ export class ServiceHost {
     const specs = this.rows<NodeSpecRow>(TABLE_NODE_SPEC)
     const tables = this.node.tables!
     const restarts = tables.restarts(this.#world.nowMs)
-    return this.#hosts.filter(host => !host.isRemoved).map(({ node, isManager, isOld, isStoppingFirst }) => ({
+    const rows = this.#tables.get(TABLE_NODE)
+    return this.#hosts.filter(host => !host.isRemoved && rows?.has(`${host.node.id}/node`) !== false).map(({ node, isManager, isOld, isStoppingFirst }) => ({
       id: node.id, name: node.name, role: isManager ? 'manager' : 'worker',
       isAlive: node === this.node || restarts.has(node.id)
         || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
@@ -296,7 +346,8 @@ export class ServiceHost {
     this.#wake(Math.max(orders.wakeAtMs, this.#world.nowMs + 0.01))
   }
 
-  #obey({ words, starts, stops, unheard, forgets }: Orders): void {
+  #obey({ words, starts, stops, unheard, forgets, isCalling }: Orders): void {
+    if (isCalling) this.onCall()
     for (const { to, octets } of words) {
       const other = this.#hosts.find(({ node }) => node.id === to)
       if (other !== undefined) this.#world.send(this.node, other.node, octets, false)
@@ -321,27 +372,32 @@ export class ServiceHost {
   #prepare(order: StartOrder): void {
     const { isStandby, service, task: id } = order
     const program = (service.spec.task.imageName ?? service.spec.task.command[0]!).split(':')[0]!
+    const orderedMs = this.#world.nowMs
     this.#later(this.pullMs(order) + START_MIN_MS + pick(this.#random, START_SPREAD_MS), () => {
       if (program === BAD_COMMAND) {
         return this.#tell({ type: 'refused', task: id, error: 'no such program', isForGood: true })
       }
-      if (!isStandby) return this.#start(order, program)
-      this.#standby.set(id, () => this.#later(START_MIN_MS, () => this.#start(order, program), false))
+      if (!isStandby) return this.#start(order, program, orderedMs)
+      this.#standby.set(id, () => {
+        const releasedMs = this.#world.nowMs
+        this.#later(START_MIN_MS, () => this.#start(order, program, releasedMs), false)
+      })
       this.#tell({ type: 'prepared', task: id })
     }, false)
   }
 
-  #start({ task: id, service, slot, networks }: StartOrder, program: string): void {
+  #start({ task: id, service, slot, networks }: StartOrder, program: string, orderedMs: number): void {
     if (!this.#machine!.isLive(id)) return
     const task: LocalTask = { id, service: service.id, slot, generation: service.generation, program,
-      address: networks[0]?.address ?? null, begunMs: this.#world.nowMs, state: 'running' }
+      address: networks[0]?.address ?? null, orderedMs, begunMs: this.#world.nowMs, state: 'running' }
     this.local.set(id, task)
+    const newVolumes = volumeNamesOf(service, slot).filter(name => !this.volumes.has(name))
     for (const name of volumeNamesOf(service, slot)) {
       const uses = { ...this.volumes.get(name)?.uses, [slotKey(service.id, slot)]: this.#now().wallMs }
       this.volumes.set(name, { uses })
     }
     this.#tell({ type: 'running', task: id, container: id })
-    this.onStart(task)
+    this.onStart(task, newVolumes)
     if (program !== CRASHING_COMMAND) return
     this.#later(GATHER_MS + pick(this.#random, CRASH_SPREAD_MS), () => this.end(task, pick(this.#random, 2)), true)
   }
