@@ -110,6 +110,9 @@ export const SLOT_TAKEN = 'another task has its slot'
 /** The error of a task that its host stopped. */
 export const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
 
+/** The error of a task whose process disappeared, usually in a reboot. */
+export const LOST = 'task was lost while the daemon was not running'
+
 /** How it begins what is said of a task that its health check has found ill. */
 export const UNHEALTHY = 'unhealthy'
 

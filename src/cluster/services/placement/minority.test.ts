@@ -2,7 +2,7 @@ import test from 'ava'
 import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { templateOf } from '../templates.ts'
-import { INTERRUPTED, SLOT_TAKEN } from './claims.ts'
+import { INTERRUPTED, LOST, SLOT_TAKEN, UNHEALTHY } from './claims.ts'
 import { decide, type OrchestrationFacts } from './decide.ts'
 
 const WEB = serviceOf('web', 1)
@@ -34,6 +34,8 @@ test('no majority is needed with continue, among two nodes, or beside an older n
 test('a slot stays with its node until that node stops the task on purpose', t => {
   t.is(nodeFor([taskOf('web.1@n1', 'failed', RAN)]), 'n1')
   t.is(nodeFor([taskOf('web.1@n1', 'shutdown', { ...RAN, error: INTERRUPTED })]), 'n1')
+  t.is(nodeFor([taskOf('web.1@n1', 'failed', { ...RAN, desired: 'shutdown', error: UNHEALTHY })]), 'n1')
+  t.is(nodeFor([taskOf('web.1@n1', 'failed', { ...RAN, desired: 'shutdown', error: LOST })]), null)
   t.is(nodeFor([taskOf('web.1@n1', 'shutdown', RAN)]), null)
   t.is(nodeFor([taskOf('web.1@n1', 'shutdown', { ...RAN, error: SLOT_TAKEN })]), null)
   t.is(nodeFor([taskOf('web.1@n2', 'failed', { ...RAN, isHidden: true })]), null)

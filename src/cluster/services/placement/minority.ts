@@ -3,7 +3,7 @@ import { supports } from '../../features/level.ts'
 import type { NodeFact, PartitionRule, TaskFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
 import { isCurrent } from '../templates.ts'
-import { compareAge, INTERRUPTED, lastOf } from './claims.ts'
+import { compareAge, INTERRUPTED, lastOf, LOST } from './claims.ts'
 import type { SlotPlan } from './slot-plans.ts'
 import { hasBegun } from './volume-homes.ts'
 
@@ -33,10 +33,14 @@ export function keeperOf({ ended, holder, lost, service, slot }: SlotPlan): stri
   if (service.spec.mode === 'global') return slot
   if (holder !== null) return holder.node
   const last = lastOf(ended.filter(task => task.state !== 'shutdown' || hasBegun(task)))
-  // A node gives up a slot when it stops the task on purpose. Each run of a job has new slots.
-  if (last === null || (last.state === 'shutdown' && last.error !== INTERRUPTED)) return null
-  if (isJob(service) && !isCurrent(last, service)) return null
+  // Each run of a job has new slots.
+  if (last === null || isGivenUp(last) || (isJob(service) && !isCurrent(last, service))) return null
   return lost.some(task => hasTakenOver(task, last)) ? null : last.node
+}
+
+/** Its node has stopped it on purpose, or had begun to. */
+function isGivenUp({ desired, error, state }: TaskFact): boolean {
+  return state === 'shutdown' ? error !== INTERRUPTED : desired === 'shutdown' && error === LOST
 }
 
 function hasTakenOver(task: TaskFact, last: TaskFact): boolean {

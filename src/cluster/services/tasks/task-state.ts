@@ -5,7 +5,7 @@
 //
 // A task may skip states, and never goes back.
 import type { LocalEvent, Now, RestoredTask } from '../orders.ts'
-import { INTERRUPTED } from '../placement/claims.ts'
+import { INTERRUPTED, LOST } from '../placement/claims.ts'
 import { ENDED_STATES, type ServiceTaskRow, type ServiceTaskState } from '../rows.ts'
 import { DRAIN_LEAST_MS, DRAIN_MOST_MS, isImmediate, type StopTime } from './drains.ts'
 
@@ -104,7 +104,7 @@ export function transition(state: TaskState, event: TaskEvent, now: Now): TaskSt
     case 'signalled':
       return phase === 'draining' ? enter(state, { phase: 'stopping', ...leavingOf(state) }, now) : state
     case 'lost':
-      return end(state, 'failed', 'task was lost while the daemon was not running', now)
+      return end(state, 'failed', LOST, now)
     case 'forgotten':
       return state
     default:
