@@ -12,7 +12,7 @@ import { Decider } from '../placement/decide.ts'
 import { mayStop } from '../rollout/disruption.ts'
 import { type DrainCounters, Drains, isImmediate } from './drains.ts'
 import { Evacuation } from './evacuation.ts'
-import { changesManagers, type ClusterFacts, type NodeFact } from '../facts.ts'
+import { changesManagers, type ClusterFacts, isRunning, type NodeFact } from '../facts.ts'
 import { JobRecorder } from '../rollout/job-recorder.ts'
 import { isJob } from '../jobs.ts'
 import { Majority } from '../placement/majority.ts'
@@ -35,8 +35,8 @@ import { OTHERS_WAIT_MS, slotKey, Vacancies } from '../placement/vacancies.ts'
 
 /** A node that has just started hears first what the others have; after this it goes on alone. */
 const START_PATIENCE_MS = 5000
-/** Longer for a job: a row that has not arrived may show that a slot has completed. */
-const JOB_PATIENCE_MS = 30_000
+/** Longer where a row that has not arrived may show that a job's slot has completed, or that another node owns a slot. */
+const LONG_PATIENCE_MS = 30_000
 /** How often it looks whether it has heard that, or hears a majority. */
 const CAUGHT_UP_LOOK_MS = 100
 /** How often a node that accepts no tasks checks whether it does again. */
@@ -290,8 +290,10 @@ export class Orchestrator {
   /** Returns the ids of the new tasks. */
   #claim(step: Step, plans: readonly SlotPlan[]): string[] {
     const { facts, majority, now: { nowMs, wallMs }, self } = step
-    const patientUntilMs = ({ service }: SlotPlan): number => this.#isCaughtUp ? nowMs
-      : this.#beganMs + (isJob(service) && facts.nodes.size > 1 ? JOB_PATIENCE_MS : START_PATIENCE_MS)
+    const waitsLong = ({ service }: SlotPlan): boolean => isJob(service) ? facts.nodes.size > 1
+      : isExclusive(service) && [...facts.nodes.values()].some(node => node !== self && isRunning(node))
+    const patientUntilMs = (plan: SlotPlan): number => this.#isCaughtUp ? nowMs
+      : this.#beganMs + (waitsLong(plan) ? LONG_PATIENCE_MS : START_PATIENCE_MS)
     const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
       .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
     // Another node takes the slot meanwhile, if one may.

@@ -16,10 +16,12 @@ class Node {
   readonly facts = new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
   readonly orders: Orders[] = []
   readonly #machine: Orchestrator
+  readonly #isCaughtUp: boolean
   isSaved = true
   #nowMs = 0
 
-  constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = []) {
+  constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = [], isCaughtUp = true) {
+    this.#isCaughtUp = isCaughtUp
     let ids = 0
     this.facts.nodes.set('n1', nodeOf('n1'))
     this.facts.nodes.set('n2', nodeOf('n2', { availability: 'pause' }))
@@ -51,7 +53,8 @@ class Node {
   }
 
   run(...events: LocalEvent[]): void {
-    const surroundings = { isCaughtUp: true, isFollowed: true, contact: () => null, isSaved: () => this.isSaved }
+    const surroundings = { isCaughtUp: this.#isCaughtUp, isFollowed: true, contact: () => null,
+      isSaved: () => this.isSaved }
     for (let n = 0; n < 10; n += 1) {
       this.#nowMs += 1000
       this.orders.push(this.#machine.step({ nowMs: this.#nowMs, wallMs: this.#nowMs }, surroundings, events.splice(0)))
@@ -85,6 +88,15 @@ test('the owner of a slot starts its task after a reboot without asking', t => {
   const row = taskOf('db.1@n1', 'running', { template: templateOf(SERVICE), container: 'c', ownsSlot: true })
   const node = new Node([{ id: 'old', row, local: 'ended', container: 'c', exitCode: 137 }])
   t.deepEqual([node.starts, node.sent('request')], [1, []])
+})
+
+test('after a reboot the owner of a slot waits for the rows of a node that is up', t => {
+  const row = taskOf('db.1@n1', 'running', { template: templateOf(SERVICE), container: 'c', ownsSlot: true })
+  const node = new Node([{ id: 'old', row, local: 'none', container: null, exitCode: null }], [], false)
+  t.is(node.starts, 0)
+  node.facts.nodes.set('n2', DOWN)
+  node.run()
+  t.is(node.starts, 1)
 })
 
 test('a restored node gives up a slot when it learns that another node owns it', t => {
