@@ -25,8 +25,11 @@ export type Surroundings = Readonly<{
   occupantOf?: (service: string, slot: string) => string | null
   /** Whether the rows that this node has written are on its disk. */
   isSaved?: () => boolean
-  /** Whether gossip knows another node of the cluster, even one that is down. */
-  hasPeers?: () => boolean
+  /**
+   * Ids of the members that gossip knows, but whose node rows are missing. A new boot voids the rows of a node, which may
+   * be cut off before it has sent them again.
+   */
+  unlisted?: () => readonly string[]
 }>
 
 /** What became of local tasks. */

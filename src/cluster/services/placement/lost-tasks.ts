@@ -15,6 +15,6 @@ export function waitForLostTask(
 
 const NO_NODES: readonly string[] = []
 
-export function removalAdvice(node: string): string {
-  return `reconnect ${node}, or make sure that it is off and run \`tapmesh node rm ${node}\``
+export function removalAdvice(node: string, options = ''): string {
+  return `reconnect ${node}, or make sure that it is off and run \`tapmesh node rm${options} ${node}\``
 }

@@ -65,6 +65,14 @@ export class Majority {
     return this.isSteady && this.#isMost(this.#nodes, node => this.#isSteady(node) && hasSpoken(node))
   }
 
+  /** The same, with further nodes that count as down. */
+  including(ids: readonly string[]): Majority {
+    if (ids.length === 0) return this
+    const absent = ids.map((id): NodeFact =>
+      ({ id, name: id, role: 'worker', isAlive: false, availability: 'active', labels: {} }))
+    return new Majority([...this.#nodes, ...absent], this.#self, this.#nowMs)
+  }
+
   #isSteady(node: NodeFact): boolean {
     return node.id === this.#self
       || (this.#isHere(node) && (node.contact === undefined || node.contact.steadySinceMs <= this.#nowMs - STEADY_MS))

@@ -10,8 +10,9 @@ import { hasBegun } from './volume-homes.ts'
 const NAMES_MAX = 3
 
 /** Of two nodes, the survivor takes over. Older nodes do not know the setting, and all nodes must decide alike. */
-export function needsMajority(onPartition: PartitionRule | undefined, nodes: ReadonlyMap<string, NodeFact>): boolean {
-  if (onPartition !== 'majority' || nodes.size <= 2) return false
+export function needsMajority(onPartition: PartitionRule | undefined, nodes: ReadonlyMap<string, NodeFact>,
+  unlisted = 0): boolean {
+  if (onPartition !== 'majority' || nodes.size + unlisted <= 2) return false
   return [...nodes.values()].every(node => supports(node, 'nodeMajority'))
 }
 

@@ -260,6 +260,8 @@ export class ServiceHost {
         new Map([...rows].map(([key, { value }]) => [key, volumeFactOf(key, value as VolumeRow)]))),
       onPartition: this.rows<{ onPartition: PartitionRule }>(TABLE_SETTINGS).get('settings')?.onPartition,
       networks: NETWORKS, isCaughtUp, isFollowed: true, lacksTables: this.lacksTables &&= !isCaughtUp,
+      unlisted: () => this.#hosts.filter(({ isRemoved, node }) => !isRemoved && this.node.peers.has(node.name)
+        && this.#tables.get(TABLE_NODE)?.has(`${node.id}/node`) === false).map(({ node }) => node.id),
       occupantOf: (service, slot) => this.#orphans.some(task =>
         task.state === 'running' && task.service === service && task.slot === slot) ? 'an earlier task' : null,
     }

@@ -1,5 +1,6 @@
 // Holds back the tasks that need a majority of the nodes: see placement/minority.ts. A node that is cut off takes seconds
 // to declare the others dead, so such a task starts only when a majority has been heard since its slot was claimed.
+import type { Majority } from '../placement/majority.ts'
 import { keeperOf, needsMajority } from '../placement/minority.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import type { OwnTask } from './own-task.ts'
@@ -43,22 +44,23 @@ export class MajorityGate {
     this.isCalling = false
   }
 
-  mayClaim({ facts, majority, now }: Step, plan: SlotPlan): boolean {
-    if (keeperOf(plan) === this.#node || !needsMajority(facts.onPartition, facts.nodes) || majority.isSteady)
-      return true
-    this.refusedMs = now.nowMs
+  mayClaim(step: Step, plan: SlotPlan): boolean {
+    if (keeperOf(plan) === this.#node || neededMajority(step)?.isSteady !== false) return true
+    this.refusedMs = step.now.nowMs
     return false
   }
 
   /** Must be called for each claim. @param plan of its slot before the claim */
-  add({ facts, now }: Step, own: OwnTask, plan: SlotPlan): void {
+  add(step: Step, own: OwnTask, plan: SlotPlan): void {
     if (keeperOf(plan) === this.#node) this.#exempt.add(own)
-    else if (needsMajority(facts.onPartition, facts.nodes)) this.#call(now.nowMs)
+    else if (neededMajority(step) !== null) this.#call(step.now.nowMs)
   }
 
   /** For a task that has everything else. Without a majority it is withdrawn, so that another node can have the slot. */
-  mayStart({ facts, majority, now }: Step, own: OwnTask): boolean {
-    if (this.#exempt.has(own) || !needsMajority(facts.onPartition, facts.nodes)) return true
+  mayStart(step: Step, own: OwnTask): boolean {
+    const { now } = step
+    const majority = this.#exempt.has(own) ? null : neededMajority(step)
+    if (majority === null) return true
     if (!majority.isSteady) {
       own.apply({ type: 'dismissed', error: WITHDRAWN }, now)
       return false
@@ -76,4 +78,10 @@ export class MajorityGate {
     this.#calledMs = nowMs
     this.isCalling = true
   }
+}
+
+/** Null if the cluster needs none. */
+function neededMajority({ facts, majority, unlisted }: Step): Majority | null {
+  const ids = unlisted?.() ?? []
+  return needsMajority(facts.onPartition, facts.nodes, ids.length) ? majority.including(ids) : null
 }

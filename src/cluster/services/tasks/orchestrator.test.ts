@@ -105,3 +105,17 @@ test('a task starts only when the version of the policy that its service awaits 
   facts.policyStamps.set('db', 7n)
   t.is(step(60_001).starts.length, 1)
 })
+
+test('a member whose node row is missing counts toward the size of the cluster', t => {
+  const facts = new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
+  facts.settings.set('settings', { onPartition: 'majority' })
+  facts.nodes.set('n1', nodeOf('n1', { level: 4 }))
+  facts.nodes.set('n2', nodeOf('n2', { level: 4, isAlive: false }))
+  facts.services.set('web', serviceOf('web', 1))
+  const machine = new Orchestrator({ node: 'n1', facts, makeId: () => 'new', restored: [],
+    drainCounters: makeDrainCounters() }, { nowMs: 0, wallMs: 0 })
+  const step = (nowMs: number, unlisted: string[]) => machine.step({ nowMs, wallMs: nowMs },
+    { isCaughtUp: true, isFollowed: true, contact: () => null, unlisted: () => unlisted }, [])
+  t.deepEqual(step(0, ['n3']).writes, [])
+  t.is(step(1000, []).starts.length, 1)
+})

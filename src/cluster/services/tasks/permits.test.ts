@@ -18,6 +18,7 @@ class Node {
   readonly #machine: Orchestrator
   readonly #isCaughtUp: boolean
   isSaved = true
+  unlisted: readonly string[] = []
   #nowMs = 0
 
   constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = [], isCaughtUp = true) {
@@ -54,7 +55,7 @@ class Node {
 
   run(...events: LocalEvent[]): void {
     const surroundings = { isCaughtUp: this.#isCaughtUp, isFollowed: true, contact: () => null,
-      isSaved: () => this.isSaved }
+      isSaved: () => this.isSaved, unlisted: () => this.unlisted }
     for (let n = 0; n < 10; n += 1) {
       this.#nowMs += 1000
       this.orders.push(this.#machine.step({ nowMs: this.#nowMs, wallMs: this.#nowMs }, surroundings, events.splice(0)))
@@ -72,6 +73,17 @@ test('a new slot waits for a node that is down, until that node is removed', t =
   t.is(node.starts, 0)
   t.regex(node.lastRow.error, /^waiting for n2 .*`tapmesh node rm n2`$/)
   node.facts.nodes.delete('n2')
+  node.run()
+  t.is(node.starts, 1)
+})
+
+test('a new slot waits for a member whose node row is missing', t => {
+  const node = new Node()
+  node.unlisted = ['n3']
+  node.receive({ kind: 'grant' })
+  t.is(node.starts, 0)
+  t.regex(node.lastRow.error, /^waiting for node n3, .*`tapmesh node rm -f n3`$/)
+  node.unlisted = []
   node.run()
   t.is(node.starts, 1)
 })

@@ -112,10 +112,14 @@ export class Permits {
   }
 
   /** Returns whether all other nodes have granted a permit. */
-  #ask({ facts, hasPeers, now }: Step, own: OwnTask): boolean {
+  #ask({ facts, now, unlisted }: Step, own: OwnTask): boolean {
     const { nowMs } = now
-    // A node that was away for long has discarded the rows of the others, and is fetching them again.
-    if (facts.nodes.size <= 1 && hasPeers?.() === true) return !this.#due.mustWait(own, nowMs, nowMs + RETRY_MS)
+    const [unknown] = unlisted?.() ?? []
+    if (unknown !== undefined) {
+      const error = `waiting for node ${unknown}, which is not listed; ${removalAdvice(unknown, ' -f')}`
+      if (own.state.phase !== 'running') own.apply({ type: 'delayed', error }, now)
+      return !this.#due.mustWait(own, nowMs, nowMs + RETRY_MS)
+    }
     const round = this.#rounds.get(own) ?? { sinceMs: nowMs, askedMs: -Infinity, grantedBy: new Set() }
     this.#rounds.set(own, round)
     const missing = [...facts.nodes.values()].filter(({ id }) => id !== this.#node && !round.grantedBy.has(id))

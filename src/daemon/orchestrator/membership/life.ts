@@ -247,8 +247,8 @@ export class ClusterLife implements ClusterLink {
     return marker.state === 'fetching'
   }
 
-  get hasPeers(): boolean {
-    return this.node.members().some(({ id, state }) => id !== null && state !== 'left' && !this.isRemoved(id))
+  get peerIds(): string[] {
+    return this.node.tables.peers().flatMap(({ node, state }) => state === 'left' || this.isRemoved(node) ? [] : node)
   }
 
   get isFollowed(): boolean {
@@ -413,7 +413,8 @@ export class ClusterLife implements ClusterLink {
   }
 
   #markPeers(): void {
-    if (!this.lacksTables) this.#peerMarker.set(this.records.nodes.size > 1 || this.hasPeers ? 'synced' : 'alone')
+    if (this.lacksTables) return
+    this.#peerMarker.set(this.records.nodes.size > 1 || this.peerIds.length > 0 ? 'synced' : 'alone')
   }
 
   #logFaults(): void {

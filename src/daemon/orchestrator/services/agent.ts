@@ -192,13 +192,14 @@ export class ServiceAgent {
     const { clock, config, plane, state, tasks } = this.#parts
     const restMs = config.addresses.restSeconds * 1000
     const lacks = new Map<string, ReadonlyMap<string, string>>()
+    let unlisted: readonly string[] | undefined
     let occupants: ReadonlyMap<string, string> | undefined
     return {
       isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
       lacksTables: link.lacksTables,
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
-      hasPeers: () => link.hasPeers,
+      unlisted: () => unlisted ??= link.peerIds.filter(id => !link.records.nodes.has(id)),
       isSaved: () => state.unsaved.size === 0,
       occupantOf: (service, slot) => !this.#isRecovered ? ''
         : (occupants ??= this.#occupants()).get(slotKey(service, slot)) ?? null,

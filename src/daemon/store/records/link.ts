@@ -43,8 +43,8 @@ export interface ClusterLink {
   readonly isCaughtUp: boolean
   /** This node has joined, or has lost or discarded its rows, and has not yet received all tables from another node. */
   readonly lacksTables: boolean
-  /** Gossip knows another node of the cluster, even one that is down. */
-  readonly hasPeers: boolean
+  /** The other nodes of the cluster that gossip knows, including those that are down. */
+  readonly peerIds: readonly string[]
   /** The packet path was given all that the rows say. */
   readonly isFollowed: boolean
   /** Rows of tasks of services that this node wrote before it was stopped, by task id. */
