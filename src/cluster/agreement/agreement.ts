@@ -246,7 +246,7 @@ export class Agreement {
       checkRemaining(this.#parts, base.voters, voters)
       const writes = isSame ? planned.writes : [...planned.writes, votersWrite({ position: base.position + 1, voters })]
       const entry = { id: randomId(random), proposer: node, voters, rows: rows.encode(writes) }
-      return entry.rows === '' && !isCurrent ? null : { base, entry, planned }
+      return entry.rows === '' && !isCurrent && planned.isPreliminary !== true ? null : { base, entry, planned }
     } catch (error) {
       if (isCurrent) throw error
       return null

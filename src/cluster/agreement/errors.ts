@@ -30,6 +30,8 @@ export function describeShortfall({ isDown, nameOf }: Names, { asked, needsAll, 
     if (reply !== undefined && (token ?? reply.token) === reply.token) return []
     const reason = reply !== undefined
       ? 'its state was lost or restored'
+      : nameOf(node) === node
+      ? 'no contact yet'
       : isDown(node)
       ? 'down'
       : round.failures.get(node)?.split(';')[0] ?? 'no reply'

@@ -1,8 +1,13 @@
 // A change of the tables, as a command computes it from the current rows.
 import type { Write } from './events.ts'
 
-/** `result` is called once the rows are in the tables, before anything else can change them. */
-export type Planned<T> = Readonly<{ writes: readonly Write[]; result?: () => T }>
+export type Planned<T> = Readonly<{
+  writes: readonly Write[]
+  /** Called once the rows are in the tables. Other managers may have replaced them already, so it must not read them. */
+  result?: () => T
+  /** A later plan repeats these checks and writes, so unless they fail, a recent contact with the majority is enough. */
+  isPreliminary?: boolean
+}>
 
 /** Validates a request against the current rows, or throws. It may be called more than once. */
 export type Plan<T> = () => Planned<T>

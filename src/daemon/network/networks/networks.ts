@@ -79,7 +79,8 @@ export class Networks {
         cluster.checkManager('create networks')
         cluster.checkDisk()
         return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
-          result: () => this.view(this.find(network.id)) } // following the tables has made it ours
+          // Following the tables has made it ours, unless another manager has removed it already.
+          result: () => this.view(state.networks.get(network.id) ?? network) }
       })
     }
     const network = this.#planNew(spec, ofHost)

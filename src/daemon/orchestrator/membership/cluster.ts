@@ -31,7 +31,7 @@ import { planNewCluster, planNodeRemoval, planNodeUpdate } from './node-decision
 import type { Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { ROLE_WAIT_MS } from './role-decisions.ts'
-import { nodeViews } from './show.ts'
+import { nodeViews, specFields } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
 import type {
   ClusterChangeView, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
@@ -280,16 +280,17 @@ export class Cluster {
     const life = this.#needed()
     const isStranded = isSteppingDown(life.trust.roles.own) && life.managers().length === 0 && !life.agreement.isRequired
     if (isStranded && change.role === 'manager' && this.node(which).self) life.trust.roles.remain()
-    const { id, isNewRole, status } = await life.changeKeys(() => {
-      const node = this.node(which)
-      const { isNewRole, writes } = planNodeUpdate(life, this.nodes(), node, change)
-      return { writes, result: () => ({ ...node, isNewRole }) }
+    const { isNewRole, node, spec } = await life.changeKeys(() => {
+      const found = this.node(which)
+      const planned = planNodeUpdate(life, this.nodes(), found, change)
+      return { writes: planned.writes, result: () => ({ ...planned, node: found }) }
     })
-    if (isNewRole && status === 'Ready') {
+    const { id } = node
+    if (isNewRole && node.status === 'Ready') {
       await life.node.until(() => pendingRole(life.records.roleOf(id)) !== change.role, ROLE_WAIT_MS)
       if (change.role === 'manager') await untilVoting(life, id)
     }
-    return this.node(id)
+    return { ...this.nodes().find(one => one.id === id) ?? node, ...specFields(life.records.nodes.get(id), spec) }
   }
 
   /** The tasks of services on a node, by service and slot. */

@@ -17,7 +17,7 @@ import type { NodeChange, NodeView } from './views.ts'
 
 /** @throws ConflictError on a worker, or if the role cannot be changed */
 export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], node: NodeView,
-  change: NodeChange): Readonly<{ isNewRole: boolean; writes: Write[] }> {
+  change: NodeChange): Readonly<{ isNewRole: boolean; spec: NodeSpecRow; writes: Write[] }> {
   life.checkManager('update nodes')
   life.checkDisk()
   const { availability, labelsAdd = {}, labelsRemove = [], role } = change
@@ -32,11 +32,11 @@ export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], no
   const spec: NodeSpecRow = { availability: availability ?? before?.availability ?? 'active', labels,
     version: version + 1 }
   const writes = [{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) }]
-  if (role === undefined || role === (node.pendingRole ?? node.role)) return { isNewRole: false, writes }
+  if (role === undefined || role === (node.pendingRole ?? node.role)) return { isNewRole: false, spec, writes }
   checkRoleChange(life.records, nodes, node, role)
   // If this node demotes itself, the manager that takes over rotates the token.
   const token = role === 'worker' && !node.self ? [life.trust.keys.rotateSecrets(['manager'])] : []
-  return { isNewRole: true, writes: [...token, ...writes, roleWrite(node.id, { role })] }
+  return { isNewRole: true, spec, writes: [...token, ...writes, roleWrite(node.id, { role })] }
 }
 
 /** @throws ConflictError on a worker, or for a node that is up unless `force` is true; NotFoundError */

@@ -45,6 +45,13 @@ export function specVersionOf(spec: NodeSpecRow | undefined): number {
   return spec === undefined ? 0 : spec.version ?? 1
 }
 
+/** The fields that depend on what managers have decided. */
+export function specFields(row: NodeRow | undefined, spec: NodeSpecRow | undefined,
+): Pick<NodeView, 'availability' | 'labels' | 'specVersion'> {
+  return { availability: AVAILABILITY[spec?.availability ?? 'active'],
+    labels: { ...withoutOwnLabels(row?.labels ?? {}), ...spec?.labels }, specVersion: specVersionOf(spec) }
+}
+
 function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string | null): NodeView {
   const self = id === whole.nodeId
   const spec = whole.records.nodeSpecs.get(id)
@@ -58,7 +65,7 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
     id, self, name: row.name, role: row.role, status: ready ? 'Ready' : isRestarting ? 'Restarting' : 'Down',
     ...pending !== undefined && { pendingRole: pending },
     ...isRestarting && { restartSecondsLeft: Math.ceil(restart.leftMs / 1000) },
-    availability: AVAILABILITY[spec?.availability ?? 'active'],
+    ...specFields(row, spec),
     managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'
       : id === leader ? 'Leader' : 'Reachable',
     version: row.version, address: row.address, mesh: formatMeshAddress(meshAddressOf(row)),
@@ -66,8 +73,7 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
     ...row.localAddress !== undefined && { localAddress: row.localAddress },
     ...row.localMeshAddress !== undefined && { localMesh: `${row.localMeshAddress}:${row.meshPort}` },
     joinedAt: row.joinedAt, epoch: self ? whole.epoch : member?.epoch ?? 0, 
-    labels: { ...withoutOwnLabels(row.labels), ...spec?.labels },
     ...os !== undefined && arch !== undefined && { platform: { os, arch } },
-    resources: row.resources ?? null, specVersion: specVersionOf(spec),
+    resources: row.resources ?? null,
   }
 }

@@ -61,8 +61,8 @@ export class Policies {
         throw new LimitError(`limit of ${POLICIES_MAX} policies reached; run \`tapmesh policy rm\` to remove some`)
       }
       const now = this.#parts.clock.wallMs()
-      return { writes: [policyWrite(link, id, { spec, version: 1, createdAt: now, updatedAt: now })],
-        result: () => this.get(id) }
+      const row = { spec, version: 1, createdAt: now, updatedAt: now }
+      return { writes: [policyWrite(link, id, row)], result: () => policyViewer(link.records)({ ...row, id }) }
     })
     this.#parts.log.info({ policy: name, id }, 'policy created')
     return { policy, pending: await this.#settle(link, id) }
@@ -77,11 +77,11 @@ export class Policies {
       if (spec.name !== name) {
         throw new UsageError(`policy "${name}" cannot be renamed; create "${spec.name}", then remove "${name}"`, { name })
       }
-      if (isDeepStrictEqual(spec, before.spec)) return { writes: [], result: () => this.get(id) }
+      if (isDeepStrictEqual(spec, before.spec)) return { writes: [], result: () => policyViewer(link.records)(before) }
       const row = { spec, version: before.version + 1, createdAt, updatedAt: this.#parts.clock.wallMs() }
       return { writes: [policyWrite(link, id, row)], result: () => {
         this.#parts.log.info({ policy: name, id, version: row.version }, 'policy updated')
-        return this.get(id)
+        return policyViewer(link.records)({ ...row, id })
       } }
     })
     return { policy, pending: await this.#settle(link, policy.id) }

@@ -16,7 +16,7 @@ import {
   previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
 import { firstVersion } from '../../../cluster/services/versions.ts'
-import { checkLength, encodeService } from '../../../cluster/services/service-codec.ts'
+import { checkLength, encodeService, serviceRow } from '../../../cluster/services/service-codec.ts'
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -46,6 +46,7 @@ import type {
   ServiceProblem, ServiceRebalanced, ServicesCheck, ServiceTaskView, ServiceView,
 } from './views.ts'
 import { deferredChanges, deferredStarts, unusedHealth, warningsOf } from './warnings.ts'
+import { decodeRow } from '../../store/records/shapes.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
   state: Readonly<{ link: ClusterLink | null }>
@@ -117,12 +118,11 @@ export class Services {
   /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
   async create(input: ForcibleInput, known?: PinnedImage): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
-    await this.#managing('create services').change(() => ({ writes: [] })) // the checks must see every change
     const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name.toLowerCase())))
     this.#managing('create services').checkDisk()
     const said = await this.#imageIn(name, input)
     // All else is looked at before an image is pulled, which may take long.
-    const planned = planService(name, { ...input, ...said, image: provisional(said.image) }, facts())
+    const planned = await this.#checkEarly(() => planService(name, { ...input, ...said, image: provisional(said.image) }, facts()))
     const missing = said.image === undefined ? await this.#missingProgram(planned) : null
     const program = input.image === undefined ? said.image : undefined
     const { image, notes, pinned } = await this.#prepare(planned, { name: said.image, known, program })
@@ -134,7 +134,7 @@ export class Services {
       return { writes, result: () => {
         this.#parts.log.info({ service: name, id }, 'service created')
         const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
-        return { service: this.get(name), pending, ...missing !== null && { missing }, ...pinned && { pinned } }
+        return { service: writtenView(link, id, writes)!, pending, ...missing !== null && { missing }, ...pinned && { pinned } }
       } }
     })
   }
@@ -179,12 +179,13 @@ export class Services {
     renews?: boolean
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
-    // Through change(), so that these checks see every acknowledged change too.
     const link = this.#managing('update services')
-    const base = await link.change(() => ({ writes: [], result: () => findService(link.records, which) }))
-    const facts = (): PlanFacts => this.#facts(this.#managing('update services'), base.id)
-    checkVersion(base, version)
-    const first = planned(base, provisional(name), facts())
+    const facts = ({ id }: NamedService): PlanFacts => this.#facts(this.#managing('update services'), id)
+    const { base, first } = await this.#checkEarly(() => {
+      const found = findService(link.records, which)
+      checkVersion(found, version)
+      return { base: found, first: planned(found, provisional(name), facts(found)) }
+    })
     if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
     const { image, notes, pinned } = await this.#prepare(first, { name, known }, base.spec)
     return link.change(() => {
@@ -194,7 +195,7 @@ export class Services {
           { service: base.name })
       }
       checkVersion(service, version)
-      const spec = planned(service, image, facts())
+      const spec = planned(service, image, facts(service))
       checkUndoesNothing(base.spec, service.spec, spec)
       const tables = serviceTables(link.records)
       const isUpdate = isJob(service) || !hasSameEffect(spec, service.spec)
@@ -202,9 +203,10 @@ export class Services {
         : renews === true || !isSameSpec(spec, service.spec) ? changes.renewal(tables, service.id, spec, this.#clock.wallMs())
         : null
       if (next !== null) link.checkDisk()
-      return { writes: next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base)), result: () => {
+      const writes = next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base))
+      return { writes, result: () => {
         if (isUpdate) this.#tell(service, next!.row, 'service updated')
-        return { service: this.get(service.name), ...pinned && { pinned },
+        return { service: writtenView(link, service.id, writes) ?? serviceView(link.records, service), ...pinned && { pinned },
           pending: [...notes, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
       } }
     })
@@ -224,9 +226,10 @@ export class Services {
       const spec = restoreService(previous.spec, this.#facts(link, service.id))
       const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
       link.checkDisk()
-      return { writes: this.#writesOf(link, next), result: () => {
+      const writes = this.#writesOf(link, next)
+      return { writes, result: () => {
         this.#tell(service, next.row, 'service rolled back')
-        return { service: this.get(service.name), pending: deferredChanges(link.records, service) }
+        return { service: writtenView(link, service.id, writes)!, pending: deferredChanges(link.records, service) }
       } }
     })
   }
@@ -236,13 +239,14 @@ export class Services {
     const link = this.#managing('rebalance services')
     const { records } = link
     return link.change(() => {
-      const { id, name } = this.#find(which)
+      const service = this.#find(which)
+      const { id, name } = service
       const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records) }
       const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
       if (row !== null) link.checkDisk()
       return { writes: row === null ? [] : [changes.rolloutWrite(id, row)], result: () => {
         if (row !== null) this.#parts.log.info({ service: name, id, moves }, 'service rebalance started')
-        return { service: this.get(name), moves }
+        return { service: serviceView(records, service), moves }
       } }
     })
   }
@@ -320,7 +324,8 @@ export class Services {
     if (input.image !== undefined || !orImage || input.rootfs != null || !isImageName(first)) {
       return { command, image: input.image }
     }
-    const planned = planService(name, { ...input, image: undefined, health: null }, this.#facts(this.#needed()))
+    const planned = await this.#checkEarly(() =>
+      planService(name, { ...input, image: undefined, health: null }, this.#facts(this.#needed())))
     const isProgram = await isProgramThere(planned, this.#needed())
       ?? hasProgram({ program: first, path: null, workdir: input.workdir ?? null, rootfs: null })
     return isProgram ? { command, image: undefined } : { command: args, image: first }
@@ -379,6 +384,14 @@ export class Services {
   }
 
   /** @param service the id of the one that is changed */
+  /** A check before slow work, such as a pull. If it refuses, it has seen every acknowledged change. */
+  #checkEarly<T>(check: () => T): Promise<T> {
+    return this.#needed().change(() => {
+      const checked = check()
+      return { writes: [], isPreliminary: true, result: () => checked }
+    })
+  }
+
   #facts({ records }: ClusterLink, service?: string): PlanFacts {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
@@ -424,6 +437,13 @@ function imageOf(image: PinnedImage | undefined, program: string | undefined, be
     + `image ${name} could not be accessed on a registry to record its digest`
     + ` (${fault === '' ? 'not found' : fault}). Each node will access it independently, possibly leading to different `
     + 'nodes running different versions of the image'] }
+}
+
+/** The version that these writes store, if they store one. */
+function writtenView({ records }: ClusterLink, id: string, writes: readonly Write[]): ServiceView | undefined {
+  const value = writes.find(({ key, table }) => table === TABLE_SERVICE && key === id)?.value
+  const row = value == null ? null : decodeRow(serviceRow, value)
+  return row === null ? undefined : serviceView(records, { ...row, id, name: row.spec.name })
 }
 
 /** As long as its digest is not known. */

@@ -64,7 +64,7 @@ export class Secrets {
       const known = namedOf(link, kind)
       const before = known.find(one => one.name === name)
       if (keep && before?.digest === keeper.digestOf(link, kind, name, content)
-        && before.templateDriver === templateDriver) return { writes: [], result: () => this.get(kind, id) }
+        && before.templateDriver === templateDriver) return { writes: [], result: () => viewOf(link, kind, before) }
       if (before !== undefined && !replace) {
         throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
           + 'with another name and update the services to use it', { name })
@@ -83,7 +83,7 @@ export class Secrets {
       return { writes: [{ table: kind, key: id, value: encodeRow({ ...row, digest }) }], result: () => {
         if (link.managers().length > 1) copied = keeper.isCopied(kind, name, digest, COPY_WAIT_MS)
         log.info({ kind, name, id }, 'secret or config created')
-        return this.get(kind, id)
+        return viewOf(link, kind, { ...row, digest, id })
       } }
     })
     await link.replicateContents()
@@ -108,12 +108,11 @@ export class Secrets {
         throw new UsageError(`the data of ${kind} "${name}" cannot be changed: only updates to Labels are allowed; `
           + 'create one with another name and update the services to use it', { name })
       }
-      const result = (): SecretView => this.get(kind, id)
-      if (isDeepStrictEqual(labels, before.labels)) return { writes: [], result }
+      if (isDeepStrictEqual(labels, before.labels)) return { writes: [], result: () => viewOf(link, kind, before) }
       const row = { ...contentRow.parse(before), labels, version: current + 1, updatedAt: clock.wallMs() }
       checkRow(kind, row)
       link.checkDisk()
-      return { writes: [{ table: kind, key: id, value: encodeRow(row) }], result }
+      return { writes: [{ table: kind, key: id, value: encodeRow(row) }], result: () => viewOf(link, kind, { ...row, id }) }
     })
   }
 
@@ -129,7 +128,7 @@ export class Secrets {
         { name })
       }
       return { writes: [{ table: kind, key: id, value: null }], result: () => {
-        this.#parts.keeper.drop(link, kind, name)
+        if (!link.records.contents[kind].has(id)) this.#parts.keeper.drop(link, kind, name)
         this.#parts.log.info({ kind, name, id }, 'secret or config removed')
       } }
     })
