@@ -91,6 +91,15 @@ export class Database {
     this.#sqlite.exec(`PRAGMA user_version = ${format}`)
   }
 
+  /** The content of a file with all committed transactions. */
+  serialize(): Uint8Array {
+    try {
+      return this.#sqlite.serialize()
+    } catch (error) {
+      throw this.explain(error)
+    }
+  }
+
   close(): void {
     this.#sqlite.close()
   }

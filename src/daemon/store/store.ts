@@ -111,6 +111,11 @@ export class Store {
     })
   }
 
+  /** A consistent copy of the file. */
+  snapshot(): Uint8Array {
+    return this.#database.serialize()
+  }
+
   close(): void {
     this.#database.close()
   }

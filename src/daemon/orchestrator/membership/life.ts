@@ -382,6 +382,10 @@ export class ClusterLife implements ClusterLink {
     this.#keeper.check()
   }
 
+  snapshot(): Uint8Array {
+    return this.#store.snapshot()
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     this.#followers.stop()

@@ -78,6 +78,8 @@ export interface ClusterLink {
   checkManager(what: string): void
   /** @throws StorageError when rows that are written now would not outlive a restart */
   checkDisk(): void
+  /** A consistent copy of cluster.db. */
+  snapshot(): Uint8Array
 }
 
 export function notInCluster(): NotManagerError {
