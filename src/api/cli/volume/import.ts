@@ -1,9 +1,7 @@
 // tapmesh volume import: creates a volume from a tar archive, and prints its name.
-import { open } from 'node:fs/promises'
-import type { Readable } from 'node:stream'
 import type { Command } from 'commander'
-import { NotFoundError, UsageError } from '../../../base/errors.ts'
-import { errnoName, storageText } from '../../../base/storage-error.ts'
+import { UsageError } from '../../../base/errors.ts'
+import { openArchive } from '../archive-files.ts'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -26,18 +24,4 @@ export function define(command: Command): void {
       }
     })
   addExample(command, 'tapmesh volume import db db.tar', 'zcat db.tar.gz | tapmesh volume import db')
-}
-
-async function openArchive(path: string): Promise<Readable> {
-  if (path === '-') {
-    if (process.stdin.isTTY) throw new UsageError('stdin is a terminal; specify an archive or pipe one in')
-    return process.stdin
-  }
-  const file = await open(path).catch(error => {
-    const errno = errnoName(error)
-    throw new NotFoundError(errno === 'ENOENT' ? `no such file: ${path}` : storageText('cannot read', path, errno))
-  })
-  if (!(await file.stat()).isDirectory()) return file.createReadStream()
-  await file.close()
-  throw new UsageError(`${path} is a directory, not an archive`)
 }

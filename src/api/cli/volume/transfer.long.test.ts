@@ -54,6 +54,6 @@ test('an export fails when its reader stops, and releases the volume', async t =
   const { client, socketPath } = await volumeLab(t)
   const { child, ended } = start(t, ['--socket', socketPath, 'volume', 'export', 'db'])
   child.stdout.once('data', () => child.stdout.destroy())
-  t.like(await ended, { code: 1, stderr: 'tapmesh: the export is incomplete: its reader closed the pipe\n' })
+  t.like(await ended, { code: 1, stderr: 'tapmesh: the archive is incomplete: its reader closed the pipe\n' })
   await until(() => client.removeVolume('db').then(() => true, () => false), 'the end of the export')
 })
