@@ -197,6 +197,8 @@ export function makeClient(options: ClientOptions = {}) {
     rotateJoinToken: (role: NodeRole): Promise<TokenView> => call('rotateJoinToken', role),
     featureLevel: (): Promise<FeatureLevelView> => call('featureLevel'),
     setFeatureLevel: (body: { max: 3 | null }): Promise<FeatureLevelView> => call('setFeatureLevel', body),
+    /** A compressed tar archive, which is complete only if the iteration ends without an error. */
+    backup: () => call('backup'),
     rotateKeys: (): Promise<ClusterView> => call('rotateKeys'),
     nodes: (): Promise<NodeView[]> => call('nodes'),
     node: (which: string): Promise<NodeView> => call('node', which),

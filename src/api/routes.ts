@@ -157,6 +157,9 @@ export const ROUTES = {
     description: 'Managers only.' },
   rotateJoinToken: { method: 'POST', path: '/v1/cluster/tokens/:role/rotate', body: 'nothing', json: 'tokenShape',
     summary: 'Rotate a join token, invalidating the old one' },
+  backup: { method: 'GET', path: '/v1/cluster/backup', raw: 'bytes', summary: 'Back up this node',
+    description: 'A gzip-compressed tar archive with its private keys, cluster tables and secrets. After an error, the '
+      + 'connection closes before the end of the archive.' },
   rotateKeys: { method: 'POST', path: '/v1/cluster/keys/rotate', body: 'nothing', json: 'clusterShape',
     summary: 'Rotate the gossip keys',
     description: 'Returns 409 within 30 seconds of the previous rotation.' },

@@ -11,20 +11,27 @@ export type TarEntry = Readonly<{
   uid: number
   gid: number
   mode: number
+  /** Default: 1970. */
+  modifiedMs?: number
   /** null: a folder */
   content: Uint8Array | null
 }>
 
+/** Ends an archive. */
+export const TAR_END = Buffer.alloc(2 * BLOCK_OCTETS)
+
 export function tarOf(entries: readonly TarEntry[]): Buffer {
-  const parts = entries.flatMap(entry => {
-    const { path, uid, gid, mode, content } = entry
-    const said = Buffer.from([record('path', path), record('uid', String(uid)), record('gid', String(gid))].join(''))
-    return [
-      header('x', { ...entry, path: 'pax', uid: 0, gid: 0, mode: 0 }, said.length), ...padded(said),
-      header(content === null ? '5' : '0', { ...entry, mode }, content?.length ?? 0), ...padded(content),
-    ]
-  })
-  return Buffer.concat([...parts, Buffer.alloc(2 * BLOCK_OCTETS)])
+  return Buffer.concat([...entries.map(tarMember), TAR_END])
+}
+
+/** One entry, for an archive that is written in pieces. */
+export function tarMember(entry: TarEntry): Buffer {
+  const { path, uid, gid, content } = entry
+  const records = Buffer.from([record('path', path), record('uid', String(uid)), record('gid', String(gid))].join(''))
+  return Buffer.concat([
+    header('x', { ...entry, path: 'pax', uid: 0, gid: 0, mode: 0 }, records.length), ...padded(records),
+    header(content === null ? '5' : '0', entry, content?.length ?? 0), ...padded(content),
+  ])
 }
 
 /** A global header with a comment, to put before an archive. */
@@ -42,7 +49,7 @@ function record(key: string, value: string): string {
   return `${octets + String(length).length}${rest}`
 }
 
-function header(type: string, { gid, mode, path, uid }: TarEntry, octets: number): Buffer {
+function header(type: string, { gid, mode, modifiedMs = 0, path, uid }: TarEntry, octets: number): Buffer {
   const block = Buffer.alloc(BLOCK_OCTETS)
   const number = (value: number, at: number, length: number) =>
     block.write(`${value.toString(8).padStart(length - 1, '0')}\0`, at)
@@ -51,7 +58,7 @@ function header(type: string, { gid, mode, path, uid }: TarEntry, octets: number
   number(uid > OLD_ID_MAX ? 0 : uid, 108, 8)
   number(gid > OLD_ID_MAX ? 0 : gid, 116, 8)
   number(octets, 124, 12)
-  number(0, 136, 12)
+  number(Math.floor(modifiedMs / 1000), 136, 12)
   block.write('        ', 148) // the checksum counts itself as blanks
   block.write(type, 156)
   block.write('ustar\x0000', 257)

@@ -137,6 +137,7 @@ export function makeControl(parts: Parts) {
     waitTask: (which: string, signal: AbortSignal) => waitFor(tasks, which, signal),
     readTaskLog,
     exec: async () => (await import('./runtime/tasks/exec.ts')).makeExec(parts),
+    backup: async () => (await import('./orchestrator/backup/backup.ts')).createBackup(parts),
     events: recordEvents(parts),
     tasks, cluster, services, secrets,
     policies: parts.policies,

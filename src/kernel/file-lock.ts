@@ -8,7 +8,16 @@ import { close, flock, open } from './syscalls.ts'
  * @returns a descriptor, whose closing releases the lock; null if the lock is held
  */
 export function tryLock(path: string): number | null {
-  const fd = checkResult('open', open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0o600), { path })
+  return lock(path, O_CREAT)
+}
+
+/** The same for an existing directory. */
+export function tryLockDirectory(path: string): number | null {
+  return lock(path, 0)
+}
+
+function lock(path: string, flags: number): number | null {
+  const fd = checkResult('open', open(path, O_RDONLY | O_CLOEXEC | flags, 0o600), { path })
   const result = flock(fd, LOCK_EX | LOCK_NB)
   if (result >= 0) return fd
   close(fd)

@@ -14,6 +14,7 @@ import { UNIT_WAIT_MS } from '../../../src/daemon/runtime/tasks/tasks-unit.ts'
 import { EXPOSURES_MAX } from '../../../src/daemon/network/exposure/conflicts.ts'
 import { WAITING_MAX } from '../../../src/daemon/common/exclusive.ts'
 import { MTU_MIN_OCTETS } from '../../../src/daemon/network/networks/mtu.ts'
+import { BACKUP_BYTES_MAX } from '../../../src/daemon/orchestrator/backup/unpack.ts'
 import { STATE_OCTETS_MAX } from '../../../src/daemon/store/state-file.ts'
 import { ROOM_MIN_OCTETS } from '../../../src/daemon/store/store-keeper.ts'
 import { TASKS_MAX } from '../../../src/daemon/runtime/tasks/plan.ts'
@@ -44,6 +45,7 @@ export const HOST_LIMITS: readonly Limit[] = [
   ["Size of other firewalls' rules", bytes(NFT_LIST_OCTETS_MAX), 'The daemon does not check them, and logs this.'],
   ['Queued commands', count(WAITING_MAX), 'Error; try again.'],
   ['Local state', bytes(STATE_OCTETS_MAX), 'New tasks and networks are refused.'],
+  ['Backup, uncompressed', bytes(BACKUP_BYTES_MAX), '`restore` refuses it.'],
   ['Free disk space in `paths.state` for cluster changes', `at least ${bytes(ROOM_MIN_OCTETS)}`,
     'Error. On a full disk, forwarding, running tasks and removals continue.'],
   ['Path of the API socket', bytes(SOCKET_PATH_OCTETS_MAX), 'The daemon does not start.'],

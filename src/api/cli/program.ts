@@ -74,6 +74,8 @@ const CLUSTER: readonly Row[] = [
   ['join', 'Join a cluster as a worker or manager', () => import('./cluster/join.ts')],
   ['join-token', 'Display or rotate a join token', () => import('./cluster/join-token.ts')],
   ['leave', 'Leave the cluster', () => import('./cluster/leave.ts')],
+  ['backup', "Save this node's identity, cluster tables and secrets", () => import('./host/backup.ts')],
+  ['restore', 'Restore this node from a backup', () => import('./host/restore.ts')],
   ['cluster tables', 'List the replicated tables, or the rows of one table', () => import('./cluster/tables.ts')],
   ['cluster watch', 'Stream membership and table changes', () => import('./cluster/watch.ts')],
   ['cluster rotate-keys', 'Rotate the gossip encryption key', () => import('./cluster/rotate-keys.ts')],
@@ -168,7 +170,7 @@ const SECTIONS: readonly (readonly [heading: string, rows: readonly Row[]])[] = 
 ]
 
 /** These commands do not call a daemon. All others get --socket. */
-const WITHOUT_DAEMON = ['daemon', 'whoami', 'completion', 'stack config', '__complete', '_plugin', '_kubernetes']
+const WITHOUT_DAEMON = ['daemon', 'restore', 'whoami', 'completion', 'stack config', '__complete', '_plugin', '_kubernetes']
 
 const FOOTER = `
 Refer to an object by its name, its ID, or a unique prefix of its ID.

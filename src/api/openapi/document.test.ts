@@ -82,6 +82,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/cluster', []],
   ['GET /v1/cluster/tokens/:role', ['worker']],
   ['POST /v1/cluster/tokens/:role/rotate', ['manager'], {}],
+  ['GET /v1/cluster/backup', []],
   ['GET /v1/cluster/tables', []],
   ['GET /v1/cluster/tables/:table', ['network']],
   ['GET /v1/cluster/watch', []],

@@ -56,7 +56,7 @@ async function start(t: ExecutionContext, name: string) {
     daemon = await startOnFakeKernel(config, served.log)
     Object.assign(served.handlers, makeHandlers(daemon.control))
   }
-  return { ...served, address: config.underlay.address!, control: daemon.control, processOf, stop: daemon.stop,
+  return { ...served, config, address: config.underlay.address!, control: daemon.control, processOf, stop: daemon.stop,
     restart, serveTaskSockets: daemon.serveTaskSockets }
 }
 

@@ -72,6 +72,7 @@ export function makeHandlers(control: Control): Handlers {
     leaveCluster: ({ force }) => cluster.leave(force),
     joinToken: role => cluster.token(check(roleName, { role }).role),
     rotateJoinToken: role => cluster.rotateToken(check(roleName, { role }).role),
+    backup: async exchange => sendStream(await control.backup(), exchange),
     rotateKeys: () => cluster.rotateKeys(),
     featureLevel: () => services.featureLevel(),
     setFeatureLevel: ({ max }) => services.setMaxLevel(max),

@@ -11,6 +11,7 @@ import { errnoName, storageText } from '../../base/storage-error.ts'
 import { loadConfig, type Config } from '../../daemon/common/config.ts'
 import type { Daemon } from '../../daemon/daemon.ts'
 import type { Forwarding } from '../../daemon/network/dataplane/forwarding.ts'
+import type { RestoreResult } from '../../daemon/orchestrator/backup/restore.ts'
 import { setCloseOnExec } from '../../kernel/descriptor.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import { inheritedDescriptors } from '../../kernel/process/inherited.ts'
@@ -41,6 +42,16 @@ export async function exportState(configPath: string | undefined): Promise<void>
   new StateFile({ directory: paths.state, clock: systemClock, log: await makeLog(log, node.name) }).export()
   const { forgetCapabilities } = await import('../../daemon/orchestrator/membership/downgrade.ts')
   forgetCapabilities(paths.state, systemClock.wallMs())
+}
+
+/** @throws if a daemon is running */
+export async function restoreNode(configPath: string | undefined, archive: AsyncIterable<Buffer>, force: boolean,
+): Promise<RestoreResult> {
+  const { node, paths } = loadConfig(configPath)
+  const { daemonRunsError, restoreBackup } = await import('../../daemon/orchestrator/backup/restore.ts')
+  // The daemon of an older release does not lock the state directory.
+  await refuseIfAnswered(paths.socket, async () => daemonRunsError().message)
+  return restoreBackup(archive, { stateDirectory: paths.state, nodeName: node.name, force, wallMs: systemClock.wallMs() })
 }
 
 /**

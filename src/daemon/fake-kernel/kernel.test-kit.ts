@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { openSync, statSync, writeFileSync } from 'node:fs'
 import { AbsentError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { tryLockDirectory } from '../../kernel/file-lock.ts'
 import type { EchoOptions } from '../../kernel/socket/echo.ts'
 import * as syscalls from '../../kernel/syscalls.ts'
 import type { Config } from '../common/config.ts'
@@ -57,6 +58,7 @@ const KERNEL: Record<string, object> = {
   'device/sysctl': { readSysctl: () => 1, writeSysctl: nothing, switchIpv6Off: nothing, readConntrack: () => null },
   'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
     endPersistence: nothing, openNetnsOfTap: () => null },
+  'file-lock': { tryLockDirectory }, // real: it locks only the test's own state directory
   'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },
   'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,
