@@ -5,6 +5,7 @@ import { STEADY } from './codec.ts'
 import { encodeRoots } from './item-codec.ts'
 import { acquainted, peer, rowOf } from './pair.test-kit.ts'
 import { ENDPOINTS, SPECS } from './simulation.test-kit.ts'
+import { STALE_MAX_MS } from './stale-rows.ts'
 
 const HOUR_MS = 3_600_000
 const [b, c] = [peer('b'), peer('c')]
@@ -24,6 +25,7 @@ test('a node that was away for more than a day drops what others may have delete
   a.step({ type: 'message', from: 'b', octets: a.wrap(b, encodeRoots([]), STEADY) })
   a.pass(1000)
   t.like(a.notices, [{ what: 'stale', rows: 4 }])
+  a.pass(STALE_MAX_MS)
   const kept = [...a.tables.rows(SPECS)].map(({ key }) => key).sort()
   t.deepEqual(kept, ['fresh', 'while-away'], 'the last minutes may not have got to them')
   t.is(a.text(ENDPOINTS, 'a-id/1'), 'x')

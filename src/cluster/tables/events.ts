@@ -64,6 +64,8 @@ export type ReplicaMeta = Readonly<{
   awayMs: number
   /** what time it was, for the cluster, when most of it was here last */
   contactMs: number
+  /** See replicated-mark.ts. */
+  replicatedMs?: number | undefined
   /** ids of the other nodes whose rows were shown */
   present?: readonly string[] | undefined
 }>
@@ -101,7 +103,7 @@ export type TablesEffect =
   | Readonly<{ type: 'notice'; notice: Notice }>
 
 export type Notice =
-  /** Back after more than AWAY_MAX_MS: so many rows of others were dropped, to be got anew. */
+  /** Back after more than AWAY_MAX_MS: so many rows are dropped unless another node still has them. */
   | Readonly<{ what: 'stale'; awayMs: number; rows: number }>
   /** Somebody has taken this node out of the cluster. */
   | Readonly<{ what: 'removed'; by: string }>

@@ -39,7 +39,7 @@ export class Intake {
   }
 
   #judge({ row, ageMs }: AgedRow): Verdict {
-    const { node, replica } = this.#parts
+    const { node, replica, runMs, stale } = this.#parts
     const table = replica.table(row.table)
     if (table === undefined) return 'unknownTable'
     if ((row.value?.length ?? 0) > table.valueOctetsMax) return 'malformed'
@@ -52,6 +52,7 @@ export class Intake {
     }
     const entry = replica.get(row.table, row.key)
     const order = entry === undefined ? 1 : compareVersions(row, entry.row)
+    if (order === 0) stale.confirm(entry!, runMs)
     if (order === 0 && isDead(row)) this.#renew(entry!, ageMs)
     if (order <= 0) return 'known'
     if (replica.largeOctets + replica.growth(row) > 2 * LARGE_TOTAL_OCTETS_MAX) return 'rowsFull'

@@ -28,6 +28,9 @@ const MOST_HERE_LOOK_MS = 1000
 /** A claim to have taken part all the time counts for so long, by wall clocks, which may be off. */
 const CLAIM_MAX_MS = AWAY_MAX_MS / 2
 
+/** A replicated mark that has moved is saved after this, unless a change saves it sooner. */
+const MARK_SAVE_MS = 5000
+
 /** Of the boot that the membership knows, of a later one, or to be dropped. */
 type Standing = 'current' | 'early' | 'replayed'
 
@@ -143,8 +146,21 @@ export class Mailbox {
     this.#digests.compare(from, roots)
     const owner = this.#parts.replica.owners.get(peer.node)
     if (owner !== undefined && this.#antiEntropy.isEqual(roots)) owner.equalEpoch = peer.epoch
+    this.#noteEqualTables(peer.node, roots)
     const announcements = roots.filter(({ table }) => table === RESTARTS_TABLE)
     if (this.#antiEntropy.isEqual(announcements)) this.#membership.restarts.agreed(peer)
+  }
+
+  #noteEqualTables(node: string, roots: readonly Root[]): void {
+    const { agreedMs, nowMs, replica, replicated, stale, timers } = this.#parts
+    const equal = new Set(roots.filter(root => this.#antiEntropy.isEqual([root])).map(({ table }) => table))
+    stale.drop(table => equal.has(table))
+    // A row that is written later must have a stamp above the mark.
+    if (replica.newestUnownedMs <= replicated.ms || replica.newestUnownedMs >= agreedMs) return
+    if (![...replica.tables()].every(({ name, owned }) => owned || equal.has(name))) return
+    if (replicated.confirm(node, replica.newestUnownedMs, this.#membership.count())) {
+      timers.soon('mark', nowMs + MARK_SAVE_MS)
+    }
   }
 
   #answer(from: string, { flags }: Header, items: readonly Item[]): void {

@@ -107,6 +107,12 @@ export class Membership {
     return here * 2 > all
   }
 
+  /** How many nodes take part, including this one. */
+  count(): number {
+    const { node, replica } = this.#parts
+    return 1 + [...replica.owners.all()].filter(owner => owner.node !== node && owner.current?.isActive === true).length
+  }
+
   /** Ids of the other nodes whose rows are shown. */
   present(): string[] {
     const { node, replica } = this.#parts

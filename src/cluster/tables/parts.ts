@@ -7,7 +7,9 @@ import { Held } from './held.ts'
 import { HybridClock } from './hlc.ts'
 import { PeerClocks } from './peer-clocks.ts'
 import { Replica } from './replica.ts'
+import { ReplicatedMark } from './replicated-mark.ts'
 import type { Row } from './rows.ts'
+import { StaleRows } from './stale-rows.ts'
 import { Timers } from './timers.ts'
 
 /** A wall clock that moves this much against the other one was set. */
@@ -24,6 +26,8 @@ export class Parts {
   readonly clock: HybridClock
   readonly peerClocks = new PeerClocks()
   readonly away: Away
+  readonly stale: StaleRows
+  readonly replicated: ReplicatedMark
   /** this node's boot epoch; raised when an earlier boot turns out to have had a higher one */
   epoch: number
   nowMs: number
@@ -47,6 +51,8 @@ export class Parts {
     const meta = options.restored?.meta
     this.#earlierRunMs = meta?.runMs ?? 0
     this.replica = new Replica(options.node, options.tables, this.runMs)
+    this.stale = new StaleRows(this.replica, this.counters)
+    this.replicated = new ReplicatedMark(meta?.replicatedMs ?? 0)
     this.clock = new HybridClock({ ms: meta?.hlcMs ?? 0, counter: meta?.hlcCounter ?? 0 })
     this.downMs = meta === undefined ? 0 : Math.max(0, this.wallMs - meta.wallMs)
     this.away = new Away(nowMs, (meta?.awayMs ?? 0) + this.downMs, meta?.contactMs ?? 0)

@@ -29,6 +29,8 @@ export class Replica {
   readonly owners = new Owners()
   /** Tombstones, and what is like one. */
   readonly dead: Tombstones
+  /** The latest stamp that a table without owners has had. */
+  newestUnownedMs = 0
   readonly #self: string
   readonly #tables = new Map<string, Table>()
   readonly #changes = new Map<string, { old: Row | null; wasShown: boolean; entry: Entry }>()
@@ -102,6 +104,7 @@ export class Replica {
     else this.dead.delete(entry)
     this.fade(entry, now.runMs)
     if (table.owned) this.#own(entry)
+    else this.newestUnownedMs = Math.max(this.newestUnownedMs, row.stamp.ms)
     entry.isShown = this.isShown(entry, now.nowMs)
     return entry
   }

@@ -7,6 +7,7 @@ import { CONTACT_MARGIN_MS, TOMBSTONE_MS } from './away.ts'
 import { Bulk } from './bulk.ts'
 import type { TablesCounters } from './counters.ts'
 import { Digests, DIGEST_MS } from './digests.ts'
+import { isDead } from './epochs.ts'
 import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions, Write } from './events.ts'
 import { Gossiper } from './gossip.ts'
 import { Intake } from './intake.ts'
@@ -18,6 +19,7 @@ import { Parts } from './parts.ts'
 import { Post } from './post.ts'
 import type { AgedRow } from './row-codec.ts'
 import { ownerOfKey, type Row } from './rows.ts'
+import { STALE_MAX_MS } from './stale-rows.ts'
 
 /** Between two looks for graces that are over and tombstones that may go. */
 const UPKEEP_MS = 10_000
@@ -69,6 +71,8 @@ export class Tables {
   /** As the membership last reported them. */
   #peers: readonly Peer[] = []
   #hadLargeRows = false
+  /** Saved until the stale rows are gone, so that a start after a crash finds them again. */
+  #absence: Readonly<{ awayMs: number; contactMs: number }> | null = null
 
   /** @param nowMs of the clock that every step goes by */
   constructor(options: TablesOptions, nowMs: number) {
@@ -151,7 +155,7 @@ export class Tables {
 
   /** After a long absence, it may have rows that the others have deleted. */
   get hasStaleRows(): boolean {
-    return this.#parts.away.state !== 'here'
+    return this.#parts.away.state !== 'here' || !this.#parts.stale.isEmpty
   }
 
   /** The rows of a table that are to be seen, in no order. */
@@ -292,8 +296,13 @@ export class Tables {
   }
 
   #runTimers(): void {
-    const { nowMs, timers } = this.#parts
+    const { nowMs, stale, timers } = this.#parts
     if (timers.take('decide', nowMs)) this.#decide()
+    if (timers.take('stale', nowMs)) stale.drop(() => true)
+    if (this.#absence !== null && stale.isEmpty) {
+      this.#absence = null
+      this.#mustPersist = true
+    }
     if (timers.take('news', nowMs)) this.#gossiper.tick(nowMs)
     if (timers.take('bulk', nowMs)) this.#bulk.tick(nowMs)
     if (timers.take('digest', nowMs)) {
@@ -338,25 +347,33 @@ export class Tables {
   #decide(): void {
     const { away, nowMs } = this.#parts
     const awayMs = away.awayMs(nowMs)
-    if (away.decide(nowMs)) this.#dropStale(awayMs)
+    if (away.decide(nowMs)) this.#markStale(awayMs)
     // Whoever ends now is not to begin as if it were still away.
     this.#mustPersist = true
     this.#digests.greet(this.#gossiper.peers)
   }
 
-  /** Drop what others have deleted while this node was away, perhaps; they know what is left. */
-  #dropStale(awayMs: number): void {
-    const { away, counters, node, replica } = this.#parts
-    const stale: Entry[] = []
+  /** Others may have deleted rows while this node was away; they know what is left. */
+  #markStale(awayMs: number): void {
+    const { away, counters, node, nowMs, replica, replicated, stale, timers } = this.#parts
+    const knownMs = Math.max(away.contactMs - CONTACT_MARGIN_MS, replicated.ms)
+    const entries: Entry[] = []
     for (const { owned, tree } of replica.tables()) {
       for (const entry of tree.entries()) {
         const isOwn = owned && ownerOfKey(entry.row.key) === node
-        if (!isOwn && entry.row.stamp.ms <= away.contactMs - CONTACT_MARGIN_MS) stale.push(entry)
+        if (!isOwn && entry.row.stamp.ms <= knownMs) entries.push(entry)
       }
     }
-    for (const entry of stale) replica.drop(entry)
-    counters.staleDropped += stale.length
-    this.#parts.notice({ what: 'stale', awayMs, rows: stale.length })
+    for (const entry of entries) {
+      if (!isDead(entry.row)) stale.add(entry)
+      else {
+        replica.drop(entry)
+        counters.staleDropped += 1
+      }
+    }
+    this.#absence = { awayMs, contactMs: away.contactMs }
+    timers.soon('stale', nowMs + STALE_MAX_MS)
+    this.#parts.notice({ what: 'stale', awayMs, rows: entries.length })
   }
 
   #tellOwn(): void {
@@ -386,7 +403,7 @@ export class Tables {
 
   /** What the disk is to be told: the changes, and for how long this replica has been running. */
   #persist(): Persist {
-    const { away, clock, epoch, nowMs, replica, runMs, timers, wallMs } = this.#parts
+    const { away, clock, epoch, nowMs, replica, replicated, runMs, timers, wallMs } = this.#parts
     timers.clear('persist')
     timers.clear('mark')
     timers.soon('mark', nowMs + MARK_MS)
@@ -395,7 +412,7 @@ export class Tables {
       ...replica.takeDirty(),
       meta: {
         epoch, hlcMs: ms, hlcCounter: counter, runMs, wallMs,
-        awayMs: away.awayMs(nowMs), contactMs: away.contactMs,
+        awayMs: away.awayMs(nowMs), contactMs: away.contactMs, ...this.#absence, replicatedMs: replicated.ms,
         ...this.#parts.options.keepsRows === true && { present: this.#membership.present() },
       },
     }

@@ -41,6 +41,7 @@ const replicaMeta = z.object({
   wallMs: z.number(),
   awayMs: z.number().min(0),
   contactMs: z.number().min(0),
+  replicatedMs: z.number().min(0).optional(),
   present: z.array(z.string()).optional(),
 }) satisfies z.ZodType<ReplicaMeta>
 

@@ -13,6 +13,7 @@ import { compareNotices, noticeOf } from '../../../cluster/identity/keyring.ts'
 import { keyStorePath, loadNetworkKeys } from '../../../cluster/sealing/key-store.ts'
 import { EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
 import type { StoredRow } from '../../../cluster/tables/events.ts'
+import { FUTURE_MAX_MS } from '../../../cluster/tables/own-rows.ts'
 import { ownerOfKey } from '../../../cluster/tables/rows.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
@@ -149,7 +150,9 @@ function mergeTables(directory: string, { certificate }: Identity, spec: Restore
     if (store.restored === null) throw new ArchiveError('its cluster.db is empty')
     const { meta, rows } = store.restored
     const epoch = Math.max(meta.epoch, present?.meta.epoch ?? 0)
-    store.save({ meta: { ...meta, epoch }, rows: others, removed: [] })
+    // The node ran on after the backup, so the others have received all of its rows.
+    const replicatedMs = Math.max(meta.replicatedMs ?? 0, Math.min(meta.hlcMs, meta.wallMs + FUTURE_MAX_MS, wallMs))
+    store.save({ meta: { ...meta, epoch, replicatedMs }, rows: others, removed: [] })
     if (hasNode([...others, ...ofOthers(rows)])) return []
     return [`the backup has no other node, so changes since ${new Date(meta.wallMs).toISOString()} may be lost`]
   } finally {

@@ -1,0 +1,50 @@
+// Rows that the cluster may no longer have. They are not sent to anybody, but readers still see them: hiding a service
+// until it is fetched again would stop its tasks. A row stays if a peer sends it, and is dropped once its table equals
+// that of a peer without it.
+import type { TablesCounters } from './counters.ts'
+import type { Entry } from './merkle-tree.ts'
+import type { Replica } from './replica.ts'
+import type { Row } from './rows.ts'
+
+/** A table that changes all the time may never be found equal. */
+export const STALE_MAX_MS = 60_000
+
+export class StaleRows {
+  readonly #replica: Replica
+  readonly #counters: TablesCounters
+  /** An entry that has got another row since is no longer stale. */
+  readonly #rows = new Map<Entry, Row>()
+
+  constructor(replica: Replica, counters: TablesCounters) {
+    this.#replica = replica
+    this.#counters = counters
+  }
+
+  get isEmpty(): boolean {
+    return this.#rows.size === 0
+  }
+
+  has(entry: Entry): boolean {
+    return this.#rows.get(entry) === entry.row
+  }
+
+  add(entry: Entry): void {
+    this.#rows.set(entry, entry.row)
+    this.#replica.hush(entry)
+  }
+
+  /** A peer has sent the same row. */
+  confirm(entry: Entry, runMs: number): void {
+    if (this.#rows.delete(entry)) this.#replica.fade(entry, runMs)
+  }
+
+  drop(isSettled: (table: string) => boolean): void {
+    for (const [entry, row] of this.#rows) {
+      if (!isSettled(row.table)) continue
+      this.#rows.delete(entry)
+      if (entry.row !== row || this.#replica.get(row.table, row.key) !== entry) continue
+      this.#replica.drop(entry)
+      this.#counters.staleDropped += 1
+    }
+  }
+}
