@@ -17,6 +17,7 @@ import type { Post } from './post.ts'
 import type { Replica, Table } from './replica.ts'
 import type { AgedRow } from './row-codec.ts'
 import { LARGE_VALUE_OCTETS_MAX, NO_OCTETS, type Row } from './rows.ts'
+import type { StaleRows } from './stale-rows.ts'
 
 /** What one peer gets in answers, at most: octets a second, saved up for one second. */
 const ANSWER_OCTETS_PER_SECOND = 524_288
@@ -39,6 +40,7 @@ const DATAGRAMS_OCTETS_MAX = 8 * 1024
 type AntiEntropyParts = Readonly<{
   replica: Replica
   held: Held
+  stale: StaleRows
   counters: TablesCounters
   /** of a tombstone */
   ageMs: (row: Row) => number
@@ -248,7 +250,7 @@ class Answer {
       if (order > 0 || isOther) this.#push.add(entry)
       // What is too old to be told here is younger there: its age comes with the row.
       const isYounger = order === 0 && entry.isFaded
-      if (order < 0 || isOther || isYounger) this.#want(table, their)
+      if (order < 0 || isOther || isYounger || this.#parts.stale.has(entry)) this.#want(table, their)
     }
     for (const their of theirs.values()) this.#want(table, their)
   }

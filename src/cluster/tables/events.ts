@@ -111,6 +111,8 @@ export type Notice =
   | Readonly<{ what: 'twin'; table: string; key: string }>
   /** These peers are ignored because they cannot read large rows. */
   | Readonly<{ what: 'excluded'; peers: readonly string[] }>
+  /** This node's stamps were so far in the future, and it has written its rows again. */
+  | Readonly<{ what: 'clock-repaired'; aheadMs: number }>
   | Readonly<{ what: 'epoch-raised'; from: number; to: number }>
 
 export type TablesOptions = Readonly<{

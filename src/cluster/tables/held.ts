@@ -9,6 +9,8 @@ import type { AgedRow } from './row-codec.ts'
 import { largeOctetsOf, type Row } from './rows.ts'
 
 const QUARANTINE_ROWS_MAX = 4096
+/** Its writer may have withdrawn it. If not, it is sent again. */
+const QUARANTINE_MS = 60_000
 const REFUSED_ROWS_MAX = 4096
 /** What was refused may be right later: the key that it needs may be on its way. */
 const REFUSED_MS = 5_000
@@ -16,7 +18,7 @@ const REFUSED_MS = 5_000
 type Refused = Readonly<{ row: Row; untilMs: number }>
 
 export class Held {
-  readonly #future = new Map<string, AgedRow>()
+  readonly #future = new Map<string, AgedRow & Readonly<{ untilMs: number }>>()
   readonly #refused = new Map<string, Refused>()
 
   get quarantined(): number {
@@ -24,12 +26,12 @@ export class Held {
   }
 
   /** False when there is no room for it. */
-  quarantine(aged: AgedRow): boolean {
+  quarantine(aged: AgedRow, nowMs: number): boolean {
     const id = rowId(aged.row.table, aged.row.key)
     const held = this.#future.get(id)
     if (held !== undefined && compareVersions(held.row, aged.row) >= 0) return true
     if (held === undefined && this.#future.size >= QUARANTINE_ROWS_MAX) return false
-    this.#future.set(id, aged)
+    this.#future.set(id, { ...aged, untilMs: nowMs + QUARANTINE_MS })
     return true
   }
 
@@ -40,14 +42,21 @@ export class Held {
   }
 
   /** Those whose stamp is not after `ms` any more; they are not kept longer. */
-  release(ms: number): AgedRow[] {
+  release(ms: number, nowMs: number): AgedRow[] {
     const due: AgedRow[] = []
     for (const [id, aged] of this.#future) {
-      if (aged.row.stamp.ms > ms) continue
-      due.push(aged)
+      if (aged.row.stamp.ms <= ms) due.push(aged)
+      else if (nowMs < aged.untilMs) continue
       this.#future.delete(id)
     }
     return due
+  }
+
+  /** A node has begun this boot epoch, perhaps to withdraw its rows from the future. */
+  forget({ epoch, node }: Row['stamp']): void {
+    for (const [id, { row: { stamp } }] of this.#future) {
+      if (stamp.node === node && stamp.epoch < epoch) this.#future.delete(id)
+    }
   }
 
   /** The check said no. The oldest is forgotten when there are too many. */

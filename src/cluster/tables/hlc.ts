@@ -36,6 +36,12 @@ export class HybridClock {
     return this.last
   }
 
+  /** Goes back. Stamps then stay unique only in a new boot epoch: see clock-repair.ts. */
+  reset({ counter, ms }: HlcTime): void {
+    this.#ms = ms
+    this.#counter = counter
+  }
+
   /** Somebody's stamp was accepted: what comes next is later. */
   observe(time: HlcTime): void {
     if (time.ms > this.#ms) {

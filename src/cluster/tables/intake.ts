@@ -4,7 +4,7 @@ import type { TablesCounters } from './counters.ts'
 import { compareVersions, decodeOwnerEpoch, EPOCHS_TABLE, isDead } from './epochs.ts'
 import type { Membership } from './membership.ts'
 import type { Entry } from './merkle-tree.ts'
-import { FUTURE_MAX_MS, type OwnRows } from './own-rows.ts'
+import type { OwnRows } from './own-rows.ts'
 import type { Parts } from './parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { RESTARTS_TABLE } from './restarts.ts'
@@ -54,7 +54,9 @@ export class Intake {
     const order = entry === undefined ? 1 : compareVersions(row, entry.row)
     if (order === 0) stale.confirm(entry!, runMs)
     if (order === 0 && isDead(row)) this.#renew(entry!, ageMs)
-    if (order <= 0) return 'known'
+    // See clock-repair.ts.
+    const isOutdated = order < 0 && stale.has(entry!) && entry!.row.stamp.ms > this.#parts.horizonMs
+    if (order <= 0 && !isOutdated) return 'known'
     if (replica.largeOctets + replica.growth(row) > 2 * LARGE_TOTAL_OCTETS_MAX) return 'rowsFull'
     const isExpired = isDead(row) && ageMs >= TOMBSTONE_MS
     if (isExpired && entry === undefined && !this.#membership.isMissingAny()) {
@@ -84,14 +86,14 @@ export class Intake {
   }
 
   #judgeContent(aged: AgedRow, isOwn: boolean): Verdict | null {
-    const { agreedMs, held } = this.#parts
+    const { held, horizonMs, nowMs } = this.#parts
     const { row } = aged
     if (held.isQuarantined(row)) return 'quarantined'
     if (this.#isForbidden(row)) return 'refusedByCheck'
     const met = isOwn ? this.#own.meet(row) : 'accepted'
     if (met !== 'accepted') return met
-    if (row.stamp.ms <= agreedMs + FUTURE_MAX_MS) return null
-    return held.quarantine(aged) ? 'quarantined' : 'quarantineFull'
+    if (row.stamp.ms <= horizonMs) return null
+    return held.quarantine(aged, nowMs) ? 'quarantined' : 'quarantineFull'
   }
 
   /** What the check says, or has said a moment ago. */
@@ -121,13 +123,15 @@ export class Intake {
   }
 
   #merge({ row, ageMs }: AgedRow): void {
-    const { clock, node, replica, runMs } = this.#parts
+    const { clock, held, node, replica, runMs } = this.#parts
     clock.observe(row.stamp)
     if (row.table === EPOCHS_TABLE && ownerOfKey(row.key) === node) this.#own.end(row)
     const before = row.table === EPOCHS_TABLE ? this.#membership.epochOf(row) : null
     const entry = replica.put(row, bornRunMs(runMs, ageMs), this.#parts)
     if (row.table === RESTARTS_TABLE) this.#membership.restarts.announced(entry)
-    if (row.table === EPOCHS_TABLE) this.#membership.epochCame(row, before)
+    if (row.table !== EPOCHS_TABLE) return
+    this.#membership.epochCame(row, before)
+    held.forget(row.stamp)
   }
 }
 

@@ -26,8 +26,6 @@ const STAMP_STEP_MAX_MS = 1000
 const TOLD_ROWS_MAX = 1024
 /** How often what others, or an earlier boot, wrote in our name is written over. */
 export const REASSERTS_PER_MINUTE = 600
-/** A stamp that is further ahead of the agreed time than this waits in quarantine. */
-export const FUTURE_MAX_MS = 60_000
 
 export class OwnRows {
   readonly #parts: Parts
@@ -148,6 +146,21 @@ export class OwnRows {
     this.#reassert(row, this.#parts.replica.get(row.table, row.key)?.row.value ?? null)
   }
 
+  /** Whether the others would accept a row with the present time. A certificate from the future proves none. */
+  canRestamp(): boolean {
+    const { agreedMs, epoch, node, options, replica, replicated } = this.#parts
+    if (this.#hasLeft || epoch >= EPOCH_MAX) return false
+    const { row } = replica.get(EPOCHS_TABLE, epochKey(node))!
+    const trial = { ...row, proof: NO_OCTETS, stamp: { ...row.stamp, ms: Math.floor(Math.max(agreedMs, replicated.ms)) } }
+    return (options.check?.({ ...trial, proof: options.prove?.(trial) ?? NO_OCTETS }) ?? null) === null
+  }
+
+  /** Writes the own rows and these again, in a new boot epoch. */
+  restamp(rows: readonly Row[]): void {
+    this.#begin(this.#parts.epoch + 1)
+    for (const { table, key, value } of rows) this.#put(table, key, value)
+  }
+
   /** Somebody who may has taken this node out of the cluster. */
   end(row: Row): void {
     this.#hasLeft = true
@@ -156,8 +169,8 @@ export class OwnRows {
 
   /** Write over what was written in our name, unless that is from the future. */
   #reassert(row: Row, value: Uint8Array | null): void {
-    const { agreedMs, clock, counters, nowMs, random } = this.#parts
-    if (row.stamp.ms > agreedMs + FUTURE_MAX_MS) return
+    const { clock, counters, horizonMs, nowMs, random } = this.#parts
+    if (row.stamp.ms > horizonMs) return
     if (!this.#reasserts.take(nowMs)) {
       counters.restampsFull += 1
       return
@@ -176,9 +189,13 @@ export class OwnRows {
       return
     }
     counters.epochRaises += 1
-    this.#parts.epoch = to
-    this.#parts.effects.push({ type: 'epoch', epoch: to })
     this.#parts.notice({ what: 'epoch-raised', from, to })
+    this.#begin(to)
+  }
+
+  #begin(epoch: number): void {
+    this.#parts.epoch = epoch
+    this.#parts.effects.push({ type: 'epoch', epoch })
     this.#rewrite()
     this.#announce(!this.#hasLeft)
   }

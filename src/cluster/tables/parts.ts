@@ -14,6 +14,8 @@ import { Timers } from './timers.ts'
 
 /** A wall clock that moves this much against the other one was set. */
 const CLOCK_STEP_MS = 1_000
+/** A stamp that is further ahead of the agreed time than this waits in quarantine. */
+export const FUTURE_MAX_MS = 60_000
 
 export class Parts {
   readonly options: TablesOptions
@@ -79,6 +81,11 @@ export class Parts {
   /** Wall clock time as the cluster sees it. */
   get agreedMs(): number {
     return this.peerClocks.agreedMs(this.nowMs, this.wallMs)
+  }
+
+  /** Later stamps are in the future. If all clocks are set back together, the cluster's stamps go on from where they are. */
+  get horizonMs(): number {
+    return Math.max(this.agreedMs, this.replicated.ms) + FUTURE_MAX_MS
   }
 
   /** The end of a wait for another node that begins now. @param waitMs at the default speed of failure detection */

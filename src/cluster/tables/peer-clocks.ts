@@ -40,15 +40,29 @@ export class PeerClocks {
     return Math.abs(middle + nowMs - wallMs) <= CLOCK_TRUST_MS ? wallMs : middle + nowMs
   }
 
+  /** Whether most of the recent clocks, and at least two, are near the agreed time. */
+  isConfirmed(nowMs: number, wallMs: number): boolean {
+    const agreed = this.agreedMs(nowMs, wallMs) - nowMs
+    const offsets = this.#offsets(nowMs, wallMs)
+    const near = offsets.filter(offsetMs => Math.abs(offsetMs - agreed) <= CLOCK_TRUST_MS).length
+    return near >= 2 && near * 2 > offsets.length
+  }
+
+  /** Of this node's clock, and of those heard recently. */
+  #offsets(nowMs: number, wallMs: number): number[] {
+    const offsets = [wallMs - nowMs]
+    for (const { offsetMs, heardMs } of this.#samples.values()) {
+      if (nowMs - heardMs <= CLOCK_FRESH_MS) offsets.push(offsetMs)
+    }
+    return offsets
+  }
+
   /** Looked at anew once a second: clocks do not change faster than their owners notice. */
   #middle(nowMs: number, wallMs: number): number | null {
     const own = wallMs - nowMs
     if (this.#cachedOffsetMs !== null && nowMs - this.#cachedAtMs < 1000
       && Math.abs(this.#cachedOffsetMs - own) <= CLOCK_TRUST_MS) return this.#cachedOffsetMs
-    const offsets = [own]
-    for (const { offsetMs, heardMs } of this.#samples.values()) {
-      if (nowMs - heardMs <= CLOCK_FRESH_MS) offsets.push(offsetMs)
-    }
+    const offsets = this.#offsets(nowMs, wallMs)
     this.#cachedAtMs = nowMs
     this.#cachedOffsetMs = null
     if (offsets.length > CLOCK_PEERS_MIN) {

@@ -61,7 +61,14 @@ class Scenario {
       for (const node of this.world.nodes) node.aheadMs = this.#chance(60_000) - 30_000
     }
     this.world.onChange = (node, changes) => {
-      for (const { new: row } of changes) if (row?.stamp.node === node.id) this.#wrote(row)
+      for (const { new: row, old } of changes) {
+        // A repaired clock withdraws the rows from the future.
+        if (old !== null && (row === null || compareRows(row, old) < 0) && this.#hasBadClock) {
+          const best = this.#best.get(old.key)
+          if (old.table === SPECS && best !== undefined && compareRows(best, old) === 0) this.#best.delete(old.key)
+        }
+        if (row?.stamp.node === node.id) this.#wrote(row)
+      }
     }
   }
 

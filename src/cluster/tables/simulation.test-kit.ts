@@ -237,7 +237,7 @@ export class World {
   }
 
   #note(node: SimNode, row: Row | null): void {
-    if (row === null || row.stamp.node !== node.id || row.stamp.epoch !== node.epoch) return
+    if (row === null || row.stamp.node !== node.id || row.stamp.epoch !== node.tables?.epoch) return
     const { ms, counter, epoch } = row.stamp
     const stamp = `${ms}/${counter}/${node.id}/${epoch}`
     const before = this.written.get(stamp)
@@ -250,7 +250,7 @@ export class World {
     for (const stored of rows) node.disk.rows.set(rowId(stored.row.table, stored.row.key), stored)
     for (const { table, key } of removed) node.disk.rows.delete(rowId(table, key))
     const before = node.disk.meta
-    const isBack = before !== null && (meta.hlcMs - before.hlcMs || meta.hlcCounter
+    const isBack = before?.epoch === meta.epoch && (meta.hlcMs - before.hlcMs || meta.hlcCounter
       - before.hlcCounter) < 0
     if (isBack) throw new Error(`the hybrid clock of ${node.name} ran backwards`)
     node.disk.meta = meta

@@ -5,6 +5,7 @@ import { pick } from '../../base/prng.ts'
 import { AntiEntropy } from './anti-entropy.ts'
 import { CONTACT_MARGIN_MS, TOMBSTONE_MS } from './away.ts'
 import { Bulk } from './bulk.ts'
+import { repairClock } from './clock-repair.ts'
 import type { TablesCounters } from './counters.ts'
 import { Digests, DIGEST_MS } from './digests.ts'
 import { isDead } from './epochs.ts'
@@ -14,7 +15,7 @@ import { Intake } from './intake.ts'
 import { Mailbox } from './mailbox.ts'
 import { Membership } from './membership.ts'
 import type { Entry } from './merkle-tree.ts'
-import { FUTURE_MAX_MS, OwnRows } from './own-rows.ts'
+import { OwnRows } from './own-rows.ts'
 import { Parts } from './parts.ts'
 import { Post } from './post.ts'
 import type { AgedRow } from './row-codec.ts'
@@ -90,7 +91,7 @@ export class Tables {
     this.#gossiper = new Gossiper(this.#post, timers, random)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
     const antiEntropy = this.#antiEntropy = new AntiEntropy({
-      replica, held, counters, ageMs: parts.ageMs, post: this.#post, bulk: this.#bulk,
+      replica, held, stale: parts.stale, counters, ageMs: parts.ageMs, post: this.#post, bulk: this.#bulk,
     })
     this.#digests = new Digests(parts, antiEntropy, this.#gossiper)
     this.#mailbox = new Mailbox(parts, this.#membership, this.#intake, this.#gossiper,
@@ -150,7 +151,7 @@ export class Tables {
   /** Whether a row would be held back, because its stamp is in the future. */
   isEarly(nowMs: number, row: Row): boolean {
     this.#parts.setNow(nowMs)
-    return row.stamp.ms > this.#parts.agreedMs + FUTURE_MAX_MS
+    return row.stamp.ms > this.#parts.horizonMs
   }
 
   /** After a long absence, it may have rows that the others have deleted. */
@@ -205,6 +206,12 @@ export class Tables {
   /** No running peer lacks this node's announcement of a restart. */
   get isRestartKnown(): boolean {
     return this.#membership.restarts.uninformed().length === 0
+  }
+
+  /** The time of the cluster, if other nodes confirm it. */
+  get confirmedMs(): number | null {
+    const { agreedMs, nowMs, peerClocks, wallMs } = this.#parts
+    return peerClocks.isConfirmed(nowMs, wallMs) ? agreedMs : null
   }
 
   /** No other node's rows are shown. */
@@ -306,6 +313,7 @@ export class Tables {
     if (timers.take('news', nowMs)) this.#gossiper.tick(nowMs)
     if (timers.take('bulk', nowMs)) this.#bulk.tick(nowMs)
     if (timers.take('digest', nowMs)) {
+      repairClock(this.#parts, this.#own)
       this.#release()
       this.#digests.tick()
     }
@@ -320,9 +328,9 @@ export class Tables {
 
   /** What was in the future is not any more. */
   #release(): void {
-    const { agreedMs, held } = this.#parts
+    const { held, horizonMs, nowMs } = this.#parts
     if (held.quarantined === 0) return
-    for (const aged of held.release(agreedMs + FUTURE_MAX_MS)) this.#intake.take(aged)
+    for (const aged of held.release(horizonMs, nowMs)) this.#intake.take(aged)
   }
 
   /**

@@ -377,6 +377,7 @@ const NOTICES: Readonly<Record<Notice['what'], string>> = {
   removed: 'a manager has removed this node from the cluster',
   twin: "another node is running with this node's ID",
   excluded: 'ignoring nodes of an older release, which cannot read services or policies over 4 KiB; upgrade them',
+  'clock-repaired': 'the system clock was ahead; rewrote the rows of this node with the time of the cluster',
   'epoch-raised': 'system clock moved backwards; boot epoch raised past the previous one',
 }
 
