@@ -1,5 +1,6 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
 import { PEER_MARKER } from '../../../store/peer-marker.ts'
+import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tables'
@@ -9,7 +10,7 @@ const APART_MS = 30_000
 export const tables: Check = {
   ...described(NAME),
   run: async parts => {
-    const { config, history, state } = parts
+    const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
     if (state.link.lacksTables && parts.cluster.peers().every(peer => peer.state !== 'alive')) {
       return findingsOf(NAME, parts, [{
@@ -23,8 +24,13 @@ export const tables: Check = {
     return findingsOf(NAME, parts, history.apartFor(APART_MS).map(peer => {
       // Both ends say the same, so that it is told once.
       const pair = [self, peer].sort()
-      return { node: pair.join(', '),
-        text: `cluster state has differed for more than ${APART_MS / 1000} s: one of these nodes is missing updates`,
+      const differs = `cluster state has differed for more than ${APART_MS / 1000} s`
+      if (Math.abs(cluster.peers().find(({ name }) => name === peer)?.clockAheadMs ?? 0) > FUTURE_MAX_MS) {
+        return { node: pair.join(', '),
+          text: `${differs}: the clocks of these nodes differ, and updates from the future are held back`,
+          mend: 'synchronize the clocks, for example with NTP; the state then recovers by itself' }
+      }
+      return { node: pair.join(', '), text: `${differs}: one of these nodes is missing updates`,
         mend: `allow TCP port ${config.mesh.port} between ${pair.join(' and ')}` }
     }))
   },
