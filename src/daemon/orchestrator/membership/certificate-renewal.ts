@@ -21,7 +21,10 @@ export class CertificateRenewal {
     const { cluster, host: { clock, log }, identity } = this.#parts
     const { certificate } = identity.current
     const hasMoved = cluster.node.transport.isListening && certificate.address !== cluster.address.host
-    const isDue = hasMoved || clock.wallMs() >= renewalDueMs(certificate)
+    // It was issued while this node's clock was ahead.
+    const isEarly = clock.wallMs() < certificate.notBeforeMs
+      && (cluster.node.tables.confirmedMs ?? Infinity) < certificate.notBeforeMs
+    const isDue = hasMoved || isEarly || clock.wallMs() >= renewalDueMs(certificate)
     // A demoted manager is about to get another certificate, and must not issue its own.
     const isDemoted = certificate.role === 'manager' && !cluster.isManager
     if (!isDue || isDemoted || clock.nowMs() < this.#renewAfterMs) return false
