@@ -38,6 +38,7 @@ const EXPECTED: Record<CallName, [request: object, outcomes: object]> = {
   'content': [{ kind: 'secret', name: 'key' }, TO_MANAGERS],
   'network-key': [{ network: 'n'.repeat(25) }, TO_MANAGERS],
   'log': [{ container: 'a'.repeat(64), from: null, tail: null }, FROM_MANAGERS],
+  'ring': [{}, FROM_MANAGERS],
   'program': [{ program: 'sh', path: null, workdir: null, rootfs: null }, FROM_MANAGERS],
   'call-back': [{ address: '192.168.56.13', port: 7946, word: '0'.repeat(32) }, FROM_MANAGERS],
   'agreement': [{ message: { type: 'rows', since: null, after: null } }, FROM_MANAGERS],

@@ -85,6 +85,11 @@ export const CALLS = {
   },
   /** The gossip keys and join secrets. */
   'keys': { access: 'member', request: {}, response: keys },
+  /** The gossip keys and the signed row that announced them, for a restored manager. */
+  'ring': {
+    access: 'manager', action: () => 'fetch the gossip keys from a worker',
+    request: {}, response: { ring: keys.ring, notice: bytes(2048) },
+  },
   /** A part of a task's output, from byte `from` or from its last `tail` lines. The output may contain secrets. */
   'log': {
     access: 'manager', action: () => 'read task logs from other nodes', isRepeatable: true,

@@ -56,6 +56,7 @@ export const JOIN_TEXTS: CounterTexts<
   'renewed': 'Node certificates renewed.',
   'role': 'Certificates issued to promoted or demoted nodes.',
   'keys': 'Requests for the gossip keyring served.',
+  'ring': 'Requests of a restored manager for the gossip keyring served.',
   'log': 'Requests for task logs served.',
   'content': 'Requests for the content of a secret or config served.',
   'network-key': 'Requests for the key of an encrypted network served.',

@@ -9,12 +9,14 @@ import {
   rotationWaitMs,
 } from '../../../cluster/identity/keyring.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
+import { makeTrust } from '../../../cluster/identity/signature.ts'
 import { digestOfSecrets, type JoinSecrets, makeJoinSecrets, rotateSecret } from '../../../cluster/identity/token.ts'
 import type { MeshKeys } from '../../../cluster/mesh/events.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
 import { decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { verifiedRing } from './announced-ring.ts'
 import { isPresent } from './show.ts'
 import type { TrustParts } from './trust-parts.ts'
 
@@ -22,6 +24,9 @@ import type { TrustParts } from './trust-parts.ts'
 const FETCH_EVERY_MS = 5000
 /** A timer may end a little before the clock says so. */
 const TIMER_SLACK_MS = 20
+/** With the right keys, a node that starts has met the others by then. */
+const ALONE_MS = 1500
+const RING_CALL_LEVEL = 4
 
 export class KeyRotation {
   readonly #parts: TrustParts
@@ -36,10 +41,13 @@ export class KeyRotation {
   #fetchAfterMs = 0
   /** The join secrets before the last rotateSecrets(), whose plan may run again. */
   #replaced: JoinSecrets | null = null
+  #workerTurn = 0
+  readonly #beganMs: number
 
   constructor(parts: TrustParts) {
     this.#parts = parts
     this.#clock = parts.host.clock
+    this.#beganMs = this.#clock.nowMs()
   }
 
   get isPending(): boolean {
@@ -92,7 +100,10 @@ export class KeyRotation {
     const { ring } = this.#identity
     const { revocations } = this.#parts
     if (isReplacementDue(ring, revocations.removedMembers)) return this.replace()
-    const isDue = this.#clock.wallMs() >= rotationDueMs(ring) || revocations.isOpenToAny(ring)
+    // After a restore, the other nodes may have rotated these keys already.
+    const { isCaughtUp, records } = this.#parts.cluster
+    const isCurrent = (isCaughtUp || records.nodes.size <= 1) && announcedOrder(this.#node.tables, ring) <= 0
+    const isDue = (isCurrent && this.#clock.wallMs() >= rotationDueMs(ring)) || revocations.isOpenToAny(ring)
     if (isDue && this.#rotationWaitMs() === 0) this.rotate()
   }
 
@@ -140,13 +151,23 @@ export class KeyRotation {
     // Alone although others are known: perhaps they have keys that this node has missed.
     if (!this.#node.members().some(isPresent)) this.#mustFetch = true
     if (!this.#mustFetch || this.#clock.nowMs() < this.#fetchAfterMs) return
-    if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) return
+    if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) {
+      // The join tokens were rotated after the backup from which the only manager was restored.
+      const isOutdated = (): boolean => !areInForce(this.#node.tables, this.#identity.secrets!)
+      if (cluster.isManager && cluster.isCaughtUp && isOutdated()) {
+        await cluster.change(() => ({ writes: isOutdated() ? [this.rotateSecrets([])] : [] }))
+      }
+      return this.#fetchFromWorker()
+    }
     this.#fetchAfterMs = this.#clock.nowMs() + FETCH_EVERY_MS
     await cluster.rpc.anyManager(async line => {
       this.#take(keysIn(await line.call('keys', {}), line))
       // That manager may have learned of the new keys just now, as this node has.
       if (this.#lacksKeys()) throw new RpcError('no-manager', `${line.peer.nodeName} has no newer keys yet`)
-    }, { includeDown: true })
+    }, { includeDown: true }).catch(async error => {
+      await this.#fetchFromWorker().catch(() => {})
+      throw error
+    })
     this.#mustFetch = this.#lacksKeys()
   }
 
@@ -154,6 +175,21 @@ export class KeyRotation {
   async fetchFrom(nodeId: string): Promise<void> {
     await this.#parts.cluster.rpc.node(nodeId, async line => this.#take(keysIn(await line.call('keys', {}), line)))
     this.follow()
+  }
+
+  /** For a manager that no other manager can help. It asks one worker each time. @throws RpcError */
+  async #fetchFromWorker(): Promise<void> {
+    const { cluster: { isManager, records, rpc }, revocations } = this.#parts
+    const isAlone = !this.#node.members().some(isPresent) && this.#clock.nowMs() - this.#beganMs >= ALONE_MS
+    if (!isManager || !(isAlone || announcedOrder(this.#node.tables, this.#identity.ring) > 0)) return
+    const workers = [...records.nodes].filter(([, { level = 0, role }]) => role === 'worker' && level >= RING_CALL_LEVEL)
+    if (workers.length === 0) return
+    const [id] = workers[this.#workerTurn++ % workers.length]!
+    const answer = await rpc.node(id, line => line.call('ring', {}))
+    const ring = verifiedRing(makeTrust(this.#identity.authority, node => revocations.atMs(node)), answer)
+    if (ring !== null && compareNotices(noticeOf(ring), noticeOf(this.#identity.ring)) > 0) {
+      this.#take({ ring, secrets: null })
+    }
   }
 
   get #identity(): Identity {

@@ -13,6 +13,8 @@ import { refuse } from '../../../cluster/rpc/protocol.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
 import { KEY_SETTINGS, KEY_VOTERS } from '../../store/records/cluster-rows.ts'
 import { levelInUse } from '../../store/records/facts.ts'
+import { KEY_RING, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { announcedRing } from './announced-ring.ts'
 import { familiesOf, familyFault, type NodeAddresses } from './families.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { checkReach } from './reach-check.ts'
@@ -68,6 +70,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
     onCertified: ({ isRenewal, nodeName, role, source }) =>
       log.info({ member: nodeName, role, source }, isRenewal ? 'node renewed' : 'node joined'),
   })
+  handlers.register('ring', () => announcedRing(identity().ring, cluster.node.tables.get(TABLE_CLUSTER, KEY_RING)))
   handlers.register('call-back', request => cluster.reachCaller.callBack(request))
   const dispatcher = new RpcDispatcher({
     clock, version, handlers, identity, isRemoved,
