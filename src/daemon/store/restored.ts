@@ -19,7 +19,7 @@ const committedDirectory = (stateDirectory: string): string => `${stateDirectory
 export const isRestored = (stateDirectory: string): boolean => isThere(`${stateDirectory}/${RESTORED_FILE}`)
 
 export function forgetRestore(stateDirectory: string): void {
-  rmSync(`${stateDirectory}/${RESTORED_FILE}`, { force: true })
+  if (isRestored(stateDirectory)) rmSync(`${stateDirectory}/${RESTORED_FILE}`)
 }
 
 /** @param prepared has all of RESTORED_NAMES, on disk */

@@ -92,8 +92,9 @@ export const taskRecord = z.object({
   labels: z.record(z.string(), z.string()).default({}),
   /** The service whose task it is; null: it was started by hand. */
   service: taskService.nullable().default(null),
-  /** Of a service task with a named volume: enough of its row to rebuild it after a restore. */
-  claim: z.object({ generation: z.int(), side: z.int(), template: z.string(), term: z.int() }).optional(),
+  /** Of a task of a job or with a named volume: enough of its row to rebuild it after a restore. */
+  claim: z.object({ generation: z.int(), side: z.int(), template: z.string(), term: z.int(),
+    attempt: z.int().optional(), isJob: z.literal(true).optional() }).optional(),
   /** "process": of the host; "crun": inside `rootfs`. */
   runtime: z.enum(['process', 'crun']).default('process'),
   rootfs: z.string().nullable().default(null),

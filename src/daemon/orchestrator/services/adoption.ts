@@ -1,5 +1,6 @@
-// Keeps a task with a volume running when this node has lost the task's row, as after a restore. Its slot waits for this
-// node, so nobody has replaced it. The row is rebuilt from the claim that the task's record holds.
+// What a node does with its tasks after a restore. It starts and stops none until it has the changes that it missed. A
+// task with a volume keeps running although its row is lost, and the task of a job keeps its result: such a row is
+// rebuilt from the claim that the task's record holds.
 import { isJob } from '../../../cluster/services/jobs.ts'
 import type { StartOrder } from '../../../cluster/services/orders.ts'
 import { volumeOf } from '../../../cluster/services/placement/volume-homes.ts'
@@ -8,20 +9,28 @@ import { taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
+import { forgetRestore, isRestored } from '../../store/restored.ts'
 import { hasEnded } from '../../store/task-record.ts'
 
 /** How long a start waits for the other nodes to send the services of such tasks. */
 const PATIENCE_MS = 30_000
 const POLL_MS = 100
 
-/** Copies what a new task with a named volume needs of its row into its record. */
+/** Copies what a new task of a job or with a named volume needs of its row into its record. */
 export function saveClaim(state: NodeState, link: ClusterLink, order: StartOrder, container: string): void {
   const { service, slot, task } = order
   const row = link.records.tasks.get(taskKey(link.nodeId, task))
   const record = state.tasks.get(container)
-  if (row === undefined || record === undefined || isJob(service) || volumeOf(service.spec, slot) === null) return
-  const { generation, side, template, term } = row
-  state.tasks.update(record, { claim: { generation, side, template, term } })
+  if (row === undefined || record === undefined || !(isJob(service) || volumeOf(service.spec, slot) !== null)) return
+  const { attempt, generation, side, template, term } = row
+  state.tasks.update(record, {
+    claim: { generation, side, template, term, ...isJob(service) && { attempt, isJob: true } },
+  })
+}
+
+/** The tables are those of a backup: their services may have been removed or moved, and their jobs finished. */
+export function awaitsChanges(link: ClusterLink, stateDirectory: string): boolean {
+  return !link.isCaughtUp && isRestored(stateDirectory)
 }
 
 export class Adoption {
@@ -32,11 +41,19 @@ export class Adoption {
    * Adds the lost rows to `link.restoredTasks`. While the tables are too old to judge the tasks by, it returns false and
    * calls `retry` later: a service that is missing would count as removed.
    */
-  restoreRows(link: ClusterLink, { clock, state }: Needs<'clock' | 'state'>, retry: () => void): boolean {
+  restoreRows(link: ClusterLink, { clock, config, state }: Needs<'clock' | 'config' | 'state'>,
+    retry: () => void): boolean {
     this.#cancelRetry()
+    if (awaitsChanges(link, config.paths.state)) {
+      this.#cancelRetry = clock.after(POLL_MS, retry)
+      return false
+    }
+    forgetRestore(config.paths.state)
     const { rows, services } = link.records.facts
     const orphans = state.tasks.list().filter(
-      task => task.claim !== undefined && !hasEnded(task) && !link.restoredTasks.has(task.service!.taskId),
+      task =>
+        task.claim !== undefined && (task.claim.isJob === true || !hasEnded(task))
+        && !link.restoredTasks.has(task.service!.taskId),
     )
     if (orphans.length === 0) return true
     if (link.lacksTables) this.#deadlines.delete(link)
@@ -53,6 +70,7 @@ export class Adoption {
       const { service, slot, taskId } = task.service!
       const createdAt = Date.parse(task.createdAt)
       link.restoredTasks.set(taskId, {
+        attempt: 0,
         ...task.claim!,
         service,
         slot,
@@ -64,7 +82,6 @@ export class Adoption {
         createdAt,
         claimedAt: createdAt,
         stateAt: clock.wallMs(),
-        attempt: 0,
       })
     }
     return true

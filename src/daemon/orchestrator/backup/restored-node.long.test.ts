@@ -1,0 +1,111 @@
+// The only manager is restored beside a worker: nothing that was removed returns, and nothing finished runs again.
+import { rmSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
+import test, { type ExecutionContext } from 'ava'
+import { addWorker, startTestDaemon, type TestDaemon, untilKeysMayRotate } from '../../../api/server/daemon.test-kit.ts'
+import { until } from '../../../base/until.test-kit.ts'
+import { makeGossipKeys } from '../../../cluster/identity/identity.ts'
+import { loadIdentity } from '../../../cluster/identity/files.ts'
+import { makeCluster, makeMember, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
+import { encodeNotice, makeRing } from '../../../cluster/identity/keyring.ts'
+import { makeTrust, signRow } from '../../../cluster/identity/signature.ts'
+import { KEY_RING, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { isRestored } from '../../store/restored.ts'
+import { announcedRing, verifiedRing } from '../membership/announced-ring.ts'
+import { backUp, restore } from './backup.test-kit.ts'
+
+const ON_MANAGER = { command: ['sleep', '600'], constraints: ['node.role==manager'], restart: { delayMs: 0 } }
+
+async function pair(t: ExecutionContext) {
+  const manager = await startTestDaemon(t)
+  await manager.client.initCluster({})
+  const worker = await addWorker(t, manager)
+  const untilEqual = () =>
+    until(async () => {
+      const [ours, theirs] = await Promise.all([manager, worker].map(({ client }) => client.tables()))
+      return ours!.every(({ digest }, n) => digest === theirs![n]!.digest)
+    }, 'equal tables')
+  await untilEqual()
+  return { manager, untilEqual, worker }
+}
+
+/** All of its cluster state is lost. */
+const restoreFrom = (node: TestDaemon, file: string) =>
+  node.restart(async () => {
+    for (const name of ['identity', 'cluster.db']) rmSync(`${node.config.paths.state}/${name}`, { recursive: true })
+    const { code, stderr } = await restore(node, file)
+    if (code !== 0) throw new Error(stderr)
+  })
+
+test('a restored node starts nothing until it has the later changes', async t => {
+  const { manager, untilEqual, worker } = await pair(t)
+  const { client } = manager
+  await client.createService({ name: 'gone', ...ON_MANAGER })
+  await manager.processOf('gone.1')
+  const file = await backUp(manager)
+  await client.removeService('gone')
+  await until(async () => (await client.tasks()).length === 0, 'the end of the task')
+  await untilEqual()
+  await worker.restart(async () => {
+    await restoreFrom(manager, file)
+    t.like(await client.services(), [{ name: 'gone' }])
+    await pause(6500) // longer than any other start waits
+    t.deepEqual(await client.tasks(), [])
+  })
+  await until(() => !isRestored(manager.config.paths.state), 'the end of the restore')
+  t.deepEqual([await client.services(), await client.tasks()], [[], []])
+})
+
+test('the result of a job survives, also if no other node has heard of it', async t => {
+  const { manager, untilEqual } = await pair(t)
+  const { client } = manager
+  const file = await backUp(manager)
+  await client.createService({ name: 'job', mode: 'replicated-job', replicas: 2, maxConcurrent: 2, ...ON_MANAGER })
+  const [first, second] = [await manager.processOf('job.1'), await manager.processOf('job.2')]
+  await until(async () => (await client.service('job')).running === 2, 'both tasks')
+  await untilEqual()
+  const ids = async () => (await client.tasks()).map(({ id }) => id).sort()
+  const before = await ids()
+  await manager.restart(async () => {
+    for (const task of [first, second]) task.exit(0)
+    t.like(await restore(manager, file), { code: 0 })
+  })
+  const states = async () => (await client.serviceTasks('job').catch(() => [])).map(({ state }) => state).sort().join()
+  await until(async () => await states() === 'complete,complete', 'the end of the job')
+  t.deepEqual(await ids(), before)
+})
+
+test('the only manager gets newer gossip keys from a worker, and rotated join tokens stay invalid', async t => {
+  const { manager, untilEqual, worker } = await pair(t)
+  const { client } = manager
+  const file = await backUp(manager)
+  const { token } = await client.joinToken('worker')
+  await client.rotateJoinToken('worker')
+  const newestKey = ({ config }: TestDaemon) => loadIdentity(config.paths.state)!.ring.current.at(-1)!.lamport
+  for (let rotations = 0; rotations < 3; rotations += 1) {
+    await untilKeysMayRotate(manager)
+    await client.rotateKeys()
+    await until(() => newestKey(worker) === newestKey(manager), 'the new key')
+  }
+  await client.createNetwork({ name: 'later' })
+  await untilEqual()
+  await restoreFrom(manager, file)
+  await until(async () => (await client.networks()).some(({ name }) => name === 'later'), 'the later change')
+  await until(async () => (await client.joinToken('worker')).token !== token, 'a new token')
+  t.is(newestKey(manager), newestKey(worker))
+})
+
+test('a worker cannot pass off keys of its own', async t => {
+  const manager = await makeCluster()
+  const trust = makeTrust(manager.authority, () => null)
+  const [real, chosen] = [manager.ring, makeRing(makeGossipKeys(), NOW_MS)]
+  const notice = (signer: typeof manager, ring: typeof real) => {
+    const stamp = { ms: NOW_MS, counter: 0, node: signer.certificate.nodeId, epoch: 1 }
+    const row = { table: TABLE_CLUSTER, key: KEY_RING, value: encodeNotice(ring), stamp }
+    return { ...row, proof: signRow(signer, row) }
+  }
+  t.not(verifiedRing(trust, announcedRing(real, notice(manager, real))), null)
+  t.is(verifiedRing(trust, announcedRing(chosen, notice(manager, real))), null)
+  t.is(verifiedRing(trust, announcedRing(chosen, notice(await makeMember(manager), chosen))), null)
+  t.is(verifiedRing(trust, announcedRing(chosen, null)), null)
+})
