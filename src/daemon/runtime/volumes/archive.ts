@@ -19,7 +19,10 @@ const REQUIRE_TAR = `case $(tar --version 2>&1) in *'GNU tar'*) ;; *) exit ${EXI
 /** ACLs travel as extended attributes, because --acls stores user names. SELinux labels belong to the host. */
 const COMMON_OPTIONS = ['--file=-', `--record-size=${RECORD_BYTES}`, '--numeric-owner', '--xattrs',
   '--xattrs-include=*', '--xattrs-exclude=security.selinux']
-const PACK = 'exec tar --create --format=posix --sparse --warning=no-file-ignored "$@" .'
+/** An import would refuse the archive, perhaps when it is the only copy. */
+const PACK =
+  `find . \\( -type b -o -type c \\) -printf '%p: a volume cannot export device files\\n' -quit >&2 2>/dev/null || :
+exec tar --create --format=posix --sparse --warning=no-file-ignored "$@" .`
 const ALLOW_CHANGES = ['--warning=no-file-changed', '--warning=no-file-removed', '--warning=no-file-shrank']
 /** In an empty directory, tar follows no link out of it, and reports absolute names and "..". */
 const UNPACK = `tar --extract --same-owner --same-permissions --ignore-zeros --block-number \\
