@@ -56,6 +56,7 @@ export class VolumePublisher {
     const link = this.#link
     if (link === null || link !== this.#parts.state.link) return
     try {
+      if (!this.#isListed) this.#list(link)
       this.#read()
       const writes = [...this.#ownWrites(link), ...(link.isManager ? removedWrites(link) : [])]
       if (writes.length > 0) link.write(writes)
@@ -65,9 +66,15 @@ export class VolumePublisher {
     }
   }
 
-  #read(): void {
-    if (!this.#isListed) { for (const name of [...this.#local.keys(), ...this.#store.names()]) this.#stale.add(name) }
+  #list({ nodeId, records: { facts } }: ClusterLink): void {
+    const used = [...facts.volumesOn(nodeId).values()].filter(({ uses }) => Object.keys(uses).length > 0)
+    this.#store.expect(used.map(({ name, uses }) => [name, uses]))
+    for (const name of [...this.#local.keys(), ...this.#store.names(), ...this.#store.lostNames()])
+      this.#stale.add(name)
     this.#isListed = true
+  }
+
+  #read(): void {
     if (this.#stale.size === 0) return
     const users = Map.groupBy(
       this.#parts.state.tasks.list().flatMap(task => mountedBy(task).map(name => ({ name, task }))),
@@ -75,7 +82,9 @@ export class VolumePublisher {
     )
     for (const name of this.#stale) {
       const found = this.#store.find(name)
-      if (found === null || found.isOwn || !keepsDataOnNode(found.options)) this.#local.delete(name)
+      // Its slots stay here and fail. Elsewhere they would start on an empty volume.
+      if (this.#store.isLost(name)) this.#local.set(name, { uses: this.#store.usesOf(name) })
+      else if (found === null || found.isOwn || !keepsDataOnNode(found.options)) this.#local.delete(name)
       else this.#local.set(name, this.#rowOf(name, users.get(name)?.map(({ task }) => task) ?? []))
       this.#stale.delete(name)
     }

@@ -1,6 +1,6 @@
 // Volumes on disk: VOLUMES/NAME/_data has the files, volume.json beside it what is known of them. One
 // is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
-import { chmodSync, chownSync, mkdirSync, opendirSync, readdirSync, renameSync, type Stats, statSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, opendirSync, readdirSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { z } from 'zod'
 import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
@@ -8,7 +8,7 @@ import { LimitError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { parseJson } from '../../../base/parse-json.ts'
 import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
-import { errnoName } from '../../../base/storage-error.ts'
+import { errnoName, isThere } from '../../../base/storage-error.ts'
 import { VOLUME_NAME } from '../../../cluster/services/spec/mounts.ts'
 import { volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { type VolumeUses, volumeUses } from '../../../cluster/services/volume-rows.ts'
@@ -29,6 +29,8 @@ const REMOVE_PAUSE_MS = 100
 const DATA = '_data'
 const FACTS = 'volume.json'
 const USES = 'uses.json'
+/** Beside the volumes: a copy of the uses of each, by which its loss is noticed. */
+const USED = 'used-volumes'
 /** No name of a volume begins so: here they are made and taken apart. */
 const WORKSHOP = '.work'
 
@@ -57,10 +59,12 @@ export class VolumeStore {
   onChange: (name: string) => void = () => {}
   readonly #state: string
   readonly #folder: string
+  readonly #used: string
 
   constructor(state: string) {
     this.#state = state
     this.#folder = volumesFolder(state)
+    this.#used = `${state}/${USED}`
   }
 
   names(): string[] {
@@ -82,11 +86,44 @@ export class VolumeStore {
 
   /** The slots of services that have used a volume. */
   usesOf(name: string): VolumeUses {
-    return parseJson(readOrEmpty(`${this.#folder}/${name}/${USES}`), volumeUses) ?? {}
+    return parseJson(readOrEmpty(`${this.#folder}/${name}/${USES}`), volumeUses)
+      ?? parseJson(readOrEmpty(`${this.#used}/${name}`), volumeUses) ?? {}
   }
 
   setUses(name: string, uses: VolumeUses): void {
     replaceFile(`${this.#folder}/${name}`, { name: USES, text: JSON.stringify(uses), mode: 0o600 })
+    if (this.find(name)?.options === undefined) this.#markUsed(name, uses)
+  }
+
+  /** A service has used it, and its directory is gone although nobody removed the volume. */
+  isLost(name: string): boolean {
+    return VOLUME_NAME.test(name) && this.find(name) === null && isThere(`${this.#used}/${name}`)
+  }
+
+  lostNames(): string[] {
+    return unlessMissing(() => readdirSync(this.#used))?.filter(name => this.isLost(name)) ?? []
+  }
+
+  /** On a new disk, only the restored cluster tables know which volumes this node had. Later calls do nothing. */
+  expect(volumes: Iterable<readonly [name: string, uses: VolumeUses]>): void {
+    if (isThere(this.#used)) return
+    for (const [name, uses] of volumes) if (this.find(name) === null) this.#markUsed(name, uses)
+    makeDirectory(this.#used, 0o700)
+  }
+
+  /** Its absence is no loss from now on. */
+  forget(name: string): void {
+    this.onChange(name)
+    if (!isThere(`${this.#used}/${name}`)) return
+    rmSync(`${this.#used}/${name}`)
+    syncDirectory(this.#used)
+  }
+
+  #markUsed(name: string, uses: VolumeUses): void {
+    makeDirectory(this.#used, 0o700)
+    // The usual temporary name, NAME.new, could be that of another volume.
+    replaceFile(this.#used, { name: '.next', text: JSON.stringify(uses), mode: 0o600 })
+    renameSync(`${this.#used}/.next`, `${this.#used}/${name}`)
   }
 
   isEmpty(name: string): boolean {
@@ -148,7 +185,7 @@ export class VolumeStore {
 
   /** Its name is gone when this returns; its files go then, as many as there may be. */
   remove(name: string): Promise<void> {
-    this.onChange(name)
+    this.forget(name)
     const at = this.#makeWorkFolder()
     renameSync(`${this.#folder}/${name}`, `${at}/gone`)
     syncDirectory(this.#folder)

@@ -21,7 +21,7 @@ function nodeOf(t: ExecutionContext) {
   const at = fs.mkdtempSync(`${tmpdir()}/tapmesh-transfer-`)
   t.teardown(() => fs.rmSync(at, { recursive: true, force: true, maxRetries: 5 }))
   const { tasks } = memoryState()
-  const volumes = new Volumes({ config: { paths: { state: at, run: at } }, state: { tasks } })
+  const volumes = new Volumes({ config: { node: { name: 'node1' }, paths: { state: at, run: at } }, state: { tasks } })
   const { prepare } = Object.getPrototypeOf(volumes.store)
   volumes.store.prepare = ({ mode }) => prepare.call(volumes.store, { ...OWNER, mode }) // only root can give files away
   volumes.create({ name: 'db', labels: { team: 'blü\ne' } }, false, 0)
@@ -181,4 +181,25 @@ test.serial('a missing tar is named', async t => {
   process.env['PATH'] = at
   t.teardown(() => void (process.env['PATH'] = PATH))
   await t.throwsAsync(save(), { code: 'TM_ABSENT', message: /GNU tar is not installed/ })
+})
+
+test('no task starts on a volume that a service used and that has vanished, until it is imported or removed', async t => {
+  const { at, load, volumes } = nodeOf(t)
+  const lose = (): void => {
+    volumes.store.setUses('db', { 'service/1': 1 })
+    fs.rmSync(`${at}/volumes/db`, { recursive: true })
+    t.throws(() => volumes.reserve(MOUNTS), { message: /data of volume "db" is missing on node1; .*volume import db/ })
+    t.deepEqual(volumes.store.usesOf('db'), { 'service/1': 1 })
+  }
+  lose()
+  await load('db', fileArchive('table'))
+  volumes.reserve(MOUNTS)()
+  volumes.store.setUses('db', { 'service/1': 1 })
+  volumes.remove('db')
+  volumes.store.expect([['db', { 'service/1': 1 }]])
+  t.deepEqual(volumes.store.lostNames(), [], 'restored tables do not bring back a removed volume')
+  volumes.create({ name: 'db', labels: {} }, false, 0)
+  lose()
+  volumes.remove('db')
+  volumes.reserve(MOUNTS)()
 })

@@ -116,6 +116,11 @@ export class Volumes {
   reserve(mounts: TaskRecord['mounts']): () => void {
     const names = volumesOf({ mounts })
     for (const name of names) this.#checkNoTransfer(name)
+    const lost = names.find(name => this.store.isLost(name))
+    if (lost !== undefined) {
+      throw new NotFoundError(`the data of volume "${lost}" is missing on ${this.#parts.config.node.name}; restore it `
+        + `there with \`tapmesh volume import ${lost} FILE\`, or give it up with \`tapmesh volume rm ${lost}\``, { name: lost })
+    }
     this.#reserved.add(names)
     return () => void this.#reserved.delete(names)
   }
@@ -180,6 +185,7 @@ export class Volumes {
 
   remove(name: string): void {
     this.#checkNoTransfer(name)
+    if (this.store.isLost(name)) return this.store.forget(name)
     const { tasks } = this.get(name)
     if (tasks.length > 0) {
       throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; remove the tasks that use it first, `
