@@ -132,12 +132,15 @@ const subjects: readonly Subject[] = [
   {
     name: 'services',
     paths: [...under('src/cluster', 'services/ features/ legacy/'), 'src/daemon/orchestrator/services/',
+      'src/daemon/orchestrator/backup/',
       ...under('src/api', 'cli/service/ cli/stack/ options/')],
     jobs: [
       'services/node-death services/planned-restart',
       'services/stacks-with-images services/updates',
       'services/drain services/cli services/large',
       'services/volume-homes',
+      'src/daemon/orchestrator/backup/restore.long',
+      'src/daemon/orchestrator/backup/restored-node.long',
       'src/cluster/services/simulation/evacuation.simulation.long',
       'src/api/options/round-trip.long',
       'services/health services/readiness',
@@ -236,6 +239,7 @@ const subjects: readonly Subject[] = [
       'src/cluster/services/simulation/guarantees-release.simulation.long',
       'integrations/databases',
       'integrations/volume-move',
+      'integrations/postgres',
       'daemon/soak daemon/sigkill-everything',
     ],
   },
