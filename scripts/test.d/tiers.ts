@@ -65,6 +65,7 @@ const subjects: readonly Subject[] = [
       'forwarding/path-mtu',
       'offloads/tunnel-gso',
       'cluster/nat',
+      'cluster/nat-address',
       'forwarding/ipv6-underlay',
       'observability/probe',
       'cluster/other-addresses',
