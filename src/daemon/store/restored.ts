@@ -1,11 +1,14 @@
 // The part of a restore that replaces files in the state directory. A restore prepares them in a directory of its own
 // and commits by renaming it. Whoever locks the state directory next finishes the work, so it can be killed anywhere.
-import { renameSync, rmSync } from 'node:fs'
+import { renameSync, rmSync, truncateSync } from 'node:fs'
 import { syncDirectory } from '../../base/atomic-files.ts'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { isThere, unwritable } from '../../base/storage-error.ts'
 
 /** Exists from a restore until the node has the changes that it missed. Backups contain it, for a restore with tar. */
 export const RESTORED_FILE = 'restored'
+/** Its content until the file `voter` is deleted; then it is empty. */
+export const FROM_BACKUP = 'from a backup\n'
 /** What a restore installs. */
 export const RESTORED_NAMES = [RESTORED_FILE, 'cluster.db', 'secrets', 'identity'] as const
 
@@ -45,9 +48,10 @@ export function finishRestore(stateDirectory: string): void {
     remove(committed)
     remove(stagingDirectory(stateDirectory))
     // The restored cluster.db lacks the votes since the backup, so the manager must not vote under the same identity.
-    if (!isRestored(stateDirectory) || !isThere(`${stateDirectory}/voter`)) return
-    rmSync(`${stateDirectory}/voter`)
+    if (readOrEmpty(`${stateDirectory}/${RESTORED_FILE}`) === '') return
+    remove(`${stateDirectory}/voter`)
     syncDirectory(stateDirectory)
+    truncateSync(`${stateDirectory}/${RESTORED_FILE}`)
   } catch (error) {
     throw unwritable(stateDirectory, error)
   }

@@ -8,7 +8,7 @@ import { TAR_END, tarMember } from '../../../base/tar.ts'
 import { loadIdentity } from '../../../cluster/identity/files.ts'
 import type { Needs } from '../../network/parts.ts'
 import { notInCluster } from '../../store/records/link.ts'
-import { RESTORED_FILE } from '../../store/restored.ts'
+import { FROM_BACKUP, RESTORED_FILE } from '../../store/restored.ts'
 
 export const BACKUP_DIRECTORIES = ['identity', 'secrets'] as const
 
@@ -38,7 +38,7 @@ export async function* createBackup(
     }
     const tables = link.snapshot()
     function* members(): Generator<Buffer> {
-      yield member(RESTORED_FILE, new Uint8Array())
+      yield member(RESTORED_FILE, Buffer.from(FROM_BACKUP))
       yield member('cluster.db', tables)
       for (const name of BACKUP_DIRECTORIES) yield member(name, null)
       for (const [path, fd] of files) yield member(path, readFileSync(fd))

@@ -21,7 +21,7 @@ import { tryLockDirectory } from '../../../kernel/file-lock.ts'
 import { Vault } from '../../runtime/secrets/vault.ts'
 import { ArchiveError } from '../../runtime/volumes/archive.ts'
 import { TABLE_NODE } from '../../store/records/shapes.ts'
-import { commitRestore, finishRestore, RESTORED_FILE, stagingDirectory } from '../../store/restored.ts'
+import { commitRestore, finishRestore, FROM_BACKUP, RESTORED_FILE, stagingDirectory } from '../../store/restored.ts'
 import { openStore } from '../../store/store.ts'
 import { copyTables, unpackBackup } from './unpack.ts'
 
@@ -77,7 +77,7 @@ async function prepare(source: AsyncIterable<Buffer>, spec: RestoreSpec): Promis
   const warnings = mergeTables(directory, identity, spec)
   warnings.push(...mergeSecrets(stateDirectory, directory))
   keepNewerIdentity(stateDirectory, directory, identity)
-  replaceFile(directory, { name: RESTORED_FILE, text: '', mode: 0o600 })
+  replaceFile(directory, { name: RESTORED_FILE, text: FROM_BACKUP, mode: 0o600 })
   commitRestore(stateDirectory, directory)
   return { node: identity.certificate.nodeName, cluster: identity.cluster.name, warnings }
 }
