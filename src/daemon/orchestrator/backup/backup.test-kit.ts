@@ -10,9 +10,11 @@ export async function backUp({ folder, socketPath }: TestDaemon, name = 'backup.
   return `${folder}/${name}`
 }
 
-/** Runs `tapmesh restore` with the configuration of that daemon. */
-export function restore({ config: { node, paths }, folder }: TestDaemon, ...words: string[]) {
+export function configFileOf({ config: { node, paths }, folder }: TestDaemon): string {
   const file = `${folder}/tapmesh.yaml`
   writeFileSync(file, JSON.stringify({ node: { name: node.name }, paths: { run: paths.run, state: paths.state } }))
-  return cli(['restore', '--config', file, ...words])
+  return file
 }
+
+export const restore = (daemon: TestDaemon, ...words: string[]) =>
+  cli(['restore', '--config', configFileOf(daemon), ...words])

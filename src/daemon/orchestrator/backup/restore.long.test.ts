@@ -5,12 +5,12 @@ import { syncBuiltinESMExports } from 'node:module'
 import { Readable } from 'node:stream'
 import { gunzipSync } from 'node:zlib'
 import test, { type ExecutionContext } from 'ava'
-import { emptyLab } from '../../../api/cli/cli.test-kit.ts'
+import { emptyLab, start } from '../../../api/cli/cli.test-kit.ts'
 import { startNode } from '../../../api/server/daemon.test-kit.ts'
 import { MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { Vault } from '../../runtime/secrets/vault.ts'
 import { finishRestore } from '../../store/restored.ts'
-import { backUp, restore } from './backup.test-kit.ts'
+import { backUp, configFileOf, restore } from './backup.test-kit.ts'
 import { restoreBackup } from './restore.ts'
 
 /** The only node of a cluster with the secret "early", and its backup. */
@@ -153,6 +153,17 @@ test('a restore that would do harm, or of a bad archive, changes nothing', async
     sh('rm -r identity')
     await refused(ofNode, /this host is named node1/)
     t.like(await restore(daemon, written(gunzipSync(whole))), { code: 0 })
+  })
+})
+
+test('as a process of its own, a restore that fails early reports that', async t => {
+  const { daemon, file, folder, restart } = await backedUp(t)
+  const whole = fs.readFileSync(file)
+  fs.writeFileSync(`${folder}/bad`, whole.with(-6, whole.at(-6)! ^ 1))
+  await restart(async () => {
+    const { code, stderr } = await start(t, ['restore', '--config', configFileOf(daemon), `${folder}/bad`]).ended
+    t.is(code, 1)
+    t.regex(stderr, /archive is corrupt/)
   })
 })
 

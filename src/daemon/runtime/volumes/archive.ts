@@ -119,7 +119,12 @@ function startTar(script: string, options: readonly string[], cwd: string, signa
   }
 
   let isRunning = true
-  const ended = child.ended.finally(() => isRunning = false)
+  // The child does not keep this process alive, so a command would exit with code 0 while it waits.
+  const keepAlive = setInterval(() => {}, 60_000)
+  const ended = child.ended.finally(() => {
+    isRunning = false
+    clearInterval(keepAlive)
+  })
   const kill = (): void => {
     if (isRunning) signalProcess(-child.pid, 'SIGKILL')
   }
