@@ -1,6 +1,7 @@
 // Nodes whose clocks were ahead work again as soon as the clocks are right.
 import test, { type ExecutionContext } from 'ava'
 import { acquainted, octets, peer, rowOf } from './pair.test-kit.ts'
+import { compareStamps } from './rows.ts'
 import { ENDPOINTS, type SimNode, SPECS, World } from './simulation.test-kit.ts'
 
 const DAY_MS = 86_400_000
@@ -114,4 +115,22 @@ test('a row from the future that nobody sends again is forgotten', t => {
   a.pass(62_000)
   a.leap(AHEAD_MS)
   t.is(a.text(SPECS, 'k'), null)
+})
+
+test('a row that the managers agreed on keeps its stamp, and later ones are above it', t => {
+  const a = acquainted()
+  a.aheadMs = AHEAD_MS
+  a.leap(61_000) // the clocks of the others are forgotten
+  const [row] = a.tables.stamp(a.nowMs, [{ table: SPECS, key: 'k', value: octets('x') }])
+  a.step({ type: 'agreed', rows: [{ row: row!, ageMs: 0 }], isNews: true })
+  a.leap(120_000)
+  a.write(ENDPOINTS, 'a-id/1', 'x')
+  a.aheadMs = 0
+  for (const name of ['b', 'c']) a.get(peer(name), [rowOf(name, SPECS, name, 'x')])
+  a.pass(3000)
+  t.like(a.notices, [{ what: 'clock-repaired' }])
+  t.is(a.tables.get(SPECS, 'k'), row!)
+  const [next] = a.tables.stamp(a.nowMs, [{ table: SPECS, key: 'k', value: null }])
+  t.true(compareStamps(next!.stamp, row!.stamp) > 0)
+  t.false(a.tables.isEarly(a.nowMs, next!))
 })

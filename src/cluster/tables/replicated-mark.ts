@@ -14,6 +14,11 @@ export class ReplicatedMark {
     return this.#ms
   }
 
+  /** A majority of the managers has stored a row with this stamp. */
+  raise(ms: number): void {
+    this.#ms = Math.max(this.#ms, ms)
+  }
+
   /**
    * A peer has the same rows.
    * @param newestMs the latest of their stamps
@@ -24,7 +29,7 @@ export class ReplicatedMark {
     if (newestMs <= this.#ms) return false
     this.#peers.set(node, newestMs)
     const ms = [...this.#peers.values()].sort((a, b) => b - a)[Math.max(members >> 1, 1) - 1]
-    if (ms === undefined) return false
+    if (ms === undefined || ms <= this.#ms) return false
     this.#ms = ms
     for (const [peer, peerMs] of this.#peers) if (peerMs <= ms) this.#peers.delete(peer)
     return true

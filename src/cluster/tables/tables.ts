@@ -261,6 +261,9 @@ export class Tables {
 
   #adopt(rows: readonly AgedRow[], isNews: boolean): void {
     const accepted = rows.filter(aged => this.#intake.take(aged) === 'accepted')
+    // So that a repair of the clock never writes an agreed row again.
+    const { horizonMs, replicated } = this.#parts
+    for (const { row: { stamp } } of rows) if (stamp.ms <= horizonMs) replicated.raise(stamp.ms)
     if (!isNews) return
     this.#digests.noteNews(accepted.length)
     for (const { row } of accepted) this.counters.newsDropped += this.#gossiper.put(row, 0, true)
