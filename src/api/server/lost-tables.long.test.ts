@@ -1,6 +1,5 @@
 // A daemon that starts without cluster.db.
 import { readdirSync, rmSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'ava'
 import { until } from '../../base/until.test-kit.ts'
 import { addWorker, startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
@@ -14,7 +13,7 @@ function loseTables(daemon: TestDaemon): Promise<void> {
   return daemon.restart(() => filesOf(daemon, /\bcluster\.db/).forEach(path => rmSync(path)))
 }
 
-test('a node that had peers starts no task until one of them has sent the tables', async t => {
+test('a manager that had peers accepts no change until one of them has sent the tables', async t => {
   t.timeout(120_000)
   const manager = await startTestDaemon(t)
   const { client } = manager
@@ -22,14 +21,27 @@ test('a node that had peers starts no task until one of them has sent the tables
   const worker = await addWorker(t, manager)
   await worker.restart(async () => {
     await loseTables(manager)
-    await client.createService({ name: 'db', constraints: ['node.hostname==node1'], command: ['app'] })
-    // Longer than a node with its tables waits for the others.
-    await sleep(6000)
-    t.deepEqual(await client.tasks(), [])
+    // This takes longer than a node with its tables waits for the others.
+    await t.throwsAsync(client.createNetwork({ name: 'net' }), { message: /restored or lost.*--force-new-cluster/ })
     const findings = (await client.doctor()).checks.find(({ name }) => name === 'tables')!.findings
     t.regex(findings[0]!.text, /^cluster\.db was lost/)
   })
+  await until(async () => (await client.nodes()).length === 2, 'the tables')
+  await client.createService({ name: 'db', constraints: ['node.hostname==node1'], command: ['app'] })
   await manager.processOf('db.1')
+})
+
+test('a forced new cluster ends the wait for nodes that are gone', async t => {
+  t.timeout(120_000)
+  const manager = await startTestDaemon(t)
+  const { client } = manager
+  await client.initCluster({})
+  await (await addWorker(t, manager)).stop()
+  await loseTables(manager)
+  await client.initCluster({ forceNewCluster: true })
+  await client.createService({ name: 'db', command: ['app'] })
+  await manager.processOf('db.1')
+  t.pass()
 })
 
 test('a node whose last peer has left needs no other node after it loses the tables', async t => {

@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from 'node:fs'
 import { replaceFile } from '../../base/atomic-files.ts'
 import { unlessMissing } from '../../base/read-file.ts'
 
-export const PEER_MARKER = 'has-peers'
+const PEER_MARKER = 'has-peers'
 
 /** "fetching": it has peers, and has not received their tables yet. "alone" is stored as no file. */
 type PeerState = 'alone' | 'fetching' | 'synced'

@@ -4,10 +4,11 @@ import { renameSync, rmSync, truncateSync } from 'node:fs'
 import { syncDirectory } from '../../base/atomic-files.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { isThere, unwritable } from '../../base/storage-error.ts'
+import { discardVotes } from './votes.ts'
 
 /** Exists from a restore until the node has the changes that it missed. Backups contain it, for a restore with tar. */
 export const RESTORED_FILE = 'restored'
-/** Its content until the file `voter` is deleted; then it is empty. */
+/** Its content until the votes are discarded; then it is empty. */
 export const FROM_BACKUP = 'from a backup\n'
 /** What a restore installs. */
 export const RESTORED_NAMES = [RESTORED_FILE, 'cluster.db', 'secrets', 'identity'] as const
@@ -49,8 +50,7 @@ export function finishRestore(stateDirectory: string): void {
     remove(stagingDirectory(stateDirectory))
     // The restored cluster.db lacks the votes since the backup, so the manager must not vote under the same identity.
     if (readOrEmpty(`${stateDirectory}/${RESTORED_FILE}`) === '') return
-    remove(`${stateDirectory}/voter`)
-    syncDirectory(stateDirectory)
+    discardVotes(stateDirectory)
     truncateSync(`${stateDirectory}/${RESTORED_FILE}`)
   } catch (error) {
     throw unwritable(stateDirectory, error)

@@ -61,12 +61,22 @@ export class VoteStore {
   }
 
   #write(file: VoterFile): void {
-    try {
-      replaceFile(this.#directory, { name: VOTER_FILE, text: `${JSON.stringify(file)}\n`, mode: 0o600 })
-    } catch (error) {
-      throw unwritable(`${this.#directory}/${VOTER_FILE}`, error)
-    }
+    writeVoterFile(this.#directory, file)
     this.#file = file
+  }
+}
+
+/** Makes every copy of the votes invalid. The file still shows whether this node has been a voter. */
+export function discardVotes(stateDirectory: string): void {
+  const file = parseJson(readOrEmpty(`${stateDirectory}/${VOTER_FILE}`), voterShape)
+  if (file !== null) writeVoterFile(stateDirectory, { ...file, runs: [] })
+}
+
+function writeVoterFile(stateDirectory: string, file: VoterFile): void {
+  try {
+    replaceFile(stateDirectory, { name: VOTER_FILE, text: `${JSON.stringify(file)}\n`, mode: 0o600 })
+  } catch (error) {
+    throw unwritable(`${stateDirectory}/${VOTER_FILE}`, error)
   }
 }
 

@@ -13,6 +13,9 @@ import { finishRestore } from '../../store/restored.ts'
 import { backUp, configFileOf, restore } from './backup.test-kit.ts'
 import { restoreBackup } from './restore.ts'
 
+const VOTE = `echo '{"runs":["a"],"isVoter":false}' >voter`
+const hasVotes = state => JSON.parse(fs.readFileSync(`${state}/voter`, 'utf8')).runs.includes('a')
+
 /** The only node of a cluster with the secret "early", and its backup. */
 async function backedUp(t: ExecutionContext) {
   const daemon = await emptyLab(t)
@@ -33,7 +36,7 @@ function contentsIn(state: string): string[] {
 
 test('a private backup of a running daemon restores an empty host', async t => {
   const { client, daemon, restart, run, secrets, sh, state } = await backedUp(t)
-  sh('touch voter')
+  sh(VOTE)
   const file = await backUp(daemon)
   t.is(fs.statSync(file).mode & 0o777, 0o600)
   t.deepEqual([...new Set(sh(`tar -tzf ${file} | cut -d/ -f1`).trim().split('\n'))].sort(), [
@@ -67,17 +70,18 @@ test('a node without a cluster, or with a damaged identity, leaves the previous 
 })
 
 test('archives of the tar command are restored, also with a log, and volumes and local state are kept', async t => {
-  const { daemon, folder, restart, secrets, sh } = await backedUp(t)
+  const { daemon, folder, restart, secrets, sh, state } = await backedUp(t)
   await daemon.client.createVolume({ name: 'data' })
   // As after a crash. The copy is made by another process, so the daemon keeps its lock.
   sh(`test -s cluster.db-wal; cp cluster.db cluster.db.old; tar -czf ${folder}/old.tgz identity cluster.db* secrets`)
   await restart(async () => {
     const local = (): string => sh('find state.* volumes -type f | sort | xargs cksum')
     const before = local()
-    sh('touch voter; echo damaged >cluster.db; echo stale >cluster.db-wal')
+    sh(`${VOTE}; echo damaged >cluster.db; echo stale >cluster.db-wal`)
     t.like(await restore(daemon, `${folder}/old.tgz`), { code: 0 })
     t.is(local(), before)
-    t.is(sh('ls -d voter cluster.db-wal restore.* 2>/dev/null || true'), '')
+    t.false(hasVotes(state))
+    t.is(sh('ls -d cluster.db-wal restore.* 2>/dev/null || true'), '')
   })
   t.deepEqual(await secrets(), ['early'])
 })
@@ -85,12 +89,12 @@ test('archives of the tar command are restored, also with a log, and volumes and
 test('a backup that is extracted with tar also ends the voter identity', async t => {
   const { file, restart, secrets, sh, state } = await backedUp(t)
   await restart(() => {
-    sh(`touch voter; rm -rf identity cluster.db* secrets; tar -xzf ${file}`)
+    sh(`${VOTE}; rm -rf identity cluster.db* secrets; tar -xzf ${file}`)
     finishRestore(state)
-    t.false(fs.existsSync(`${state}/voter`))
-    sh('touch voter')
+    t.false(hasVotes(state))
+    sh(VOTE)
     finishRestore(state)
-    t.true(fs.existsSync(`${state}/voter`), 'but only once')
+    t.true(hasVotes(state), 'but only once')
   })
   t.deepEqual(await secrets(), ['early'])
 })
@@ -170,7 +174,7 @@ test('as a process of its own, a restore that fails early reports that', async t
 test.serial('a restore that is killed at any change of a file leaves the old state or the new one', async t => {
   const { client, file, folder, restart, secrets, sh, spec, state } = await backedUp(t)
   await client.createSecret({ name: 'late', data: btoa('two') })
-  await restart(() => sh(`touch voter; cp -a . ${folder}/before`))
+  await restart(() => sh(`${VOTE}; cp -a . ${folder}/before`))
   const real = { renameSync: fs.renameSync, rmSync: fs.rmSync }
   const outcomes = new Set<string>()
   for (let limit = 0, isKilled = true; isKilled; limit += 1) {
@@ -189,7 +193,7 @@ test.serial('a restore that is killed at any change of a file leaves the old sta
       Object.assign(fs, real)
       syncBuiltinESMExports()
     })
-    outcomes.add(`${await secrets()} ${contentsIn(state)} voter=${fs.existsSync(`${state}/voter`)}`)
+    outcomes.add(`${await secrets()} ${contentsIn(state)} voter=${hasVotes(state)}`)
     t.is(sh('ls -d restore.* 2>/dev/null || true'), '')
   }
   t.deepEqual([...outcomes], ['early,late one,two voter=true', 'early one,two voter=false'])

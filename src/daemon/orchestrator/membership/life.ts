@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { messageOf, NoMajorityError, NotManagerError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
 import type { Agreement } from '../../../cluster/agreement/agreement.ts'
+import { notChanged } from '../../../cluster/agreement/errors.ts'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
@@ -42,10 +43,12 @@ import { isForManagers } from './row-verification.ts'
 import { settingsView, updateSettings } from './settings.ts'
 import { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
+import { forgetRestore, isRestored } from '../../store/restored.ts'
 import { VoteStore } from '../../store/votes.ts'
 
 type RowAddresses = Pick<NodeRow, 'address' | 'localAddress' | 'meshAddress' | 'localMeshAddress'>
 
+const TABLES_WAIT_MS = 8000
 const NO_SEEDS: Seeds = { seeds: [], behindNat: [] }
 
 export class ClusterLife implements ClusterLink {
@@ -306,13 +309,30 @@ export class ClusterLife implements ClusterLink {
     return this.#writes.flush()
   }
 
-  change<T = void>(plan: Plan<T>): Promise<T> {
+  async change<T = void>(plan: Plan<T>): Promise<T> {
+    const mayWrite = (): boolean => !this.isManager || this.agreement.isRequired || !this.#hasOldTables
+    if (!mayWrite() && !await this.node.until(mayWrite, TABLES_WAIT_MS)) {
+      throw notChanged('cluster.db was restored or lost, and no other node has sent the current state yet; start another '
+        + 'node, or if all are gone for good, run `tapmesh init --force-new-cluster`')
+    }
     return this.agreement.change(this.#withHistory(plan))
   }
 
-  /** See Agreement.force(). */
-  force<T>(plan: Plan<T>): Promise<T> {
-    return this.agreement.force(this.#withHistory(plan))
+  /** See Agreement.force(). If no other node is up, this node's tables are complete from now on. */
+  async force<T>(plan: Plan<T>): Promise<T> {
+    const result = await this.agreement.force(this.#withHistory(plan))
+    if (this.node.tables.peers().every(({ state }) => state !== 'alive')) {
+      this.#isFirst = true
+      this.#peerMarker.set('alone')
+      forgetRestore(this.#host.config.paths.state)
+      this.#followers.schedule()
+    }
+    return result
+  }
+
+  /** A direct write would be based on rows that may be outdated, and this node may not know yet that managers vote. */
+  get #hasOldTables(): boolean {
+    return this.lacksTables || (!this.isCaughtUp && isRestored(this.#host.config.paths.state))
   }
 
   /** A change() whose plan may rotate the join secrets. The majority then has those too. */

@@ -1,8 +1,6 @@
 // What the daemon itself complains of, as `tapmesh status` has it.
 import { plural } from '../../../../base/text.ts'
-import { awaitsChanges } from '../../../orchestrator/services/adoption.ts'
 import { damagedStates } from '../../../store/damaged-states.ts'
-import { RESTORED_FILE } from '../../../store/restored.ts'
 import type { StatusView } from '../../status/views.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
@@ -12,10 +10,6 @@ export const status: Check = {
   ...described(NAME),
   run: async parts => findingsOf(NAME, parts, [
     ...complaints(parts.status),
-    ...parts.state.link === null || !awaitsChanges(parts.state.link, parts.config.paths.state) ? [] : [{
-      text: 'this node was restored from a backup, so it starts and stops no service task until another node has sent '
-        + 'it the later changes',
-      mend: `start another node, or if all are gone for good: rm ${parts.config.paths.state}/${RESTORED_FILE}` }],
     ...damagedStates(parts.config.paths.state).map((path): Problem => ({ severity: 'warning',
       text: `the daemon skipped invalid records in its state (see the log); they are saved in ${path}`,
       mend: `rm ${path}   # after recreating the missing objects` })),

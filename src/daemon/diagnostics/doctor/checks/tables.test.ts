@@ -5,9 +5,9 @@ import { tables } from './tables.ts'
 async function fixFor(clockAheadMs: number | null): Promise<string> {
   const parts = {
     cluster: { peers: () => [{ name: 'b', clockAheadMs }] },
-    config: { node: { name: 'a' }, mesh: { port: 7946 } },
+    config: { node: { name: 'a' }, mesh: { port: 7946 }, paths: {} },
     history: { apartFor: () => ['b'] },
-    state: { link: {} },
+    state: { link: { isCaughtUp: true } },
   }
   return JSON.stringify(await tables.run(parts as never, new AbortController().signal))
 }

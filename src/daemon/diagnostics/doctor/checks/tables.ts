@@ -1,7 +1,7 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
-import { PEER_MARKER } from '../../../store/peer-marker.ts'
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { awaitsChanges } from '../../../orchestrator/services/adoption.ts'
 
 const NAME = 'tables'
 /** While many things are made, tables differ for a moment all the time. */
@@ -12,12 +12,12 @@ export const tables: Check = {
   run: async parts => {
     const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
-    if (state.link.lacksTables && parts.cluster.peers().every(peer => peer.state !== 'alive')) {
+    const isWaiting = state.link.lacksTables || awaitsChanges(state.link, config.paths.state)
+    if (isWaiting && cluster.peers().every(peer => peer.state !== 'alive')) {
       return findingsOf(NAME, parts, [{
-        text: 'cluster.db was lost or is incomplete; this node starts no service tasks until another has sent the '
-          + 'cluster state',
-        mend: 'start or reconnect another node, which then finds this one\n'
-          + `if all others are gone for good, run: rm ${config.paths.state}/${PEER_MARKER} && systemctl restart tapmesh`,
+        text: 'cluster.db was lost or restored; this node starts no service task until another has sent the cluster state',
+        mend: 'start or reconnect another node, which then finds this one\nif all others are gone for good, run: '
+          + (state.link.isManager ? 'tapmesh init --force-new-cluster' : 'tapmesh leave --force'),
       }])
     }
     const self = config.node.name
