@@ -39,7 +39,7 @@ test.serial('nodes that start at once form one cluster, and no log has the token
   t.deepEqual((await Promise.all(nodes.map(node => node.membership.reconcile()))).sort(), [false, false, true])
   for (const node of nodes) {
     await node.settle()
-    t.like(await node.client.cluster(), { id: secret.record!.id, role: 'manager' })
+    t.like(await node.client.cluster(), { id: secret.record!.id, role: 'manager', onPartition: 'continue' })
     t.is((await node.client.network('pods')).subnet, OPTIONS.subnet)
     t.false(node.logged.join('').includes(secret.record!.token))
   }

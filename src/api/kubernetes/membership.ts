@@ -42,7 +42,8 @@ export class Membership {
     const { record, version } = await kubernetes.read()
     const own = await client.cluster()
     if (record === null) {
-      if (own === null) await client.initCluster({ name: 'kubernetes' })
+      // Kubernetes may replace most nodes at once, and new ones must still be able to join.
+      if (own === null) await client.initCluster({ name: 'kubernetes', onPartition: 'continue' })
       if (!await this.#publishFirst(version)) return false
     } else if (own?.id === record.id) {
       await this.#maintain(record, version)
