@@ -41,7 +41,7 @@ import type { ServiceCreate, ServiceReplace, ServicesCheck, ServiceUpdate } from
 import type { TraceFollow, TraceWhatIf } from './schema/trace.ts'
 
 export {
-  AbsentError, ApiError, ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
+  AbsentError, ApiError, ConflictError, LimitError, NoMajorityError, NotFoundError, TapmeshError, UsageError,
 } from '../base/errors.ts'
 export type { TaskConnection, TaskOutput } from './attach-client.ts'
 export type { LoggedOutput } from './log-frames.ts'

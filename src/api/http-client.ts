@@ -4,7 +4,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import {
-  ApiError, AbsentError, ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
+  ApiError, AbsentError, ConflictError, LimitError, NoMajorityError, NotFoundError, TapmeshError, UsageError,
 } from '../base/errors.ts'
 import { readAtMost } from '../base/read-stream.ts'
 import { TaskConnection, UPGRADE_HEADERS, type Upgraded } from './attach-client.ts'
@@ -204,6 +204,7 @@ function errorOf({ error: { code, message, facts } }: ErrorView): TapmeshError {
     case 'TM_NOT_FOUND': return new NotFoundError(message, plain)
     case 'TM_CONFLICT': return new ConflictError(message, plain)
     case 'TM_LIMIT': return new LimitError(message, plain)
+    case 'TM_NO_MAJORITY': return new NoMajorityError(message, facts['outcome'] === 'unchanged' ? 'unchanged' : 'unknown')
     case 'TM_ABSENT': return new AbsentError(message, plain)
     default: return new TapmeshError(code, message, plain)
   }

@@ -1,6 +1,6 @@
 // What commands print: lines, JSON, and the names of things that were acted on one by one.
 import type { Command } from 'commander'
-import { ApiError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { ApiError, NoMajorityError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { jsonText, printable } from '../../base/text.ts'
 import { compileTemplate } from './template/template.ts'
 import { viewTable } from './template/view-table.ts'
@@ -71,7 +71,7 @@ export async function forEachName(
     try {
       print(String(await act(name)))
     } catch (error) {
-      if (!(error instanceof TapmeshError) || error instanceof ApiError) throw error
+      if (!(error instanceof TapmeshError) || error instanceof ApiError || error instanceof NoMajorityError) throw error
       complain(lineOf(error))
       exitCode = Math.max(exitCode, error instanceof UsageError ? EXIT_USAGE : EXIT_FAILED)
     }

@@ -1,5 +1,5 @@
 // Writes the changes of a stack that prepare.ts has checked.
-import { ConflictError, TapmeshError } from '../../../base/errors.ts'
+import { ConflictError, NoMajorityError, TapmeshError } from '../../../base/errors.ts'
 import type { Client, ServiceChanged, ServiceView } from '../../client.ts'
 import { complain } from '../failure.ts'
 import { showingPulls } from '../image/progress.ts'
@@ -67,7 +67,10 @@ export async function apply(client: Client, { before, contents, networks, polici
       else if (result.service.version !== old.version) changed.push(body.name)
     }
   } catch (error) {
-    if (changed.length === 0) {
+    if (error instanceof NoMajorityError) {
+      // Nothing could be removed either.
+      if (undo.length + changed.length > 0) complain('the stack is partly deployed; deploy it again')
+    } else if (changed.length === 0) {
       for (const step of [...undo, () => untilDropped(client, removedNetworks)]) {
         await untilRemoved(step, TapmeshError, TAKE_BACK_MS)
           .catch((cause: Error) => complain(`failed to clean up after the failed deployment: ${cause.message}`))

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { ConflictError } from '../../../base/errors.ts'
+import { ConflictError, NoMajorityError } from '../../../base/errors.ts'
 import { clusterLab } from '../cli.test-kit.ts'
 
 async function bench(t: ExecutionContext) {
@@ -112,6 +112,15 @@ test('a late failure removes a new stack, and reports what it changed of an exis
   await deploy('services: {a: {image: x}}')
   t.regex((await deploy('services: {a: {image: y}, bad: {image: x}}')).stderr,
     /partly deployed \(changed or removed: s_a\)/)
+})
+
+test('a deployment that loses the majority ends at once, without trying to remove what it created', async t => {
+  const { deploy, handlers } = await bench(t)
+  handlers.createService = () => Promise.reject(new NoMajorityError('the change was not made', 'unchanged'))
+  handlers.removeNetwork = () => t.fail()
+  const { code, stderr } = await deploy('services: {a: {image: x}}')
+  t.is(code, 1)
+  t.regex(stderr, /partly deployed; deploy it again\n.*the change was not made/)
 })
 
 test('settings of an existing network and flags without effect are reported', async t => {
