@@ -14,7 +14,7 @@ class History {
   operations = []
   backups = new Map()
 
-  constructor(seed, { isEnabled = true, trustsRestoredVotes = false }) {
+  constructor(seed, { isEnabled = true }) {
     this.random = makeRandom(seed ^ 0x5bd1e995)
     const managers = 3 + this.below(3)
     const network = this.below(2) === 0
@@ -22,7 +22,6 @@ class History {
       : { ...QUIET_NETWORK, lossPerMille: 200, dupPerMille: 50, latePerMille: 30, delaySpreadMs: 20 }
     this.cluster = new Managers(seed, managers, 5 - managers, network)
     this.cluster.isEnabled = isEnabled
-    this.trustsRestoredVotes = trustsRestoredVotes
   }
 
   below(count) {
@@ -94,7 +93,10 @@ class History {
         world.pause(one.node)
         world.at(world.nowMs + this.below(12_000), () => world.resume(one.node))
       },
-      () => one.node.aheadMs = this.any([-25_000, -2000, 2000, 25_000]),
+      () => {
+        one.node.aheadMs = this.any([-3_600_000, -25_000, -2000, 2000, 25_000, 3_600_000])
+        if (Math.abs(one.node.aheadMs) > 60_000) world.at(world.nowMs + this.below(8000), () => one.node.aheadMs = 0)
+      },
       () => {
         one.isDiskFull = true
         world.at(world.nowMs + this.below(5000), () => one.isDiskFull = false)
@@ -102,9 +104,8 @@ class History {
       () => mayLose() && one.wasVoter && restart(() => one.loseVotes()),
       () =>
         mayLose() && restart(() => {
-          const { disk, votes } = this.backups.get(one)
+          const disk = this.backups.get(one)
           one.loseVotes({ ...disk, rows: new Map(disk.rows) })
-          if (this.trustsRestoredVotes) one.votes = votes
         }),
       () => this.changeRole(one, two),
       () => this.changeRole(one, one),
@@ -145,7 +146,7 @@ class History {
     await cluster.runFor(1200)
     for (const manager of all) {
       const { disk } = manager.node
-      this.backups.set(manager, { disk: { ...disk, rows: new Map(disk.rows) }, votes: manager.votes })
+      this.backups.set(manager, { ...disk, rows: new Map(disk.rows) })
     }
     for (let fault = 0; fault < FAULTS; fault += 1) {
       this.fault()
