@@ -8,14 +8,16 @@ import { ROOT } from '../../native-tests/harness/lab.ts'
 import { UsageError } from '../../src/base/errors.ts'
 import { enter, pick, roundsOf } from '../common/entry.ts'
 import { takeLock } from '../common/lock.ts'
+import { quantile } from '../tunnel/ratios.ts'
 import { change } from './change.ts'
 import { deploy, idle, restart, tasks } from './daemon-costs.ts'
+import { nodeLoss, writes } from './majority.ts'
 import { type Figures, type Measurement, median } from './measurement.ts'
 import { packagedPause, pause } from './pause.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
 
-const MEASUREMENTS = [tasks, deploy, idle, start, restart, pause, packagedPause, change, spread]
+const MEASUREMENTS = [tasks, deploy, writes, nodeLoss, idle, start, restart, pause, packagedPause, change, spread]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 
@@ -34,6 +36,21 @@ function mediansOf(rounds: readonly Figures[]): Figures {
   return Object.fromEntries(Object.keys(rounds[0]!).map(name => [name, median(rounds.map(round => round[name]!))]))
 }
 
+/** "MEDIAN [FIRST QUARTILE–THIRD QUARTILE]" */
+function summaryOf(values: readonly number[]): string {
+  const [low, middle, high] = [0.25, 0.5, 0.75].map(share => rounded(quantile(values.toSorted((a, b) => a - b), share)))
+  return `${middle} [${low}–${high}]`
+}
+
+/** The ratios are taken round by round. */
+function printSummaries(own: readonly Figures[], other: readonly Figures[] | undefined): void {
+  for (const name of Object.keys(own[0]!)) {
+    const against = other === undefined ? '' : `, against ${summaryOf(other.map(round => round[name]!))}, `
+      + `ratio ${summaryOf(own.map((round, n) => round[name]! / other[n]![name]!))}`
+    console.log(`  ${name}: ${summaryOf(own.map(round => round[name]!))}${against}`)
+  }
+}
+
 async function measure(measurement: Measurement, trees: readonly string[], rounds: number, scale: number) {
   const runs = trees.map(tree => ({ tree, rounds: [] as Figures[] }))
   for (let round = 0; round < (measurement.isDeterministic === true ? 1 : rounds); round += 1) {
@@ -44,6 +61,7 @@ async function measure(measurement: Measurement, trees: readonly string[], round
       console.log(`${measurement.name}, round ${round + 1}, ${run.tree}: ${text}`)
     }
   }
+  if (runs[0]!.rounds.length > 1) printSummaries(runs[0]!.rounds, runs[1]?.rounds)
   const [own, other] = runs.map(run => mediansOf(run.rounds))
   const targets = measurement.targets(own!, other).map(target => ({ ...target, isMet: target.value <= target.max }))
   for (const { isMet, max, value, what } of targets) {

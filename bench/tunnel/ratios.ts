@@ -38,7 +38,7 @@ export function roundRatiosOf(samples: readonly Sample[]): RoundRatio[] {
 }
 
 /** Interpolates between the two nearest values. */
-function quantile(sorted: readonly number[], share: number): number {
+export function quantile(sorted: readonly number[], share: number): number {
   const at = (sorted.length - 1) * share
   const [below, above] = [sorted[Math.floor(at)]!, sorted[Math.ceil(at)]!]
   return Number((below + (above - below) * (at % 1)).toPrecision(4))
