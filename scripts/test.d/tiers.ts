@@ -244,6 +244,12 @@ const subjects: readonly Subject[] = [
       'daemon/soak daemon/sigkill-everything',
     ],
   },
+  {
+    name: 'guarantees under faults',
+    isReleaseOnly: true,
+    paths: ['src/cluster/agreement/', 'src/daemon/orchestrator/membership/manager-writes'],
+    jobs: ['FAULT_SECONDS=60 guarantees/random-faults'],
+  },
   { name: 'first release', isReleaseOnly: true, paths: ['src/daemon/store/'], jobs: ['cluster/old-release'] },
   { name: 'versions', isReleaseOnly: true, paths: ['src/base/version.ts'], jobs: ['cluster/mixed-versions'] },
   {
