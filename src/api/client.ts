@@ -224,6 +224,9 @@ export function makeClient(options: ClientOptions = {}) {
     serviceTasks: (which: string): Promise<ServiceTaskView[]> => call('serviceTasks', which),
     createService: (given: ServiceCreate): Promise<ServiceChanged> =>
       orProgram(given, body => call('createService', body, longer(pullMs(body)))),
+    /** All of them in one change, or none. */
+    createServices: (services: (ServiceCreate & { name: string })[]): Promise<ServiceChanged[]> =>
+      call('createServices', { services }, longer(Math.max(0, ...services.map(pullMs)))),
     /** A dry run: why these services could not be created or replaced. */
     checkServices: (body: ServicesCheck): Promise<{ problems: ServiceProblem[]; accepted: AcceptedService[] }> =>
       call('checkServices', body),

@@ -28,3 +28,7 @@ export const FAULT_NODES_MAX = 64
 export const TRACED_MAX = 10_000
 export const TRACE_MS_MAX = 3_600_000
 export const TRACE_MS = 10_000
+
+/** Of one request that creates several services. They are planned without a pause, so their total size is limited too. */
+export const BATCH_SERVICES_MAX = 50
+export const BATCH_BYTES_MAX = 256 << 10

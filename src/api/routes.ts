@@ -198,6 +198,8 @@ export const ROUTES = {
     slow: true, summary: 'Create a service',
     description: 'Returns once the service is stored; its tasks start asynchronously. Poll `running` or the task list '
       + 'to follow progress.' },
+  createServices: { method: 'POST', path: '/v1/service-batches', body: 'serviceBatch', status: 201, list: 'changedShape',
+    slow: true, summary: 'Create several services in one change', description: 'If one is refused, none is created.' },
   checkServices: { method: 'POST', path: '/v1/services/check', body: 'servicesCheck', json: 'serviceProblems',
     summary: 'Validate services without creating them',
     description: 'Reports why each service could not be created or replaced. Does not pull images.' },

@@ -13,7 +13,7 @@ import { NETWORK_FREE_MS } from '../../../src/api/docker/networks.ts'
 import { DOCKER_CONNECTIONS_MAX, PIPELINED_MAX } from '../../../src/api/docker/server.ts'
 import { POD_LABELS_MAX } from '../../../src/api/engines/cni-identity.ts'
 import { ANSWER_OCTETS_MAX } from '../../../src/api/http-client.ts'
-import { TRACED_MAX, TRACE_MS_MAX } from '../../../src/api/limits.ts'
+import { BATCH_BYTES_MAX, BATCH_SERVICES_MAX, TRACED_MAX, TRACE_MS_MAX } from '../../../src/api/limits.ts'
 import { NAMED_MAX } from '../../../src/api/metrics/families.ts'
 import { CHECKED_SERVICES_MAX } from '../../../src/api/schema/service.ts'
 import { BODY_OCTETS_MAX, FAULTS_MAX } from '../../../src/api/server/http.ts'
@@ -63,6 +63,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Request body', bytes(BODY_OCTETS_MAX), 'Status 413.'],
   ['Entries in a request body', `${count(LIST_ENTRIES_MAX)} per list or object, ${count(BODY_ENTRIES_MAX)} in total`,
     'Status 400.'],
+  ['Services in one batch', `${count(BATCH_SERVICES_MAX)}; ${bytes(BATCH_BYTES_MAX)}`, 'Error. `stack deploy` uses several.'],
   ['Services in one `stack deploy` or dry run', count(CHECKED_SERVICES_MAX), 'Error.'],
   ['Images that wait for inspection', count(WAITING_QUERIES_MAX), 'Error; try again.'],
   ['Name in a request path', `${count(PARAM_LENGTH_MAX)} characters`, 'Status 404.'],

@@ -166,6 +166,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/configs', []],
   ['GET /v1/configs/:config', ['site.conf']],
   ['DELETE /v1/configs/:config', ['site.conf']],
+  ['POST /v1/service-batches', [], { services: [{ name: 'batched', replicas: 0, command: ['sleep', '1'] }] }],
   ['POST /v1/services/check', [], { services: [{ name: 'web', stopGraceMs: -1 }] }],
   ['GET /v1/lb/services', []],
   ['GET /v1/lb/rules', []],

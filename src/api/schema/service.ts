@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { text } from '../../base/schemas.ts'
 import { hasProcess } from '../../cluster/services/spec/task-template.ts'
 import { pinnedShape, serviceChange, serviceInput } from '../../cluster/services/spec/requests.ts'
-import { TAIL_LINES_MAX } from '../limits.ts'
+import { BATCH_SERVICES_MAX, TAIL_LINES_MAX } from '../limits.ts'
 import { flag, logRange } from './schema.ts'
 
 const version = z.int().min(1).optional().describe('Compare-and-set: 409 unless the service has this version')
@@ -18,6 +18,12 @@ export type ServiceCreate = z.input<typeof serviceCreate>
 export const serviceReplace = serviceInput.omit({ name: true, orImage: true }).extend({ pinned, version })
   .refine(hasProcess, 'a service requires a command or an image')
 export type ServiceReplace = z.input<typeof serviceReplace>
+
+/** POST /v1/service-batches */
+export const serviceBatch = z.strictObject({
+  services: z.array(z.looseObject({ name: z.string() })).max(BATCH_SERVICES_MAX)
+    .describe('Specifications as for POST /v1/services'),
+})
 
 /** Each service is planned against all others. */
 export const CHECKED_SERVICES_MAX = 2048

@@ -64,6 +64,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   setFeatureLevel: { body: { max: null } },
   updateNode: { body: {}, prepare: named('self') },
   createService: { body: SERVICE, undo: removeServices },
+  createServices: { body: { services: [] } },
   checkServices: { body: { services: [] } },
   updateService: { body: {}, prepare: createService, undo: removeServices },
   replaceService: { body: { image: 'app', replicas: 0 }, prepare: createService, undo: removeServices },

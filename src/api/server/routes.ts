@@ -9,6 +9,7 @@ import { attach } from './attach.ts'
 import { checkServices } from './check-services.ts'
 import { check, send } from './http.ts'
 import type { Handlers } from './router.ts'
+import { createServices } from './service-batch.ts'
 import { sendStream } from './streams.ts'
 import { sendTaskLog } from './task-log.ts'
 
@@ -93,6 +94,7 @@ export function makeHandlers(control: Control): Handlers {
 
     services: () => services.list(),
     createService: ({ pinned, ...input }) => services.create(input, pinned),
+    createServices: body => createServices(services, body),
     checkServices: body => checkServices(services, body),
     service: which => services.get(which),
     removeService: (which, { version }) => services.remove(which, version),

@@ -1,6 +1,7 @@
 // Writes the changes of a stack that prepare.ts has checked.
-import { ConflictError, NoMajorityError, TapmeshError } from '../../../base/errors.ts'
+import { ApiError, ConflictError, NoMajorityError, TapmeshError } from '../../../base/errors.ts'
 import type { Client, ServiceChanged, ServiceView } from '../../client.ts'
+import { BATCH_BYTES_MAX, BATCH_SERVICES_MAX } from '../../limits.ts'
 import { complain } from '../failure.ts'
 import { showingPulls } from '../image/progress.ts'
 import { print } from '../output.ts'
@@ -14,6 +15,7 @@ import { untilDropped, untilRemoved } from './removal.ts'
 /** Of an update that other changes of the same service overtake. */
 export const ATTEMPTS_MAX = 5
 const TAKE_BACK_MS = 30_000
+const BATCH_SERVICES_MIN = 8
 
 /** `known`: its tasks that had failed before. */
 export type Deployed = Readonly<{ service: ServiceView; known: ReadonlySet<string> }>
@@ -57,14 +59,25 @@ export async function apply(client: Client, { before, contents, networks, polici
       for (const line of (await client.removeService(name)).pending) complain(line)
       changed.push(name)
     }
-    for (const { body: planned, place } of services) {
-      const body = { ...planned, pinned: images.get(planned.image) }
-      const old = before.get(body.name)
-      const result = await located(place, old === undefined ? create(client, body) : update(client, body, old))
-      images.set(body.image, result.pinned)
-      deployed.push(result)
-      if (old === undefined) undo.unshift(() => client.removeService(result.service.id))
-      else if (result.service.version !== old.version) changed.push(body.name)
+    const withPin = ({ body }: Changes['services'][number]): NamedService => ({ ...body, pinned: images.get(body.image) })
+    // Services of a batch that was refused are created one by one, so that the error names its service.
+    let batchFrom = 0
+    while (deployed.length < services.length) {
+      const rest = services.slice(deployed.length, deployed.length + BATCH_SERVICES_MAX)
+      const batch = deployed.length < batchFrom ? [] : nextBatch(rest.map(withPin), before)
+      let results = batch.length === 0 ? null : await createBatch(client, batch)
+      if (results === null) {
+        batchFrom = Math.max(batchFrom, deployed.length + batch.length)
+        const [body, old] = [withPin(rest[0]!), before.get(rest[0]!.body.name)]
+        results = [await located(rest[0]!.place, old === undefined ? create(client, body) : update(client, body, old))]
+        images.set(body.image, results[0]!.pinned)
+      }
+      for (const result of results) {
+        const old = before.get(result.service.name)
+        deployed.push(result)
+        if (old === undefined) undo.unshift(() => client.removeService(result.service.id))
+        else if (result.service.version !== old.version) changed.push(old.name)
+      }
     }
   } catch (error) {
     if (error instanceof NoMajorityError) {
@@ -106,6 +119,31 @@ async function create(client: Client, body: NamedService): Promise<Written> {
   const { pending, pinned, service } = await showingPulls(client, client.createService(withReplicas(body, undefined)))
   for (const line of pending) complain(line)
   return { service, pending, pinned, known: new Set() }
+}
+
+/** The new services at the start of the list that need no pull; none if they are too few to gain from a batch. */
+function nextBatch(bodies: readonly NamedService[], before: Changes['before']): NamedService[] {
+  const batch: NamedService[] = []
+  let bytes = 0
+  for (const body of bodies) {
+    bytes += Buffer.byteLength(JSON.stringify(body))
+    if (before.has(body.name) || (body.image !== undefined && body.pinned === undefined) || bytes > BATCH_BYTES_MAX / 2) break
+    batch.push(body)
+  }
+  return batch.length < BATCH_SERVICES_MIN ? [] : batch
+}
+
+/** @returns null if the daemon refuses the batch, or is too old to know batches */
+async function createBatch(client: Client, batch: readonly NamedService[]): Promise<Written[] | null> {
+  const results = await client.createServices(batch.map(body => withReplicas(body, undefined))).catch((error: unknown) => {
+    if (!(error instanceof TapmeshError) || error instanceof ApiError || error instanceof NoMajorityError) throw error
+    return null
+  })
+  return results && results.map(({ pending, pinned, service }) => {
+    print(`Creating service ${service.name}`)
+    for (const line of pending) complain(line)
+    return { service, pending, pinned, known: new Set() }
+  })
 }
 
 /** The number of replicas may come from the service itself, so the write must not undo a concurrent `scale`. */

@@ -114,6 +114,31 @@ test('a late failure removes a new stack, and reports what it changed of an exis
     /partly deployed \(changed or removed: s_a\)/)
 })
 
+const manyServices = (count: number, more = ''): string =>
+  `services:\n${Array.from({ length: count }, (_, n) => `  s${n}: {image: x, ports: ["80"]}\n`).join('')}${more}`
+
+test('many new services are created in batches, in order and with their own ports, once their image is pinned', async t => {
+  const { client, deploy, handlers } = await bench(t)
+  const { createServices } = handlers
+  const sizes: number[] = []
+  handlers.createServices = (body, exchange) => sizes.push(body.services.length) && createServices(body, exchange)
+  const { code, stdout } = await deploy(manyServices(60))
+  t.deepEqual([code, sizes, stdout.match(/Creating service/g).length], [0, [50, 9], 60])
+  const ports = (await client.services()).filter(({ name }) => name.startsWith('s_')).map(({ spec }) => spec.ports[0].published)
+  t.is(new Set(ports).size, 60)
+})
+
+test('a batch creates all of its services or none, and a deployment repeats a refused one service by service', async t => {
+  const { client, deploy, handlers } = await bench(t)
+  const twice = ['a', 'b', 'a'].map(name => ({ name, image: 'x' }))
+  await t.throwsAsync(client.createServices(twice), { instanceOf: ConflictError })
+  t.deepEqual(await client.services(), [])
+  let calls = 0
+  handlers.createServices = () => Promise.reject(new ConflictError(`refused ${++calls}`))
+  t.like(await deploy(manyServices(12)), { code: 0 })
+  t.deepEqual([calls, (await client.services()).length], [1, 12])
+})
+
 test('a deployment that loses the majority ends at once, without trying to remove what it created', async t => {
   const { deploy, handlers } = await bench(t)
   handlers.createService = () => Promise.reject(new NoMajorityError('the change was not made', 'unchanged'))

@@ -73,6 +73,15 @@ type WantedImage = Readonly<{
   program?: string | undefined
 }>
 
+/** A new service whose image is pinned. */
+type Creation = Readonly<{
+  name: string
+  input: Parameters<typeof planService>[1]
+  missing: string | null
+  notes: readonly string[]
+  pinned: PinnedImage | undefined
+}>
+
 export class Services {
   readonly #parts: Parts
   readonly #clock: Clock
@@ -117,6 +126,35 @@ export class Services {
 
   /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
   async create(input: ForcibleInput, known?: PinnedImage): Promise<ServiceChanged> {
+    return (await this.createAll([{ input, known }]))[0]!
+  }
+
+  /** Creates all of them in one change, or none. @throws as create() */
+  async createAll(requests: readonly Readonly<{ input: ForcibleInput; known?: PinnedImage | undefined }>[],
+  ): Promise<ServiceChanged[]> {
+    const link = this.#managing('create services')
+    const prepared: Creation[] = []
+    for (const { input, known } of requests) prepared.push(await this.#prepareCreation(input, known))
+    return link.change(() => {
+      const facts = this.#facts(this.#managing('create services'))
+      const services = [...facts.services]
+      const planned = prepared.map(creation => {
+        const id = serviceIdOf(creation.name)
+        const spec = planService(creation.name, creation.input, { ...facts, services })
+        services.push({ id, spec })
+        const change = changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs())
+        return { ...creation, id, spec, writes: this.#writesOf(link, change) }
+      })
+      return { writes: planned.flatMap(({ writes }) => writes), result: () => planned.map(creation => {
+        const { id, missing, name, notes, pinned, spec, writes } = creation
+        this.#parts.log.info({ service: name, id }, 'service created')
+        const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
+        return { service: writtenView(link, id, writes)!, pending, ...missing !== null && { missing }, ...pinned && { pinned } }
+      }) }
+    })
+  }
+
+  async #prepareCreation(input: ForcibleInput, known: PinnedImage | undefined): Promise<Creation> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
     const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name.toLowerCase())))
     this.#managing('create services').checkDisk()
@@ -126,17 +164,7 @@ export class Services {
     const missing = said.image === undefined ? await this.#missingProgram(planned) : null
     const program = input.image === undefined ? said.image : undefined
     const { image, notes, pinned } = await this.#prepare(planned, { name: said.image, known, program })
-    const link = this.#needed()
-    const id = serviceIdOf(name)
-    return link.change(() => {
-      const spec = planService(name, { ...input, ...said, image }, facts())
-      const writes = this.#writesOf(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
-      return { writes, result: () => {
-        this.#parts.log.info({ service: name, id }, 'service created')
-        const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
-        return { service: writtenView(link, id, writes)!, pending, ...missing !== null && { missing }, ...pinned && { pinned } }
-      } }
-    })
+    return { name, input: { ...input, ...said, image }, missing, notes, pinned }
   }
 
   /** Why these services could not be written. It changes nothing. */
