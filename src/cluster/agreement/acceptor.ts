@@ -1,7 +1,7 @@
 // One manager's votes, and how it learns the entries that were chosen.
 import { ConflictError } from '../../base/errors.ts'
-import { chosenAt, compareBallots, emptyVotes, type Entry, ENTRY_BYTES_MAX, type Head, headAfter, type Reply,
-  type Request, type Votes } from './messages.ts'
+import { type Ballot, chosenAt, compareBallots, emptyVotes, type Entry, ENTRY_BYTES_MAX, type Head, headAfter,
+  type Reply, type Request, type Votes } from './messages.ts'
 import { type AgreementParts, randomId } from './parts.ts'
 
 /** A manager that is further behind fetches all rows. */
@@ -106,9 +106,10 @@ export class Acceptor {
     this.#recent = []
   }
 
-  /** Withdraws the vote for a first entry that its proposer can no longer complete. */
-  abandon(entry: Entry): void {
-    if (this.#votes.accepted?.entry.id === entry.id) this.#save({ accepted: null })
+  /** Withdraws the vote for an entry that cannot be chosen with a ballot up to `last`. */
+  abandon(entry: Entry, last: Ballot): void {
+    const { accepted } = this.#votes
+    if (accepted?.entry.id === entry.id && compareBallots(accepted.ballot, last) <= 0) this.#save({ accepted: null })
   }
 
   /** Stores a head that was only learned. */

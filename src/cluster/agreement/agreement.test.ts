@@ -116,7 +116,11 @@ test('voters refuse a row that gossip would hold back, because it is stamped in 
   await cluster.runFor(61_000)
   one.node.aheadMs = 86_400_000
   await t.throwsAsync(cluster.finish(put(one, 'a', 1)), { code: 'TM_NO_MAJORITY' })
-  one.kill()
-  await cluster.finish(put(two, 'b', 2))
+  t.not(one.votes.accepted, null)
+  // The entry that only its proposer has accepted must not block the next ones.
+  one.node.aheadMs = 0
+  cluster.heal()
+  t.true(await cluster.until(() => one.votes.accepted === null))
+  await cluster.finish(put(one, 'b', 2))
   t.is(two.read('a'), null)
 })

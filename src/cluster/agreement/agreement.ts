@@ -269,7 +269,7 @@ export class Agreement {
     const proposer = accepted.entry.voters.filter(({ node }) => node === accepted.entry.proposer)
     const hasGivenUp = ({ promised }: Reply): boolean => compareBallots(promised, accepted.ballot) > 0
     if (votersWhere(proposer, round.replies, hasGivenUp).length === 0) return shortfall
-    this.#acceptor.abandon(accepted.entry)
+    this.#acceptor.abandon(accepted.entry, accepted.ballot)
     return 'moved'
   }
 

@@ -36,6 +36,8 @@ export class Proposer {
   #prepared: Readonly<{ position: number; untilMs: number }> | null = null
   /** Until then, every manager that is up gets to report a newer head, such as that of a forced new cluster. */
   #hasHadMajority = false
+  /** The open entry cannot be completed, and only more promises can rule it out. */
+  #isBlocked = false
 
   constructor(parts: AgreementParts, acceptor: Acceptor) {
     this.#parts = parts
@@ -57,7 +59,7 @@ export class Proposer {
     const needed = majorityOf(voters.length)
     const { ballot, round } = await this.ask(voters.map(({ node }) => node), deadlineMs, {
       isEnough: replies => votersWhere(voters, replies, () => true).length >= needed,
-      isPatient: !this.#hasHadMajority,
+      isPatient: !this.#hasHadMajority || this.#isBlocked,
     })
     const shortfall = { asked: voters, round }
     const behind = await this.follow(head, shortfall)
@@ -67,7 +69,12 @@ export class Proposer {
       && votersWhere(voters, round.replies, () => true).length >= needed
     if (promises.length < needed || !this.#hasHadMajority) return this.fail(shortfall)
     const open = latestAccepted(head, promises.map(({ node }) => round.replies.get(node)!))
-    if (open === undefined) {
+    // No voter accepts an entry from the future, so it would block all others. Enough promises prove it was not chosen.
+    const others = promises.filter(({ node }) => round.replies.get(node)!.accepted?.entry.id !== open?.id)
+    const isEarly = open !== undefined && this.#parts.rows.isEarly(open.rows)
+    this.#isBlocked = isEarly && voters.length - others.length >= needed
+    if (open === undefined || (isEarly && !this.#isBlocked)) {
+      if (open !== undefined) this.#acceptor.abandon(open, ballot)
       this.#prepared = { position: head.position, untilMs: this.#parts.clock.nowMs() + PREPARED_MS }
       return 'done'
     }

@@ -51,6 +51,12 @@ export class AgreedRows {
     this.#checked(decodeRows(encoded))
   }
 
+  /** Whether check() would throw. */
+  isEarly(encoded: string): boolean {
+    const { nowMs, tables } = this.#parts
+    return decodeRows(encoded).some(({ row }) => tables.isEarly(nowMs(), row))
+  }
+
   /** @param isNews send the rows to other nodes at once @throws as check() */
   adopt(encoded: string, isNews = false): void {
     this.#parts.step({ type: 'agreed', rows: this.#checked(decodeRows(encoded)), isNews })
