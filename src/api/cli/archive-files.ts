@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises'
 import { isatty } from 'node:tty'
 import { syncDirectory } from '../../base/atomic-files.ts'
 import { NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
-import { errnoName, storageText, unwritable } from '../../base/storage-error.ts'
+import { errnoName, StorageError, storageText, unwritable } from '../../base/storage-error.ts'
 import { complain, EXIT_FAILED } from './failure.ts'
 
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
@@ -52,11 +52,15 @@ async function writeFile(archive: AsyncIterable<Buffer>, path: string): Promise<
     const found = statSync(path, { throwIfNoEntry: false })
     if (found === undefined) return await replace(archive, path)
     if (found.isFile()) return await replace(archive, realpathSync(path))
+    if (found.isDirectory())
+      throw new StorageError(`cannot write ${path}: it is a directory; specify a file`, path, 'EISDIR')
     const fd = openSync(path, 'w')
     if (isatty(fd)) throw terminalError()
     await pipeline(archive, createWriteStream(path, { fd }))
   } catch (error) {
-    throw error instanceof TapmeshError ? error : unwritable(path, error)
+    if (error instanceof TapmeshError) throw error
+    if (errnoName(error) !== 'ENOENT') throw unwritable(path, error)
+    throw new StorageError(`cannot write ${path}: directory ${dirname(path)} does not exist`, path, 'ENOENT', error)
   }
 }
 

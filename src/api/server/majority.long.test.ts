@@ -1,8 +1,9 @@
 // Majority writes, between real daemons on the fake kernel.
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
-import test from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
-import { startNode, startTestDaemon } from './daemon.test-kit.ts'
+import { clusterLab } from '../cli/cli.test-kit.ts'
+import { startNode, startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
 
 const SECRET = { name: 'key', data: Buffer.from('correct horse').toString('base64') }
 const service = name => ({ name, replicas: 0, command: ['sleep', '1'] })
@@ -157,4 +158,79 @@ test.serial('an injected partition also cuts the connections between managers th
   await third.client.createService(service('web'))
   await third.client.addFault({ partition: true })
   await t.throwsAsync(third.client.removeService('web'), { code: 'TM_NO_MAJORITY' })
+})
+
+const WARNING = 'removing a node gives up the data in its volumes (db-data on node2); '
+
+/** Three managers. The service db has its volume on node2. */
+async function withDatabase(t: ExecutionContext) {
+  const first = await clusterLab(t)
+  const [second, third] = [await join(t, first, 'node2'), await join(t, first, 'node3')]
+  await until(async () => (await first.client.cluster())!.voters?.length === 3, 'the voters')
+  await second.client.createVolume({ name: 'db-data' })
+  await until(async () => (await first.client.clusterVolumes()).length === 1, 'the volume')
+  await first.run('service', 'create', '-d', '--name', 'db', '--replicas', '0', '--mount', 'src=db-data,dst=/data',
+    'app')
+  return { first, second, third }
+}
+
+/** Failure detection is slow in these tests, but a daemon that starts regards the nodes that it cannot hear as down. */
+function untilDown({ client }: TestDaemon, count: number) {
+  return until(async () => (await client.nodes()).filter(({ status }) => status === 'Down').length === count,
+    'the loss')
+}
+
+async function nodeFindings({ client }: TestDaemon): Promise<string> {
+  return JSON.stringify((await client.doctor()).checks.find(({ name }) => name === 'nodes')!.findings)
+}
+
+test('after the loss of a majority, the advice names the volumes and the steps', async t => {
+  const { first, second, third } = await withDatabase(t)
+  t.regex((await first.run('status')).stdout, /\nPartition {2}majority, voters node1, node2, node3\n/)
+  await first.client.createService({ name: 'web', command: ['app'], constraints: ['node.hostname==node3'] })
+  await Promise.all([second.stop(), third.stop()])
+  await first.restart(() => Object.assign(first.config.timers, { failureDetectionMultiplier: 1 }))
+  await untilDown(first, 2)
+  const pendingError = async () =>
+    (await first.client.serviceTasks('web')).find(({ node }) => node === null)?.error ?? ''
+  await until(async () => (await pendingError()).startsWith('only 1 of 3'), 'the end of the wait for the other nodes')
+  t.regex(await pendingError(), /`tapmesh node rm`; changes fail until a majority of the managers is back/)
+  t.regex((await first.run('status')).stdout, /voters node1, node2 \(down\), node3 \(down\); no majority/)
+  await t.throwsAsync(first.client.leaveCluster(), { message: /last manager that is up \(down: node2, node3\)/ })
+  const findings = await nodeFindings(first)
+  t.true(findings.includes(`${WARNING}reconnect node2, node3`), findings)
+  t.regex(findings, /node rm NODE\\nthat needs a majority of the managers;.*--force-new-cluster/)
+  const { stderr, stdout } = await first.run('init', '--force-new-cluster')
+  t.true(stderr.includes(`these nodes are down: node2, node3; ${WARNING}remove those`), stderr)
+  t.regex(stdout, /^This node is now the only manager .*\n.*node promote.*\n$/)
+  t.regex(await pendingError(), /`tapmesh node rm`$/)
+})
+
+test('after a replacement has joined under the old name, the advice and node rm refer to the old node', async t => {
+  const { first, second, third } = await withDatabase(t)
+  const { id: oldId } = await first.client.node('node2')
+  await Promise.all([second.stop(), third.stop()])
+  await first.restart()
+  await third.restart()
+  await untilDown(first, 1)
+  await until(() => first.client.createNetwork({ name: 'probe' }).then(() => true, () => false), 'a majority')
+  const { nodeId: newId } = (await (await join(t, first, 'node2')).client.cluster())!
+  await until(async () => (await first.client.node('node2')).id === newId, 'the replacement')
+  const findings = await nodeFindings(first)
+  t.true(findings.includes(`node ${newId} has replaced it`), findings)
+  t.true(findings.includes(`${WARNING}to remove the old node, run: tapmesh node rm ${oldId}`), findings)
+  t.regex((await first.run('node', 'rm', 'node2')).stderr, /volumes of node2: db-data \(db\)\n$/)
+  await untilDown(first, 0)
+  t.is((await first.client.node('node2')).id, newId)
+})
+
+test('a removed node is advised to rejoin through the manager that reported its removal', async t => {
+  const { first, second, third } = await withDatabase(t)
+  await second.restart(async () => {
+    await third.client.leaveCluster(true)
+    await until(() => first.client.removeNode('node2', true).then(() => true, () => false), 'the removal')
+  })
+  await until(async () => (await second.client.status()).lastCluster?.end === 'removed', 'the news of the removal')
+  const { again } = (await second.client.status()).lastCluster!
+  t.true(again.includes(` ${first.address}`), again)
 })

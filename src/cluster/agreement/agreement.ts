@@ -143,7 +143,7 @@ export class Agreement {
         if (votersWhere(head.voters, round.replies, () => true).length >= majorityOf(head.voters.length)) {
           throw new ConflictError(
             'a majority of the managers is reachable, so no new cluster is needed; '
-              + 'remove lost managers with `tapmesh node rm`',
+              + '`tapmesh doctor` shows how to remove lost managers',
           )
         }
         const open = latestAccepted(head, [...round.replies.values(), this.#acceptor.votes])

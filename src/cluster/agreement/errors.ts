@@ -5,8 +5,10 @@ import type { AgreementParts } from './parts.ts'
 import { majorityOf, type Round } from './round.ts'
 
 export const CONTENTION = 'the managers were too slow or too busy with other changes; try again'
+const RESTORED = 'its state was lost or restored'
 const RECOVERY = 'start the missing managers or restore the network; if they are gone for good, run '
   + '`tapmesh init --force-new-cluster` on one remaining manager'
+const FORCE = 'run `tapmesh init --force-new-cluster` on one manager, because too few have kept their state'
 
 /** Why a round was not enough. `token` is absent for a node that does not vote yet. */
 export type Shortfall = Readonly<{
@@ -29,7 +31,7 @@ export function describeShortfall({ isDown, nameOf }: Names, { asked, needsAll, 
     const reply = round.replies.get(node)
     if (reply !== undefined && (token ?? reply.token) === reply.token) return []
     const reason = reply !== undefined
-      ? 'its state was lost or restored'
+      ? RESTORED
       : nameOf(node) === node
       ? 'no contact yet'
       : isDown(node)
@@ -39,9 +41,13 @@ export function describeShortfall({ isDown, nameOf }: Names, { asked, needsAll, 
   })
   const needed = needsAll === true ? asked.length : majorityOf(asked.length)
   if (asked.length - missing.length >= needed) return CONTENTION
+  const restored = missing.filter(text => text.endsWith(`(${RESTORED})`)).length
+  const advice = asked.length - restored >= needed
+    ? RECOVERY
+    : `${restored < missing.length ? 'start the other managers if you can, then ' : ''}${FORCE}`
   return `it needs ${needed} of ${asked.length} managers, and these are missing: ${
     missing.sort().join(', ')
-  }; ${RECOVERY}`
+  }; ${advice}`
 }
 
 export function notChanged(reason: string): NoMajorityError {

@@ -42,6 +42,10 @@ export function define(command: Command): void {
         .initCluster({ ...addressesOf(addresses), name, insecure, addressPool: defaultAddrPool?.flatMap(one => one.split(',')),
           forceNewCluster, onPartition, subnetSize: length === undefined ? undefined : Number(length) })
       for (const notice of notices) complain(notice)
+      if (forceNewCluster === true) {
+        return print(`This node is now the only manager of cluster "${cluster.name}".\n`
+          + 'Remove the nodes that are lost, then run `tapmesh node promote NODE` until there are three managers.')
+      }
       if (encryptIngress === true || sealIngress === true) {
         await clientOf(command).createNetwork({ name: INGRESS_NETWORK, encrypted: true })
       }

@@ -127,8 +127,17 @@ function clusterText(cluster: StatusView['cluster']): string {
 /** An older daemon has no such setting. */
 function partitionRows(cluster: StatusView['cluster']): [string, string][] {
   if (cluster?.onPartition === undefined) return []
-  const { onPartition, voters } = cluster
-  return [['On partition', voters === undefined ? onPartition : `${onPartition}, voters ${voters.join(', ')}`]]
+  const { onPartition, voters, votersDown = [] } = cluster
+  if (voters === undefined) {
+    const note = onPartition === 'majority' ? ', no voters, so each manager accepts changes alone' : ''
+    return [['Partition', onPartition + note]]
+  }
+  // A lost manager and its replacement can have the same name.
+  const isDown = (name: string, n: number): boolean =>
+    n - voters.indexOf(name) < votersDown.filter(one => one === name).length
+  const names = voters.map((name, n) => isDown(name, n) ? `${name} (down)` : name).join(', ')
+  const loss = votersDown.length * 2 >= voters.length ? '; no majority, so changes fail' : ''
+  return [['Partition', `${onPartition}, voters ${names}${loss}`]]
 }
 
 function metricsRows({ metrics }: StatusView): [string, string][] {

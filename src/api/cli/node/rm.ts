@@ -14,7 +14,7 @@ export function define(command: Command): void {
     .action((names: string[], { force }: { force?: boolean }) =>
       actOnEach(names, async name => {
         const client = clientOf(command)
-        const volumes = await volumesInUseOn(client, name)
+        const volumes = await volumesInUseOn(client, name, 'remove')
         await client.removeNode(name, force)
         if (volumes === null) return
         complain(`warning: services start on other nodes without the data in the volumes of ${name}: ${volumes}`)

@@ -24,6 +24,8 @@ test('volumes are listed, and named by a drain and by leave', async t => {
   await worker.removeVolume('spare')
   await untilListed('data')
   t.is((await run('volume', 'ls', '--cluster')).stdout, 'VOLUME NAME   NODE    SERVICES\ndata          node2   db\n')
+  t.regex((await run('volume', 'inspect', 'data')).stderr, /no such volume on this node: data; it is on node2\n$/)
+  t.regex((await run('volume', 'import', 'data')).stderr, /cannot import volume "data": the input is empty\n$/)
   const drained = await run('node', 'update', '--availability', 'drain', 'node2')
   t.like(drained, { code: 0, stdout: 'node2\n' })
   t.regex(drained.stderr, /wait for node2, which has their volumes: data \(db\);/)

@@ -340,7 +340,7 @@ const volumes: [name: string, tasks: TaskFact[], nodes: NodeFact[], constraints:
   ['it is down', [ran('running', { isHidden: true })], DOWN, [], null,
     /^volume "data-1" is on n1, which is down; .*--constraint-add node.hostname!=n1 db` or `tapmesh node rm n1`$/],
   ['it is drained', [ran('shutdown')], [nodeOf('n1', { availability: 'drain' }), ...NODES.slice(1)], [], null,
-    /"data-1" is on n1, whose availability is "drain"/],
+    /"data-1" is on n1, whose availability is "drain"; move the volume, or run .* --availability active n1`; to start/],
   ['it is forgotten', [ran('running', { isHidden: true })], NODES.slice(1), [], 'n2', /^$/],
   ['it is ruled out', [ran('shutdown', { generation: 0 })], DOWN, ['node.hostname!=n1'], 'n2', /^$/],
   ['a task was refused there', [ran('rejected', { container: null })], NODES, [], 'n2', /^$/],

@@ -57,8 +57,8 @@ export function decide(facts: OrchestrationFacts): ReadonlyMap<string, readonly 
  */
 export class Decider {
   readonly #nodes = new Map<string, NodeFact>()
-  readonly placement = new Placement(this.#nodes)
-  readonly volumeMap = new VolumeMap(this.#nodes, this.placement)
+  readonly placement: Placement = new Placement(this.#nodes, node => this.volumeMap.volumesOn(node))
+  readonly volumeMap: VolumeMap = new VolumeMap(this.#nodes, this.placement)
   readonly #drained = new Set<string>()
   /** Nodes that are here and do not know standby tasks. */
   readonly #older = new Set<string>()
@@ -236,11 +236,13 @@ export class Decider {
   #place(changed: Set<Slot>): void {
     const pending = [...this.#pending].sort((a, b) =>
       compareText(a.group.id, b.group.id) || compareSlots(a.slot, b.slot))
-    const lack = pending.length > 0 && needsMajority(this.#onPartition, this.#nodes) ? minorityReason(this.#nodes) : null
+    const { volumesOn } = this.volumeMap
+    const lack = pending.length > 0 && needsMajority(this.#onPartition, this.#nodes)
+      ? minorityReason(this.#nodes, volumesOn) : null
     for (const [service, slots] of Map.groupBy(pending, slot => slot.service)) {
       const circumstances = this.#circumstances(service)
       // Those that stay where they were come first: new ones are spread around them.
-      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes)
+      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes, volumesOn)
         ?? (lack === null ? nextPlace(this, circumstances, slot) : minorityPlace(this, slot, lack)))
       let full: Place | undefined
       slots.forEach((slot, n) => {

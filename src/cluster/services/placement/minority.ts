@@ -4,6 +4,7 @@ import type { NodeFact, PartitionRule, TaskFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
 import { isCurrent } from '../templates.ts'
 import { compareAge, INTERRUPTED, lastOf, LOST } from './claims.ts'
+import { removalWarning, type VolumesOn } from './node-removal.ts'
 import type { SlotPlan } from './slot-plans.ts'
 import { hasBegun } from './volume-homes.ts'
 
@@ -17,11 +18,12 @@ export function needsMajority(onPartition: PartitionRule | undefined, nodes: Rea
 }
 
 /** Why slots wait, if at least half of the nodes are down; otherwise null. */
-export function minorityReason(nodes: ReadonlyMap<string, NodeFact>): string | null {
-  const down = [...nodes.values()].filter(({ isAlive }) => !isAlive).map(({ name }) => name).sort()
+export function minorityReason(nodes: ReadonlyMap<string, NodeFact>, volumesOn: VolumesOn): string | null {
+  const down = [...nodes.values()].filter(({ isAlive }) => !isAlive)
   if (down.length * 2 < nodes.size) return null
   return `only ${nodes.size - down.length} of ${nodes.size} nodes ${nodes.size - down.length === 1 ? 'is' : 'are'} `
-    + `reachable, so the slot may be running elsewhere; reconnect ${shortList(down)}, `
+    + `reachable, so the slot may be running elsewhere; ${removalWarning(down, volumesOn)}`
+    + `reconnect ${shortList(down.map(({ name }) => name).sort())}, `
     + 'or remove nodes that are gone for good with `tapmesh node rm`'
 }
 

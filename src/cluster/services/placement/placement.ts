@@ -3,8 +3,9 @@
 // there are the fewest at all, then by a hash that all nodes compute alike. One with volumes waits. What a
 // service reserves for its tasks must be left there.
 import { plural } from '../../../base/text.ts'
-import { fits, lackOf } from '../spec/constraints.ts'
+import { fits, lackOf, meetsAll } from '../spec/constraints.ts'
 import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
+import { nodeArgument, removalWarning, type VolumesOn } from './node-removal.ts'
 import { type HostPort, PortClaims } from '../spec/port-claims.ts'
 import { isLive } from '../slots.ts'
 import { Spread } from './spread.ts'
@@ -25,9 +26,12 @@ const bindsHostPorts = ({ spec }: ServiceFact): boolean => spec.task.hostNetwork
 const replicasPerNodeMax = (service: ServiceFact): number =>
   bindsHostPorts(service) ? 1 : service.spec.task.maxReplicasPerNode ?? Infinity
 
+const shellQuoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`
+
 /** The load of each node. The tasks of a service must be uncounted before the service changes, and counted again. */
 export class Placement {
   readonly #nodes: ReadonlyMap<string, NodeFact>
+  readonly #volumesOn: VolumesOn
   /** By the constraints that they meet. */
   readonly #candidates = new Map<string, Candidates>()
   /** Of the services that reserve resources or have ports of mode "host". */
@@ -44,8 +48,9 @@ export class Placement {
   #undo: (() => void)[] | null = null
 
   /** @param nodes call nodesChanged() after each change */
-  constructor(nodes: ReadonlyMap<string, NodeFact>) {
+  constructor(nodes: ReadonlyMap<string, NodeFact>, volumesOn: VolumesOn) {
     this.#nodes = nodes
+    this.#volumesOn = volumesOn
   }
 
   nodesChanged(): void {
@@ -107,12 +112,30 @@ export class Placement {
         : this.#isFull(service, home) ? 'which has the maximum number of replicas'
           : this.#hasRoom(service.id, home) ? '' : 'which has insufficient resources'
     if (why !== '') {
-      return { node: null, reason: `volume "${volume}" is on ${name}, ${why}; to start elsewhere without its data, `
-        + `run \`tapmesh service update --constraint-add node.hostname!=${name} ${service.spec.name}\``
-        + (isAlive ? '' : ` or \`tapmesh node rm ${name}\``) }
+      const argument = nodeArgument(node, this.#nodes.values())
+      const constraint = `node.${argument === name ? 'hostname' : 'id'}!=${argument}`
+      const pins = this.#pinsTo(node, service).map(text => `--constraint-rm ${shellQuoted(text)} `).join('')
+      const keep = !isAlive || availability === 'active' ? ''
+        : `move the volume, or run \`tapmesh node update --availability active ${argument}\`; `
+      return { node: null, reason: `volume "${volume}" is on ${name}, ${why}; `
+        + `${isAlive || pins !== '' ? keep : this.otherVolumesWarning(node, volume)}to start elsewhere without its data, `
+        + `run \`tapmesh service update ${pins}--constraint-add ${constraint} ${service.spec.name}\``
+        + (isAlive || pins !== '' ? '' : ` or \`tapmesh node rm ${argument}\``) }
     }
     this.#count(service.id, home)
     return { node: home, reason: '' }
+  }
+
+  /** The constraints that no other node meets. */
+  #pinsTo(home: NodeFact, { spec }: ServiceFact): string[] {
+    const others = [...this.#nodes.values()].filter(({ id }) => id !== home.id)
+    return spec.task.constraints.filter(text => others.length > 0 && !others.some(node => meetsAll([text], node)))
+  }
+
+  /** For a message that names `volume` already. */
+  otherVolumesWarning(node: Pick<NodeFact, 'id' | 'name'>, volume: string): string {
+    const hasOthers = [...this.#volumesOn(node.id).values()].some(({ name }) => name !== volume)
+    return hasOthers ? removalWarning([node], this.#volumesOn) : ''
   }
 
   /** No node, if a slot is to wait for `home` to restart; otherwise null. */

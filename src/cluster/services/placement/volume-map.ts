@@ -15,6 +15,7 @@ type Choice = { node: string | null; reason: string }
 export class VolumeMap {
   /** By volumeKey(). */
   readonly volumes = new WatchedMap<VolumeFact>()
+  readonly volumesOn = this.volumes.index(({ node }) => node)
   readonly #named = this.volumes.index(({ name }) => name)
   readonly #nodes: ReadonlyMap<string, NodeFact>
   readonly #placement: Placement
@@ -61,6 +62,7 @@ export class VolumeMap {
 
   #stayWith(service: ServiceFact, { name, node }: VolumeFact): Choice {
     const reason = `volume "${name}" is on node ${node}, which is not listed; `
+      + this.#placement.otherVolumesWarning({ id: node, name: node }, name)
       + `to start elsewhere without its data, run \`tapmesh node rm -f ${node}\``
     return this.#placement.stayWithVolume(service, node, name) ?? { node: null, reason }
   }

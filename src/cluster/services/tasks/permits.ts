@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto'
 import type { NodeFact } from '../facts.ts'
 import type { Word } from '../orders.ts'
-import { removalAdvice } from '../placement/lost-tasks.ts'
 import { shortList } from '../placement/minority.ts'
+import { nodeArgument, removalAdvice } from '../placement/node-removal.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { slotKey } from '../placement/vacancies.ts'
 import { isExclusive } from '../spec/node-loss.ts'
@@ -116,7 +116,8 @@ export class Permits {
     const { nowMs } = now
     const [unknown] = unlisted?.() ?? []
     if (unknown !== undefined) {
-      const error = `waiting for node ${unknown}, which is not listed; ${removalAdvice(unknown, ' -f')}`
+      const advice = removalAdvice({ id: unknown, name: unknown }, facts.volumesOn, `-f ${unknown}`)
+      const error = `waiting for node ${unknown}, which is not listed; ${advice}`
       if (own.state.phase !== 'running') own.apply({ type: 'delayed', error }, now)
       return !this.#due.mustWait(own, nowMs, nowMs + RETRY_MS)
     }
@@ -133,7 +134,7 @@ export class Permits {
     }
     if (reachable.length > 0) this.#due.markAt(own.id, nextMs())
     if (own.state.phase !== 'running' && !this.#due.mustWait(own, nowMs, round.sinceMs + SLOW_MS)) {
-      own.apply({ type: 'delayed', error: waitingText(missing) }, now)
+      own.apply({ type: 'delayed', error: waitingText(missing, facts) }, now)
     }
     return false
   }
@@ -143,9 +144,11 @@ function rosterOf({ facts }: Step): string {
   return createHash('sha256').update([...facts.nodes.keys()].sort().join()).digest('hex').slice(0, 16)
 }
 
-function waitingText(missing: readonly NodeFact[]): string {
+function waitingText(missing: readonly NodeFact[], facts: Step['facts']): string {
   const down = missing.filter(({ isAlive }) => !isAlive)
   const names = (down.length > 0 ? down : missing).map(({ name }) => name).sort()
   const text = `waiting for ${shortList(names)} to confirm that no task of this slot runs there`
-  return down.length === 0 ? text : `${text}; ${removalAdvice(names[0]!)}`
+  const first = down.find(({ name }) => name === names[0])
+  if (first === undefined) return text
+  return `${text}; ${removalAdvice(first, facts.volumesOn, nodeArgument(first, facts.nodes.values()))}`
 }

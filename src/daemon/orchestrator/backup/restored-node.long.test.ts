@@ -42,6 +42,7 @@ test('a restored node starts nothing until it has the later changes', async t =>
   const { client } = manager
   await client.createService({ name: 'gone', ...ON_MANAGER })
   await manager.processOf('gone.1')
+  await until(async () => (await client.service('gone')).running === 1, 'the row of the task')
   const file = await backUp(manager)
   await client.removeService('gone')
   await until(async () => (await client.tasks()).length === 0, 'the end of the task')
@@ -51,6 +52,9 @@ test('a restored node starts nothing until it has the later changes', async t =>
     t.like(await client.services(), [{ name: 'gone' }])
     await pause(6500) // longer than any other start waits
     t.deepEqual(await client.tasks(), [])
+    const [task] = await client.serviceTasks('gone')
+    t.regex(`${task!.state}: ${task!.error}`, /^pending: its node was restored/)
+    t.is((await client.service('gone')).running, 0)
   })
   await until(() => !isRestored(manager.config.paths.state), 'the end of the restore')
   t.deepEqual([await client.services(), await client.tasks()], [[], []])

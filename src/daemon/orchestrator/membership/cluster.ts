@@ -269,7 +269,8 @@ export class Cluster {
   node(which: string): NodeView {
     const nodes = this.nodes()
     if (which === 'self') return nodes.find(node => node.self)!
-    return findNamed('node', nodes, which)
+    // A replacement can have the name of a node that is down.
+    return nodes.find(({ name, status }) => name === which && status !== 'Down') ?? findNamed('node', nodes, which)
   }
 
   /**
@@ -518,6 +519,11 @@ function checkLeave(life: ClusterLife, nodes: readonly NodeView[], state: NodeSt
       + 'without it; move the volumes first, or use --force')
   }
   const data = volumes === null ? '' : `; services keep data in volumes on this node: ${volumes}`
+  const down = nodes.filter(({ role, status }) => role === 'manager' && status === 'Down').map(({ name }) => name)
+  if (down.length > 0) {
+    throw new ConflictError(`this node is the last manager that is up (down: ${down.join(', ')}): leaving erases the `
+      + `changes that only it has${data}; start another manager first, or use --force to leave anyway`)
+  }
   const rest = nodes.length > 1 ? ', and no new nodes can join' : ''
   throw new ConflictError(
     `this node is the last manager: leaving erases the cluster state${rest}${data}; use --force to leave anyway`)
@@ -550,7 +556,9 @@ async function sayGoodbye(life: ClusterLife, clock: Clock): Promise<LastCluster 
 function lastCluster(life: ClusterLife, end: LastCluster['end'], by: string | null,
   wallMs: number): LastCluster {
   const { certificate, cluster } = life.identity
-  const manager = life.managers(true).find(({ id }) => id !== certificate.nodeId)
+  // A node that was down or restored may list managers that are gone.
+  const others = [...life.managers(), ...life.managers(true)].filter(({ id }) => id !== certificate.nodeId)
+  const manager = others.find(({ id }) => id === by || life.records.nodes.get(id)?.name === by) ?? others[0]
   const place = manager === undefined ? 'MANAGER' : shellWordOf(life.route(manager.address))
   return {
     name: cluster.name, nodeId: certificate.nodeId, role: certificate.role, end,

@@ -18,7 +18,9 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
-  const voters = life.agreement.voters.map(({ node }) => life.records.nodes.get(node)?.name ?? node).sort()
+  const namesOf = (ids: readonly string[]): string[] => ids.map(id => life.records.nodes.get(id)?.name ?? id).sort()
+  const voters = life.agreement.voters.map(({ node }) => node)
+  const votersDown = voters.filter(id => id !== nodeId && life.records.nodes.get(id)?.hidden !== false)
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
     address: formatMeshAddress(address),
@@ -32,7 +34,8 @@ export function clusterView(life: ClusterLife): ClusterView {
     },
     ...pool !== undefined && { addressPool: pool },
     onPartition,
-    ...voters.length > 0 && { voters },
+    ...voters.length > 0 && { voters: namesOf(voters) },
+    ...votersDown.length > 0 && { votersDown: namesOf(votersDown) },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),
       fingerprint: Buffer.from(digestOf(certificate.octets)).toString('hex'),

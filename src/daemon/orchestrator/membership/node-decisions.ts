@@ -1,9 +1,9 @@
 // What managers decide about nodes: availability, labels, role and removal. These rows are separate from those that each
 // node writes about itself.
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
-import { findNamed } from '../../../base/ids.ts'
 import { plural } from '../../../base/text.ts'
 import { OBJECT_ID } from '../../../cluster/identity/member.ts'
+import { findNodeToRemove, removalWarning } from '../../../cluster/services/placement/node-removal.ts'
 import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Planned } from '../../../cluster/tables/plan.ts'
@@ -70,7 +70,7 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
   const voters = records.voters.get(KEY_VOTERS)?.voters.map(({ node }) => node) ?? []
   const others = [...new Set([...managers, ...voters])].filter(id => id !== nodeId)
   const names = others.map(id => records.nodes.get(id)?.name ?? id).sort()
-  const down = nodes.filter(({ status }) => status === 'Down').map(({ name }) => name)
+  const down = nodes.filter(({ status }) => status === 'Down')
   return {
     writes: others.length === 0
       ? []
@@ -78,10 +78,10 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
     result: () => [
       ...others.length === 0 ? [] : [`demoted ${plural(others.length, 'manager')}: ${names.join(', ')}`],
       ...down.length === 0 ? [] : [
-        `these nodes are down: ${
-          down.join(', ')
-        }; remove those that are gone for good with \`tapmesh node rm\`, because `
-        + 'their tasks are replaced only while most nodes are up',
+        `these nodes are down: ${down.map(({ name }) => name).join(', ')}; `
+        + removalWarning(down, records.facts.volumesOn)
+        + 'remove those that are gone for good with `tapmesh node rm`, because their tasks are replaced only while most '
+        + 'nodes are up',
       ],
     ],
   }
@@ -90,7 +90,7 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
 /** With `force`, also a node that is no longer listed: a copy of its identity could otherwise come back. */
 function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: string, force: boolean): NodeView | Gone {
   try {
-    return findNamed('node', nodes, which)
+    return findNodeToRemove(nodes, which)
   } catch (error) {
     if (!(error instanceof NotFoundError)) throw error
     const gone = life.trust.revocations.find(which)

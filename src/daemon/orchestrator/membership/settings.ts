@@ -1,6 +1,7 @@
 // The settings of the whole cluster, which managers write.
 import { ConflictError, UsageError } from '../../../base/errors.ts'
 import { BACKDATE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
+import { removalWarning } from '../../../cluster/services/placement/node-removal.ts'
 import { formatPem } from '../../../cluster/identity/certificates.ts'
 import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import { HISTORY_TASKS } from '../../../cluster/services/placement/restarts.ts'
@@ -62,10 +63,12 @@ export async function updateSettings(life: ClusterLink & { trust: ClusterTrust; 
 function checkCanSwitch({ records }: ClusterLink): void {
   requireFeature(records, 'majority', '--on-partition majority')
   if (records.settings.get(KEY_SETTINGS)?.onPartition === 'majority') return
-  const down = [...records.nodes.values()].filter(({ hidden, role }) => hidden && role === 'manager').map(({ name }) => name)
+  const down = [...records.nodes].filter(([, { hidden, role }]) => hidden && role === 'manager')
+    .map(([id, { name }]) => ({ id, name }))
   if (down.length === 0) return
-  throw new ConflictError(`--on-partition majority needs all managers, and these are down: ${down.sort().join(', ')}; `
-    + 'start them, or remove them with `tapmesh node rm`')
+  const names = down.map(({ name }) => name).sort().join(', ')
+  throw new ConflictError(`--on-partition majority needs all managers, and these are down: ${names}; `
+    + removalWarning(down, records.facts.volumesOn) + 'start them, or remove them with `tapmesh node rm`')
 }
 
 /** The next version of the settings, with these fields changed. */

@@ -30,6 +30,7 @@ export const clusterShape = z.strictObject({
   onPartition: z.enum(ON_PARTITION).describe('"majority": only a majority accepts changes and replaces tasks'),
   voters: z.array(z.string()).optional()
     .describe('Names of the managers of which a majority must store each change; absent if one manager is enough'),
+  votersDown: z.array(z.string()).optional().describe('Those of the voters that are down; absent if there are none'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),

@@ -5,7 +5,7 @@ import { isJob } from '../../../cluster/services/jobs.ts'
 import type { StartOrder } from '../../../cluster/services/orders.ts'
 import { volumeOf } from '../../../cluster/services/placement/volume-homes.ts'
 import { tombstoneKey } from '../../../cluster/services/removals.ts'
-import { taskKey } from '../../../cluster/services/rows.ts'
+import { ENDED_STATES, taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -44,7 +44,12 @@ export class Adoption {
   restoreRows(link: ClusterLink, { clock, config, state }: Needs<'clock' | 'config' | 'state'>,
     retry: () => void): boolean {
     this.#cancelRetry()
+    link.records.absentTasks.clear()
     if (awaitsChanges(link, config.paths.state)) {
+      const present = new Set(state.tasks.list().filter(task => !hasEnded(task)).map(task => task.service?.taskId))
+      for (const [id, row] of link.restoredTasks) {
+        if (!ENDED_STATES.includes(row.state) && !present.has(id)) link.records.absentTasks.add(id)
+      }
       this.#cancelRetry = clock.after(POLL_MS, retry)
       return false
     }

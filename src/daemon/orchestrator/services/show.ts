@@ -16,9 +16,12 @@ import type { ServiceSlots, SlotPlan } from '../../../cluster/services/placement
 import { compareSlots, isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
 import { nodeFacts, taskFacts } from '../../store/records/facts.ts'
+import { lacksMajority, NEEDS_MAJORITY } from '../../store/records/majority.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { lostKey } from '../../store/records/shapes.ts'
 import type { ServiceTaskView, ServiceUpdateView, ServiceView } from './views.ts'
+
+const RESTORED = 'its node was restored, and starts no task until another node has sent the cluster state'
 
 /** A service with the id that its row stands under. */
 export type NamedService = ServiceRow & Readonly<{ id: string; name: string }>
@@ -33,7 +36,7 @@ export function serviceView(records: ClusterRecords, service: NamedService): Ser
   const { id, name, spec, version, generation } = service
   const rollout = records.rollouts.get(id)
   const previous = records.services.get(previousKey(id))
-  const tasks = tasksOf(records, id).filter(task => !task.isHidden)
+  const tasks = tasksOf(records, id).filter(task => !task.isHidden && !records.absentTasks.has(task.id))
   const completed = new Set(tasks.filter(task => task.state === 'complete').map(one => one.slot))
   return {
     id, name, version, generation, spec: shownSpec(spec),
@@ -69,6 +72,8 @@ export function serviceTaskViews(records: ClusterRecords, service: NamedService,
   const alone = slotsAlone(records.facts, service.id).ordered
   const plans = alone.some(needsNode) ? allPlans().get(service.id)! : alone
   const waiting = plans.filter(needsNode).map(plan => waitingView(service, plan))
+    .map(task => task.error.includes('`tapmesh ') && lacksMajority(records)
+      ? { ...task, error: `${task.error}; ${NEEDS_MAJORITY}` } : task)
   if (isJob(service)) {
     return [...jobTaskViews(records, service), ...waiting].map(task => ({ ...task, iteration: iterationOf(task) }))
       .sort((a, b) => (a.slot === b.slot ? b.generation - a.generation : 0) || bySlotAndAge(a, b))
@@ -163,6 +168,7 @@ function taskView(service: NamedService, task: TaskFact, records: ClusterRecords
     addresses: isActive ? addressesOf(service, task, records) : [],
     isAway: isHidden,
     flows: null,
+    ...records.absentTasks.has(id) && { state: 'pending', error: RESTORED },
   }
 }
 

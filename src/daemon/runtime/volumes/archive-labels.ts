@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { LimitError } from '../../../base/errors.ts'
 import { parseJson } from '../../../base/parse-json.ts'
 import { commentHeader } from '../../../base/tar.ts'
+import { ArchiveError } from './archive.ts'
 
 type Labels = Record<string, string>
 
@@ -40,6 +41,7 @@ export async function readLabels(source: AsyncIterable<Buffer>): Promise<{ label
     length += next.value.length
   }
   const start = Buffer.concat(chunks)
+  if (start.length === 0) throw new ArchiveError('the input is empty')
   async function* whole(): AsyncGenerator<Buffer> {
     yield start
     yield* { [Symbol.asyncIterator]: () => iterator }

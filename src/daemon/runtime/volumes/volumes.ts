@@ -4,8 +4,10 @@ import { makeTaskId } from '../../../base/ids.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { present } from '../../../base/present.ts'
 import { withoutPasswords } from '../../../base/redact.ts'
+import { shortList } from '../../../cluster/services/placement/minority.ts'
 import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/spec/mounts.ts'
 import type { VolumeOptions } from '../../../cluster/services/spec/volume-options.ts'
+import { volumeKey } from '../../../cluster/services/volume-rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hasEnded } from '../../store/task-record.ts'
@@ -60,8 +62,15 @@ export class Volumes {
 
   get(name: string): VolumeView {
     const view = this.#viewOf(name)
-    if (view === null) throw new NotFoundError(`no such volume on this node: ${name}`, { name })
+    if (view === null) throw new NotFoundError(`no such volume on this node: ${name}${this.#whereElse(name)}`, { name })
     return view
+  }
+
+  #whereElse(name: string): string {
+    const { link } = this.#parts.state
+    const nodes = [...link?.records.facts.nodes.values() ?? []].filter(({ id }) =>
+      id !== link!.nodeId && link!.records.facts.volumes.get(volumeKey(id, name)) !== undefined)
+    return nodes.length === 0 ? '' : `; it is on ${shortList(nodes.map(node => node.name).sort())}`
   }
 
   /** Where its files are; while it has no name, in the folder that was prepared for it. */

@@ -84,6 +84,8 @@ export class ClusterRecords {
   readonly removed = new WatchedMap<Known<RemovedRow>>()
   /** Has only KEY_SETTINGS. */
   readonly settings = new WatchedMap<Known<SettingsRow>>()
+  /** IDs of this node's tasks that only a restored backup lists, until the node has the changes that it missed. */
+  readonly absentTasks = new Set<string>()
   /** Has only KEY_VOTERS. */
   readonly voters = new WatchedMap<Known<VotersRow>>()
   /** By node id. */

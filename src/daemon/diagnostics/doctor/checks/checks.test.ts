@@ -74,9 +74,9 @@ test('flows, certificates, releases', t => {
 
 test('what is down, what has a port, which rule is gone, what is left', t => {
   const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
-  t.regex(downWords('daemon', place).mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
-  t.regex(downWords('refused', place).mend, /^systemctl start tapmesh/)
-  t.regex(downWords('silent', place).mend, /^if the host is running, allow TCP and UDP port 7946 [^]*node rm node3$/)
+  t.regex(downWords('daemon', place, '').mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
+  t.regex(downWords('refused', place, '').mend, /^systemctl start tapmesh/)
+  t.regex(downWords('silent', place, 'tapmesh node rm node3').mend, /^if the host is running, allow TCP and UDP port 7946 [^]*node rm node3$/)
   t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
   t.is(ruleWords({ priority: 99, table: 4096, protocol: 17, port: 5000, lastPort: 5100 }).mend,
     'ip rule add priority 99 ipproto udp dport 5000-5100 lookup 4096 protocol kernel')
@@ -96,6 +96,8 @@ const serviceRows: [what: string, service: ServiceView, tasks: ServiceTaskView[]
   ['it begins', service({ updatedAt: at(1) }), [task('1', { error: 'no address yet' }), task('2', { state: 'starting' })], null],
   ['it waits for long', service(), [task('1', { stateAt: at(99), error: 'no node has room' })],
     /^service web has 0\/2 .* web.1: no node has room$/],
+  ['it waits after an old failure', service(), [task('1', { error: 'its node is down' }),
+    task('1', { desired: 'shutdown', state: 'rejected', error: 'the data is missing' })], /web.1: its node is down$/],
   ['all fail alike', service(), [task('1', {}), task('1', { desired: 'shutdown', state: 'failed', exitCode: 127 }),
     task('2', { desired: 'shutdown', state: 'failed', exitCode: 127 })],
   /^service web has 0\/2 tasks running; web.1: exit code 127$/],

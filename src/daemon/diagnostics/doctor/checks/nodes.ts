@@ -3,12 +3,16 @@ import { connect } from 'node:net'
 import { familyOf } from '../../../../base/ip.ts'
 import { formatMeshAddress, hostOf } from '../../../../cluster/mesh/address.ts'
 import { needsMajority, shortList } from '../../../../cluster/services/placement/minority.ts'
+import { nodeArgument, removalWarning } from '../../../../cluster/services/placement/node-removal.ts'
 import { meshAddressFor } from '../../../store/records/addresses.ts'
+import { lacksMajority } from '../../../store/records/majority.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'nodes'
 /** For a machine that says nothing at all. */
 const ANSWER_MS = 2000
+const WITHOUT_MAJORITY = 'that needs a majority of the managers; if they are gone for good, first run on a manager: '
+  + 'tapmesh init --force-new-cluster'
 
 type Answer = 'daemon' | 'refused' | 'silent'
 
@@ -27,25 +31,38 @@ export const nodes: Check = {
     const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
     const found = await Promise.all(asked.map(async ({ id, name, restartSecondsLeft, status }) => {
       if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
+      const warning = removalWarning([{ id, name }], records.facts.volumesOn)
+      const command = `tapmesh node rm ${nodeArgument({ id, name }, all)}`
+      const replacement = status === 'Down' ? all.find(node => node.name === name && node.status !== 'Down') : undefined
+      if (replacement !== undefined) {
+        return [{ node: name, text: `node ${id} is down, and node ${replacement.id} has replaced it under the same name`,
+          mend: `${warning}to remove the old node, run: ${command}` }]
+      }
       const mesh = local.get(id) ?? formatMeshAddress(meshAddressFor(records.nodes.get(id)!, familyOf(main)))
       const self = familyOf(hostOf(mesh)) === 6 ? own?.address6 ?? main : main
       const answer = await call(mesh, signal)
       return answer === 'daemon' && status === 'Ready' ? []
-        : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }) }]
+        : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }, `${warning}if it is gone `
+          + `permanently, run: ${command}`) }]
     }))
-    const unheard = asked.filter(({ status }) => status !== 'Restarting').map(({ name }) => name)
+    const unheard = asked.filter(({ status }) => status !== 'Restarting')
     const isMinority = needsMajority(records.facts.onPartition, records.facts.nodes) && unheard.length * 2 >= all.length
-    return findingsOf(NAME, parts, [...found.flat(), ...isMinority ? [minorityProblem(unheard, all.length)] : []])
+    const minority = isMinority
+      ? [minorityProblem(unheard.map(({ name }) => name), all.length, removalWarning(unheard, records.facts.volumesOn))] : []
+    const note = lacksMajority(records) ? `\n${WITHOUT_MAJORITY}` : ''
+    return findingsOf(NAME, parts, [...found.flat(), ...minority].map(problem =>
+      problem.mend.includes('tapmesh node rm') ? { ...problem, mend: problem.mend + note } : problem))
   },
 }
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
 
-function minorityProblem(unheard: readonly string[], total: number): Problem {
+function minorityProblem(unheard: readonly string[], total: number, warning: string): Problem {
   return {
     text: `this node has no majority of nodes (${total - unheard.length} of ${total}): it restarts its own service tasks, `
       + 'but starts no others',
-    mend: `reconnect ${shortList(unheard.toSorted())}, or remove nodes that are gone for good: tapmesh node rm NODE`,
+    mend: `${warning}reconnect ${shortList(unheard.toSorted())}, or remove nodes that are gone for good: `
+      + 'tapmesh node rm NODE',
   }
 }
 
@@ -54,7 +71,8 @@ function restartWords(name: string, seconds: number): Problem {
     mend: `wait, or run: systemctl status tapmesh   # on ${name}` }
 }
 
-export function downWords(answer: Answer, { address, mesh, name, self }: Place): Problem {
+/** @param removal how to remove the node */
+export function downWords(answer: Answer, { address, mesh, name, self }: Place, removal: string): Problem {
   const port = mesh.split(':').at(-1)
   switch (answer) {
     case 'daemon': return { text: `the node is marked down, but its daemon responds on TCP port ${port}: `
@@ -63,7 +81,7 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place):
       mend: `systemctl start tapmesh   # on ${name}` }
     default: return { text: `the node is down: ${address} does not respond on TCP port ${port}`,
       mend: `if the host is running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
-        + `otherwise start it; if it is gone permanently, run: tapmesh node rm ${name}` }
+        + `otherwise start it; ${removal}` }
   }
 }
 

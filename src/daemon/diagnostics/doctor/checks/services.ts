@@ -35,7 +35,9 @@ export function missingTasks(service: ServiceView, tasks: readonly ServiceTaskVi
     (state === 'running' && desired === 'running') || (state === 'complete' && job !== undefined)))
   const faults = slots.flatMap(all => {
     const failed = all.find(({ error, state }) => state === 'failed' || state === 'rejected' || (state === 'complete' && error !== ''))
-    const told = failed ?? all.find(({ error }) => error !== '')
+    // Why a slot waits now matters more than a failure that may have been repaired.
+    const told = all.find(({ error, state }) => state === 'pending' && error !== '') ?? failed
+      ?? all.find(({ error }) => error !== '')
     // What has not failed may only have begun.
     if (failed === undefined && !(isOld(all[0]!.stateAt) && isOld(service.updatedAt))) return []
     return [{ name: all[0]!.name,

@@ -1,0 +1,11 @@
+// Advice to change the cluster is of no use while most of the managers that vote are down.
+import { KEY_VOTERS } from './cluster-rows.ts'
+import type { ClusterRecords } from './records.ts'
+
+export const NEEDS_MAJORITY = 'changes fail until a majority of the managers is back, or one of them is made the only '
+  + 'manager: see `tapmesh doctor` on a manager'
+
+export function lacksMajority({ nodes, voters }: ClusterRecords): boolean {
+  const all = voters.get(KEY_VOTERS)?.voters ?? []
+  return all.length > 0 && all.filter(({ node }) => nodes.get(node)?.hidden === false).length * 2 <= all.length
+}
