@@ -20,8 +20,8 @@ const REQUIRE_TAR = `case $(tar --version 2>&1) in *'GNU tar'*) ;; *) exit ${EXI
 const COMMON_OPTIONS = ['--file=-', `--record-size=${RECORD_BYTES}`, '--numeric-owner', '--xattrs',
   '--xattrs-include=*', '--xattrs-exclude=security.selinux']
 /** An import would refuse the archive, perhaps when it is the only copy. */
-const PACK =
-  `find . \\( -type b -o -type c \\) -printf '%p: a volume cannot export device files\\n' -quit >&2 2>/dev/null || :
+const PACK = `device=$(find . \\( -type b -o -type c \\) -print -quit 2>/dev/null) || :
+if [ -n "$device" ]; then printf '%s: a volume cannot export device files\\n' "$device" >&2; exit 2; fi
 exec tar --create --format=posix --sparse --warning=no-file-ignored "$@" .`
 const ALLOW_CHANGES = ['--warning=no-file-changed', '--warning=no-file-removed', '--warning=no-file-shrank']
 /** In an empty directory, tar follows no link out of it, and reports absolute names and "..". */
