@@ -37,6 +37,16 @@ test('init, join at port 2377 and leave have the status codes of Docker', async 
   t.not(await docker.post('/swarm/init', INIT), id)
 })
 
+test('ForceNewCluster keeps the node and the objects, and needs an existing cluster', async t => {
+  const { address, client, docker } = await dockerLab(t)
+  const force = { ...INIT, AdvertiseAddr: `${address}:2377`, ForceNewCluster: true }
+  t.regex((await docker.call('POST', '/swarm/init', force)).body.message, /not part of a cluster; run `tapmesh restore`/)
+  const id = await docker.post('/swarm/init', INIT)
+  await client.createNetwork({ name: 'kept' })
+  t.is(await docker.post('/swarm/init', force), id)
+  t.like(await client.network('kept'), { scope: 'swarm' })
+})
+
 test('read-only access shows no join token and changes nothing', async t => {
   const { readOnly } = await swarmLab(t)
   t.notRegex(JSON.stringify(await readOnly.get('/swarm')), /TMTKN|JoinTokens/)

@@ -8,6 +8,7 @@ import { DockerError } from './errors.ts'
 import { isSet, versionIndex } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { checkSpec, initRequest, joinRequest, NO_AUTOLOCK, swarmSpec, unsupported } from './swarm-spec.ts'
+import { DEFAULT_POOL } from '../../cluster/networks/subnet-pool.ts'
 
 /** Docker's name for every swarm. Clients send it when they mean none in particular. */
 const ANY_NAME = ['', 'default']
@@ -50,7 +51,10 @@ async function init(context: Context): Promise<string> {
     name: ANY_NAME.includes(Spec.Name) ? undefined : Spec.Name,
     addressPool: DefaultAddrPool.length === 0 ? undefined : DefaultAddrPool, subnetSize: SubnetSize || undefined,
   }
-  const { cluster: { nodeId } } = request.ForceNewCluster ? await cluster.init({ ...spec, forceNewCluster: true })
+  // The docker CLI sends its default subnet size with every request.
+  const subnetSize = SubnetSize === DEFAULT_POOL.subnetSize ? undefined : spec.subnetSize
+  const { cluster: { nodeId } } = request.ForceNewCluster
+    ? await cluster.init({ ...spec, subnetSize, forceNewCluster: true })
     : await enter(context, () => cluster.init(spec))
   if (Availability === 'pause' || Availability === 'drain') await cluster.updateNode(nodeId, { availability: Availability })
   return nodeId
