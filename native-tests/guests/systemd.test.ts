@@ -167,3 +167,15 @@ t.test('a reboot stops a container with the signal of its image, and its service
     `20000 100000\n${MEMORY_BYTES}`)
   t.equal(await guest.out('systemctl', 'list-units', '--failed', '--no-legend', 'tapmesh*'), '')
 })
+
+t.test('a backup of the running unit is restored while it is stopped, and the task keeps running', async t => {
+  const [before] = await node.untilRunning('web', 2)
+  await guest.sh('tapmesh backup /root/backup.tar.gz')
+  t.match(await guest.sh('tapmesh restore /root/backup.tar.gz 2>&1 || true'), /systemctl stop tapmesh/)
+  await guest.sh(`systemctl stop tapmesh; rm -r /var/lib/tapmesh/cluster.db* /var/lib/tapmesh/identity
+    tapmesh restore /root/backup.tar.gz; systemctl start tapmesh`)
+  await node.post('networks', { name: 'later' })
+  const [after] = await node.untilRunning('web', 2)
+  t.equal(after!.container, before!.container)
+  t.equal((await node.get<TaskView>(`tasks/${before!.container}`)).state, 'running')
+})
