@@ -9,7 +9,7 @@ import { untestable } from './addons.ts'
 import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, SUBJECTS } from './check.ts'
 import { type Examined, merge, readExamined, readUntestable } from './merge.ts'
 import type { Checked, Diagnosis, DoctorControl } from './views.ts'
-import { partitionAdvice } from '../../orchestrator/membership/voting.ts'
+import { partitionAdvice } from '../../orchestrator/membership/partition-advice.ts'
 
 type Parts = Omit<DoctorParts, 'status'> & Readonly<{
   statusOf: () => Promise<DoctorParts['status']>

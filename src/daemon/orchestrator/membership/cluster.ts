@@ -30,6 +30,7 @@ import type { ClusterLife } from './life.ts'
 import { planNewCluster, planNodeRemoval, planNodeUpdate } from './node-decisions.ts'
 import type { Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
+import { sizeAdvice } from './partition-advice.ts'
 import { ROLE_WAIT_MS } from './role-decisions.ts'
 import { nodeViews, specFields } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
@@ -39,7 +40,7 @@ import type {
   TriedDatagrams,
 } from './views.ts'
 import { clusterVolumes } from './volumes.ts'
-import { sizeAdvice, untilVoting } from './voting.ts'
+import { untilVoting } from './voting.ts'
 import { Watchers } from './watch.ts'
 import { removeVoterFile } from '../../store/votes.ts'
 

@@ -43,7 +43,7 @@ import { isForManagers } from './row-verification.ts'
 import { settingsView, updateSettings } from './settings.ts'
 import { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
-import { forgetRestore, isRestored } from '../../store/restored.ts'
+import { awaitsChanges, forgetRestore } from '../../store/restored.ts'
 import { VoteStore } from '../../store/votes.ts'
 
 type RowAddresses = Pick<NodeRow, 'address' | 'localAddress' | 'meshAddress' | 'localMeshAddress'>
@@ -332,7 +332,7 @@ export class ClusterLife implements ClusterLink {
 
   /** A direct write would be based on rows that may be outdated, and this node may not know yet that managers vote. */
   get #hasOldTables(): boolean {
-    return this.lacksTables || (!this.isCaughtUp && isRestored(this.#host.config.paths.state))
+    return this.lacksTables || awaitsChanges(this, this.#host.config.paths.state)
   }
 
   /** A change() whose plan may rotate the join secrets. The majority then has those too. */

@@ -1,10 +1,5 @@
-// What commands wait for, and tell the user, about the managers' majority.
+// What `join` and `node promote` wait for: the vote of a new manager.
 import { VOTERS_MAX, VOTERS_MIN } from '../../../cluster/agreement/messages.ts'
-import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
-import { TWO_MANAGERS, TWO_NODES } from '../../../cluster/agreement/advice.ts'
-import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
-import { clusterLevels } from '../../store/records/facts.ts'
-import type { ClusterRecords } from '../../store/records/records.ts'
 import { electorateOf } from './electorate.ts'
 import type { ClusterLife } from './life.ts'
 
@@ -22,20 +17,4 @@ export async function untilVoting(life: ClusterLife, manager: string): Promise<v
   }
   if (manager === life.nodeId) await node.until(() => life.isCaughtUp, VOTING_WAIT_MS)
   await node.until(() => !isExpected(), VOTING_WAIT_MS)
-}
-
-/** How the cluster could become safe in a partition. It is advice, since each of these clusters is working as set up. */
-export function partitionAdvice(records: ClusterRecords): string[] {
-  if (records.settings.get(KEY_SETTINGS)?.onPartition !== 'majority') {
-    return clusterLevel(clusterLevels(records)) < FEATURES.majority ? [] : [
-      'every side of a partition accepts changes and replaces tasks, so a change can be lost and a task can run twice; '
-      + 'to prevent that, run `tapmesh cluster update --on-partition majority`',
-    ]
-  }
-  return sizeAdvice(records)
-}
-
-export function sizeAdvice(records: ClusterRecords): string[] {
-  if (records.nodes.size === 2) return [TWO_NODES]
-  return electorateOf(records, []).managers.length === 2 ? [TWO_MANAGERS] : []
 }

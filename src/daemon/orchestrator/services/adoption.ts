@@ -9,7 +9,7 @@ import { ENDED_STATES, taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { forgetRestore, isRestored } from '../../store/restored.ts'
+import { awaitsChanges, forgetRestore } from '../../store/restored.ts'
 import { hasEnded } from '../../store/task-record.ts'
 
 /** How long a start waits for the other nodes to send the services of such tasks. */
@@ -26,11 +26,6 @@ export function saveClaim(state: NodeState, link: ClusterLink, order: StartOrder
   state.tasks.update(record, {
     claim: { generation, side, template, term, ...isJob(service) && { attempt, isJob: true } },
   })
-}
-
-/** The tables are those of a backup: their services may have been removed or moved, and their jobs finished. */
-export function awaitsChanges(link: ClusterLink, stateDirectory: string): boolean {
-  return !link.isCaughtUp && isRestored(stateDirectory)
 }
 
 export class Adoption {

@@ -1,7 +1,7 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
-import { awaitsChanges } from '../../../orchestrator/services/adoption.ts'
+import { awaitsChanges } from '../../../store/restored.ts'
 
 const NAME = 'tables'
 /** While many things are made, tables differ for a moment all the time. */
