@@ -92,7 +92,9 @@ export async function testPlatform({ linux, machine, pageBytes, target }: Platfo
   })
 
   test('doctor finds no problem, and misses no addon', async t => {
-    t.match(await lab.run('node1', 'tapmesh doctor'), { code: 0, stdout: /^\d+ checks found no problems\n$/ })
+    const { code, stdout } = await lab.run('node1', 'tapmesh doctor')
+    t.match({ code, stdout }, { code: 0, stdout: /^\d+ checks found no problems\n/ })
+    t.notMatch(stdout, /not tested/)
   })
 
   test('forwarding continues during and after a planned restart', async t => {

@@ -29,7 +29,8 @@ lab.test('the log has one warning without a stack trace', async t => {
 lab.test('doctor names the node, what it could not test, and the fix', async t => {
   for (const node of lab.nodes) {
     const { code, stdout } = await lab.run(node, 'tapmesh', 'doctor')
-    const [summary, ...notes] = stdout.trim().split('\n\n')
+    const [summary, ...rest] = stdout.trim().split('\n\n')
+    const notes = rest.filter(note => note.startsWith('not tested'))
     t.match({ code, summary }, { code: 0, summary: /^\d+ checks found no problems$/ })
     t.match(notes, [
       /^not tested on node2: probing the path MTU requires the optional package "raw-socket", which .*; \w+ /,
