@@ -17,7 +17,7 @@ import { gatewayNetwork, gatewayNetworks, wayOutView } from './network/egress/sh
 import type { WayOut } from './network/egress/way-out.ts'
 import type { Exposures } from './network/exposure/exposures.ts'
 import type { Faults } from './diagnostics/faults/faults.ts'
-import type { Obstacles } from './network/host/obstacles.ts'
+import type { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
 import type { Needs } from './network/parts.ts'
 import { makeImageControl } from './runtime/images/control.ts'

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { count, counters, time } from '../../common/view-parts.ts'
 import { wayOutShape } from '../../network/egress/views.ts'
-import { obstacleShape } from '../../network/host/views.ts'
+import { obstacleShape } from '../firewall/views.ts'
 import { endpointShape, networkShape, vtepShape } from '../../network/networks/views.ts'
 import { tunnelGsoShape } from '../../network/underlay/views.ts'
 import { clusterShape, lastClusterShape } from '../../orchestrator/membership/views.ts'

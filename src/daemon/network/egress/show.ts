@@ -4,7 +4,6 @@ import { ConflictError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { plural } from '../../../base/text.ts'
-import type { ObstacleView } from '../host/views.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import type { NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
@@ -24,7 +23,7 @@ const PREFIX6 = 64
 
 /** @param obstacles what the host keeps from getting through */
 export function wayOutView({ config, state }: Parts, wayOut: WayOut,
-  obstacles: readonly ObstacleView[]): WayOutView {
+  obstacles: readonly Readonly<{ hinders: string; ipv6?: true | undefined; reason: string }>[]): WayOutView {
   const tasks = state.tasks.list().filter(task => task.wayOut !== null).length
   const tasks6 = state.tasks.list().filter(task => wayOut.ipv6.isFor(task)).length
   const blocked = (ipv6: true | undefined): string | null =>

@@ -1,5 +1,5 @@
 // What firewalls and settings of this host keep from working, as `tapmesh status` says it.
-import type { ObstacleView } from '../../../network/host/views.ts'
+import type { ObstacleView } from '../../firewall/views.ts'
 import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'firewall'

@@ -5,7 +5,7 @@ import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 
 replacements.set('kernel/firewall/iptables.ts',
   { hasLegacyFilter: () => true, savedFilter: async () => '*filter\n:INPUT DROP [0:0]\nCOMMIT' })
-const { Obstacles } = await importCopy('daemon/network/host/obstacles.ts')
+const { Obstacles } = await importCopy('daemon/diagnostics/firewall/obstacles.ts')
 
 async function blocked(address: string, peer: string, listenAddress?: string, stored?: string) {
   const none = { list: () => [] }
