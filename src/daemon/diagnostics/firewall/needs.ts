@@ -1,8 +1,6 @@
 // What of tapmesh passes the firewalls of its host. Pure.
 import type { Family } from '../../../base/ip.ts'
-import { HOST_END_PREFIX } from '../../network/egress/rules.ts'
-import { POD_TAP_PREFIX, POD_VETH_PREFIX } from '../../network/exposure/names.ts'
-import { INGRESS_DEVICE } from '../../network/ingress/device.ts'
+import { HOST_END_PREFIX, INGRESS_DEVICE, POD_TAP_PREFIX, POD_VETH_PREFIX } from '../../network/host/names.ts'
 import { isLoopback, type Steered } from '../../network/ingress/steered-ports.ts'
 import type { Need, NeedWords } from './filters.ts'
 import type { Packet } from './firewall.ts'

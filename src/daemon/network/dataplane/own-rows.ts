@@ -12,7 +12,7 @@ import {
   encodeRow, endpointKey, type EndpointRow, HOSTNAME_MAX, hostTaskId, INGRESS_TASK, ownerOf, TABLE_ENDPOINT,
 } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
-import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { INGRESS_DEVICE } from '../host/names.ts'
 import { lacksHostIpv6 } from '../networks/host-ipv6.ts'
 import { announcedLabels } from '../policy/labels.ts'
 

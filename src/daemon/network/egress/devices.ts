@@ -16,9 +16,8 @@ import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { withRtnetlink } from '../networks/endpoints.ts'
 import { DEFAULT_ROUTES, PRIVATE_RANGES } from './reach.ts'
 import type { GatewayAddress } from './subnet.ts'
+import { GATEWAY_DEVICE } from '../host/names.ts'
 
-/** Has the gateway's address; no packet passes through it. */
-export const GATEWAY_DEVICE = 'tapmesh_gw'
 /** As docker_gwbridge has it. */
 export const WAY_OUT_MTU_OCTETS = 1500
 /** A network of the task that is as wide as a private range keeps its own route. */

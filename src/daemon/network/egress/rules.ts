@@ -1,14 +1,12 @@
 // The nftables tables that let tasks out and change nothing else, one for each address family. Pure.
 import type { Family } from '../../../base/ip.ts'
+import { EXPOSURE_PREFIX, HOST_END_PREFIX, POD_VETH_PREFIX } from '../host/names.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { EXPOSURE_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
 import {
   ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, meta, NftTable,
   otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
 
-/** Beginning of the names of the host's ends; `iifname "tmg*"` finds them all. */
-export const HOST_END_PREFIX = 'tmg'
 export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 

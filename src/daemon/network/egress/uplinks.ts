@@ -7,12 +7,9 @@ import { readSysctl, type SysctlPath, writeSysctl } from '../../../kernel/device
 import { linkByIndex, linkByName } from '../../../kernel/netlink/link.ts'
 import { routes } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
-import { isOverlayDevice } from '../exposure/names.ts'
-import { INGRESS_DEVICE } from '../ingress/device.ts'
-import { isRoutedTable } from '../routed/routing.ts'
-import { GSO_DEVICE } from '../underlay/gso-device.ts'
-import { GATEWAY_DEVICE } from './devices.ts'
-import { HOST_END_PREFIX } from './rules.ts'
+import {
+  GATEWAY_DEVICE, GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOverlayDevice, isRoutedTable,
+} from '../host/names.ts'
 
 const NOT_UPLINKS = ['lo', GATEWAY_DEVICE, INGRESS_DEVICE, GSO_DEVICE]
 /** Every interface with IPv6 has this route. */

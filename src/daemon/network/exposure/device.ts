@@ -9,7 +9,7 @@ import { deleteLink, linkByName, links, setLink } from '../../../kernel/netlink/
 import { setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
-import { EXPOSURE_PREFIX } from './names.ts'
+import { EXPOSURE_PREFIX } from '../host/names.ts'
 
 /** Replies to routed and mapped connections are forwarded, and the route back to a sender may use a pod's TAP. */
 const SETTINGS = [['forwarding', 1], ['rp_filter', 2]] as const

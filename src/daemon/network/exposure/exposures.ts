@@ -21,7 +21,7 @@ import type { Attachment, NetworkSpec, NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 import { checkExposable, checkNoOverlap, checkNoRoutedTasks } from './conflicts.ts'
 import { configureDevice, removeDevices } from './device.ts'
-import { exposureDevice } from './names.ts'
+import { exposureDevice } from '../host/names.ts'
 import { EXPOSURE_TABLES, exposureRules } from './rules.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{

@@ -5,10 +5,7 @@
 // has. No rule uses conntrack, which a node without tasks does not enable.
 import { canonicalIp, familyOf } from '../../../base/ip.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { HOST_END_PREFIX } from '../egress/rules.ts'
-import { OVERLAY_PREFIXES } from '../exposure/names.ts'
-import { INGRESS_DEVICE } from '../ingress/device.ts'
-import { GSO_DEVICE } from '../underlay/gso-device.ts'
+import { GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, OVERLAY_PREFIXES } from './names.ts'
 import { ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, otherDevice, PRIORITY_FILTER,
   PRIORITY_SOURCE_NAT } from './nft-rules.ts'
 

@@ -3,6 +3,7 @@
 // Each step looks first and changes only what differs, so all of it can be done again at any time.
 import { KernelError } from '../../../base/errors.ts'
 import { parsePrefix } from '../../../base/ip.ts'
+import { INGRESS_DEVICE } from '../host/names.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { closeTap, endPersistence, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
@@ -16,7 +17,6 @@ import { steerIpv6, unsteerIpv6 } from './ipv6.ts'
 import { INGRESS_TABLE, setRules } from './rules.ts'
 import type { Steered } from './steered-ports.ts'
 
-export const INGRESS_DEVICE = 'tm-ingress'
 /**
  * Where a host asks whence packets come (rp_filter), fragments and errors from tasks pass only by a
  * device with an address: fib_validate_source() of the kernel. This one is of no use to anybody.

@@ -2,7 +2,7 @@
 import { macOf } from '../../../base/ip.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { POD_TAP_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
+import { POD_TAP_PREFIX, POD_VETH_PREFIX } from '../host/names.ts'
 import type { RoutedView } from './views.ts'
 
 /** With a prefix, the longest name that a device can have. */

@@ -6,24 +6,19 @@
 // All other traffic follows the host's own rules. Those of published ports come earlier. In a dual-stack network,
 // IPv6 has the same rules and tables.
 import { type Family, familyOf } from '../../../base/ip.ts'
+import { LOCAL_TASKS_TABLE } from '../host/names.ts'
 import { EAFNOSUPPORT, EINVAL } from '../../../kernel/constants.ts'
 import { ignoring } from '../../../kernel/node-error.ts'
 import { putRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, type RuleSpec } from '../../../kernel/netlink/rule.ts'
-import { PORTS_MAX } from '../../../path/fib/image.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { HOST_REPLY_MARK, vethOf } from './names.ts'
 
-/** "tm" in the upper half. Each port slot has one of the following tables. */
-const LOCAL_TASKS_TABLE = 0x746d0000
 export const LOCAL_TASKS_RULE: RuleSpec = { priority: 1000, table: LOCAL_TASKS_TABLE }
 const TASK_PRIORITY = 1001
 
 export const tableOf = ({ slot }: Pick<EndpointRecord, 'slot'>): number => LOCAL_TASKS_TABLE + 1 + slot
-
-export const isRoutedTable = (table: number): boolean =>
-  table >= LOCAL_TASKS_TABLE && table <= LOCAL_TASKS_TABLE + PORTS_MAX
 
 function ruleOf(task: TaskRecord, endpoint: EndpointRecord): RuleSpec {
   return { priority: TASK_PRIORITY, table: tableOf(endpoint), inputDevice: vethOf(task), withoutMark: HOST_REPLY_MARK }

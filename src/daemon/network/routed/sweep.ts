@@ -5,7 +5,8 @@ import { deleteRule, rules } from '../../../kernel/netlink/rule.ts'
 import type { Needs } from '../parts.ts'
 import { withHost } from './devices.ts'
 import { tapOfVeth, vethOf } from './names.ts'
-import { isRoutedTable, LOCAL_TASKS_RULE } from './routing.ts'
+import { LOCAL_TASKS_RULE } from './routing.ts'
+import { isRoutedTable } from '../host/names.ts'
 
 /** Call it in the queue of changes. The veth pair stays, but down: doctor recognizes the namespace by it. */
 export async function sweepRouted({ log, state }: Needs<'log' | 'state'>): Promise<void> {

@@ -6,7 +6,7 @@ import {
   addressedDevices, type AddressedDevice, defaultRouteDevice, deviceOfAddress,
 } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
-import { isOverlayDevice } from '../exposure/names.ts'
+import { isOverlayDevice } from '../host/names.ts'
 import { addressesText, hostAddresses } from './host-addresses.ts'
 
 export type UnderlayAddress = Readonly<{

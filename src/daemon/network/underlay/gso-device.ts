@@ -1,4 +1,3 @@
 // The TUN device that tunnel-gso.ts keeps.
-export const GSO_DEVICE = 'tm-gso'
 /** Reverse path filtering rejects everything from a device without an address. */
 export const GSO_DEVICE_ADDRESS = '127.0.16.1'

@@ -2,10 +2,7 @@
 // interfaces of tapmesh, Docker and containers are left out.
 import { familyOf } from '../../../base/ip.ts'
 import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
-import { GATEWAY_DEVICE } from '../egress/devices.ts'
-import { HOST_END_PREFIX } from '../egress/rules.ts'
-import { isOverlayDevice } from '../exposure/names.ts'
-import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { GATEWAY_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOverlayDevice } from '../host/names.ts'
 
 export type HostAddress = Readonly<{ device: string; address: string }>
 

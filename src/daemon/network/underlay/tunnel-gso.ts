@@ -17,7 +17,8 @@ import {
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import type { Datapath } from '../dataplane/datapath.ts'
 import type { Needs } from '../parts.ts'
-import { GSO_DEVICE, GSO_DEVICE_ADDRESS } from './gso-device.ts'
+import { GSO_DEVICE_ADDRESS } from './gso-device.ts'
+import { GSO_DEVICE } from '../host/names.ts'
 import type { TunnelGsoView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'>

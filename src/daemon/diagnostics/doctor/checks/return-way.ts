@@ -4,7 +4,7 @@ import { familyOf } from '../../../../base/ip.ts'
 import { readSysctl } from '../../../../kernel/device/sysctl.ts'
 import { links } from '../../../../kernel/netlink/link.ts'
 import { deviceTowards } from '../../../../kernel/netlink/route.ts'
-import { isOverlayDevice } from '../../../network/exposure/names.ts'
+import { isOverlayDevice } from '../../../network/host/names.ts'
 import { type Check, currentAddress, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'return-way'

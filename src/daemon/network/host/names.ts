@@ -1,0 +1,43 @@
+// The names and numbers of what tapmesh creates on its host.
+import { PORTS_MAX } from '../../../path/fib/image.ts'
+
+/** The TAP that receives the packets for published ports. */
+export const INGRESS_DEVICE = 'tm-ingress'
+/** It has the gateway address of egress; no packet passes through it. */
+export const GATEWAY_DEVICE = 'tapmesh_gw'
+/** The TUN device of tunnel GSO. */
+export const GSO_DEVICE = 'tm-gso'
+/** The host end of a task's egress veth pair. */
+export const HOST_END_PREFIX = 'tmg'
+/** The host's own TAP in an exposed network. */
+export const EXPOSURE_PREFIX = 'tmh'
+/** The host end of a routed pod's veth pair. */
+export const POD_VETH_PREFIX = 'tmr'
+/** The TAP of a routed pod. */
+export const POD_TAP_PREFIX = 'tmt'
+export const OVERLAY_PREFIXES = [EXPOSURE_PREFIX, POD_VETH_PREFIX, POD_TAP_PREFIX] as const
+
+/** The names of all of tapmesh's nftables tables begin with it. */
+export const TABLE_PREFIX = 'tapmesh'
+/** The routing table of routed pods: "tm" in the upper half. Each port slot has one of the following tables. */
+export const LOCAL_TASKS_TABLE = 0x746d0000
+
+/** It ends in the short ID that `network ls` shows. */
+export const exposureDevice = (networkId: string): string => EXPOSURE_PREFIX + networkId.slice(0, 12)
+
+/** Its addresses and routes belong to an overlay network, not to the host. */
+export function isOverlayDevice(name: string): boolean {
+  return OVERLAY_PREFIXES.some(prefix => name.startsWith(prefix))
+}
+
+/** It is created and removed with a task. */
+export function isTaskDevice(name: string): boolean {
+  return [HOST_END_PREFIX, POD_VETH_PREFIX, POD_TAP_PREFIX].some(prefix => name.startsWith(prefix))
+}
+
+export function isOwnDevice(name: string): boolean {
+  return [INGRESS_DEVICE, GATEWAY_DEVICE, GSO_DEVICE].includes(name) || isTaskDevice(name) || isOverlayDevice(name)
+}
+
+export const isRoutedTable = (table: number): boolean =>
+  table >= LOCAL_TASKS_TABLE && table <= LOCAL_TASKS_TABLE + PORTS_MAX
