@@ -83,9 +83,9 @@ function faultRows({ faults = 0 }: StatusView): [string, string][] {
 /** What of this host stands in the way, with each command that helps on a line of its own. */
 function obstaclesText({ obstacles }: Partial<StatusView>): string {
   // A daemon from before an upgrade does not tell of any.
-  return (obstacles ?? []).map(({ help, hinders, reason }) =>
-    [`Blocked    ${hinders === 'way out' ? 'egress' : hinders}: ${reason}. To fix:`, ...help.map(one => `  ${one}`)]
-      .join('\n')).join('\n')
+  const byFix = Map.groupBy(obstacles ?? [], ({ help }) => help.map(one => `  ${one}`).join('\n'))
+  return [...byFix].map(([commands, group]) => `${group.map(({ hinders, reason }) =>
+    `Blocked    ${hinders === 'way out' ? 'egress' : hinders}: ${reason}`).join('\n')}. To fix:\n${commands}`).join('\n')
 }
 
 function underlayText(underlay: StatusView['underlay']): string {

@@ -1,138 +1,102 @@
-// Firewalls of this host, beside the table of our own: what they drop of that which tapmesh needs,
-// and the words that let it through.
+// Reads the host's firewalls, and finds the traffic of tapmesh that they drop.
 import type { Family } from '../../../base/ip.ts'
+import { listOrEmpty } from '../../../base/read-file.ts'
 import { hasLegacyFilter, type IptablesKind, savedFilter } from '../../../kernel/firewall/iptables.ts'
-import { listNft, nftRule, type NftCommand } from '../../../kernel/firewall/nft.ts'
-import {
-  type BaseChain, droppingRule, type FilterTable, type Hook, isDropped, type Packet, packetFamily,
-} from './firewall.ts'
+import { listNft, nftRule } from '../../../kernel/firewall/nft.ts'
+import { type HostFilter, isDropped, type Packet, packetFamily, traceOf } from './firewall.ts'
 import { iptablesTable } from './firewall-iptables.ts'
 import { nftBases, nftTable } from './firewall-nft.ts'
+import { type Blocked, chainTitle, fixFor, type Neighbors } from './fixes.ts'
+import { FIREWALLD_TABLE } from './fixes-firewalld.ts'
+import type { Allowance, Need } from './needs.ts'
 import type { ObstacleView } from './views.ts'
 
-/** Packets that have to get through one hook. */
-export type Need = Readonly<{
-  hinders: ObstacleView['hinders']
-  hook: Hook
-  /** Absent: IPv4. */
-  family?: Family
-  /** One for each port that matters, or a single one without. */
-  cases: readonly Readonly<{
-    port: number | null
-    /** Ways that such a packet may take: one that is open is enough. */
-    packets: readonly Packet[]
-  }>[]
-  /** How to speak of these ports. */
-  wordsFor: (ports: readonly number[]) => NeedWords
-}>
-
-export type NeedWords = Readonly<{
-  /** To end a sentence with: "what tasks send out". */
-  what: string
-  /** The rule that lets it through, as each command has it. */
-  nft: string
-  iptables: string
-}>
-
-export type HostFilter = Readonly<{
-  table: FilterTable
-  base: BaseChain
-  /** The only address family that it filters; absent: both. */
-  family?: Family | undefined
-  /** "chain FORWARD of iptables-nft" */
-  title: string
-  /** Of nftables: "inet filter" */
-  name?: string
-  /** The command that lets it through. */
-  helpFor: (words: NeedWords) => string
-}>
-
-/** Docker asks this chain first, and leaves it to people. */
-const DOCKER_CHAIN = 'DOCKER-USER'
+/** Those of tapmesh, and the one with which firewalld blocks new connections while it reloads. */
+const IGNORED_TABLES = /^(tapmesh(_.+)?|firewalld_policy_drop)$/
 const IPTABLES = { 4: 'iptables', 6: 'ip6tables' } as const
 
-/**
- * Those of nftables.
- * @param own names of our tables
- * @throws as listNft
- */
-export async function nftFilters(...own: string[]): Promise<HostFilter[]> {
-  const bases = nftBases(await listNft('chains')).filter(({ table }) => !own.includes(table))
-  const tables = new Set(bases.map(({ family, table }) => `${family} ${table}`))
+/** @throws as listNft */
+export async function nftFilters(): Promise<HostFilter[]> {
+  const bases = nftBases(await listNft('chains')).filter(({ table }) => !IGNORED_TABLES.test(table))
   const filters: HostFilter[] = []
-  for (const name of tables) {
+  for (const name of new Set(bases.map(({ family, table }) => `${family} ${table}`))) {
     const family = name.startsWith('ip ') ? 4 : name.startsWith('ip6 ') ? 6 : undefined
-    const kept = family !== undefined && name.endsWith(' filter') ? await iptablesFilters(family, 'nft') : []
-    filters.push(...kept.length > 0 ? kept : filtersOf(name, family, await listNft('table', ...name.split(' '))))
+    const ofIptables = family !== undefined && name.endsWith(' filter') ? await iptablesFilters(family, 'nft') : []
+    filters.push(...ofIptables)
+    if (ofIptables.length > 0) continue
+    const table = nftTable(await listNft('table', ...name.split(' ')))
+    filters.push(...table.bases.map(base => ({ table, base, family, syntax: 'nft', name } as const)))
   }
   return filters
 }
 
-/** Those of the older iptables, which nftables does not show. */
+/** Those of iptables-legacy, which nftables does not show. */
 export async function legacyFilters(): Promise<HostFilter[]> {
   const families = ([4, 6] as const).filter(family => hasLegacyFilter(family))
   return (await Promise.all(families.map(family => iptablesFilters(family, 'legacy')))).flat()
 }
 
-/** What these filters keep from getting through, one entry for each chain and what it hinders. */
-export function filteredOut(filters: readonly HostFilter[], needs: readonly Need[],
-): ObstacleView[] {
-  return filters.flatMap(filter => ([4, 6] as const).filter(family => family === (filter.family ?? family))
-    .flatMap(family => obstaclesIn(filter, family, needs.filter(need => family === (need.family ?? 4)))))
+/** One entry for each chain, address family and affected feature. */
+export function filteredOut(filters: readonly HostFilter[],
+  needs: readonly (Need & Readonly<{ family: Family }>)[]): ObstacleView[] {
+  return filters.flatMap(filter =>
+    ([4, 6] as const).filter(family => family === (filter.family ?? family))
+      .flatMap(family => obstaclesIn(filters, filter, family, needs.filter(need => need.family === family)))
+  )
 }
 
-function obstaclesIn({ base, helpFor, table, title }: HostFilter, family: Family, needs: readonly Need[],
-): ObstacleView[] {
-  const dropped = needs.filter(({ hook }) => hook === base.hook).flatMap(need => {
-    const cases = need.cases.filter(({ packets }) =>
-      packets.every(packet => isDropped(table, base, { ...packet, family })))
-    const ports = cases.flatMap(({ port }) => port ?? [])
-    return cases.length === 0 ? [] : [{ hinders: need.hinders, words: need.wordsFor(ports) }]
+function obstaclesIn(all: readonly HostFilter[], filter: HostFilter, family: Family,
+  needs: readonly Need[]): ObstacleView[] {
+  const { base, table } = filter
+  const blocked = needs.filter(({ hook }) => hook === base.hook).flatMap(({ allowanceFor, cases, hinders }) => {
+    const dropped = cases.filter(({ packets }) => packets.every(one => isDropped(table, base, { ...one, family })))
+    const packet = dropped[0]?.packets[0]
+    if (packet === undefined) return []
+    return [{ hinders, family, allowance: allowanceFor(dropped), trace: traceOf(table, base, { ...packet, family }) }]
   })
-  return [...Map.groupBy(dropped, ({ hinders }) => hinders)].map(([hinders, group]) => ({
-    hinders,
-    ...family === 6 && { ipv6: true as const },
-    reason: `${title} drops ${group.map(({ words }) => words.what).join(' and ')}${family === 6 ? ' over IPv6' : ''}`,
-    help: group.map(({ words }) => helpFor(words)),
-  }))
+  return [...Map.groupBy(blocked, ({ hinders }) => hinders)].map(([hinders, group]) => {
+    const { commands, firewall } = fixFor(filter, group, neighborsOf(all))
+    const what = group.map(({ allowance }) => allowance.what).join(' and ')
+    return {
+      hinders,
+      ...family === 6 && { ipv6: true as const },
+      reason: `${firewall} drops ${what}${family === 6 ? ' over IPv6' : ''}`,
+      help: commands,
+    }
+  })
 }
 
-/**
- * Which rule drops a packet that came in and is known to be dropped, and what lets it through; null: none
- * of these.
- */
-export async function whatDrops(filters: readonly HostFilter[], packet: Packet, words: NeedWords,
-): Promise<Readonly<{ rule: string; help: string }> | null> {
-  for (const { base, family, helpFor, name = '', table, title } of filters) {
-    if (family !== undefined && family !== packetFamily(packet)) continue
-    const found = base.hook === 'input' ? droppingRule(table, base, packet) : null
-    if (found === null) continue
-    const text = found === 'policy' ? null
-      : found.text ?? (found.place === undefined ? null : await nftRule(name, found.place.chain, found.place.handle))
-    return { rule: text === null ? `the policy of ${title}` : `rule "${text}" of ${title}`, help: helpFor(words) }
+/** The rule that drops an incoming packet which is known to be lost, and the fix; null if no rule does. */
+export async function whatDrops(filters: readonly HostFilter[], packet: Packet,
+  allowance: Allowance): Promise<Readonly<{ rule: string; help: readonly string[] }> | null> {
+  const family = packetFamily(packet)
+  for (const filter of filters) {
+    if (filter.base.hook !== 'input' || family !== (filter.family ?? family)) continue
+    const blocked: Blocked = { allowance, family, trace: traceOf(filter.table, filter.base, packet) }
+    const rule = blocked.trace.droppedBy
+    if (rule === null) continue
+    const text = rule === 'policy' ? null
+      : rule.text ?? (rule.place === undefined ? null : await nftRule(filter.name, rule.place.chain, rule.place.handle))
+    return {
+      rule: `${text === null ? 'the policy' : `rule "${text}"`} of ${chainTitle(filter)}`,
+      help: fixFor(filter, [blocked], neighborsOf(filters)).commands,
+    }
   }
   return null
 }
 
-function filtersOf(name: string, family: Family | undefined, entries: readonly NftCommand[]): HostFilter[] {
-  const table = nftTable(entries)
-  return table.bases.map(base => ({
-    table, base, family, name, title: `chain ${base.name} of nftables table ${name}`,
-    helpFor: ({ nft }) => `nft insert rule ${name} ${base.name} ${nft}`,
-  }))
+function neighborsOf(filters: readonly HostFilter[]): Neighbors {
+  return {
+    hasFirewalld: filters.some(({ name }) => name === FIREWALLD_TABLE),
+    // systemd keeps this link while the unit runs.
+    hasDockerUnit: listOrEmpty('/run/systemd/units').includes('invocation:docker.service'),
+  }
 }
 
 async function iptablesFilters(family: Family, variant: 'nft' | 'legacy'): Promise<HostFilter[]> {
-  const kind: IptablesKind = `${IPTABLES[family]}-${variant}`
-  const text = await savedFilter(kind)
+  const name: IptablesKind = `${IPTABLES[family]}-${variant}`
+  const text = await savedFilter(name)
   if (text === null) return []
   const table = iptablesTable(text)
-  return table.bases.map(base => {
-    const chain = base.hook === 'forward' && table.chains.has(DOCKER_CHAIN) ? DOCKER_CHAIN
-      : base.name
-    return {
-      table, base, family, title: `chain ${base.name} of ${kind}`,
-      helpFor: ({ iptables }) => `${kind} -I ${chain} ${iptables}`,
-    }
-  })
+  return table.bases.map(base => ({ table, base, family, syntax: 'iptables', name }))
 }

@@ -6,7 +6,7 @@ import {
 } from './firewall.ts'
 import { isDevice, isInRange, isInSubnet } from './firewall-values.ts'
 
-const HOOKS = { FORWARD: 'forward', INPUT: 'input' } as const
+const HOOKS = { FORWARD: 'forward', INPUT: 'input', OUTPUT: 'output' } as const
 /** Targets after which the next rule is asked. */
 const PASSING = ['LOG', 'NFLOG', 'ULOG', 'MARK', 'CONNMARK', 'CONNSECMARK', 'SECMARK', 'SET',
   'TCPMSS', 'TOS', 'DSCP', 'TTL', 'HL', 'CLASSIFY', 'TRACE', 'AUDIT', 'NOTRACK', 'CT', 'ECN', 'TEE']
@@ -70,10 +70,17 @@ function conditionOf({ name, words: [value = ''] }: Option): Condition {
     case '--sport': case '--sports': return ({ sourcePort }) => isPort(sourcePort, value)
     case '--ctstate': case '--state': return ({ state }) =>
       value.toLowerCase().split(',').includes(state)
+    case '--dst-type': return packet => any(value.split(',').map(type => hasDestinationType(packet, type)))
     case '--rt-type': return () => false // no packet here has a routing header
     case '--mark': return () => value === KUBE_PROXY_MARK ? false : null
     default: return () => null
   }
+}
+
+/** Every packet here is unicast. */
+function hasDestinationType({ output }: Packet, type: string): Answer {
+  if (output === '') return type === 'LOCAL'
+  return ['BROADCAST', 'MULTICAST'].includes(type) ? false : null
 }
 
 /** "80", "80:90" or "80,443,8000:8100" */

@@ -1,7 +1,7 @@
 // Rules of nftables as `nft -j list table` prints them (libnftables-json(5)), for firewall.ts. What
 // is not understood is something that nobody knows, never a reason to drop or to accept. Pure.
 import {
-  all, any, type Answer, type BaseChain, type Condition, type FilterTable, type Hook, not, type Packet,
+  all, any, type Answer, type BaseChain, type Condition, type FilterTable, type Hook, HOOKS, not, type Packet,
   packetFamily, type Rule, type Verdict,
 } from './firewall.ts'
 import { isDevice, isInRange, isInSubnet } from './firewall-values.ts'
@@ -21,11 +21,11 @@ const FAMILIES = ['ip', 'ip6', 'inet']
 /** What nftables calls the header of each address family. */
 const HEADERS = { 4: 'ip', 6: 'ip6' } as const
 
-/** Chains of `nft -j list chains` that the kernel asks for what comes in or is passed on. */
+/** Chains of `nft -j list chains` that filter IP packets at one of HOOKS. */
 export function nftBases(entries: readonly NftEntry[]): NftBase[] {
   return entries.flatMap(entry => {
     const { family, hook, name, policy, table, type } = fieldsOf(entry['chain'])
-    const isAsked = (hook === 'forward' || hook === 'input') && type === 'filter'
+    const isAsked = HOOKS.includes(hook as Hook) && type === 'filter'
       && FAMILIES.includes(String(family))
     return isAsked ? [{ name: String(name), hook: hook as Hook, family: String(family),
       table: String(table), policy: policy === 'drop' ? 'drop' as const : 'accept' as const }] : []
@@ -46,7 +46,9 @@ export function nftTable(entries: readonly NftEntry[]): FilterTable {
     const rules = chains.get(String(chain)) ?? []
     chains.set(String(chain), rules)
     const place = { chain: String(chain), handle: Number(handle) }
-    rules.push(...rulesOf(listOf(expr).map(fieldsOf), sets).map(rule => ({ ...rule, place })))
+    const statements = listOf(expr).map(fieldsOf)
+    const [reversePath] = statements.flatMap(({ match }) => reversePathOf(fieldsOf(fieldsOf(match)['left'])) ?? [])
+    rules.push(...rulesOf(statements, sets).map(rule => ({ ...rule, place, ...reversePath && { reversePath } })))
   }
   return { chains, bases: nftBases(entries) }
 }
@@ -127,7 +129,19 @@ function resolved(value: unknown, sets: ReadonlyMap<string, unknown>): unknown {
   return typeof value === 'string' && value.startsWith('@') ? sets.get(value) : value
 }
 
+/** Recognizes `fib saddr . iif oif`, and the same without `iif`. */
+function reversePathOf({ fib }: Fields): Rule['reversePath'] {
+  const { flags, result } = fieldsOf(fib)
+  const keys = [flags].flat()
+  if (!keys.includes('saddr') || (result !== 'oif' && result !== 'check')) return undefined
+  return keys.includes('iif') ? 'strict' : 'loose'
+}
+
 function comparisonOf(left: Fields): Comparison | null {
+  // The kernel finds no output device for a local address. "missing" is false, or the index 0.
+  if (reversePathOf(left) !== undefined) {
+    return ({ hasHostSource }, value) => hasHostSource ? value === false || String(value) === '0' : null
+  }
   const { key } = fieldsOf(left['meta'])
   const { field } = fieldsOf(left['payload'])
   const { key: tracked } = fieldsOf(left['ct'])

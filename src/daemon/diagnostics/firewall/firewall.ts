@@ -7,7 +7,7 @@ import type { Family } from '../../../base/ip.ts'
 export type Packet = Readonly<{
   /** Absent: that of its addresses, or else IPv4. */
   family?: Family
-  /** Device by which it comes in. */
+  /** Device by which it comes in; '' when the host itself sends it. */
   input: string
   /** Device by which it leaves; '' when it is for the host itself. */
   output: string
@@ -18,6 +18,8 @@ export type Packet = Readonly<{
   destination: string | null
   /** Of its connection, as connection tracking names it. */
   state: 'new' | 'established' | 'untracked'
+  /** It comes in with an address of this host as its source, so it fails every reverse path filter. */
+  hasHostSource?: true
 }>
 
 /** null: it depends on something that is not known. */
@@ -33,9 +35,12 @@ export type Rule = Readonly<{
   /** As its command prints it, or where that is to be asked: chain and handle of nftables. */
   text?: string
   place?: Readonly<{ chain: string; handle: number }>
+  /** Present if the rule looks up the route to the source. */
+  reversePath?: 'strict' | 'loose'
 }>
 
-export type Hook = 'forward' | 'input'
+export const HOOKS = ['prerouting', 'input', 'forward', 'output'] as const
+export type Hook = typeof HOOKS[number]
 
 /** A chain that the kernel asks by itself. */
 export type BaseChain = Readonly<{ name: string; hook: Hook; policy: 'accept' | 'drop' }>
@@ -45,6 +50,20 @@ export type FilterTable = Readonly<{
   chains: ReadonlyMap<string, readonly Rule[]>
   bases: readonly BaseChain[]
 }>
+
+/** One base chain of the host's firewalls. */
+export type HostFilter = Readonly<{
+  table: FilterTable
+  base: BaseChain
+  /** The only address family that it filters; absent: both. */
+  family?: Family | undefined
+  syntax: 'nft' | 'iptables'
+  /** The table, such as "inet filter", or the program, such as "ip6tables-nft". */
+  name: string
+}>
+
+/** The chains that a packet enters, in order, and what drops it. */
+export type Trace = Readonly<{ chains: readonly string[]; droppedBy: Rule | 'policy' | null }>
 
 /** What may become of a packet. */
 type Fate = { accepted: boolean; dropped: boolean; returned: boolean; passed: boolean }
@@ -56,23 +75,23 @@ export function isDropped(table: FilterTable, base: BaseChain, packet: Packet): 
   return dropped || returned
 }
 
-/**
- * The rule that drops a packet of which is known that it is dropped; what depends on something unknown
- * is passed over. "policy": that of the chain. null: it is not dropped here.
- */
-export function droppingRule(table: FilterTable, base: BaseChain, packet: Packet): Rule | 'policy' | null {
-  const found = dropIn(table, base.name, packet)
-  return found === 'accept' ? null : found !== 'return' ? found : base.policy === 'drop' ? 'policy' : null
+/** For a packet that is known to be dropped: it skips the rules that depend on something unknown. */
+export function traceOf(table: FilterTable, base: BaseChain, packet: Packet): Trace {
+  const chains: string[] = []
+  const found = dropIn(table, base.name, packet, chains)
+  const byPolicy = base.policy === 'drop' ? 'policy' : null
+  return { chains, droppedBy: found === 'accept' ? null : found === 'return' ? byPolicy : found }
 }
 
-function dropIn(table: FilterTable, chain: string, packet: Packet): Rule | 'accept' | 'return' {
+function dropIn(table: FilterTable, chain: string, packet: Packet, entered: string[]): Rule | 'accept' | 'return' {
+  entered.push(chain)
   for (const rule of table.chains.get(chain) ?? []) {
     if (all(rule.conditions.map(condition => condition(packet))) !== true) continue
     const { verdict } = rule
     if (verdict === 'drop') return rule
     if (verdict === 'accept' || verdict === 'return') return verdict
     if (typeof verdict !== 'object') continue
-    const found = dropIn(table, verdict.chain, packet)
+    const found = dropIn(table, verdict.chain, packet, entered)
     if (found !== 'return' || !verdict.comesBack) return found
   }
   return 'return'

@@ -1,16 +1,16 @@
 // What is said of a firewall in the way: which chain, what it drops, and the rule that helps.
 import test from 'ava'
-import { filteredOut, type HostFilter } from './filters.ts'
+import { filteredOut } from './filters.ts'
+import type { HostFilter } from './firewall.ts'
 import { iptablesTable } from './firewall-iptables.ts'
-import { fromNodes, needsOf, type Passing } from './needs.ts'
+import { needsOf, type Passing } from './needs.ts'
 
 const NOTHING: Passing = { uplinks: ['eth0', 'eth1'], wayOut: null, published: [], underlay: null }
 
 function filters(...rules: string[]): HostFilter[] {
   const table = iptablesTable(['*filter', ':INPUT DROP [0:0]', ':FORWARD DROP [0:0]', ...rules,
     'COMMIT'].join('\n'))
-  return table.bases.map(base => ({ table, base, title: base.name,
-    helpFor: ({ iptables }) => iptables }))
+  return table.bases.map(base => ({ table, base, syntax: 'iptables', name: 'iptables' }))
 }
 
 const web = (published: number, protocol: 'tcp' | 'udp' = 'tcp') => ({ protocol, published })
@@ -25,17 +25,17 @@ test('ports that are closed are named, and no others', t => {
     '-A FORWARD -o tm-ingress -p tcp -m tcp --dport 80 -j ACCEPT']
   t.deepEqual(filteredOut(filters(...rules), needs), [{
     hinders: 'published ports',
-    reason: 'FORWARD drops inbound traffic to 8080/tcp, 8081/tcp and inbound traffic to 53/udp',
-    help: ['-o tm-ingress -p tcp -m multiport --dports 8080,8081 -j ACCEPT',
-      '-o tm-ingress -p udp --dport 53 -j ACCEPT'],
+    reason: 'chain FORWARD of iptables drops inbound traffic to 8080/tcp, 8081/tcp and inbound traffic to 53/udp',
+    help: ['iptables -I FORWARD -o tm-ingress -p tcp -m multiport --dports 8080,8081 -j ACCEPT',
+      'iptables -I FORWARD -o tm-ingress -p udp --dport 53 -j ACCEPT'],
   }])
 })
 
 test('more ports than a rule can name are let through together', t => {
   const published = Array.from({ length: 1000 }, (_, n) => web(30_000 + n))
   const first = filteredOut(filters(), needsOf({ ...NOTHING, published }))
-    .find(({ reason }) => reason.startsWith('FORWARD'))
-  t.is(first?.help[0], '-o tm-ingress -j ACCEPT')
+    .find(({ reason }) => reason.startsWith('chain FORWARD'))
+  t.is(first?.help[0], 'iptables -I FORWARD -o tm-ingress -j ACCEPT')
   t.true(first!.reason.length < 1000)
 })
 
@@ -46,16 +46,22 @@ test('one device that is open is enough, as where only the inner network may ask
 })
 
 test('the rules for the cluster ports admit only other nodes', t => {
-  const tunnels = { device: 'eth1', port: 4789, sources: ['192.0.2.2', '192.0.2.3'] }
-  t.is(fromNodes(tunnels, 'udp', 4).nft, 'iifname eth1 ip saddr { 192.0.2.2, 192.0.2.3 } udp dport 4789 accept')
-  t.is(fromNodes({ ...tunnels, sources: ['fd00::2'] }, 'udp', 6).nft, 'iifname eth1 ip6 saddr fd00::2 udp dport 4789 accept')
-  const needs = needsOf({ ...NOTHING, underlay: { tunnels, gossip: { device: 'eth1', port: 7946, sources: [] } } })
+  const tunnels = { device: 'eth1', port: 4789, peers: [['192.0.2.2'], ['192.0.2.3']] }
+  const needs = needsOf({ ...NOTHING, underlay: { tunnels, gossip: { device: 'eth1', port: 7946, peers: [] } } })
   t.deepEqual(filteredOut(filters('-A INPUT -p tcp -m tcp --dport 7946 -j ACCEPT'), needs), [
-    { hinders: 'tunnels', reason: 'INPUT drops traffic from other nodes to 4789/udp',
-      help: ['-i eth1 -s 192.0.2.2,192.0.2.3 -p udp --dport 4789 -j ACCEPT'] },
-    { hinders: 'cluster', reason: 'INPUT drops traffic from other nodes to 7946/udp',
-      help: ['-i eth1 -s ADDRESS_OF_NEW_NODE -p udp --dport 7946 -j ACCEPT'] },
+    { hinders: 'tunnels', reason: 'chain INPUT of iptables drops traffic from other nodes to 4789/udp',
+      help: ['iptables -I INPUT -i eth1 -s 192.0.2.2,192.0.2.3 -p udp --dport 4789 -j ACCEPT'] },
+    { hinders: 'cluster', reason: 'chain INPUT of iptables drops traffic from other nodes to 7946/udp',
+      help: ['iptables -I INPUT -i eth1 -s ADDRESS_OF_NEW_NODE -p udp --dport 7946 -j ACCEPT'] },
   ])
+})
+
+test('a node that joined after the rules were written is found, in both directions', t => {
+  const tunnels = { device: 'eth1', port: 4789, peers: [['203.0.113.2', '192.0.2.2'], ['192.0.2.3']] }
+  const rules = [':OUTPUT DROP [0:0]', '-A INPUT -s 192.0.2.2/32 -j ACCEPT', '-A OUTPUT -d 192.0.2.2/32 -j ACCEPT']
+  const found = filteredOut(filters(...rules), needsOf({ ...NOTHING, underlay: { tunnels, gossip: null } }))
+  t.deepEqual(found.flatMap(({ help }) => help), ['iptables -I INPUT -i eth1 -s 192.0.2.3 -p udp --dport 4789 -j ACCEPT',
+    'iptables -I OUTPUT -d 192.0.2.3 -p udp --dport 4789 -j ACCEPT'])
 })
 
 test('a forward policy that drops pod traffic is reported, also with the rules of kube-proxy', t => {
@@ -67,7 +73,8 @@ test('a forward policy that drops pod traffic is reported, also with the rules o
   const help = ['-i tmr+ -j ACCEPT', '-o tmr+ -j ACCEPT']
   for (const rules of [[], kubeProxy]) {
     t.deepEqual(filteredOut(filters(...rules), needs),
-      [{ hinders: 'pods', reason: 'FORWARD drops traffic from pods and traffic to pods', help }])
+      [{ hinders: 'pods', reason: 'chain FORWARD of iptables drops traffic from pods and traffic to pods',
+        help: help.map(rule => `iptables -I FORWARD ${rule}`) }])
     t.deepEqual(filteredOut(filters(...rules, ...help.map(rule => `-A FORWARD ${rule}`)), needs), [])
   }
   t.deepEqual(filteredOut(filters('-A FORWARD -s 10.244.0.0/16 -j ACCEPT'), needs), [])

@@ -1,44 +1,85 @@
-// What of tapmesh passes the firewalls of its host. Pure.
+// The traffic of tapmesh that passes the host's firewalls. Pure.
 import type { Family } from '../../../base/ip.ts'
 import { HOST_END_PREFIX, INGRESS_DEVICE, POD_TAP_PREFIX, POD_VETH_PREFIX } from '../../network/host/names.ts'
 import { isLoopback, type Steered } from '../../network/ingress/steered-ports.ts'
-import type { Need, NeedWords } from './filters.ts'
-import type { Packet } from './firewall.ts'
+import type { Hook, Packet } from './firewall.ts'
+import type { ObstacleView } from './views.ts'
 
-/** So many published ports are looked at; rules seldom tell the others apart. */
-export const PORTS_LOOKED_AT_MAX = 32
-/** Of a multiport rule of iptables; beyond, all of them are let through. */
+/** Only so many published ports, and so many other nodes, are checked. */
+const CHECKED_MAX = 32
+/** The limit of a multiport rule of iptables. A fix for more ports allows all published ports. */
 const NAMED_PORTS_MAX = 15
+
+/** The packets that a fix accepts, independent of any firewall's syntax. */
+export type Allowance = Readonly<{
+  /** Completes "the firewall drops …". */
+  what: string
+  /** A device name, or a prefix followed by "*". */
+  input?: string
+  output?: string
+  sources?: readonly string[]
+  destinations?: readonly string[]
+  service?: Readonly<{ protocol: 'tcp' | 'udp'; ports: readonly number[] }>
+  isEstablishedOnly?: true
+}>
+
+export type Case = Readonly<{
+  /** Alternatives: it is enough that one of them passes. */
+  packets: readonly Packet[]
+  port?: number
+  addresses?: readonly string[]
+}>
+
+/** Packets that must pass one hook. */
+export type Need = Readonly<{
+  hinders: ObstacleView['hinders']
+  hook: Hook
+  cases: readonly Case[]
+  allowanceFor: (dropped: readonly Case[]) => Allowance
+}>
 
 type Exposed = Readonly<{ interface: string; address: string; route: boolean }>
 
-/** `sources` are the addresses, of one family, from which other nodes send to it. */
-export type ClusterPort = Readonly<{ device: string; port: number; sources: readonly string[] }>
+/** `peers` has the addresses, in one family, of each other node. */
+export type ClusterPort = Readonly<{ device: string; port: number; peers: readonly (readonly string[])[] }>
 
-/** What passes in one address family. */
+/** What this node uses in one address family. */
 export type Passing = Readonly<{
   /** Absent: IPv4. */
   family?: Family
-  /** Devices by which packets come from outside and leave. */
+  /** The devices to other hosts. */
   uplinks: readonly string[]
-  /** Address of a task in the gateway network; null: tasks have no way out by us. */
+  /** The address of a task in the egress network; null without egress. */
   wayOut: string | null
   published: readonly Steered[]
   exposed?: readonly Exposed[]
   /** An address in the network of routed pods, if this node has or expects any. */
   pod?: string | undefined
-  /** How other nodes reach this one; null: there are none. */
+  /** Null outside a cluster. */
   underlay: Readonly<Record<'tunnels' | 'gossip', ClusterPort | null>> | null
 }>
 
-const ANYTHING: Packet = { input: '', output: '', protocol: null, port: null, sourcePort: null,
-  source: null, destination: null, state: 'new' }
+const TCP: Packet = {
+  input: '',
+  output: '',
+  protocol: 'tcp',
+  port: null,
+  sourcePort: null,
+  source: null,
+  destination: null,
+  state: 'new',
+}
+const REPLY: Packet = { ...TCP, state: 'established' }
 
-export function needsOf({ exposed = [], family = 4, pod, published, underlay, uplinks, wayOut }: Passing): Need[] {
+export function needsOf(
+  { exposed = [], family = 4, pod, published, underlay, uplinks, wayOut }: Passing,
+): (Need & Readonly<{ family: Family }>)[] {
+  const { gossip, tunnels } = underlay ?? {}
   return [
-    ...wayOut === null ? [] : wayOutNeeds(uplinks, wayOut),
-    ...published.length === 0 ? [] : publishedNeeds(uplinks, published),
-    ...underlay === null ? [] : underlayNeeds(underlay, family),
+    ...wayOut === null ? [] : egressNeeds(uplinks, wayOut),
+    ...publishedNeeds(uplinks, published),
+    ...tunnels ? clusterNeeds('tunnels', tunnels, 'udp') : [],
+    ...gossip ? [...clusterNeeds('cluster', gossip, 'udp'), ...clusterNeeds('cluster', gossip, 'tcp')] : [],
     ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
     ...pod === undefined ? [] : podNeeds(pod),
   ].map(one => ({ ...one, family }))
@@ -46,94 +87,121 @@ export function needsOf({ exposed = [], family = 4, pod, published, underlay, up
 
 /** The host forwards all traffic of a routed pod, between its veth and its TAP. */
 function podNeeds(address: string): Need[] {
-  const [veth, tap] = [`${POD_VETH_PREFIX}0`, `${POD_TAP_PREFIX}0`]
-  const packet = { ...ANYTHING, protocol: 'tcp' } as const
+  const [veth, tap, all] = [`${POD_VETH_PREFIX}0`, `${POD_TAP_PREFIX}0`, `${POD_VETH_PREFIX}*`]
   return [
-    need('pods', 'forward', [{ ...packet, input: veth, output: tap, source: address }], { what: 'traffic from pods',
-      nft: `iifname "${POD_VETH_PREFIX}*" accept`, iptables: `-i ${POD_VETH_PREFIX}+ -j ACCEPT` }),
-    need('pods', 'forward', [{ ...packet, input: tap, output: veth, destination: address }], { what: 'traffic to pods',
-      nft: `oifname "${POD_VETH_PREFIX}*" accept`, iptables: `-o ${POD_VETH_PREFIX}+ -j ACCEPT` }),
+    need('pods', 'forward', { what: 'traffic from pods', input: all },
+      [{ ...TCP, input: veth, output: tap, source: address }]),
+    need('pods', 'forward', { what: 'traffic to pods', output: all },
+      [{ ...TCP, input: tap, output: veth, destination: address }]),
   ]
 }
 
 /** A firewall that keeps tasks from connecting to the host is no obstacle. */
 function exposureNeeds(uplinks: readonly string[], { address, interface: device, route }: Exposed): Need[] {
-  const packet = { ...ANYTHING, protocol: 'tcp' } as const
-  const reply = { ...packet, input: device, state: 'established' } as const
-  const replies = { what: `replies from ${device}`, nft: `iifname ${device} ct state established,related accept`,
-    iptables: `-i ${device} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT` }
-  return [need('host access', 'input', [{ ...reply, destination: address }], replies), ...route ? [
-    need('host access', 'forward', uplinks.map(input => ({ ...packet, input, output: device })),
-      { what: `routed traffic to ${device}`, nft: `oifname ${device} accept`, iptables: `-o ${device} -j ACCEPT` }),
-    need('host access', 'forward', uplinks.map(output => ({ ...reply, output })), replies),
-  ] : []]
+  const replies = { what: `replies from ${device}`, input: device, isEstablishedOnly: true } as const
+  const ofHost = [
+    need('host access', 'output', { what: `traffic from this host to ${device}`, output: device },
+      [{ ...TCP, output: device, source: address }]),
+    need('host access', 'input', replies, [{ ...REPLY, input: device, destination: address }]),
+  ]
+  if (!route) return ofHost
+  return [
+    ...ofHost,
+    need('host access', 'forward', { what: `routed traffic to ${device}`, output: device },
+      uplinks.map(input => ({ ...TCP, input, output: device }))),
+    need('host access', 'forward', replies, uplinks.map(output => ({ ...REPLY, input: device, output }))),
+  ]
 }
 
-function wayOutNeeds(uplinks: readonly string[], address: string): Need[] {
-  const end = `${HOST_END_PREFIX}0`
-  const packet = { ...ANYTHING, protocol: 'tcp' } as const
-  return [need('way out', 'forward', uplinks.map(output =>
-    ({ ...packet, input: end, output, source: address })), {
-    what: 'outbound traffic from tasks',
-    nft: `iifname "${HOST_END_PREFIX}*" accept`,
-    iptables: `-i ${HOST_END_PREFIX}+ -j ACCEPT`,
-  }), need('way out', 'forward', uplinks.map(input =>
-    ({ ...packet, input, output: end, destination: address, state: 'established' })), {
-    what: 'return traffic to tasks',
-    nft: `oifname "${HOST_END_PREFIX}*" ct state established,related accept`,
-    iptables: `-o ${HOST_END_PREFIX}+ -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
-  })]
+function egressNeeds(uplinks: readonly string[], address: string): Need[] {
+  const [device, all] = [`${HOST_END_PREFIX}0`, `${HOST_END_PREFIX}*`]
+  return [
+    need('way out', 'forward', { what: 'outbound traffic from tasks', input: all },
+      uplinks.map(output => ({ ...TCP, input: device, output, source: address }))),
+    need('way out', 'forward', { what: 'return traffic to tasks', output: all, isEstablishedOnly: true },
+      uplinks.map(input => ({ ...REPLY, input, output: device, destination: address }))),
+  ]
 }
 
 function publishedNeeds(uplinks: readonly string[], published: readonly Steered[]): Need[] {
-  const looked = published.filter(port => !isLoopback(port) && port.hostIp !== '::1').slice(0, PORTS_LOOKED_AT_MAX)
-  const answers = published.slice(0, 1).map(({ protocol, published: sourcePort }): Packet =>
-    ({ ...ANYTHING, input: INGRESS_DEVICE, protocol, sourcePort, state: 'established' }))
-  const answered = { nft: `iifname ${INGRESS_DEVICE} accept`,
-    iptables: `-i ${INGRESS_DEVICE} -j ACCEPT` }
-  return [...[...Map.groupBy(looked, one => one.protocol)].map(([protocol, ports]): Need => ({
-    hinders: 'published ports', hook: 'forward',
-    cases: ports.map(({ published: port }) => ({ port, packets: uplinks.map(input =>
-      ({ ...ANYTHING, input, output: INGRESS_DEVICE, protocol, port })) })),
-    wordsFor: dropped => publishedWords(protocol, dropped),
-  })), need('published ports', 'forward', (looked.length === 0 ? [] : uplinks).flatMap(output =>
-    answers.map(answer => ({ ...answer, output }))), { what: 'replies to clients', ...answered }),
-  need('published ports', 'input', answers, { what: 'replies to this host', ...answered })]
-}
-
-function publishedWords(protocol: Steered['protocol'], ports: readonly number[]): NeedWords {
-  const what = `inbound traffic to ${ports.map(port => `${port}/${protocol}`).join(', ')}`
-  const device = { nft: `oifname ${INGRESS_DEVICE}`, iptables: `-o ${INGRESS_DEVICE}` }
-  if (ports.length > NAMED_PORTS_MAX) {
-    return { what, nft: `${device.nft} accept`, iptables: `${device.iptables} -j ACCEPT` }
+  const [first] = published
+  if (first === undefined) return []
+  const reply: Packet = {
+    ...REPLY,
+    input: INGRESS_DEVICE,
+    protocol: first.protocol,
+    sourcePort: first.published,
+    hasHostSource: true,
   }
-  const [nft, iptables] = ports.length === 1 ? [ports[0], `--dport ${ports[0]}`]
-    : [`{ ${ports.join(', ')} }`, `-m multiport --dports ${ports.join(',')}`]
-  return { what, nft: `${device.nft} ${protocol} dport ${nft} accept`,
-    iptables: `${device.iptables} -p ${protocol} ${iptables} -j ACCEPT` }
+  const toHost = need('published ports', 'input', { what: 'replies to this host', input: INGRESS_DEVICE }, [reply])
+  const external = published.filter(port => !isLoopback(port)).slice(0, CHECKED_MAX)
+  if (external.length === 0) return [toHost]
+  const replies = { what: 'replies to clients', input: INGRESS_DEVICE }
+  return [
+    ...[...Map.groupBy(external, one => one.protocol)].map(([protocol, ports]): Need => ({
+      hinders: 'published ports',
+      hook: 'forward',
+      cases: ports.map(({ published: port }) => ({
+        port,
+        packets: uplinks.map(input => ({ ...TCP, input, output: INGRESS_DEVICE, protocol, port })),
+      })),
+      allowanceFor: dropped => toPublished(protocol, [...new Set(dropped.flatMap(({ port }) => port ?? []))]),
+    })),
+    need('published ports', 'prerouting', replies, [reply]),
+    need('published ports', 'forward', replies, uplinks.map(output => ({ ...reply, output }))),
+    toHost,
+  ]
 }
 
-/** The rule admits only nodes, because whoever reaches the tunnel port with a forged source can inject frames. */
-export function fromNodes({ device, port, sources }: ClusterPort, protocol: 'udp' | 'tcp', family: Family): NeedWords {
-  const nodes = sources.length === 0 ? ['ADDRESS_OF_NEW_NODE'] : sources
-  const set = nodes.length === 1 ? nodes[0] : `{ ${nodes.join(', ')} }`
+function toPublished(protocol: Steered['protocol'], ports: readonly number[]): Allowance {
+  return {
+    what: `inbound traffic to ${ports.map(port => `${port}/${protocol}`).join(', ')}`,
+    output: INGRESS_DEVICE,
+    ...ports.length <= NAMED_PORTS_MAX && { service: { protocol, ports } },
+  }
+}
+
+/** It admits only nodes, because whoever reaches the tunnel port with a forged source can inject frames. */
+export function fromNodes(device: string, protocol: 'udp' | 'tcp', port: number,
+  addresses: readonly string[]): Allowance {
   return {
     what: `traffic from other nodes to ${port}/${protocol}`,
-    nft: `iifname ${device} ${family === 4 ? 'ip' : 'ip6'} saddr ${set} ${protocol} dport ${port} accept`,
-    iptables: `-i ${device} -s ${nodes.join(',')} -p ${protocol} --dport ${port} -j ACCEPT`,
+    input: device,
+    sources: addresses.length === 0 ? ['ADDRESS_OF_NEW_NODE'] : addresses,
+    service: { protocol, ports: [port] },
   }
 }
 
-function underlayNeeds({ gossip, tunnels }: NonNullable<Passing['underlay']>, family: Family): Need[] {
-  const from = (hinders: Need['hinders'], to: ClusterPort, protocol: 'udp' | 'tcp'): Need =>
-    // Tunnels are not tracked while there is a way out.
-    need(hinders, 'input', (['new', 'untracked'] as const).map(state =>
-      ({ ...ANYTHING, input: to.device, protocol, port: to.port, state })), fromNodes(to, protocol, family))
-  return [...tunnels === null ? [] : [from('tunnels', tunnels, 'udp')], ...gossip === null ? []
-    : [from('cluster', gossip, 'udp'), from('cluster', gossip, 'tcp')]]
+function clusterNeeds(hinders: Need['hinders'], { device, peers, port }: ClusterPort, protocol: 'udp' | 'tcp'): Need[] {
+  // Tunnels are not tracked while the node has egress.
+  const packets = (fields: Partial<Packet>): Packet[] =>
+    (['new', 'untracked'] as const).map(state => ({ ...TCP, protocol, port, state, ...fields }))
+  const forEachPeer = (fields: (address: string) => Partial<Packet>): Case[] =>
+    peers.slice(0, CHECKED_MAX)
+      .map(addresses => ({ addresses, packets: addresses.flatMap(address => packets(fields(address))) }))
+  const blocked = (
+    dropped: readonly Case[],
+  ): string[] => [
+    ...new Set([...dropped.flatMap(({ addresses }) => addresses ?? []), ...peers.slice(CHECKED_MAX).flat()]),
+  ]
+  return [{
+    hinders,
+    hook: 'input',
+    cases: peers.length === 0 ? [{ packets: packets({ input: device }) }]
+      : forEachPeer(source => ({ input: device, source })),
+    allowanceFor: dropped => fromNodes(device, protocol, port, blocked(dropped)),
+  }, {
+    hinders,
+    hook: 'output',
+    cases: forEachPeer(destination => ({ output: device, destination })),
+    allowanceFor: dropped => ({
+      what: `traffic to ${port}/${protocol} of other nodes`,
+      destinations: blocked(dropped),
+      service: { protocol, ports: [port] },
+    }),
+  }]
 }
 
-function need(hinders: Need['hinders'], hook: Need['hook'], packets: readonly Packet[],
-  words: NeedWords): Need {
-  return { hinders, hook, cases: [{ port: null, packets }], wordsFor: () => words }
+function need(hinders: Need['hinders'], hook: Hook, allowance: Allowance, packets: readonly Packet[]): Need {
+  return { hinders, hook, cases: [{ packets }], allowanceFor: () => allowance }
 }

@@ -13,17 +13,13 @@ import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
 import { addressedDevices, defaultRouteDevice, deviceOfAddress } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { ExposureRecord } from '../../store/state.ts'
-import { OWN_TABLE } from '../../network/egress/rules.ts'
 import { address6Of } from '../../network/egress/subnet.ts'
-import { EXPOSURE_TABLE } from '../../network/exposure/rules.ts'
 import type { Steered } from '../../network/ingress/steered-ports.ts'
 import type { Needs } from '../../network/parts.ts'
-import { POLICY_TABLE } from '../../network/policy/gateway-rules.ts'
-import { CLUSTER_PORTS_TABLE } from '../../network/host/cluster-port-rules.ts'
-import { filteredOut, type HostFilter, legacyFilters, nftFilters } from './filters.ts'
-import { FORWARDING_TABLE } from '../../network/host/ipv6-forwarding.ts'
-import { needsOf, type Passing } from './needs.ts'
-import { gossipSources, tunnelSources } from './node-sources.ts'
+import { filteredOut, legacyFilters, nftFilters } from './filters.ts'
+import type { HostFilter } from './firewall.ts'
+import { type ClusterPort, needsOf, type Passing } from './needs.ts'
+import { gossipPeers, tunnelPeers } from './node-sources.ts'
 import { settingObstacles } from './settings.ts'
 import type { ObstacleView } from './views.ts'
 
@@ -117,10 +113,8 @@ export class Obstacles {
     }
     const task = wayOut?.isStanding === true ? parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString() : null
     const exposures = state.exposures.list()
-    // Nodes that both have IPv4 use it, so a dual-stack node needs IPv6 only for peers without IPv4.
-    const peers = [...link?.records.nodes.values() ?? []]
-    const isUsedBy = (others: readonly Readonly<{ address: string }>[]): boolean => familyOf(underlay.address) === family
-      || (family === 6 && others.some(({ address }) => familyOf(address) === 6))
+    const ifUsed = (device: string, port: number, peers: ClusterPort['peers']): ClusterPort | null =>
+      peers.length > 0 || familyOf(underlay.address) === family ? { device, port, peers } : null
     return {
       family, uplinks, published: portsOfFamily(published(), family),
       exposed: exposures.flatMap(one => inFamily(one) === undefined ? [] : [{ ...one, address: inFamily(one)! }]),
@@ -128,10 +122,8 @@ export class Obstacles {
         ?? exposures.find(one => this.#forPods.has(one))),
       wayOut: family === 4 || task === null ? task : wayOut?.hasIpv6 === true ? address6Of(wayOut, task) : null,
       underlay: link === null && state.vteps.size === 0 ? null : {
-        tunnels: !isUsedBy([...peers, ...state.vteps.list()]) ? null
-          : { device: underlay.device, port: config.underlay.port, sources: tunnelSources(state, family) },
-        gossip: link === null || !isUsedBy(peers) ? null
-          : { device: gossipDevice, port: config.mesh.port, sources: gossipSources(state, family) },
+        tunnels: ifUsed(underlay.device, config.underlay.port, tunnelPeers(state, underlay.address, family)),
+        gossip: link && ifUsed(gossipDevice, config.mesh.port, gossipPeers(state, underlay.address, family)),
       },
     }
   }
@@ -149,8 +141,7 @@ export class Obstacles {
     this.#nftables ??= openNftables()
     const generation = await nftGeneration(this.#nftables)
     if (generation === this.#generation) return
-    this.#filters = await nftFilters(OWN_TABLE, EXPOSURE_TABLE, FORWARDING_TABLE.name, POLICY_TABLE.name,
-      CLUSTER_PORTS_TABLE.name)
+    this.#filters = await nftFilters()
     this.#generation = generation
   }
 

@@ -6,10 +6,9 @@ import { ipOfOctets } from '../../../../kernel/ip-octets.ts'
 import { watchArrivals } from '../../../../kernel/socket/arrivals.ts'
 import { ETHER_TYPE, ETHERTYPE_IPV6 } from '../../../../wire/ether.ts'
 import { sourceFor } from '../../../network/dataplane/families.ts'
-import { OWN_TABLE } from '../../../network/egress/rules.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../firewall/filters.ts'
 import { fromNodes } from '../../firewall/needs.ts'
-import { tunnelSources } from '../../firewall/node-sources.ts'
+import { tunnelPeers } from '../../firewall/node-sources.ts'
 import type { TunnelFault } from '../../../orchestrator/membership/tunnel-words.ts'
 import { type Check, currentAddress, described, type DoctorParts, findingsOf } from '../check.ts'
 
@@ -34,14 +33,14 @@ export const arrival: Check = {
         && [state.link?.dataAddress.advertised, plane.underlay.address6].includes(to.address))
     const closed = closedNow()
     // Where nobody has probed it the rules tell, as far as they can be understood.
-    if (closed.length === 0) {
-      return findingsOf(NAME, parts, status.obstacles.filter(({ hinders }) => hinders === 'tunnels')
-        .map(({ help, reason }) => ({ text: `tasks on other nodes cannot reach tasks on this node: ${reason}`,
-          mend: help.join('\n') })))
-    }
+    const byRules = status.obstacles.filter(({ hinders }) => hinders === 'tunnels').map(({ help, reason }) =>
+      ({ text: `tasks on other nodes cannot reach tasks on this node: ${reason}`, mend: help.join('\n') }))
+    if (closed.length === 0) return findingsOf(NAME, parts, byRules)
     const port = config.underlay.port
+    // Probes also fail if the firewall drops what this node sends.
+    const outgoing = byRules.filter(({ text }) => !text.includes(fromNodes(device, 'udp', port, []).what))
     const arrived: ReadonlySet<string> = await sourcesSeen(parts, closed.map(({ from }) => from.address), signal)
-    const filters = [...await nftFilters(OWN_TABLE).catch(() => []), ...await legacyFilters()]
+    const filters = [...await nftFilters().catch(() => []), ...await legacyFilters()]
     const stillClosed = await remainingFaults(closed, closedNow, arrived, parts.clock)
     const found = await Promise.all(stillClosed.map(async ({ from }) => {
       const what = `traffic from ${from.name} to UDP port ${port}`
@@ -54,14 +53,15 @@ export const arrival: Check = {
         source: currentAddress(parts, from.address),
         destination: sourceFor(plane.underlay, from.address) ?? plane.underlay.address } as const
       const family = familyOf(packet.source)
-      const words = fromNodes({ device, port, sources: tunnelSources(state, family) }, 'udp', family)
-      const drop = await whatDrops(filters, packet, words)
-        ?? await whatDrops(filters, { ...packet, state: 'untracked' }, words)
+      const allowance = fromNodes(device, 'udp', port, tunnelPeers(state, plane.underlay.address, family).flat())
+      const drop = await whatDrops(filters, packet, allowance)
+        ?? await whatDrops(filters, { ...packet, state: 'untracked' }, allowance)
+      if (drop === null && outgoing.length > 0) return []
       return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
-        mend: drop?.help
+        mend: drop?.help.join('\n')
           ?? `nft list ruleset   # find the rule that drops UDP port ${port}, and allow it from ${from.name}` }
     }))
-    return findingsOf(NAME, parts, found)
+    return findingsOf(NAME, parts, [...found.flat(), ...outgoing])
   },
 }
 

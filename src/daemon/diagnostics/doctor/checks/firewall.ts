@@ -6,9 +6,16 @@ const NAME = 'firewall'
 
 export const firewall: Check = {
   ...described(NAME),
-  run: async parts => findingsOf(NAME, parts, parts.status.obstacles
-    .filter(({ hinders }) => hinders !== 'tunnels') // arrival.ts sees what becomes of frames
-    .map(({ help, hinders, reason }) => ({ text: `${EFFECTS[hinders]}: ${reason}`, mend: help.join('\n') }))),
+  run: async parts => {
+    // arrival.ts reports the tunnel port.
+    const obstacles = parts.status.obstacles.filter(({ hinders }) => hinders !== 'tunnels')
+    // ufw and firewalld have one fix for both address families.
+    const byFix = Map.groupBy(obstacles, ({ help, hinders }) => `${hinders} ${help.join('\n')}`)
+    return findingsOf(NAME, parts, [...byFix.values()].map(group => ({
+      text: `${EFFECTS[group[0]!.hinders]}: ${group.map(({ reason }) => reason).join('; ')}`,
+      mend: group[0]!.help.join('\n'),
+    })))
+  },
 }
 
 const EFFECTS: Readonly<Record<ObstacleView['hinders'], string>> = {

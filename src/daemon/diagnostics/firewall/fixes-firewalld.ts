@@ -1,0 +1,82 @@
+// The commands of firewalld 1.0 and later that let dropped traffic pass: firewalld.policies(5). Pure.
+import type { Family } from '../../../base/ip.ts'
+import { HOST_END_PREFIX, INGRESS_DEVICE, POD_VETH_PREFIX } from '../../network/host/names.ts'
+import type { HostFilter, Trace } from './firewall.ts'
+import type { Allowance } from './needs.ts'
+
+export const FIREWALLD_TABLE = 'inet firewalld'
+export const FIREWALLD_RELOAD = 'firewall-cmd --reload'
+
+const PERMANENT = 'firewall-cmd --permanent'
+const ZONE_CHAIN = /^filter_IN_(?!policy_)(.+)$/
+/** A policy is named after its zone, and may have 18 characters. */
+const ZONES: Readonly<Record<string, string>> = {
+  [INGRESS_DEVICE]: 'tapmesh-ports',
+  [`${HOST_END_PREFIX}*`]: 'tapmesh-tasks',
+  [`${POD_VETH_PREFIX}*`]: 'tapmesh-pods',
+}
+const ZONE_OF_EXPOSED_NETWORKS = 'tapmesh-nets'
+
+/** They take effect with FIREWALLD_RELOAD. Null if this is not firewalld, or if it cannot express the rule. */
+export function firewalldCommands({ base, name }: HostFilter, allowance: Allowance, family: Family, trace: Trace):
+  | string[]
+  | null {
+  if (name !== FIREWALLD_TABLE) return null
+  const reversePath = trace.droppedBy === 'policy' ? undefined : trace.droppedBy?.reversePath
+  if (reversePath !== undefined) return replaceReversePathFilter(reversePath === 'strict' && base.hook === 'prerouting')
+  const { destinations, input, isEstablishedOnly, output, service, sources } = allowance
+  const richRules = (side: string, addresses: readonly string[]): string[] =>
+    addresses.flatMap(address =>
+      service!.ports.map(port =>
+        `--add-rich-rule='rule priority=-1 family=ipv${family} ${side} address=${address} `
+        + `port port=${port} protocol=${service!.protocol} accept'`
+      )
+    )
+  if (sources !== undefined) {
+    const [zone] = trace.chains.flatMap(chain => ZONE_CHAIN.exec(chain)?.[1] ?? [])
+    return zone === undefined ? null : richRules('source', sources).map(rule => `${PERMANENT} --zone=${zone} ${rule}`)
+  }
+  if (destinations !== undefined) return policy('tapmesh-nodes', 'HOST', 'ANY', richRules('destination', destinations))
+  if (isEstablishedOnly || base.hook === 'input' || base.hook === 'prerouting') return null
+
+  // Only policies filter forwarded traffic, and they match zones instead of devices.
+  const device = (input ?? output)!
+  const zone = ZONES[device] ?? ZONE_OF_EXPOSED_NETWORKS
+  const rule = service?.ports.map(port => `--add-port=${port}/${service.protocol}`).join(' ') ?? '--set-target=ACCEPT'
+  return [
+    `${PERMANENT} --new-zone=${zone} || true`,
+    `${PERMANENT} --zone=${zone} --change-interface=${device.replace('*', '+')}`,
+    ...input !== undefined ? policy(`${zone}-out`, zone, 'ANY', [rule])
+      : base.hook === 'output' ? policy(`${zone}-host`, 'HOST', zone, [rule])
+      : policy(`${zone}-in`, 'ANY', zone, [rule]),
+  ]
+}
+
+export function directRule(family: Family, tableAndChain: string, rule: string, command = PERMANENT): string {
+  return `${command} --direct --add-rule ipv${family} ${tableAndChain} 0 ${rule}`
+}
+
+function policy(name: string, from: string, to: string, rules: readonly string[]): string[] {
+  // Outgoing traffic is dropped only by another policy, whose default priority is -1.
+  const priority = from === 'HOST' ? ['--set-priority=-100'] : []
+  return [
+    `${PERMANENT} --new-policy=${name} || true`,
+    ...[`--add-ingress-zone=${from}`, `--add-egress-zone=${to}`, ...priority, ...rules]
+      .map(option => `${PERMANENT} --policy=${name} ${option}`),
+  ]
+}
+
+/**
+ * IPv6_rpfilter cannot exempt a device, so a direct rule takes its place. Neighbor discovery is exempt from both.
+ * Nothing is saved unless the host accepts the rule, because firewalld would then fail to start.
+ */
+function replaceReversePathFilter(isStrict: boolean): string[] {
+  const rule = `! -i ${INGRESS_DEVICE} ! -p ipv6-icmp -m rpfilter --invert --validmark${
+    isStrict ? '' : ' --loose'
+  } -j DROP`
+  return [[
+    directRule(6, 'mangle PREROUTING', rule, 'firewall-cmd'),
+    directRule(6, 'mangle PREROUTING', rule),
+    `sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf`,
+  ].join(' && ')]
+}
