@@ -1,7 +1,5 @@
-// Settings of this host that keep tapmesh from working and are not ours to change: firewalls that
-// drop what they should let through, devices that may not pass on packets, full tables. They are
-// looked at while the daemon runs, and told in `status` and once in the log.
-import type { Cancel } from '../../../base/clock.ts'
+// Host settings that block tapmesh and are not its own to change: firewalls, devices that do not forward, and a full
+// conntrack table. The daemon checks them when it starts and when a client asks for its status, and logs each change.
 import { AbsentError } from '../../../base/errors.ts'
 import { type Family, familyOf, isIp, parsePrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
@@ -23,19 +21,20 @@ import { gossipPeers, tunnelPeers } from './node-sources.ts'
 import { settingObstacles } from './settings.ts'
 import type { ObstacleView } from './views.ts'
 
-/** Who asks for the state is told what was so at most this long ago, if it can be had in time. */
+/** A result is reused for this long. */
 const FRESH_MS = 1000
+/** If a check takes longer, the client gets the previous result. */
+const WAIT_MS = 3000
 /** Of a subnet, as the first task has it. */
 const TASK_ADDRESS = 3
 
-export type ObstaclesParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'> & Readonly<{
+export type ObstaclesParts = Needs<'config' | 'log' | 'state' | 'plane' | 'host'> & Readonly<{
   /** Ports that are led to tasks now. */
   published: () => readonly Steered[]
 }>
 
 export class Obstacles {
   readonly #parts: ObstaclesParts
-  #cancel: Cancel | undefined
   #nftables: Rtnetlink | null = null
   #filters: readonly HostFilter[] = []
   /** Of nftables, when its rules were read. */
@@ -52,20 +51,17 @@ export class Obstacles {
   }
 
   start(): void {
-    const { clock, config } = this.#parts
-    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => void this.look())
     void this.look()
   }
 
   async stop(): Promise<void> {
-    this.#cancel?.()
     this.#nftables?.close()
     await this.#looking
   }
 
   /** As of now; on a host that is slow to tell, as of the last look. */
   async view(): Promise<ObstacleView[]> {
-    if (performance.now() - this.#lookedMs > FRESH_MS) await settlesWithin(this.look(), FRESH_MS)
+    if (performance.now() - this.#lookedMs > FRESH_MS) await settlesWithin(this.look(), WAIT_MS)
     return this.#found.map(one => ({ ...one, help: [...one.help] }))
   }
 
