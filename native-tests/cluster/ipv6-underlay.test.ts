@@ -39,7 +39,8 @@ lab.test('IPv6-only hosts form a cluster without settings, and a service spans t
     start('node4', 'address: 192.168.56.14, address6: "off"')])
   t.match((await lab.run('node2', 'tapmesh', 'init')).stderr, /multiple addresses: .*fd00:56::12 \(eth1\)/)
   t.match(await lab.tapmesh('node2', 'init', '--advertise-addr', 'eth1'), / '\[fd00:56::12\]:7946'\n/)
-  t.match(await join('node3', 'node2', 'node2'), { code: 0, stderr: /^$/ }, 'a host name with an AAAA record')
+  t.match(await join('node3', 'node2', 'node2'), { code: 0, stderr: /^tapmesh: with two nodes, .*\n$/ },
+    'a host name with an AAAA record')
   await lab.tapmesh('node2', 'network', 'create', '--opt', 'encrypted', 'mynet')
   await lab.tapmesh('node2', 'service', 'create', '-d', '--name', 'web', '--mode', 'global', '--network', 'mynet',
     'sleep', '100000')
