@@ -63,7 +63,7 @@ const KERNEL: Record<string, object> = {
   'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,
     nftGeneration: async () => 1 },
-  'firewall/nft-watch': { watchTable: () => nothing },
+  'firewall/nft-watch': { watchTables: () => nothing },
   'io/eventfd': { makeWake: () => -1, wake: nothing },
   'io/underlay': {
     openUnderlay: ({ address, port }: { address: string; port: number }) =>

@@ -1,7 +1,7 @@
 // The few kernel settings that are ours to change, each of one device in a network namespace.
 // Synchronous: /proc/sys/net shows the network namespace of the thread that opens a file there, so
 // these work inside `withNetns`.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { KernelError, UsageError } from '../../base/errors.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 
@@ -28,6 +28,7 @@ const DEVICE_KNOBS = {
 } as const
 
 type Knobs = typeof DEVICE_KNOBS
+export type DeviceKnob = Knobs[keyof Knobs][number]
 
 /** Below /proc/sys/net. The third is a device name, or `all`, or `default` for devices to come. */
 export type SysctlPath = {
@@ -52,6 +53,16 @@ export function writeSysctl(path: SysctlPath, value: number): void {
   } catch (error) {
     throw refusal(error, file)
   }
+}
+
+/** As sysctl(8) takes it. */
+export function sysctlName(path: SysctlPath): string {
+  return ['net', ...path].map(part => part.replaceAll('.', '/')).join('.')
+}
+
+/** Of all devices. On a host with many tasks, this is much faster than a netlink dump. */
+export function deviceNames(): string[] {
+  return readdirSync('/proc/sys/net/ipv4/conf').filter(name => name !== 'all' && name !== 'default')
 }
 
 /** False after booting with ipv6.disable=1, or without the ipv6 module. */

@@ -1,4 +1,4 @@
-// Reports changes of an nftables table, as by `nft flush ruleset`: linux/netfilter/nf_tables.h.
+// Reports changes of nftables tables, as by `nft flush ruleset`: linux/netfilter/nf_tables.h.
 import netlink from 'netlink'
 import { parseAttributes, textOf } from '../netlink/message.ts'
 import { openNetlinkSocket } from '../netlink/netlink-socket.ts'
@@ -12,9 +12,10 @@ const NFGENMSG_BYTES = 4
 /**
  * Watches the calling thread's network namespace until the returned function is called, once. The caller's own changes
  * are reported too. Notifications that overflow the socket are lost, so the caller must also check periodically.
+ * @param prefix of the names of the tables
  * @throws KernelError without nftables or CAP_NET_ADMIN
  */
-export function watchTable(name: string, onChange: () => void): () => void {
+export function watchTables(prefix: string, onChange: () => void): () => void {
   const socket = openNetlinkSocket(netlink.Protocol.NETFILTER)
   try {
     socket.addMembership(NFNLGRP_NFTABLES)
@@ -26,7 +27,7 @@ export function watchTable(name: string, onChange: () => void): () => void {
   socket.on('error', () => {})
   let isPending = false
   socket.on('message', (datagram, from) => {
-    if (isPending || from.port !== 0 || !namesTable(datagram, name)) return
+    if (isPending || from.port !== 0 || !namesTable(datagram, prefix)) return
     isPending = true
     // An exception inside a callback of the package would abort the process.
     setImmediate(() => {
@@ -37,10 +38,10 @@ export function watchTable(name: string, onChange: () => void): () => void {
   return () => socket.close()
 }
 
-function namesTable(datagram: Buffer, name: string): boolean {
+function namesTable(datagram: Buffer, prefix: string): boolean {
   try {
     return netlink.parseMessages(datagram).some(({ data }) =>
-      textOf(parseAttributes(data.subarray(NFGENMSG_BYTES)), NFTA_TABLE_NAME) === name)
+      textOf(parseAttributes(data.subarray(NFGENMSG_BYTES)), NFTA_TABLE_NAME)?.startsWith(prefix) === true)
   } catch {
     return false
   }

@@ -16,6 +16,8 @@ export type Link = Readonly<{
   up: boolean
   /** Able to carry frames: IFF_RUNNING. It follows the state of the carrier within a second. */
   running: boolean
+  /** IFF_NOARP */
+  noArp?: true
   /** "tun" (a TAP as well), "veth", "vxlan", …; null for hardware and lo */
   kind: string | null
 }>
@@ -139,6 +141,7 @@ function parseLink(message: Buffer): Link {
     mac: macOf(attributes, IFLA_ADDRESS),
     up: flags.up === true,
     running: flags.running === true,
+    ...flags.noarp === true && { noArp: true },
     kind: info === undefined ? null : textOf(parseAttributes(info), IFLA_INFO_KIND),
   })
 }

@@ -38,8 +38,7 @@ const { CREATE, EXCL } = netlink.FlagsNew
  * @throws KernelError ENOENT if the kernel lacks sch_ingress, cls_u32 or act_mirred
  */
 export async function redirectIpv6(rt: Rtnetlink, destination: string, from: number, to: number): Promise<void> {
-  const filters = await rt.dump(GETTFILTER, formatBody(headerOf(from, 0, INGRESS_FILTERS, 0), []))
-  if (filters.some(filter => filter.readUInt32LE(INFO_AT) === FILTER_INFO)) return
+  if (await hasRedirect(rt, from)) return
   const qdisc = formatBody(headerOf(from, INGRESS_HANDLE, TC_H_INGRESS, 0), [[TCA_KIND, text('ingress')]])
   await rt.change(NEWQDISC, CREATE | EXCL, qdisc, { link: from }).catch(ignoring(EEXIST))
   // struct tc_mirred { u32 index, capab; int action, refcnt, bindcnt, eaction; u32 ifindex; }
@@ -48,6 +47,11 @@ export async function redirectIpv6(rt: Rtnetlink, destination: string, from: num
   const options = nested([TCA_U32_SEL, selectorOf(destination)], [TCA_U32_ACT, nested([FIRST_ACTION, action])])
   await rt.change(NEWTFILTER, CREATE | EXCL, formatBody(headerOf(from, 0, INGRESS_FILTERS, FILTER_INFO),
     [[TCA_KIND, text('u32')], [TCA_OPTIONS, options]]), { link: from })
+}
+
+export async function hasRedirect(rt: Rtnetlink, device: number): Promise<boolean> {
+  const filters = await rt.dump(GETTFILTER, formatBody(headerOf(device, 0, INGRESS_FILTERS, 0), []))
+  return filters.some(filter => filter.readUInt32LE(INFO_AT) === FILTER_INFO)
 }
 
 /** struct tc_u32_sel { u8 flags, offshift, nkeys; … }, 16 bytes, then struct tc_u32_key { be32 mask, val; int off, offmask; } */

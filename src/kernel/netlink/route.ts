@@ -7,7 +7,7 @@ import { familyOf, ipOfOctets, octetsOfIp, parseIpPrefix } from '../ip-octets.ts
 import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
-type Route = Readonly<{
+export type Route = Readonly<{
   /** "10.0.2.0/24"; the default route is "0.0.0.0/0" or "::/0" */
   destination: string
   /** The next router, which may be an IPv6 address; null when the destination is on the link. */
@@ -21,7 +21,7 @@ type Route = Readonly<{
   metric: number
 }>
 
-type RouteSpec = Readonly<{
+export type RouteSpec = Readonly<{
   destination: string
   /** null: the destination is unreachable. */
   device: number | null
@@ -42,8 +42,8 @@ const RTA_PREFSRC = 7
 const RTA_MULTIPATH = 9
 const RTA_TABLE = 15
 const RTA_VIA = 18
-const RT_TABLE_MAIN = 254
-const RT_TABLE_LOCAL = 255
+export const MAIN_TABLE = 254
+export const LOCAL_TABLE = 255
 // struct rtnexthop { u16 len; u8 flags; u8 hops; int ifindex; } and its attributes.
 const NEXTHOP_INDEX_AT = 4
 const NEXTHOP_OCTETS = 8
@@ -60,7 +60,7 @@ const IPV6_DEFAULT_METRIC = 1024
 const ROUTE_KEYS = ['destination', 'gateway', 'device', 'table', 'source', 'metric'] as const
 
 /**
- * The routes of all tables but `local`, which only repeats the addresses. Of a route with several
+ * The routes of all tables; of `local`, which repeats the addresses, only those from putRoute(). Of a route with several
  * next hops, the first. A kernel without IPv6 has no IPv6 routes.
  */
 export async function routes(rt: Rtnetlink, version: Family = 4): Promise<Route[]> {
@@ -115,7 +115,7 @@ function routeOf(spec: RouteSpec): Route {
     destination: `${ipOfOctets(subnet)}/${prefix}`,
     gateway: spec.gateway ?? null,
     device: spec.device,
-    table: spec.table ?? RT_TABLE_MAIN,
+    table: spec.table ?? MAIN_TABLE,
     source: spec.source ?? null,
     metric: spec.metric || (familyOf(octets) === AF_INET6 ? IPV6_DEFAULT_METRIC : 0),
   }
@@ -140,7 +140,7 @@ function parseRoute(message: Buffer, family: number): Route | null {
   const attributes = parseAttributes(message.subarray(HEADER_OCTETS))
   const table = u32Of(attributes, RTA_TABLE) || (header.table ?? 0)
   // Cloned: not a route but what the kernel learned of one destination, a path MTU for example.
-  const listed = header.flags?.cloned !== true && table !== RT_TABLE_LOCAL
+  const listed = header.flags?.cloned !== true && (table !== LOCAL_TABLE || header.protocol === 'STATIC')
   if (!listed || header.family !== family) return null
   const hop = firstHop(attributes)
   return Object.freeze({

@@ -23,6 +23,8 @@ export type Rule = Readonly<{
   sourcePort: number | null
   /** The only source address that it is for; null: any. */
   source: string | null
+  /** The prefix length, if `source` is a subnet. */
+  sourceLength?: number
   /** The only destination address that it is for; null: any. */
   destination: string | null
   /** Routes of the table with a prefix as short as this do not count; null: all count. */
@@ -99,7 +101,7 @@ export async function deleteRule(rt: Rtnetlink, spec: RuleSpec): Promise<void> {
 }
 
 export function isSameRule(rule: Rule, spec: RuleSpec): boolean {
-  return rule.isPlain && rule.priority === spec.priority && rule.table === spec.table
+  return rule.isPlain && rule.sourceLength === undefined && rule.priority === spec.priority && rule.table === spec.table
     && rule.protocol === (spec.protocol ?? null) && rule.port === (spec.port ?? null)
     && (rule.lastPort ?? null) === (spec.lastPort ?? null)
     && rule.sourcePort === (spec.sourcePort ?? null) && rule.source === (spec.source ?? null)
@@ -143,11 +145,13 @@ function parseRule(message: Buffer, family: Family): Rule | null {
   const port = portsOf(attributes.get(FRA_DPORT_RANGE))
   const suppressed = attributes.get(FRA_SUPPRESS_PREFIXLEN)?.readUInt32LE(0) ?? NOT_SUPPRESSED
   const source = attributes.get(FRA_SRC)
+  const sourceLength = message.readUInt8(SOURCE_BITS_AT)
   const destination = attributes.get(FRA_DST)
   const inputDevice = textOf(attributes, FRA_IIFNAME)
   return Object.freeze({
     ...family === 6 && { family },
     ...inputDevice !== null && { inputDevice },
+    ...source !== undefined && sourceLength !== ADDRESS_BITS[family] && { sourceLength },
     priority: u32Of(attributes, FRA_PRIORITY),
     table: u32Of(attributes, FRA_TABLE) || message.readUInt8(TABLE_AT),
     protocol: attributes.get(FRA_IP_PROTO)?.readUInt8(0) ?? null,
@@ -170,11 +174,10 @@ function portsOf(range: Buffer | undefined): { first: number; last: number | nul
 }
 
 function isPlain(message: Buffer, attributes: Attributes, addressBits: number): boolean {
-  const sourceBits = message.readUInt8(SOURCE_BITS_AT)
   return [0, addressBits].includes(message.readUInt8(DESTINATION_BITS_AT)) && message.readUInt8(3) === 0
     && [FRA_SPORT_MASK, FRA_DPORT_MASK].every(type =>
       (attributes.get(type)?.readUInt16LE(0) ?? WHOLE_PORT) === WHOLE_PORT)
     && (attributes.get(FRA_SUPPRESS_IFGROUP)?.readUInt32LE(0) ?? NOT_SUPPRESSED) === NOT_SUPPRESSED
-    && (sourceBits === 0 || sourceBits === addressBits) && message.readUInt32LE(FLAGS_AT) === 0
+    && message.readUInt32LE(FLAGS_AT) === 0
     && [...attributes.keys()].every(type => KNOWN.includes(type))
 }

@@ -75,6 +75,8 @@ export function narrowPaths6(): readonly Instruction[] {
   return [[BPF_LD_B_ABS, 0, 0, 0], [BPF_JMP_JEQ_K, 0, 1, 2], [BPF_RET_K, 0, 0, 0xffff], [BPF_RET_K, 0, 0, 0]]
 }
 
+export const DROP_ALL: readonly Instruction[] = [[BPF_RET_K, 0, 0, 0]]
+
 /** @throws KernelError */
 export function attachFilter(fd: number, program: readonly Instruction[]): void {
   // struct sock_fprog and its instructions in one memory: what only an address refers to could be

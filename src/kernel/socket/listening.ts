@@ -8,8 +8,9 @@ import {
   SOCK_DGRAM, SOCK_NONBLOCK, SOCK_STREAM, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET,
 } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
-import { bind, close, setsockopt, socket } from '../syscalls.ts'
+import { bind, close, listen, setsockopt, socket } from '../syscalls.ts'
 import { socketAddress, socketAddressOf } from './address.ts'
+import { attachFilter, DROP_ALL } from './filter.ts'
 
 /**
  * A socket that reserves a port in one address family, and neither listens nor reads.
@@ -30,6 +31,15 @@ export function openReserved(kind: 'udp' | 'tcp', port: number, address: string)
   ].find(result => result < 0)
   if (fault !== undefined) close(fd)
   return checkResult('bind', fault ?? fd, { kind, port })
+}
+
+/**
+ * Makes a TCP socket from openReserved() drop what reaches it, which the kernel would otherwise reset.
+ * @throws KernelError
+ */
+export function dropSegments(fd: number): void {
+  attachFilter(fd, DROP_ALL)
+  checkResult('listen', listen(fd, 1), { fd })
 }
 
 /** A socket that is neither bound nor connected. @returns a descriptor; the caller gives it to Node */

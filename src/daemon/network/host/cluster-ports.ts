@@ -2,7 +2,7 @@
 import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
-import { watchTable } from '../../../kernel/firewall/nft-watch.ts'
+import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
 import { allAddressesOf, localAddressesOf } from '../../store/records/addresses.ts'
 import { watchRows } from '../directory/sources.ts'
 import type { Needs } from '../parts.ts'
@@ -60,7 +60,7 @@ export class ClusterPorts {
 
   async #write(): Promise<void> {
     try {
-      this.#unwatch ??= watchTable(CLUSTER_PORTS_TABLE.name, () => this.#writeNext())
+      this.#unwatch ??= watchTables(CLUSTER_PORTS_TABLE.name, () => this.#writeNext())
       await this.#table.set(clusterPortRules(clusterPortsPlan(this.#parts)))
       this.#once.forget('write')
     } catch (error) {

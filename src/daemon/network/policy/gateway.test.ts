@@ -37,7 +37,7 @@ replacements.set('kernel/firewall/nft.ts', {
   nftGeneration: async () => 1,
   openNftables: () => ({ close: nothing }),
 })
-replacements.set('kernel/firewall/nft-watch.ts', { watchTable: () => nothing })
+replacements.set('kernel/firewall/nft-watch.ts', { watchTables: () => nothing })
 const { GatewayPolicy } = await importCopy<typeof import('./gateway.ts')>('daemon/network/policy/gateway.ts')
 
 /** The task at ADDRESS sends a datagram. */

@@ -8,7 +8,7 @@ import { putLast } from '../../../base/lru.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import { watchTable } from '../../../kernel/firewall/nft-watch.ts'
+import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { address6Of } from '../egress/subnet.ts'
@@ -157,7 +157,7 @@ export class GatewayPolicy {
     this.#isAbsent = false
     const commands = gatewayRules(devices, (selector, network) => this.#localPeers(selector, network))
     // The check that follows this daemon's own write finds the table complete, and writes nothing.
-    this.#unwatch ??= watchTable(POLICY_TABLE.name, () => this.#touch())
+    this.#unwatch ??= watchTables(POLICY_TABLE.name, () => this.#touch())
     await this.#log.open()
     await this.#table.set(commands)
     this.#wasUsed = true
