@@ -28,6 +28,11 @@ export class NftTable {
     this.name = name
   }
 
+  /** As nft prints it: "ip tapmesh". */
+  get label(): string {
+    return `${this.family} ${this.name}`
+  }
+
   /** Removes the table, whether it exists or not. */
   removal(): NftCommand[] {
     const table = { family: this.family, name: this.name }
@@ -50,7 +55,7 @@ export class NftTable {
     return { add: { chain: { family: this.family, table: this.name, name } } }
   }
 
-  chain(hook: string, type: 'filter' | 'nat', prio: number, name = hook): NftCommand {
+  chain(hook: string, type: 'filter' | 'nat' | 'route', prio: number, name = hook): NftCommand {
     return { add: { chain: { family: this.family, table: this.name, name, type, hook, prio, policy: 'accept' } } }
   }
 

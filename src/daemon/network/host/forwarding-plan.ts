@@ -1,0 +1,102 @@
+// Which forwarding settings tapmesh changes on a host that is not a router by itself, and the table that keeps them
+// from forwarding anything else. Pure.
+//
+// Forwarding is enabled on single interfaces, so other programs still find the global settings off: Docker sets its
+// FORWARD policy only then. The exception is IPv6 before Linux 6.17, which has only the global setting.
+import type { Family } from '../../../base/ip.ts'
+import type { SysctlPath } from '../../../kernel/device/sysctl.ts'
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import { type HostFacts, isLinkLocal6 } from './facts.ts'
+import { GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOwnDevice, OVERLAY_PREFIXES } from './names.ts'
+import { COUNTED, DROP, match, meta, NftTable, otherDevice, PRIORITY_FILTER } from './nft-rules.ts'
+import type { HostChanges } from './record.ts'
+
+export const FORWARDING_TABLES = {
+  4: new NftTable(4, 'tapmesh_forward'),
+  6: new NftTable(6, 'tapmesh_forward'),
+} as const
+
+/** `unknown`: no feature needs forwarding, but one has no plan yet. */
+export type Demand = 'needed' | 'unknown' | 'none'
+
+export type ForwardingPlan = Readonly<{
+  /** The interfaces that forward because of tapmesh. */
+  devices: readonly string[]
+  /**
+   * net.ipv6.conf.all.forwarding is `on` because of tapmesh, or goes `off` if tapmesh has enabled it, or is `left` to
+   * another program.
+   */
+  global: 'on' | 'off' | 'left'
+  /** While it is on: the bridges of other programs that rely on it. */
+  guests: readonly string[]
+}>
+
+/** Their own tables decide about the traffic of these interfaces. */
+const OWN_DEVICES = [INGRESS_DEVICE, ...[HOST_END_PREFIX, ...OVERLAY_PREFIXES].map(prefix => `${prefix}*`)]
+
+export function planForwarding(host: HostFacts, family: Family, record: HostChanges, demand: Demand): ForwardingPlan {
+  const isGlobal = family === 6 && record.globalIpv6 !== null
+  if (isRouter(host.sysctl, family, record)) return { devices: [], global: 'left', guests: [] }
+  const guests = isGlobal ? guestsOf(host, record) : []
+  if (demand === 'none' || (family === 6 && !host.hasIpv6)) {
+    return { devices: [], global: guests.length > 0 ? 'left' : 'off', guests: [] }
+  }
+  if (isGlobal || (family === 6 && demand === 'needed' && !host.hasForceForwarding)) {
+    return { devices: [], global: 'on', guests }
+  }
+  const kept = record.opened[family].filter(device => host.deviceNames.has(device))
+  const closed = demand === 'needed'
+    ? uplinksOf(host, family).filter(device => host.sysctl(forwardingOf(device, family)) === 0)
+    : []
+  return { devices: [...new Set([...kept, ...closed])].sort(), global: 'off', guests: [] }
+}
+
+/** Somebody else has enabled forwarding for the whole host. A write to the IPv6 setting also sets the default. */
+export function isRouter(sysctl: HostFacts['sysctl'], family: Family, { globalIpv6 }: HostChanges): boolean {
+  if (sysctl([`ipv${family}`, 'conf', 'all', 'forwarding']) !== 1) return false
+  if (family === 4 || globalIpv6 === null) return true
+  return globalIpv6.roles === null && sysctl(['ipv6', 'conf', 'default', 'forwarding']) === 1
+}
+
+export function forwardingOf(device: string, family: Family): SysctlPath {
+  return family === 4 ? ['ipv4', 'conf', device, 'forwarding'] : ['ipv6', 'conf', device, 'force_forwarding']
+}
+
+export function bridgesOf(host: HostFacts): string[] {
+  return [...host.links.values()].filter(({ kind }) => kind === 'bridge').map(({ name }) => name).sort()
+}
+
+export function forwardingRules(family: Family, { devices, global, guests }: ForwardingPlan): NftCommand[] {
+  const table = FORWARDING_TABLES[family]
+  const from = global === 'on'
+    ? otherDevice('iifname', [...OWN_DEVICES, GSO_DEVICE, ...guests])
+    : [match('==', meta('iifname'), { set: [...devices] })]
+  const to = otherDevice('oifname', [...OWN_DEVICES, ...guests])
+  return [
+    ...table.flush(),
+    table.chain('forward', 'filter', PRIORITY_FILTER),
+    table.rule('forward', 'do not forward unrelated traffic', ...from, ...to, COUNTED, DROP),
+  ]
+}
+
+/** The interfaces on which clients and replies can arrive. */
+function uplinksOf(host: HostFacts, family: Family): string[] {
+  return host.routes[family].filter(({ destination }) => !isLinkLocal6(destination))
+    .flatMap(({ deviceName }) =>
+      deviceName === null || deviceName === 'lo' || isOwnDevice(deviceName) ? [] : deviceName
+    )
+}
+
+/**
+ * A container engine that finds the setting on, as podman does, does not write it again. So only its bridge shows that
+ * it needs forwarding. A bridge with the default route is the host's own.
+ */
+function guestsOf(host: HostFacts, { globalIpv6 }: HostChanges): string[] {
+  const earlier = globalIpv6?.bridges ?? null
+  if (earlier === null) return []
+  return bridgesOf(host).filter(name =>
+    !earlier.includes(name)
+    && host.addresses.some(({ address, device }) => device === name && address.includes(':') && !isLinkLocal6(address))
+    && !host.routes[6].some(({ destination, deviceName }) => deviceName === name && destination === '::/0')
+  )
+}

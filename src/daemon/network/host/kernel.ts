@@ -1,0 +1,99 @@
+// Everything that the reconciler reads from the kernel or changes in it. Tests replace it with a model.
+import type { Cancel } from '../../../base/clock.ts'
+import { AbsentError, KernelError, messageOf } from '../../../base/errors.ts'
+import type { Family } from '../../../base/ip.ts'
+import { closeDescriptor } from '../../../kernel/descriptor.ts'
+import { unlessMissing } from '../../../kernel/device/ipv6-settings.ts'
+import { deviceNames, readSysctl, switchIpv6Off, type SysctlPath, writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { makeTap } from '../../../kernel/device/tap-device.ts'
+import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
+import { NftTables, type TableState } from '../../../kernel/firewall/nft-tables.ts'
+import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
+import { type Address, addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
+import { deleteLink, type Link, linkByIndex, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
+import { watchNetwork } from '../../../kernel/netlink/network-watch.ts'
+import { hasRedirect, redirectIpv6 } from '../../../kernel/netlink/redirect.ts'
+import { deleteRoute, putRoute, type Route, routes, type RouteSpec } from '../../../kernel/netlink/route.ts'
+import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { addRule, deleteRule, type Rule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
+import { TABLE_PREFIX } from './names.ts'
+import type { LinkPlan } from './plan.ts'
+
+export const LOOPBACK_INDEX = 1
+
+export type HostKernel = Readonly<{
+  deviceNames(): readonly string[]
+  link(nameOrIndex: string | number): Promise<Link | null>
+  createPlaceholder(name: string): void
+  setLink(link: Link, plan: LinkPlan): Promise<void>
+  deleteLink(name: string): Promise<void>
+  addresses(): Promise<readonly Address[]>
+  addAddress(device: number, cidr: string): Promise<void>
+  deleteAddress(device: number, cidr: string): Promise<void>
+  routes(family: Family): Promise<readonly Route[]>
+  putRoute(route: RouteSpec): Promise<void>
+  deleteRoute(route: RouteSpec): Promise<void>
+  rules(family: Family): Promise<readonly Rule[]>
+  addRule(rule: RuleSpec): Promise<void>
+  deleteRule(rule: RuleSpec): Promise<void>
+  hasRedirect(device: number): Promise<boolean>
+  addRedirect(device: number): Promise<void>
+  /** null: the device or the setting does not exist. */
+  readSysctl(path: SysctlPath): number | null
+  /** It is no error if the device is gone. */
+  writeSysctl(path: SysctlPath, value: number): void
+  /** tapmesh's tables, by labels such as "ip tapmesh". */
+  tables(): Promise<ReadonlyMap<string, TableState>>
+  changeNft(commands: readonly NftCommand[]): Promise<void>
+  /** `onChange` gets the index of each device that a change concerns, and null for any other change. */
+  watch(onChange: (devices: ReadonlySet<number | null>) => void): Cancel
+  close(): void
+}>
+
+/** @param host a netlink socket in the host's namespace */
+export function openHostKernel(host: Rtnetlink): HostKernel {
+  const tables = new NftTables(TABLE_PREFIX)
+  return {
+    deviceNames,
+    link: which => typeof which === 'string' ? linkByName(host, which) : linkByIndex(host, which),
+    createPlaceholder(name) {
+      for (const fd of makeTap({ name, offload: 0, count: 1, steering: -1 }).fds) closeDescriptor(fd)
+      switchIpv6Off(name)
+    },
+    async setLink(link, { noArp, ...change }) {
+      if (noArp === true) await setNoArp(host, link)
+      await setLink(host, link.name, change)
+    },
+    deleteLink: name => deleteLink(host, name),
+    addresses: () => addresses(host),
+    addAddress: (device, cidr) => setAddress(host, device, cidr, { noDad: cidr.includes(':') }),
+    deleteAddress: (device, cidr) => deleteAddress(host, device, cidr),
+    routes: family => routes(host, family),
+    putRoute: route => putRoute(host, route),
+    deleteRoute: route => deleteRoute(host, route),
+    rules: family => rules(host, family),
+    addRule: rule => addRule(host, rule),
+    deleteRule: rule => deleteRule(host, rule),
+    hasRedirect: device => hasRedirect(host, device),
+    addRedirect: device =>
+      redirectIpv6(host, '::1', device, LOOPBACK_INDEX).catch((error: unknown) => {
+        throw new AbsentError(
+          `::1 requires the kernel modules sch_ingress, cls_u32 and act_mirred (${messageOf(error)})`,
+        )
+      }),
+    readSysctl: path => unlessMissing(() => readSysctl(path)),
+    writeSysctl: (path, value) => void unlessMissing(() => writeSysctl(path, value)),
+    tables: () => tables.read(),
+    changeNft,
+    watch(onChange) {
+      const cancels = [watchNetwork(onChange)]
+      try {
+        cancels.push(watchTables(TABLE_PREFIX, () => onChange(new Set([null]))))
+      } catch (error) {
+        if (!(error instanceof KernelError)) throw error // without nftables, writing a table reports it
+      }
+      return () => cancels.forEach(cancel => cancel())
+    },
+    close: () => tables.close(),
+  }
+}
