@@ -91,9 +91,9 @@ lab.test('a new host address serves published ports immediately', async t => {
     (await lab.run('client', 'curl', '-s', '--max-time', '2', 'http://192.168.56.100:8080/')).code === 0))
   checkBound(t, 'until a new address responds', added, { max: 5000, unit: 'ms' })
   await lab.out('node2', 'ip', 'address', 'del', '192.168.56.100/24', 'dev', 'eth1')
-  const removed = await durationMs(() => until('its route is gone', async () =>
-    !(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096')).includes('192.168.56.100 ')))
-  checkBound(t, 'until its route is removed', removed, { max: 5000, unit: 'ms' })
+  const removed = await durationMs(() => until('its alias is gone', async () =>
+    !(await lab.sh('node2', 'nft list table ip tapmesh_ports')).includes('192.168.56.100 ')))
+  checkBound(t, 'until its alias is removed', removed, { max: 5000, unit: 'ms' })
 })
 
 lab.test('the ingress device follows a narrower underlay', async t => {

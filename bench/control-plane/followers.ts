@@ -46,7 +46,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     agent: new ServiceAgent({ ...base, tasks: absent, contentsOf: never, openPorts: () => null }),
     subnets: new HostSubnets(base, absent),
     ports: new HostPorts(base),
-    ingress: new Ingress({ ...base, host: absent, ipv6Forwarding: absent, changes }, absent),
+    ingress: new Ingress({ ...base, host: absent, reconciler: absent, record: absent, changes }),
     keeper: new SecretKeeper(base),
     services: new Services(base as never),
     volumes: { follow() {} },

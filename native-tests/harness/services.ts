@@ -66,13 +66,25 @@ export async function placeOf(lab: Lab, { id, node }: ServiceTaskView): Promise<
   return `${node!.name}/${found.netns.replace(/^tm-/, '')}`
 }
 
+/** The ports that a node leads to the packet path, such as "8080/tcp" and "127.0.0.1:9000-9100/udp". */
+export async function steeredPorts(lab: Lab, node: string, flag: '-4' | '-6' = '-4'): Promise<string[]> {
+  const family = flag === '-4' ? 'ip' : 'ip6'
+  const { stdout } = await lab.run(node, 'nft', '-n', 'list', 'chain', family, 'tapmesh_ports', 'prerouting')
+  return [...stdout.matchAll(/(?:daddr (\S+) )?(tcp|udp) dport \{? ?([^a-z}]+)/g)].flatMap(([, address, protocol, ports]) =>
+    ports!.split(',').map(port => `${address === undefined ? '' : `${address}:`}${port.trim()}/${protocol}`))
+}
+
 /** Waits until this node leads the port to the packet path. */
 export async function untilSteered(lab: Lab, node: string, port: number,
   protocol = 'tcp', flag: '-4' | '-6' = '-4'): Promise<void> {
   await until(`${node} leads ${port}/${protocol} to us`, async () => {
-    // The rule for the port takes effect only when the rule for local addresses has been moved behind it.
-    const [effective = ''] = (await lab.out(node, 'ip', flag, 'rule')).split('lookup local')
-    return effective.includes(`ipproto ${protocol} dport ${port} lookup 4096`)
+    const isSteered = (await steeredPorts(lab, node, flag)).some(text => {
+      const [, first, last = first, kind] = /(\d+)(?:-(\d+))?\/(\w+)$/.exec(text)!
+      return kind === protocol && Number(first) <= port && port <= Number(last)
+    })
+    // 0.1.0 has a routing rule, which takes effect once the rule for local addresses is behind it.
+    return isSteered || (await lab.out(node, 'ip', flag, 'rule')).split('lookup local')[0]!
+      .includes(`ipproto ${protocol} dport ${port} lookup 4096`)
   })
 }
 

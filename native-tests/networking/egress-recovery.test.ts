@@ -108,7 +108,7 @@ lab.test('without nft it is told, once, and everything else works; it comes with
   t.match((await ping(lab, 'node2/one', INET)).text, 'Network is unreachable')
   t.match(await lab.tapmesh('node2', 'status'), /^Egress +closed: nft is not installed/m)
   const said = (await lab.log('node2')).split('\n').filter(line => reason.test(line))
-  t.same(said.map(line => line.includes('cannot protect the tunnel and gossip ports')).sort(), [false, true])
+  t.same(said.map(line => JSON.parse(line).feature).sort(), ['cluster ports', 'egress', 'forwarding'])
   await lab.sh('node2', 'umount -l /usr/sbin/nft')
   await untilReached(lab, 'node2/one', INET)
   await until('it is open', async () => (await lab.status('node2')).wayOut.state === 'open')

@@ -2,7 +2,7 @@
 import { untilEqual } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
-import { untilLed } from '../harness/services.ts'
+import { steeredPorts, untilLed } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { untilStable } from './converged.ts'
 import { addressOf, ask } from './ingress-lab.ts'
@@ -53,8 +53,7 @@ lab.test('an update opens a port to all addresses, and restricts it again', asyn
   await untilCode('client', `${addressOf('node1')}:9001`, 0)
   await republish('127.0.0.1')
   await until('only the restricted rule is left', async () =>
-    (await lab.out('node1', 'ip', 'rule')).match(/from .* lookup 4096/g)?.join()
-      === 'from all to 127.0.0.1 ipproto tcp dport 9001 lookup 4096')
+    (await steeredPorts(lab, 'node1')).join() === '127.0.0.1:9001/tcp')
   t.equal(await curl('client', `${addressOf('node1')}:9001`), REFUSED)
   await untilCode('node1', '127.0.0.1:9001', 0)
 })
@@ -101,7 +100,7 @@ lab.test('services share a TCP and a UDP port on different addresses', async t =
     await untilCode(from, `${address}:9010`, 0)
     t.equal(await get(from, address), name)
     await until(`node1 has a rule for UDP to ${address}`, async () =>
-      (await lab.out('node1', 'ip', 'rule')).includes(`to ${address} ipproto udp dport 9010 `))
+      (await steeredPorts(lab, 'node1')).includes(`${address}:9010/udp`))
     t.equal(await ask(lab, from, `${address}:9010`), name)
     t.match(await lab.tapmesh('node1', 'lb', 'rules'), new RegExp(`${address} +udp +9010 +\\S+ +${name}$`, 'm'))
   }

@@ -48,8 +48,8 @@ lab.test('Packet Too Big reaches the task', async t => {
   await lab.out('node1', 'ip', '-6', 'route', 'del', IPV6.client, 'dev', 'eth1')
 })
 
-lab.test('a port survives restarts of the daemon, and a stop removes its rules and routes', async t => {
-  const setup = (): Promise<string> => lab.sh('node2', 'ip -6 rule; ip -6 route show table all | grep "table 409[56]" || :')
+lab.test('a port survives restarts of the daemon, and a stop removes its route', async t => {
+  const setup = (): Promise<string> => lab.sh('node2', 'ip -6 rule; ip -6 route show table all | grep tm-ingress || :')
   const before = await setup()
   for (const restart of ['planned-restart', 'crash-restart'] as const) {
     await lab.daemon('node2', restart)

@@ -48,7 +48,8 @@ lab.test('a firewall in the way of published ports, or of other nodes, is named'
 
 /** The index changes if the device is created again. */
 const steeringOn = (node: string): Promise<string> => lab.sh(node, `ip rule
-  ip route show table 4096 | cut -d ' ' -f 1-3; ip -o link show dev tm-ingress | cut -d : -f 1`)
+  ip route show table local dev tm-ingress; nft -s list table ip tapmesh_ports
+  ip -o link show dev tm-ingress | cut -d : -f 1`)
 
 lab.test('a planned restart keeps the device, the routes, the rules and the reservation', async t => {
   const before = await steeringOn('node3')
@@ -69,12 +70,8 @@ lab.test('the host refuses no client of a killed daemon, and the next one heals'
   await lab.daemon('node3', 'start')
   await untilAnswered('node3')
   t.equal(await steeringOn('node3'), before)
-  await lab.sh('node3', 'ip rule del pref 99; ip route flush table 4096; ip rule add pref 99 '
-    + 'ipproto tcp dport 9999 lookup 4096')
-  await until('node3 has its rules again', async () => {
-    const rules = await lab.out('node3', 'ip', 'rule')
-    return rules.includes('dport 8080') && !rules.includes('9999')
-  })
+  await lab.sh('node3', 'nft flush table ip tapmesh_ports; ip route del 0.0.0.0/8 table local')
+  await until('node3 has its rules again', async () => await steeringOn('node3') === before)
   t.match(await untilAnswered('node3'), /^Hostname/m)
   t.notMatch(await lab.log('node3'), 'second daemon')
   await lab.sh('node3', 'umount -l /proc/sys/net/ipv6')

@@ -5,7 +5,7 @@ import { rowsOf } from '../harness/cluster.ts'
 import { deployNetwork, undeploy, WHOAMI } from '../harness/deploy.ts'
 import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
-import { placeOf, untilLed, untilRunning } from '../harness/services.ts'
+import { placeOf, steeredPorts, untilLed, untilRunning } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { checkEven, fieldsOf, TASKS } from './balancing.ts'
 import { untilStable } from './converged.ts'
@@ -87,23 +87,20 @@ lab.test('E3, E4: a task has its network, the way out and the ingress network', 
   }
 })
 
-lab.test('E5, E6: a rule of routing for each port, and no chain of a packet filter', async t => {
+lab.test('E5, E6: a route and a stateless table for the ports, and no routing rule', async t => {
   for (const node of lab.nodes) {
-    const rules = await lab.out(node, 'ip', 'rule')
-    t.match(rules, /^99:\s+from all ipproto tcp dport 8080 lookup 4096$/m)
-    t.match(rules, /^101:\s+from all lookup local\s*$/m, 'the host\'s own addresses come after')
-    t.match(await lab.out(node, 'ip', '-6', 'rule'), /^99:\s+from all ipproto tcp dport 8080 lookup 4096\n101:.* local/m)
-    const routes = await lab.out(node, 'ip', 'route', 'show', 'table', '4096')
-    const led = [...routes.matchAll(/^(\S+) dev tm-ingress .*src (\S+)/gm)].map(([, to]) => to)
-    const own = (await linksOf(lab, node)).filter(({ ifname }) => !['lo', 'tm-ingress', 'tm-gso'].includes(ifname))
-      .flatMap(({ addr_info: all }) => all).filter(({ family }) => family === 'inet')
-    t.same(led.sort(), ['127.0.0.0/8', ...own.map(({ local }) => local)].sort())
+    for (const flag of ['-4', '-6'] as const) {
+      t.same(await steeredPorts(lab, node, flag), ['8080/tcp'])
+      t.match(await lab.out(node, 'ip', flag, 'rule'), /^0:\s+from all lookup local\s*\n32766:/)
+    }
+    t.match(await lab.out(node, 'ip', 'route', 'show', 'table', 'local'), /^0\.0\.0\.0\/8 dev tm-ingress /m)
+    t.equal(await lab.sh(node, 'cat /proc/sys/net/ipv4/ip_forward'), '0\n')
     const filter = await lab.out(node, 'nft', 'list', 'ruleset')
-    t.notMatch(filter, /8080|dnat|redirect/)
+    t.notMatch(filter, /dnat|redirect/)
     const hasTask = (await lab.client(node).tasks()).length > 0
     if (hasTask) t.match(filter, /ip saddr 172\.18\.0\.0\/16 .*masquerade/)
     const others = [...filter.matchAll(/^table (.+) \{$/gm)].filter(([, name]) =>
-      !['ip tapmesh', 'ip6 tapmesh_forward', 'inet tapmesh_cluster'].includes(name!))
+      !/^(?:ip tapmesh|ip6? tapmesh_(?:forward|ports)|inet tapmesh_cluster)$/.test(name!))
     t.same(others, [])
   }
 })

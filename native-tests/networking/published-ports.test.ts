@@ -1,7 +1,7 @@
 // Ports that are published by the thousand, and addresses that a host gets while they are.
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
-import { untilConverged, untilLed } from '../harness/services.ts'
+import { steeredPorts, untilConverged, untilLed } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', timers: { reconcileSeconds: 3 },
@@ -27,9 +27,7 @@ lab.test('a thousand ports are published by one rule, without a socket for each'
     await until(`port ${port} answers`, async () =>
       (await ask('192.168.56.12', port)).startsWith('Hostname: '))
   }
-  const rules = (await lab.out('node2', 'ip', 'rule')).split('\n').filter(line => /4096/.test(line))
-  t.equal(rules.length, 1)
-  t.match(rules[0], /ipproto tcp dport 30000-30999 lookup 4096/)
+  t.same(await steeredPorts(lab, 'node2'), ['30000-30999/tcp'])
   t.ok(await descriptors('node2') < before + 50)
   t.match(await lab.tapmesh('node2', 'service', 'ls'), /\*:30000-30999->30000-30999\/tcp/)
 })
@@ -39,12 +37,8 @@ lab.test('a program that has one port of a range keeps it, and is named', async 
     'import socket, time; s = socket.create_server(("", 30700)); time.sleep(1000)')
   await until('it is seen', async () =>
     /"30700\/tcp":"python3 \(pid \d+\)"/.test(await lab.log('node2')))
-  const rules = await until('the range is split', async () => {
-    const text = await lab.out('node2', 'ip', 'rule')
-    return text.includes('dport 30000-30699') && text.includes('dport 30701-') && text
-  })
-  t.match(rules, /dport 30000-30699 lookup 4096/)
-  t.match(rules, /dport 30701-30999 lookup 4096/)
+  await until('the range is split', async () =>
+    (await steeredPorts(lab, 'node2')).join() === '30000-30699/tcp,30701-30999/tcp')
   await program.stop('SIGKILL')
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', '--name',
     'twice', '-p', '30100:80', '--', 'sleep', '9')
@@ -56,10 +50,10 @@ lab.test('an address that a host gets answers on published ports', async t => {
   await lab.out('node2', 'ip', 'address', 'add', '192.168.56.100/24', 'dev', 'eth1')
   await until('it answers', async () =>
     (await ask('192.168.56.100', 30_000)).startsWith('Hostname: '))
-  t.match(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096'), /^192\.168\.56\.100 /m)
+  const hasAlias = async () => (await lab.sh('node2', 'nft list table ip tapmesh_ports')).includes('192.168.56.100 ')
+  t.ok(await hasAlias())
   await lab.out('node2', 'ip', 'address', 'del', '192.168.56.100/24', 'dev', 'eth1')
-  await until('its route goes, too', async () =>
-    !/192\.168\.56\.100 /.test(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096')))
+  await until('its alias is removed', async () => !await hasAlias())
 })
 
 lab.test('two services have the same port of mode "host", each on its node', async t => {

@@ -4,6 +4,7 @@ import { untilBalanced } from '../harness/deploy.ts'
 import { pushImage } from '../harness/images.ts'
 import { useLab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
+import { steeredPorts } from '../harness/services.ts'
 import {
   liveTasksOf, serviceOf, untilConverged, untilLed, untilRunning, untilSteered, untilUpdate,
 } from '../harness/services.ts'
@@ -156,6 +157,6 @@ lab.test('connections and names of a removed service last until its task has end
   late.write('exit\n')
   await until('the name and the port are gone', async () =>
     (await lab.run(NODE, 'tapmesh', 'exec', 'caller', '--', 'getent', 'hosts', 'echo')).code !== 0
-    && !(await lab.out(NODE, 'ip', 'rule')).includes('dport 7006'))
+    && !(await steeredPorts(lab, NODE)).includes('7006/tcp'))
   for (const client of [...clients, late]) await client.stop()
 })

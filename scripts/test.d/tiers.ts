@@ -105,6 +105,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/kernel/', 'src/daemon/network/'],
     jobs: [
       'networking/host-access networking/published-ports networking/routed observability/metrics',
+      'src/daemon/network/host-plans.long',
       'networking/cluster-ports',
       'networking/egress-recovery',
       'networking/egress-ipv6',

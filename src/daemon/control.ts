@@ -14,7 +14,7 @@ import { makeDoctor } from './diagnostics/doctor/doctor.ts'
 import { recordEvents } from './diagnostics/events/sources.ts'
 import type { History } from './diagnostics/doctor/history.ts'
 import { gatewayNetwork, gatewayNetworks, wayOutView } from './network/egress/show.ts'
-import type { WayOut } from './network/egress/way-out.ts'
+import type { Egress } from './network/egress/egress.ts'
 import type { Exposures } from './network/exposure/exposures.ts'
 import type { Faults } from './diagnostics/faults/faults.ts'
 import type { Obstacles } from './diagnostics/firewall/obstacles.ts'
@@ -49,12 +49,14 @@ import type { StatusView } from './diagnostics/status/views.ts'
 import type { TaskSpec, WaitView } from './runtime/tasks/views.ts'
 import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts'
 import type { TrafficControl } from './diagnostics/traffic/views.ts'
+import type { HostReconciler } from './network/host/reconciler.ts'
 import type { Resumption } from './resumption.ts'
 import { withHostNetwork } from './runtime/tasks/host-network.ts'
 import { makeVolumeControl } from './runtime/volumes/control.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
+  reconciler: HostReconciler
   history: History
   resumption: Pick<Resumption, 'forChanges'>
   cluster: Cluster
@@ -69,7 +71,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   vteps: Vteps
   tasks: Tasks
   dns: DnsServers
-  wayOut: WayOut
+  egress: Egress
   attachments: Attachments
   addresses: AddressClient
   traffic: TrafficControl
@@ -221,7 +223,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
     vteps: vteps.list(),
     counters: { ...counters, ...parts.dns.counts(), 'log.lines_lost': logLinesLost() },
     dns: parts.dns.view(),
-    wayOut: wayOutView(parts, parts.wayOut, obstacles),
+    wayOut: wayOutView(parts, parts.egress, obstacles),
     obstacles,
     faults: parts.faults.count,
     unsaved: [...state.unsaved.values()].map(({ path, error, sinceMs }) =>

@@ -15,14 +15,17 @@ import { type Machine, openMachine } from './machine.ts'
 import { Vteps } from './network/dataplane/vteps.ts'
 import { DnsServers } from './network/dns/servers.ts'
 import { History } from './diagnostics/doctor/history.ts'
-import { WayOut } from './network/egress/way-out.ts'
+import { Egress } from './network/egress/egress.ts'
 import { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import { Exclusive } from './common/exclusive.ts'
 import { Exposures } from './network/exposure/exposures.ts'
 import { isOverlayDevice } from './network/host/names.ts'
 import { Faults } from './diagnostics/faults/faults.ts'
-import { ClusterPorts } from './network/host/cluster-ports.ts'
-import { Ipv6Forwarding } from './network/host/ipv6-forwarding.ts'
+import { ClusterPorts } from './network/cluster-ports/cluster-ports.ts'
+import { openHostKernel } from './network/host/kernel.ts'
+import { HostReconciler } from './network/host/reconciler.ts'
+import { openHostRecord } from './network/host/record.ts'
+import { routedPods } from './network/routed/feature.ts'
 import { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
@@ -117,23 +120,28 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const dns = new DnsServers({ state, directory: plane.publisher.directory, policies: plane.publisher.policies }, clock,
     log.child({ room: 'dns' }), tunnel.held)
   const connections = new Connections(base)
-  const ipv6Forwarding = new Ipv6Forwarding({ ...base, host })
-  const gatewayPolicy = new GatewayPolicy({ ...base, host, connections, publisher: plane.publisher,
+  const record = openHostRecord(base)
+  const reconciler = new HostReconciler({ ...base, record, kernel: openHostKernel(host) })
+  /** For the features that configure the host. */
+  const onHost = { ...base, host, changes, reconciler }
+  const clusterPorts = new ClusterPorts(onHost)
+  const gatewayPolicy = new GatewayPolicy({ ...onHost, connections, publisher: plane.publisher,
     policies: plane.publisher.policies })
-  const wayOut = new WayOut({ ...base, ipv6Forwarding, policy: gatewayPolicy }, host)
+  const egress = new Egress({ ...onHost, policy: gatewayPolicy })
   const leases = new Leases(base, networks, changes)
-  const exposures = new Exposures({ ...base, host, changes, networks, dns, ipv6Forwarding, addresses: leases.client })
-  const ingress = new Ingress({ ...base, host, changes, ipv6Forwarding })
+  const exposures = new Exposures({ ...onHost, networks, dns, addresses: leases.client })
+  const ingress = new Ingress({ ...onHost, record })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
   const ports = new HostPorts(base)
-  const tunnelGso = new TunnelGso({ ...base, host })
+  const tunnelGso = new TunnelGso(onHost)
+  reconciler.add(clusterPorts, gatewayPolicy, egress, ingress, exposures, routedPods(onHost), tunnelGso)
 
   // runtime
   const cgroups = new TaskCgroups(log)
-  const tasks = new Tasks({ ...base, networks, changes, dns, wayOut }, cgroups)
-  const attachments = new Attachments(base, networks, tasks, wayOut)
-  const engines = new EngineEndpoints({ ...base, networks, tasks, wayOut, changes, addresses: leases.client, host })
+  const tasks = new Tasks({ ...base, networks, changes, dns, egress, reconciler, policy: gatewayPolicy }, cgroups)
+  const attachments = new Attachments(base, networks, tasks, egress)
+  const engines = new EngineEndpoints({ ...base, networks, tasks, egress, changes, addresses: leases.client, host })
   const keeper = new SecretKeeper(base)
   const secrets = new Secrets({ ...base, keeper })
   tasks.images.logins.cluster = new SharedLogins({ ...base, keeper, secrets })
@@ -181,15 +189,14 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       await changes.run(() => exposures.restore())
       await changes.run(() => recoverTasks(base, tasks, engines))
       dns.passed.closeRest()
-      // New tasks wait for egress; the daemon's start does not.
-      changes.run(() => wayOut.look()).catch(err => log.error({ err }, 'failed to set up egress; will retry'))
+      egress.start()
     },
   }
   const resumption = new Resumption({ ...base, changes, cluster, ingress })
   const order: Component[] = [
     { start: () => plane.publisher.publish() },
-    ipv6Forwarding,
-    { stop: () => wayOut.end() },
+    reconciler,
+    { stop: () => egress.stop() },
     { stop: () => tasks.streams.close() },
     { stop: () => changes.close(async () => {}) },
     // A member joins first: with hundreds of tasks it would be declared dead before they are adopted.
@@ -198,7 +205,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     // Once the cluster has stopped, its names would get NXDOMAIN, which clients do not retry.
     { stop: () => dns.close(plane.isRestarting) },
     // It stops before the cluster, so the table that stays still has the nodes.
-    new ClusterPorts(base),
+    clusterPorts,
     gatewayPolicy,
     ingress,
     { stop: () => keeper.close() },
@@ -211,7 +218,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     obstacles,
     { start: () => mounts.start(), stop: () => mounts.close() },
     engines,
-    new Reconciler({ ...base, tasks, wayOut, engines, changes }),
+    new Reconciler({ ...base, tasks, egress, engines, changes }),
     tunnelGso,
     new UnderlayFollower({ ...base, host, tasks, changes, onMoved: () => cluster.move() }),
     history,
@@ -227,7 +234,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     order,
     control: makeControl({
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
-      networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, tunnelGso, addresses: leases.client,
+      networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
       connections,
     }),

@@ -3,12 +3,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Cancel } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
-import type { WayOut } from './network/egress/way-out.ts'
+import type { Egress } from './network/egress/egress.ts'
 import type { Needs } from './network/parts.ts'
 import type { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import type { TaskRecord } from './store/state.ts'
 import { attachmentOf } from './network/attachment/kinds.ts'
-import { sweepRouted } from './network/routed/sweep.ts'
 import { isHalfMade } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { hasEnded } from './store/task-record.ts'
@@ -27,7 +26,6 @@ export async function recoverTasks(parts: Parts, tasks: Tasks, engines: EngineEn
   const beganMs = parts.clock.nowMs()
   // Of containers that have left, before a device is made for them again.
   await engines.sweep().catch(err => parts.log.warn({ err }, 'failed to check container devices; will retry'))
-  await sweepRouted(parts).catch(err => parts.log.warn({ err }, 'failed to check routed containers; will retry'))
   const waiting = parts.state.tasks.list()
   const count = waiting.length
   const takeTurns = async () => {
@@ -79,7 +77,7 @@ function livesOn(task: TaskRecord): boolean {
   return task.complete && !hasEnded(task)
 }
 
-type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{ tasks: Tasks; wayOut: WayOut; engines: EngineEndpoints }>
+type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{ tasks: Tasks; egress: Egress; engines: EngineEndpoints }>
 
 export class Reconciler {
   readonly #parts: ReconcilerParts
@@ -121,14 +119,13 @@ export class Reconciler {
 
   /** Each task has a turn of its own: with a thousand of them others would wait for long. */
   async #lookAround(): Promise<void> {
-    const { changes, engines, log, state, wayOut } = this.#parts
+    const { changes, egress, engines, log, state } = this.#parts
     this.#isLooking = true
     try {
       while (this.#pending && !this.#isStopped) {
         this.#pending = false
-        await changes.runSurely(() => wayOut.look())
+        egress.forgetTaskFaults()
         await changes.runSurely(() => engines.sweep())
-        await changes.runSurely(() => sweepRouted(this.#parts))
         const tasks = state.tasks.list()
         const due = new Set(this.#isAllWanted ? tasks : this.#rota.take(tasks))
         this.#isAllWanted = false

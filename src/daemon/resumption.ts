@@ -4,7 +4,7 @@ import type { Needs } from './network/parts.ts'
 import type { Cluster } from './orchestrator/membership/cluster.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane' | 'changes'>
-  & Readonly<{ cluster: Pick<Cluster, 'rowsLoaded'>; ingress: Pick<Ingress, 'look'> }>
+  & Readonly<{ cluster: Pick<Cluster, 'rowsLoaded'>; ingress: Pick<Ingress, 'refresh'> }>
 
 export class Resumption {
   readonly #parts: Parts
@@ -51,7 +51,7 @@ export class Resumption {
     await cluster.rowsLoaded
     plane.publisher.publish()
     // The host's port must be in the first tables.
-    ingress.look()
+    ingress.refresh()
     await changes.runSurely(() => {})
   }
 }

@@ -105,7 +105,15 @@ function describeLink({ addresses, kind, mac, mtu, name, routes, up }: FakeLink)
 
 const linksOf = ({ netns }: Socket): FakeLink[] => [...netns.links.values()]
 const linkAt = (rt: Socket, index: number | null | undefined): FakeLink => linksOf(rt).find(one => one.index === index)!
-const ruleText = ({ family = 4, priority, table }: RuleSpec): string => `rule ${family} ${priority} ${table}`
+const ruleText = ({ family = 4, inputDevice = '', priority, table }: RuleSpec): string =>
+  `rule ${family} ${priority} ${table} ${inputDevice}`
+
+function rulesOf({ netns }: Socket, family = 4): object[] {
+  return [...netns.rules].map(line => line.split(' ')).filter(words => words[1] === String(family))
+    .map(([, , priority, table, inputDevice]) => ({ priority: Number(priority), table: Number(table),
+      ...inputDevice !== '' && { inputDevice } })
+    )
+}
 
 function putRoute(rt: Socket, route: RouteSpec): void {
   linkAt(rt, route.device).routes.set(`${route.destination} table ${route.table ?? 'main'}`, route)
@@ -145,6 +153,7 @@ const FAKES: Record<string, object> = {
     readDeviceCounts: () => kernel.current.links,
     readSendDropped: (name: string) => kernel.host.links.get(name)?.sendDropped,
   },
+  'device/sysctl': { deviceNames: () => [...kernel.host.links.keys()] },
   'device/tap-device': {
     ...changes({ makeTap }, false),
     closeTap: ({ fds }: Tap) => kernel.openTaps.delete(fds[0]!),
@@ -181,10 +190,13 @@ const FAKES: Record<string, object> = {
   'netlink/rtnetlink': {
     openRtnetlink: () => ({ netns: kernel.current, dump: async () => [], change: async () => {}, close() {} }),
   },
-  'netlink/rule': changes({
-    addRule: ({ netns }: Socket, rule: RuleSpec) => netns.rules.add(ruleText(rule)),
-    deleteRule: ({ netns }: Socket, rule: RuleSpec) => netns.rules.delete(ruleText(rule)),
-  }),
+  'netlink/rule': {
+    rules: async (rt: Socket, family?: number) => rulesOf(rt, family),
+    ...changes({
+      addRule: ({ netns }: Socket, rule: RuleSpec) => netns.rules.add(ruleText(rule)),
+      deleteRule: ({ netns }: Socket, rule: RuleSpec) => netns.rules.delete(ruleText(rule)),
+    }),
+  },
   'netlink/veth': changes({ makeVeth }),
 }
 for (const [name, fakes] of Object.entries(FAKES)) {

@@ -74,7 +74,7 @@ const wayOut = z.object({
   hasIpv6: z.boolean().optional(),
 })
 
-/** What network/host/ipv6-forwarding.ts has changed, and for whom. */
+/** The IPv6 part of network/host/record.ts, in the form that 0.1.0 has. */
 const ipv6Forwarding = z.object({
   users: z.array(z.string()),
   /** Interfaces with force_forwarding. */

@@ -50,12 +50,14 @@ export const DOCTOR_CHECKS = [
   { id: 'firewall', severity: 'error', scope: 'node', title: 'the host firewall allows tapmesh traffic',
     description: 'Reports firewall rules and host settings that block egress, published ports or cluster traffic.' },
   { id: 'forwarding', severity: 'error', scope: 'node', title: 'IP forwarding is enabled',
-    description: 'Checks the forwarding sysctls that published ports and egress require.' },
+    description: 'Reports forwarding sysctls that the daemon cannot set. Before Linux 6.17, it also warns when '
+      + 'tapmesh drops forwarded IPv6 packets that are not its own.' },
   { id: 'return-way', severity: 'error', scope: 'node', title: 'reverse path filtering drops no packets',
     description: 'Reports asymmetric routes on which strict `rp_filter` drops packets from other nodes or from clients '
       + 'of published ports.' },
-  { id: 'rules', severity: 'error', scope: 'node', title: 'the routing rules for published ports exist',
-    description: 'Reports policy routing rules for published ports that another program has deleted.' },
+  { id: 'rules', severity: 'error', scope: 'node', title: "the host has tapmesh's rules and routes",
+    description: 'Reports what the daemon has failed to set up for published ports, policies, routed pods and the '
+      + 'protection of the cluster ports.' },
   { id: 'ports', severity: 'error', scope: 'node', title: 'no host process uses a published port',
     description: 'Reports host processes bound to a published port, which this node then cannot serve, and ports '
       + 'that concurrent changes gave to two services.' },

@@ -6,14 +6,20 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { macOf } from '../../../base/ip.ts'
+import { Exclusive } from '../../common/exclusive.ts'
 import { importCopy } from '../../fake-kernel/loader.test-kit.ts'
 import { type FakeNetns, startFakeNetwork } from '../../fake-kernel/network.test-kit.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import type { AttachmentParts } from './steps.ts'
+import { NO_CHANGES } from '../host/record.ts'
 
 const { attachmentOf } = await importCopy<typeof import('./kinds.ts')>('daemon/network/attachment/kinds.ts')
-const { WayOut } = await importCopy<typeof import('../egress/way-out.ts')>('daemon/network/egress/way-out.ts')
+const load = (path: string) => importCopy<any>(`daemon/network/${path}.ts`)
+const { Egress } = await load('egress/egress')
+const { openHostKernel } = await load('host/kernel')
+const { HostReconciler } = await load('host/reconciler')
+const { routedPods } = await load('routed/feature')
 const { QueueDrops } = await importCopy<typeof import('../dataplane/queue-drops.ts')>(
   'daemon/network/dataplane/queue-drops.ts',
 )
@@ -77,7 +83,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind) {
   const conditions = { pathMtu: 1450, canEnforcePolicies: true }
   const inUse = (network: NetworkRecord) => ({ ...network, mtu: conditions.pathMtu })
   const config = { wayOut: { enabled: true, subnet: '172.18.0.0/16' }, addresses: { restSeconds: 0 },
-    mesh: { port: 7946 }, underlay: { port: 4789 } }
+    mesh: { port: 7946 }, underlay: { port: 4789 }, timers: { reconcileSeconds: 10 } }
   const policy = {
     async protect() {
       kernel.onChange('protect')
@@ -85,14 +91,21 @@ async function makeNode(t: ExecutionContext, { record }: Kind) {
     },
   }
   const base = { config, state, policy, clock: new FakeClock(), log: pino({ level: 'silent' }) }
-  const wayOut = new WayOut(base as never, { netns: kernel.host, dump: async () => [] } as never)
-  await wayOut.look()
+  const host = { netns: kernel.host, dump: async () => [] }
+  const reconciler = new HostReconciler({ ...base, kernel: openHostKernel(host),
+    record: { value: NO_CHANGES, update() {} } })
+  const changes = new Exclusive()
+  const egress = new Egress({ ...base, host, changes, reconciler })
+  reconciler.add(egress, routedPods({ state, reconciler }))
+  egress.start()
+  await changes.runSurely(() => {})
   kernel.openTaps.clear() // that of the gateway
 
   const [addresses, served] = [new Set<string>(), new Set<string>()]
   const parts = {
     ...base,
-    wayOut,
+    egress,
+    reconciler,
     plane: { inUse, networksInUse: () => NETWORKS.map(inUse), tapKind: { count: 1, offload: {} },
       queueDrops: new QueueDrops() },
     networks: { find: (id: string) => state.networks.find(id),
@@ -130,7 +143,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind) {
     await kind.attach(parts, task)
     state.tasks.update(task, { complete: true })
   }
-  const repair = () => kind.repair(parts, task)
+  const repair = () => reconciler.apply().then(() => kind.repair(parts, task))
   const detach = (cleanUp = () => {}) => kind.detach(parts, task, async () => cleanUp())
   return { attach, conditions, container, describe, detach, empty, kernel, kind, parts, repair, state, task }
 }

@@ -10,6 +10,7 @@ import type { Needs } from '../parts.ts'
 import { configureRouted, openRouted, removeRouted, updateRouted } from '../routed/devices.ts'
 import { ensureGiven, ensureOwn, isAbandoned, leaveGiven, restoreFromPath, restoreFromTaps } from './netns.ts'
 import { type AttachmentParts, attachAndRepair, openTaps, release, type Steps } from './steps.ts'
+import { vethOf } from '../routed/names.ts'
 
 export type AttachmentKind = Readonly<{
   /** Whose network namespace the task has. Other programs have processes in a foreign one. */
@@ -92,17 +93,22 @@ const ROUTED: AttachmentKind = {
   isVolatile: false, // a node may have hundreds
   ...attachAndRepair({
     async prepare(parts, task) {
-      await parts.wayOut.protect(task) // the policies must be in place before the veth pair is up
+      // The routing rules and the policies must be in place before the veth pair is up.
+      await parts.reconciler.settled()
+      const error = parts.reconciler.errorOf('routed pods', 4, vethOf(task))
+      if (error !== null) throw error
+      await parts.policy.protect(task)
       await ensureGiven(parts, task, restoreFromPath)
     },
-    open: ({ plane }, port) => openRouted(port, plane.tapKind),
+    open: async ({ plane }, port) => openRouted(port, plane.tapKind),
     configure: ({ state }, port) => configureRouted(state, port),
   }),
   async detach(parts, task, cleanUp) {
     leaveGiven(parts, task, restoreFromPath)
     parts.plane.queueDrops.look(task, task.endpoints) // while the TAP exists
-    await removeRouted(parts.state, task)
+    await removeRouted(task)
     await release(parts, task, cleanUp)
+    await parts.reconciler.settled()
   },
   isAbandoned: (parts, task) => isAbandoned(parts, task, restoreFromPath),
   setMtu: ({ state }, port) => updateRouted(state, port),

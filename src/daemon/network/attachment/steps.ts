@@ -3,7 +3,8 @@ import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { deleteNetns } from '../../../kernel/namespace/netns.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import type { DnsServers } from '../dns/servers.ts'
-import type { WayOut } from '../egress/way-out.ts'
+import type { Egress } from '../egress/egress.ts'
+import type { HostReconciler } from '../host/reconciler.ts'
 import { answerDatagrams, netnsOf, setLoopbackUp, type TaskPort } from '../networks/endpoints.ts'
 import { routeMulticast } from '../networks/multicast.ts'
 import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
@@ -13,7 +14,9 @@ import { setNetworkSysctls } from './sysctls.ts'
 export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
   networks: { find(which: string): NetworkRecord; releaseAddress(network: string, address: string): void }
   dns: DnsServers
-  wayOut: WayOut
+  egress: Egress
+  policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
+  reconciler: HostReconciler
 }>
 
 /** The steps that differ between kinds. */
@@ -54,7 +57,7 @@ async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRec
 async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNew: boolean): Promise<void> {
   await answerDatagrams(parts, task)
   await routeMulticast(parts, task)
-  await parts.wayOut.attach(task)
+  await parts.egress.attach(task)
   if (isNew) setNetworkSysctls(netnsOf(task), task) // they may name any interface, and may disable IPv6
   checkTaskIpv6(parts, task)
   parts.dns.look(task)
@@ -90,12 +93,12 @@ export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskR
  * namespace must be gone already, because the next daemon finds them only through the endpoints.
  */
 export async function release(parts: AttachmentParts, task: TaskRecord, cleanUp: () => Promise<void>): Promise<void> {
-  const { dns, networks, plane, state, wayOut } = parts
+  const { dns, egress, networks, plane, state } = parts
   const { endpoints } = task
   state.tasks.update(task, { endpoints: [] }) // first, or the reconciler would replace the TAPs
   plane.queueDrops.end(task, endpoints)
   dns.end(task)
-  await wayOut.detach(task)
+  await egress.detach(task)
   for (const endpoint of endpoints) {
     networks.releaseAddress(endpoint.network, endpoint.address)
     state.taps.delete(endpoint.portId)

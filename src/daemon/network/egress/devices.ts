@@ -1,11 +1,8 @@
-// The kernel objects of the gateway network. On the host one TAP that nobody reads, which only has
-// the gateway's address; and for each task a pair of veth devices, one end of it in the task. All
-// steps look first and change only what differs, so they can be done again at any time.
+// The veth pair of a task in the gateway network. Each step changes only what differs, so it can be repeated at any time.
 import type { Family } from '../../../base/ip.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { isIpv6Enabled, switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
 import { switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
-import { makeTap } from '../../../kernel/device/tap-device.ts'
 import { openNetns, withNetns } from '../../../kernel/namespace/netns.ts'
 import { setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, type Link, linkByName, setLink } from '../../../kernel/netlink/link.ts'
@@ -16,7 +13,6 @@ import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { withRtnetlink } from '../networks/endpoints.ts'
 import { DEFAULT_ROUTES, PRIVATE_RANGES } from './reach.ts'
 import type { GatewayAddress } from './subnet.ts'
-import { GATEWAY_DEVICE } from '../host/names.ts'
 
 /** As docker_gwbridge has it. */
 export const WAY_OUT_MTU_OCTETS = 1500
@@ -27,37 +23,12 @@ const PRIVATE_METRIC = 2048
 export type Reach = 'all' | 'private' | 'none'
 export type Plug = Readonly<{ address: string; mac: string; interface: string; device: string }>
 
-/** @param host a netlink socket in the machine's own namespace */
-export async function setGatewayDevice(host: Rtnetlink, gateway: GatewayAddress): Promise<void> {
-  if (await linkByName(host, GATEWAY_DEVICE) === null) {
-    const tap = makeTap({ name: GATEWAY_DEVICE, offload: 0, count: 1, steering: -1 })
-    for (const fd of tap.fds) closeDescriptor(fd)
-    switchIpv6Off(GATEWAY_DEVICE)
-  }
-  await setLink(host, GATEWAY_DEVICE, { mac: gateway.mac, mtu: WAY_OUT_MTU_OCTETS, up: true })
-  const link = await linkByName(host, GATEWAY_DEVICE)
-  if (link === null) return // taken away this moment; it is made again at the next look
-  await setAddress(host, link.index, cidrOf(gateway.address, gateway))
-}
-
-export async function setGatewayIpv6(host: Rtnetlink, gateway: GatewayAddress): Promise<void> {
-  const link = await linkByName(host, GATEWAY_DEVICE)
-  if (link === null) return
-  switchIpv6On(GATEWAY_DEVICE, false)
-  await setAddress(host, link.index, cidrOf(gateway.address, gateway), { noDad: true })
-}
-
-export async function removeGatewayDevice(host: Rtnetlink): Promise<void> {
-  await deleteLink(host, GATEWAY_DEVICE)
-}
-
 /**
  * The pair of a task, and the host's way to it.
- * @param reach settles when packets are let through; "none": they are not, so the task gets no
- *              default route, and hears at once that nothing is reachable
+ * @param reach with "none", the task gets no default route, so its connections fail at once
  */
 export async function setPlug(host: Rtnetlink, netns: string, plug: Plug, gateway: GatewayAddress,
-  reach: Promise<Reach>): Promise<void> {
+  reach: Reach): Promise<void> {
   await withRtnetlink(netns, async rt => {
     let [near, far] = await bothEnds(host, rt, plug)
     if (near === null || far === null) {
@@ -71,7 +42,7 @@ export async function setPlug(host: Rtnetlink, netns: string, plug: Plug, gatewa
     await setEnd(host, near, gateway.mac)
     await setEnd(rt, far, plug.mac)
     await setAddresses(host, rt, [near, far], plug, gateway)
-    await setRoutes(rt, far.index, gateway.address, 4, await reach)
+    await setRoutes(rt, far.index, gateway.address, 4, reach)
   })
 }
 

@@ -4,7 +4,7 @@ import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 
 /** What can be wrong, each with one reason at a time. */
-export type FaultPart = 'subnet' | 'filter' | 'devices'
+export type FaultPart = 'subnet' | 'host' | 'devices'
 
 export class WayOutFaults {
   readonly #log: Log

@@ -2,7 +2,7 @@
 // touched. That the kernel takes it is shown in native-tests/networking/egress.test.ts.
 import test from 'ava'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { EGRESS_TABLES, wayOutRules } from './rules.ts'
+import { EGRESS_TABLES, egressRules } from './rules.ts'
 
 type Match = { op: string; left: Record<string, Record<string, string>>; right: unknown }
 
@@ -24,12 +24,12 @@ function rulesOf(commands: readonly NftCommand[], chain: string): string[] {
 
 const OURS = '"tmg*"'
 const PLAN = {
-  subnet: '172.18.0.0/16', opened: [], ingressDevice: 'tm-ingress', udpPort: 4789, gossipPort: 7946, isUsed: true,
+  subnet: '172.18.0.0/16', tunnelPort: 4789, gossipPort: 7946, isUsed: true,
 }
 const SUBNET = '{"prefix":{"addr":"172.18.0.0","len":16}}'
 
 test('tasks get out, answers come back, and that is all', t => {
-  const rules = wayOutRules(PLAN)
+  const rules = egressRules(PLAN)
   t.deepEqual(rulesOf(rules, 'forward'), [
     `iifname == ${OURS}, oifname == ${OURS}, counter, drop`,
     `iifname == ${OURS}, saddr != ${SUBNET}, counter, drop`,
@@ -43,7 +43,7 @@ test('tasks get out, answers come back, and that is all', t => {
 })
 
 test('without tasks nobody comes in, and no connection is followed', t => {
-  const commands = wayOutRules({ ...PLAN, isUsed: false })
+  const commands = egressRules({ ...PLAN, isUsed: false })
   t.deepEqual(rulesOf(commands, 'forward'), [
     `iifname == ${OURS}, oifname == ${OURS}, counter, drop`,
     `iifname == ${OURS}, saddr != ${SUBNET}, counter, drop`,
@@ -54,19 +54,12 @@ test('without tasks nobody comes in, and no connection is followed', t => {
 
 test('tunnels are not followed, neither in nor out', t => {
   for (const chain of ['untracked-prerouting', 'untracked-output']) {
-    t.deepEqual(rulesOf(wayOutRules(PLAN), chain), ['dport == 4789, notrack'])
+    t.deepEqual(rulesOf(egressRules(PLAN), chain), ['dport == 4789, notrack'])
   }
 })
 
-test('devices that were opened pass on nothing for others, but for published ports', t => {
-  const rules = wayOutRules({ ...PLAN, opened: ['eth0', 'eth1'] })
-  t.is(rulesOf(rules, 'forward').at(-1),
-    'iifname == {"set":["eth0","eth1"]}, oifname != "tm-ingress", oifname != "tmh*", oifname != "tmr*", '
-    + 'counter, drop')
-})
-
 test('all of it is in one table, which is made anew, and hooks accept what is not ours', t => {
-  const commands = wayOutRules({ ...PLAN, opened: ['eth0'] })
+  const commands = egressRules(PLAN)
   t.deepEqual(commands.slice(0, 3), [
     { add: { table: { family: 'ip', name: 'tapmesh' } } },
     { delete: { table: { family: 'ip', name: 'tapmesh' } } },

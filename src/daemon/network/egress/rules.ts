@@ -1,24 +1,19 @@
 // The nftables tables that let tasks out and change nothing else, one for each address family. Pure.
 import type { Family } from '../../../base/ip.ts'
-import { EXPOSURE_PREFIX, HOST_END_PREFIX, POD_VETH_PREFIX } from '../host/names.ts'
+import { HOST_END_PREFIX } from '../host/names.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import {
-  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, meta, NftTable,
+  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, NftTable,
   otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
 
 export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 
-export type WayOutPlan = Readonly<{
+export type EgressRulesPlan = Readonly<{
   /** Of the gateway network. */
   subnet: string
-  /** Devices that pass on packets only because we told them to. For IPv6, see host/ipv6-forwarding.ts. */
-  opened: readonly string[]
-  /** To which what comes for published ports is passed on. */
-  ingressDevice: string
-  /** Of the tunnels. */
-  udpPort: number
+  tunnelPort: number
   gossipPort: number
   /** Whether a task has a plug. */
   isUsed: boolean
@@ -28,7 +23,7 @@ export type WayOutPlan = Readonly<{
  * Masquerading has netfilter follow the connections of the whole host, so a node without tasks does
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
-export function wayOutRules({ subnet, opened, ingressDevice, udpPort, gossipPort, isUsed }: WayOutPlan,
+export function egressRules({ subnet, tunnelPort, gossipPort, isUsed }: EgressRulesPlan,
   family: Family = 4): NftCommand[] {
   const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
@@ -38,7 +33,7 @@ export function wayOutRules({ subnet, opened, ingressDevice, udpPort, gossipPort
   return table.replacement([
     ...['prerouting', 'output'].flatMap(hook => [
       table.chain(hook, 'filter', PRIORITY_RAW, `untracked-${hook}`),
-      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), udpPort), { notrack: null }),
+      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), tunnelPort), { notrack: null }),
     ]),
     // This includes packets for the host, such as router advertisements.
     ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, IS_SPOOFED].map(test =>
@@ -48,13 +43,9 @@ export function wayOutRules({ subnet, opened, ingressDevice, udpPort, gossipPort
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
     ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],
     table.rule('forward', 'drop other inbound traffic', toTask, COUNTED, DROP),
-    ...opened.length === 0 ? [] : [table.rule('forward', 'do not forward unrelated traffic',
-      match('==', meta('iifname'), { set: [...opened] }),
-      // The table of exposed networks decides about their devices.
-      ...otherDevice('oifname', [ingressDevice, `${EXPOSURE_PREFIX}*`, `${POD_VETH_PREFIX}*`]), COUNTED, DROP)],
     ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
       table.rule('postrouting', 'masquerade egress from cluster ports', ...isEgress,
-        ...masqueradeFromOtherPort([udpPort, gossipPort])),
+        ...masqueradeFromOtherPort([tunnelPort, gossipPort])),
       table.rule('postrouting', 'masquerade egress traffic', ...isEgress, MASQUERADE)] : [],
   ])
 }

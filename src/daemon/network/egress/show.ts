@@ -9,10 +9,10 @@ import type { NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 import { WAY_OUT_MTU_OCTETS } from './devices.ts'
 import { GATEWAY_DEVICE } from '../host/names.ts'
+import type { Egress } from './egress.ts'
 import { leadOutsideByIpv6 } from './outside.ts'
 import { address6Of, gateway6Of, gatewayOf } from './subnet.ts'
 import type { PlugView, WayOutView } from './views.ts'
-import type { WayOut } from './way-out.ts'
 
 type Parts = Needs<'config' | 'state'>
 
@@ -23,14 +23,14 @@ const DOCKER_NAME = 'docker_gwbridge'
 const PREFIX6 = 64
 
 /** @param obstacles what the host keeps from getting through */
-export function wayOutView({ config, state }: Parts, wayOut: WayOut,
+export function wayOutView({ config, state }: Parts, egress: Egress,
   obstacles: readonly Readonly<{ hinders: string; ipv6?: true | undefined; reason: string }>[]): WayOutView {
   const tasks = state.tasks.list().filter(task => task.wayOut !== null).length
-  const tasks6 = state.tasks.list().filter(task => wayOut.ipv6.isFor(task)).length
+  const tasks6 = state.tasks.list().filter(task => egress.hasIpv6(task)).length
   const blocked = (ipv6: true | undefined): string | null =>
     obstacles.find(one => one.hinders === 'way out' && one.ipv6 === ipv6)?.reason ?? null
-  const reason = wayOut.faults.reason ?? blocked(undefined)
-  const notice = noticeOf(wayOut.ipv6.isPublic, tasks - tasks6, tasks6)
+  const reason = egress.problem(4) ?? blocked(undefined)
+  const notice = noticeOf(egress.isPublic, tasks - tasks6, tasks6)
   const isOff = !config.wayOut.enabled && tasks === 0
   return {
     state: isOff ? 'off' : reason === null ? 'open' : 'closed',
@@ -41,8 +41,8 @@ export function wayOutView({ config, state }: Parts, wayOut: WayOut,
     tasks,
     opened: [...state.wayOut?.opened ?? []],
     ...tasks6 > 0 && state.wayOut !== null
-      && { ipv6: ipv6View(state, state.wayOut, tasks6, wayOut.ipv6.faults.reason ?? blocked(true)) },
-    ...notice !== null && wayOut.ipv6.faults.reason === null && { notice },
+      && { ipv6: ipv6View(state, state.wayOut, tasks6, egress.problem(6) ?? blocked(true)) },
+    ...notice !== null && egress.problem(6) === null && { notice },
   }
 }
 
@@ -53,7 +53,7 @@ function ipv6View({ ipv6Forwarding }: Parts['state'], wayOut: WayOutRecord, task
     opened: ipv6Forwarding?.isGlobal === true ? ['all'] : [...ipv6Forwarding?.opened ?? []] }
 }
 
-function noticeOf(isPublic: WayOut['ipv6']['isPublic'], ipv4Tasks: number, dualStackTasks: number): string | null {
+function noticeOf(isPublic: Egress['isPublic'], ipv4Tasks: number, dualStackTasks: number): string | null {
   if (!isPublic[6]) {
     return dualStackTasks === 0 ? null : 'this host has no IPv6 default route, so tasks reach only private IPv6 addresses'
   }

@@ -1,52 +1,40 @@
-// Host access: gives this host an endpoint in each exposed network, and keeps its device, rules and resolver in place.
-// The rules are written before a device is created and removed after it, so the host never forwards unfiltered.
-import type { Cancel } from '../../../base/clock.ts'
+// Host access: gives this host an endpoint in each exposed network, and holds its TAP and the host's resolver.
 import { messageOf } from '../../../base/errors.ts'
-import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
-import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
-import { tapOffload } from '../../../kernel/device/features.ts'
-import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
-import { makeTap } from '../../../kernel/device/tap-device.ts'
+import { type Family, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { closeTap } from '../../../kernel/device/tap-device.ts'
 import { linkByName } from '../../../kernel/netlink/link.ts'
 import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { DnsServers } from '../dns/servers.ts'
 import { checkNotGateway } from '../egress/show.ts'
-import type { Ipv6Forwarding } from '../host/ipv6-forwarding.ts'
-import { KeptTable } from '../host/kept-table.ts'
-import { beginForwarding, isForwarding } from '../ingress/device.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { exposureDevice } from '../host/names.ts'
+import type { HostFeature, HostPlan } from '../host/plan.ts'
+import type { HostReconciler } from '../host/reconciler.ts'
+import { openHostTap } from '../host/tap.ts'
 import type { AddressClient } from '../leases/client.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
 import type { Networks } from '../networks/networks.ts'
 import type { Attachment, NetworkSpec, NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 import { checkExposable, checkNoOverlap, checkNoRoutedTasks } from './conflicts.ts'
-import { configureDevice, removeDevices } from './device.ts'
-import { exposureDevice } from '../host/names.ts'
-import { EXPOSURE_TABLES, exposureRules } from './rules.ts'
+import { type Exposed, planExposures } from './plan.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   networks: Networks
   addresses: Pick<AddressClient, 'with'>
   dns: Pick<DnsServers, 'serveHost'>
-  ipv6Forwarding: Ipv6Forwarding
+  reconciler: HostReconciler
 }>
 
-type Exposed = Readonly<{ exposure: ExposureRecord; network: NetworkRecord }>
-
-/** The first delay after a failure. It doubles up to the reconciliation interval. */
-const RETRY_MS = 300
-
-export class Exposures {
+export class Exposures implements HostFeature {
+  readonly name = 'host access'
   readonly #parts: Parts
-  readonly #tables = { 4: new KeptTable(EXPOSURE_TABLES[4]), 6: new KeptTable(EXPOSURE_TABLES[6]) }
   /** Requests that wait for an address or for their turn, by network ID. */
   readonly #requests = new Map<string, Promise<unknown>>()
   readonly #stops: (() => void)[] = []
-  #cancelRetry: Cancel | undefined
-  #retryMs = RETRY_MS
-  #mayHaveLeftovers = true
+  #phase: 'created' | 'restored' | 'running' | 'stopped' = 'created'
+  #resolverPort: number | null = null
   #isPending = false
-  #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -54,33 +42,60 @@ export class Exposures {
 
   /** Restores the devices. Call it in the queue of changes, before tasks are restored. */
   async restore(): Promise<void> {
-    await this.#apply()
+    await this.#open()
+    this.#phase = 'restored'
+    await this.#parts.reconciler.apply()
   }
 
   start(): void {
-    const { clock, config, plane, state } = this.#parts
-    const look = (): void => this.#look()
-    const retry = (): void => this.#look(true)
+    const { reconciler, state } = this.#parts
+    const look = (): void => {
+      this.#look()
+      if (state.exposures.size > 0) reconciler.request()
+    }
+    this.#phase = 'running'
     this.#stops.push(
-      clock.every(config.timers.reconcileSeconds * 1000, retry),
       state.networks.watch(look), state.watch('pathMtu', look), state.watch('link', look),
       state.watch('hasIpv6Nodes', look), state.vteps.watch(look),
-      state.exposures.watch((_, after) => {
-        this.#mayHaveLeftovers ||= after === undefined
-        look()
+      state.exposures.watch(() => {
+        this.#look()
+        reconciler.request()
       }),
-      state.taps.watch((portId, tap) => { if (tap === undefined && state.exposureAt(portId) !== undefined) look() }),
-      plane.addressWatch.listen(({ address }) => {
-        if (state.exposures.list().some(one => one.address === address)) look()
-      }))
+      state.taps.watch((portId, tap) => { if (tap === undefined && state.exposureAt(portId) !== undefined) look() }))
   }
 
   /** The devices and rules stay, like those of tasks. */
-  async stop(): Promise<void> {
-    this.#isStopped = true
+  stop(): void {
+    this.#phase = 'stopped'
     for (const stop of this.#stops) stop()
-    this.#cancelRetry?.()
-    await this.#parts.changes.runSurely(() => { for (const table of Object.values(this.#tables)) table.close() })
+  }
+
+  refresh(): void {
+    this.#look(true)
+  }
+
+  prepare({ hasIpv6 }: HostFacts): void {
+    if (this.#phase === 'created') return
+    const exposed = this.#exposed()
+    // Older releases remove only what these settings name.
+    this.#parts.state.set({ hasHostRules: exposed.length > 0,
+      hasHostRules6: hasIpv6 && exposed.some(({ network }) => network.subnet6 !== undefined) })
+  }
+
+  plan(host: HostFacts, family: Family): HostPlan | null {
+    const { config } = this.#parts
+    if (this.#phase === 'created') return null
+    return planExposures({ exposed: this.#exposed(), resolverPort: this.#resolverPort,
+      ownPorts: [config.underlay.port, config.mesh.port], hasEgress: config.wayOut.enabled }, host, family)
+  }
+
+  applied(): void {
+    for (const { exposure, isOpen, network } of this.#exposed()) {
+      if (!isOpen) continue
+      const error = this.#errorOf(exposure)
+      if (error === null) this.#parts.state.exposureErrors.delete(network.id)
+      else this.#failed(network, error)
+    }
   }
 
   /** Creates a network. If it is to be exposed and cannot be on this node, it is removed again. */
@@ -174,7 +189,7 @@ export class Exposures {
   /** @param retries also repeats requests that have failed */
   #look(retries = false): void {
     const { changes, log, state } = this.#parts
-    if (this.#isStopped) return
+    if (this.#phase !== 'running') return
     for (const network of state.networks.list()) {
       const isWanted = (): boolean => {
         const known = state.exposures.get(network.id)
@@ -185,98 +200,71 @@ export class Exposures {
       this.#request(network, given => isWanted() && this.#record(given))
         .catch(error => { if (isWanted()) this.#failed(network, error) })
     }
-    if (this.#isPending || (!state.hasHostRules && state.exposures.size === 0)) return
+    if (this.#isPending || (state.exposures.size === 0 && this.#resolverPort === null)) return
     this.#isPending = true
     changes.runSurely(async () => {
       this.#isPending = false
-      if (!this.#isStopped) await this.#apply()
+      if (this.#phase === 'running') await this.#open()
     }).catch(err => log.error({ err }, 'failed to repair host access'))
   }
 
-  /** Makes the kernel follow the records. @returns the errors, by network ID */
-  async #apply(): Promise<Map<string, unknown>> {
-    const { host, log, plane, state } = this.#parts
-    const failures = new Map<string, unknown>()
-    if (!state.hasHostRules && state.exposures.size === 0) return failures
-    // Copies, because the cluster changes networks outside the queue.
-    const exposed = state.exposures.list().flatMap(exposure => {
+  /** With copies of the networks, because the cluster changes them outside the queue. */
+  #exposed(): Exposed[] {
+    const { plane, state } = this.#parts
+    return state.exposures.list().flatMap(exposure => {
       const network = state.networks.get(exposure.network)
-      return network === undefined ? [] : [{ exposure, network: plane.inUse(network) }]
+      if (network === undefined) return []
+      const isOpen = state.taps.has(exposure.portId) && fits(exposure, network)
+      return [{ exposure, network: plane.inUse(network), isOpen }]
     })
-    state.set({ hasHostRules: true })
-    try {
-      if (this.#mayHaveLeftovers) {
-        this.#mayHaveLeftovers = false
-        await removeDevices(host, state.exposures.list().map(one => one.interface))
-      }
-      await this.#setRules(exposed)
-      if (exposed.length === 0 && !this.#mayHaveLeftovers) state.set({ hasHostRules: false })
-    } catch (err) {
-      this.#mayHaveLeftovers = true
-      if (exposed.length === 0) log.warn({ err }, 'failed to remove host access; will retry')
-      for (const { network } of exposed) failures.set(network.id, err)
+  }
+
+  /** Makes the host follow the records. @returns the errors, by network ID */
+  async #apply(): Promise<Map<string, unknown>> {
+    const failures = await this.#open()
+    await this.#parts.reconciler.apply()
+    for (const { exposure, isOpen } of this.#exposed()) {
+      if (isOpen && this.#errorOf(exposure) !== null) failures.set(exposure.network, this.#errorOf(exposure))
     }
-    for (const { exposure, network } of exposed) {
-      if (!fits(exposure, network)) continue
-      if (!failures.has(network.id)) await this.#attach(exposure, network).catch(err => failures.set(network.id, err))
-      if (failures.has(network.id)) this.#failed(network, failures.get(network.id))
-      else state.exposureErrors.delete(network.id)
-    }
-    if (state.exposureErrors.size === 0) this.#retryMs = RETRY_MS
     return failures
   }
 
-  async #setRules(exposed: readonly Exposed[]): Promise<void> {
-    const { config, dns, ipv6Forwarding, state } = this.#parts
-    const ownPorts = [config.underlay.port, config.mesh.port]
-    const resolverPort = dns.serveHost(exposed.length > 0)
-    const ipv4 = exposed.map(({ exposure, network: { internal, subnet } }) => ({ ...exposure, internal, subnet }))
-    await (ipv4.length === 0 ? this.#tables[4].remove()
-      : this.#tables[4].set(exposureRules(4, ipv4, resolverPort, ownPorts)))
-    const ipv6 = exposed.flatMap(({ exposure, network }) =>
-      network.subnet6 === undefined || !fits(exposure, network) || !isIpv6Enabled() ? []
-        : [{ ...exposure, address: ipv6Of(network, exposure.address)!, subnet: network.subnet6,
-          internal: network.internal }])
-    if (ipv6.length > 0) {
-      state.set({ hasHostRules6: true })
-      await this.#tables[6].set(exposureRules(6, ipv6, null, ownPorts))
-      await ipv6Forwarding.set('exposure', true)
-    } else if (state.hasHostRules6) {
-      await ipv6Forwarding.set('exposure', false)
-      await this.#tables[6].remove()
-      state.set({ hasHostRules6: false })
+  /** Starts or stops the resolver, and opens the missing TAPs. @returns the errors, by network ID */
+  async #open(): Promise<Map<string, unknown>> {
+    const { dns, host, plane, reconciler, state } = this.#parts
+    const failures = new Map<string, unknown>()
+    const resolverPort = dns.serveHost(state.exposures.size > 0)
+    if (resolverPort !== this.#resolverPort) reconciler.request()
+    this.#resolverPort = resolverPort
+    for (const { exposure, isOpen, network } of this.#exposed()) {
+      if (isOpen || !fits(exposure, network)) continue
+      try {
+        if (await linkByName(host, exposure.interface) === null) checkNoOverlap(state, network, await hostSubnets(host))
+        const tap = await openHostTap(host, exposure.interface, plane.tapKind)
+        if (state.exposures.has(exposure)) state.taps.set(exposure.portId, tap)
+        else closeTap(tap)
+        reconciler.request()
+      } catch (error) {
+        failures.set(network.id, error)
+        this.#failed(network, error)
+      }
     }
+    return failures
   }
 
-  async #attach(exposure: ExposureRecord, network: NetworkRecord): Promise<void> {
-    const { config, host, log, plane: { tapKind }, state } = this.#parts
-    if (!state.taps.has(exposure.portId)) {
-      if (await linkByName(host, exposure.interface) === null) checkNoOverlap(state, network, await hostSubnets(host))
-      if (!state.exposures.has(exposure)) return
-      state.taps.set(exposure.portId,
-        makeTap({ ...tapKind, name: exposure.interface, offload: tapOffload(tapKind.offload) }))
-    }
-    await configureDevice(host, exposure, network)
-    // Egress enables forwarding on the uplinks, and limits it to tapmesh.
-    if (exposure.route && !config.wayOut.enabled && !isForwarding()) {
-      beginForwarding()
-      log.warn('enabled net.ipv4.ip_forward, which --route requires when egress is disabled')
-    }
+  #errorOf({ interface: device }: ExposureRecord): unknown {
+    const { reconciler } = this.#parts
+    return reconciler.errorOf(this.name, 4, device) ?? reconciler.errorOf(this.name, 6, device)
   }
 
   #failed(network: NetworkRecord, error: unknown): void {
-    const { clock, config, log, state } = this.#parts
-    if (this.#isStopped || state.networks.get(network.id) === undefined) return
+    const { log, reconciler, state } = this.#parts
+    if (this.#phase === 'stopped' || state.networks.get(network.id) === undefined) return
     if (state.exposureErrors.get(network.id) !== messageOf(error)) {
       log.warn({ network: network.name, reason: messageOf(error) }, 'failed to expose a network')
     }
     state.exposureErrors.set(network.id, messageOf(error))
-    if (this.#cancelRetry !== undefined || this.#retryMs > config.timers.reconcileSeconds * 1000) return
-    this.#cancelRetry = clock.after(this.#retryMs, () => {
-      this.#cancelRetry = undefined
-      this.#look(true)
-    })
-    this.#retryMs *= 2
+    reconciler.retryLater()
   }
 }
 

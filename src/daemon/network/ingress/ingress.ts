@@ -1,80 +1,77 @@
-// Published ports on this node: when rows say that there are some, the host's kernel is made to
-// lead them to the packet workers, and this node gets its address in the ingress network. When
-// there are none any more, all of that goes. What an earlier daemon has set up stays while this one's rows may
-// be incomplete.
+// Published ports on this node: reserves them, holds the ingress device, and gives the reconciler their plan. What an
+// earlier daemon has published stays while this one's rows may be incomplete.
+import { isDeepStrictEqual } from 'node:util'
 import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
-import { macOf } from '../../../base/ip.ts'
+import { type Family, macOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
-import { accepts, hostLabel, portLabel, portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type PublishedPort } from '../../../cluster/services/rows.ts'
+import { accepts, portLabel, portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
+import { endPersistence } from '../../../kernel/device/tap-device.ts'
 import { ORPHAN_SECONDS } from '../../../path/conntrack/memory.ts'
 import { isHolding } from '../../../path/conntrack/table.ts'
 import { portConflictsOf } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { NetworkRecord } from '../../store/state.ts'
-import type { Ipv6Forwarding } from '../host/ipv6-forwarding.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { INGRESS_DEVICE } from '../host/names.ts'
+import type { HostFeature, HostPlan } from '../host/plan.ts'
+import type { HostReconciler } from '../host/reconciler.ts'
+import type { HostRecord } from '../host/record.ts'
+import { openHostTap } from '../host/tap.ts'
 import type { Needs } from '../parts.ts'
-import * as hostDevice from './device.ts'
 import { IngressErrors } from './errors.ts'
-import { hasOutsideIpv6, ipv6Obstacle, isLinkLocal6 } from './ipv6.ts'
+import { hasOutsideIpv6, ipv6Obstacle } from './ipv6.ts'
+import { type IngressState, planIngress, rangeLabel } from './plan.ts'
 import { IngressPorts } from './ports.ts'
-import { isLoopback, type Steered, steeredRanges } from './steered-ports.ts'
+import { portKey, portsIn, type Steered, steeredRanges } from './steered-ports.ts'
 
-/** After a failure: a device that workers have not let go of yet, most times. */
-const RETRY_MS = 300
 const CONFLICTS_LOGGED_MAX = 16
 
-export type IngressParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'>
-  & Readonly<{ ipv6Forwarding: Pick<Ipv6Forwarding, 'set'> }>
+export type IngressParts =
+  & Needs<'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'>
+  & Readonly<{ reconciler: HostReconciler; record: HostRecord }>
 
-/** What is to be; null: nothing. */
-type Plan = Readonly<{
+/** What the cluster's rows ask of this node. */
+type Wanted = Readonly<{
   network: NetworkRecord
   address: string
   ports: readonly (PublishedPort & { service: string })[]
 }>
 
-export class Ingress {
+export class Ingress implements HostFeature {
+  readonly name = 'published ports'
   readonly ports: IngressPorts
   readonly #parts: IngressParts
-  readonly #device: typeof hostDevice
   readonly #errors: readonly IngressErrors[]
-  #cancel: Cancel | undefined
-  #cancelRetry: Cancel | undefined
+  readonly #once = new LogOnce()
+  /** null: whatever the previous daemon has left. */
+  #state: IngressState | null = null
   #cancelWait: Cancel | undefined
-  #unwatch = (): void => {}
+  #phase: 'created' | 'running' | 'stopped' = 'created'
   #isPending = false
-  /** Nothing of ours is left in the kernel. */
-  #isClear = false
-  #isStopped = false
-  /** Open connections may depend on ports that are not in the plan yet, so none is removed. */
+  /** Open connections may depend on ports that are not in the rows yet, so none is removed. */
   #isResuming = true
   /** The cluster that is being left. */
   #left: ClusterLink | null = null
-  /** The plan that the kernel follows; '' before anything was looked at. */
-  #done = ''
-  readonly #once = new LogOnce()
+  /** The last `Wanted` that was applied, as JSON. */
+  #applied = ''
   #published: readonly Steered[] = []
-  #ipv6Problem: string | null = null
+  #ipv6Obstacle: string | null = null
 
-  constructor(parts: IngressParts, device: typeof hostDevice = hostDevice) {
+  constructor(parts: IngressParts) {
     this.#parts = parts
-    this.#device = device
     this.ports = new IngressPorts(parts.plane.tunnel.held)
     this.#errors = [new IngressErrors(parts, 4), new IngressErrors(parts, 6)]
   }
 
   start(): void {
-    const { clock, config, plane, state } = this.#parts
-    // The kernel may have lost a rule, or a program may have taken a port.
-    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.look())
-    state.taps.watch((portId, tap) => { if (tap === undefined && portId === state.host?.portId) this.look() })
-    // Whoever moves an address here, as keepalived does, wants to be answered at once.
-    this.#unwatch = plane.addressWatch.listen(({ address }) => {
-      if (!isLinkLocal6(address)) this.look()
+    const { state } = this.#parts
+    this.#phase = 'running'
+    state.taps.watch((portId, tap) => {
+      if (tap === undefined && portId === state.host?.portId) this.refresh()
     })
     this.follow()
     void this.#awaitResumption()
@@ -87,22 +84,27 @@ export class Ingress {
 
   /** Why ports are not reachable over IPv6 on this node. A host without IPv6 counts only if a port is IPv6-only. */
   get ipv6Problem(): string | null {
-    return this.#ipv6Problem
+    const error = this.#parts.reconciler.errorOf(this.name, 6)
+    return this.#ipv6Obstacle ?? (error === null ? null : messageOf(error))
+  }
+
+  plan(host: HostFacts, family: Family): HostPlan | null {
+    return this.#state === null ? null : planIngress(this.#state, host, family)
   }
 
   /** Rows have changed. */
   follow(): void {
     this.#logConflicts()
-    if (JSON.stringify(this.#plan()) !== this.#done) this.look()
+    if (JSON.stringify(this.#wanted()) !== this.#applied) this.refresh()
   }
 
-  /** See that the kernel has what it is to have. */
-  look(): void {
-    if (this.#isPending || this.#isStopped) return
+  /** A program may have released a port, or the host may have gained the address of one. */
+  refresh(): void {
+    if (this.#isPending || this.#phase !== 'running') return
     this.#isPending = true
-    void this.#parts.changes.runSurely(async () => {
+    this.#parts.changes.runSurely(async () => {
       this.#isPending = false
-      await this.#apply()
+      await this.#update()
     }).catch(error => this.#failed(error))
   }
 
@@ -112,16 +114,18 @@ export class Ingress {
     await this.#parts.changes.run(() => this.#clear())
   }
 
-  /** The host is as it was before, unless a standby goes on forwarding. */
+  /** Unless a standby goes on forwarding, the host refuses new connections from now on. */
   async stop(): Promise<void> {
-    this.#isStopped = true
-    this.#unwatch()
-    this.#cancel?.()
-    this.#cancelRetry?.()
+    const { changes, plane, record, state } = this.#parts
+    this.#phase = 'stopped'
     this.#cancelWait?.()
-    await this.#parts.changes.runSurely(async () => {
+    await changes.runSurely(async () => {
       for (const errors of this.#errors) errors.take([])
-      if (!this.#parts.plane.isRestarting) await this.#withdraw()
+      if (plane.isRestarting) return
+      const tap = state.host === null ? undefined : state.taps.get(state.host.portId)
+      await this.#setState({ kind: 'stopped', ports: record.value.ports, isOpen: tap !== undefined })
+      if (tap !== undefined) endPersistence(tap)
+      this.ports.take([])
     })
   }
 
@@ -130,110 +134,97 @@ export class Ingress {
     const { clock, plane } = this.#parts
     if (plane.publisher.isHeld) await plane.publisher.released
     await plane.datapath.caughtUp()
-    if (this.#isStopped) return
+    if (this.#phase === 'stopped') return
     const end = (): void => {
       this.#isResuming = false
-      this.look()
+      this.refresh()
     }
     if (isHolding({ shards: plane.datapath.flows })) this.#cancelWait = clock.after(ORPHAN_SECONDS * 1000, end)
     else end()
   }
 
-  async #withdraw(): Promise<void> {
-    const { host, state } = this.#parts
-    await this.#device.unsteer(host, state.host === null ? undefined : state.taps.get(state.host.portId))
-    this.ports.take([])
-    await this.#parts.ipv6Forwarding.set('ingress', false)
-  }
-
-  /** @returns why forwarding could not be enabled; IPv4 does not depend on it */
-  async #forwardIpv6(ports: readonly Steered[]): Promise<string | null> {
-    const { host, ipv6Forwarding } = this.#parts
-    const isWanted = ports.some(port => accepts(port, 6) && !isLoopback(port)) && await hasOutsideIpv6(host)
-    if (!isWanted && this.#isResuming) return null
-    return ipv6Forwarding.set('ingress', isWanted)
-      .then(() => null, (error: unknown) => `cannot set up IPv6 forwarding: ${messageOf(error)}`)
-  }
-
-  #plan(): Plan | null {
+  #wanted(): Wanted | null {
     const { plane, state } = this.#parts
     const { link } = state
     if (link === null || link === this.#left) return null
     const network = plane.networksInUse().find(one => one.vni === VNI_INGRESS)
     if (network === undefined || network.scope === 'local') return null
-    const lease = link.records.leases
-      .get(leaseKey(network.id, { kind: 'node', node: link.nodeId }))
+    const lease = link.records.leases.get(leaseKey(network.id, { kind: 'node', node: link.nodeId }))
     const ports = [...plane.balancing.published.values()]
       .flatMap(one => one.ports.map(port => ({ ...port, service: one.service })))
     return ports.length === 0 || !isHeld(lease) ? null : { network, address: lease.address, ports }
   }
 
-  async #apply(): Promise<void> {
-    if (this.#isStopped) return
-    const plan = this.#plan()
-    const text = JSON.stringify(plan)
-    if (plan !== null) await this.#set(plan)
-    else if (!this.#isClear && !this.#isResuming) await this.#clear()
-    this.#done = text
-    this.follow() // a change back to the former plan meanwhile has looked like no change
+  async #update(): Promise<void> {
+    if (this.#phase === 'stopped') return
+    const wanted = this.#wanted()
+    const text = JSON.stringify(wanted)
+    if (wanted !== null) await this.#serve(wanted)
+    else if (!this.#isResuming) await this.#clear()
+    this.#applied = text
+    this.follow() // a change back to the former rows meanwhile has looked like no change
   }
 
-  async #set({ network, address, ports }: Plan): Promise<void> {
-    const { host, log, plane, state } = this.#parts
-    this.#isClear = false
+  async #serve({ address, network, ports }: Wanted): Promise<void> {
+    const { host, log, plane, record, state } = this.#parts
     const place = { network: network.id, address, mac: macOf(address) }
     if (state.host === null || !state.taps.has(state.host.portId)) {
+      const tap = await openHostTap(host, INGRESS_DEVICE, plane.tapKind)
       const port = state.nextPort()
-      const tap = await this.#device.openIngress(host, plane.tapKind)
       state.set({ host: { ...place, ...port } })
       state.taps.set(port.portId, tap)
+      this.#parts.reconciler.request()
     } else state.set({ host: { ...state.host, ...place } })
-    if (!this.#device.isForwarding()) {
-      this.#device.beginForwarding()
-      log.warn('enabled net.ipv4.ip_forward, which published ports require')
-    }
+
     const obstacle = ports.some(port => accepts(port, 6)) ? await ipv6Obstacle(host, network.mtu) : null
-    const taken = this.ports.take(obstacle === null ? ports : portsOfFamily(ports, 4), this.#isResuming)
-    const problem = await this.#device.steer(host, state.host!, network, taken, this.#isResuming)
-    const forwardingProblem = await this.#forwardIpv6(taken)
-    const cause = obstacle ?? problem ?? forwardingProblem
-    if (this.#once.isNew('ipv6', cause ?? '') && cause !== null) {
-      log.warn(`published ports are not reachable over IPv6: ${cause}`)
+    const keys = new Set(ports.map(portKey))
+    const earlier = this.#isResuming ? portsIn(record.value.ports).filter(port => !keys.has(portKey(port))) : []
+    const all: Steered[] = [...ports, ...earlier]
+    const taken = this.ports.take(obstacle === null ? all : portsOfFamily(all, 4), this.#isResuming)
+    const ranges = steeredRanges(taken)
+    record.update({ ports: ranges })
+    await this.#setState({ kind: 'serving', mac: place.mac, mtu: network.mtu, ports: ranges,
+      isComplete: !this.#isResuming })
+
+    if (this.#once.isNew('ipv6', obstacle ?? '') && obstacle !== null) {
+      log.warn(`published ports are not reachable over IPv6: ${obstacle}`)
     }
     const isUnneeded = obstacle !== null && ports.every(port => accepts(port, 4)) && !await hasOutsideIpv6(host)
-    this.#ipv6Problem = isUnneeded ? null : cause
+    this.#ipv6Obstacle = isUnneeded ? null : obstacle
     for (const errors of this.#errors) errors.take(taken)
-    this.#published = taken
-    this.#tell(ports)
+    this.#published = taken.filter(port => keys.has(portKey(port)))
+    this.#logPorts(ports)
   }
 
   async #clear(): Promise<void> {
-    const { host, state } = this.#parts
-    await this.#withdraw()
+    const { record, state } = this.#parts
     for (const errors of this.#errors) errors.take([])
     this.#published = []
-    this.#ipv6Problem = null
-    this.#done = 'null'
-    this.#isClear = true
-    if (state.host === null) return
-    const { portId } = state.host
+    this.#ipv6Obstacle = null
+    this.#applied = 'null'
+    const portId = state.host?.portId
     state.set({ host: null })
-    state.taps.delete(portId)
-    // The workers close the device later. Until then, it would keep the next port from creating its own.
-    await this.#device.unsteer(host, undefined)
-    this.#tell([])
+    if (portId !== undefined) state.taps.delete(portId)
+    // The workers close the device later. It is deleted now, or it would keep the next port from creating its own.
+    await this.#setState({ kind: 'none' })
+    record.update({ ports: [] })
+    this.ports.take([])
+    if (portId !== undefined) this.#logPorts([])
   }
 
-  #tell(ports: Plan['ports']): void {
+  async #setState(state: IngressState): Promise<void> {
+    if (isDeepStrictEqual(state, this.#state)) return
+    this.#state = state
+    await this.#parts.reconciler.apply()
+  }
+
+  #logPorts(ports: Wanted['ports']): void {
     const { log } = this.#parts
     const refused = Object.fromEntries(this.ports.refused)
-    const names = steeredRanges(ports).map(({ first, last, protocol, ...binding }) =>
-      `${hostLabel(binding)}:${first === last ? first : `${first}-${last}`}/${protocol}`)
+    const names = steeredRanges(ports).map(rangeLabel)
     if (!this.#once.isNew('ports', JSON.stringify([names, refused]))) return
     log.info({ ports: names.join(' ') }, 'published ports')
-    if (this.ports.refused.size > 0) {
-      log.warn({ refused }, 'published ports are in use by other programs on this host')
-    }
+    if (this.ports.refused.size > 0) log.warn({ refused }, 'published ports are in use by other programs on this host')
   }
 
   #logConflicts(): void {
@@ -245,11 +236,11 @@ export class Ingress {
     }
   }
 
+  /** Most often, the workers have not closed the previous device yet. */
   #failed(error: unknown): void {
-    if (this.#isStopped) return
-    this.#done = ''
+    if (this.#phase === 'stopped') return
+    this.#applied = ''
     this.#parts.log.error({ err: error }, 'failed to set up published ports; retrying')
-    this.#cancelRetry?.()
-    this.#cancelRetry = this.#parts.clock.after(RETRY_MS, () => this.look())
+    this.#parts.reconciler.retryLater()
   }
 }

@@ -7,7 +7,7 @@ import {
 } from '../../../cluster/services/spec/port-claims.ts'
 import { EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT } from '../../../kernel/constants.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
-import { openReserved } from '../../../kernel/socket/listening.ts'
+import { dropSegments, openReserved } from '../../../kernel/socket/listening.ts'
 import { heldPorts, localPortRange, programsOf } from '../../../kernel/socket/port-holders.ts'
 import { portKey, type Steered, widePorts } from './steered-ports.ts'
 
@@ -31,6 +31,7 @@ export class IngressPorts {
       const [, hostIp, published, protocol] = NAME.exec(name) ?? []
       if (protocol !== 'tcp' && protocol !== 'udp') continue
       const port = { ...withoutWildcard({ hostIp }), protocol, published: Number(published) } as const
+      if (protocol === 'tcp') dropSegments(fd)
       this.#inherited.add(portLabel(port))
       this.#held.set(portLabel(port), { fd, port })
     }
@@ -60,6 +61,8 @@ export class IngressPorts {
       const result = unheld.has(key) ? holderOf(port) : this.#held.get(key)?.fd ?? this.#reserve(port)
       if (typeof result === 'string') this.#refused.set(key, result)
       if (typeof result === 'number') {
+        // Packets reach the socket while the nftables table is missing, as after `nft flush ruleset`.
+        if (port.protocol === 'tcp' && !this.#held.has(key)) dropSegments(result)
         this.#held.set(key, { fd: result, port })
         this.#passed.set(`port ${key}`, result)
       }

@@ -1,55 +1,139 @@
-// The routing rules that send published ports to the ingress device, in either address family.
-import type { Family } from '../../../base/ip.ts'
-import { portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
-import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
-import { addRule, deleteRule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
-import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
-import { type RuleChanges, rulesForPorts } from './port-rules.ts'
-import { type Steered, steeredRanges } from './steered-ports.ts'
+// The nftables tables that send the packets for published ports to the ingress device, one for each family. Pure.
+//
+// The last chain before routing replaces the destination with its alias, and the first chain after routing restores
+// it. So conntrack and the host's firewall see only the real address, and no rule needs state.
+import { type Family, parseIp, parseIpPrefix } from '../../../base/ip.ts'
+import { mergeRanges } from '../../../base/ranges.ts'
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import { INGRESS_DEVICE } from '../host/names.ts'
+import { ACCEPT, COUNTED, device, DROP, field, goto, match, NftTable, otherDevice,
+  PRIORITY_FILTER } from '../host/nft-rules.ts'
+import { ALIAS_RANGES, LOOPBACK } from './aliases.ts'
+import type { SteeredRange } from './steered-ports.ts'
 
-/** Its number is that of the network's VNI; so it is on the host, and in tasks. */
-export const INGRESS_TABLE = 4096
-/** For packets from ::1 to ::1: see ipv6.ts. */
-export const LOOPBACK_TABLE = 4095
-export const LOOPBACK6 = '::1'
+export const PORT_TABLES = { 4: new NftTable(4, 'tapmesh_ports'), 6: new NftTable(6, 'tapmesh_ports') } as const
 
-/** @param keepsOthers rules for other ports are not removed */
-export async function setRules(host: Rtnetlink, family: Family, ports: readonly Steered[], keepsOthers = false,
-): Promise<void> {
-  // Without ports, the changes would move the rule for the host's own addresses back ahead of the others.
-  if (keepsOthers && portsOfFamily(ports, family).length === 0) return
-  const { add, remove } = await changesFor(host, family, ports)
-  const removed = keepsOthers ? remove.filter(({ port }) => port == null) : remove
-  await changeRules(host, family, { add, remove: removed })
-  // The kernel takes a rule for all addresses for a duplicate of the rule for one address that it replaces.
-  if (ports.length > 0 && removed.some(rule => rule.destination != null)) {
-    await changeRules(host, family, await changesFor(host, family, ports))
+const PRIORITY_LAST = 30_000
+const PRIORITY_FIRST = -30_000
+const PRIORITY_AFTER_CONNTRACK = -199
+/** Where an ICMP error quotes the destination of its cause, in bits from the ICMP header. */
+const QUOTED_DESTINATION = { 4: (8 + 16) * 8, 6: (8 + 24) * 8 } as const
+const ERRORS = {
+  4: match('==', field('type', 'icmp'), { set: ['destination-unreachable', 'time-exceeded'] }),
+  6: match('==', field('type', 'icmpv6'), { set: ['destination-unreachable', 'packet-too-big', 'time-exceeded'] }),
+} as const
+const IS_FRAGMENT = {
+  4: match('!=', { '&': [field('frag-off', 'ip'), 0x3fff] }, 0),
+  6: match('==', { exthdr: { name: 'frag' } }, true),
+} as const
+
+/**
+ * Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor.
+ * @param aliases by address, without those of IPv4 loopback
+ */
+export function portRules(
+  family: Family,
+  ports: readonly SteeredRange[],
+  aliases: ReadonlyMap<string, string>,
+): NftCommand[] {
+  const table = PORT_TABLES[family]
+  const daddr = field('daddr', table.family)
+  const isAlias = table.address('daddr', '==', ALIAS_RANGES[family])
+  const isReply = device('iifname', INGRESS_DEVICE)
+  const pairs = [...aliases]
+  const reversed = pairs.map(([address, alias]) => [alias, address])
+  const translate = (name: 'saddr' | 'daddr', set: readonly (readonly string[])[]): NftCommand => {
+    const key = field(name, table.family)
+    return { mangle: { key, value: { map: { key, data: { set } } } } }
   }
+  const ifAny = (...commands: NftCommand[]): NftCommand[] => aliases.size === 0 ? [] : commands
+  const flipLoopback = (chain: string, range: string): NftCommand[] =>
+    family === 6 ? [] : [
+      table.rule(chain, 'loopback', table.address('daddr', '==', range), {
+        mangle: { key: daddr, value: { '^': [daddr, LOOPBACK.difference] } },
+      }, ACCEPT),
+    ]
+  const steer = (hook: string, target: string): NftCommand[] =>
+    portTests(table, ports).map(tests => table.rule(hook, 'published', ...tests, goto(target)))
+
+  return [
+    ...table.flush(),
+    ...['from-this-host', 'alias', 'restore', 'errors'].map(name => table.regularChain(name)),
+    table.chain('prerouting', 'filter', PRIORITY_LAST),
+    table.chain('output', 'route', PRIORITY_LAST),
+    table.chain('forward', 'filter', PRIORITY_FIRST),
+    table.chain('postrouting', 'filter', PRIORITY_FIRST),
+
+    // A reply has an address of this host as its source, which fails a reverse path filter such as firewalld's. IPv4 has
+    // accept_local for that.
+    ...family === 4 ? [] : ifAny(
+      table.chain('prerouting', 'filter', PRIORITY_AFTER_CONNTRACK, 'replies'),
+      table.rule('replies', 'the route back leads to the ingress device', isReply, translate('saddr', pairs)),
+      table.rule('prerouting', 'restore the source', isReply, translate('saddr', reversed)),
+    ),
+    table.rule('prerouting', 'nobody else may use an alias', match('==', daddr, { range: usable(family) }), COUNTED,
+      DROP),
+    table.rule('prerouting', 'already routed', device('iifname', 'lo'), ACCEPT),
+    ...steer('prerouting', 'alias'),
+    ...steer('output', 'from-this-host'),
+    table.rule('output', 'errors from routing', ERRORS[family], goto('errors')),
+    ...flipLoopback('from-this-host', LOOPBACK.addresses),
+    table.rule('from-this-host', 'other addresses', goto('alias')),
+    table.rule('alias', 'the host reassembles fragments for itself', IS_FRAGMENT[family], ACCEPT),
+    ...ifAny(table.rule('alias', 'route it to the ingress device', translate('daddr', pairs))),
+
+    ...['forward', 'postrouting'].map(hook => table.rule(hook, 'routed', isAlias, goto('restore'))),
+    table.rule('restore', 'the route is missing', ...otherDevice('oifname', [INGRESS_DEVICE]), COUNTED, DROP),
+    ...ifAny(table.rule('restore', 'restore the address', translate('daddr', reversed), ACCEPT)),
+    ...flipLoopback('restore', LOOPBACK.aliases),
+    ...pairs.map(([address, alias]) =>
+      table.rule('errors', `quote ${address}`, ...replaceQuoted(family, alias, address), ACCEPT)
+    ),
+  ]
 }
 
-/** Rules that these ports need, and that are not there. */
-export async function missingRules(host: Rtnetlink, ports: readonly Steered[]): Promise<readonly RuleSpec[]> {
-  const missing: RuleSpec[] = []
-  for (const family of [4, 6] as const) {
-    if (portsOfFamily(ports, family).length === 0) continue
-    missing.push(...(await changesFor(host, family, ports)).add.map(rule => ({ ...rule, family })))
-  }
-  return missing
+/**
+ * For the time after a stop. The host refuses new connections, and resets no open one, so that it can continue with the
+ * next daemon. A program that takes one of the ports is not affected.
+ */
+export function holdingRules(family: Family, ports: readonly SteeredRange[]): NftCommand[] {
+  const table = PORT_TABLES[family]
+  return table.replacement([
+    table.regularChain('hold'),
+    table.chain('input', 'filter', PRIORITY_FILTER),
+    ...portTests(table, ports).map(tests => table.rule('input', 'published until the stop', ...tests, goto('hold'))),
+    table.rule('hold', 'another program has the port', match('<=', { socket: { key: 'transparent' } }, 1), ACCEPT),
+    table.rule('hold', 'open connections', match('==', { '&': [field('flags', 'tcp'), 'syn'] }, 0), COUNTED, DROP),
+  ])
 }
 
-async function changesFor(host: Rtnetlink, family: Family, ports: readonly Steered[]): Promise<RuleChanges> {
-  const wanted = steeredRanges(portsOfFamily(ports, family)).map(({ protocol, first, last, hostIp }) => ({
-    table: INGRESS_TABLE, destination: hostIp ?? null, port: first, lastPort: last === first ? null : last,
-    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP,
-  }))
-  const seen = await rules(host, family)
-  if (family === 4) return rulesForPorts(seen, wanted, INGRESS_TABLE)
-  const loopback = wanted.filter(({ destination }) => (destination ?? LOOPBACK6) === LOOPBACK6)
-    .map(rule => ({ ...rule, table: LOOPBACK_TABLE, source: LOOPBACK6, destination: LOOPBACK6 }))
-  return rulesForPorts(seen, [...loopback, ...wanted], INGRESS_TABLE, LOOPBACK_TABLE)
+/** Alternatives, one for each protocol and host address. */
+function portTests(table: NftTable, ports: readonly SteeredRange[]): NftCommand[][] {
+  return [...Map.groupBy(ports, ({ hostIp, protocol }) => `${protocol} ${hostIp}`).values()].map(group => {
+    const { hostIp, protocol } = group[0]!
+    const set = mergeRanges(group.map(({ first, last }) => ({ first: BigInt(first), last: BigInt(last) })))
+      .map(({ first, last }) => first === last ? Number(first) : { range: [Number(first), Number(last)] })
+    const address = hostIp === undefined ? [] : [table.address('daddr', '==', hostIp)]
+    return [...address, match('==', field('dport', protocol), { set })]
+  })
 }
 
-async function changeRules(host: Rtnetlink, family: Family, { add, remove }: RuleChanges): Promise<void> {
-  for (const rule of add) await addRule(host, { ...rule, family })
-  for (const rule of remove) await deleteRule(host, { ...rule, family })
+/** Without 0.0.0.0, which is an old form of broadcast. */
+function usable(family: Family): string[] {
+  const { first, last } = parseIpPrefix(ALIAS_RANGES[family])
+  return [first.plus(1).toString(), last.toString()]
+}
+
+/** In words of 32 bits, because JSON has no larger numbers. */
+function replaceQuoted(family: Family, from: string, to: string): NftCommand[] {
+  const count = family === 4 ? 1 : 4
+  const words = (address: string): [key: object, value: number][] =>
+    Array.from({ length: count }, (_, n) => [
+      { payload: { base: 'th', offset: QUOTED_DESTINATION[family] + n * 32, len: 32 } },
+      Number(parseIp(address).value >> BigInt((count - 1 - n) * 32) & 0xffffffffn),
+    ])
+  return [
+    ...words(from).map(([key, value]) => match('==', key, value)),
+    ...words(to).map(([key, value]) => ({ mangle: { key, value } })),
+  ]
 }

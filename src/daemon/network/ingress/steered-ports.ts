@@ -16,13 +16,18 @@ export function portKey({ protocol, published }: Steered): string {
   return `${published}/${protocol}`
 }
 
-export function isLoopback({ hostIp }: Steered): boolean {
+export function isLoopback({ hostIp }: Binding): boolean {
   return hostIp === '::1' || hostIp?.startsWith('127.') === true
 }
 
 /** Ports, in any order, as ranges of more than SINGLE_PORTS_MAX, and others one by one. */
 export function steeredRanges(ports: readonly Steered[]): SteeredRange[] {
   return [...Map.groupBy(ports, hostLabel).values()].flatMap(own => rangesAt(own[0]!, own))
+}
+
+export function portsIn(ranges: readonly SteeredRange[]): Steered[] {
+  return ranges.flatMap(({ first, last, ...range }) =>
+    Array.from({ length: last - first + 1 }, (_, n) => ({ ...range, published: first + n })))
 }
 
 function rangesAt({ family, hostIp }: Binding, ports: readonly Steered[]): SteeredRange[] {
@@ -40,8 +45,7 @@ function rangesAt({ family, hostIp }: Binding, ports: readonly Steered[]): Steer
 
 /** Those that are part of a range, by portLabel(). */
 export function widePorts(ports: readonly Steered[]): ReadonlySet<string> {
-  return new Set(steeredRanges(ports).filter(isWide).flatMap(({ first, last, ...range }) =>
-    Array.from({ length: last - first + 1 }, (_, n) => portLabel({ ...range, published: first + n }))))
+  return new Set(portsIn(steeredRanges(ports).filter(isWide)).map(portLabel))
 }
 
 function isWide({ first, last }: SteeredRange): boolean {

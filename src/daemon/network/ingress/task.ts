@@ -4,7 +4,7 @@ import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6, ipv4Of, ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
 import { linkByName } from '../../../kernel/netlink/link.ts'
-import { setRoute } from '../../../kernel/netlink/route.ts'
+import { MAIN_TABLE, setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import {
   addRule, deleteRule, isSameRule, rules, type RuleSpec,
@@ -12,11 +12,11 @@ import {
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { INGRESS_TABLE } from './rules.ts'
 
+/** In a task's namespace. Its number is the VNI of the ingress network. */
+const INGRESS_TABLE = 4096
 const SOURCE_PRIORITY = 99
 const DEFAULT_ROUTES = { 4: '0.0.0.0/0', 6: '::/0' } as const
-const MAIN_TABLE = 254
 /** Where the main table knows a way that is not the default route, it is taken. */
 const KNOWN_WAYS: RuleSpec = { priority: 100, table: MAIN_TABLE, suppressedPrefix: 0 }
 const DATAGRAM_PRIORITY = 101

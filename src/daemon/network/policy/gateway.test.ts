@@ -7,6 +7,8 @@ import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import type { LoggedPacket } from '../../../kernel/firewall/nflog.ts'
 import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 import { fakeTap, TestNode } from '../dataplane/node.test-kit.ts'
+import { memoryRecord, ModelKernel } from '../host/kernel.test-kit.ts'
+import { HostReconciler } from '../host/reconciler.ts'
 import { READ_INTERVAL_MS } from './connections-reports.ts'
 import { Connections } from './connections.ts'
 import { LOG_GROUPS } from './gateway-rules.ts'
@@ -31,13 +33,6 @@ replacements.set('kernel/firewall/nflog.ts', {
     return { read, close: () => sockets.delete(group) }
   },
 })
-replacements.set('kernel/firewall/nft.ts', {
-  changeNft: async () => duringWrite(),
-  listNft: async () => [],
-  nftGeneration: async () => 1,
-  openNftables: () => ({ close: nothing }),
-})
-replacements.set('kernel/firewall/nft-watch.ts', { watchTables: () => nothing })
 const { GatewayPolicy } = await importCopy<typeof import('./gateway.ts')>('daemon/network/policy/gateway.ts')
 
 /** The task at ADDRESS sends a datagram. */
@@ -65,11 +60,15 @@ async function setUp(t: ExecutionContext) {
     state,
     config: { node: { name: 'me' }, paths: { run }, timers: { reconcileSeconds: 3600 } },
     handlers: { observe: nothing },
-    log: { warn: fail, error: fail },
+    log: { debug: nothing, warn: fail, error: fail },
     plane: { publisher, datapath: { takePolicyReports: () => [], takeUnreportedConnections: () => 0 } },
   }
   const connections = new Connections(parts)
-  const gateway = new GatewayPolicy({ ...parts, connections, publisher, policies: publisher.policies })
+  const kernel = new ModelKernel()
+  kernel.beforeChange = () => duringWrite()
+  const reconciler = new HostReconciler({ ...parts, kernel, record: memoryRecord() })
+  const gateway = new GatewayPolicy({ ...parts, connections, publisher, reconciler, policies: publisher.policies })
+  reconciler.add(gateway)
   t.teardown(async () => {
     duringWrite = nothing
     await gateway.stop()

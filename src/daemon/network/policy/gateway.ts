@@ -1,18 +1,19 @@
 // Enforces network policies where traffic bypasses the data plane: on the egress interfaces of tasks, and between routed
 // pods and their host. The rules stay in the kernel while no daemon runs.
-import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
-import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
+import { type Family, IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { putLast } from '../../../base/lru.ts'
+import { plural } from '../../../base/text.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { address6Of } from '../egress/subnet.ts'
-import { KeptTable } from '../host/kept-table.ts'
+import type { HostFacts } from '../host/facts.ts'
+import type { HostFeature, HostPlan } from '../host/plan.ts'
+import type { HostReconciler } from '../host/reconciler.ts'
 import type { Needs } from '../parts.ts'
 import { tapOf, vethOf } from '../routed/names.ts'
 import { hostPrefix } from '../routed/routing.ts'
@@ -22,7 +23,8 @@ import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
 import { gatewayRules, type GuardedDevice, isEnforced, POLICY_TABLE } from './gateway-rules.ts'
 import type { NodePolicies, Selection } from './policies.ts'
 
-export type GatewayParts = Needs<'config' | 'log' | 'clock' | 'state' | 'host'> & Readonly<{
+export type GatewayParts = Needs<'log' | 'state' | 'host'> & Readonly<{
+  reconciler: HostReconciler
   policies: NodePolicies
   /** While it holds the tables of the previous daemon, the policies may be incomplete. */
   publisher: Readonly<{ isHeld: boolean; released: Promise<void> }>
@@ -34,25 +36,22 @@ type Selected = Readonly<{ task: TaskRecord; selection: Selection }>
 /** Two for each task that a node can have. */
 const EARLIER_ADDRESSES_MAX = 2048
 
-export class GatewayPolicy {
+export class GatewayPolicy implements HostFeature {
+  readonly name = 'policy'
   readonly #parts: GatewayParts
-  readonly #table = new KeptTable(POLICY_TABLE)
   readonly #log: GatewayLog
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
   #taskAt = new Map<string, Selected>()
   /** The same for earlier writes, whose rules log until the next write is complete. */
   readonly #earlierTaskAt = new Map<string, Selected>()
-  /** The last write, which may still run or wait. */
-  #written: Promise<void> = Promise.resolve()
-  #isWaiting = false
-  #isStale = true
-  /** The kernel is known not to have the table. */
-  #isAbsent = false
-  #wasUsed = false
+  /** Of the current pass. */
+  #devices: readonly GuardedDevice[] = []
+  /** The rules of the previous daemon stay until this one runs, or a task needs new ones. */
+  #isInCharge = false
+  /** It may take charge in the middle of a pass. */
+  #isPrepared = false
   #phase: 'starting' | 'running' | 'stopped' = 'starting'
-  #cancel: Cancel | undefined
-  #unwatch: Cancel | undefined
 
   constructor(parts: GatewayParts) {
     const { connections, policies, state } = this.#parts = parts
@@ -60,19 +59,17 @@ export class GatewayPolicy {
     connections.addSource(() => this.#log.read())
     policies.selected.watch(() => this.#touch())
     state.tasks.watch((id, task, before) => {
-      if (policies.selected.has(id) || ((task ?? before)?.routed === true && !this.#isAbsent)) this.#touch()
+      if (policies.selected.has(id) || ((task ?? before)?.routed === true && this.#devices.length > 0)) this.#touch()
     })
   }
 
   /** Start it once the stored rows and the tasks are loaded. */
   start(): void {
-    const { clock, config, publisher } = this.#parts
+    const { publisher } = this.#parts
     const begin = (): void => {
       if (this.#phase === 'stopped') return
       this.#phase = 'running'
-      // Another program may have changed the table.
-      this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#touch())
-      this.#touch()
+      this.#takeCharge()
     }
     if (publisher.isHeld) void publisher.released.then(begin)
     else begin()
@@ -80,17 +77,19 @@ export class GatewayPolicy {
 
   async stop(): Promise<void> {
     this.#phase = 'stopped'
-    this.#cancel?.()
-    await this.#written.catch(() => {})
-    this.#stopWatching()
+    this.#isInCharge = false
+    await this.#parts.reconciler.settled()
     this.#log.close()
-    this.#table.close()
   }
 
   /** Resolves when the kernel has the current policies. @throws as changeNft() */
-  apply(): Promise<void> {
-    this.#parts.policies.update()
-    return this.#isStale ? this.#writeNext() : this.#written
+  async apply(): Promise<void> {
+    const { policies, reconciler } = this.#parts
+    policies.update()
+    this.#takeCharge()
+    await reconciler.settled()
+    const error = reconciler.errorOf(this.name, 4)
+    if (error !== null) throw error
   }
 
   /** Call it before the task's veth pair is up. @throws ConflictError if the pair must stay down */
@@ -111,69 +110,56 @@ export class GatewayPolicy {
       + problem, { task: task.name })
   }
 
-  #touch(): void {
-    this.#isStale = true
-    if (this.#phase === 'running') this.#writeNext().catch(() => {})
-  }
-
-  /** Changes that arrive during a write share the next one. */
-  #writeNext(): Promise<void> {
-    if (this.#isWaiting) return this.#written
-    this.#isWaiting = true
-    return this.#written = this.#written.catch(() => {}).then(() => {
-      if (this.#phase !== 'stopped') this.#parts.policies.update()
-      this.#isWaiting = false
-      this.#isStale = false
-      return this.#phase === 'stopped' ? undefined : this.#write()
-    })
-  }
-
-  async #write(): Promise<void> {
-    const { host, log, policies, state } = this.#parts
+  async prepare(): Promise<void> {
+    const { policies, state } = this.#parts
+    if (!this.#isInCharge) return
+    policies.update()
     const tasks = [...policies.selected.keys()].flatMap(id => state.tasks.get(id) ?? [])
       .filter(task => deviceOf(task) !== null)
-    const devices = tasks.map((task): GuardedDevice => ({ name: deviceOf(task)!,
+    this.#devices = tasks.map((task): GuardedDevice => ({ name: deviceOf(task)!,
       policies: specsOf(policies.selected.get(task.id)!),
       pod: task.routed === true ? { tap: tapOf(task), network: task.endpoints[0]!.network } : undefined }))
     for (const [address, one] of this.#taskAt) putLast(this.#earlierTaskAt, address, one, EARLIER_ADDRESSES_MAX)
     this.#taskAt = new Map(tasks.flatMap(task =>
       this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
-    try {
-      await (devices.length === 0 ? this.#remove() : this.#set(devices))
+    this.#isPrepared = true
+    if (this.#devices.length > 0) await this.#log.open()
+  }
+
+  /** One table serves both families. */
+  plan(_: HostFacts, family: Family): HostPlan {
+    if (family === 6 || !this.#isInCharge || !this.#isPrepared) return {}
+    if (this.#devices.length === 0) return { obsolete: { tables: [POLICY_TABLE] } }
+    const commands = gatewayRules(this.#devices, (selector, network) => this.#localPeers(selector, network))
+    const why = `enforces network policies on the veth pairs of ${plural(this.#devices.length, 'task')}`
+    return { tables: [{ table: POLICY_TABLE, commands, why }] }
+  }
+
+  async applied(): Promise<void> {
+    const { host, log, reconciler } = this.#parts
+    if (!this.#isInCharge) return
+    const error = reconciler.errorOf(this.name, 4)
+    if (error === null) {
       this.#once.forget('write')
-    } catch (error) {
-      const reason = messageOf(error)
-      const closed = devices.filter(one => isEnforced(one.policies))
-      if (this.#once.isNew('write', reason)) {
-        log.error({ reason, closed: closed.length }, 'failed to apply network policies in nftables; the interfaces '
-          + 'between selected tasks and the host stay down until a retry succeeds')
-      }
-      for (const { name } of closed) if (await linkByName(host, name) !== null) await setLink(host, name, { up: false })
-      throw error
+      if (this.#devices.length === 0) this.#log.close()
+      return
     }
+    const closed = this.#devices.filter(one => isEnforced(one.policies))
+    if (this.#once.isNew('write', messageOf(error))) {
+      log.error({ reason: messageOf(error), closed: closed.length }, 'failed to apply network policies in nftables; the '
+        + 'interfaces between selected tasks and the host stay down until a retry succeeds')
+    }
+    for (const { name } of closed) if (await linkByName(host, name) !== null) await setLink(host, name, { up: false })
   }
 
-  async #set(devices: readonly GuardedDevice[]): Promise<void> {
-    this.#isAbsent = false
-    const commands = gatewayRules(devices, (selector, network) => this.#localPeers(selector, network))
-    // The check that follows this daemon's own write finds the table complete, and writes nothing.
-    this.#unwatch ??= watchTables(POLICY_TABLE.name, () => this.#touch())
-    await this.#log.open()
-    await this.#table.set(commands)
-    this.#wasUsed = true
+  #takeCharge(): void {
+    if (this.#isInCharge || this.#phase === 'stopped') return
+    this.#isInCharge = true
+    this.#touch()
   }
 
-  #stopWatching(): void {
-    this.#unwatch?.()
-    this.#unwatch = undefined
-  }
-
-  async #remove(): Promise<void> {
-    this.#stopWatching()
-    // A host whose nftables do not work has no table from an earlier daemon either.
-    if (!this.#isAbsent) await this.#table.remove().catch(error => { if (this.#wasUsed) throw error })
-    this.#isAbsent = true
-    this.#log.close()
+  #touch(): void {
+    if (this.#isInCharge) this.#parts.reconciler.request()
   }
 
   /** Other tasks reach a pod through its TAP. */

@@ -23,7 +23,7 @@ import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { DEFAULT_ROUTES } from '../egress/reach.ts'
 import { hasIpv6, netnsOf, type TaskPort, withRtnetlink } from '../networks/endpoints.ts'
 import { tapOf, vethOf } from './names.ts'
-import { addTaskRules, deleteTaskRules, hostPrefix, routeToTap, routeToTask } from './routing.ts'
+import { hostPrefix, routeToTap, routeToTask } from './routing.ts'
 
 /** Lower than the 256 of the kernel's own route to an IPv6 subnet. */
 const SUBNET6_METRIC = 128
@@ -32,8 +32,7 @@ const SUBNET6_METRIC = 128
 type Addresses = Readonly<{ address: string; gateway: string; subnet: string; hostAddress: string | null | undefined }>
 
 /** Opens the task's TAP, new or existing. */
-export async function openRouted({ endpoint, task }: TaskPort, kind: TapKind): Promise<Tap> {
-  await withHost(host => addTaskRules(host, task, endpoint)) // first: sweepRouted() finds devices by them
+export function openRouted({ task }: TaskPort, kind: TapKind): Tap {
   return makeTap({ ...kind, name: tapOf(task), offload: tapOffload(kind.offload) })
 }
 
@@ -41,7 +40,6 @@ export async function openRouted({ endpoint, task }: TaskPort, kind: TapKind): P
 export async function configureRouted(state: NodeState, routed: TaskPort): Promise<void> {
   const { endpoint, network, task } = routed
   await withHost(host => withRtnetlink(netnsOf(task), async rt => {
-    await addTaskRules(host, task, endpoint)
     const tap = await linkByName(host, tapOf(task))
     const ends = await findPair(host, rt, routed) ?? await makePair(host, rt, routed)
     if (tap === null || ends === null) return // deleted just now; the reconciler creates it again
@@ -59,7 +57,6 @@ export async function configureRouted(state: NodeState, routed: TaskPort): Promi
     const families: Addresses[] = [{ address: endpoint.address, gateway, subnet, hostAddress }]
     // Again, because raising the MTU to 1,280 resets a device's IPv6 settings.
     if (switchIpv6(routed, mtu) && subnet6 !== undefined) {
-      await addTaskRules(host, task, endpoint, 6)
       families.push({ address: ipv6Of(network, endpoint.address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6,
         hostAddress: hostAddress && ipv6Of(network, hostAddress) })
     }
@@ -80,16 +77,14 @@ export async function updateRouted(state: NodeState, routed: TaskPort): Promise<
 }
 
 /** Removes whatever exists. The task's end of the pair disappears with the host's. */
-export async function removeRouted(state: NodeState, task: TaskRecord): Promise<void> {
-  const isLast = !state.tasks.list().some(one => one !== task && one.routed === true && one.endpoints.length > 0)
+export async function removeRouted(task: TaskRecord): Promise<void> {
   await withHost(async host => {
     await deleteLink(host, vethOf(task))
     await deleteLink(host, tapOf(task))
-    for (const endpoint of task.endpoints) await deleteTaskRules(host, task, endpoint, isLast)
   })
 }
 
-export async function withHost<T>(use: (host: Rtnetlink) => Promise<T>): Promise<T> {
+async function withHost<T>(use: (host: Rtnetlink) => Promise<T>): Promise<T> {
   const host = openRtnetlink()
   try {
     return await use(host)

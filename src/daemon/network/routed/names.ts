@@ -15,7 +15,7 @@ export const HOST_REPLY_MARK = 0x1000
 
 export const vethOf = ({ id }: Pick<TaskRecord, 'id'>): string => `${POD_VETH_PREFIX}${id.slice(0, ID_DIGITS)}`
 export const tapOf = ({ id }: Pick<TaskRecord, 'id'>): string => `${POD_TAP_PREFIX}${id.slice(0, ID_DIGITS)}`
-export const tapOfVeth = (veth: string): string => tapOf({ id: veth.slice(POD_VETH_PREFIX.length) })
+export const vethOfTap = (tap: string): string => vethOf({ id: tap.slice(POD_TAP_PREFIX.length) })
 
 export function routedView(task: Pick<TaskRecord, 'id'>, network: NetworkRecord): RoutedView {
   const { gateway } = network

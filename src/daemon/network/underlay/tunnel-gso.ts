@@ -1,32 +1,28 @@
 // Keeps the TUN device for tunnel GSO (path/offload/tunnel-gso.ts), and gives it to the packet workers. They forward
 // without it, so no failure here is fatal.
-import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, messageOf } from '../../../base/errors.ts'
 import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { openGsoTun } from '../../../kernel/device/gso-tun.ts'
-import { hasForceForwarding, switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
-import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
-import { setAddress } from '../../../kernel/netlink/address.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
-import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import {
   FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
 } from '../../../path/offload/tunnel-gso-state.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import type { Datapath } from '../dataplane/datapath.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { type HostFeature, type HostPlan, IPV6_FORWARDING, IPV6_OFF, SENDS_AS_HOST } from '../host/plan.ts'
+import type { HostReconciler } from '../host/reconciler.ts'
 import type { Needs } from '../parts.ts'
-import { GSO_DEVICE_ADDRESS } from './gso-device.ts'
 import { GSO_DEVICE } from '../host/names.ts'
 import type { TunnelGsoView } from './views.ts'
+import { switchIpv6Off } from '../../../kernel/device/sysctl.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'>
+type Parts = Needs<'config' | 'log' | 'state' | 'plane'> & Readonly<{ reconciler: HostReconciler }>
 
-/** The packets have this host's address as their source. Only this device is changed. */
-const SETTINGS = { accept_local: 1, forwarding: 1, rp_filter: 2 } as const
-/** The previous daemon may hold the device for a moment. */
-const FIRST_RETRY_MS = 1000
+/** Reverse path filtering rejects everything from a device without an address. */
+const DEVICE_ADDRESS = '127.0.16.1/32'
 
 const REASONS: Readonly<Record<number, string>> = {
   [PASSED]: 'the probe passed',
@@ -38,49 +34,72 @@ const REASONS: Readonly<Record<number, string>> = {
   [NO_FAMILY]: 'IPv4 requires underlay.udpChecksum, and IPv6 a kernel with force_forwarding',
 }
 
-export class TunnelGso {
+export class TunnelGso implements HostFeature {
+  readonly name = 'tunnel GSO'
   readonly #parts: Parts
   #fd = -1
   /** The workers that have the descriptor, and their state. */
   #given: Readonly<{ datapath: Datapath; words: Int32Array; hasIpv6: boolean }> | null = null
   #unavailable: string | null = 'not started'
-  #timers: Cancel[] = []
-  #work = Promise.resolve()
-  #isOver = false
+  #isActive = false
+  #hasIpv6 = false
 
   constructor(parts: Parts) {
     this.#parts = parts
   }
 
-  async start(): Promise<void> {
-    const { clock, config } = this.#parts
-    const repair = (): void => void this.#repair()
-    this.#timers = [clock.after(FIRST_RETRY_MS, repair), clock.every(config.timers.reconcileSeconds * 1000, repair)]
-    await this.#repair()
+  start(): Promise<void> {
+    this.#isActive = true
+    return this.#parts.reconciler.apply()
   }
 
   async stop(): Promise<void> {
-    this.#isOver = true
-    for (const cancel of this.#timers) cancel()
-    await this.#work
+    this.#isActive = false
+    await this.#parts.reconciler.settled()
     await this.#close()
   }
 
-  /** Creates or repairs the device, and gives it to new workers. Never rejects. */
-  #repair(): Promise<void> {
-    this.#work = this.#work.then(async () => {
-      if (this.#isOver) return
-      const reason = this.#disabledBy() ?? await this.#open().then(() => null, (error: unknown) => {
-        this.#isOver ||= error instanceof AbsentError
-        return messageOf(error)
-      })
-      const { config, log } = this.#parts
-      if (reason !== null && reason !== this.#unavailable) {
-        log[config.plane.tunnelGso === 'on' ? 'warn' : 'info']({ reason }, 'tunnel GSO is not in use')
-      }
-      this.#unavailable = reason
-    })
-    return this.#work
+  async prepare(host: HostFacts): Promise<void> {
+    if (!this.#isActive) return
+    if (this.#disabledBy() !== null) return this.#setUnavailable(this.#disabledBy())
+    // The device forwards IPv6 only if the underlay has an IPv6 address.
+    this.#hasIpv6 = this.#socketsOf(6) !== undefined && host.hasForceForwarding
+    try {
+      if (this.#fd >= 0 && !host.deviceNames.has(GSO_DEVICE)) await this.#close()
+      if (this.#fd >= 0) return
+      this.#fd = openGsoTun(GSO_DEVICE)
+      switchIpv6Off(GSO_DEVICE)
+    } catch (error) {
+      this.#setUnavailable(messageOf(error))
+      // The previous daemon may hold the device for a moment.
+      if (error instanceof AbsentError) this.#isActive = false
+      else this.#parts.reconciler.retryLater()
+    }
+  }
+
+  plan(_: HostFacts, family: Family): HostPlan {
+    if (!this.#isActive || this.#fd < 0) return {}
+    const device = { name: GSO_DEVICE, why: 'lets the kernel split large tunnel packets' }
+    return {
+      devices: [family === 4 ? { ...device, link: { up: true }, sysctls: SENDS_AS_HOST, addresses: [DEVICE_ADDRESS] }
+        : { ...device, sysctls: this.#hasIpv6 ? IPV6_FORWARDING : IPV6_OFF }],
+    }
+  }
+
+  applied(): void {
+    const { reconciler } = this.#parts
+    if (!this.#isActive || this.#fd < 0 || this.#disabledBy() !== null) return
+    const error = reconciler.errorOf(this.name, 4) ?? reconciler.errorOf(this.name, 6)
+    if (error === null) this.#give()
+    this.#setUnavailable(error === null ? null : messageOf(error))
+  }
+
+  #setUnavailable(reason: string | null): void {
+    const { config, log } = this.#parts
+    if (reason !== null && reason !== this.#unavailable) {
+      log[config.plane.tunnelGso === 'on' ? 'warn' : 'info']({ reason }, 'tunnel GSO is not in use')
+    }
+    this.#unavailable = reason
   }
 
   view(): TunnelGsoView {
@@ -106,18 +125,10 @@ export class TunnelGso {
       : 'requires plane.tcpSegmentation, plane.udpSegment and underlay.udpChecksum'
   }
 
-  async #open(): Promise<void> {
-    const { config, host, plane } = this.#parts
-    if (this.#fd >= 0 && await linkByName(host, GSO_DEVICE) === null) await this.#close()
-    if (this.#fd < 0) this.#fd = openGsoTun(GSO_DEVICE)
-    const hasIpv6 = this.#configureIpv6()
-    for (const [knob, value] of Object.entries(SETTINGS)) {
-      const path = ['ipv4', 'conf', GSO_DEVICE, knob as keyof typeof SETTINGS] as const
-      if (readSysctl(path) !== value) writeSysctl(path, value)
-    }
-    await setLink(host, GSO_DEVICE, { up: true })
-    const link = await linkByName(host, GSO_DEVICE)
-    if (link !== null) await setAddress(host, link.index, `${GSO_DEVICE_ADDRESS}/32`)
+  /** Gives the device to workers that do not have it. */
+  #give(): void {
+    const { config, plane } = this.#parts
+    const hasIpv6 = this.#hasIpv6
     const { datapath } = plane
     if (this.#given?.datapath === datapath && this.#given.hasIpv6 === hasIpv6) return
     const [ipv4, ipv6] = [this.#socketsOf(4), hasIpv6 ? this.#socketsOf(6) : undefined]
@@ -132,16 +143,6 @@ export class TunnelGso {
   #socketsOf(family: Family): UnderlaySockets | undefined {
     const { sockets } = this.#parts.plane.tunnel
     return [sockets, sockets.second].find(one => one !== undefined && one.segmentMax > 0 && familyOf(one.address) === family)
-  }
-
-  /** Returns whether the device forwards IPv6. It does only if the underlay has an IPv6 address. */
-  #configureIpv6(): boolean {
-    if (this.#socketsOf(6) !== undefined && hasForceForwarding()) {
-      switchIpv6On(GSO_DEVICE)
-      return true
-    }
-    switchIpv6Off(GSO_DEVICE)
-    return false
   }
 
   /** The workers must stop writing before the descriptor's number can be reused. */

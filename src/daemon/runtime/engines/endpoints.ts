@@ -11,7 +11,7 @@ import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { openNetnsOfTap } from '../../../kernel/device/tap-device.ts'
 import { listNetns } from '../../../kernel/namespace/netns.ts'
 import { deleteLink } from '../../../kernel/netlink/link.ts'
-import type { WayOut } from '../../network/egress/way-out.ts'
+import type { Egress } from '../../network/egress/egress.ts'
 import type { AddressClient } from '../../network/leases/client.ts'
 import type { Needs } from '../../network/parts.ts'
 import { checkAttachable } from '../tasks/attachments.ts'
@@ -39,7 +39,7 @@ type HandedOver = NonNullable<TaskRecord['handedOver']>
 export type EngineEndpointsParts = Needs<'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   networks: Networks
   tasks: Tasks
-  wayOut: WayOut
+  egress: Egress
   addresses: AddressClient
 }>
 
@@ -187,8 +187,8 @@ export class EngineEndpoints {
   }
 
   #hold(given: Attachment, isReserved: boolean): string {
-    const { clock, networks, state, tasks, wayOut } = this.#parts
-    const task = planTask(this.#parts, networks, wayOut, specOf(given), clock.wallMs())
+    const { clock, egress, networks, state, tasks } = this.#parts
+    const task = planTask(this.#parts, networks, egress, specOf(given), clock.wallMs())
     const [{ address }] = task.endpoints as [EndpointRecord]
     const name = `address-${address}` // until the container's is known
     tasks.add({ ...task, name: state.tasks.named(name) === undefined ? name : task.name, complete: true,

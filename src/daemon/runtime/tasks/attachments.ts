@@ -4,7 +4,7 @@
 import { ConflictError, LimitError, NotFoundError } from '../../../base/errors.ts'
 import { macOf } from '../../../base/ip.ts'
 import { leadOutside } from '../../network/egress/outside.ts'
-import type { WayOut } from '../../network/egress/way-out.ts'
+import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord } from '../../store/state.ts'
 import { checkNoDevice, netnsOf, removeEndpoint } from '../../network/networks/endpoints.ts'
@@ -25,13 +25,13 @@ export class Attachments {
   readonly #parts: Parts
   readonly #networks: Networks
   readonly #tasks: Tasks
-  readonly #wayOut: WayOut
+  readonly #egress: Egress
 
-  constructor(parts: Parts, networks: Networks, tasks: Tasks, wayOut: WayOut) {
+  constructor(parts: Parts, networks: Networks, tasks: Tasks, egress: Egress) {
     this.#parts = parts
     this.#networks = networks
     this.#tasks = tasks
-    this.#wayOut = wayOut
+    this.#egress = egress
     parts.state.endpoints.watch((_, after, before) => {
       if (after === undefined || before === undefined) return
       const fields = ['address', 'noIpv6'] as const
@@ -67,14 +67,14 @@ export class Attachments {
     const endpoints = [...task.endpoints, endpoint]
     let plug: PlugRecord | null = null
     try {
-      if (task.wayOut === null && this.#wayOut.isFor([network])) {
-        plug = this.#wayOut.plan(task.id,
+      if (task.wayOut === null && this.#egress.isFor([network])) {
+        plug = this.#egress.allocate(task.id,
           task.givenNetns === null ? freeInterface({ ...task, endpoints }) : WAY_OUT_APART)
       }
       this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug })
       await this.#tasks.attach(task)
     } catch (error) {
-      if (task.wayOut === null) this.#wayOut.release(plug)
+      if (task.wayOut === null) this.#egress.release(plug)
       await this.#letGo(task, endpoint)
       throw error
     }
@@ -94,7 +94,7 @@ export class Attachments {
     }
     await this.#letGo(task, endpoint)
     await routeMulticast(this.#parts, task)
-    await this.#wayOut.attach(task) // it may have left its last dual-stack network
+    await this.#egress.attach(task) // it may have left its last dual-stack network
     this.#parts.log.info({ task: task.name, network: network.name }, 'task disconnected from a network')
     return this.#tasks.view(task.id)
   }
@@ -149,7 +149,7 @@ export class Attachments {
     const others = (): EndpointRecord[] => task.endpoints.filter(one => one.portId !== endpoint.portId)
     // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.
     const left = others().flatMap(({ network }) => this.#parts.state.networks.get(network) ?? [])
-    if (!leadOutside(left)) await this.#wayOut.detach(task)
+    if (!leadOutside(left)) await this.#egress.detach(task)
     this.#parts.state.tasks.update(task, { endpoints: others() })
     this.#parts.state.taps.delete(endpoint.portId)
     this.#networks.releaseAddress(endpoint.network, endpoint.address)

@@ -10,7 +10,7 @@ import { HEALTH_DEFAULTS, type HealthCheck, isChecked, leaseKey } from '../../..
 import { leaseSlot } from '../../../cluster/services/slots.ts'
 import { isDirectory } from '../../../kernel/directory.ts'
 import { hasNetnsName } from '../../../kernel/namespace/netns.ts'
-import type { WayOut } from '../../network/egress/way-out.ts'
+import type { Egress } from '../../network/egress/egress.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NetworkRecord } from '../../store/state.ts'
@@ -41,7 +41,7 @@ const SIDES = [0, 1]
  * @throws LimitError, ConflictError or UsageError; no address stays taken then
  */
 export function planTask(
-  parts: Parts, networks: Networks, wayOut: WayOut, spec: TaskSpec, wallMs: number,
+  parts: Parts, networks: Networks, egress: Egress, spec: TaskSpec, wallMs: number,
 ): TaskRecord {
   const { tasks } = parts.state
   if (tasks.size >= TASKS_MAX) {
@@ -74,7 +74,7 @@ export function planTask(
     state: 'created', complete: false, error: null, pid: null, pidStart: null, exitCode: null,
     createdAt: new Date(wallMs).toISOString(), startedAt: null, finishedAt: null, endpoints: [],
   })
-  return { ...task, ...planEndpoints(parts, networks, wayOut, id, spec) }
+  return { ...task, ...planEndpoints(parts, networks, egress, id, spec) }
 }
 
 /**
@@ -162,12 +162,12 @@ function checkCrun(): void {
  * Its interfaces, as Docker has them: eth1 is the way out, if it gets one; the networks have eth0,
  * eth2, eth3 and so on. Without a network the way out is eth0.
  */
-function planEndpoints(parts: Parts, networks: Networks, wayOut: WayOut, id: string, spec: TaskSpec,
+function planEndpoints(parts: Parts, networks: Networks, egress: Egress, id: string, spec: TaskSpec,
 ): { endpoints: EndpointRecord[]; wayOut: PlugRecord | null } {
   const endpoints: EndpointRecord[] = []
   // Engines lead their containers outside by themselves, and a routed task leaves through its only interface.
   const hasWayOut = spec.isHandedOver !== true && spec.routed !== true && spec.hostNetwork !== true
-    && wayOut.isFor(spec.networks.map(({ network }) => networks.find(network)))
+    && egress.isFor(spec.networks.map(({ network }) => networks.find(network)))
   if (!hasWayOut) checkHostsWithoutEgress(parts, spec)
   try {
     for (const [n, wanted] of spec.networks.entries()) {
@@ -190,7 +190,7 @@ function planEndpoints(parts: Parts, networks: Networks, wayOut: WayOut, id: str
     }
     const isApart = spec.netns !== undefined || endpoints.some(one => one.interface === WAY_OUT_INTERFACE)
     const device = endpoints.length === 0 ? 'eth0' : isApart ? WAY_OUT_APART : WAY_OUT_INTERFACE
-    return { endpoints, wayOut: hasWayOut ? wayOut.plan(id, device) : null }
+    return { endpoints, wayOut: hasWayOut ? egress.allocate(id, device) : null }
   } catch (error) {
     for (const { network, address } of endpoints) networks.releaseAddress(network, address)
     throw error

@@ -167,7 +167,7 @@ export class Tasks {
   }
 
   async #create(spec: TaskSpec): Promise<Created> {
-    const task = planTask(this.#parts, this.#parts.networks, this.#parts.wayOut, spec, this.#clock.wallMs())
+    const task = planTask(this.#parts, this.#parts.networks, this.#parts.egress, spec, this.#clock.wallMs())
     this.add(task)
     try {
       this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
@@ -202,7 +202,7 @@ export class Tasks {
       this.#parts.state.tasks.add(task)
     } catch (error) {
       for (const { address, network } of task.endpoints) this.#parts.networks.releaseAddress(network, address)
-      this.#parts.wayOut.release(task.wayOut)
+      this.#parts.egress.release(task.wayOut)
       throw error
     }
   }

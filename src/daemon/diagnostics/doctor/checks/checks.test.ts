@@ -13,7 +13,7 @@ import { leftoverWords } from './leftovers.ts'
 import { silentServers } from './names.ts'
 import { downWords } from './nodes.ts'
 import { stopText } from './ports.ts'
-import { ruleWords } from './rules.ts'
+import { failureProblems } from './rules.ts'
 import { missingTasks } from './services.ts'
 import { complaints } from './status.ts'
 import { olderNodes } from './versions.ts'
@@ -78,9 +78,9 @@ test('what is down, what has a port, which rule is gone, what is left', t => {
   t.regex(downWords('refused', place, '').mend, /^systemctl start tapmesh/)
   t.regex(downWords('silent', place, 'tapmesh node rm node3').mend, /^if the host is running, allow TCP and UDP port 7946 [^]*node rm node3$/)
   t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
-  t.is(ruleWords({ priority: 99, table: 4096, protocol: 17, port: 5000, lastPort: 5100 }).mend,
-    'ip rule add priority 99 ipproto udp dport 5000-5100 lookup 4096 protocol kernel')
-  t.is(ruleWords({ priority: 101, table: 255 }).mend, 'ip rule add priority 101 lookup 255 protocol kernel')
+  const failed = (feature, family) => ({ feature, family, error: new Error('nft is not installed') })
+  t.deepEqual(failureProblems([failed('egress', 4), failed('published ports', 4), failed('published ports', 4)])
+    .map(({ text }) => text), ['published ports are unreachable or outdated: nft is not installed'])
   t.deepEqual(leftoverWords([{ kind: 'namespace', name: 'tm-a', pids: [12] }, { kind: 'namespace', name: 'tm-b', pids: [] }], 'node2')
     .map(({ mend }) => mend), ['kill 12 && tapmesh doctor --clean   # on node2', 'tapmesh doctor --clean   # on node2'])
 })

@@ -1,37 +1,40 @@
-// Whether the kernel passes packets on: for published ports everywhere, for the way out on some devices.
-import { isIpv6Enabled } from '../../../../kernel/device/ipv6-settings.ts'
-import type { Ipv6ForwardingRecord } from '../../../store/state.ts'
-import { areOpen, isRouter } from '../../../network/egress/uplinks.ts'
-import { isForwarding } from '../../../network/ingress/device.ts'
-import { portKey } from '../../../network/ingress/steered-ports.ts'
+// Whether the host forwards tapmesh's packets, and whether tapmesh keeps it from forwarding those of another program.
+import { messageOf } from '../../../../base/errors.ts'
+import { plural } from '../../../../base/text.ts'
+import { listNft } from '../../../../kernel/firewall/nft.ts'
+import { FORWARDING_TABLES } from '../../../network/host/forwarding-plan.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'forwarding'
-const PORTS_NAMED_MAX = 5
 
 export const forwarding: Check = {
   ...described(NAME),
   run: async parts => {
-    const { state: { ipv6Forwarding, tasks, wayOut }, ingress: { published } } = parts
-    const ports = published.slice(0, PORTS_NAMED_MAX).map(portKey).join(', ')
-    const closed = tasks.list().some(task => task.wayOut !== null)
-      ? (wayOut?.opened ?? []).filter(device => !areOpen([device])) : []
-    const ipv4 = published.length > 0 && !isForwarding()
-      ? [{ text: `net.ipv4.ip_forward is 0: published ports are unreachable (${ports})`,
-        mend: 'sysctl -w net.ipv4.ip_forward=1' }]
-      : closed.map(device => {
-        const setting = `net.ipv4.conf.${device.replaceAll('.', '/')}.forwarding`
-        return { text: `${setting} is 0: replies from external networks do not reach tasks`,
-          mend: `sysctl -w ${setting}=1` }
-      })
-    return findingsOf(NAME, parts, [...ipv4, ...ipv6Problems(ipv6Forwarding)])
+    const { reconciler, state } = parts
+    const failures = reconciler.failures.filter(({ feature }) => feature === 'forwarding')
+    const problems = [...Map.groupBy(failures, ({ family }) => family)].map(([family, [first]]): Problem => ({
+      text: `cannot set up IPv${family} forwarding: ${messageOf(first!.error)}`,
+      mend: 'tapmesh host plan   # shows what is missing; the daemon retries until the cause is fixed',
+    }))
+    const dropped = state.ipv6Forwarding?.isGlobal === true ? await droppedPackets() : 0
+    return findingsOf(NAME, parts, [...problems, ...dropped === 0 ? [] : [maskedRouter(dropped)]])
   },
 }
 
-function ipv6Problems(record: Ipv6ForwardingRecord | null): Problem[] {
-  if (record === null || !isIpv6Enabled() || isRouter(6)) return []
-  const settings = record.isGlobal ? ['all.forwarding'] : record.opened.filter(device => !areOpen([device], 6))
-    .map(device => `${device.replaceAll('.', '/')}.force_forwarding`)
-  return settings.map(setting => ({ text: `net.ipv6.conf.${setting} is 0: IPv6 from other hosts does not reach tasks`,
-    mend: 'grep -r forwarding /etc/sysctl.conf /etc/sysctl.d   # find what resets it; tapmesh sets it again every 10 s' }))
+/** Another program cannot tell this setting from one that forwards everything. */
+function maskedRouter(dropped: number): Problem {
+  return {
+    severity: 'warning',
+    text:
+      `table ${FORWARDING_TABLES[6].label} has dropped ${plural(dropped, 'packet')} of other programs or hosts: this `
+      + 'kernel forwards IPv6 only globally, so tapmesh has enabled that for its own traffic alone',
+    mend: 'sysctl -w net.ipv6.conf.all.forwarding=1   # only if this host is to route IPv6; it lifts the limit',
+  }
+}
+
+async function droppedPackets(): Promise<number> {
+  const { family, name } = FORWARDING_TABLES[6]
+  const entries = await listNft('table', family, name).catch(() => [])
+  return entries.flatMap(({ rule }) => (rule as { expr: { counter?: { packets: number } }[] } | undefined)?.expr ?? [])
+    .reduce((sum, { counter }) => sum + (counter?.packets ?? 0), 0)
 }

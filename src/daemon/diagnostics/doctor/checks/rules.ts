@@ -1,27 +1,30 @@
-// Rules of routing that lead published ports to their tasks. The daemon sets them again, but whoever takes
-// them away does so again, too.
-import type { RuleSpec } from '../../../../kernel/netlink/rule.ts'
-import { PROTOCOL_TCP } from '../../../../wire/ipv4.ts'
-import { missingRules } from '../../../network/ingress/rules.ts'
+// What the reconciler has failed to put on the host, unless another check reports it.
+import { messageOf } from '../../../../base/errors.ts'
+import type { FeatureName } from '../../../network/host/plan.ts'
+import type { Failure } from '../../../network/host/reconciler.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'rules'
+/** `status` has the failures of egress, host access and tunnel GSO, and forwarding has its own check. */
+const EFFECTS: Readonly<Partial<Record<FeatureName, string>>> = {
+  'published ports': 'published ports are unreachable or outdated',
+  'cluster ports': 'the tunnel and gossip ports are not protected from tasks',
+  'policy': 'network policies cannot be applied, so the selected tasks have no egress',
+  'routed pods': 'routed pods lack their routing rules',
+}
 
 export const rules: Check = {
   ...described(NAME),
-  run: async parts => findingsOf(NAME, parts,
-    (await missingRules(parts.host, parts.ingress.published)).map(ruleWords)),
+  run: async parts => findingsOf(NAME, parts, failureProblems(parts.reconciler.failures)),
 }
 
-/** The command makes the rule as the daemon does: who comes second changes nothing. */
-export function ruleWords({ destination, family, lastPort, port, priority, protocol, source, table }: RuleSpec): Problem {
-  const why = 'another program deletes it (see `ip monitor rule`); tapmesh restores it every 10 s'
-  const [rule, add] = family === 6 ? ['IPv6 routing rule', 'ip -6 rule add'] : ['routing rule', 'ip rule add']
-  if (port == null) {
-    return { text: `the ${rule} for local addresses is missing: ${why}`,
-      mend: `${add} priority ${priority} lookup ${table} protocol kernel` }
-  }
-  const ports = typeof lastPort === 'number' ? `${port}-${lastPort}` : String(port)
-  return { text: `the ${rule} for published port ${ports} is missing: ${why}`,
-    mend: `${add} priority ${priority}${source == null ? '' : ` from ${source}`}${destination == null ? '' : ` to ${destination}`} ipproto ${protocol === PROTOCOL_TCP ? 'tcp' : 'udp'} dport ${ports} lookup ${table} protocol kernel` }
+/** The first failure of each feature. */
+export function failureProblems(failures: readonly Failure[]): Problem[] {
+  const own = failures.filter(({ family, feature }) =>
+    feature in EFFECTS && !(feature === 'published ports' && family === 6)
+  )
+  return [...Map.groupBy(own, ({ feature }) => feature)].map(([feature, [first]]) => ({
+    text: `${EFFECTS[feature]}: ${messageOf(first!.error)}`,
+    mend: 'tapmesh host plan   # shows what is missing; the daemon retries until the cause is fixed',
+  }))
 }

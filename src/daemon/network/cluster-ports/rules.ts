@@ -5,9 +5,9 @@
 // has. No rule uses conntrack, which a node without tasks does not enable.
 import { canonicalIp, familyOf } from '../../../base/ip.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, OVERLAY_PREFIXES } from './names.ts'
+import { GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, OVERLAY_PREFIXES } from '../host/names.ts'
 import { ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, otherDevice, PRIORITY_FILTER,
-  PRIORITY_SOURCE_NAT } from './nft-rules.ts'
+  PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
 
 export const CLUSTER_PORTS_TABLE = new NftTable('inet', 'tapmesh_cluster')
 

@@ -1,0 +1,245 @@
+// Egress: a gateway network between each task and its host, which no other node knows of.
+// docs/explanation/load-balancing.md says why it consists of veth pairs.
+//
+// The host's side exists while a daemon runs, and stays without one as long as a task uses it.
+import { messageOf } from '../../../base/errors.ts'
+import { makeTaskId } from '../../../base/ids.ts'
+import { type Family, IpAddress, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import type { Index } from '../../../base/watched-map.ts'
+import { AddressPool } from '../../../cluster/networks/ipam.ts'
+import { takenByNetwork } from '../../../cluster/networks/subnets.ts'
+import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
+import type { HostFeature, HostPlan } from '../host/plan.ts'
+import type { HostReconciler } from '../host/reconciler.ts'
+import { netnsOf } from '../networks/endpoints.ts'
+import { hostSubnets } from '../networks/host-subnets.ts'
+import type { Needs } from '../parts.ts'
+import { clearPlugIpv6, leadsElsewhere, type Reach, removePlug, setPlug, setPlugIpv6 } from './devices.ts'
+import { WayOutFaults } from './faults.ts'
+import { leadOutside, leadOutsideByIpv6 } from './outside.ts'
+import { planEgress } from './plan.ts'
+import { hasPublicRoute } from './reach.ts'
+import { address6Of, chooseWayOutSubnet, gateway6Of, gatewayOf } from './subnet.ts'
+
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes'> & Readonly<{
+  reconciler: HostReconciler
+  /** `protect` throws if the task's veth pair must stay down. */
+  policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
+}>
+
+/** Of the task's ID in the name of the host's end, which then has the greatest possible length. */
+const DEVICE_DIGITS = 12
+/** Docker's ingress has the second address on each node, and tasks those from the third on. */
+const KEPT_ADDRESS = 2
+const IPV6_DISABLED = 'IPv6 is disabled on this host (net.ipv6.conf.all.disable_ipv6, or ipv6.disable on the kernel '
+  + 'command line); enable it, or let tasks use IPv4'
+
+export class Egress implements HostFeature {
+  readonly name = 'egress'
+  /** Whether the host routes each family beyond the private ranges, as of the last pass. */
+  isPublic: Readonly<Record<Family, boolean>> = { 4: true, 6: false }
+  readonly #parts: Parts
+  readonly #faults: Readonly<Record<Family, WayOutFaults>>
+  readonly #attached: Index<TaskRecord>
+  #pool: AddressPool | null = null
+  #phase: 'created' | 'running' | 'stopped' = 'created'
+  #isPending = false
+  /** As of the last pass. The end of the last task does not start one, because another task often follows. */
+  #isUsed = { 4: false, 6: false }
+  #hasIpv6 = true
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#attached = parts.state.tasks.index(task => task.wayOut === null ? null : '')
+    this.#faults = { 4: new WayOutFaults(parts.log), 6: new WayOutFaults(parts.log, 'IPv6 egress') }
+  }
+
+  /** Call it once the tasks are adopted. New tasks wait for the subnet; the caller does not. */
+  start(): void {
+    this.#queueSubnet()
+  }
+
+  /** Call it after the last change. Routing into exposed networks depends on the forwarding that egress needs. */
+  stop(): void {
+    const { state } = this.#parts
+    this.#phase = 'stopped'
+    if (!this.#hasTasks() && state.exposures.size === 0 && state.wayOut !== null) this.#update({ isStanding: false })
+  }
+
+  refresh(): void {
+    if (this.#phase === 'running' && !this.#hasTasks()) this.#queueSubnet()
+  }
+
+  prepare(host: HostFacts): void {
+    const { state } = this.#parts
+    const hasDualStack = [...this.#attached('').values()].some(task => this.hasIpv6(task))
+    this.#isUsed = { 4: this.#hasTasks(), 6: hasDualStack }
+    this.#hasIpv6 = host.hasIpv6
+    const hasIpv4 = hasPublicRoute(host, 4)
+    this.isPublic = { 4: hasIpv4, 6: (hasDualStack || !hasIpv4) && hasPublicRoute(host, 6) }
+    if (hasDualStack && !host.hasIpv6) this.#faults[6].tell('host', IPV6_DISABLED)
+    else this.#faults[6].heal('host')
+    if (state.wayOut !== null) this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined })
+  }
+
+  plan(host: HostFacts, family: Family): HostPlan | null {
+    const { config, state: { wayOut } } = this.#parts
+    // The host may have begun to use the stored subnet.
+    if (this.#phase === 'created' && !this.#isUsed[4]) return null
+    return planEgress({
+      network: wayOut?.isStanding === true ? wayOut : null,
+      isUsed: { 4: this.#isUsed[4], 6: this.#isUsed[6] && host.hasIpv6 },
+      tunnelPort: config.underlay.port,
+      gossipPort: config.mesh.port,
+    }, family)
+  }
+
+  taskDevices(): { name: string; why: string }[] {
+    return [...this.#attached('').values()].map(({ name, wayOut }) => ({
+      name: wayOut!.device,
+      why: `veth pair to task ${name}, with a route to ${wayOut!.address}`,
+    }))
+  }
+
+  /** Why tasks have no egress in this family; null if they have. */
+  problem(family: Family): string | null {
+    const error = this.#parts.reconciler.errorOf(this.name, family)
+    return error === null ? this.#faults[family].reason : messageOf(error)
+  }
+
+  /** A new round of repairs begins, which reports the tasks that still fail. */
+  forgetTaskFaults(): void {
+    for (const faults of Object.values(this.#faults)) faults.retry('devices')
+  }
+
+  /** Whether a task that starts in these networks gets egress. One without networks has nothing else. */
+  isFor(networks: readonly NetworkRecord[]): boolean {
+    const { config, state } = this.#parts
+    return config.wayOut.enabled && state.wayOut?.isStanding === true
+      && (networks.length === 0 || leadOutside(networks))
+  }
+
+  hasIpv6({ endpoints, wayOut }: TaskRecord): boolean {
+    const { networks } = this.#parts.state
+    return wayOut !== null && leadOutsideByIpv6(endpoints.flatMap(({ network }) => networks.get(network) ?? []))
+  }
+
+  /** @throws LimitError when no address is free */
+  allocate(taskId: string, device: string): PlugRecord {
+    const address = this.#poolOf(this.#parts.state.wayOut!).allocate(this.#parts.clock.nowMs())
+    this.#update({ lastGiven: Number(address.value) })
+    return {
+      interface: device,
+      address: address.toString(),
+      mac: macOf(address.toString()),
+      device: `${HOST_END_PREFIX}${taskId.slice(0, DEVICE_DIGITS)}`,
+    }
+  }
+
+  /** Frees an address that no task has. */
+  release(plug: PlugRecord | null): void {
+    const { clock, state } = this.#parts
+    if (plug !== null) this.#poolOf(state.wayOut!).release(parseAddress(plug.address), clock.nowMs())
+  }
+
+  /** Creates or repairs the task's veth pair. After a failure, which `problem()` reports, the task runs without egress. */
+  async attach(task: TaskRecord): Promise<void> {
+    const { host, policy, reconciler, state } = this.#parts
+    if (task.wayOut === null || state.wayOut === null) return
+    const [netns, plug, network, wantsIpv6] = [netnsOf(task), task.wayOut, state.wayOut, this.hasIpv6(task)]
+    if (!this.#isUsed[4] || (wantsIpv6 && !this.#isUsed[6])) reconciler.request()
+    await reconciler.settled()
+    const isOpen = (family: Family): boolean => reconciler.errorOf(this.name, family) === null
+    const isDualStack = wantsIpv6 && this.#hasIpv6 && isOpen(6)
+    // Whoever created the namespace may have given it a default route.
+    const reach = async (family: Family, isPublic: boolean): Promise<Reach> =>
+      !isOpen(family) || (task.givenNetns !== null && await leadsElsewhere(netns, plug.interface, family))
+        ? 'none'
+        : isPublic
+        ? 'all'
+        : 'private'
+    try {
+      await policy.protect(task)
+      const isIpv6Only = isDualStack && this.isPublic[6] && !this.isPublic[4]
+      await setPlug(host, netns, plug, gatewayOf(network), await reach(4, !isIpv6Only))
+    } catch (error) {
+      return this.#faults[4].tell('devices', error)
+    }
+    try {
+      if (!isDualStack) return clearPlugIpv6(netns, plug)
+      const plug6 = { ...plug, address: address6Of(network, plug.address) }
+      const isDeclined = task.sysctls?.[`net.ipv6.conf.${plug.interface}.disable_ipv6`] === '1'
+      await setPlugIpv6(host, netns, plug6, gateway6Of(network), await reach(6, this.isPublic[6]), isDeclined)
+    } catch (error) {
+      this.#faults[6].tell('devices', error)
+    }
+  }
+
+  async detach(task: TaskRecord): Promise<void> {
+    const { host, state } = this.#parts
+    const plug = task.wayOut
+    if (plug === null || state.wayOut === null) return
+    await removePlug(host, plug)
+    state.tasks.update(task, { wayOut: null })
+    this.release(plug)
+  }
+
+  #queueSubnet(): void {
+    const { changes, log, reconciler, state } = this.#parts
+    if (this.#isPending || changes.isClosed) return
+    this.#isPending = true
+    changes.runSurely(async () => {
+      this.#isPending = false
+      const before = state.wayOut
+      if (!this.#hasTasks()) await this.#chooseSubnet()
+      const isSame = state.wayOut?.subnet === before?.subnet && state.wayOut?.isStanding === before?.isStanding
+      if (isSame && this.#phase === 'running') return
+      this.#phase = 'running'
+      await reconciler.apply()
+    }).catch(err => log.error({ err }, 'failed to set up egress; will retry'))
+  }
+
+  /** While no task uses the subnet, it gives way to whatever the host uses. */
+  async #chooseSubnet(): Promise<void> {
+    const { clock, config, host, state } = this.#parts
+    let subnet: string | null = null
+    try {
+      if (config.wayOut.enabled) {
+        const networks = state.networks.list().map(one => takenByNetwork(one.subnet, one.name))
+        subnet = chooseWayOutSubnet([...await hostSubnets(host, GATEWAY_DEVICE), ...networks], config.wayOut.subnet)
+      }
+      this.#faults[4].heal('subnet')
+    } catch (error) {
+      this.#faults[4].tell('subnet', error)
+    }
+    if (subnet === null || subnet === state.wayOut?.subnet) {
+      if (state.wayOut !== null) this.#update({ isStanding: subnet !== null })
+      return
+    }
+    this.#pool = null
+    const createdAt = new Date(clock.wallMs()).toISOString()
+    const opened = state.wayOut?.opened ?? []
+    state.set({ wayOut: { id: makeTaskId(), createdAt, subnet, lastGiven: null, isStanding: true, opened } })
+  }
+
+  #update(patch: Partial<WayOutRecord>): void {
+    const { state } = this.#parts
+    state.set({ wayOut: { ...state.wayOut!, ...patch } })
+  }
+
+  #hasTasks(): boolean {
+    return this.#attached('').size > 0
+  }
+
+  #poolOf({ lastGiven, subnet: text }: WayOutRecord): AddressPool {
+    if (this.#pool !== null) return this.#pool
+    const subnet = parsePrefix(text)
+    const inUse = [...this.#attached('').values()].map(task => parseAddress(task.wayOut!.address))
+    const last = lastGiven === null ? subnet.first : new IpAddress(4, BigInt(lastGiven))
+    const restMs = this.#parts.config.addresses.restSeconds * 1000
+    const taken = [subnet.first.plus(KEPT_ADDRESS), ...inUse]
+    return this.#pool = new AddressPool(subnet, subnet.first.plus(1), { last, taken }, restMs)
+  }
+}

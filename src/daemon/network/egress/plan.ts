@@ -1,0 +1,41 @@
+// What egress needs on the host, besides the veth pair of each task. Pure.
+import type { Family } from '../../../base/ip.ts'
+import type { WayOutRecord } from '../../store/state.ts'
+import { GATEWAY_DEVICE } from '../host/names.ts'
+import { type HostPlan, IPV6_OFF, IPV6_ON } from '../host/plan.ts'
+import { WAY_OUT_MTU_OCTETS } from './devices.ts'
+import { EGRESS_TABLES, egressRules } from './rules.ts'
+import { gateway6Of, gatewayOf } from './subnet.ts'
+
+export type EgressState = Readonly<{
+  /** null: there is no gateway network. */
+  network: Pick<WayOutRecord, 'id' | 'subnet'> | null
+  /** Whether a task has egress in each family. */
+  isUsed: Readonly<Record<Family, boolean>>
+  tunnelPort: number
+  gossipPort: number
+}>
+
+export function planEgress({ isUsed, network, ...ports }: EgressState, family: Family): HostPlan {
+  const table = EGRESS_TABLES[family]
+  if (network === null) return { obsolete: { devices: family === 4 ? [GATEWAY_DEVICE] : [], tables: [table] } }
+  const device = { name: GATEWAY_DEVICE, why: 'has the gateway address of the tasks' }
+  if (family === 6 && !isUsed[6]) return { devices: [{ ...device, sysctls: IPV6_OFF }], obsolete: { tables: [table] } }
+
+  const { address, mac, subnet } = family === 4 ? gatewayOf(network) : gateway6Of(network)
+  return {
+    tables: [{
+      table,
+      commands: egressRules({ subnet, isUsed: isUsed[family], ...ports }, family),
+      role: 'filter',
+      why: `masquerades ${subnet}, admits only replies to it, and isolates its tasks from each other`,
+    }],
+    devices: [{
+      ...device,
+      ...family === 4 ? { link: { up: true, mac, mtu: WAY_OUT_MTU_OCTETS }, isPlaceholder: true }
+        : { sysctls: IPV6_ON },
+      addresses: [address + subnet.slice(subnet.indexOf('/'))],
+    }],
+    needsForwarding: true,
+  }
+}

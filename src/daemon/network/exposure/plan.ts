@@ -1,0 +1,77 @@
+// What exposed networks need on the host. Pure.
+import { type Family, parsePrefix } from '../../../base/ip.ts'
+import { linkLocalOfMac } from '../../../base/text.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
+import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { EXPOSURE_PREFIX } from '../host/names.ts'
+import { type DevicePlan, type HostPlan, IPV6_FORWARDING, IPV6_OFF } from '../host/plan.ts'
+import { EXPOSURE_TABLES, exposureRules } from './rules.ts'
+
+/** `isOpen`: the packet workers hold its TAP. */
+export type Exposed = Readonly<{ exposure: ExposureRecord; network: NetworkRecord; isOpen: boolean }>
+
+export type ExposureState = Readonly<{
+  exposed: readonly Exposed[]
+  /** Where the host's resolver listens; null if it does not. */
+  resolverPort: number | null
+  /** The node's tunnel and gossip ports. */
+  ownPorts: readonly number[]
+  hasEgress: boolean
+}>
+
+const DEVICE_NAME = new RegExp(`^${EXPOSURE_PREFIX}[0-9a-z]{12}$`)
+
+export function planExposures(state: ExposureState, host: HostFacts, family: Family): HostPlan {
+  const { exposed, hasEgress, ownPorts, resolverPort } = state
+  const table = EXPOSURE_TABLES[family]
+  const networks = exposed.flatMap(({ exposure, network }) => {
+    const [address, subnet] = family === 4
+      ? [exposure.address, network.subnet]
+      : [host.hasIpv6 ? ipv6Of(network, exposure.address) : null, network.subnet6]
+    return address === null || subnet === undefined ? []
+      : [{ ...exposure, address, subnet, internal: network.internal }]
+  })
+  const devices = exposed.filter(({ isOpen }) => isOpen).map(one => deviceOf(one, host, family))
+  const unknown = [...host.deviceNames]
+    .filter(name => DEVICE_NAME.test(name) && !exposed.some(({ exposure }) => exposure.interface === name))
+  if (networks.length === 0) return { devices, obsolete: { devices: unknown, tables: [table] } }
+  return {
+    tables: [{
+      table,
+      commands: exposureRules(family, networks, family === 4 ? resolverPort : null, ownPorts),
+      role: 'filter',
+      why: `limits what the host forwards into and out of ${networks.map(({ subnet }) => subnet).join(', ')}`,
+    }],
+    devices,
+    obsolete: { devices: family === 4 ? unknown : [] },
+    // Routed pods leave through the host.
+    needsForwarding: family === 6 || hasEgress || networks.some(({ route }) => route),
+  }
+}
+
+function deviceOf({ exposure, network }: Exposed, host: HostFacts, family: Family): DevicePlan {
+  const { address, interface: name, mac } = exposure
+  const { mtu, subnet, subnet6 } = network
+  const device = { name, why: `connects the host to network ${network.name}` }
+  if (family === 4) {
+    return {
+      ...device,
+      needsFilters: true,
+      link: { up: true, mac, mtu },
+      // Replies to routed and mapped connections are forwarded, and the route back to a sender may use a pod's TAP.
+      sysctls: { forwarding: 1, rp_filter: 2 },
+      addresses: [`${address}/${parsePrefix(subnet).length}`],
+      routes: [{ destination: subnet, source: address, why: device.why }],
+    }
+  }
+  if (subnet6 === undefined || !host.hasIpv6 || mtu < IPV6_MTU_MIN_OCTETS) return { ...device, sysctls: IPV6_OFF }
+  return {
+    ...device,
+    needsFilters: true,
+    sysctls: IPV6_FORWARDING,
+    // The kernel probes its neighbors from a link-local address.
+    addresses: [`${ipv6Of(network, address)}/${subnet6.split('/')[1]}`, `${linkLocalOfMac(mac)}/64`],
+  }
+}

@@ -1,0 +1,131 @@
+// The reconciler with the plans of the features, on a model of the kernel.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import test from 'ava'
+import { ModelHost, NOTHING, simulateHost, WEB } from './host-plans.test-kit.ts'
+import { NOTIFICATION_GAP_MS } from './host/reconciler.ts'
+
+const PUBLISHED = { ...NOTHING, ports: [WEB] }
+const lines = (host: ModelHost, pattern: RegExp) => host.kernel.describe().filter(line => pattern.test(line))
+const FORWARDING = /^sysctl ipv.\.(?!tm)[^.]+\.(?:force_)?forwarding=1/
+
+test('random histories end in the desired state, and never forward without a filter', async t => {
+  for (let seed = 1; seed <= 20; seed++) await t.notThrowsAsync(simulateHost(seed))
+})
+
+test('a published port changes no routing rule, and enables forwarding only on the uplinks', async t => {
+  const host = new ModelHost()
+  const rules = lines(host, /^rule/)
+  await host.apply(PUBLISHED)
+  t.deepEqual(lines(host, /^rule/), rules)
+  t.deepEqual(lines(host, FORWARDING), ['sysctl ipv4.eth0.forwarding=1', 'sysctl ipv6.eth0.force_forwarding=1'])
+})
+
+test('a port on loopback needs no forwarding', async t => {
+  const host = new ModelHost()
+  await host.apply({ ...NOTHING, ports: [{ ...WEB, hostIp: '127.0.0.1' }] })
+  t.deepEqual(lines(host, FORWARDING), [])
+})
+
+test('a program that makes the host a router ends the limit, and keeps its setting', async t => {
+  const host = new ModelHost('ipv4')
+  await host.apply(PUBLISHED)
+  host.kernel.setSysctl(['ipv4', 'conf', 'all', 'forwarding'], 1)
+  await host.apply()
+  t.deepEqual([...host.kernel.nft.keys()], ['ip tapmesh_ports'])
+  await host.apply(NOTHING)
+  t.true(lines(host, FORWARDING).includes('sysctl ipv4.eth0.forwarding=1'))
+})
+
+test('before Linux 6.17, a later bridge keeps its IPv6, also after the last port', async t => {
+  const host = new ModelHost('6.1')
+  host.kernel.addLink('br0', 'bridge', ['fd00:1::1/64'])
+  await host.apply(PUBLISHED)
+  host.kernel.addLink('podman1', 'bridge', ['fd00:2::1/64'])
+  host.kernel.addLink('wg0', 'wireguard', ['fd00:3::1/64'])
+  await host.apply()
+  t.deepEqual([...new Set(lines(host, /^table ip6 tapmesh_forward/)[0].match(/br0|podman1|wg0/g))], ['podman1'])
+  await host.apply(NOTHING)
+  t.deepEqual(lines(host, FORWARDING), ['sysctl ipv6.all.forwarding=1'])
+  t.is(host.kernel.nft.size, 0)
+})
+
+test('a record of IPv6 forwarding does not hinder a boot without IPv6', async t => {
+  const host = new ModelHost('ipv4')
+  host.record.update({ globalIpv6: { bridges: null, roles: null }, opened: { 4: [], 6: ['eth0'] } })
+  await host.apply(PUBLISHED)
+  t.deepEqual(host.reconciler.failures, [])
+  t.like(host.record.value, { globalIpv6: null, opened: { 4: ['eth0'], 6: [] } })
+})
+
+test("the host's rule for a source address also applies to its alias, while ports are published", async t => {
+  const host = new ModelHost()
+  await host.kernel.addRule({ family: 4, priority: 200, table: 7, source: '192.0.2.0', sourceLength: 24 })
+  const before = lines(host, /^rule/)
+  await host.apply(PUBLISHED)
+  t.deepEqual(lines(host, /^rule/).filter(line => !before.includes(line)), ['rule 4 200: from 0.128.193.138 lookup 7'])
+  await host.apply(NOTHING)
+  t.deepEqual(lines(host, /^rule/), before)
+})
+
+test("an older release's rules serve the ports until the table is in place", async t => {
+  const host = new ModelHost('ipv4')
+  const before = lines(host, /^rule/)
+  await host.kernel.addRule({ family: 4, priority: 99, table: 4096, protocol: 6, port: 8080 })
+  await host.kernel.addRule({ family: 4, priority: 101, table: 255 })
+  await host.kernel.deleteRule({ family: 4, priority: 0, table: 255 })
+  const old = lines(host, /^rule/)
+  host.kernel.beforeChange = what => {
+    if (what.startsWith('nft')) throw new Error('nft is not installed')
+  }
+  await host.apply(PUBLISHED)
+  t.deepEqual(lines(host, /^rule/), old)
+  t.like((await host.reconciler.view()).objects.find(({ name }) => name === 'ip tapmesh_ports'), {
+    state: 'differs',
+    error: 'nft is not installed',
+  })
+  host.kernel.beforeChange = () => {}
+  host.clock.advance(1000)
+  await host.reconciler.settled()
+  t.deepEqual(lines(host, /^rule/), before, 'a retry has succeeded')
+  t.deepEqual(host.logged.filter(line => line.startsWith('published')), [
+    'published ports: failed to configure the host; will retry',
+    'published ports: host configuration restored',
+  ])
+})
+
+test('notifications start a pass at once, except those about the devices of tasks, and a burst starts two', async t => {
+  const host = new ModelHost()
+  const { clock, kernel, reconciler } = host
+  let passes = 0
+  reconciler.add({ name: 'policy', plan: () => ({}), prepare: () => void passes++ })
+  reconciler.start()
+  await host.apply(PUBLISHED)
+  const notify = async (device: number | null) => {
+    kernel.onChange(new Set([device]))
+    await nextTurn()
+    return passes
+  }
+  kernel.addLink('tmg000000000001', 'veth')
+  t.is(await notify(kernel.links.get('tmg000000000001').index), 1)
+  kernel.nft.clear()
+  t.is(await notify(null), 2)
+  t.true(kernel.nft.has('ip tapmesh_ports'))
+  for (let count = 0; count < 10; count++) await notify(kernel.links.get('eth0').index)
+  clock.advance(NOTIFICATION_GAP_MS)
+  await reconciler.settled()
+  t.is(passes, 3)
+})
+
+test('the view shows differences and changes nothing', async t => {
+  const host = new ModelHost('ipv4')
+  await host.apply(PUBLISHED)
+  host.kernel.nft.delete('ip tapmesh_ports')
+  host.kernel.addLink('tmh0123456789ab', 'tun')
+  const before = host.kernel.describe()
+  const { objects } = await host.reconciler.view()
+  t.deepEqual(objects.filter(({ state }) => state !== 'ok').map(({ name, state }) => `${state} ${name}`), [
+    'differs ip tapmesh_ports',
+    'obsolete tmh0123456789ab',
+  ])
+  t.deepEqual(host.kernel.describe(), before)
+})
