@@ -95,6 +95,8 @@ lab.test('E5, E6: a route and a stateless table for the ports, and no routing ru
     }
     t.match(await lab.out(node, 'ip', 'route', 'show', 'table', 'local'), /^0\.0\.0\.0\/8 dev tm-ingress /m)
     t.equal(await lab.sh(node, 'cat /proc/sys/net/ipv4/ip_forward'), '0\n')
+    t.match(await lab.tapmesh(node, 'host', 'plan'),
+      /^published ports\n[^]*8080\/tcp is routed\n  table +ip tapmesh_ports\n[^]*The host matches the plan/m)
     const filter = await lab.out(node, 'nft', 'list', 'ruleset')
     t.notMatch(filter, /dnat|redirect/)
     const hasTask = (await lab.client(node).tasks()).length > 0

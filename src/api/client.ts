@@ -5,6 +5,7 @@ import type { DnsNameView, DnsWhySpec, DnsWhyView } from '../daemon/network/dns/
 import type { Diagnosis, Finding } from '../daemon/diagnostics/doctor/views.ts'
 import type { FaultView } from '../daemon/diagnostics/faults/views.ts'
 import type { ImagesRemoved, ImageView, PullView, SharedLoginView } from '../daemon/runtime/images/views.ts'
+import type { HostPlanView } from '../daemon/network/host/views.ts'
 import type { BalancedView, FlowsView, LbRuleView } from '../daemon/network/lb/views.ts'
 import type {
   ClusterChangeView, ClusterView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView,
@@ -57,6 +58,7 @@ export type {
 export type { ExecPlaceView, TaskState, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/views.ts'
 export type { StatusView } from '../daemon/diagnostics/status/views.ts'
+export type { HostObjectView, HostPlanView } from '../daemon/network/host/views.ts'
 export type {
   BackendView, BalancedView, FlowsView, FlowView, LbRuleView,
 } from '../daemon/network/lb/views.ts'
@@ -157,6 +159,7 @@ export function makeClient(options: ClientOptions = {}) {
     disconnectTask: (network: string, task: string): Promise<TaskView> => call('disconnectTask', network, { task }),
     /** Answers the names of those that are gone. */
     pruneNetworks: (body: NetworkPrune) => call('pruneNetworks', body),
+    hostPlan: (): Promise<HostPlanView> => call('hostPlan'),
     vteps: (): Promise<VtepView[]> => call('vteps'),
     addVtep: (body: VtepAdd): Promise<VtepView> => call('addVtep', body),
     removeVtep: ({ address, network }: VtepAdd) => call('removeVtep', address, { network }),

@@ -109,6 +109,8 @@ export const ROUTES = {
   addVtep: { method: 'POST', path: '/v1/vteps', body: 'vtepAdd', status: 201, json: 'vtepShape',
     summary: 'Add a static VTEP' },
   removeVtep: { method: 'DELETE', path: '/v1/vteps/:address', query: 'vtepOfNetwork', summary: 'Remove a static VTEP' },
+  hostPlan: { method: 'GET', path: '/v1/host/plan', json: 'hostPlanShape',
+    summary: 'Compare the network configuration of the host with what tapmesh needs' },
   learned: { method: 'GET', path: '/v1/fdb', list: 'learnedShape', summary: 'List learned FDB entries' },
 
   tasks: { method: 'GET', path: '/v1/tasks', list: 'taskShape',

@@ -26,6 +26,7 @@ const GROUPS: readonly (readonly [word: string, summary: string])[] = [
   ['dns', 'Inspect service discovery'],
   ['lb', 'Inspect the load balancer on this node'],
   ['fdb', 'Inspect the forwarding database (FDB)'],
+  ['host', "Inspect this host's network configuration"],
   ['fault', 'Inject network faults toward other nodes'],
 ]
 
@@ -147,6 +148,7 @@ const DIAGNOSTIC: readonly Row[] = [
   ['lb rules', 'List the VIPs and published ports of each service', () => import('./lb/rules.ts')],
   ['lb flows', 'List load-balanced connections on this node', () => import('./lb/flows.ts')],
   ['fdb ls', 'List learned MAC addresses', () => import('./host/fdb-ls.ts')],
+  ['host plan', 'Display what tapmesh has configured on this host, and why', () => import('./host/plan.ts')],
   ['fault add', 'Inject loss, delay, duplication, reordering, a rate limit or a partition',
     () => import('./fault/add.ts')],
   ['fault ls', 'List injected faults and their packet counts', () => import('./fault/ls.ts')],

@@ -99,6 +99,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/vteps', []],
   ['DELETE /v1/vteps/:address', ['192.168.56.12', '?network=mynet']],
   ['GET /v1/fdb', []],
+  ['GET /v1/host/plan', []],
   ['POST /v1/tasks', [], { name: 'one', networks: [{ network: 'mynet' }], command: ['app'] }],
   ['GET /v1/tasks', []],
   ['GET /v1/tasks/:task', ['one']],

@@ -50,6 +50,7 @@ export function makeHandlers(control: Control): Handlers {
     networkServices: which => control.networkServices(which),
     connectTask: (which, spec) => applied(control.connectTask(which, spec)),
     disconnectTask: (which, { task }) => applied(control.disconnectTask(which, task)),
+    hostPlan: () => control.hostPlan(),
     vteps: () => control.vteps(),
     addVtep: spec => applied(control.addVtep(spec)),
     removeVtep: (address, query) => applied(control.removeVtep(check(vtepRemove, { ...query, address }))),
