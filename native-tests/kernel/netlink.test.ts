@@ -24,6 +24,7 @@ lab('links are as ip sees them', async ({ rt, t }) => {
     mac: link['link_type'] === 'none' ? null : link['address'],
     up: (link['flags'] as string[]).includes('UP'),
     running: link['operstate'] === 'UP',
+    ...(link['flags'] as string[]).includes('NOARP') && { noArp: true },
     kind: (link['linkinfo'] as Json | undefined)?.['info_kind'] ?? null,
   }))
   t.strictSame(await links(rt), seen)

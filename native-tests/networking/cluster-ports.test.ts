@@ -176,7 +176,7 @@ lab.test('with egress disabled, a routed pod reaches no cluster port, but those 
 
 // With egress enabled, packets for the tunnel port bypass conntrack, so no engine masquerades them.
 lab.test('a container that another engine masquerades reaches no cluster port of another node', async t => {
-  await lab.sh('node1', `ip netns add tm-foreign; ip link add foreign0 type bridge
+  await lab.sh('node1', `ip netns add tm-foreign; ip link add foreign0 type bridge; sysctl -qw net.ipv4.ip_forward=1
     ip link add foreign1 up master foreign0 type veth peer eth0 netns tm-foreign
     ip address add 172.30.0.1/24 dev foreign0; ip link set foreign0 up
     ip -n tm-foreign address add 172.30.0.2/24 dev eth0; ip -n tm-foreign link set eth0 up

@@ -119,7 +119,7 @@ lab.test('before Linux 6.17, the host still follows router advertisements and is
   await lab.bareTask(NODE, 'web', 'dual')
   await lab.out(NODE, 'sysctl', '-qw', 'net.ipv6.conf.all.forwarding=1')
   await until('the limits end, because the administrator has made the host a router', async () =>
-    !(await lab.out(NODE, 'nft', 'list', 'tables')).includes('tapmesh_forward'))
+    !(await lab.out(NODE, 'nft', 'list', 'tables')).includes('ip6 tapmesh_forward'))
   await lab.client(NODE).removeTask('web', true)
   await until('IPv6 egress has ended', async () => await lab.out(NODE, 'nft', 'list', 'tables', 'ip6') === '')
   t.match(await settings(), 'all/forwarding:1')

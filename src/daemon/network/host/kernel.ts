@@ -17,9 +17,10 @@ import { deleteRoute, putRoute, type Route, routes, type RouteSpec } from '../..
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, type Rule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
 import { TABLE_PREFIX } from './names.ts'
-import type { LinkPlan } from './plan.ts'
 
-export const LOOPBACK_INDEX = 1
+const LOOPBACK_INDEX = 1
+
+export type LinkPlan = Readonly<{ up: boolean; mac?: string; mtu?: number; noArp?: true }>
 
 export type HostKernel = Readonly<{
   deviceNames(): readonly string[]

@@ -4,6 +4,7 @@ import type { DeviceKnob } from '../../../kernel/device/sysctl.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
 import type { HostFacts, HostRoute } from './facts.ts'
+import type { LinkPlan } from './kernel.ts'
 import type { NftTable } from './nft-rules.ts'
 
 /** Each part of a plan has the purpose that `tapmesh host plan` prints. */
@@ -19,8 +20,6 @@ export type TablePlan = Explained & Readonly<{
    */
   role?: 'filter' | 'entry'
 }>
-
-export type LinkPlan = Readonly<{ up: boolean; mac?: string; mtu?: number; noArp?: true }>
 
 /** What one of tapmesh's devices has in one address family. */
 export type DevicePlan = Explained & Readonly<{

@@ -71,7 +71,7 @@ export function portRules(
       table.rule('replies', 'the route back leads to the ingress device', isReply, translate('saddr', pairs)),
       table.rule('prerouting', 'restore the source', isReply, translate('saddr', reversed)),
     ),
-    table.rule('prerouting', 'nobody else may use an alias', match('==', daddr, { range: usable(family) }), COUNTED,
+    table.rule('prerouting', 'aliases are not for other hosts', match('==', daddr, { range: usable(family) }), COUNTED,
       DROP),
     table.rule('prerouting', 'already routed', device('iifname', 'lo'), ACCEPT),
     ...steer('prerouting', 'alias'),
