@@ -132,7 +132,10 @@ function switchGlobal({ kernel, record }: Context, value: 0 | 1): void {
     return forwarding === null || acceptRa === null ? [] : [{ device, forwarding, acceptRa }]
   }
   const { bridges, roles: interrupted } = record.value.globalIpv6!
-  const roles = interrupted ?? kernel.deviceNames().flatMap(readRole)
+  // An interface that has appeared during an interrupted switch may have inherited the role of a router.
+  const roles = kernel.deviceNames().flatMap(readRole).map(role =>
+    interrupted === null ? role : interrupted.find(({ device }) => device === role.device) ?? { ...role, forwarding: 0 }
+  )
   record.update({ globalIpv6: { bridges, roles } })
   const listeners = roles.filter(({ acceptRa, forwarding }) => acceptRa === 1 && forwarding === 0)
   for (const { device } of listeners) set(device, 'accept_ra', ACCEPT_ALWAYS)
