@@ -45,6 +45,13 @@ export async function exportState(configPath: string | undefined): Promise<void>
 }
 
 /** @throws if a daemon is running */
+export async function resetHost(configPath: string | undefined): Promise<void> {
+  const config = loadConfig(configPath)
+  await refuseIfAnswered(config.paths.socket)
+  await (await import('../../daemon/reset-host.ts')).resetHost(config, await makeLog(config.log, config.node.name))
+}
+
+/** @throws if a daemon is running */
 export async function restoreNode(configPath: string | undefined, archive: AsyncIterable<Buffer>, force: boolean,
 ): Promise<RestoreResult> {
   const { node, paths } = loadConfig(configPath)

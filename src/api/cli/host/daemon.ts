@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { addExample } from '../words.ts'
 import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
-type Options = Readonly<{ config?: string; exportState?: true; stopTasks?: string }>
+type Options = Readonly<{ config?: string; exportState?: true; resetHost?: true; stopTasks?: string }>
 
 export function define(command: Command): void {
   command
@@ -12,11 +12,14 @@ export function define(command: Command): void {
       + 'other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
     .option('--export-state', 'convert the state of a stopped daemon for an older release, and exit')
+    .addOption(new Option('--reset-host', 'remove the devices, rules and tables of a stopped daemon, restore the '
+      + 'sysctls that it changed, and exit; tasks lose their egress until the next start').conflicts('exportState'))
     .addOption(new Option('--stop-tasks <directory>', 'stop the tasks recorded in this directory, and exit; used by '
-      + 'tapmesh-tasks.service').conflicts(['config', 'exportState']))
-    .action(async ({ config, exportState, stopTasks }: Options) => {
+      + 'tapmesh-tasks.service').conflicts(['config', 'exportState', 'resetHost']))
+    .action(async ({ config, exportState, resetHost, stopTasks }: Options) => {
       if (stopTasks !== undefined) return (await import('../../server/stop-tasks.ts')).stopTasks(stopTasks)
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
+      if (resetHost) return (await import('../../server/serve.ts')).resetHost(config)
       resolveOwnModulesAtOnce()
       const forwarding = await (await import('../../server/resume.ts')).resumeForwarding(config)
       try {

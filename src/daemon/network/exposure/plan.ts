@@ -5,7 +5,7 @@ import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { HostFacts } from '../host/facts.ts'
-import { EXPOSURE_PREFIX } from '../host/names.ts'
+import { EXPOSURE_PREFIX, hasId } from '../host/names.ts'
 import { type DevicePlan, type HostPlan, IPV6_FORWARDING, IPV6_OFF } from '../host/plan.ts'
 import { EXPOSURE_TABLES, exposureRules } from './rules.ts'
 
@@ -21,8 +21,6 @@ export type ExposureState = Readonly<{
   hasEgress: boolean
 }>
 
-const DEVICE_NAME = new RegExp(`^${EXPOSURE_PREFIX}[0-9a-z]{12}$`)
-
 export function planExposures(state: ExposureState, host: HostFacts, family: Family): HostPlan {
   const { exposed, hasEgress, ownPorts, resolverPort } = state
   const table = EXPOSURE_TABLES[family]
@@ -35,7 +33,7 @@ export function planExposures(state: ExposureState, host: HostFacts, family: Fam
   })
   const devices = exposed.filter(({ isOpen }) => isOpen).map(one => deviceOf(one, host, family))
   const unknown = [...host.deviceNames]
-    .filter(name => DEVICE_NAME.test(name) && !exposed.some(({ exposure }) => exposure.interface === name))
+    .filter(name => hasId(name, [EXPOSURE_PREFIX]) && !exposed.some(({ exposure }) => exposure.interface === name))
   if (networks.length === 0) return { devices, obsolete: { devices: unknown, tables: [table] } }
   return {
     tables: [{

@@ -32,11 +32,17 @@ export function isOverlayDevice(name: string): boolean {
 
 /** It is created and removed with a task. */
 export function isTaskDevice(name: string): boolean {
-  return [HOST_END_PREFIX, POD_VETH_PREFIX, POD_TAP_PREFIX].some(prefix => name.startsWith(prefix))
+  return hasId(name, [HOST_END_PREFIX, POD_VETH_PREFIX, POD_TAP_PREFIX])
 }
 
 export function isOwnDevice(name: string): boolean {
-  return [INGRESS_DEVICE, GATEWAY_DEVICE, GSO_DEVICE].includes(name) || isTaskDevice(name) || isOverlayDevice(name)
+  return [INGRESS_DEVICE, GATEWAY_DEVICE, GSO_DEVICE].includes(name) || isTaskDevice(name)
+    || hasId(name, [EXPOSURE_PREFIX])
+}
+
+/** The name is one of the prefixes and the short ID of a task or a network. */
+export function hasId(name: string, prefixes: readonly string[]): boolean {
+  return prefixes.includes(name.slice(0, 3)) && /^[0-9a-z]{12}$/.test(name.slice(3))
 }
 
 export const isRoutedTable = (table: number): boolean =>

@@ -8,7 +8,7 @@
 import type { Family } from '../../../base/ip.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { HostFacts } from '../host/facts.ts'
-import { isRoutedTable, LOCAL_TASKS_TABLE, POD_TAP_PREFIX } from '../host/names.ts'
+import { hasId, isRoutedTable, LOCAL_TASKS_TABLE, POD_TAP_PREFIX } from '../host/names.ts'
 import type { HostFeature, HostPlan, RulePlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { ruleText } from '../host/text.ts'
@@ -18,7 +18,6 @@ import { tableOf } from './routing.ts'
 
 const LOCAL_TASKS_RULE: RulePlan = { priority: 1000, table: LOCAL_TASKS_TABLE, why: 'reaches the pods of this node' }
 const TASK_PRIORITY = 1001
-const TAP_NAME = new RegExp(`^${POD_TAP_PREFIX}[0-9a-z]{12}$`)
 
 const isAttached = (task: TaskRecord | undefined): boolean => task?.routed === true && task.endpoints.length > 0
 
@@ -52,7 +51,8 @@ export function planRoutedPods(tasks: readonly TaskRecord[], host: HostFacts, fa
   const rules = tasks.length === 0 ? [] : [LOCAL_TASKS_RULE, ...tasks.flatMap(rulesOf)]
   const wanted = new Set(rules.map(ruleText))
   const taps = new Set(tasks.map(tapOf))
-  const orphans = family === 6 ? [] : [...host.deviceNames].filter(name => TAP_NAME.test(name) && !taps.has(name))
+  const orphans = family === 6 ? []
+    : [...host.deviceNames].filter(name => hasId(name, [POD_TAP_PREFIX]) && !taps.has(name))
   return {
     rules,
     // The veth pair stays, because doctor recognizes the namespace by it.
