@@ -105,10 +105,11 @@ const subjects: readonly Subject[] = [
     paths: ['src/kernel/', 'src/daemon/network/'],
     jobs: [
       'networking/host-access networking/published-ports networking/routed observability/metrics',
-      'src/daemon/network/host-plans.long',
+      'networking/ingress-routing',
       'networking/cluster-ports',
       'networking/egress-recovery',
       'networking/egress-ipv6',
+      'src/daemon/network/host-plans.long',
     ],
   },
   {

@@ -1,0 +1,136 @@
+// How packets for published ports are routed on the host. The timer is too slow to repair anything here.
+import { FAMILIES } from '../harness/families.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilSteered } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
+import { addressOf, ask, HOLDER, publish, untilPublished6 } from './ingress-lab.ts'
+
+const NODE = 'node1'
+const HOST = addressOf(NODE)
+const [, IPV6] = FAMILIES
+/** Echoes on TCP port 7, and answers a datagram on UDP port 7 with its length. */
+const SERVER = ['sh', '-c', 'perl -e "$0" & exec busybox nc -ll -p 7 -e cat', `use Socket;
+  socket(S, AF_INET, SOCK_DGRAM, 0); bind(S, sockaddr_in(7, INADDR_ANY)) or die "$!";
+  while (defined(my $from = recv(S, my $data, 9000, 0))) { send(S, length $data, 0, $from) }`]
+
+const lab = useLab({
+  nodes: 1,
+  peers: 'cluster',
+  ipv6: true,
+  timers: { reconcileSeconds: 3600 },
+  needs: { tools: ['busybox', 'dig', 'ip', 'nft', 'perl', 'sysctl'] },
+})
+
+const isEchoed = async (where: string, address: string, port = 7000): Promise<boolean> =>
+  (await lab.run(where, 'bash', '-c',
+    `timeout 2 bash -c 'exec 3<>/dev/tcp/${address}/${port}; echo hi >&3; head -1 <&3'`))
+    .stdout === 'hi\n'
+const untilEchoed = (where: string, address: string, port?: number) =>
+  until(`${where} reaches ${address}`, () => isEchoed(where, address, port))
+
+lab.test('a port is served on every address of the host, and host plan shows how', async t => {
+  await publish(lab, {
+    name: 'echo',
+    command: SERVER,
+    ports: [
+      { published: 7000, target: 7 },
+      { published: 7000, target: 7, protocol: 'udp' },
+      { published: 7001, target: 7, hostIp: '127.0.0.1' },
+    ],
+  })
+  await untilPublished6(lab, 7000)
+  for (const address of [HOST, IPV6.ofNode(NODE)]) await untilEchoed('client', address)
+  for (const address of [HOST, IPV6.ofNode(NODE), '127.0.0.1', '127.1.2.3', '::1']) await untilEchoed(NODE, address)
+  const { objects } = await lab.client(NODE).hostPlan()
+  t.same(objects.filter(({ state }) => state !== 'ok'), [])
+  t.match(await lab.tapmesh(NODE, 'host', 'plan'), /\n {2}route +0\.0\.0\.0\/8 dev tm-ingress table local\n/)
+})
+
+lab.test('a ruleset that was saved with these tables can be loaded again', async t => {
+  const ruleset = () => lab.sh(NODE, 'nft list tables | sort | while read -r table; do nft -s list $table; done')
+  const before = await ruleset()
+  await lab.sh(NODE, '(echo flush ruleset; nft list ruleset) >/run/saved.nft; nft -f /run/saved.nft')
+  await until('the daemon has its own tables again',
+    async () => (await lab.client(NODE).hostPlan()).objects.every(({ state }) => state === 'ok'))
+  t.equal(await ruleset(), before)
+  await untilEchoed('client', HOST)
+})
+
+lab.test('a client learns the MTU of a port from ICMP errors that quote the real address', async t => {
+  for (const [address, target, bytes] of [[HOST, HOST, 1472], [IPV6.ofNode(NODE), `[${IPV6.ofNode(NODE)}]`, 1452]]) {
+    t.match(await ask(lab, 'client', `${target}:7000`, 'x'.repeat(bytes)), /too long/, 'the error reached its socket')
+    t.match(await lab.out('client', 'ip', 'route', 'get', address), / mtu 1450/)
+    t.equal(await ask(lab, 'client', `${target}:7000`, 'x'.repeat(bytes - 50)), String(bytes - 50))
+    t.equal(await ask(lab, NODE, `${target}:7000`, 'x'.repeat(4000)), '4000', 'from the host itself')
+  }
+})
+
+lab.test('a neighbor cannot reach a port on loopback through its alias', async t => {
+  await untilEchoed(NODE, '127.0.0.1', 7001)
+  await lab.out('client', 'ip', 'route', 'add', '0.0.0.1', 'via', HOST)
+  t.notOk(await isEchoed('client', '0.0.0.1', 7001))
+  t.match(await lab.sh(NODE, 'nft list chain ip tapmesh_ports prerouting'),
+    /packets [1-9].*"aliases are not/)
+})
+
+lab.test('no connection is reset while the table is missing, and a notification brings it back', async t => {
+  const connection = lab.start('client', 'busybox', 'nc', HOST, '7000')
+  connection.write('before\n')
+  await until('the connection is open', () => connection.stdout.includes('before'))
+  const { pid } = await lab.status(NODE)
+  const arrivals = async () => Number(await lab.sh(NODE, "awk '/^Tcp: [0-9]/ { print $11 }' /proc/net/snmp"))
+  await lab.sh(NODE, `kill -STOP ${pid}; nft flush ruleset`)
+  const before = await arrivals()
+  connection.write('during\n')
+  await until("a segment has reached the host's own stack", async () => await arrivals() > before)
+  await lab.sh(NODE, `kill -CONT ${pid}`)
+  await t.resolves(until('the connection continues', () => connection.stdout.includes('during')))
+  await connection.stop()
+})
+
+lab.test('a host that routes by source address serves the port with strict reverse path filtering', async t => {
+  await lab.sh('client', 'ip address add 203.0.113.5/32 dev eth1')
+  await lab.sh(NODE, `sysctl -qw net.ipv4.conf.eth1.rp_filter=1
+    ip route add default via 192.168.56.1 table 7; ip rule add priority 200 from 192.168.56.0/24 lookup 7`)
+  const request =
+    `echo hi | timeout 2 perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(PeerAddr => "${HOST}:7000",
+    LocalAddr => "203.0.113.5") or die; print $s scalar <STDIN>; print scalar <$s>'`
+  await until('the client gets through', async () => (await lab.run('client', 'bash', '-c', request)).stdout === 'hi\n')
+  await lab.sh(NODE, 'ip rule del priority 200 from 192.168.56.0/24; ip route flush table 7')
+  await t.resolves(until('the copy of the rule is gone', async () => !(await lab.sh(NODE, 'ip rule')).includes('200:')))
+})
+
+lab.test("a published port 53 leaves the host's resolver alone", async t => {
+  await lab.client(NODE).createNetwork({ name: 'net', expose: true })
+  const task = await lab.bareTask(NODE, 'named', 'net').then(() => lab.task(NODE, 'named'))
+  await lab.tapmesh(NODE, 'service', 'update', '-d', '--publish-add', '53:7/udp', '--publish-add', '53:7', 'echo')
+  for (const protocol of ['udp', 'tcp']) await untilSteered(lab, NODE, 53, protocol)
+  await untilEchoed(NODE, '127.0.0.1', 53)
+  for (const transport of ['+notcp', '+tcp']) {
+    t.equal(await lab.out(NODE, 'dig', '+short', transport, '@127.0.0.13', 'named.net'),
+      `${task.endpoints[0]!.address}\n`)
+  }
+})
+
+lab.test('after a stop, clients are refused, and another program can serve the port', async t => {
+  await lab.daemon(NODE, 'stop')
+  t.match((await lab.run('client', 'bash', '-c', `exec 3<>/dev/tcp/${HOST}/7000`)).stderr, /Connection refused/)
+  const program = lab.start(NODE, 'perl', '-e', HOLDER.replace('sleep 600', '$c = $l->accept; print $c scalar <$c>'),
+    '7000')
+  await until('the program listens', () => program.stdout.includes('open'))
+  t.ok(await isEchoed('client', HOST))
+  await program.stop()
+})
+
+lab.test('--reset-host removes what a killed daemon has left, and the next daemon restores it', async t => {
+  await lab.daemon(NODE, 'start')
+  await untilEchoed('client', HOST)
+  t.match(await lab.run(NODE, 'tapmesh', 'daemon', '--reset-host'), { code: 1, stderr: /daemon/ }, 'not while it runs')
+  await lab.daemon(NODE, 'kill')
+  await lab.tapmesh(NODE, 'daemon', '--reset-host')
+  const left = `nft list tables; ls /sys/class/net | grep -v '^eth\\|^lo$'
+    grep -l 1 /proc/sys/net/ipv?/conf/*/*forwarding; ls /var/lib/tapmesh | grep host.json || :`
+  t.equal((await lab.run(NODE, 'bash', '-c', left)).stdout, '')
+  await lab.daemon(NODE, 'start')
+  await untilEchoed('client', HOST)
+})
