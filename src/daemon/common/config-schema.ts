@@ -214,7 +214,8 @@ export const configSchema = z.strictObject({
     restartSeconds: z.number().min(1).max(RESTART_MAX_MS / 1000).default(60).describe('Time allowed for a planned '
       + 'restart of this daemon. Until it has passed, forwarding continues and other nodes do not move its tasks.'),
     reconcileSeconds: z.number().min(0.5).max(3600).default(10)
-      .describe('Interval at which the daemon checks and repairs devices, routes, rules and mounts.'),
+      .describe('Interval at which the daemon repairs the interfaces and mounts of tasks, and changes to the host that the '
+        + 'kernel does not report.'),
     keyRotationGapSeconds: z.number().min(1).max(3600).default(ROTATE_GAP_MS / 1000)
       .describe('Minimum time between two key rotations. Every node must receive a new key within this time.'),
   }),
