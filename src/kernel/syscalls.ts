@@ -172,6 +172,10 @@ const cSend = libc.func('long send(int, void *, size_t, int)')
 export const send = (fd: number, octets: Uint8Array, flags: number): number =>
   answer(Number(cSend(fd, octets, octets.length, flags)))
 
+const cSendto = libc.func('long sendto(int, void *, size_t, int, void *, unsigned int)')
+export const sendto = (fd: number, bytes: Uint8Array, flags: number, address: Uint8Array): number =>
+  answer(Number(cSendto(fd, bytes, bytes.length, flags, address, address.length)))
+
 const cRecvfrom = libc.func('long recvfrom(int, void *, size_t, int, void *, void *)')
 /** Fills `octets`, and `address`, a struct sockaddr of the socket's family. */
 export const recvfrom = (fd: number, octets: Uint8Array, flags: number, address: Uint8Array): number =>

@@ -8,7 +8,7 @@ import {
   SOCK_DGRAM, SOCK_NONBLOCK, SOCK_STREAM, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET,
 } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
-import { bind, close, listen, setsockopt, socket } from '../syscalls.ts'
+import { bind, close, listen, sendto, setsockopt, socket } from '../syscalls.ts'
 import { socketAddress, socketAddressOf } from './address.ts'
 import { attachFilter, DROP_ALL } from './filter.ts'
 
@@ -46,6 +46,11 @@ export function dropSegments(fd: number): void {
 export function openUnbound(kind: 'udp' | 'tcp', version: 4 | 6 = 4): number {
   const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
   return checkResult('socket', socket(version === 4 ? AF_INET : AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), { kind })
+}
+
+/** Sends on a UDP socket that Node does not read. A datagram that the kernel refuses is dropped. */
+export function sendDatagram(fd: number, bytes: Uint8Array, address: string, port: number): void {
+  sendto(fd, bytes, 0, socketAddressOf(address, port))
 }
 
 /**
