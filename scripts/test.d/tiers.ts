@@ -178,6 +178,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/base/', 'src/daemon/', 'src/api/server/', 'src/api/cli/host/'],
     jobs: [
       'daemon/handover',
+      'daemon/restart-dns',
       'daemon/leftovers daemon/lifecycle',
       'RESTARTS=3 daemon/restart-under-load',
       'daemon/timers',

@@ -188,11 +188,10 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     async start() {
       await changes.run(() => exposures.restore())
       await changes.run(() => recoverTasks(base, tasks, engines))
-      dns.passed.closeRest()
       egress.start()
     },
   }
-  const resumption = new Resumption({ ...base, changes, cluster, ingress })
+  const resumption = new Resumption({ ...base, changes, cluster, ingress, dns, forwarding: machine.forwarding })
   const order: Component[] = [
     { start: () => plane.publisher.publish() },
     reconciler,
@@ -203,7 +202,11 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     // Any other node may have to release tasks of a former cluster, which it must have adopted.
     ...cluster.isMember ? [cluster, recovery] : [recovery, cluster],
     // Once the cluster has stopped, its names would get NXDOMAIN, which clients do not retry.
-    { stop: () => dns.close(plane.isRestarting) },
+    { stop() {
+      if (!plane.isRestarting) return dns.close()
+      dns.passOn()
+      machine.forwarding?.afterHandOver(() => dns.drain())
+    } },
     // It stops before the cluster, so the table that stays still has the nodes.
     clusterPorts,
     gatewayPolicy,

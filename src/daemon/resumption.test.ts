@@ -39,11 +39,13 @@ function restarted(nodeId = 'me') {
   const publisher = new Publisher({ state: node.state, tunnel, log: {} })
   addTask(node, 0)
   const rows = Promise.withResolvers<void>()
+  const calls: string[] = []
   const resumption = new Resumption({ state: node.state, plane: { publisher, tunnel }, changes: new Exclusive(),
-    log: { info() {} }, cluster: { rowsLoaded: rows.promise }, ingress: { look() {} } })
+    log: { info() {} }, cluster: { rowsLoaded: rows.promise }, ingress: { refresh() {} },
+    dns: { takeOver: () => calls.push('take over') }, forwarding: { dismissStandby: () => calls.push('dismiss') } })
   resumption.start()
   const places = () => describeNetwork(datapath.tables, VNI, ADDRESSES).byAddress.map(place => place !== null)
-  return { node, publisher, resumption, rows, datapath, ports, saved, generation, places }
+  return { node, publisher, resumption, rows, datapath, ports, saved, generation, places, calls }
 }
 
 test('the first update waits for the rows, replaces everything, and is saved before it is sent', async t => {
@@ -59,6 +61,15 @@ test('the first update waits for the rows, replaces everything, and is saved bef
   t.is(datapath.generation, generation + 1)
   t.deepEqual(ports.map(({ tap }) => tap.closes), [1, 1])
   t.deepEqual([...datapath.ports], [[0, node.state.taps.get(1)]])
+})
+
+test('the standby answers DNS queries until the rows are loaded and this daemon answers', async t => {
+  const { calls, publisher, rows } = restarted()
+  await nextTurn()
+  t.deepEqual(calls, [])
+  rows.resolve()
+  await publisher.released
+  t.deepEqual(calls, ['take over', 'dismiss'])
 })
 
 test('a local change is confirmed only when the tables have it', async t => {

@@ -1,10 +1,13 @@
-// Decides when the tables that forwarding was resumed with give way to those of this daemon.
+// Decides when the tables that forwarding was resumed with, and the standby's names, give way to those of this daemon.
+import type { Forwarding } from './network/dataplane/forwarding.ts'
+import type { DnsServers } from './network/dns/servers.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
 import type { Needs } from './network/parts.ts'
 import type { Cluster } from './orchestrator/membership/cluster.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane' | 'changes'>
   & Readonly<{ cluster: Pick<Cluster, 'rowsLoaded'>; ingress: Pick<Ingress, 'refresh'> }>
+  & Readonly<{ dns: Pick<DnsServers, 'takeOver'>; forwarding: Pick<Forwarding, 'dismissStandby'> | null }>
 
 export class Resumption {
   readonly #parts: Parts
@@ -18,7 +21,7 @@ export class Resumption {
   /** Start it after the tasks have been adopted. It does not wait for the cluster. */
   start(): void {
     const { log, plane: { publisher }, state } = this.#parts
-    if (!publisher.isHeld) return
+    if (!publisher.isHeld) return this.#takeOverDns()
     for (const table of [state.endpoints, state.exposures, state.networks, state.vteps]) {
       let isWatching = false // a new watcher is first called with each existing entry
       table.watch(() => { this.#hasChanges ||= isWatching })
@@ -29,6 +32,7 @@ export class Resumption {
     }).then(() => {
       if (this.#isStopped) return
       publisher.release()
+      this.#takeOverDns()
       log.info('forwarding tables replaced')
     })
   }
@@ -41,6 +45,11 @@ export class Resumption {
   async forChanges(): Promise<void> {
     const { publisher } = this.#parts.plane
     if (this.#hasChanges && publisher.isHeld) await publisher.released
+  }
+
+  #takeOverDns(): void {
+    this.#parts.dns.takeOver()
+    this.#parts.forwarding?.dismissStandby()
   }
 
   async #complete(): Promise<void> {

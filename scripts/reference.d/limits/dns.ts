@@ -6,6 +6,7 @@ import { CACHE_ENTRIES_MAX, CACHE_REPLY_OCTETS_MAX } from '../../../src/daemon/n
 import { DENIED_TIMEOUT_MS, FORWARDS_MAX, FORWARD_TIMEOUT_MS } from '../../../src/daemon/network/dns/forwarder.ts'
 import { SILENCE_MS, SUSPECT_SILENCE_MS } from '../../../src/daemon/network/dns/patience.ts'
 import { UPSTREAMS_MAX } from '../../../src/daemon/network/dns/resolv-conf.ts'
+import { DRAIN_MS } from '../../../src/daemon/network/dns/resolver.ts'
 import { STREAMS_MAX, STREAM_IDLE_MS } from '../../../src/daemon/network/dns/sockets.ts'
 import { QUERIES_PER_SECOND_MAX, TASK_FORWARDS_MAX } from '../../../src/daemon/network/dns/task.ts'
 import { RESEND_MS } from '../../../src/daemon/network/dns/upstream.ts'
@@ -18,6 +19,7 @@ export const DNS_LIMITS: readonly Limit[] = [
     'Truncated (TC flag); counter `dns.truncated`.'],
   ['TCP connections from a task', count(STREAMS_MAX), 'Closed; counter `dns.streams_full`.'],
   ['Idle time of a TCP connection', duration(STREAM_IDLE_MS), 'Closed.'],
+  ['Pending queries and TCP connections at a handover in a planned restart', duration(DRAIN_MS), 'Dropped and closed.'],
   ['Pending forwarded queries', `${count(FORWARDS_MAX)}; ${count(TASK_FORWARDS_MAX)} per task`,
     'REFUSED; counters `dns.forwards_full`, `dns.task_forwards_full`.'],
   ['Wait for any upstream server', `${duration(FORWARD_TIMEOUT_MS)}, with a retry every ${duration(RESEND_MS)}; `

@@ -15,7 +15,7 @@ import { Holder, type HolderSpec, poll } from './holder.ts'
 import { identityOf, SNAPSHOT_AGE_MS_MAX } from './journal.ts'
 import { readOffer } from './offer.ts'
 import { type Origin, readSnapshot, removeSnapshot, type Snapshot, snapshotPath } from './snapshot.ts'
-import { handOver } from './standby.ts'
+import { handOver, retainStandby } from './standby.ts'
 import { Tunnel, type TunnelSpec } from './tunnel.ts'
 import { type TunnelSettings, withNewSettings } from './tunnel-settings.ts'
 
@@ -37,6 +37,9 @@ export class Forwarding {
   readonly #lines: Line[] = []
   /** Until when a standby forwards after stop(), by the wall clock; 0: there is none. */
   #standbyUntilMs = 0
+  /** See retainStandby(). */
+  #retention: number | null = null
+  #afterHandOver: (() => Promise<void>) | null = null
 
   /** @param configPath absolute; null for the default */
   constructor(configPath: string | null, clock: Clock = systemClock) {
@@ -99,18 +102,34 @@ export class Forwarding {
     this.#standbyUntilMs = this.#clock.wallMs() + seconds * 1000
   }
 
+  /** Lets the standby that this daemon took over from exit. It answers DNS queries until then. */
+  dismissStandby(): void {
+    if (this.#retention !== null) closeDescriptor(this.#retention)
+    this.#retention = null
+  }
+
+  /** stop() runs it last, when a standby has taken over or has failed to. */
+  afterHandOver(run: () => Promise<void>): void {
+    this.#afterHandOver = run
+  }
+
   /** It may be called at any stage, and more than once. */
   async stop(): Promise<void> {
     if (this.#holder !== null && this.isRestarting) await this.#handOver(this.#holder, this.#locked!.directory)
     await this.#stopHolder()
+    this.dismissStandby()
     if (this.#locked !== null) closeDescriptor(this.#locked.lock)
     this.#locked = null
+    const last = this.#afterHandOver
+    this.#afterHandOver = null
+    await last?.()
   }
 
   async #handOver(holder: Holder, directory: string): Promise<void> {
     try {
-      const pid = await handOver(holder, directory, this.#standbyUntilMs, this.#clock)
+      const { pid, warning } = await handOver(holder, directory, this.#standbyUntilMs, this.#clock)
       this.#note('info', { pid }, 'forwarding handed over to the standby')
+      if (warning !== '') this.#note('warn', { warning }, 'the standby reported a problem; DNS queries may wait')
     } catch (error) {
       this.#note('warn', { err: error }, 'failed to start the standby; forwarding stops until the next start')
     }
@@ -156,6 +175,7 @@ export class Forwarding {
         ?? this.#stalenessOf(directory, snapshot, standby !== null)
       if (reason !== null) throw new Error(reason)
       const spec: HolderSpec = { ...this.#specOf(saved), directory }
+      if (standby !== null) this.#retention ??= await retainStandby(directory, this.#clock)
       this.#holder = await Holder.resume(spec, snapshot, 'standby')
       this.#standbyUntilMs = standby?.untilMs ?? 0
       this.#note('info', { from: standby === null ? 'snapshot' : 'standby', ports: this.#holder.tunnel.ports.length,
@@ -175,6 +195,7 @@ export class Forwarding {
   }
 
   #discard(directory: string, reason: string): void {
+    this.dismissStandby()
     removeSnapshot(directory)
     this.#note('info', { reason }, 'saved forwarding state discarded')
   }

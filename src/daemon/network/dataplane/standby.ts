@@ -1,8 +1,14 @@
-// The standby: a process that forwards between a daemon that stops for a planned restart and the next daemon.
+// The standby: a process that forwards and answers DNS queries between a daemon that stops for a planned restart and the
+// next daemon.
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { type Clock, systemClock } from '../../../base/clock.ts'
+import { type Clock, sleep, systemClock } from '../../../base/clock.ts'
+import { messageOf } from '../../../base/errors.ts'
+import { closeDescriptor } from '../../../kernel/descriptor.ts'
+import { tryLockDirectory } from '../../../kernel/file-lock.ts'
 import { processStart } from '../../../kernel/process/processes.ts'
+import { PassedSockets } from '../dns/passed-sockets.ts'
+import type { Resolver } from '../dns/resolver.ts'
 import { Holder, poll } from './holder.ts'
 import { readOffer, withdrawOffer, writeOffer } from './offer.ts'
 import { readSnapshot, snapshotPath } from './snapshot.ts'
@@ -11,16 +17,21 @@ import { readSnapshot, snapshotPath } from './snapshot.ts'
 export const STANDBY_START_MS = 20_000
 /** How often the standby checks that its directory still exists. */
 const CHECK_MS = 1000
+/** How often it checks whether the next daemon answers DNS queries. Both do for this long. */
+const DISMISSAL_POLL_MS = 10
+/** A standby holds the lock for a moment when it checks. */
+const RETAIN_WAIT_MS = 100
 const MESSAGE_LENGTH_MAX = 2000
 
 /**
  * Starts the standby and waits until it forwards. It is the program that is installed now, which may be a newer
  * version, so its command line must not change.
  * @param untilMs the wall-clock time at which it exits
- * @returns its pid
+ * @returns its pid, and why it does not answer DNS queries if that has failed
  * @throws why it did not take over; it has been killed then
  */
-export async function handOver(holder: Holder, directory: string, untilMs: number, clock: Clock): Promise<number> {
+export async function handOver(holder: Holder, directory: string, untilMs: number, clock: Clock,
+): Promise<{ pid: number; warning: string }> {
   if (!existsSync(snapshotPath(directory))) throw new Error('there is no snapshot of the forwarding tables')
   holder.offer('daemon', untilMs, () => void holder.stop())
   // The service manager talks to the daemon only.
@@ -39,7 +50,10 @@ export async function handOver(holder: Holder, directory: string, untilMs: numbe
     if (pid > 0) writeOffer(directory, 'standby', { pid, start: processStart(pid) ?? '', untilMs })
     const result = await poll(clock, STANDBY_START_MS, () =>
       failure ?? (readOffer(directory, 'standby')?.descriptors === undefined ? null : pid))
-    if (typeof result === 'number') return result
+    if (typeof result === 'number') {
+      await sleep(clock, 1) // its output was written before its offer
+      return { pid, warning: message.trim() }
+    }
     throw result ?? new Error(`the standby did not take over within ${STANDBY_START_MS / 1000} seconds`)
   } catch (error) {
     child.kill('SIGKILL')
@@ -51,24 +65,67 @@ export async function handOver(holder: Holder, directory: string, untilMs: numbe
   }
 }
 
-/** Forwards until the next daemon takes over, the restart time has passed, or it is told to stop. */
+/**
+ * Makes the standby answer DNS queries after it has stopped forwarding, because a daemon needs its tasks and the
+ * cluster's rows for that. The signal is a lock on the directory, so it also ends if the daemon is killed.
+ * @returns a descriptor, whose closing dismisses the standby; null if another process has the lock
+ */
+export function retainStandby(directory: string, clock: Clock): Promise<number | null> {
+  return poll(clock, RETAIN_WAIT_MS, () => tryLockDirectory(directory))
+}
+
+function isRetained(directory: string): boolean {
+  try {
+    const lock = tryLockDirectory(directory)
+    if (lock !== null) closeDescriptor(lock)
+    return lock === null
+  } catch {
+    return false // the directory was removed
+  }
+}
+
+/** Runs until the next daemon takes over, the restart time has passed, or it is told to stop. */
 export async function runStandby(directory: string, clock: Clock = systemClock): Promise<void> {
   const snapshot = readSnapshot(directory)
   const { untilMs } = readOffer(directory, 'daemon') ?? {}
   if (snapshot === null || untilMs === undefined) throw new Error(`no daemon is restarting in ${directory}`)
   const { promise: ended, resolve } = Promise.withResolvers<void>()
   const end = (): void => resolve()
-  process.on('SIGTERM', end).on('SIGINT', end)
+  let isTerminated = false
+  const terminate = (): void => {
+    isTerminated = true
+    end()
+  }
+  process.on('SIGTERM', terminate).on('SIGINT', terminate)
   const { configPath, settings, stateDirectory } = snapshot.origin
   const holder = await Holder.resume({ ...settings, configPath, stateDirectory, directory, clock, onWarning() {} },
     snapshot, 'daemon')
   const cancels = [clock.after(untilMs - clock.wallMs(), end),
     clock.every(CHECK_MS, () => { if (!existsSync(snapshotPath(directory))) end() })]
+  const { held } = holder.tunnel
+  // The daemon answers queries until it sees the offer.
+  const resolver = await startResolver(held, clock)
   try {
     holder.offer('standby', untilMs, end)
     await Promise.race([ended, holder.tunnel.failed])
   } finally {
     for (const cancel of cancels) cancel()
     await holder.stop()
+    for (const fd of held.values()) closeDescriptor(fd) // they reserve ports that the next daemon may release
+    while (resolver !== null && !isTerminated && isRetained(directory)) await sleep(clock, DISMISSAL_POLL_MS)
+    await resolver?.drain()
+  }
+}
+
+/** @returns null if there is nothing to answer from, or after a failure; queries then wait for the next daemon */
+async function startResolver(held: Map<string, number>, clock: Clock): Promise<Resolver | null> {
+  const passed = new PassedSockets(held)
+  if (!passed.hasNames) return null
+  try {
+    // Not imported above, because the first stage of the daemon loads this file.
+    return (await import('../dns/saved-names.ts')).serveSavedNames(passed, clock)
+  } catch (error) {
+    process.stderr.write(`${messageOf(error)}\n`)
+    return null
   }
 }

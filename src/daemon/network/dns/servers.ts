@@ -1,29 +1,22 @@
-// The name servers of this node: one for each task, in its network namespace, for as long as the
-// task is there.
-import { randomBytes, randomInt } from 'node:crypto'
+// The daemon's DNS servers: one in the network namespace of each task, and one on the host for exposed networks.
 import type { Clock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
-import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
-import { makeRandom } from '../../../base/prng.ts'
+import type { Log } from '../../../base/log.ts'
 import { deniedNameServers, deniedNameServersText } from '../../../cluster/policy/name-servers.ts'
-import { netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
+import { netnsInode } from '../../../kernel/namespace/netns.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../networks/endpoints.ts'
 import type { NodePolicies, Restriction } from '../policy/policies.ts'
-import { dnsCountsView, makeDnsCounts } from './counts.ts'
-import { type DirectoryOwner, type NamedTask, NameDirectory } from './directory.ts'
-import { Forwarder, type ForwarderParts } from './forwarder.ts'
-import { HostResolver } from './host.ts'
+import { dnsCountsView } from './counts.ts'
+import { type DirectoryOwner, NameDirectory, type NamedTask } from './directory.ts'
 import { PassedSockets } from './passed-sockets.ts'
-import { CONTAINER_NAME_SERVER, HOST_NAME_SERVER, searchOf, TASK_NAME_SERVER } from './resolv-conf.ts'
-import { DNS_PORT, DnsSockets } from './sockets.ts'
-import { type NameParts, TaskNames } from './task.ts'
-import type { NameServer } from './upstream.ts'
-
-/** The sockets of a task, the namespace that they are in, and the forwarder to its own servers. */
-type Served = Readonly<{ sockets: DnsSockets; inode: number; forwarder: Forwarder | null }>
+import { CONTAINER_NAME_SERVER, HOST_NAME_SERVER, TASK_NAME_SERVER } from './resolv-conf.ts'
+import { HOST_ID, Resolver } from './resolver.ts'
+import { savedSource, saveNames } from './saved-names.ts'
+import { DNS_PORT } from './sockets.ts'
+import type { TaskNames } from './task.ts'
 
 type Owner = DirectoryOwner & Readonly<{ policies: Pick<NodePolicies, 'selected'> }>
 
@@ -31,172 +24,177 @@ type Owner = DirectoryOwner & Readonly<{ policies: Pick<NodePolicies, 'selected'
 const HOST_INODE = 0
 
 export class DnsServers {
-  readonly passed: PassedSockets
-  readonly #counts = makeDnsCounts()
-  readonly #pending = { count: 0 }
-  readonly #host: HostResolver
-  readonly #parts: NameParts
+  readonly directory: NameDirectory
+  readonly #resolver: Resolver
+  readonly #passed: PassedSockets
   readonly #log: Log
-  readonly #served = new Map<string, Served>()
-  /** By task: that its sockets could not be opened. */
   readonly #once = new LogOnce()
-  #addresses: readonly string[] = []
-  #servers: readonly NameServer[] = []
   readonly #state: DirectoryOwner['state']
   readonly #policies: Owner['policies']
   /** By the egress policies of one task, which can be too long to search for every query. */
   readonly #denials = new WeakMap<Restriction, Record<'tcp' | 'udp', string | null>>()
-  #hostSockets: DnsSockets | null = null
-  #isClosed = false
+  /** While the standby answers on the passed sockets: by ID, what takeOver() has to run. */
+  #deferred: Map<string, () => unknown> | null
+  #isStopped = false
 
   /** @param held see Tunnel.held */
   constructor(owner: Owner, clock: Clock, log: Log, held = new Map<string, number>()) {
-    this.passed = new PassedSockets(held)
+    this.#passed = new PassedSockets(held)
+    this.#deferred = this.#passed.hasNames ? new Map() : null
     this.#log = log
     this.#state = owner.state
     this.#policies = owner.policies
-    this.#host = new HostResolver(clock)
-    this.#parts = {
-      clock, counts: this.#counts, host: this.#host, directory: new NameDirectory(owner),
-      random: makeRandom(randomInt(2 ** 32)),
-      forwarder: this.#forwarderTo(() => this.#upstreams(), clock),
-    }
+    const directory = this.directory = new NameDirectory(owner)
+    this.#resolver = new Resolver({
+      askerOf: task => directory.askerOf(task),
+      mayAskOutside: task => directory.mayAskOutside(task),
+      // As in Docker, a task's own servers are queried from its namespace, so they can be on its networks.
+      serversOf: ({ dns = [], name = '' }) =>
+        dns.map(address => ({ address, port: DNS_PORT, netns: netnsOf({ name }) })),
+      denial: (task, protocol) => this.#denial(task, protocol),
+    }, clock)
   }
 
-  #forwarderTo(servers: () => readonly NameServer[], clock: Clock, denial?: ForwarderParts['denial']): Forwarder {
-    return new Forwarder({ clock, servers, denial, counts: this.#counts, options: () => this.#host.options,
-      pending: this.#pending, randomId: () => randomBytes(2).readUInt16BE(0) })
-  }
-
-  /** As in Docker, a task's own servers are asked from its namespace, so they can be on its networks. */
-  #ownForwarder(task: NamedTask): Forwarder | null {
-    const { dns = [], name = '' } = task
-    const own = dns.map(address => ({ address, port: DNS_PORT, netns: netnsOf({ name }) }))
-    if (own.length === 0) return null
-    return this.#forwarderTo(() => own, this.#parts.clock, protocol => this.#denial(task, protocol))
-  }
-
-  #denial({ dns = [], endpoints, id = '', name }: NamedTask, protocol: 'tcp' | 'udp'): string | null {
-    const egress = this.#policies.selected.get(id)?.egress
-    if (egress?.isAudit !== false) return null
-    const denialOf = (one: 'tcp' | 'udp'): string | null => {
-      const denied = deniedNameServers(dns, one, egress.policies.flatMap(({ spec }) => spec.egress ?? []),
-        endpoints.flatMap(({ network }) => this.#state.networks.get(network) ?? []))
-      return denied.length < dns.length ? null : deniedNameServersText(`task ${name}`, denied)
-    }
-    if (!this.#denials.has(egress)) this.#denials.set(egress, { tcp: denialOf('tcp'), udp: denialOf('udp') })
-    return this.#denials.get(egress)![protocol]
-  }
-
-  get directory(): NameDirectory {
-    return this.#parts.directory
-  }
-
-  /** How many tasks are served, and by whom they are answered otherwise. */
+  /** The number of tasks that are served, and the host's name servers. */
   view(): { servers: number; upstreams: string[] } {
-    return { servers: this.#served.size, upstreams: [...this.#host.upstreams] }
+    const ids = [...this.#resolver.served.keys(), ...this.#deferred?.keys() ?? []]
+    return { servers: ids.filter(id => id !== HOST_ID).length, upstreams: [...this.#resolver.host.upstreams] }
   }
 
   serves(taskId: string): boolean {
-    return this.#served.has(taskId)
+    return this.#resolver.served.has(taskId) || this.#deferred?.has(taskId) === true
   }
 
   counts(): Record<string, number> {
-    return dnsCountsView(this.#counts)
+    return dnsCountsView(this.#resolver.counts)
   }
 
-  /** What a task with these endpoints would hear. */
-  namesFor(task: NamedTask, own = this.#ownForwarder(task)): TaskNames {
-    const { forwarder, host } = this.#parts
-    return new TaskNames({ ...this.#parts, host: { get search() { return searchOf(host, task.dnsSearch) } },
-      forwarder: own ?? forwarder }, task)
+  /** Answers as it would for a task with these endpoints. */
+  namesFor(task: NamedTask): TaskNames {
+    return this.#resolver.namesFor(task)
   }
 
-  /** Serve the task, whose namespace and loopback are there; again changes nothing. @param isKept see DnsSocketsParts */
+  /** Serves a task whose namespace and loopback device exist. It is idempotent. @param isKept see DnsSocketsParts */
   look(task: TaskRecord, isKept = false): void {
     const netns = netnsOf(task)
     const inode = netnsInode(`${NETNS_DIRECTORY}/${netns}`)
-    const served = this.#served.get(task.id)
-    if (inode === null || this.#isClosed) return
+    if (inode === null || this.#isStopped) return
+    if (this.#deferred !== null && this.#passed.portOf(inode) !== null) {
+      this.#deferred.set(task.id, () => this.look(task, isKept))
+      return
+    }
+    const served = this.#resolver.served.get(task.id)
     try {
       if (served?.inode === inode) served.sockets.look()
       else this.#serve(task, netns, inode, isKept)
       this.#once.forget(task.id)
     } catch (error) {
-      // The task runs without names, and the next look tries again.
+      // The task runs without DNS, and the next call tries again.
       this.#failed(task, error)
     }
-  }
-
-  #serve(task: TaskRecord, netns: string, inode: number, isKept: boolean): void {
-    this.#close(task.id) // another namespace has the name now
-    const forwarder = this.#ownForwarder(task)
-    const names = this.namesFor(task, forwarder)
-    const isOfEngine = task.endpoints.some(({ engineId }) => engineId !== undefined)
-    const sockets = DnsSockets.open(netns, {
-      address: isOfEngine ? CONTAINER_NAME_SERVER : TASK_NAME_SERVER, isKept, passed: this.passed.take(inode),
-      answer: (octets, isTcp) => names.answer(octets, isTcp),
-      onLack: error => this.#lacks(error),
-      onFull: () => { this.#counts.streams_full += 1 },
-      onFailure: error => {
-        forwarder?.close()
-        this.#served.delete(task.id)
-        this.#failed(task, error)
-      },
-    })
-    this.#served.set(task.id, { sockets, inode, forwarder })
   }
 
   /** Starts or stops the host's resolver for exposed networks. @returns its port; null if it does not run */
   serveHost(isWanted: boolean): number | null {
     const state = this.#state
+    const { served } = this.#resolver
+    const passedPort = this.#passed.portOf(HOST_INODE)
+    if (this.#isStopped) return passedPort
+    if (isWanted && this.#deferred !== null && passedPort !== null) {
+      this.#deferred.set(HOST_ID, () => this.serveHost(true))
+      return passedPort
+    }
     const onFailure = (error: unknown): void => {
-      this.#hostSockets = null
       if (state.resolverError === null) this.#log.warn({ err: error }, "failed to start the host's resolver")
       state.resolverError = `the resolver at ${HOST_NAME_SERVER} has failed: ${messageOf(error)}; check \`ss -ltunp\``
     }
+    const task = {
+      isHost: true,
+      get endpoints() {
+        return state.exposures.list()
+      },
+    }
     try {
-      if (!isWanted || this.#isClosed) {
-        this.#hostSockets?.close()
-        this.#hostSockets = null
-      } else if (this.#hostSockets === null) {
-        const names = this.namesFor({ isHost: true, get endpoints() { return state.exposures.list() } })
-        this.#hostSockets = DnsSockets.open(null, {
-          address: HOST_NAME_SERVER, passed: this.passed.take(HOST_INODE), onFailure, onLack: () => {},
-          answer: (octets, isTcp) => names.answer(octets, isTcp), onFull: () => { this.#counts.streams_full += 1 },
-        })
+      if (!isWanted) this.end({ id: HOST_ID })
+      else if (!served.has(HOST_ID)) {
+        const parts = { passed: this.#passed.take(HOST_INODE), onFailure, onLack() {} }
+        this.#resolver.serve({ task, inode: HOST_INODE, address: HOST_NAME_SERVER }, null, parts)
       }
       state.resolverError = null
     } catch (error) {
       onFailure(error)
     }
-    return this.#hostSockets?.bound.port ?? null
+    return served.get(HOST_ID)?.sockets.bound.port ?? null
   }
 
-  /** The task is served no more. Its namespace may go when this returns. */
+  /** Stops serving the task, so that its namespace can be removed. */
   end({ id }: Pick<TaskRecord, 'id'>): void {
-    this.#close(id)
+    this.#resolver.end(id)
+    this.#deferred?.delete(id)
     this.#once.forget(id)
   }
 
-  /** @param isRestarting the sockets stay open for the next daemon */
-  close(isRestarting = false): void {
-    this.#isClosed = true
-    try {
-      if (isRestarting) for (const { inode, sockets } of this.#served.values()) this.passed.give(inode, sockets.bound)
-      if (isRestarting && this.#hostSockets !== null) this.passed.give(HOST_INODE, this.#hostSockets.bound)
-    } catch (error) {
-      this.#log.warn({ err: error }, 'failed to keep the DNS sockets open; queries fail until the next start')
-    }
-    for (const id of [...this.#served.keys()]) this.#close(id)
-    this.serveHost(false)
-    this.#parts.forwarder.close()
+  /** Starts to answer in place of the standby. Call it when the tasks are adopted and the directory is complete. */
+  takeOver(): void {
+    if (this.#isStopped) return
+    const deferred = this.#deferred?.values() ?? []
+    this.#deferred = null
+    for (const serve of deferred) serve()
+    this.#passed.closeRest()
   }
 
-  #close(id: string): void {
-    this.#served.get(id)?.sockets.close()
-    this.#served.get(id)?.forwarder?.close()
-    this.#served.delete(id)
+  /**
+   * Leaves the sockets and the directory for a standby, and answers from that directory until drain(). Before
+   * takeOver(), the previous daemon's directory is passed on instead, because this one's may be incomplete.
+   */
+  passOn(): void {
+    this.#isStopped = true
+    const served = [...this.#resolver.served.values()]
+    try {
+      for (const { inode, sockets } of served) this.#passed.give(inode, sockets.bound)
+      if (this.#deferred !== null) return this.close()
+      if (served.length === 0) return
+      const saved = saveNames(this.#resolver.source, served)
+      this.#resolver.source = savedSource(saved)
+      this.#passed.giveNames(JSON.stringify(saved))
+    } catch (error) {
+      this.#log.warn({ err: error }, 'failed to pass DNS on to the standby; queries fail until the next start')
+      this.close()
+    }
+  }
+
+  /** Answers the pending queries, and closes. */
+  drain(): Promise<void> {
+    this.#isStopped = true
+    return this.#resolver.drain()
+  }
+
+  close(): void {
+    this.#isStopped = true
+    this.#resolver.close()
+  }
+
+  #serve(task: TaskRecord, netns: string, inode: number, isKept: boolean): void {
+    const isOfEngine = task.endpoints.some(({ engineId }) => engineId !== undefined)
+    this.#resolver.serve({ task, inode, address: isOfEngine ? CONTAINER_NAME_SERVER : TASK_NAME_SERVER }, netns, {
+      isKept,
+      passed: this.#passed.take(inode),
+      onLack: error => this.#lacks(error),
+      onFailure: error => this.#failed(task, error),
+    })
+  }
+
+  #denial({ dns = [], endpoints, id = '', name }: NamedTask, protocol: 'tcp' | 'udp'): string | null {
+    const egress = this.#policies.selected.get(id)?.egress
+    if (dns.length === 0 || egress?.isAudit !== false) return null
+    const denialOf = (one: 'tcp' | 'udp'): string | null => {
+      const rules = egress.policies.flatMap(({ spec }) => spec.egress ?? [])
+      const networks = endpoints.flatMap(({ network }) => this.#state.networks.get(network) ?? [])
+      const denied = deniedNameServers(dns, one, rules, networks)
+      return denied.length < dns.length ? null : deniedNameServersText(`task ${name}`, denied)
+    }
+    if (!this.#denials.has(egress)) this.#denials.set(egress, { tcp: denialOf('tcp'), udp: denialOf('udp') })
+    return this.#denials.get(egress)![protocol]
   }
 
   #lacks(error: Error): void {
@@ -206,17 +204,8 @@ export class DnsServers {
   }
 
   #failed(task: TaskRecord, error: unknown): void {
-    this.#counts.socket_failed += 1
+    this.#resolver.counts.socket_failed += 1
     if (!this.#once.isNew(task.id)) return
     this.#log.warn({ task: task.name, err: error }, 'failed to start the DNS resolver for a task; will retry')
-  }
-
-  #upstreams(): readonly NameServer[] {
-    const { upstreams } = this.#host
-    if (upstreams !== this.#addresses) {
-      this.#addresses = upstreams
-      this.#servers = upstreams.map(address => ({ address, port: DNS_PORT }))
-    }
-    return this.#servers
   }
 }

@@ -9,10 +9,10 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { KernelError } from '../../../base/errors.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { QUERY_OCTETS_MAX } from '../../../cluster/dns/message.ts'
-import { closeDescriptor } from '../../../kernel/descriptor.ts'
+import { closeDescriptor, copyDescriptor } from '../../../kernel/descriptor.ts'
 import { filterGeneration, openFilter, removeTable, rewritePort } from '../../../kernel/firewall/port-rewrite.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
-import { openBound } from '../../../kernel/socket/listening.ts'
+import { openBound, sendDatagram } from '../../../kernel/socket/listening.ts'
 import { framed } from './upstream.ts'
 
 export const DNS_PORT = 53
@@ -55,6 +55,10 @@ export class DnsSockets {
   readonly #udp: UdpSocket
   readonly #tcp: Server
   readonly #streams = new Set<Socket>()
+  /** Replies to datagrams that wait for another server. */
+  readonly #pending = new Set<Promise<void>>()
+  /** After drain(), the descriptor on which those are sent; -1 before. */
+  #replyOnly = -1
   readonly #address: number
   /** A socket to the task's packet filter; -1: the kernel rewrites no ports. */
   readonly #filter: number
@@ -64,7 +68,8 @@ export class DnsSockets {
 
   /**
    * Open them in a task's network namespace.
-   * @param netns its name, or a descriptor of it; null for the host's, where the caller redirects port 53
+   * @param netns its name, or a descriptor of it; null for the host's, where the caller redirects port 53,
+   *   and for passed sockets whose rules are to be left alone
    * @throws KernelError EADDRINUSE when a process of the task has the port
    */
   static open(netns: string | number | null, parts: DnsSocketsParts): DnsSockets {
@@ -91,8 +96,12 @@ export class DnsSockets {
     this.#udp.on('error', fail)
     this.#udp.on('message', (octets, { address, port }) => {
       const reply = answer(octets, false)
-      if (reply instanceof Promise) void reply.then(late => this.#send(late, port, address))
-      else this.#send(reply, port, address)
+      if (!(reply instanceof Promise)) return this.#send(reply, port, address)
+      const sent = reply.then(late => {
+        this.#pending.delete(sent)
+        this.#send(late, port, address)
+      })
+      this.#pending.add(sent)
     })
     this.#udp.bind({ fd: udp })
     this.#tcp = createServer({ allowHalfOpen: true }, stream => this.#serve(stream, answer))
@@ -111,19 +120,35 @@ export class DnsSockets {
     this.#generation = rewrite(this.#filter, this.#address, this.bound.port)
   }
 
+  /**
+   * Stops reading datagrams and accepting connections, which stay queued for another process that has the sockets.
+   * Resolves when the queries that were read are answered and the open connections have ended. Call close() afterwards.
+   */
+  async drain(): Promise<void> {
+    // Node cannot stop reading a UDP socket without closing it.
+    this.#replyOnly = copyDescriptor(this.bound.udp)
+    this.#udp.close()
+    await Promise.all([...this.#pending, once(this.#tcp.close(), 'close')])
+  }
+
   /** The namespace is free of us when this returns, but for rules that lead nowhere. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#udp.close()
-    this.#tcp.close()
+    if (this.#replyOnly >= 0) closeDescriptor(this.#replyOnly)
+    else {
+      this.#udp.close()
+      this.#tcp.close()
+    }
     if (this.#filter >= 0) closeDescriptor(this.#filter)
     for (const stream of this.#streams) stream.destroy()
   }
 
   #send(reply: Buffer | null, port: number, address: string): void {
     // Whoever asked may be gone; the answer is then nobody's loss.
-    if (reply !== null && !this.#isClosed) this.#udp.send(reply, port, address, () => {})
+    if (reply === null || this.#isClosed) return
+    if (this.#replyOnly >= 0) sendDatagram(this.#replyOnly, reply, address, port)
+    else this.#udp.send(reply, port, address, () => {})
   }
 
   #serve(stream: Socket, answer: Answer): void {

@@ -22,7 +22,7 @@ export type NameParts = Readonly<{
   clock: Clock
   random: Random32
   counts: DnsCounts
-  directory: NameDirectory
+  directory: Pick<NameDirectory, 'askerOf' | 'mayAskOutside'>
   forwarder: Forwarder
   host: Pick<HostResolver, 'search'>
 }>
