@@ -181,15 +181,19 @@ t.test('the start limit counts failures, and not restarts by hand', { skip }, as
     systemctl reset-failed ${UNIT}; systemctl start ${UNIT}`)
 })
 
-t.test('a standby forwards while starts fail, and a stop leaves neither it nor its files', { skip }, async t => {
+t.test('a standby forwards while starts fail, and a stop ends it but keeps its state', { skip }, async t => {
   configure(host!, 'nonsense: 1\n')
   // The stop follows at once, because the start limit would end the attempts.
   t.match(await host!.sh(`! systemctl restart ${UNIT}
     ip netns exec tm-a ping -c1 -w30 10.0.1.3; systemctl stop ${UNIT}`), / 1 received/)
   await untilSame(t, 'standbys', standbys, '0')
-  t.equal((await host!.run('test', '-e', '/run/tapmesh')).code, 1)
   configure(host!)
   await host!.out('systemctl', 'start', UNIT)
+  await host!.out('systemctl', 'stop', UNIT)
+  t.match(await host!.out('ls', '/run/tapmesh/forwarding'), /flows.*snapshot/s)
+  await host!.out('systemctl', 'start', UNIT)
+  const journal = `journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show --value --property InvocationID ${UNIT})`
+  await until('the new daemon has resumed', async () => (await host!.sh(journal)).includes('forwarding resumed'))
 })
 
 t.test('a task in a root file system has its devices', { skip }, async t => {

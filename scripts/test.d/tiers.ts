@@ -179,6 +179,7 @@ const subjects: readonly Subject[] = [
     jobs: [
       'daemon/handover',
       'daemon/restart-dns',
+      'daemon/stop-start',
       'daemon/leftovers daemon/lifecycle',
       'RESTARTS=3 daemon/restart-under-load',
       'daemon/timers',

@@ -42,7 +42,8 @@ function restarted(nodeId = 'me') {
   const calls: string[] = []
   const resumption = new Resumption({ state: node.state, plane: { publisher, tunnel }, changes: new Exclusive(),
     log: { info() {} }, cluster: { rowsLoaded: rows.promise }, ingress: { refresh() {} },
-    dns: { takeOver: () => calls.push('take over') }, forwarding: { dismissStandby: () => calls.push('dismiss') } })
+    dns: { takeOver: () => calls.push('take over') },
+    forwarding: { dismissStandby: () => calls.push('dismiss'), discardAtStop: () => calls.push('discard') } })
   resumption.start()
   const places = () => describeNetwork(datapath.tables, VNI, ADDRESSES).byAddress.map(place => place !== null)
   return { node, publisher, resumption, rows, datapath, ports, saved, generation, places, calls }
@@ -70,6 +71,16 @@ test('the standby answers DNS queries until the rows are loaded and this daemon 
   rows.resolve()
   await publisher.released
   t.deepEqual(calls, ['take over', 'dismiss'])
+})
+
+test('a stop discards the saved state only on a node without a cluster and without tasks', t => {
+  for (const [isMember, hasTask] of [[true, true], [true, false], [false, true], [false, false]]) {
+    const { calls, node: { state }, resumption } = restarted()
+    if (!isMember) state.set({ link: null })
+    if (!hasTask) for (const task of state.tasks.list()) state.tasks.delete(task)
+    resumption.stop()
+    t.deepEqual(calls, isMember || hasTask ? [] : ['discard'])
+  }
 })
 
 test('a local change is confirmed only when the tables have it', async t => {

@@ -7,7 +7,7 @@ import type { Cluster } from './orchestrator/membership/cluster.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane' | 'changes'>
   & Readonly<{ cluster: Pick<Cluster, 'rowsLoaded'>; ingress: Pick<Ingress, 'refresh'> }>
-  & Readonly<{ dns: Pick<DnsServers, 'takeOver'>; forwarding: Pick<Forwarding, 'dismissStandby'> | null }>
+  & Readonly<{ dns: Pick<DnsServers, 'takeOver'>; forwarding: Pick<Forwarding, 'discardAtStop' | 'dismissStandby'> | null }>
 
 export class Resumption {
   readonly #parts: Parts
@@ -37,8 +37,11 @@ export class Resumption {
     })
   }
 
+  /** The saved state stays as after a crash, unless no connection can depend on it. Call it before the cluster stops. */
   stop(): void {
+    const { forwarding, state: { exposures, link, tasks } } = this.#parts
     this.#isStopped = true
+    if (link === null && tasks.size === 0 && exposures.size === 0) forwarding?.discardAtStop()
   }
 
   /** Resolves when local changes no longer wait behind the resumed tables. */

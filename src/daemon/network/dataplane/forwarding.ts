@@ -2,7 +2,7 @@
 // control plane is loaded if nothing else forwards, and hands over to a standby in a planned restart.
 //
 // The first stage of `tapmesh daemon` loads this file, so it imports no configuration parser, logger or store.
-import { existsSync, mkdirSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, systemClock } from '../../../base/clock.ts'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
@@ -39,6 +39,7 @@ export class Forwarding {
   #standbyUntilMs = 0
   /** See retainStandby(). */
   #retention: number | null = null
+  #isNeededLater = true
   #afterHandOver: (() => Promise<void>) | null = null
 
   /** @param configPath absolute; null for the default */
@@ -108,6 +109,11 @@ export class Forwarding {
     this.#retention = null
   }
 
+  /** Makes stop() remove the directory, unless it hands over to a standby. */
+  discardAtStop(): void {
+    this.#isNeededLater = this.isRestarting
+  }
+
   /** stop() runs it last, when a standby has taken over or has failed to. */
   afterHandOver(run: () => Promise<void>): void {
     this.#afterHandOver = run
@@ -118,6 +124,7 @@ export class Forwarding {
     if (this.#holder !== null && this.isRestarting) await this.#handOver(this.#holder, this.#locked!.directory)
     await this.#stopHolder()
     this.dismissStandby()
+    if (this.#locked !== null && !this.#isNeededLater) this.#remove(this.#locked.directory)
     if (this.#locked !== null) closeDescriptor(this.#locked.lock)
     this.#locked = null
     const last = this.#afterHandOver
@@ -132,6 +139,14 @@ export class Forwarding {
       if (warning !== '') this.#note('warn', { warning }, 'the standby reported a problem; DNS queries may wait')
     } catch (error) {
       this.#note('warn', { err: error }, 'failed to start the standby; forwarding stops until the next start')
+    }
+  }
+
+  #remove(directory: string): void {
+    try {
+      rmSync(directory, { recursive: true, force: true })
+    } catch (error) {
+      this.#note('warn', { err: error, directory }, 'failed to remove the forwarding directory')
     }
   }
 

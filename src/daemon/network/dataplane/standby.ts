@@ -15,7 +15,9 @@ import { readSnapshot, snapshotPath } from './snapshot.ts'
 
 /** For the standby to start and take over. */
 export const STANDBY_START_MS = 20_000
-/** How often the standby checks that its directory still exists. */
+/** Names a directory that the service manager removes when the service stops, but not when it restarts. */
+const UNIT_DIRECTORY_VARIABLE = 'TAPMESH_UNIT_DIRECTORY'
+/** How often the standby checks that this directory and the snapshot still exist. */
 const CHECK_MS = 1000
 /** How often it checks whether the next daemon answers DNS queries. Both do for this long. */
 const DISMISSAL_POLL_MS = 10
@@ -100,8 +102,9 @@ export async function runStandby(directory: string, clock: Clock = systemClock):
   const { configPath, settings, stateDirectory } = snapshot.origin
   const holder = await Holder.resume({ ...settings, configPath, stateDirectory, directory, clock, onWarning() {} },
     snapshot, 'daemon')
+  const needed = [snapshotPath(directory), process.env[UNIT_DIRECTORY_VARIABLE] ?? []].flat()
   const cancels = [clock.after(untilMs - clock.wallMs(), end),
-    clock.every(CHECK_MS, () => { if (!existsSync(snapshotPath(directory))) end() })]
+    clock.every(CHECK_MS, () => { if (!needed.every(path => existsSync(path))) end() })]
   const { held } = holder.tunnel
   // The daemon answers queries until it sees the offer.
   const resolver = await startResolver(held, clock)
