@@ -5,7 +5,7 @@ import { untilBalanced } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
 import { until } from '../harness/wait.ts'
-import { publish } from '../networking/ingress-lab.ts'
+import { addressOf, publish } from '../networking/ingress-lab.ts'
 
 const PORT = 7000
 const PUBLISHED = 8001
@@ -49,6 +49,10 @@ lab.test('connections through a VIP of an encrypted network survive a stop of ea
   })
   const vip = await untilBalanced(lab, 'echo', 'net', 2)
   await t.resolves(surviveStops('node1/caller', vip, PORT))
+})
+
+lab.test('so do connections through a published port', async t => {
+  await t.resolves(surviveStops('client', addressOf('node1'), PUBLISHED))
 })
 
 lab.test('a node that has left its cluster and has no tasks keeps no forwarding state', async t => {
