@@ -48,7 +48,8 @@ export function filteredOut(filters: readonly HostFilter[],
 function obstaclesIn(all: readonly HostFilter[], filter: HostFilter, family: Family,
   needs: readonly Need[]): ObstacleView[] {
   const { base, table } = filter
-  const blocked = needs.filter(({ hook }) => hook === base.hook).flatMap(({ allowanceFor, cases, hinders }) => {
+  const seen = needs.filter(({ hook, priorityMax = Infinity }) => hook === base.hook && base.priority <= priorityMax)
+  const blocked = seen.flatMap(({ allowanceFor, cases, hinders }) => {
     const dropped = cases.filter(({ packets }) => packets.every(one => isDropped(table, base, { ...one, family })))
     const packet = dropped[0]?.packets[0]
     if (packet === undefined) return []

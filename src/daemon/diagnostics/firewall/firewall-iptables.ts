@@ -25,7 +25,7 @@ export function iptablesTable(text: string): FilterTable {
       chains.set(chain, [])
       const hook = HOOKS[chain as keyof typeof HOOKS]
       if (hook !== undefined) {
-        bases.push({ name: chain, hook, policy: policy === 'DROP' ? 'drop' : 'accept' })
+        bases.push({ name: chain, hook, policy: policy === 'DROP' ? 'drop' : 'accept', priority: 0 })
       }
     } else if (line.startsWith('-A ')) {
       const [{ words: [name = ''] = [] } = {}, ...options] = optionsOf(wordsOf(line))

@@ -24,10 +24,10 @@ const HEADERS = { 4: 'ip', 6: 'ip6' } as const
 /** Chains of `nft -j list chains` that filter IP packets at one of HOOKS. */
 export function nftBases(entries: readonly NftEntry[]): NftBase[] {
   return entries.flatMap(entry => {
-    const { family, hook, name, policy, table, type } = fieldsOf(entry['chain'])
+    const { family, hook, name, policy, prio, table, type } = fieldsOf(entry['chain'])
     const isAsked = HOOKS.includes(hook as Hook) && type === 'filter'
       && FAMILIES.includes(String(family))
-    return isAsked ? [{ name: String(name), hook: hook as Hook, family: String(family),
+    return isAsked ? [{ name: String(name), hook: hook as Hook, family: String(family), priority: Number(prio),
       table: String(table), policy: policy === 'drop' ? 'drop' as const : 'accept' as const }] : []
   })
 }
@@ -46,9 +46,7 @@ export function nftTable(entries: readonly NftEntry[]): FilterTable {
     const rules = chains.get(String(chain)) ?? []
     chains.set(String(chain), rules)
     const place = { chain: String(chain), handle: Number(handle) }
-    const statements = listOf(expr).map(fieldsOf)
-    const [reversePath] = statements.flatMap(({ match }) => reversePathOf(fieldsOf(fieldsOf(match)['left'])) ?? [])
-    rules.push(...rulesOf(statements, sets).map(rule => ({ ...rule, place, ...reversePath && { reversePath } })))
+    rules.push(...rulesOf(listOf(expr).map(fieldsOf), sets).map(rule => ({ ...rule, place })))
   }
   return { chains, bases: nftBases(entries) }
 }
@@ -129,17 +127,15 @@ function resolved(value: unknown, sets: ReadonlyMap<string, unknown>): unknown {
   return typeof value === 'string' && value.startsWith('@') ? sets.get(value) : value
 }
 
-/** Recognizes `fib saddr . iif oif`, and the same without `iif`. */
-function reversePathOf({ fib }: Fields): Rule['reversePath'] {
+/** Recognizes `fib saddr . iif oif`, with or without `iif`. */
+function isReversePath({ fib }: Fields): boolean {
   const { flags, result } = fieldsOf(fib)
-  const keys = [flags].flat()
-  if (!keys.includes('saddr') || (result !== 'oif' && result !== 'check')) return undefined
-  return keys.includes('iif') ? 'strict' : 'loose'
+  return [flags].flat().includes('saddr') && (result === 'oif' || result === 'check')
 }
 
 function comparisonOf(left: Fields): Comparison | null {
   // The kernel finds no output device for a local address. "missing" is false, or the index 0.
-  if (reversePathOf(left) !== undefined) {
+  if (isReversePath(left)) {
     return ({ hasHostSource }, value) => hasHostSource ? value === false || String(value) === '0' : null
   }
   const { key } = fieldsOf(left['meta'])

@@ -35,15 +35,13 @@ export type Rule = Readonly<{
   /** As its command prints it, or where that is to be asked: chain and handle of nftables. */
   text?: string
   place?: Readonly<{ chain: string; handle: number }>
-  /** Present if the rule looks up the route to the source. */
-  reversePath?: 'strict' | 'loose'
 }>
 
 export const HOOKS = ['prerouting', 'input', 'forward', 'output'] as const
 export type Hook = typeof HOOKS[number]
 
 /** A chain that the kernel asks by itself. */
-export type BaseChain = Readonly<{ name: string; hook: Hook; policy: 'accept' | 'drop' }>
+export type BaseChain = Readonly<{ name: string; hook: Hook; policy: 'accept' | 'drop'; priority: number }>
 
 /** One table of a packet filter. */
 export type FilterTable = Readonly<{

@@ -8,6 +8,7 @@ export const FIREWALLD_TABLE = 'inet firewalld'
 export const FIREWALLD_RELOAD = 'firewall-cmd --reload'
 
 const PERMANENT = 'firewall-cmd --permanent'
+const FILTER_IN_PREROUTING = `sed -i '/^IPv6_rpfilter=/s/-forward//' /etc/firewalld/firewalld.conf`
 const ZONE_CHAIN = /^filter_IN_(?!policy_)(.+)$/
 /** A policy is named after its zone, and may have 18 characters. */
 const ZONES: Readonly<Record<string, string>> = {
@@ -18,12 +19,13 @@ const ZONES: Readonly<Record<string, string>> = {
 const ZONE_OF_EXPOSED_NETWORKS = 'tapmesh-nets'
 
 /** They take effect with FIREWALLD_RELOAD. Null if this is not firewalld, or if it cannot express the rule. */
-export function firewalldCommands({ base, name }: HostFilter, allowance: Allowance, family: Family, trace: Trace):
-  | string[]
-  | null {
+export function firewalldCommands(
+  { base, name }: HostFilter,
+  allowance: Allowance,
+  family: Family,
+  trace: Trace,
+): string[] | null {
   if (name !== FIREWALLD_TABLE) return null
-  const reversePath = trace.droppedBy === 'policy' ? undefined : trace.droppedBy?.reversePath
-  if (reversePath !== undefined) return replaceReversePathFilter(reversePath === 'strict' && base.hook === 'prerouting')
   const { destinations, input, isEstablishedOnly, output, service, sources } = allowance
   const richRules = (side: string, addresses: readonly string[]): string[] =>
     addresses.flatMap(address =>
@@ -37,7 +39,9 @@ export function firewalldCommands({ base, name }: HostFilter, allowance: Allowan
     return zone === undefined ? null : richRules('source', sources).map(rule => `${PERMANENT} --zone=${zone} ${rule}`)
   }
   if (destinations !== undefined) return policy('tapmesh-nodes', 'HOST', 'ANY', richRules('destination', destinations))
-  if (isEstablishedOnly || base.hook === 'input' || base.hook === 'prerouting') return null
+  // firewalld accepts replies, unless its reverse path filter is in the forward hook, where they have their real source.
+  if (input === INGRESS_DEVICE) return base.hook === 'forward' && family === 6 ? [FILTER_IN_PREROUTING] : null
+  if (isEstablishedOnly) return null
 
   // Only policies filter forwarded traffic, and they match zones instead of devices.
   const device = (input ?? output)!
@@ -52,8 +56,8 @@ export function firewalldCommands({ base, name }: HostFilter, allowance: Allowan
   ]
 }
 
-export function directRule(family: Family, tableAndChain: string, rule: string, command = PERMANENT): string {
-  return `${command} --direct --add-rule ipv${family} ${tableAndChain} 0 ${rule}`
+export function directForwardRule(family: Family, rule: string): string {
+  return `${PERMANENT} --direct --add-rule ipv${family} filter FORWARD 0 ${rule}`
 }
 
 function policy(name: string, from: string, to: string, rules: readonly string[]): string[] {
@@ -64,19 +68,4 @@ function policy(name: string, from: string, to: string, rules: readonly string[]
     ...[`--add-ingress-zone=${from}`, `--add-egress-zone=${to}`, ...priority, ...rules]
       .map(option => `${PERMANENT} --policy=${name} ${option}`),
   ]
-}
-
-/**
- * IPv6_rpfilter cannot exempt a device, so a direct rule takes its place. Neighbor discovery is exempt from both.
- * Nothing is saved unless the host accepts the rule, because firewalld would then fail to start.
- */
-function replaceReversePathFilter(isStrict: boolean): string[] {
-  const rule = `! -i ${INGRESS_DEVICE} ! -p ipv6-icmp -m rpfilter --invert --validmark${
-    isStrict ? '' : ' --loose'
-  } -j DROP`
-  return [[
-    directRule(6, 'mangle PREROUTING', rule, 'firewall-cmd'),
-    directRule(6, 'mangle PREROUTING', rule),
-    `sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf`,
-  ].join(' && ')]
 }

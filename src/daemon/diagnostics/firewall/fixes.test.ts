@@ -25,9 +25,9 @@ function iptables(...lines: string[]): HostFilter[] {
   return table.bases.map(base => ({ table, base, family: 4, syntax: 'iptables', name: 'iptables-nft' }))
 }
 
-function nft(table: string, hook: string, chains: Record<string, object[][]>): HostFilter[] {
+function nft(table: string, hook: string, chains: Record<string, object[][]>, prio = 10): HostFilter[] {
   const rules = nftTable([
-    { chain: { family: 'inet', table, name: 'base', type: 'filter', hook, policy: 'accept' } },
+    { chain: { family: 'inet', table, name: 'base', type: 'filter', hook, prio, policy: 'accept' } },
     ...Object.entries(chains).flatMap(([chain, list]) => list.map(expr => ({ rule: { chain, expr } }))),
   ])
   return rules.bases.map(base => ({ table: rules, base, syntax: 'nft', name: `inet ${table}` }))
@@ -100,13 +100,15 @@ test('the rule for a node goes to the zone of firewalld that receives its packet
   ])
 })
 
-test('a reverse path filter drops replies of published ports, and its replacement is no stricter', t => {
-  const needs = needsOf({ ...NOTHING, family: 6, wayOut: 'fd00::3', published: [{ protocol: 'tcp', published: 80 }] })
-  const help = (table: string, hook: string, ...flags: string[]) =>
-    helpOf(nft(table, hook, { base: [[match({ fib: { result: 'oif', flags } }, false), DROP]] }), needs)
-  t.deepEqual(help('own', 'prerouting', 'saddr', 'iif'), ['nft insert rule inet own base iifname tm-ingress accept'])
-  t.deepEqual(help('own', 'prerouting', 'daddr'), [])
-  t.regex(help('firewalld', 'prerouting', 'saddr', 'mark', 'iif')[0]!, /--validmark -j DROP.*IPv6_rpfilter=no/)
-  t.regex(help('firewalld', 'prerouting', 'saddr', 'mark')[0]!, /--loose/)
-  t.regex(help('firewalld', 'forward', 'saddr', 'mark', 'iif')[0]!, /--loose/)
+test('a reverse path filter drops the replies of published ports where they have their real source', t => {
+  const help = (table: string, family: 4 | 6, hook: string, priority: number, flags = ['saddr', 'mark', 'iif']) =>
+    helpOf(nft(table, hook, { base: [[match({ fib: { result: 'oif', flags } }, false), DROP]] }, priority),
+      needsOf({ ...NOTHING, family, published: [{ protocol: 'tcp', published: 80 }] }))
+  const plain = ['nft insert rule inet own base iifname tm-ingress accept']
+  t.deepEqual(help('own', 4, 'prerouting', 10), plain)
+  t.deepEqual(help('own', 6, 'prerouting', -300), plain)
+  t.deepEqual(help('own', 4, 'prerouting', 10, ['daddr']), [])
+  t.deepEqual(help('firewalld', 6, 'prerouting', 10), [])
+  t.deepEqual(help('firewalld', 6, 'forward', 10),
+    ["sed -i '/^IPv6_rpfilter=/s/-forward//' /etc/firewalld/firewalld.conf", 'firewall-cmd --reload'])
 })

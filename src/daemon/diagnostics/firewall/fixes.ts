@@ -1,7 +1,7 @@
 // The commands that let dropped traffic pass, in the terms of the program that manages the firewall. Pure.
 import type { Family } from '../../../base/ip.ts'
 import type { HostFilter, Trace } from './firewall.ts'
-import { directRule, FIREWALLD_RELOAD, firewalldCommands } from './fixes-firewalld.ts'
+import { directForwardRule, FIREWALLD_RELOAD, firewalldCommands } from './fixes-firewalld.ts'
 import type { Allowance } from './needs.ts'
 
 export type Blocked = Readonly<{ allowance: Allowance; family: Family; trace: Trace }>
@@ -59,7 +59,7 @@ function plainCommands({ base, name, syntax }: HostFilter, blocked: readonly Blo
   }
   // A reload of firewalld flushes Docker's chains.
   if (neighbors.hasFirewalld) {
-    return [...blocked.map(one => directRule(one.family, 'filter FORWARD', iptablesRuleOf(one))), FIREWALLD_RELOAD]
+    return [...blocked.map(one => directForwardRule(one.family, iptablesRuleOf(one))), FIREWALLD_RELOAD]
   }
   const rules = blocked.map(one => `${DOCKER_CHAIN} ${iptablesRuleOf(one)}`)
   const inserts = rules.map(rule => `${name} -I ${rule}`)

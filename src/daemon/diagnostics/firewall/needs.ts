@@ -6,9 +6,10 @@ import type { Hook, Packet } from './firewall.ts'
 import type { ObstacleView } from './views.ts'
 
 /** Only so many published ports, and so many other nodes, are checked. */
-const CHECKED_MAX = 32
+export const CHECKED_MAX = 32
 /** The limit of a multiport rule of iptables. A fix for more ports allows all published ports. */
 const NAMED_PORTS_MAX = 15
+const PRIORITY_CONNTRACK = -200
 
 /** The packets that a fix accepts, independent of any firewall's syntax. */
 export type Allowance = Readonly<{
@@ -34,6 +35,8 @@ export type Case = Readonly<{
 export type Need = Readonly<{
   hinders: ObstacleView['hinders']
   hook: Hook
+  /** Later chains do not see the packets in this form. */
+  priorityMax?: number
   cases: readonly Case[]
   allowanceFor: (dropped: readonly Case[]) => Allowance
 }>
@@ -77,7 +80,7 @@ export function needsOf(
   const { gossip, tunnels } = underlay ?? {}
   return [
     ...wayOut === null ? [] : egressNeeds(uplinks, wayOut),
-    ...publishedNeeds(uplinks, published),
+    ...publishedNeeds(uplinks, published, family),
     ...tunnels ? clusterNeeds('tunnels', tunnels, 'udp') : [],
     ...gossip ? [...clusterNeeds('cluster', gossip, 'udp'), ...clusterNeeds('cluster', gossip, 'tcp')] : [],
     ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
@@ -123,7 +126,7 @@ function egressNeeds(uplinks: readonly string[], address: string): Need[] {
   ]
 }
 
-function publishedNeeds(uplinks: readonly string[], published: readonly Steered[]): Need[] {
+function publishedNeeds(uplinks: readonly string[], published: readonly Steered[], family: Family): Need[] {
   const [first] = published
   if (first === undefined) return []
   const reply: Packet = {
@@ -147,7 +150,9 @@ function publishedNeeds(uplinks: readonly string[], published: readonly Steered[
       })),
       allowanceFor: dropped => toPublished(protocol, [...new Set(dropped.flatMap(({ port }) => port ?? []))]),
     })),
-    need('published ports', 'prerouting', replies, [reply]),
+    // After conntrack, an IPv6 reply has an alias as its source until the end of the hook: ingress/rules.ts.
+    { ...need('published ports', 'prerouting', replies, [reply]),
+      ...family === 6 && { priorityMax: PRIORITY_CONNTRACK } },
     need('published ports', 'forward', replies, uplinks.map(output => ({ ...reply, output }))),
     toHost,
   ]
