@@ -10,7 +10,7 @@
 import { parseArgs } from 'node:util'
 import { UsageError } from '../../src/base/errors.ts'
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../src/base/text.ts'
-import { PacketWorker } from '../../src/daemon/network/dataplane/packet-worker.ts'
+import { PacketWorker } from '../../src/daemon/network/workers/packet-worker.ts'
 import { makeArena } from '../../src/kernel/io/arena.ts'
 import { makeRoom } from '../../src/kernel/io/ring.ts'
 import { UdpPort } from '../../src/kernel/io/udp-port.ts'

@@ -40,7 +40,8 @@ const PACKAGE_INPUTS = ['scripts/package', 'bin/', 'package.json', 'package-lock
 const subjects: readonly Subject[] = [
   {
     name: 'packet path',
-    paths: ['src/path/', 'src/wire/', ...under('src/kernel', 'io/ socket/'), 'src/daemon/network/dataplane/'],
+    paths: ['src/path/', 'src/wire/', ...under('src/kernel', 'io/ socket/'),
+      ...under('src/daemon/network', 'dataplane/ restart/ workers/')],
     jobs: [
       'SETUPS=1 offloads/allocation',
       'src/path/given-wins.long src/path/offload/ack-filter.random.long',
@@ -76,12 +77,14 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'encryption',
-    paths: ['src/path/sealing/', 'src/cluster/sealing/', 'src/daemon/network/sealing/'],
+    paths: ['src/path/sealing/', 'src/cluster/sealing/',
+      ...under('src/daemon/network', 'sealing/ workers/sealing-store')],
     jobs: ['forwarding/encryption-restart', 'forwarding/encryption-operations'],
   },
   {
     name: 'policy',
-    paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/', 'src/daemon/network/policy/',
+    paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/',
+      ...under('src/daemon/network', 'policy/ policy-tables/'),
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
     jobs: ['policy/exemptions', 'policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
       'policy/visibility', 'policy/suggest',
@@ -90,7 +93,8 @@ const subjects: readonly Subject[] = [
   {
     name: 'load balancing and DNS',
     paths: [...under('src/path', 'lb/ conntrack/'), 'src/cluster/dns/',
-      ...under('src/daemon/network', 'lb/ dns/ directory/ ingress/')],
+      ...under('src/daemon/network', 'lb/ dns/ directory/ ingress/ dataplane/services endpoints/ingress-routes'),
+      ...under('src/daemon/network/workers', 'flow-store saved-flows')],
     jobs: [
       'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
       + 'networking/ingress-recovery',
@@ -115,7 +119,7 @@ const subjects: readonly Subject[] = [
   {
     name: 'cluster',
     paths: [...under('src/cluster', 'agreement/ identity/ leases/ mesh/ networks/ rpc/ swim/ tables/'),
-      'src/daemon/orchestrator/membership/', ...under('src/daemon/network', 'leases/ networks/'),
+      'src/daemon/orchestrator/membership/', ...under('src/daemon/network', 'endpoints/ leases/ networks/'),
       ...under('src/api/cli', 'cluster/ network/ node/')],
     jobs: [
       'cluster/partition cluster/attacks',

@@ -1,8 +1,8 @@
 // The first stage of `tapmesh daemon`: forwarding resumes before the command line and the control plane are loaded.
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { Forwarding } from '../../daemon/network/dataplane/forwarding.ts'
-import { runStandby } from '../../daemon/network/dataplane/standby.ts'
+import { Forwarding } from '../../daemon/network/restart/forwarding.ts'
+import { runStandby } from '../../daemon/network/restart/standby.ts'
 
 const DEFAULT_CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const DEFAULT_RUN = '/run/tapmesh'

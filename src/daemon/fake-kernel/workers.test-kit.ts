@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events'
 import { familyOf } from '../../base/ip.ts'
 import { DROP_BAD_FLAGS, GAUGE_GENERATION } from '../../path/counters.ts'
 import { vtepNumber, vtepText } from '../../path/vtep-numbers.ts'
-import type { ToWorker, WorkerSpec } from '../network/dataplane/packet-worker.ts'
+import type { ToWorker, WorkerSpec } from '../network/workers/packet-worker.ts'
 
 /** By underlay address. */
 const packetWorkers = new Map<string, FakeWorker>()

@@ -8,7 +8,7 @@ const loaded: string[] = []
 registerHooks({ load: (url, context, next) => (loaded.push(url), next(url, context)) })
 const { describeNetwork, fakeTap, TestNode } = await import('./dataplane/node.test-kit.ts')
 const { DataPlane } = await import('./dataplane/plane.ts')
-const { Vteps } = await import('./dataplane/vteps.ts')
+const { Vteps } = await import('./underlay/vteps.ts')
 const { Networks } = await import('./networks/networks.ts')
 
 test('a network, a VTEP and an endpoint reach the forwarding tables and DNS, and leave them again', async t => {

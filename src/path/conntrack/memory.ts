@@ -1,7 +1,7 @@
 // Where the flows of one packet worker stand: rows of one cache line each in shared memory of fixed
 // size, so that other workers find them, and the main thread can list them. Only the worker that
 // owns it writes rows, chains and lists; table.ts says what the others may do.
-// The head, the cursors, the rows and their IPv6 addresses can be in a file (daemon/network/lb/flow-store.ts). The rest
+// The head, the cursors, the rows and their IPv6 addresses can be in a file (daemon/network/workers/flow-store.ts). The rest
 // is derived.
 import { SHARED_CHUNK_BYTES, type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
 

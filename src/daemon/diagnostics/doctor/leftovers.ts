@@ -11,7 +11,7 @@ import { isCgroupPopulated } from '../../../kernel/process/cgroup.ts'
 import { pidsInNetns } from '../../../kernel/process/processes.ts'
 import type { Needs } from '../../network/parts.ts'
 import { TaskCgroups } from '../../runtime/tasks/cgroups.ts'
-import { netnsOf, withRtnetlink } from '../../network/networks/endpoints.ts'
+import { netnsOf, withRtnetlink } from '../../network/endpoints/endpoints.ts'
 import { taskDirectory } from '../../runtime/tasks/files.ts'
 import { pidsByTask } from '../../runtime/tasks/remnants.ts'
 

@@ -11,7 +11,7 @@ import type { DnsNameView } from '../../network/dns/views.ts'
 import type { Needs } from '../../network/parts.ts'
 import { pingLineOf } from '../../orchestrator/membership/ping.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { netnsOf } from '../../network/networks/endpoints.ts'
+import { netnsOf } from '../../network/endpoints/endpoints.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import type { EchoSpec, EchoView } from './views.ts'
 

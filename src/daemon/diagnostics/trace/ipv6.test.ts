@@ -2,7 +2,7 @@
 import test from 'ava'
 import { station } from '../../../path/frames.test-kit.ts'
 import { frame6, icmp6, solicitation } from '../../../path/ipv6.test-kit.ts'
-import { fitsFilter } from '../../network/dataplane/record-choice.ts'
+import { fitsFilter } from '../../network/workers/record-choice.ts'
 import { Crossings } from './crossings.ts'
 import { hintsOf } from './hints.ts'
 import { makeFrame, makeQuestion } from './made-frame.ts'

@@ -7,8 +7,8 @@ import { LimitError, UsageError } from '../../../base/errors.ts'
 import { packetQuestion } from '../../../cluster/packets/question.ts'
 import type { PacketFilter, PacketRecord } from '../../../path/trace/reader.ts'
 import { bpfFault, type BpfInstruction, runBpf } from '../../../wire/bpf.ts'
-import { fitsFilter } from '../../network/dataplane/record-choice.ts'
-import type { Watches } from '../../network/dataplane/watches.ts'
+import { fitsFilter } from '../../network/workers/record-choice.ts'
+import type { Watches } from '../../network/workers/watches.ts'
 
 /** Watches at once, of all who ask. */
 export const WATCHES_MAX = 16

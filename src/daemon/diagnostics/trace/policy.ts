@@ -5,7 +5,7 @@ import { isAddressSelector } from '../../../cluster/policy/select.ts'
 import { DIRECTIONS, type PolicyRule } from '../../../cluster/policy/spec.ts'
 import { VERDICT_NAMES } from '../../../path/policy/reports.ts'
 import type { PolicyCheck } from '../../../path/trace/reader.ts'
-import type { Restriction } from '../../network/policy/policies.ts'
+import type { Restriction } from '../../network/policy-tables/policies.ts'
 import type { ThoughtPacket } from './made-frame.ts'
 
 /** Not strict, because it is also parsed from nodes of later releases. */

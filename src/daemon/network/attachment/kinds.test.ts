@@ -23,7 +23,7 @@ const { routedPods } = await load('routed/feature')
 const { QueueDrops } = await importCopy<typeof import('../dataplane/queue-drops.ts')>(
   'daemon/network/dataplane/queue-drops.ts',
 )
-const { renumber } = await importCopy<typeof import('../networks/renumber.ts')>('daemon/network/networks/renumber.ts')
+const { renumber } = await importCopy<typeof import('../leases/renumber.ts')>('daemon/network/leases/renumber.ts')
 const { applyMtus } = await importCopy<typeof import('../underlay/task-mtus.ts')>(
   'daemon/network/underlay/task-mtus.ts',
 )

@@ -4,13 +4,13 @@ import { parsePrefix } from '../../../base/ip.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { answerDatagrams, configureEndpoint, dropAddress, netnsOf, openTap, removeTap, setEndpointMtu,
-  type TaskPort } from '../networks/endpoints.ts'
-import { routeMulticast } from '../networks/multicast.ts'
+  type TaskPort } from '../endpoints/endpoints.ts'
+import { routeMulticast } from '../endpoints/multicast.ts'
 import type { Needs } from '../parts.ts'
 import { configureRouted, openRouted, removeRouted, updateRouted } from '../routed/devices.ts'
 import { ensureGiven, ensureOwn, isAbandoned, leaveGiven, restoreFromPath, restoreFromTaps } from './netns.ts'
 import { type AttachmentParts, attachAndRepair, openTaps, release, type Steps } from './steps.ts'
-import { vethOf } from '../routed/names.ts'
+import { vethOf } from '../routed/show.ts'
 
 export type AttachmentKind = Readonly<{
   /** Whose network namespace the task has. Other programs have processes in a foreign one. */

@@ -17,7 +17,7 @@ import { isProcess, pidsInNetns } from '../../../kernel/process/processes.ts'
 import { removeNameRules } from '../dns/sockets.ts'
 import type { Needs } from '../parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { checkNoDevice, netnsOf } from '../networks/endpoints.ts'
+import { checkNoDevice, netnsOf } from '../endpoints/endpoints.ts'
 
 type Parts = Needs<'log' | 'state'>
 

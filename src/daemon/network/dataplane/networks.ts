@@ -8,7 +8,7 @@ import { FDB_NETWORK_MAX } from '../../../path/fdb/fdb.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { drain } from '../directory/sources.ts'
-import { networkMtu } from '../networks/mtu.ts'
+import { networkMtu } from '../endpoints/mtu.ts'
 import { hasIpv6Vteps } from './families.ts'
 
 /** What the other rows of a network depend on. */

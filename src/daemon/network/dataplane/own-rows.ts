@@ -13,8 +13,8 @@ import {
 } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
-import { lacksHostIpv6 } from '../networks/host-ipv6.ts'
-import { announcedLabels } from '../policy/labels.ts'
+import { lacksHostIpv6 } from '../endpoints/host-ipv6.ts'
+import { announcedLabels } from '../policy-tables/labels.ts'
 
 export class OwnRows {
   readonly #state: NodeState

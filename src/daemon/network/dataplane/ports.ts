@@ -8,8 +8,8 @@ import type { GuardRow } from '../../../path/policy/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
-import { netnsOf } from '../networks/endpoints.ts'
-import { tapOf } from '../routed/names.ts'
+import { netnsOf } from '../endpoints/endpoints.ts'
+import { tapOf } from '../routed/show.ts'
 import type { NetworkRows } from './networks.ts'
 
 /** `netns` is null for the host's namespace. */

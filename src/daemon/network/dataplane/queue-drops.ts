@@ -4,8 +4,8 @@
 import { type DeviceCounts, readDeviceCounts, readSendDropped } from '../../../kernel/device/counters.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
-import { netnsOf } from '../networks/endpoints.ts'
-import { tapOf } from '../routed/names.ts'
+import { netnsOf } from '../endpoints/endpoints.ts'
+import { tapOf } from '../routed/show.ts'
 
 type Task = Pick<TaskRecord, 'id' | 'name' | 'routed'>
 type Port = Pick<EndpointRecord, 'portId' | 'interface'>

@@ -9,8 +9,8 @@ import type { NodeState } from '../../store/node-state.ts'
 import { hostTaskId } from '../../store/records/shapes.ts'
 import type { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
-import { leadOutside } from '../egress/outside.ts'
-import { lacksHostIpv6 } from '../networks/host-ipv6.ts'
+import { leadOutside } from '../endpoints/outside.ts'
+import { lacksHostIpv6 } from '../endpoints/host-ipv6.ts'
 
 /** A task, as far as its names go: the networks of its interfaces, in their order. */
 export type NamedTask = Readonly<{

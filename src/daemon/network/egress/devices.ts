@@ -10,9 +10,9 @@ import { setNeighbour } from '../../../kernel/netlink/neighbour.ts'
 import { deleteRoute, deviceTowards, putRoute, routes } from '../../../kernel/netlink/route.ts'
 import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { makeVeth } from '../../../kernel/netlink/veth.ts'
-import { withRtnetlink } from '../networks/endpoints.ts'
+import { withRtnetlink } from '../endpoints/endpoints.ts'
 import { DEFAULT_ROUTES, PRIVATE_RANGES } from './reach.ts'
-import type { GatewayAddress } from './subnet.ts'
+import type { GatewayAddress } from '../networks/gateway-subnet.ts'
 
 /** As docker_gwbridge has it. */
 export const WAY_OUT_MTU_OCTETS = 1500

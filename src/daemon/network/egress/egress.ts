@@ -13,15 +13,15 @@ import type { HostFacts } from '../host/facts.ts'
 import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
-import { netnsOf } from '../networks/endpoints.ts'
+import { netnsOf } from '../endpoints/endpoints.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
 import type { Needs } from '../parts.ts'
 import { clearPlugIpv6, leadsElsewhere, type Reach, removePlug, setPlug, setPlugIpv6 } from './devices.ts'
 import { WayOutFaults } from './faults.ts'
-import { leadOutside, leadOutsideByIpv6 } from './outside.ts'
+import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
 import { hasPublicRoute } from './reach.ts'
-import { address6Of, chooseWayOutSubnet, gateway6Of, gatewayOf } from './subnet.ts'
+import { address6Of, chooseWayOutSubnet, gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes'> & Readonly<{
   reconciler: HostReconciler

@@ -10,8 +10,8 @@ import type { Needs } from '../parts.ts'
 import { WAY_OUT_MTU_OCTETS } from './devices.ts'
 import { GATEWAY_DEVICE } from '../host/names.ts'
 import type { Egress } from './egress.ts'
-import { leadOutsideByIpv6 } from './outside.ts'
-import { address6Of, gateway6Of, gatewayOf } from './subnet.ts'
+import { leadOutsideByIpv6 } from '../endpoints/outside.ts'
+import { address6Of, gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 import type { PlugView, WayOutView } from './views.ts'
 
 type Parts = Needs<'config' | 'state'>

@@ -9,7 +9,7 @@ import {
   ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, meta, NftTable,
   otherDevice, PRIORITY_DESTINATION_NAT, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
-import { HOST_REPLY_MARK } from '../routed/names.ts'
+import { HOST_REPLY_MARK } from '../routed/show.ts'
 
 export const EXPOSURE_TABLE = 'tapmesh_host'
 export const EXPOSURE_TABLES = { 4: new NftTable(4, EXPOSURE_TABLE), 6: new NftTable(6, EXPOSURE_TABLE) } as const

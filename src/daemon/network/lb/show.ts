@@ -10,7 +10,7 @@ import { type FlowRow, flowsInUse, flowsOfBackend, makeFlowRows } from '../../..
 import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
 import { steeredRanges } from '../ingress/steered-ports.ts'
 import type { Needs } from '../parts.ts'
-import type { Balanced } from './services.ts'
+import type { Balanced } from '../dataplane/services.ts'
 import type { BackendView, BalancedView, FlowsView, FlowView, LbRuleView } from './views.ts'
 
 type Parts = Needs<'state' | 'plane'>

@@ -3,7 +3,7 @@ import { hasKernelIpv6 } from '../../../kernel/device/sysctl.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
-import { hasIpv6 } from './endpoints.ts'
+import { hasIpv6 } from '../endpoints/endpoints.ts'
 import type { NetworkView } from './views.ts'
 
 /** @param network with the MTU that is in use */

@@ -23,7 +23,7 @@ import { NETWORKS_MAX } from '../../../path/fib/image.ts'
 import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
 import type { DirectoryTask } from '../../../cluster/services/directory.ts'
 import { vtepsOf } from '../dataplane/remotes.ts'
-import { checkMembers } from '../dataplane/vteps.ts'
+import { checkMembers } from '../underlay/vteps.ts'
 import { HOST_NAME_SERVER } from '../dns/resolv-conf.ts'
 import { exposureDevice } from '../host/names.ts'
 import { checkNetworkName, checkNotGateway } from '../egress/show.ts'
@@ -35,11 +35,11 @@ import {
 } from '../../store/records/shapes.ts'
 import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
-import { endpointView } from './endpoints.ts'
+import { endpointView } from '../endpoints/endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
 import { hostSubnets, subnetsElsewhere } from './host-subnets.ts'
 import { ipv6Warnings } from './ipv6-warnings.ts'
-import { checkIpv6Mtu, MTU_MIN_OCTETS } from './mtu.ts'
+import { checkIpv6Mtu, MTU_MIN_OCTETS } from '../endpoints/mtu.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 

@@ -5,7 +5,7 @@ import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
-import { hasIpv6, netnsOf } from './endpoints.ts'
+import { hasIpv6, netnsOf } from '../endpoints/endpoints.ts'
 
 /** Call it after the task's interfaces or sysctls were set. */
 export function checkTaskIpv6({ log, plane, state }: Needs<'log' | 'state' | 'plane'>, task: TaskRecord): void {

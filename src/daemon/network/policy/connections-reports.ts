@@ -6,8 +6,8 @@ import type { NodeState } from '../../store/node-state.ts'
 import { type Observation, SEVERAL_ADDRESSES } from './connections-log.ts'
 import type { Loss } from './connections-losses.ts'
 import type { PartyView } from './views.ts'
-import type { KnownPeer } from './peer-numbers.ts'
-import { type NodePolicies, type Selection, taskNumber } from './policies.ts'
+import type { KnownPeer } from '../policy-tables/peer-numbers.ts'
+import { type NodePolicies, type Selection, taskNumber } from '../policy-tables/policies.ts'
 
 export const READ_INTERVAL_MS = 250
 const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }

@@ -6,8 +6,8 @@ import { defaultDenyPolicy } from '../../../cluster/policy/select.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import { ConnectionLog, CONNECTIONS_MAX, type Observation, PEER_ADDRESSES_MAX } from './connections-log.ts'
 import { partyOf, READ_INTERVAL_MS, type ReportParts, ReportReader } from './connections-reports.ts'
-import { type KnownPeer, PeerNumbers } from './peer-numbers.ts'
-import { type Selection, taskNumber } from './policies.ts'
+import { type KnownPeer, PeerNumbers } from '../policy-tables/peer-numbers.ts'
+import { type Selection, taskNumber } from '../policy-tables/policies.ts'
 
 const known = (service: string | null, labels = {}): KnownPeer =>
   ({ name: `${service ?? 'alone'}.1`, identity: { service, labels, networks: ['net'] } })

@@ -1,7 +1,7 @@
 // The subnets whose addresses tapmesh assigns on this node: those of its networks, and of its gateway network.
 import { IpAddress, parseIpPrefix, type Prefix } from '../../../base/ip.ts'
 import type { NodeState } from '../../store/node-state.ts'
-import { gateway6Of } from '../egress/subnet.ts'
+import { gateway6Of } from '../networks/gateway-subnet.ts'
 
 export class OwnSubnets {
   readonly #state: NodeState

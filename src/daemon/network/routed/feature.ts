@@ -13,7 +13,7 @@ import type { HostFeature, HostPlan, RulePlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { ruleText } from '../host/text.ts'
 import type { Needs } from '../parts.ts'
-import { HOST_REPLY_MARK, tapOf, vethOf, vethOfTap } from './names.ts'
+import { HOST_REPLY_MARK, tapOf, vethOf, vethOfTap } from './show.ts'
 import { tableOf } from './routing.ts'
 
 const LOCAL_TASKS_RULE: RulePlan = { priority: 1000, table: LOCAL_TASKS_TABLE, why: 'reaches the pods of this node' }

@@ -25,7 +25,7 @@ export type Advertised = Readonly<{
   address: string | null; address6: string | null; device: string | null; isMember: boolean
 }>
 
-export { NO_UNDERLAY } from '../dataplane/no-underlay.ts'
+export { NO_UNDERLAY } from '../workers/underlay.ts'
 
 const NOTHING_ADVERTISED: Advertised = { address: null, address6: null, device: null, isMember: false }
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { networkMtu } from '../networks/mtu.ts'
+import { networkMtu } from '../endpoints/mtu.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { setPathMtu } from './path-mtu.ts'
 

@@ -10,7 +10,7 @@ import { decodeTunnel, type TunnelSign } from '../../../cluster/path-probing/tun
 import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import { sourceFor } from '../../network/dataplane/families.ts'
-import type { HeardProbes, ProbesToSend } from '../../network/dataplane/packet-worker.ts'
+import type { HeardProbes, ProbesToSend } from '../../network/workers/packet-worker.ts'
 import type { AddressPair } from '../../store/records/addresses.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'

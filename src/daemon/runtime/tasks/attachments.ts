@@ -3,18 +3,18 @@
 // device away first, and is then either done or not begun.
 import { ConflictError, LimitError, NotFoundError } from '../../../base/errors.ts'
 import { macOf } from '../../../base/ip.ts'
-import { leadOutside } from '../../network/egress/outside.ts'
+import { leadOutside } from '../../network/endpoints/outside.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord } from '../../store/state.ts'
-import { checkNoDevice, netnsOf, removeEndpoint } from '../../network/networks/endpoints.ts'
+import { checkNoDevice, netnsOf, removeEndpoint } from '../../network/endpoints/endpoints.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { writeTaskFiles } from './files.ts'
 import { WAY_OUT_APART } from './plan.ts'
 import type { Tasks } from './tasks.ts'
 import type { Attachment } from '../../network/networks/views.ts'
 import type { TaskView } from './views.ts'
-import { routeMulticast } from '../../network/networks/multicast.ts'
+import { routeMulticast } from '../../network/endpoints/multicast.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>

@@ -17,14 +17,14 @@ import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
 import { vtepNumbers } from '../../../path/vtep-numbers.ts'
-import { type FlowStore, openFlowStore } from '../lb/flow-store.ts'
-import { SealingStore } from '../sealing/store.ts'
+import { type FlowStore, openFlowStore } from './flow-store.ts'
+import { SealingStore } from './sealing-store.ts'
 import type { OnWarning } from './journal.ts'
 import {
   type GsoTun, type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
 } from './packet-worker.ts'
 import { PolicyStore } from './policy-store.ts'
-import type { TapChanges } from './ports.ts'
+import type { TapChanges } from '../dataplane/ports.ts'
 
 /** What the workers write for others to see, of each worker its own; it outlives them. */
 export type Observed = Readonly<{ traces: readonly TraceMemory[]; traffics: readonly Traffic[] }>

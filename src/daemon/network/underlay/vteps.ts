@@ -5,9 +5,9 @@ import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import { vtepKey, type VtepRecord } from '../../store/state.ts'
 import type { VtepSpec, VtepView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
-import { applyMtus } from '../underlay/task-mtus.ts'
-import { sourceFor } from './families.ts'
-import { NO_UNDERLAY } from './no-underlay.ts'
+import { applyMtus } from './task-mtus.ts'
+import { sourceFor } from '../dataplane/families.ts'
+import { NO_UNDERLAY } from '../workers/underlay.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
 

@@ -12,12 +12,12 @@ import { tryLock } from '../../../kernel/file-lock.ts'
 import type { Config } from '../../common/config.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 import { Holder, type HolderSpec, poll } from './holder.ts'
-import { identityOf, SNAPSHOT_AGE_MS_MAX } from './journal.ts'
+import { identityOf, SNAPSHOT_AGE_MS_MAX } from '../workers/journal.ts'
 import { readOffer } from './offer.ts'
-import { type Origin, readSnapshot, removeSnapshot, type Snapshot, snapshotPath } from './snapshot.ts'
+import { type Origin, readSnapshot, removeSnapshot, type Snapshot, snapshotPath } from '../workers/snapshot.ts'
 import { handOver, retainStandby } from './standby.ts'
-import { Tunnel, type TunnelSpec } from './tunnel.ts'
-import { type TunnelSettings, withNewSettings } from './tunnel-settings.ts'
+import { Tunnel, type TunnelSpec } from '../workers/tunnel.ts'
+import { type TunnelSettings, withNewSettings } from '../workers/tunnel-settings.ts'
 
 /** How long each stage waits for the previous daemon to exit. */
 const EARLY_LOCK_WAIT_MS = 250

@@ -4,8 +4,8 @@ import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import { attachmentOf } from '../attachment/kinds.ts'
 import type { Needs } from '../parts.ts'
-import { dropAddress, netnsOf } from './endpoints.ts'
-import type { Networks } from './networks.ts'
+import { dropAddress, netnsOf } from '../endpoints/endpoints.ts'
+import type { Networks } from '../networks/networks.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane'>
 

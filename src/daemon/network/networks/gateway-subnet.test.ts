@@ -2,7 +2,7 @@
 import test from 'ava'
 import { takenByAddress, takenByRoute, type Taken } from '../../../cluster/networks/subnets.ts'
 import { isWayOutSubnet } from '../../common/config-schema.ts'
-import { chooseWayOutSubnet } from './subnet.ts'
+import { chooseWayOutSubnet } from './gateway-subnet.ts'
 
 const docker = takenByAddress('172.18.0.1/16', 'docker_gwbridge')
 const rows: [name: string, taken: Taken[], wanted: string | undefined, subnet: string][] = [

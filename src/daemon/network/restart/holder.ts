@@ -13,9 +13,9 @@ import { isProcess, processStart, signalProcess } from '../../../kernel/process/
 import { vtepNumbers } from '../../../path/vtep-numbers.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 import { copyOffered, type Descriptors, type Offer, readOffer, type Role, withdrawOffer, writeOffer } from './offer.ts'
-import { PacketThread } from './packet-worker.ts'
-import { removeSnapshot, type SavedPort, type Snapshot } from './snapshot.ts'
-import { openSockets, Tunnel, type TunnelSpec } from './tunnel.ts'
+import { PacketThread } from '../workers/packet-worker.ts'
+import { removeSnapshot, type SavedPort, type Snapshot } from '../workers/snapshot.ts'
+import { openSockets, Tunnel, type TunnelSpec } from '../workers/tunnel.ts'
 
 /** A process that does not expect it ignores it. */
 const STOP_SIGNAL = 'SIGURG'
