@@ -8,8 +8,7 @@ import type { ImagesRemoved, ImageView, PullView, SharedLoginView } from '../dae
 import type { HostPlanView } from '../daemon/network/host/views.ts'
 import type { BalancedView, FlowsView, LbRuleView } from '../daemon/network/lb/views.ts'
 import type {
-  ClusterChangeView, ClusterView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView,
-  TableView, TokenView,
+  ClusterChangeView, ClusterView, FeatureLevelView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView, TableView, TokenView,
 } from '../daemon/orchestrator/membership/views.ts'
 import type { PolicyChanged, PolicyView } from '../daemon/orchestrator/policies/views.ts'
 import type { EchoView } from '../daemon/diagnostics/ping/views.ts'
@@ -18,7 +17,6 @@ import type { ConfigView, SecretView } from '../daemon/runtime/secrets/views.ts'
 import type {
   AcceptedService, ServiceChanged, ServiceLogLine, ServiceProblem, ServiceRebalanced, ServiceTaskView, ServiceView,
 } from '../daemon/orchestrator/services/views.ts'
-import type { FeatureLevelView } from '../daemon/orchestrator/membership/views.ts'
 import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 import type { LearnedView, NetworkServiceView, NetworkView, VtepView } from '../daemon/network/networks/views.ts'
 import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/views.ts'
@@ -52,8 +50,9 @@ export type {
   ClusterChangeView, ClusterView, JoinedView, LastClusterView, NodeView, PeerView, PingView,
   TableRowView, TableView, TokenView,
 } from '../daemon/orchestrator/membership/views.ts'
+export type { EndpointView } from '../daemon/network/endpoints/views.ts'
 export type {
-  EndpointView, LearnedView, NetworkServiceView, NetworkView, VtepView,
+  LearnedView, NetworkServiceView, NetworkView, VtepView,
 } from '../daemon/network/networks/views.ts'
 export type { ExecPlaceView, TaskState, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/views.ts'

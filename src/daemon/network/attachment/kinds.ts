@@ -10,7 +10,7 @@ import type { Needs } from '../parts.ts'
 import { configureRouted, openRouted, removeRouted, updateRouted } from '../routed/devices.ts'
 import { ensureGiven, ensureOwn, isAbandoned, leaveGiven, restoreFromPath, restoreFromTaps } from './netns.ts'
 import { type AttachmentParts, attachAndRepair, openTaps, release, type Steps } from './steps.ts'
-import { vethOf } from '../routed/show.ts'
+import { vethOf } from '../host/names.ts'
 
 export type AttachmentKind = Readonly<{
   /** Whose network namespace the task has. Other programs have processes in a foreign one. */

@@ -10,17 +10,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import { drain } from '../directory/sources.ts'
 import { networkMtu } from '../endpoints/mtu.ts'
 import { hasIpv6Vteps } from './families.ts'
-
-/** What the other rows of a network depend on. */
-export type PlacedNetwork = Readonly<{
-  /** The number of its row. */
-  index: number
-  vni: number
-  /** It belongs to the cluster that this node is in. */
-  strict: boolean
-  isIngress: boolean
-  isSealed: boolean
-}>
+import type { PlacedNetwork } from '../endpoints/placed-network.ts'
 
 export class NetworkRows {
   /** By network ID. An entry is set only when it differs. */

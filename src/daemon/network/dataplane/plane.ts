@@ -5,7 +5,6 @@ import type { AddressWatch } from '../../../kernel/netlink/address-watch.ts'
 import type { Config } from '../../common/config.ts'
 import type { Datapath } from '../workers/datapath.ts'
 import { hasIpv6Vteps, type NetworkKind } from './families.ts'
-import type { Forwarding } from '../restart/forwarding.ts'
 import { Publisher } from './publisher.ts'
 import { QueueDrops } from './queue-drops.ts'
 import type { Tunnel } from '../workers/tunnel.ts'
@@ -14,9 +13,10 @@ import { networkMtu } from '../endpoints/mtu.ts'
 import { watchOpenConnections } from '../policy-tables/open-connections.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
-import type { UnderlayAddress } from '../underlay/address.ts'
+import type { UnderlayAddress } from '../workers/underlay.ts'
 
-type Parts = Readonly<{ config: Config; log: Log; state: NodeState; forwarding: Forwarding | null }>
+type Restart = Readonly<{ isRestarting: boolean }>
+type Parts = Readonly<{ config: Config; log: Log; state: NodeState; forwarding: Restart | null }>
   & Pick<DataPlane, 'addressWatch' | 'tapKind' | 'tunnel' | 'underlayFault'>
 
 export class DataPlane {
@@ -29,7 +29,7 @@ export class DataPlane {
   readonly queueDrops = new QueueDrops()
   readonly publisher: Publisher
   readonly #state: NodeState
-  readonly #forwarding: Forwarding | null
+  readonly #forwarding: Restart | null
 
   constructor(parts: Parts) {
     this.tunnel = parts.tunnel

@@ -7,21 +7,10 @@ import type { TableEditor } from '../../../path/fib/editor.ts'
 import type { GuardRow } from '../../../path/policy/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
-import { INGRESS_DEVICE } from '../host/names.ts'
+import { INGRESS_DEVICE, tapOf } from '../host/names.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
-import { tapOf } from '../routed/show.ts'
 import type { NetworkRows } from './networks.ts'
-
-/** `netns` is null for the host's namespace. */
-export type OpenPort = Readonly<{ slot: number; portId: number; tap: Tap; netns: string | null; device: string }>
-
-/** What the packet workers do with TAPs, in this order. */
-export type TapChanges = Readonly<{
-  /** Slots. */
-  detached: number[]
-  closed: Tap[]
-  attached: OpenPort[]
-}>
+import type { OpenPort, TapChanges } from '../workers/taps.ts'
 
 type Attached = OpenPort & Readonly<{ network: string }>
 

@@ -5,7 +5,7 @@ import { type DeviceCounts, readDeviceCounts, readSendDropped } from '../../../k
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
-import { tapOf } from '../routed/show.ts'
+import { tapOf } from '../host/names.ts'
 
 type Task = Pick<TaskRecord, 'id' | 'name' | 'routed'>
 type Port = Pick<EndpointRecord, 'portId' | 'interface'>

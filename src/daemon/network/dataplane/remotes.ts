@@ -3,6 +3,7 @@
 import { MultiMap } from '../../../base/multi-map.ts'
 import { parseIpv4, parseMac } from '../../../base/text.ts'
 import { supports } from '../../../cluster/features/level.ts'
+import { LimitError } from '../../../base/errors.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import type { MemberRow, RemoteRow } from '../../../path/fib/rows.ts'
@@ -191,4 +192,12 @@ export function vtepsOf(vteps: readonly VtepRecord[], network: NetworkRecord): V
   const own = vteps.filter(vtep => vtep.network === network.id)
   return [...own, ...vteps.filter(vtep => vtep.network === null
     && !own.some(({ address }) => address === vtep.address))]
+}
+
+/** @throws LimitError when the tables would be larger than the packet workers' */
+export function checkMembers(networkCount: number, vteps: readonly VtepRecord[]): void {
+  const shared = vteps.filter(vtep => vtep.network === null).length
+  if (shared * networkCount + vteps.length - shared <= MEMBERS_MAX) return
+  throw new LimitError(`the number of VTEP and network pairs would exceed the limit of ${MEMBERS_MAX}; `
+    + 'add VTEPs to individual networks with --network')
 }

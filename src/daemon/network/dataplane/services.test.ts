@@ -8,7 +8,7 @@ import { BACKENDS_MAX } from '../../../path/conntrack/memory.ts'
 import { PUBLISHED_MAX } from '../../../path/fib/published.ts'
 import type { ServiceRow } from '../../../path/fib/rows.ts'
 import { SERVICES_MAX } from '../../../path/fib/services.ts'
-import type { PlacedNetwork } from './networks.ts'
+import type { PlacedNetwork } from '../endpoints/placed-network.ts'
 import { Balancing } from './services.ts'
 
 function task(slot: string, over: Partial<DirectoryTask> = {}): DirectoryTask {

@@ -15,7 +15,7 @@ import { ANY_ADDRESS, PUBLISHED_MAX } from '../../../path/fib/published.ts'
 import type { BackendRow, PublishedRow, ServiceRow } from '../../../path/fib/rows.ts'
 import { SERVICES_MAX } from '../../../path/fib/services.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
-import type { PlacedNetwork } from './networks.ts'
+import type { PlacedNetwork } from '../endpoints/placed-network.ts'
 import { drain } from '../directory/sources.ts'
 
 /** The first mark that users see, as Docker counts them: 0x100. A mark is not given again by this daemon. */

@@ -2,13 +2,12 @@
 // and nobody else; the host's search domains and options stay, but for the order of the search.
 import { isIP } from 'node:net'
 import { SILENCE_MS } from './patience.ts'
+import { HOST_NAME_SERVER } from '../host/names.ts'
 
 /** Where the names of a task's networks are answered, inside its network namespace. */
 export const TASK_NAME_SERVER = '127.0.0.11'
 /** The same in containers whose engine answers at the other address itself. */
 export const CONTAINER_NAME_SERVER = '127.0.0.12'
-/** Where the host resolves the names of exposed networks. */
-export const HOST_NAME_SERVER = '127.0.0.13'
 export const HOST_RESOLV_CONF = '/etc/resolv.conf'
 
 /** resolver(5): more name servers than MAXNS are not asked by anybody. */

@@ -11,11 +11,10 @@ import { deleteRoute, deviceTowards, putRoute, routes } from '../../../kernel/ne
 import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { withRtnetlink } from '../endpoints/endpoints.ts'
-import { DEFAULT_ROUTES, PRIVATE_RANGES } from './reach.ts'
-import type { GatewayAddress } from '../networks/gateway-subnet.ts'
+import { PRIVATE_RANGES } from './reach.ts'
+import { DEFAULT_ROUTES } from '../endpoints/destinations.ts'
+import { type GatewayAddress, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
 
-/** As docker_gwbridge has it. */
-export const WAY_OUT_MTU_OCTETS = 1500
 /** A network of the task that is as wide as a private range keeps its own route. */
 const PRIVATE_METRIC = 2048
 

@@ -3,9 +3,8 @@ import type { Family } from '../../../base/ip.ts'
 import type { WayOutRecord } from '../../store/state.ts'
 import { GATEWAY_DEVICE } from '../host/names.ts'
 import { type HostPlan, IPV6_OFF, IPV6_ON } from '../host/plan.ts'
-import { WAY_OUT_MTU_OCTETS } from './devices.ts'
+import { gateway6Of, gatewayOf, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
 import { EGRESS_TABLES, egressRules } from './rules.ts'
-import { gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 
 export type EgressState = Readonly<{
   /** null: there is no gateway network. */

@@ -4,7 +4,6 @@ import { type Family, Prefix } from '../../../base/ip.ts'
 import type { HostFacts } from '../host/facts.ts'
 import { isOwnDevice } from '../host/names.ts'
 
-export const DEFAULT_ROUTES = { 4: '0.0.0.0/0', 6: '::/0' } as const
 export const PRIVATE_RANGES = {
   4: ['10.0.0.0/8', '100.64.0.0/10', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16'],
   6: ['fc00::/7'],

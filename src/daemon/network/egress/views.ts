@@ -2,22 +2,6 @@
 import { z } from 'zod'
 import { count } from '../../common/view-parts.ts'
 
-export const plugShape = z.strictObject({
-  network: z.string(),
-  interface: z.string(),
-  address: z.string().describe('"172.18.0.3"'),
-  prefix: z.int(),
-  gateway: z.string(),
-  address6: z.string().optional().describe('IPv6 address; absent if the task has no IPv6 egress'),
-  prefix6: z.int().optional(),
-  gateway6: z.string().optional(),
-  mac: z.string(),
-  mtu: z.int(),
-  device: z.string().describe('Name of the host-side interface'),
-}).meta({ id: 'Plug' })
-/** The interface of a task in the gateway network of its node. */
-export interface PlugView extends z.output<typeof plugShape> {}
-
 export const wayOutShape = z.strictObject({
   state: z.enum(['open', 'closed', 'off']),
   reason: z.string().nullable().describe('Why egress is closed'),

@@ -16,7 +16,7 @@ import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { datagramPorts, routeAnswers, routeAnswers6, routeDatagrams } from './ingress-routes.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
-import type { EndpointView } from '../networks/views.ts'
+import type { EndpointView } from './views.ts'
 
 /** Beginning of every namespace name of ours, so that people see whose it is. */
 const NETNS_PREFIX = 'tm-'

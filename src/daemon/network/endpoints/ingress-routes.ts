@@ -2,6 +2,7 @@
 // leaves there, whoever the client is and whatever other ways out the task has.
 import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6, ipv4Of, ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { DEFAULT_ROUTES } from './destinations.ts'
 import { addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
 import { linkByName } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE, setRoute } from '../../../kernel/netlink/route.ts'
@@ -16,7 +17,6 @@ import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/stat
 /** In a task's namespace. Its number is the VNI of the ingress network. */
 const INGRESS_TABLE = 4096
 const SOURCE_PRIORITY = 99
-const DEFAULT_ROUTES = { 4: '0.0.0.0/0', 6: '::/0' } as const
 /** Where the main table knows a way that is not the default route, it is taken. */
 const KNOWN_WAYS: RuleSpec = { priority: 100, table: MAIN_TABLE, suppressedPrefix: 0 }
 const DATAGRAM_PRIORITY = 101

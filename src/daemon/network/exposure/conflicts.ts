@@ -4,7 +4,7 @@ import { parseIpPrefix } from '../../../base/ip.ts'
 import { obstaclesOf, type Taken, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
-import { hostPrefix } from '../routed/routing.ts'
+import { hostPrefix } from '../endpoints/destinations.ts'
 
 /** Their rules must fit one nftables transaction. */
 export const EXPOSURES_MAX = 16

@@ -1,15 +1,13 @@
 // The nftables tables that limit what the host forwards into and out of exposed networks, one for each family. Pure.
 import type { Family } from '../../../base/ip.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { HOST_NAME_SERVER } from '../dns/resolv-conf.ts'
 import {
-  EXPOSURE_PREFIX, HOST_END_PREFIX, INGRESS_DEVICE, OVERLAY_PREFIXES, POD_TAP_PREFIX, POD_VETH_PREFIX,
+  EXPOSURE_PREFIX, HOST_END_PREFIX, HOST_NAME_SERVER, HOST_REPLY_MARK, INGRESS_DEVICE, OVERLAY_PREFIXES, POD_TAP_PREFIX, POD_VETH_PREFIX,
 } from '../host/names.ts'
 import {
   ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, meta, NftTable,
   otherDevice, PRIORITY_DESTINATION_NAT, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
-import { HOST_REPLY_MARK } from '../routed/show.ts'
 
 export const EXPOSURE_TABLE = 'tapmesh_host'
 export const EXPOSURE_TABLES = { 4: new NftTable(4, EXPOSURE_TABLE), 6: new NftTable(6, EXPOSURE_TABLE) } as const

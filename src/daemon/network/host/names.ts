@@ -22,6 +22,21 @@ export const TABLE_PREFIX = 'tapmesh'
 /** The routing table of routed pods: "tm" in the upper half. Each port slot has one of the following tables. */
 export const LOCAL_TASKS_TABLE = 0x746d0000
 
+/** Where the host resolves the names of exposed networks. */
+export const HOST_NAME_SERVER = '127.0.0.13'
+
+/** With a prefix, the longest name that a device can have. */
+const ID_DIGITS = 12
+/**
+ * Marks a task's replies in connections that its host has DNATed. They get the host's address as their source, so they
+ * must leave through the host's interface. kube-proxy uses 0x4000 and 0x8000, and portmap 0x2000.
+ */
+export const HOST_REPLY_MARK = 0x1000
+
+export const vethOf = ({ id }: Readonly<{ id: string }>): string => `${POD_VETH_PREFIX}${id.slice(0, ID_DIGITS)}`
+export const tapOf = ({ id }: Readonly<{ id: string }>): string => `${POD_TAP_PREFIX}${id.slice(0, ID_DIGITS)}`
+export const vethOfTap = (tap: string): string => vethOf({ id: tap.slice(POD_TAP_PREFIX.length) })
+
 /** It ends in the short ID that `network ls` shows. */
 export const exposureDevice = (networkId: string): string => EXPOSURE_PREFIX + networkId.slice(0, 12)
 

@@ -1,11 +1,12 @@
 // The one owner of the host's network configuration. A pass collects the plans of all features, compares them with the
 // kernel, and applies the difference. Passes follow changes of a feature and the kernel's notifications; a slow timer
 // covers what the kernel does not report.
-import type { Cancel } from '../../../base/clock.ts'
+import type { Cancel, Clock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Family } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
-import type { Needs } from '../parts.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Config } from '../../common/config.ts'
 import { type HostFacts, readHost } from './facts.ts'
 import { planForwarding } from './forwarding-plan.ts'
 import { forwardingSteps } from './forwarding-steps.ts'
@@ -17,7 +18,7 @@ import { STAGES, type Step } from './step.ts'
 import { type StepContext, stepsOf } from './steps.ts'
 import type { HostObjectView, HostPlanView } from './views.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{ kernel: HostKernel; record: HostRecord }>
+type Parts = Readonly<{ config: Config; log: Log; clock: Clock; kernel: HostKernel; record: HostRecord }>
 
 /** Without `kind` and `name`, the feature could not be planned at all. */
 export type Failure = Pick<Step, 'feature' | 'family' | 'device'> & Partial<Pick<Step, 'kind' | 'name'>> & Readonly<{

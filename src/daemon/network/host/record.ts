@@ -7,7 +7,9 @@ import { z } from 'zod'
 import { replaceFile } from '../../../base/atomic-files.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
-import type { Needs } from '../parts.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Config } from '../../common/config.ts'
+import type { NodeState } from '../../store/node-state.ts'
 
 const FILE = 'host.json'
 
@@ -42,7 +44,9 @@ export type HostRecord = { readonly value: HostChanges; update(patch: Partial<Ho
 
 export const NO_CHANGES: HostChanges = { opened: { 4: [], 6: [] }, globalIpv6: null, ports: [] }
 
-export function openHostRecord({ config, log, state }: Needs<'config' | 'log' | 'state'>): HostRecord {
+export function openHostRecord(
+  { config, log, state }: Readonly<{ config: Config; log: Log; state: NodeState }>,
+): HostRecord {
   const path = `${config.paths.state}/${FILE}`
   let saved = parse(readOrEmpty(path))
   if (saved === null) log.warn({ path }, 'ignoring an invalid record of host settings')
@@ -82,7 +86,7 @@ function parse(text: string): HostChanges | null {
   }
 }
 
-function withSettings(saved: HostChanges, { ipv6Forwarding: ipv6, wayOut }: Needs<'state'>['state']): HostChanges {
+function withSettings(saved: HostChanges, { ipv6Forwarding: ipv6, wayOut }: NodeState): HostChanges {
   const union = (a: readonly string[], b: readonly string[] = []): string[] => [...new Set([...a, ...b])]
   const isGlobal = ipv6 !== null && (ipv6.isGlobal || ipv6.roles !== null)
   return {
@@ -92,7 +96,7 @@ function withSettings(saved: HostChanges, { ipv6Forwarding: ipv6, wayOut }: Need
   }
 }
 
-function writeSettings({ globalIpv6, opened }: HostChanges, state: Needs<'state'>['state']): void {
+function writeSettings({ globalIpv6, opened }: HostChanges, state: NodeState): void {
   const isUnused = globalIpv6 === null && opened[6].length === 0
   state.set({
     wayOut: state.wayOut && { ...state.wayOut, opened: opened[4] },

@@ -9,6 +9,9 @@ import type { WayOutRecord } from '../../store/state.ts'
 
 export type GatewayAddress = Readonly<{ subnet: string; address: string; mac: string }>
 
+/** As docker_gwbridge has it. */
+export const WAY_OUT_MTU_OCTETS = 1500
+
 /** 172.18.0.0/16 to 172.31.0.0/16, and then 192.168.0.0/16 in sixteen parts. */
 export const CANDIDATES: readonly string[] = [
   ...Array.from({ length: 14 }, (_, n) => `172.${18 + n}.0.0/16`),

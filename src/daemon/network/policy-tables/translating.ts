@@ -7,7 +7,7 @@ import type { AddressSelector } from '../../../cluster/policy/spec.ts'
 import { matchesTranslatedClients } from '../../../cluster/policy/translated.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { watchRows } from '../directory/sources.ts'
-import { hostPrefix } from '../routed/routing.ts'
+import { hostPrefix } from '../endpoints/destinations.ts'
 
 type Router = Readonly<{ network: string; address: string }>
 

@@ -20,10 +20,10 @@ import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { ROUTER_MAC } from '../../../path/router.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { DEFAULT_ROUTES } from '../egress/reach.ts'
+import { DEFAULT_ROUTES, hostPrefix } from '../endpoints/destinations.ts'
 import { hasIpv6, netnsOf, type TaskPort, withRtnetlink } from '../endpoints/endpoints.ts'
-import { tapOf, vethOf } from './show.ts'
-import { hostPrefix, routeToTap, routeToTask } from './routing.ts'
+import { tapOf, vethOf } from '../host/names.ts'
+import { routeToTap, routeToTask } from './routing.ts'
 
 /** Lower than the 256 of the kernel's own route to an IPv6 subnet. */
 const SUBNET6_METRIC = 128

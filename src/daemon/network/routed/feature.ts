@@ -8,12 +8,12 @@
 import type { Family } from '../../../base/ip.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { HostFacts } from '../host/facts.ts'
-import { hasId, isRoutedTable, LOCAL_TASKS_TABLE, POD_TAP_PREFIX } from '../host/names.ts'
+import { hasId, HOST_REPLY_MARK, isRoutedTable, LOCAL_TASKS_TABLE, POD_TAP_PREFIX, tapOf, vethOf,
+  vethOfTap } from '../host/names.ts'
 import type { HostFeature, HostPlan, RulePlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { ruleText } from '../host/text.ts'
 import type { Needs } from '../parts.ts'
-import { HOST_REPLY_MARK, tapOf, vethOf, vethOfTap } from './show.ts'
 import { tableOf } from './routing.ts'
 
 const LOCAL_TASKS_RULE: RulePlan = { priority: 1000, table: LOCAL_TASKS_TABLE, why: 'reaches the pods of this node' }

@@ -1,5 +1,5 @@
 // The routes of routed tasks, which disappear with their devices. feature.ts has the rules that select their tables.
-import { familyOf } from '../../../base/ip.ts'
+import { hostPrefix } from '../endpoints/destinations.ts'
 import { LOCAL_TASKS_TABLE } from '../host/names.ts'
 import { EINVAL } from '../../../kernel/constants.ts'
 import { ignoring } from '../../../kernel/node-error.ts'
@@ -8,8 +8,6 @@ import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 
 export const tableOf = ({ slot }: Pick<EndpointRecord, 'slot'>): number => LOCAL_TASKS_TABLE + 1 + slot
-
-export const hostPrefix = (address: string): string => `${address}/${familyOf(address) === 4 ? 32 : 128}`
 
 /** With the gateway as next hop, the host needs only one neighbor entry on the TAP: see path/router.ts. */
 export async function routeToTap(host: Rtnetlink, device: number, endpoint: EndpointRecord,

@@ -8,15 +8,7 @@ import {
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { isOverlayDevice } from '../host/names.ts'
 import { addressesText, hostAddresses } from './host-addresses.ts'
-
-export type UnderlayAddress = Readonly<{
-  device: string
-  /** IPv4, or IPv6 on an IPv6-only node. IPv6 addresses are in canonical form. */
-  address: string
-  /** The second address of a dual-stack node. Only beside an IPv4 `address`. */
-  address6?: string
-  mtu: number
-}>
+import type { UnderlayAddress } from '../workers/underlay.ts'
 
 /** Settings of the configuration. `address6` is an address, "auto" or "off". */
 export type Named = Readonly<Partial<Record<'address' | 'address6' | 'device', string | undefined>>>
@@ -24,8 +16,6 @@ export type Named = Readonly<Partial<Record<'address' | 'address6' | 'device', s
 export type Advertised = Readonly<{
   address: string | null; address6: string | null; device: string | null; isMember: boolean
 }>
-
-export { NO_UNDERLAY } from '../workers/underlay.ts'
 
 const NOTHING_ADVERTISED: Advertised = { address: null, address6: null, device: null, isMember: false }
 

@@ -5,7 +5,8 @@ import { familyOf, isIp } from '../../../base/ip.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
-import { findUnderlay, type UnderlayAddress } from './address.ts'
+import { findUnderlay } from './address.ts'
+import { type UnderlayAddress } from '../workers/underlay.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
 

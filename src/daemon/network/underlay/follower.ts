@@ -10,7 +10,8 @@ import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { Settings } from '../../store/state.ts'
 import { watchRows } from '../directory/sources.ts'
 import type { Needs } from '../parts.ts'
-import { type Advertised, findUnderlay, NO_UNDERLAY, type UnderlayAddress } from './address.ts'
+import { type Advertised, findUnderlay } from './address.ts'
+import { NO_UNDERLAY, type UnderlayAddress } from '../workers/underlay.ts'
 import { type Attacher, moveTunnels } from './advertise.ts'
 
 /** A change of address is often two: the old one goes, the new one comes. */

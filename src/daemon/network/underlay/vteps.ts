@@ -1,12 +1,12 @@
 // VTEPs that were named by hand. What is learned from frames never stands here.
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { familyOf, parseAddressPort, parseIpPrefix } from '../../../base/ip.ts'
-import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import { vtepKey, type VtepRecord } from '../../store/state.ts'
 import type { VtepSpec, VtepView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 import { applyMtus } from './task-mtus.ts'
 import { sourceFor } from '../dataplane/families.ts'
+import { checkMembers } from '../dataplane/remotes.ts'
 import { NO_UNDERLAY } from '../workers/underlay.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
@@ -85,12 +85,4 @@ export class Vteps {
     return { address: vtep.address, port: vtep.port, network: network?.name ?? null,
       remoteChecksum: vtep.remoteChecksum }
   }
-}
-
-/** @throws LimitError when the tables would be larger than the packet workers' */
-export function checkMembers(networkCount: number, vteps: readonly VtepRecord[]): void {
-  const shared = vteps.filter(vtep => vtep.network === null).length
-  if (shared * networkCount + vteps.length - shared <= MEMBERS_MAX) return
-  throw new LimitError(`the number of VTEP and network pairs would exceed the limit of ${MEMBERS_MAX}; `
-    + 'add VTEPs to individual networks with --network')
 }

@@ -24,7 +24,7 @@ import {
   type GsoTun, type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
 } from './packet-worker.ts'
 import { PolicyStore } from './policy-store.ts'
-import type { TapChanges } from '../dataplane/ports.ts'
+import type { TapChanges } from './taps.ts'
 
 /** What the workers write for others to see, of each worker its own; it outlives them. */
 export type Observed = Readonly<{ traces: readonly TraceMemory[]; traffics: readonly Traffic[] }>

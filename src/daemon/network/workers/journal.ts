@@ -4,7 +4,7 @@ import type { Cancel, Clock } from '../../../base/clock.ts'
 import type { Patch } from '../../../path/fib/heap.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import { type SavedHandles, vtepNumbers } from '../../../path/vtep-numbers.ts'
-import type { OpenPort, TapChanges } from '../dataplane/ports.ts'
+import type { OpenPort, TapChanges } from './taps.ts'
 import { type Origin, removeSnapshot, type SavedPort, snapshotPath, SnapshotWriter } from './snapshot.ts'
 
 /** After this long without forwarding, the addresses in a snapshot may belong to other tasks. */

@@ -14,7 +14,7 @@ import * as services from '../../../path/fib/services.ts'
 import * as policy from '../../../path/policy/layout.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SavedHandles } from '../../../path/vtep-numbers.ts'
-import type { UnderlayAddress } from '../underlay/address.ts'
+import type { UnderlayAddress } from './underlay.ts'
 import type { TunnelSettings } from './tunnel-settings.ts'
 
 /** Increase it when a record, or the meaning of a word of the tables, changes. A changed layout is noticed anyway. */

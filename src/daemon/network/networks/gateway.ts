@@ -1,0 +1,92 @@
+// The gateway network of a node, which is shown among its networks as Docker shows docker_gwbridge.
+import { ConflictError } from '../../../base/errors.ts'
+import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
+import { parsePrefix } from '../../../base/ip.ts'
+import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import { leadOutsideByIpv6 } from '../endpoints/outside.ts'
+import type { PlugView } from '../endpoints/views.ts'
+import type { Needs } from '../parts.ts'
+import { address6Of, gateway6Of, gatewayOf, WAY_OUT_MTU_OCTETS } from './gateway-subnet.ts'
+import type { NetworkView } from './views.ts'
+
+type Parts = Needs<'state'>
+
+/** As Docker's docker_gwbridge, but ours. No other network may have the name. */
+const GATEWAY_NETWORK = 'tapmesh_gwbridge'
+/** It is found by this name, too, unless a network has it. */
+const DOCKER_NAME = 'docker_gwbridge'
+const PREFIX6 = 64
+
+/** @param networks of the task */
+export function plugView(plug: PlugRecord, wayOut: WayOutRecord, networks: readonly NetworkRecord[]): PlugView {
+  return {
+    ...plug,
+    network: GATEWAY_NETWORK,
+    prefix: parsePrefix(wayOut.subnet).length,
+    gateway: gatewayOf(wayOut).address,
+    ...wayOut.hasIpv6 === true && leadOutsideByIpv6(networks)
+      && { address6: address6Of(wayOut, plug.address), prefix6: PREFIX6, gateway6: gateway6Of(wayOut).address },
+    mtu: WAY_OUT_MTU_OCTETS,
+  }
+}
+
+/** The gateway network, if it is there. */
+export function gatewayNetworks({ state }: Parts): NetworkView[] {
+  const { tasks, wayOut } = state
+  if (wayOut === null || !wayOut.isStanding) return []
+  return [{
+    id: wayOut.id,
+    name: GATEWAY_NETWORK,
+    driver: 'bridge',
+    scope: 'local',
+    createdAt: wayOut.createdAt,
+    subnet: wayOut.subnet,
+    gateway: gatewayOf(wayOut).address,
+    ...wayOut.hasIpv6 === true && { subnet6: gateway6Of(wayOut).subnet, gateway6: gateway6Of(wayOut).address },
+    vni: 0,
+    mtu: WAY_OUT_MTU_OCTETS,
+    labels: {},
+    attachable: false,
+    internal: false,
+    ingress: false,
+    skipped: [],
+    endpoints: tasks.list().flatMap(task => task.wayOut === null ? [] : [containerOf(state, task, wayOut)]),
+    peers: [],
+    vteps: [],
+  }]
+}
+
+/** Docker's names for what stands in this network. */
+function containerOf(state: Parts['state'], task: TaskRecord, wayOut: WayOutRecord): NetworkView['endpoints'][number] {
+  const networks = task.endpoints.flatMap(({ network }) => state.networks.get(network) ?? [])
+  const { gateway: _, gateway6: __, device: ___, ...shown } = plugView(task.wayOut!, wayOut, networks)
+  return { ...shown, task: `gateway_${task.id.slice(0, HOSTNAME_DIGITS)}`, taskId: task.id, ipv6: '',
+    promiscuous: false }
+}
+
+/** The gateway network when it is what `which` names: its name, its id, or twelve digits of it. */
+export function gatewayNetwork(parts: Parts, which: string): NetworkView | undefined {
+  const isDockers = which === DOCKER_NAME && !parts.state.networks.list().some(({ name }) => name === which)
+  return gatewayNetworks(parts).find(({ id, name }) =>
+    name === which || isDockers
+    || (which.length >= HOSTNAME_DIGITS && id.startsWith(which))
+  )
+}
+
+/** @throws ConflictError when a network of people would have this name */
+export function checkNetworkName(name: string): void {
+  if (name !== GATEWAY_NETWORK) return
+  throw new ConflictError(
+    `the network name "${name}" is reserved for the egress network; choose another name`, { name },
+  )
+}
+
+/** @throws ConflictError for the one network that belongs to the node itself */
+export function checkNotGateway(parts: Parts, which: string, action: 'removed' | 'exposed' | 'hidden'): void {
+  const network = gatewayNetwork(parts, which)
+  if (network === undefined) return
+  const next = action === 'exposed' ? 'it carries only egress, so run `tapmesh network expose` for an overlay network'
+    : 'to disable it, set egress.enabled: false in the configuration file'
+  throw new ConflictError(`"${network.name}" is a pre-defined network and cannot be ${action}; ${next}`,
+    { network: network.name })
+}
