@@ -7,7 +7,20 @@ import test from 'ava'
 
 const ROOT = join(import.meta.dirname, '../..')
 const LAYERS = ['common', 'store', 'network', 'runtime', 'orchestrator', 'diagnostics', '.']
-const rankOf = (directory: string): number => LAYERS.indexOf(directory.split('/')[0]!)
+/** Inside network/. The directories of one layer do not import each other. */
+const NETWORK_LAYERS = ['directory host workers', 'endpoints', 'policy-tables', 'dataplane', '.', 'networks',
+  'cluster-ports dns egress ingress policy routed sealing', 'attachment lb restart', 'leases underlay', 'exposure']
+
+const isInNetwork = (directory: string): boolean => directory.split('/')[0] === 'network'
+
+function rankOf(directory: string): number {
+  if (!isInNetwork(directory)) return LAYERS.indexOf(directory.split('/')[0]!)
+  const inner = NETWORK_LAYERS.findIndex(layer => layer.split(' ').includes(relative('network', directory) || '.'))
+  return inner < 0 ? -1 : LAYERS.indexOf('network') + inner / NETWORK_LAYERS.length
+}
+
+const isUpward = (from: string, to: string): boolean =>
+  rankOf(to) > rankOf(from) || (isInNetwork(from) && rankOf(to) === rankOf(from) && to !== from)
 
 test('the linter reports every upward import in src/daemon, and no other', t => {
   t.timeout(600_000)
@@ -22,7 +35,7 @@ test('the linter reports every upward import in src/daemon, and no other', t => 
     mkdirSync(dirname(join(tree, filename)), { recursive: true })
     writeFileSync(join(tree, filename), directories.map((to, n) =>
       `import type { T${n} } from '${`./${relative(from, join(to, 'views.ts'))}`.replace(/^\.\/\.\./, '..')}'\n`).join(''))
-    return directories.filter(to => rankOf(to) > rankOf(from)).map(to => `${filename} -> ${to}`)
+    return directories.filter(to => isUpward(from, to)).map(to => `${filename} -> ${to}`)
   })
   const { stdout } = spawnSync(process.execPath, [join(ROOT, 'node_modules/.bin/oxlint'), '--format', 'unix',
     '--allow', 'no-unused-vars'], { cwd: tree, encoding: 'utf8' })
