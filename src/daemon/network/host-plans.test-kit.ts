@@ -23,6 +23,9 @@ const EXPOSED = [1, 2].map(n => ({
 }))
 const PODS = [1, 2].map(n => ({ id: `00000000000${n}`, name: `pod${n}`, endpoints: [{ slot: n }] }))
 
+const texts = new WeakMap()
+const textOf = (rules: object[]): string => texts.get(rules) ?? texts.set(rules, JSON.stringify(rules)).get(rules)
+
 /** One host, whose daemon can be killed and started again. */
 export class ModelHost {
   readonly kernel: ModelKernel
@@ -75,7 +78,7 @@ export class ModelHost {
   /** What forwards although its filter is missing. */
   unfiltered(): string[] {
     const { kernel } = this
-    const rulesOf = (label: string) => JSON.stringify(kernel.nft.get(label)?.rules ?? [])
+    const rulesOf = (label: string) => textOf(kernel.nft.get(label)?.rules ?? [])
     const isOn = (family, device, knob) => kernel.readSysctl([family, 'conf', device, knob]) === 1
     const found = []
     for (const device of kernel.deviceNames().filter(name => !isOwnDevice(name))) {

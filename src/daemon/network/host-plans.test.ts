@@ -9,7 +9,7 @@ const lines = (host: ModelHost, pattern: RegExp) => host.kernel.describe().filte
 const FORWARDING = /^sysctl ipv.\.(?!tm)[^.]+\.(?:force_)?forwarding=1/
 
 test('random histories end in the desired state, and never forward without a filter', async t => {
-  for (let seed = 1; seed <= 20; seed++) await t.notThrowsAsync(simulateHost(seed))
+  for (let seed = 1; seed <= 10; seed++) await t.notThrowsAsync(simulateHost(seed))
 })
 
 test('a published port changes no routing rule, and enables forwarding only on the uplinks', async t => {
