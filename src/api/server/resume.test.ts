@@ -7,7 +7,7 @@ const { guessRunDirectory } = await import('./resume.ts')
 hooks.deregister()
 
 test('the first stage loads no package but koffi, and nothing of the control plane', t => {
-  t.true(loaded.some(url => url.endsWith('/dataplane/holder.ts')))
+  t.true(loaded.some(url => url.endsWith('/restart/holder.ts')))
   t.deepEqual(loaded.filter(url => url.includes('/node_modules/') && !/koffi/.test(url)), [])
   t.deepEqual(loaded.filter(url => /\/src\/(?:api\/cli|kernel\/netlink|daemon\/(?!network\/))/.test(url)), [])
 })
