@@ -2,7 +2,9 @@
 import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilSteered } from '../harness/services.ts'
+import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { INET } from './egress-lab.ts'
 import { addressOf, ask, HOLDER, publish, untilPublished6 } from './ingress-lab.ts'
 
 const NODE = 'node1'
@@ -18,7 +20,7 @@ const lab = useLab({
   peers: 'cluster',
   ipv6: true,
   timers: { reconcileSeconds: 3600 },
-  needs: { tools: ['busybox', 'dig', 'ip', 'nft', 'perl', 'sysctl'] },
+  needs: { tools: ['busybox', 'dig', 'ip', 'nft', 'perl', 'ping', 'sysctl'] },
 })
 
 const isEchoed = async (where: string, address: string, port = 7000): Promise<boolean> =>
@@ -110,6 +112,14 @@ lab.test("a published port 53 leaves the host's resolver alone", async t => {
     t.equal(await lab.out(NODE, 'dig', '+short', transport, '@127.0.0.13', 'named.net'),
       `${task.endpoints[0]!.address}\n`)
   }
+})
+
+lab.test('ports and egress return after another program has switched forwarding on and off', async t => {
+  await lab.sh(NODE, 'sysctl -qw net.ipv4.ip_forward=1')
+  await until('the limit has ended', async () => !(await lab.sh(NODE, 'nft list tables ip')).includes('tapmesh_forward'))
+  await lab.sh(NODE, 'sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0')
+  for (const address of [HOST, IPV6.ofNode(NODE)]) await untilEchoed('client', address)
+  await t.resolves(untilReached(lab, `${NODE}/named`, INET))
 })
 
 lab.test('after a stop, clients are refused, and another program can serve the port', async t => {

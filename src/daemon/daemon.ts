@@ -221,7 +221,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     obstacles,
     { start: () => mounts.start(), stop: () => mounts.close() },
     engines,
-    new Reconciler({ ...base, tasks, egress, engines, changes }),
+    new Reconciler({ ...base, tasks, egress, engines, changes, reconciler }),
     tunnelGso,
     new UnderlayFollower({ ...base, host, tasks, changes, onMoved: () => cluster.move() }),
     history,

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Cancel } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Egress } from './network/egress/egress.ts'
+import type { HostReconciler } from './network/host/reconciler.ts'
 import type { Needs } from './network/parts.ts'
 import type { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import type { TaskRecord } from './store/state.ts'
@@ -77,7 +78,12 @@ function livesOn(task: TaskRecord): boolean {
   return task.complete && !hasEnded(task)
 }
 
-type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{ tasks: Tasks; egress: Egress; engines: EngineEndpoints }>
+type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{
+  tasks: Tasks
+  egress: Egress
+  engines: EngineEndpoints
+  reconciler: Pick<HostReconciler, 'watchForwarding'>
+}>
 
 export class Reconciler {
   readonly #parts: ReconcilerParts
@@ -98,6 +104,7 @@ export class Reconciler {
     const { endpoints, taps, tasks } = this.#parts.state
     // A TAP that goes while its endpoint stays has to be created again.
     taps.watch((portId, tap) => { if (tap === undefined && endpoints.has(portId)) this.#soon() })
+    this.#parts.reconciler.watchForwarding(() => this.#soon())
     if (tasks.size > THOROUGH_TASKS_MAX) this.#soon()
   }
 

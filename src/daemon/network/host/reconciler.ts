@@ -44,6 +44,7 @@ export class HostReconciler {
   readonly #features: HostFeature[] = []
   readonly #written: StepContext['written'] = new Map()
   readonly #once = new LogOnce()
+  readonly #forwardingWatchers: (() => void)[] = []
   /** As of the last change; null: it has to be read again. */
   #host: Promise<HostFacts> | null = null
   /** The devices that had an address or a route in the last pass. */
@@ -67,6 +68,11 @@ export class HostReconciler {
   /** Within a stage, the steps of features run in this order. */
   add(...features: readonly HostFeature[]): void {
     this.#features.push(...features)
+  }
+
+  /** Calls `watcher` when a pass enables forwarding. Whatever had turned it off did so for the devices of tasks too. */
+  watchForwarding(watcher: () => void): void {
+    this.#forwardingWatchers.push(watcher)
   }
 
   start(): void {
@@ -239,6 +245,7 @@ export class HostReconciler {
         this.#parts.log.debug({ feature: step.feature, kind: step.kind, name: step.name }, 'changing the host')
         try {
           await step.run()
+          if (step.stage === 'open') for (const watcher of this.#forwardingWatchers) watcher()
         } finally {
           if (step.kind !== 'table') this.#host = null
         }
