@@ -6,12 +6,16 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { exec } from '../../src/base/exec.ts'
 import type { Lab } from './lab.ts'
+import { Running } from './running.ts'
 import { DEADLINE_MS, until } from './wait.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const COMMAND_MAX_MS = 900_000
 /** "$ " is the machine for scripts/lab, else the first node; "node2$ " is a host of the lab. */
 const PROMPT = /^(\w*)\$ (.*)$/
+const HERE_DOCUMENT = /(?<!<)<< ?['"]?([A-Z]+)\b/
+/** The working directory on every host. Each has its own /run, so files that an example writes go with the lab. */
+export const EXAMPLE_DIRECTORY = '/run/examples'
 
 export type Example = Readonly<{
   /** Of the page, from 1. */
@@ -36,6 +40,13 @@ export function examplesOf(text: string): Example[] {
     const line = at + 1
     let command = found[2]!
     while (isOpen(command)) command += `\n${lines[++at]}`
+    const delimiter = HERE_DOCUMENT.exec(command)?.[1]
+    if (delimiter !== undefined) {
+      const end = lines.indexOf(delimiter, at)
+      if (end < 0) throw new Error(`line ${line}: the here-document has no closing ${delimiter}`)
+      command = [command, ...lines.slice(at + 1, end + 1)].join('\n')
+      at = end
+    }
     const from = at + 1
     let to = from
     while (!lines[to]!.startsWith('```') && !PROMPT.test(lines[to]!)) to++
@@ -51,8 +62,10 @@ function isOpen(command: string): boolean {
   return /['"]/.test(rest) || /[\\|]\s*$/.test(rest)
 }
 
-/** What is another one each time, and the word that stands for it; the order counts. */
-const NEW_EACH_TIME: readonly (readonly [pattern: RegExp, word: string])[] = [
+/** Global patterns for text that differs from run to run, each with its placeholder. They apply in order. */
+export type Placeholders = readonly (readonly [pattern: RegExp, word: string])[]
+
+const NEW_EACH_TIME: Placeholders = [
   [/(?<=" is up \()already(?=\))/g, 'in AGE'],
   [/TMTKN-1-\w+-\w+/g, 'TOKEN'],
   [/\b02:42(?::[0-9a-f]{2}){4}|\bfe80::42[0-9a-f:]+/g, 'ADDRESS'],
@@ -86,24 +99,24 @@ const NEW_EACH_TIME: readonly (readonly [pattern: RegExp, word: string])[] = [
 ]
 
 /** A line as it is each time, with one blank for many. */
-export function lastingText(line: string): string {
-  return NEW_EACH_TIME.reduce((text, [pattern, word]) => text.replaceAll(pattern, word), line)
+function lastingText(line: string, varying: Placeholders): string {
+  return [...varying, ...NEW_EACH_TIME].reduce((text, [pattern, word]) => text.replaceAll(pattern, word), line)
     .replaceAll(/\s+/g, ' ').trim()
 }
 
 /** How far a service has come on the way differs, and pages leave out what tcpdump says of itself. */
 const PASSED_OVER = /^(?:overall progress: |\d+\/\d+: |tcpdump: |listening on |\d+ packets )/
 
-function lasting(lines: readonly string[]): string[] {
+function lasting(lines: readonly string[], varying: Placeholders): string[] {
   // Counters are those of the traffic until then.
   const end = lines.findIndex(line => /^(?:COUNTER|DROPPED)\b/.test(line))
   return lines.slice(0, end < 0 ? undefined : end).filter(line => !PASSED_OVER.test(line))
-    .map(lastingText).filter(line => line !== '')
+    .map(line => lastingText(line, varying)).filter(line => line !== '')
 }
 
 /** What the page has and was not printed ("-"), and the other way round ("+"); "…" stands for any. */
-export function differences(page: readonly string[], printed: readonly string[]): string[] {
-  const [wanted, seen] = [lasting(page), lasting(printed)]
+export function differences(page: readonly string[], printed: readonly string[], varying: Placeholders = []): string[] {
+  const [wanted, seen] = [lasting(page, varying), lasting(printed, varying)]
   const isPart = wanted.includes('…')
   return [
     ...wanted.filter(line => line !== '…' && !seen.includes(line)).map(line => `- ${line}`),
@@ -120,7 +133,9 @@ const WATCHES = /(?:^|-- )(?:tcpdump|tapmesh (?:capture|trace --from)) /
 const LOOK_AGAIN_MS = 500
 /** One attempt ends well before the deadline, because curl waits minutes for a task that is gone. */
 const LOOK_MAX_MS = DEADLINE_MS
-const ALL_LOOKS_MS = 2 * DEADLINE_MS
+/** DOCS=write: pages get the output that differs from theirs. */
+export const IS_WRITING = process.env['DOCS'] === 'write'
+const ALL_LOOKS_MS = IS_WRITING ? 10_000 : 2 * DEADLINE_MS
 /** A command that needs a network, which another node may have created a moment ago. */
 const JOINS_NETWORK = /^(?:scripts\/lab exec (\w+) -- )?tapmesh run .*--network (\w+)/
 
@@ -136,9 +151,19 @@ const WITHOUT_TIME_LIMITS: readonly (readonly [pattern: RegExp, replacement: str
     + 'until [ -s /run/watch ] && ask -f $1; do sleep 0.2; done; wait $!'],
 ]
 
+export type ExampleOptions = Readonly<{
+  /** Commands besides the usual ones that change nothing, and are repeated until their output matches. */
+  retried?: RegExp
+  /** What else differs from run to run in this page's output. */
+  varying?: Placeholders
+}>
+
 /** Runs the examples of one page, which build on each other. */
 export class ExampleRunner {
   readonly #lab: Lab
+  readonly #options: ExampleOptions
+  /** Commands that end with "&", for each host. */
+  readonly #jobs = new Map<string, Running[]>()
   /** Assignments and aliases that were typed on a host, for all commands that follow there. */
   readonly #typed = new Map<string, string[]>()
   /** Tokens of the page, and those of this lab. */
@@ -147,18 +172,31 @@ export class ExampleRunner {
   /** What the page calls a lab of its own. */
   #second = 'lab2'
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, options: ExampleOptions = {}) {
     this.#lab = lab
+    this.#options = options
+  }
+
+  /** Stops the commands that the page left in the background. */
+  async close(): Promise<void> {
+    await Promise.all(this.#jobs.values().flatMap(jobs => jobs.map(job => job.stop())))
   }
 
   /** @returns the lines that it has printed, stderr among them: if it only looks, in the end */
   async run(example: Example): Promise<string[]> {
+    const job = /^kill %(\d)$/.exec(example.command)?.[1]
+    if (job !== undefined) {
+      await this.#jobs.get(example.host)![Number(job) - 1]!.stop()
+      return []
+    }
     const words = this.#wordsOf(example)
     if (words === null) return []
     if (/\bping -c/.test(example.command)) this.#ping = words
     await this.#untilNetworkIsKnown(example)
     const onlyLooks = LOOKS.test(example.command) || WATCHES.test(example.command)
-    const untilMs = performance.now() + ALL_LOOKS_MS
+      || this.#options.retried?.test(example.command) === true
+    const isUnwritten = IS_WRITING && example.output.length === 0
+    const untilMs = performance.now() + (isUnwritten ? 0 : ALL_LOOKS_MS)
     for (;;) {
       const running = exec(words, onlyLooks ? LOOK_MAX_MS : COMMAND_MAX_MS)
       // Who looks at packets is shown some, for as long as he looks.
@@ -168,7 +206,7 @@ export class ExampleRunner {
       const lines = stdout === '' ? [] : stdout.trimEnd().split('\n').map(line => line.trimEnd()
         .replaceAll(`"${this.#lab.name}2"`, `"${this.#second}"`).replaceAll(`"${this.#lab.name}"`, '"lab"'))
       this.#learnToken(example.output, lines)
-      const isSeen = differences(example.output, lines).length === 0
+      const isSeen = differences(example.output, lines, this.#options.varying).length === 0
       if (isSeen || !onlyLooks || performance.now() > untilMs) return lines
       await pause(LOOK_AGAIN_MS)
     }
@@ -195,20 +233,21 @@ export class ExampleRunner {
     }
     const where = host === '' ? this.#lab.nodes[0]! : host
     const before = this.#typed.get(where) ?? []
-    if (/^(?:\w+=\S|alias )/.test(command)) {
+    if (/^(?:\w+=\S|alias |export |cd )/.test(command)) {
       this.#typed.set(where, [...before, command])
       return null
     }
+    const shell = (last: string) => this.#lab.words(where, ['bash', '-c', ['shopt -s expand_aliases',
+      `mkdir -p ${EXAMPLE_DIRECTORY}`, `cd ${EXAMPLE_DIRECTORY}`, ...before, last].join('\n')])
     if (/[^&]&$/.test(command)) {
-      this.#lab.start(where, 'bash', '-c', command.slice(0, -1))
+      this.#jobs.set(where, [...this.#jobs.get(where) ?? [], new Running(shell(command.slice(0, -1)))])
       return null
     }
-    const script = ['shopt -s expand_aliases', ...before, `{ ${command}\n} 2>&1`].join('\n')
-    return this.#lab.words(where, ['bash', '-c', script])
+    return shell(`{ ${command}\n} 2>&1`)
   }
 
   async #pingUntil(ended: Promise<unknown>): Promise<void> {
-    let isOver = false
+    let isOver = this.#ping.length === 0
     void ended.finally(() => { isOver = true })
     while (!isOver) await exec(this.#ping, COMMAND_MAX_MS)
   }
