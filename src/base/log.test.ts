@@ -8,8 +8,8 @@ const LOG = new URL('log.ts', import.meta.url).href
 
 /** What a process writes that logs two sentences, below "info" the first. */
 async function written(format: string): Promise<string[]> {
-  const program = `import { makeLog } from '${LOG}'
-    const log = await makeLog({ level: 'info', format: '${format}' }, 'node1')
+  const program = `import { componentLog, makeLog } from '${LOG}'
+    const log = componentLog(await makeLog({ level: 'info', format: '${format}' }, 'node1'), 'api')
     log.debug('not told')
     log.info({ port: 4789 }, 'daemon ready')
     process.kill(process.pid, 'SIGKILL')`
@@ -27,7 +27,7 @@ for (const format of ['json', 'auto']) {
     const [line = '', ...more] = await written(format)
     t.deepEqual(more, [])
     const { time, ...facts } = JSON.parse(line) as Record<string, unknown>
-    t.deepEqual(facts, { level: 30, node: 'node1', port: 4789, msg: 'daemon ready' })
+    t.deepEqual(facts, { level: 30, node: 'node1', component: 'api', room: 'api', port: 4789, msg: 'daemon ready' })
     t.true(Math.abs(Date.parse(String(time)) - Date.now()) < 60_000)
   })
 }
@@ -35,7 +35,7 @@ for (const format of ['json', 'auto']) {
 test('pretty: the time of day, the sentence, and facts below it', async t => {
   const [first = '', ...facts] = await written('pretty')
   t.regex(plain(first), /^\[\d\d:\d\d:\d\d\.\d{3}\] INFO: daemon ready$/)
-  t.deepEqual(facts.map(line => plain(line).trim()), ['port: 4789'])
+  t.deepEqual(facts.map(line => plain(line).trim()), ['component: "api"', 'port: 4789'])
 })
 
 /** What a process says on stderr that has logged three lines to `stdout`, and of how many it says so. */

@@ -1,5 +1,5 @@
 // Logs by pino: JSON for machines, lines for people on a terminal. Facts first, then a constant
-// sentence; each room has a child of its own. Nothing is logged for a frame: those are counted.
+// sentence; each component has a child of its own. Nothing is logged for a frame: those are counted.
 import { pino, type Logger } from 'pino'
 import { LogSink } from './log-sink.ts'
 import { LogTail } from './log-tail.ts'
@@ -12,6 +12,9 @@ const tail = new LogTail(TAIL_OCTETS_MAX)
 export type Log = Logger
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
 export const LOG_FORMATS = ['auto', 'json', 'pretty'] as const
+
+/** Released names of `component`, `output` and `bytes`. JSON lines keep them for programs that filter the log. */
+const FORMER_FIELDS = 'room,said,octets'
 
 type LogSpec = Readonly<{
   level: (typeof LOG_LEVELS)[number]
@@ -31,11 +34,15 @@ export async function makeLog(spec: LogSpec, node: string): Promise<Log> {
   }
   // Only here: what makes the lines is large, and a service has no terminal.
   const { prettyFactory } = await import('pino-pretty')
-  const pretty = prettyFactory({ ignore: 'pid,hostname,node', translateTime: 'HH:MM:ss.l' })
+  const pretty = prettyFactory({ ignore: `pid,hostname,node,${FORMER_FIELDS}`, translateTime: 'HH:MM:ss.l' })
   return pino(options, { write: line => {
     tail.add(line)
     sink.write(pretty(line) as string)
   } })
+}
+
+export function componentLog(log: Log, component: string): Log {
+  return log.child({ component, room: component })
 }
 
 /** What this process has logged last, a JSON object a line, oldest first. */

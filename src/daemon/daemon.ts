@@ -1,7 +1,7 @@
 // Assembles the daemon's components, and lists the order in which they start.
 import { setImmediate } from 'node:timers/promises'
 import { type Clock, systemClock } from '../base/clock.ts'
-import type { Log } from '../base/log.ts'
+import { componentLog, type Log } from '../base/log.ts'
 import { ownManifest } from '../base/version.ts'
 import { RpcHandlers } from '../cluster/rpc/handlers.ts'
 import { addressedDevices } from '../kernel/netlink/device.ts'
@@ -118,7 +118,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   // network
   const networks = new Networks(base, host)
   const dns = new DnsServers({ state, directory: plane.publisher.directory, policies: plane.publisher.policies }, clock,
-    log.child({ room: 'dns' }), tunnel.held)
+    componentLog(log, 'dns'), tunnel.held)
   const connections = new Connections(base)
   const record = openHostRecord(base)
   const reconciler = new HostReconciler({ ...base, record, kernel: openHostKernel(host) })

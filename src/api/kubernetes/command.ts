@@ -1,7 +1,7 @@
 // tapmesh _kubernetes: the command of the DaemonSet's container.
 import type { Command } from 'commander'
 import { systemClock } from '../../base/clock.ts'
-import { makeLog } from '../../base/log.ts'
+import { componentLog, makeLog } from '../../base/log.ts'
 import { runAgent } from './agent.ts'
 import { readOptions } from './options.ts'
 
@@ -12,6 +12,6 @@ export function define(command: Command): void {
     const log = await makeLog({ level: 'info', format: 'json' }, options.nodeName)
     const stop = new AbortController()
     for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => stop.abort())
-    await runAgent(options, systemClock, log.child({ room: 'kubernetes' }), stop.signal)
+    await runAgent(options, systemClock, componentLog(log, 'kubernetes'), stop.signal)
   })
 }

@@ -6,7 +6,7 @@ import { basename, dirname } from 'node:path'
 import { replaceFile } from '../../base/atomic-files.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ConfigError } from '../../base/errors.ts'
-import { makeLog, type Log } from '../../base/log.ts'
+import { componentLog, makeLog, type Log } from '../../base/log.ts'
 import { errnoName, storageText } from '../../base/storage-error.ts'
 import { loadConfig, type Config } from '../../daemon/common/config.ts'
 import type { Daemon } from '../../daemon/daemon.ts'
@@ -90,18 +90,18 @@ export async function serve(
     const daemon = await start(config, log)
     undo.push(() => daemon.stop())
     const metrics = new MetricsListener({ metrics: makeMetrics(daemon.control), clock: systemClock,
-      log: log.child({ room: 'api' }) })
+      log: componentLog(log, 'api') })
     undo.push(() => metrics.close())
     const handlers = { ...makeHandlers(daemon.control),
       status: async () => ({ ...await daemon.control.status(), metrics: metrics.view() }) }
-    const server = await startServer({ socketPath: config.paths.socket, handlers, log: log.child({ room: 'api' }) })
+    const server = await startServer({ socketPath: config.paths.socket, handlers, log: componentLog(log, 'api') })
     undo.push(() => server.close())
     const { control, engines } = daemon
-    undo.push(await serveHostSocket(config, control, log.child({ room: 'docker' })))
-    const taskSockets = daemon.serveTaskSockets?.(taskServer(control, log.child({ room: 'docker' })))
+    undo.push(await serveHostSocket(config, control, componentLog(log, 'docker')))
+    const taskSockets = daemon.serveTaskSockets?.(taskServer(control, componentLog(log, 'docker')))
     undo.push(() => taskSockets?.close())
     if (plugin !== undefined && engines !== undefined) {
-      const driver = await startPluginServer({ settings: { engine, plugin }, control, engines, log: log.child({ room: 'docker' }) })
+      const driver = await startPluginServer({ settings: { engine, plugin }, control, engines, log: componentLog(log, 'docker') })
       undo.push(() => driver.close())
     }
     undo.push(writePidFile(config.paths.pidFile))

@@ -4,6 +4,7 @@ import { cpus, totalmem } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf, NoMajorityError, NotManagerError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
+import { componentLog } from '../../../base/log.ts'
 import type { Agreement } from '../../../cluster/agreement/agreement.ts'
 import { notChanged } from '../../../cluster/agreement/errors.ts'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
@@ -105,7 +106,7 @@ export class ClusterLife implements ClusterLink {
       nodeId: identity.certificate.nodeId, name: identity.certificate.nodeName,
       label: identity.cluster.id, keys: this.trust.keys.meshKeys(), address: this.address,
       localHost: own.mesh.local, isAddressAbsent: !own.isPresent, store: this.#keeper, clock,
-      log: log.child({ room: 'cluster' }),
+      log: componentLog(log, 'cluster'),
       failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
       onTls: socket => this.trust.server.accept(socket),

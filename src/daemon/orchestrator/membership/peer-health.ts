@@ -5,6 +5,7 @@
 // - Tunnel probes on the VXLAN port find out whether frames get through.
 import { randomInt } from 'node:crypto'
 import { familyOf } from '../../../base/ip.ts'
+import { componentLog } from '../../../base/log.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
@@ -162,7 +163,7 @@ export class PeerHealth {
 function makeProber(host: ClusterHost): PathProber {
   const { changes, clock, log, plane, state } = host
   return new PathProber({
-    clock, random: makeRandom(randomInt(2 ** 32)), log: log.child({ room: 'paths' }),
+    clock, random: makeRandom(randomInt(2 ** 32)), log: componentLog(log, 'paths'),
     underlay: plane.underlay, beforeOctets: state.pathMtu,
     onPathMtu: octets => void changes.runSurely(() => setPathMtu(host, octets))
       .catch(error => log.warn({ err: error }, 'failed to apply the path MTU')),

@@ -354,7 +354,7 @@ export class ServiceAgent {
     }
     if (status !== 'unhealthy') return
     const said = this.#saidOf(container)
-    log.warn({ task: id, said }, 'service task is unhealthy')
+    log.warn({ task: id, output: said, said }, 'service task is unhealthy')
     this.#tell(link, { type: 'unhealthy', task: id,
       error: `${UNHEALTHY}${colon(said)}`.slice(0, ERROR_LETTERS_MAX) })
   }

@@ -48,7 +48,7 @@ export class LogCutter {
       try {
         const octets = await cutLog(logPath(taskDirectory(this.#parts, task)),
           config.tasks.logOctetsMax)
-        if (octets > 0) log.info({ task: task.name, octets }, 'task log rotated')
+        if (octets > 0) log.info({ task: task.name, bytes: octets, octets }, 'task log rotated')
       } catch (error) {
         const isGone = errnoName(error) === 'ENOENT' // with its task, this moment
         if (!isGone && this.#once.isNew(task.id, String(error))) {
