@@ -48,7 +48,7 @@ lab.test('state and age of the key are shown; only who serves the network has it
   })
   t.match(await lab.tapmesh('node2', 'status'), /^Encrypted +private: active with 1 peer, key .* old$/m)
   t.match(await lab.tapmesh('node3', 'status'), /^Encrypted +private: no local endpoints$/m)
-  t.match(await lab.tapmesh('node1', 'peers'), /SEALED[^]*node2 .*private \(key .* old\)/)
+  t.match(await lab.tapmesh('node1', 'peers'), /ENCRYPTED[^]*node2 .*private \(key .* old\)/)
   t.match(JSON.parse(await lab.tapmesh('node1', 'network', 'inspect', 'private')),
     [{ Options: { encrypted: '' }, Mtu: 1416, Sealing: { State: 'sealed', Peers: [{ Name: 'node2' }] } }])
   const [secret] = await keysOn(lab, 'node1')

@@ -230,5 +230,5 @@ lab.test('every drop has a name in status --json', async t => {
   const reasons = [...spoofed, ...refused].map(row => row[1])
   for (const reason of reasons) t.ok(drops[reason]! > earlierDrops[reason]!, reason)
   t.match(await lab.tapmesh('node1', 'status'),
-    new RegExp(`^DROPPED +COUNT\n[^]*^unknown_vtep +${earlierDrops['unknown_vtep']! + 3}$`, 'm'))
+    new RegExp(`^DROPPED +COUNT +REASON\n[^]*^unknown_vtep +${earlierDrops['unknown_vtep']! + 3} `, 'm'))
 })

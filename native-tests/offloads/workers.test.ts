@@ -206,7 +206,7 @@ lab.test('a device of one queue stays so: one worker reads it, and all write to 
   await restartWith(lab, 'node2', { workers: 2 }, 'kill')
   const { plane } = await lab.status('node2')
   t.match(plane, { workers: 2, ports: 2, multiQueuePorts: 1 })
-  t.match(await lab.tapmesh('node2', 'status'), /2 workers \(1 single-queue port\)/)
+  t.match(await lab.tapmesh('node2', 'status'), /2 workers \(1 single-queue device\)/)
   for (const where of ['node2/old', B]) await untilReached(lab, where, A_ADDRESS)
   await untilReached(lab, B, '10.0.1.13')
   t.equal(await download(lab, 'node2/old', URL, OCTETS), HASH)

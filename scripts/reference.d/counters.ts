@@ -8,11 +8,15 @@ export function countersPage(): string {
   return page('Counters', 'src/daemon/diagnostics/counters/descriptions.ts', [
     'Counters restart at zero with the daemon. `tapmesh status` shows nonzero counters, and `tapmesh status --json`\n'
       + 'shows all. Each is also a [metric](metrics.md). Dropped frames are counted by [reason](drop-reasons.md).',
+    'A former name still works, in JSON and as a metric.',
     ...COUNTER_GROUPS.flatMap(({ title, field, counters }) => [
       `## ${title}`,
       `JSON field: ${code(field)}.`,
-      table(['Counter', 'Description', 'Metric'], counters.map(({ name, description, remedy }) =>
-        [code(name), remedy === null ? description : `${description} ${remedy}`, code(counterName(name))])),
+      table(['Counter', 'Description', 'Metric'], counters.map(({ name, formerName, description, remedy }) => [
+        code(name),
+        [description, remedy, formerName && `Formerly ${code(formerName)}.`].filter(text => text !== null).join(' '),
+        code(counterName(name)),
+      ])),
     ]),
   ])
 }

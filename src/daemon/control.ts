@@ -10,6 +10,7 @@ import { vtepText } from '../path/vtep-numbers.ts'
 import type { Vteps } from './network/underlay/vteps.ts'
 import { makeDnsControl } from './network/dns/control.ts'
 import type { DnsServers } from './network/dns/servers.ts'
+import { underBothNames } from './diagnostics/counters/names.ts'
 import { makeDoctor } from './diagnostics/doctor/doctor.ts'
 import { recordEvents } from './diagnostics/events/sources.ts'
 import type { History } from './diagnostics/doctor/history.ts'
@@ -185,6 +186,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
   const { datapath, underlay } = plane
   const counters = datapath.counts()
   const obstacles = await parts.obstacles.view()
+  const cluster = parts.cluster.view()
   return {
     node: config.node.name,
     version: parts.version,
@@ -219,12 +221,12 @@ async function statusOf(parts: Parts): Promise<StatusView> {
       },
       tunnelGso: parts.tunnelGso.view(),
     },
-    cluster: parts.cluster.view(),
+    cluster: cluster && { ...cluster, counters: underBothNames(cluster.counters) },
     lastCluster: parts.cluster.last(),
     networks: networks.list(),
     endpoints: endpointsOf(parts),
     vteps: vteps.list(),
-    counters: { ...counters, ...parts.dns.counts(), 'log.lines_lost': logLinesLost() },
+    counters: underBothNames({ ...counters, ...parts.dns.counts(), 'log.lines_lost': logLinesLost() }),
     dns: parts.dns.view(),
     wayOut: wayOutView(parts, parts.egress, obstacles),
     obstacles,

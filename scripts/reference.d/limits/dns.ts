@@ -26,7 +26,7 @@ export const DNS_LIMITS: readonly Limit[] = [
     + `${duration(DENIED_TIMEOUT_MS)} if a policy denies every \`--dns\` server`,
     'SERVFAIL; counter `dns.servfail`.'],
   ['Wait for one upstream server', `${duration(SILENCE_MS)}; ${duration(SUSPECT_SILENCE_MS)} if it timed out before`,
-    'The next server is also queried; counter `dns.upstream_late`.'],
+    'The next server is also queried; counter `dns.upstream_timeouts`.'],
   ['Upstream servers', count(UPSTREAMS_MAX), 'The others are not used.'],
   ['Cached responses', `${count(CACHE_ENTRIES_MAX)} of up to ${bytes(CACHE_REPLY_OCTETS_MAX)}`,
     'The least recently used is evicted; larger responses are not cached.'],

@@ -93,7 +93,7 @@ test('status leaves out what is zero, and --json leaves out nothing', async t =>
   t.regex(stdout, /^Node       node1 \(tapmesh \d+\.\d+\.\d+(?:-dev)?, pid \d+, up .+\)\n/)
   t.true(stdout.includes(`\nUnderlay   eth1 ${address}, UDP port 4789, MTU 1500, checksum on\n`), stdout)
   t.regex(stdout, /\nENDPOINT   NETWORK .*\nweb        mynet     eth0        10\.0\.1\.2\/24/)
-  t.regex(stdout, /\nDROPPED +COUNT\nunknown_vtep   7\n$/)
+  t.regex(stdout, /\nDROPPED +COUNT +REASON\nunknown_vtep   7 .*\n$/)
   t.notRegex(stdout, /bad_vni|tap_out/)
   t.is(JSON.parse((await run('status', '--json')).stdout).drops.bad_vni, 0)
 })

@@ -34,6 +34,21 @@ test('help comes from the registry of counters and drop reasons', t => {
   t.regex(helpOf('tapmesh_dropped_frames_total'), / vip_no_backend: the service has no available backend\./)
 })
 
+test('a renamed counter has both names in the status and in the metrics', t => {
+  const { cluster, counters } = observed.status
+  t.is(typeof counters['bytes.tap_in'], 'number')
+  t.is(counters['bytes.tap_in'], counters['octets.tap_in'])
+  t.true(cluster!.counters['transport.datagramBytesIn']! > 0)
+  t.is(cluster!.counters['transport.datagramBytesIn'], cluster!.counters['transport.datagramOctetsIn'])
+  const help = Object.fromEntries(familiesOf(observed).map(family => [family.name, family.help]))
+  t.like(help, {
+    tapmesh_tap_in_bytes_total: 'Bytes read from tasks.',
+    tapmesh_flows_created_total: 'Load-balanced flows created.',
+    tapmesh_flows_made_total: 'Former name of tapmesh_flows_created_total.',
+    tapmesh_obstacles: 'Former name of tapmesh_blocking_host_settings.',
+  })
+})
+
 test('no two counters of a node get one name', t => {
   const named = (part: string, names: readonly string[]) => names.map(name => `${part}.${name}`)
   const all = [...COUNT_NAMES, ...named('dns', DNS_COUNTS), ...named('mesh', MESH_COUNTERS), ...named('swim', SWIM_COUNTERS),

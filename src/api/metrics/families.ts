@@ -44,9 +44,7 @@ export function familiesOf(observed: Observed): Family[] {
     ...linkFamilies(links),
     counter('tapmesh_dropped_frames_total', DROPS_HELP,
       Object.entries(status.drops).map(([reason, count]) => [{ reason }, count])),
-    ...Object.entries({ ...status.counters, ...status.cluster?.counters }).map(([name, count]) =>
-      counter(counterName(name), findCounter(name)?.description ?? `Counter ${name} of tapmesh status.`, [[{},
-        count]])),
+    ...counterFamilies({ ...status.counters, ...status.cluster?.counters }),
     counter('tapmesh_policy_connections_total', 'Connections of tasks that network policies select, including those on '
       + 'egress interfaces. For the verdict "denied", packets. The service is empty for standalone tasks.',
     observed.connections.map(({ count, direction, service, verdict }) =>
@@ -87,8 +85,9 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
     gauge('tapmesh_flows', 'Load-balanced connections in the flow table.', one(flows.used)),
     gauge('tapmesh_flows_limit', 'Capacity of the flow table, set by plane.flows.', one(flows.capacity)),
     gauge('tapmesh_tasks', 'Tasks on this node, by state.', byState(TASK_STATES, tasks)),
-    gauge('tapmesh_obstacles', 'Host settings that prevent a feature from working; tapmesh status lists them.',
-      one(obstacles.length)),
+    gauge('tapmesh_blocking_host_settings',
+      'Host settings that prevent a feature from working; tapmesh status lists them.', one(obstacles.length)),
+    gauge('tapmesh_obstacles', 'Former name of tapmesh_blocking_host_settings.', one(obstacles.length)),
     gauge('tapmesh_unsaved_files', 'State files that could not be written; tapmesh status lists them.',
       one(unsaved.length)),
     gauge('tapmesh_certificate_expiry_timestamp_seconds',
@@ -100,6 +99,17 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
       one(process.processorSeconds)),
     gauge('process_resident_memory_bytes', 'Resident memory size, in bytes.', one(process.memoryOctets)),
   ]
+}
+
+/** The standard and the former name of a counter can give the same metric name, which must appear once. */
+function counterFamilies(counters: Readonly<Record<string, number>>): Family[] {
+  const families = Object.entries(counters).map(([name, count]) => {
+    const known = findCounter(name)
+    const help = known === undefined ? `Counter ${name} of tapmesh status.`
+      : counterName(known.name) === counterName(name) ? known.description : `Former name of ${counterName(known.name)}.`
+    return counter(counterName(name), help, [[{}, count]])
+  })
+  return [...new Map(families.map(family => [family.name, family])).values()]
 }
 
 function linkFamilies(links: readonly LinkView[]): Family[] {

@@ -41,7 +41,7 @@ function valueText(value: number): string {
 }
 
 /** Words that say what is counted: they stand behind all others, in the base unit. */
-const UNITS: Readonly<Record<string, string>> = { octets: 'bytes', frames: 'frames' }
+const UNITS: Readonly<Record<string, string>> = { bytes: 'bytes', octets: 'bytes', frames: 'frames' }
 
 /**
  * The name of a counter of `tapmesh status`: "octets.tap_in" -> "tapmesh_tap_in_bytes_total",

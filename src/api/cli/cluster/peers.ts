@@ -23,7 +23,9 @@ const LISTING: Listing<PeerView> = {
       ms === null ? '-' : `${(ms / 1000).toFixed(1)} s ago` },
     PathMTU: { heading: 'PATH MTU', of: ({ pathMtuOctets: mtu }) => mtu === null ? '-' : `${mtu}` },
     Tunnel: { heading: 'TUNNEL', of: tunnelOf },
-    Sealed: { heading: 'SEALED', of: sealedOf },
+    Encrypted: { heading: 'ENCRYPTED', of: encryptedOf },
+    // The former name. As an alias it would be missing from `--format json`.
+    Sealed: { heading: 'ENCRYPTED', of: encryptedOf },
     Reason: { heading: 'REASON', of: ({ reason }) => reason },
   },
   table: ['Name', 'Address', 'State', 'RTT', 'Tables', 'LastSeen', 'PathMTU', 'Reason'],
@@ -55,7 +57,7 @@ function tunnelOf({ tunnel }: PeerView): string {
 }
 
 /** "private (key 3 hours old), other (no key)" */
-function sealedOf({ sealed = [] }: PeerView): string {
+function encryptedOf({ sealed = [] }: PeerView): string {
   return sealed.map(({ keyMadeAt, network }) =>
     `${network} (${keyMadeAt === null ? 'no key' : `key ${elapsedText(keyMadeAt, Date.now()).toLowerCase()} old`})`).join(', ') || '-'
 }
@@ -66,7 +68,7 @@ function listingFor(peers: readonly PeerView[]): Listing<PeerView> {
   const more = [
     ...peers.some(({ mesh6 }) => mesh6 !== undefined) ? ['IPv6Address'] : [],
     ...peers.some(({ localMesh }) => localMesh !== undefined) ? ['LocalAddress'] : [],
-    ...peers.some(({ sealed }) => sealed !== undefined) ? ['Sealed'] : [],
+    ...peers.some(({ sealed }) => sealed !== undefined) ? ['Encrypted'] : [],
   ]
   return { ...LISTING, table: table.toSpliced(-1, 0, ...more),
     terminal: { ...terminal!, columns: terminal!.columns.toSpliced(-1, 0, ...more) } }

@@ -40,6 +40,13 @@ test('findings of an older daemon get the default severity, and a warning also e
   t.is(JSON.parse((await run('doctor', '--json')).stdout).checks[0].findings[0].severity, 'warning')
 })
 
+test('-v shows the label of a check, and JSON keeps its ID', async t => {
+  const { run } = await stubLab(t, { doctor: () => ({ nodes: ['node1'], notes: [],
+    checks: [{ name: 'return-way', about: 'nothing is dropped', notTested: [], findings: [] }] }) })
+  t.regex((await run('doctor', '-v')).stdout, /^ok +rp-filter: nothing is dropped$/m)
+  t.like(JSON.parse((await run('doctor', '--json')).stdout), { checks: [{ name: 'return-way' }] })
+})
+
 test('no daemon is what is wrong', async t => {
   const { code, stderr, stdout } = await cli(['doctor'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
   t.deepEqual([code, stderr], [1, ''])

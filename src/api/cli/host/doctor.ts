@@ -1,5 +1,6 @@
 // tapmesh doctor: what is wrong, where, and what mends it. Exit code 1 when it found something.
 import type { Command } from 'commander'
+import { labelOf } from '../../../daemon/diagnostics/doctor/definitions.ts'
 import { findingText, summaryText, withSeverities } from '../../../daemon/diagnostics/doctor/findings.ts'
 import type { Diagnosis } from '../../client.ts'
 import { clientOf } from '../connect.ts'
@@ -48,5 +49,5 @@ function lineOf({ about, findings, name, notTested }: Diagnosis['checks'][number
   const state = findings.length > 0 ? 'found' : notTested.length >= nodes ? '-' : 'ok'
   const reasons = [...Map.groupBy(notTested, ({ reason }) => reason)].map(([reason, same]) =>
     `\n${' '.repeat(7)}not tested on ${same.map(({ node }) => node).join(', ')}: ${reason}`)
-  return `${state.padEnd(7)}${name}: ${about}${reasons.join('')}`
+  return `${state.padEnd(7)}${labelOf(name)}: ${about}${reasons.join('')}`
 }

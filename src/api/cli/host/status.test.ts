@@ -17,3 +17,24 @@ test('what is in the way, and each command that helps on a line of its own', asy
   t.false(statusText({ ...status, obstacles: undefined as never }, 0).includes('Blocked'),
     'a daemon from before an upgrade')
 })
+
+test('a counter appears once, under its standard name, also if an older daemon has only the former one', async t => {
+  const status = await (await lab(t)).client.status()
+  const counters = { 'octets.tap_in': 84, 'bytes.tap_in': 84, 'plane.breaths': 3, 'frames.tap_in': 2 }
+  t.deepEqual(statusText({ ...status, counters, drops: {} }, 0).split('\n\n').at(-1)!.split('\n'), [
+    'COUNTER         COUNT', 'bytes.tap_in    84', 'plane.polls     3', 'frames.tap_in   2',
+  ])
+})
+
+test('drops are explained, and marked if a healthy node has them too', async t => {
+  const status = await (await lab(t)).client.status()
+  const drops = { no_vtep: 6, unknown_source: 2, not_sealed: 1, newer: 1 }
+  t.deepEqual(statusText({ ...status, drops }, 0).split('\n\n').at(-1)!.split('\n'), [
+    'DROPPED          COUNT   REASON',
+    'no_vtep          6       No task or VTEP to forward the frame to. Some are normal, mostly IPv6 neighbor discovery.',
+    'unknown_source   2       No task in the network has the source address. '
+      + 'Expected briefly when a task starts or moves.',
+    'not_sealed       1       Unencrypted frame on an encrypted network.',
+    'newer            1',
+  ])
+})

@@ -1,6 +1,8 @@
 // tapmesh status: all that the daemon knows, for people or as JSON.
 import type { Command } from 'commander'
 import { plural } from '../../../base/text.ts'
+import { expectationOf, findDropReason } from '../../../daemon/diagnostics/counters/drops.ts'
+import { underStandardNames } from '../../../daemon/diagnostics/counters/names.ts'
 import type { StatusView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
@@ -18,14 +20,14 @@ export function define(command: Command): void {
       const show = viewPrinter(options, (status: StatusView) => statusText(status, Date.now()))
       show(await clientOf(command).status())
     })
-  addExample(command, 'tapmesh status', 'tapmesh status --json', "tapmesh status -f '{{.wayOut.state}}'")
+  addExample(command, 'tapmesh status', 'tapmesh status --json', "tapmesh status -f '{{.underlay.address}}'")
 }
 
 export function statusText(status: StatusView, nowMs: number): string {
   return [
     factsText(status, nowMs), obstaclesText(status), networksText(status), endpointsText(status),
     vtepsText(status),
-    countersText('COUNTER', status.counters), countersText('DROPPED', status.drops),
+    countersText(status), dropsText(status),
   ].filter(section => section !== '').join('\n\n')
 }
 
@@ -40,8 +42,8 @@ function factsText(status: StatusView, nowMs: number): string {
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),
     ['Underlay', underlayText(underlay)],
-    ['Data plane', `generation ${plane.generation}, ${plural(plane.networks, 'network')}, `
-      + `${plural(plane.ports, 'port')}, ${plane.learned} learned${workersText(plane)}`],
+    ['Data plane', `${plural(plane.networks, 'network')}, ${plural(plane.ports, 'TAP device')}, `
+      + `${plural(plane.learned, 'learned MAC')}${workersText(plane)}`],
     ['Features', featuresText(plane.features)],
     ...tunnelGsoRows(plane),
     ['DNS', `serving ${plural(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
@@ -113,7 +115,7 @@ function wayOutText({ device, opened, reason, state, subnet, tasks }: StatusView
 function workersText({ workers, ports, multiQueuePorts }: StatusView['plane']): string {
   if (workers === 1) return ''
   const single = ports - multiQueuePorts
-  return `, ${workers} workers${single === 0 ? '' : ` (${plural(single, 'single-queue port')})`}`
+  return `, ${workers} workers${single === 0 ? '' : ` (${plural(single, 'single-queue device')})`}`
 }
 
 function clusterText(cluster: StatusView['cluster']): string {
@@ -185,13 +187,28 @@ function vtepsText({ vteps }: StatusView): string {
 
 /** A VTEP; "*" is every network, and "remote" that it finishes checksums for us. */
 function vtepRow(vtep: StatusView['vteps'][number]): string[] {
-  const checksum = vtep.remoteChecksum ? 'remote' : 'ours'
+  const checksum = vtep.remoteChecksum ? 'remote' : 'local'
   return [vtep.address, String(vtep.port), vtep.network ?? '*', checksum]
 }
 
-function countersText(heading: string, counters: Record<string, number>): string {
-  const rows = Object.entries(counters).filter(([, count]) => count !== 0)
-  return section([heading, 'COUNT'], rows.map(([name, count]) => [name, String(count)]))
+function countersText({ counters }: StatusView): string {
+  return section(['COUNTER', 'COUNT'], nonzeroRows(underStandardNames(counters)))
+}
+
+function dropsText({ drops }: StatusView): string {
+  return section(['DROPPED', 'COUNT', 'REASON'], nonzeroRows(drops).map(([name, count]) => [name, count, dropText(name)]))
+}
+
+/** Empty for a reason that only a newer daemon has. */
+function dropText(name: string): string {
+  const reason = findDropReason(name)
+  if (reason === undefined) return ''
+  const { description } = reason
+  return `${description.charAt(0).toUpperCase()}${description.slice(1)}. ${expectationOf(reason) ?? ''}`
+}
+
+function nonzeroRows(counters: Record<string, number>): [name: string, count: string][] {
+  return Object.entries(counters).filter(([, count]) => count !== 0).map(([name, count]) => [name, String(count)])
 }
 
 function section(heading: string[], rows: string[][]): string {

@@ -7,7 +7,7 @@ import { networkInspection, servicesInspection } from '../../docker/views/networ
 export function define(command: Command): void {
   command
     .description('Display detailed information on one or more networks. Skipped lists the subnets that automatic '
-      + 'allocation passed over; Lacks lists tasks and services still waiting for an address.')
+      + 'allocation passed over; PendingAddresses lists tasks and services still waiting for an address.')
     .argument('<name...>', 'network names or IDs')
     .option('-v, --verbose', 'include services and their tasks on all nodes')
   defineInspect(command, '{{json .Labels}}', async (client, name) => {

@@ -42,6 +42,7 @@ test('network inspect: peers, skipped subnets and missing addresses', async t =>
   t.like(JSON.parse((await run('network', 'inspect', 'mynet')).stdout)[0], {
     Peers: [{ Name: 'node2-n2bbbbbbbbbb', IP: '10.9.0.2' }, { Name: '192.168.56.12', IP: '192.168.56.12' }],
     Skipped: [{ Subnet: '10.0.2.0/24', Reason: 'route of eth0' }], Lacks: [{ Name: 'web.3', Reason: 'it is full' }],
+    PendingAddresses: [{ Name: 'web.3', Reason: 'it is full' }],
   })
 })
 

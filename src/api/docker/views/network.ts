@@ -12,11 +12,13 @@ const GATEWAY_OPTIONS = {
 }
 
 /**
- * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, Lacks, Warnings, Sealing and
- * Exposure. Containers are tasks of this node.
+ * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, PendingAddresses, Warnings, Encryption
+ * and Exposure. Lacks and Sealing are former names. Containers are tasks of this node.
  */
 export function networkInspection(network: NetworkView): Record<string, unknown> {
   const { name, id, createdAt, scope, driver, subnet, gateway, subnet6, gateway6, vni, mtu, labels } = network
+  const pending = (network.lacks ?? []).map(lack => ({ Name: lack.holder, Reason: lack.reason }))
+  const sealing = network.sealing && sealingInspection(network.sealing)
   return {
     Name: name, Id: id, Created: createdAt, Scope: scope, Driver: driver, EnableIPv6: subnet6 !== undefined,
     IPAM: { Driver: 'default', Options: null, Config: [{ Subnet: subnet, Gateway: gateway },
@@ -35,11 +37,13 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
     Peers: peersOf(network),
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,
     Skipped: network.skipped.map(skip => ({ Subnet: skip.subnet, Reason: skip.reason })),
-    Lacks: (network.lacks ?? []).map(lack => ({ Name: lack.holder, Reason: lack.reason })),
+    PendingAddresses: pending, Lacks: pending,
     ...network.warnings !== undefined && { Warnings: network.warnings },
     ...network.expose === true && { ExposeOnAllNodes: true },
     ...network.exposure !== undefined && { Exposure: exposureInspection(network.exposure) },
-    ...network.sealing !== undefined && { Sealing: sealingInspection(network.sealing) },
+    ...sealing !== undefined && {
+      Encryption: { ...sealing, State: sealing.State === 'sealed' ? 'active' : sealing.State }, Sealing: sealing,
+    },
   }
 }
 
@@ -48,7 +52,7 @@ function exposureInspection(exposure: NonNullable<NetworkView['exposure']>): obj
   return { Interface: device, Address: address, Route: route, Resolver: resolver, Error: error }
 }
 
-function sealingInspection({ faults, key, peers, state }: NonNullable<NetworkView['sealing']>): object {
+function sealingInspection({ faults, key, peers, state }: NonNullable<NetworkView['sealing']>) {
   return {
     State: state, Key: key === null ? null : { ID: key.id, Created: key.madeAt },
     Peers: peers.map(({ keyId, node }) => ({ Name: node, KeyID: keyId })),

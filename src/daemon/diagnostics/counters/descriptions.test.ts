@@ -34,6 +34,7 @@ test('counter descriptions are distinct sentences', t => {
     if (remedy !== null) t.regex(remedy, SENTENCES, name)
   }
   t.is(new Set(all.map(({ description }) => description)).size, all.length)
+  t.is(new Set(all.map(({ name }) => name)).size, all.length)
 })
 
 test('every drop reason has a distinct description and a remedy', t => {

@@ -1,11 +1,14 @@
 // Every counter of `tapmesh status` under its full name, for metric help and the reference.
 import { DRAIN_TEXTS, JOIN_TEXTS, TABLES_TEXTS, TUNNEL_TEXTS } from './cluster.ts'
 import { MESH_TEXTS, REFUSED_TEXTS, SWIM_TEXTS, TRANSPORT_TEXTS } from './gossip.ts'
+import { standardName } from './names.ts'
 import { type CounterTexts, DNS_TEXTS, LOG_TEXTS, PATH_TEXTS } from './node.ts'
 
 export type CounterDescription = Readonly<{
   /** As in `tapmesh status`: "swim.probes". */
   name: string
+  /** The name under which it was released, if that is another. It keeps working. */
+  formerName: string | null
   /** One sentence. */
   description: string
   /** What to do when it increases; null if nothing. Commands and settings are in backticks. */
@@ -36,13 +39,15 @@ export const COUNTER_GROUPS: readonly CounterGroup[] = [
 const BY_NAME = new Map(COUNTER_GROUPS.flatMap(({ counters }) => counters).map(counter => [counter.name, counter]))
 
 export function findCounter(name: string): CounterDescription | undefined {
-  return BY_NAME.get(name)
+  return BY_NAME.get(standardName(name))
 }
 
 function group(title: string, field: CounterGroup['field'], prefix: string, texts: CounterTexts<string>): CounterGroup {
-  const counters = Object.entries(texts).map(([name, text]) => {
+  const counters = Object.entries(texts).map(([key, text]) => {
     const [description, remedy] = typeof text === 'string' ? [text, null] : text
-    return { name: `${prefix}${name}`, description, remedy }
+    const released = `${prefix}${key}`
+    const name = standardName(released)
+    return { name, formerName: name === released ? null : released, description, remedy }
   })
   return { title, field, counters }
 }

@@ -259,3 +259,8 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
 export function findDropReason(name: string): DropReason | undefined {
   return Object.hasOwn(DROP_REASONS, name) ? DROP_REASONS[name as DropName] : undefined
 }
+
+/** The sentence with which a remedy starts if a healthy node also drops frames for that reason. */
+export function expectationOf({ remedy }: DropReason): string | undefined {
+  return /^(?:Expected briefly|Some are normal|A few are normal)[^.]*\./.exec(remedy)?.[0]
+}

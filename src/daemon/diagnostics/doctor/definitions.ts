@@ -8,6 +8,8 @@ export type Severity = typeof SEVERITIES[number]
 export type CheckDefinition = Readonly<{
   /** Stable across releases: `name` of a check and `check` of a finding in JSON. */
   id: string
+  /** What `doctor -v` and the reference call the check, if not by its ID. */
+  label?: string
   /** The condition that holds when the check passes: `about` in JSON. */
   title: string
   /** The default for its findings. A finding about a milder case lowers it to `warning`. */
@@ -37,13 +39,16 @@ export const DOCTOR_CHECKS = [
       + 'arrives from another address or port than they advertise.' },
   { id: 'tunnels', severity: 'error', scope: 'node', title: 'VXLAN tunnels work between all nodes',
     description: 'Probes each tunnel and reports a blocked VXLAN port or source NAT between two nodes.' },
-  { id: 'arrival', severity: 'error', scope: 'node', title: 'the host firewall accepts VXLAN packets',
+  { id: 'arrival', label: 'vxlan-firewall', severity: 'error', scope: 'node',
+    title: 'the host firewall accepts VXLAN packets',
     description: 'Determines whether blocked VXLAN packets are dropped before they reach the host or by its firewall, '
       + 'and names the rule.' },
-  { id: 'sizes', severity: 'error', scope: 'node', title: 'full-size frames and UDP GSO batches arrive',
+  { id: 'sizes', label: 'mtu', severity: 'error', scope: 'node',
+    title: 'full-size frames and UDP GSO batches arrive',
     description: 'Sends full-size packets and UDP GSO batches to a sample of peers to find MTU black holes and broken '
       + 'segmentation offload.' },
-  { id: 'strangers', severity: 'warning', scope: 'node', title: 'VXLAN packets come only from known VTEPs',
+  { id: 'strangers', label: 'unknown-vteps', severity: 'warning', scope: 'node',
+    title: 'VXLAN packets come only from known VTEPs',
     description: 'Reports addresses that send VXLAN packets to this node but are neither nodes nor static VTEPs.' },
   { id: 'vxlan-port', severity: 'warning', scope: 'node', title: 'no kernel VXLAN device uses the same UDP port',
     description: 'Reports kernel VXLAN devices, such as Docker\'s, that are configured with the UDP port of tapmesh.' },
@@ -52,7 +57,8 @@ export const DOCTOR_CHECKS = [
   { id: 'forwarding', severity: 'error', scope: 'node', title: 'IP forwarding is enabled',
     description: 'Reports forwarding sysctls that the daemon cannot set. Before Linux 6.17, it also warns when '
       + 'tapmesh drops forwarded IPv6 packets that are not its own.' },
-  { id: 'return-way', severity: 'error', scope: 'node', title: 'reverse path filtering drops no packets',
+  { id: 'return-way', label: 'rp-filter', severity: 'error', scope: 'node',
+    title: 'reverse path filtering drops no packets',
     description: 'Reports asymmetric routes on which strict `rp_filter` drops packets from other nodes or from clients '
       + 'of published ports.' },
   { id: 'rules', severity: 'error', scope: 'node', title: "the host has tapmesh's rules and routes",
@@ -71,7 +77,8 @@ export const DOCTOR_CHECKS = [
   { id: 'tables', severity: 'error', scope: 'node', title: 'cluster state is consistent across nodes',
     description: 'Reports pairs of nodes whose replicated tables do not converge, and a node that waits for them after '
       + 'losing cluster.db.' },
-  { id: 'generation', severity: 'error', scope: 'node', title: 'packet workers have current forwarding tables',
+  { id: 'generation', label: 'workers', severity: 'error', scope: 'node',
+    title: 'packet workers have current forwarding tables',
     description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },
   { id: 'buffers', severity: 'warning', scope: 'node', title: 'packet workers keep up with incoming traffic',
     description: 'Reports recent kernel drops from full socket buffers and TAP queues.' },
@@ -85,7 +92,8 @@ export const DOCTOR_CHECKS = [
     description: 'Reports each object whose change a concurrent change on another manager has replaced, until the '
       + 'change is repeated or a week has passed, and services '
       + 'whose secret or config was removed or replaced in that way.' },
-  { id: 'names', severity: 'error', scope: 'node', title: 'upstream DNS servers respond',
+  { id: 'names', label: 'dns', severity: 'error', scope: 'node',
+    title: 'upstream DNS servers respond',
     description: 'Queries the servers in `/etc/resolv.conf` once a task\'s external lookup has failed; only warns if '
       + 'at least one responds.' },
   { id: 'certificate', severity: 'error', scope: 'node', title: 'node certificates are renewed in time',
@@ -93,7 +101,8 @@ export const DOCTOR_CHECKS = [
   { id: 'versions', severity: 'warning', scope: 'cluster', title: 'all nodes run the same version',
     description: 'Reports nodes that run an older version of tapmesh than the newest in the cluster, nodes below '
       + 'the feature level that services need, and a level that is held although all nodes are upgraded.' },
-  { id: 'leftovers', severity: 'warning', scope: 'node', title: 'no resources remain from removed tasks',
+  { id: 'leftovers', label: 'orphans', severity: 'warning', scope: 'node',
+    title: 'no resources remain from removed tasks',
     description: 'Reports orphaned network namespaces and task directories, which `tapmesh doctor --clean` removes, '
       + 'and the processes of tasks that have no record.' },
 ] as const satisfies readonly CheckDefinition[]
@@ -105,4 +114,8 @@ export function definitionOf(id: CheckId): CheckDefinition
 export function definitionOf(id: string): CheckDefinition | undefined
 export function definitionOf(id: string): CheckDefinition | undefined {
   return DOCTOR_CHECKS.find(definition => definition.id === id)
+}
+
+export function labelOf(id: string): string {
+  return definitionOf(id)?.label ?? id
 }
