@@ -55,7 +55,7 @@ export const DOCTOR_CHECKS = [
   { id: 'firewall', severity: 'error', scope: 'node', title: 'the host firewall allows tapmesh traffic',
     description: 'Reports firewall rules and host settings that block egress, published ports or cluster traffic.' },
   { id: 'forwarding', severity: 'error', scope: 'node', title: 'IP forwarding is enabled',
-    description: 'Reports forwarding sysctls that the daemon cannot set. Before Linux 6.17, it also warns when '
+    description: 'Reports forwarding sysctls that the daemon cannot set; before Linux 6.17, warns when '
       + 'tapmesh drops forwarded IPv6 packets that are not its own.' },
   { id: 'return-way', label: 'rp-filter', severity: 'error', scope: 'node',
     title: 'reverse path filtering drops no packets',
