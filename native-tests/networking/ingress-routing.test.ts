@@ -5,7 +5,7 @@ import { untilSteered } from '../harness/services.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { INET } from './egress-lab.ts'
-import { addressOf, ask, HOLDER, publish, untilPublished6 } from './ingress-lab.ts'
+import { addressOf, ask, publish, untilPublished6 } from './ingress-lab.ts'
 
 const NODE = 'node1'
 const HOST = addressOf(NODE)
@@ -14,6 +14,10 @@ const [, IPV6] = FAMILIES
 const SERVER = ['sh', '-c', 'perl -e "$0" & exec busybox nc -ll -p 7 -e cat', `use Socket;
   socket(S, AF_INET, SOCK_DGRAM, 0); bind(S, sockaddr_in(7, INADDR_ANY)) or die "$!";
   while (defined(my $from = recv(S, my $data, 9000, 0))) { send(S, length $data, 0, $from) }`]
+/** It closes first, which leaves a connection in TIME_WAIT. */
+const OTHER_SERVER = `use IO::Socket::INET; $| = 1;
+  my $l = IO::Socket::INET->new(LocalPort => $ARGV[0], Listen => 1, ReuseAddr => 1) or die "$!";
+  print "open\\n"; my $c = $l->accept; print $c scalar <$c>`
 
 const lab = useLab({
   nodes: 1,
@@ -125,7 +129,7 @@ lab.test('ports and egress return after another program has switched forwarding 
 lab.test('after a stop, clients are refused, and another program can serve the port', async t => {
   await lab.daemon(NODE, 'stop')
   t.match((await lab.run('client', 'bash', '-c', `exec 3<>/dev/tcp/${HOST}/7000`)).stderr, /Connection refused/)
-  const program = lab.start(NODE, 'perl', '-e', HOLDER.replace('sleep 600', '$c = $l->accept; print $c scalar <$c>'),
+  const program = lab.start(NODE, 'perl', '-e', OTHER_SERVER,
     '7000')
   await until('the program listens', () => program.stdout.includes('open'))
   t.ok(await isEchoed('client', HOST))

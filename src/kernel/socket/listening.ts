@@ -13,7 +13,7 @@ import { socketAddress, socketAddressOf } from './address.ts'
 import { attachFilter, DROP_ALL } from './filter.ts'
 
 /**
- * A socket that reserves a port in one address family, and neither listens nor reads.
+ * A socket that reserves a port in one address family, and drops what reaches it.
  * @param address "0.0.0.0" or "::" for all addresses
  * @returns a descriptor; the caller closes it
  * @throws KernelError EADDRINUSE; EADDRNOTAVAIL when the host does not have `address`; EAFNOSUPPORT
@@ -27,14 +27,23 @@ export function openReserved(kind: 'udp' | 'tcp', port: number, address: string)
     // What is not for us piles up here: as little as the kernel allows.
     setsockopt(fd, SOL_SOCKET, SO_RCVBUF, one),
     family === AF_INET6 ? setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, one) : 0,
+    // The connections that a stopped server has left in TIME_WAIT must not keep the port.
+    kind === 'tcp' ? setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, one) : 0,
     bind(fd, socketAddressOf(address, port)),
   ].find(result => result < 0)
-  if (fault !== undefined) close(fd)
-  return checkResult('bind', fault ?? fd, { kind, port })
+  try {
+    checkResult('bind', fault ?? 0, { kind, port })
+    if (kind === 'tcp') dropSegments(fd)
+    return fd
+  } catch (error) {
+    close(fd)
+    throw error
+  }
 }
 
 /**
- * Makes a TCP socket from openReserved() drop what reaches it, which the kernel would otherwise reset.
+ * Makes a bound TCP socket drop the segments that the kernel would reset. They reach a published port while its
+ * nftables table is missing, as after `nft flush ruleset`.
  * @throws KernelError
  */
 export function dropSegments(fd: number): void {

@@ -31,7 +31,7 @@ export class IngressPorts {
       const [, hostIp, published, protocol] = NAME.exec(name) ?? []
       if (protocol !== 'tcp' && protocol !== 'udp') continue
       const port = { ...withoutWildcard({ hostIp }), protocol, published: Number(published) } as const
-      if (protocol === 'tcp') dropSegments(fd)
+      if (protocol === 'tcp') dropSegments(fd) // 0.1.0 only bound it
       this.#inherited.add(portLabel(port))
       this.#held.set(portLabel(port), { fd, port })
     }
@@ -61,8 +61,6 @@ export class IngressPorts {
       const result = unheld.has(key) ? holderOf(port) : this.#held.get(key)?.fd ?? this.#reserve(port)
       if (typeof result === 'string') this.#refused.set(key, result)
       if (typeof result === 'number') {
-        // Packets reach the socket while the nftables table is missing, as after `nft flush ruleset`.
-        if (port.protocol === 'tcp' && !this.#held.has(key)) dropSegments(result)
         this.#held.set(key, { fd: result, port })
         this.#passed.set(`port ${key}`, result)
       }
