@@ -4,7 +4,7 @@ import { useLab } from '../harness/lab.ts'
 import { untilSteered } from '../harness/services.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
-import { INET } from './egress-lab.ts'
+import { INET, isSilent } from './egress-lab.ts'
 import { addressOf, ask, publish, untilPublished6 } from './ingress-lab.ts'
 
 const NODE = 'node1'
@@ -118,9 +118,25 @@ lab.test("a published port 53 leaves the host's resolver alone", async t => {
   }
 })
 
+lab.test('a bridge with br_netfilter still bridges, and the host does not route on it', async t => {
+  await lab.sh(NODE, `ip link add br0 up type bridge nf_call_iptables 1 nf_call_ip6tables 1
+    for n in 1 2; do
+      ip netns add tm-vm$n; ip link add port$n up master br0 type veth peer eth0 netns tm-vm$n
+      ip -n tm-vm$n link set eth0 up
+      ip -n tm-vm$n address add 10.77.0.1$n/24 dev eth0; ip -n tm-vm$n address add fd00:77::1$n/64 dev eth0 nodad
+    done
+    ip address add 10.77.0.1/24 dev br0; ip address add fd00:77::1/64 dev br0 nodad`)
+  for (const address of ['10.77.0.1', 'fd00:77::1']) await untilEchoed(`${NODE}/vm1`, address)
+  for (const address of ['10.77.0.12', 'fd00:77::12']) await untilReached(lab, `${NODE}/vm1`, address)
+  await lab.sh(`${NODE}/vm1`, 'ip route add 10.77.0.12 via 10.77.0.1')
+  t.ok(await isSilent(lab, `${NODE}/vm1`, '10.77.0.12'))
+  await lab.sh(NODE, 'ip link del br0; for n in 1 2; do ip link del port$n; ip netns del tm-vm$n; done')
+})
+
 lab.test('ports and egress return after another program has switched forwarding on and off', async t => {
   await lab.sh(NODE, 'sysctl -qw net.ipv4.ip_forward=1')
-  await until('the limit has ended', async () => !(await lab.sh(NODE, 'nft list tables ip')).includes('tapmesh_forward'))
+  await until('the limit has ended',
+    async () => !(await lab.sh(NODE, 'nft list tables ip')).includes('tapmesh_forward'))
   await lab.sh(NODE, 'sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0')
   for (const address of [HOST, IPV6.ofNode(NODE)]) await untilEchoed('client', address)
   await t.resolves(untilReached(lab, `${NODE}/named`, INET))

@@ -43,10 +43,46 @@ test('before Linux 6.17, a later bridge keeps its IPv6, also after the last port
   host.kernel.addLink('podman1', 'bridge', ['fd00:2::1/64'])
   host.kernel.addLink('wg0', 'wireguard', ['fd00:3::1/64'])
   await host.apply()
-  t.deepEqual([...new Set(lines(host, /^table ip6 tapmesh_forward/)[0].match(/br0|podman1|wg0/g))], ['podman1'])
+  const drop = JSON.stringify(host.kernel.nft.get('ip6 tapmesh_forward').rules.at(-1))
+  t.deepEqual([...new Set(drop.match(/br0|podman1|wg0/g))], ['podman1'])
   await host.apply(NOTHING)
   t.deepEqual(lines(host, FORWARDING), ['sysctl ipv6.all.forwarding=1'])
   t.is(host.kernel.nft.size, 0)
+})
+
+test('an uplink stays filtered when it is renamed, and gets its setting back', async t => {
+  const host = new ModelHost()
+  await host.apply(PUBLISHED)
+  host.restart()
+  host.kernel.rename('eth0', 'wan.100')
+  await host.apply()
+  t.deepEqual(host.unfiltered(), [])
+  await host.apply(NOTHING)
+  t.deepEqual(host.kernel.describe().filter(line => line.endsWith('forwarding=1')), [])
+})
+
+test('an interface with an address and no route forwards too', async t => {
+  const host = new ModelHost('ipv4')
+  host.kernel.addLink('vrrp', 'macvlan')
+  await host.kernel.addAddress(host.kernel.links.get('vrrp').index, '192.0.2.100/32')
+  await host.apply(PUBLISHED)
+  t.deepEqual(lines(host, FORWARDING), ['sysctl ipv4.eth0.forwarding=1', 'sysctl ipv4.vrrp.forwarding=1'])
+})
+
+test('changes of host settings and repairs are logged, and changes of a plan are not', async t => {
+  const host = new ModelHost('ipv4')
+  await host.apply(PUBLISHED)
+  await host.apply({ ...NOTHING, ports: [{ ...WEB, last: 8081 }] })
+  for (let count = 0; count < 3; count++) {
+    host.kernel.nft.clear()
+    await host.apply()
+  }
+  await host.apply(NOTHING)
+  t.deepEqual(host.logged.map(line => line.split(': ')[1]), [
+    'changed a host setting',
+    'restored host configuration that was changed or removed',
+    'released a host setting',
+  ])
 })
 
 test('a record of IPv6 forwarding does not hinder a boot without IPv6', async t => {
@@ -89,7 +125,7 @@ test("an older release's rules serve the ports until the table is in place", asy
   t.deepEqual(lines(host, /^rule/), before, 'a retry has succeeded')
   t.deepEqual(host.logged.filter(line => line.startsWith('published')), [
     'published ports: failed to configure the host; will retry',
-    'published ports: host configuration restored',
+    'published ports: host configuration applied after a failure',
   ])
 })
 

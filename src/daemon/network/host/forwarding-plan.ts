@@ -3,12 +3,15 @@
 //
 // Forwarding is enabled on single interfaces, so other programs still find the global settings off: Docker sets its
 // FORWARD policy only then. The exception is IPv6 before Linux 6.17, which has only the global setting.
-import type { Family } from '../../../base/ip.ts'
+import { type Family, familyOf } from '../../../base/ip.ts'
+import { compareText } from '../../../base/text.ts'
 import type { SysctlPath } from '../../../kernel/device/sysctl.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import type { Link } from '../../../kernel/netlink/link.ts'
 import { type HostFacts, isLinkLocal6 } from './facts.ts'
 import { GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOwnDevice, OVERLAY_PREFIXES } from './names.ts'
-import { COUNTED, DROP, match, meta, NftTable, otherDevice, PRIORITY_FILTER } from './nft-rules.ts'
+import { ACCEPT, COUNTED, device, DROP, field, match, meta, NftTable, otherDevice,
+  PRIORITY_FILTER } from './nft-rules.ts'
 import type { HostChanges } from './record.ts'
 
 export const FORWARDING_TABLES = {
@@ -44,9 +47,9 @@ export function planForwarding(host: HostFacts, family: Family, record: HostChan
   if (isGlobal || (family === 6 && demand === 'needed' && !host.hasForceForwarding)) {
     return { devices: [], global: 'on', guests }
   }
-  const kept = record.opened[family].filter(device => host.deviceNames.has(device))
+  const kept = record.opened[family].filter(name => host.deviceNames.has(name))
   const closed = demand === 'needed'
-    ? uplinksOf(host, family).filter(device => host.sysctl(forwardingOf(device, family)) === 0)
+    ? uplinksOf(host, family).filter(name => host.sysctl(forwardingOf(name, family)) === 0)
     : []
   return { devices: [...new Set([...kept, ...closed])].sort(), global: 'off', guests: [] }
 }
@@ -58,33 +61,48 @@ export function isRouter(sysctl: HostFacts['sysctl'], family: Family, { globalIp
   return globalIpv6.roles === null && sysctl(['ipv6', 'conf', 'default', 'forwarding']) === 1
 }
 
-export function forwardingOf(device: string, family: Family): SysctlPath {
-  return family === 4 ? ['ipv4', 'conf', device, 'forwarding'] : ['ipv6', 'conf', device, 'force_forwarding']
+export function forwardingOf(name: string, family: Family): SysctlPath {
+  return family === 4 ? ['ipv4', 'conf', name, 'forwarding'] : ['ipv6', 'conf', name, 'force_forwarding']
 }
 
 export function bridgesOf(host: HostFacts): string[] {
   return [...host.links.values()].filter(({ kind }) => kind === 'bridge').map(({ name }) => name).sort()
 }
 
-export function forwardingRules(family: Family, { devices, global, guests }: ForwardingPlan): NftCommand[] {
+export function forwardingRules(host: HostFacts, family: Family, plan: ForwardingPlan): NftCommand[] {
+  const { devices, global, guests } = plan
   const table = FORWARDING_TABLES[family]
   const from = global === 'on'
     ? otherDevice('iifname', [...OWN_DEVICES, GSO_DEVICE, ...guests])
     : [match('==', meta('iifname'), { set: [...devices] })]
   const to = otherDevice('oifname', [...OWN_DEVICES, ...guests])
+  // With br_netfilter, the frames that a bridge passes between its ports come through this hook too.
+  const bridges = [...host.links.values()]
+    .filter(({ kind, name }) => kind === 'bridge' && (global === 'on' || devices.includes(name)))
+    .sort((a, b) => compareText(a.name, b.name))
+  const isBridged = (
+    { mac, name }: Link,
+  ): NftCommand[] => [device('iifname', name), device('oifname', name), match('!=', field('daddr', 'ether'), mac)]
+  // The kernel routes no IPv6 from a bridge that does not even have a link-local address.
+  const hasNoAddress = [match('==', meta('iifkind'), 'bridge'),
+    ...otherDevice('iifname', bridges.map(({ name }) => name))]
   return [
     ...table.flush(),
     table.chain('forward', 'filter', PRIORITY_FILTER),
+    ...[...bridges.map(isBridged), ...global === 'on' ? [hasNoAddress] : []]
+      .map(tests => table.rule('forward', 'bridged frames', ...tests, ACCEPT)),
     table.rule('forward', 'do not forward unrelated traffic', ...from, ...to, COUNTED, DROP),
   ]
 }
 
-/** The interfaces on which clients and replies can arrive. */
+/** The interfaces on which clients and replies can arrive. One with a single address, as for VRRP, has no route. */
 function uplinksOf(host: HostFacts, family: Family): string[] {
-  return host.routes[family].filter(({ destination }) => !isLinkLocal6(destination))
-    .flatMap(({ deviceName }) =>
-      deviceName === null || deviceName === 'lo' || isOwnDevice(deviceName) ? [] : deviceName
-    )
+  return [
+    ...host.routes[family].filter(({ destination }) => !isLinkLocal6(destination)).map(({ deviceName }) => deviceName),
+    ...host.addresses.filter(({ address }) => familyOf(address) === family && !isLinkLocal6(address)).map(one =>
+      one.device
+    ),
+  ].flatMap(name => name === null || name === 'lo' || isOwnDevice(name) ? [] : name)
 }
 
 /**
@@ -96,7 +114,7 @@ function guestsOf(host: HostFacts, { globalIpv6 }: HostChanges): string[] {
   if (earlier === null) return []
   return bridgesOf(host).filter(name =>
     !earlier.includes(name)
-    && host.addresses.some(({ address, device }) => device === name && address.includes(':') && !isLinkLocal6(address))
+    && host.addresses.some(one => one.device === name && familyOf(one.address) === 6 && !isLinkLocal6(one.address))
     && !host.routes[6].some(({ destination, deviceName }) => deviceName === name && destination === '::/0')
   )
 }

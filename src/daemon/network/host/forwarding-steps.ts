@@ -1,5 +1,6 @@
 // The steps that change the host's forwarding settings. Each change is recorded before it is made, and forwarding is
 // on only behind the filters.
+import { isDeepStrictEqual } from 'node:util'
 import type { Family } from '../../../base/ip.ts'
 import { sysctlName, type SysctlPath } from '../../../kernel/device/sysctl.ts'
 import type { HostFacts } from './facts.ts'
@@ -34,7 +35,7 @@ export function forwardingSteps(
   const guards = [
     writeTable(context, owner, {
       table,
-      commands: forwardingRules(family, plan),
+      commands: forwardingRules(host, family, plan),
       why: 'drops the forwarded traffic that is not for tapmesh, as the host did before',
     }),
     ...filters,
@@ -108,6 +109,21 @@ function closingSteps(context: Context, family: Family, plan: ForwardingPlan): S
       record.update({ globalIpv6: null })
     },
   }]
+}
+
+/** An interface keeps its settings when it is renamed, so the record must follow it. */
+export async function followRenames({ kernel, record }: Pick<Context, 'kernel' | 'record'>): Promise<void> {
+  const { indexes: earlier, opened } = record.value
+  const names = new Map<string, string>()
+  const indexes: Record<string, number> = {}
+  for (const name of new Set([...opened[4], ...opened[6]])) {
+    const link = (Object.hasOwn(earlier, name) ? await kernel.link(earlier[name]!) : null) ?? await kernel.link(name)
+    names.set(name, link?.name ?? name)
+    if (link !== null) indexes[link.name] = link.index
+  }
+  const renamed = (family: Family): string[] => [...new Set(opened[family].map(name => names.get(name)!))].sort()
+  const patch = { indexes, opened: { 4: renamed(4), 6: renamed(6) } }
+  record.update(isDeepStrictEqual(patch, { indexes: earlier, opened }) ? {} : patch)
 }
 
 function setOpened(record: HostRecord, family: Family, device: string, isOpened: boolean): void {

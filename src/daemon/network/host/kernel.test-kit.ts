@@ -66,6 +66,11 @@ export class ModelKernel {
     this.settings.delete(name)
   }
 
+  rename(name: string, newName: string) {
+    this.links.set(newName, { ...this.links.get(name), name: newName }).delete(name)
+    this.settings.set(newName, this.settings.get(name)).delete(name)
+  }
+
   setUp(name: string, up: boolean) {
     const link = this.links.get(name)
     link.up = up

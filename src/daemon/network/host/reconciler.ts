@@ -4,26 +4,21 @@
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Family } from '../../../base/ip.ts'
-import { LogOnce } from '../../../base/log-once.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Config } from '../../common/config.ts'
 import { type HostFacts, readHost } from './facts.ts'
 import { planForwarding } from './forwarding-plan.ts'
-import { forwardingSteps } from './forwarding-steps.ts'
+import { followRenames, forwardingSteps } from './forwarding-steps.ts'
 import type { HostKernel } from './kernel.ts'
+import { HostLog } from './log.ts'
 import { isTaskDevice } from './names.ts'
 import type { FeatureName, HostFeature } from './plan.ts'
 import type { HostRecord } from './record.ts'
-import { STAGES, type Step } from './step.ts'
+import { type Failure, STAGES, type Step } from './step.ts'
 import { type StepContext, stepsOf } from './steps.ts'
 import type { HostObjectView, HostPlanView } from './views.ts'
 
 type Parts = Readonly<{ config: Config; log: Log; clock: Clock; kernel: HostKernel; record: HostRecord }>
-
-/** Without `kind` and `name`, the feature could not be planned at all. */
-export type Failure = Pick<Step, 'feature' | 'family' | 'device'> & Partial<Pick<Step, 'kind' | 'name'>> & Readonly<{
-  error: unknown
-}>
 
 type Planned = Readonly<{
   steps: readonly Step[]
@@ -43,7 +38,7 @@ export class HostReconciler {
   readonly #parts: Parts
   readonly #features: HostFeature[] = []
   readonly #written: StepContext['written'] = new Map()
-  readonly #once = new LogOnce()
+  readonly #log: HostLog
   readonly #forwardingWatchers: (() => void)[] = []
   /** As of the last change; null: it has to be read again. */
   #host: Promise<HostFacts> | null = null
@@ -63,6 +58,7 @@ export class HostReconciler {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#log = new HostLog(parts)
   }
 
   /** Within a stage, the steps of features run in this order. */
@@ -185,6 +181,7 @@ export class HostReconciler {
     this.#host = null
     const failures: Failure[] = []
     try {
+      await followRenames(this.#parts)
       const host = await this.#readHost()
       this.#links = host.links
       for (const feature of this.#features) {
@@ -193,11 +190,13 @@ export class HostReconciler {
       const planned = this.#plan(host)
       this.#users = planned.users
       failures.push(...planned.failures, ...await this.#run(planned.steps))
-      this.#parts.record.update({})
+      await followRenames(this.#parts)
     } catch (error) {
       failures.push(...this.#features.map(feature => ofWhole(feature, error)))
     }
-    this.#report(failures)
+    this.#log.failures(failures)
+    this.#failures = failures
+    if (failures.length > 0) this.retryLater()
     for (const feature of this.#features) {
       await attempt(() => feature.applied?.(),
         err => this.#parts.log.error({ err }, `failed to update ${feature.name}`))
@@ -237,38 +236,25 @@ export class HostReconciler {
 
   async #run(steps: readonly Step[]): Promise<Failure[]> {
     const errors = new Map<Step, unknown>()
+    const changed: Step[] = []
     for (const step of steps) {
       await attempt(async () => {
         const blocker = step.after.find(earlier => errors.has(earlier))
         if (await step.isDone() && (blocker === undefined || step.isRemoval === true)) return
         if (blocker !== undefined) throw errors.get(blocker)
-        this.#parts.log.debug({ feature: step.feature, kind: step.kind, name: step.name }, 'changing the host')
         try {
           await step.run()
-          if (step.stage === 'open') for (const watcher of this.#forwardingWatchers) watcher()
+          changed.push(step)
         } finally {
           if (step.kind !== 'table') this.#host = null
         }
       }, error => errors.set(step, error))
     }
+    this.#log.changes(changed, steps.filter(step => !errors.has(step)))
+    if (changed.some(({ stage }) => stage === 'open')) { for (const watcher of this.#forwardingWatchers) watcher() }
     return [...errors].map(([{ device, family, feature, kind, name }, error]) => ({ feature, family, kind, name, error,
       ...device !== undefined && { device } })
     )
-  }
-
-  #report(failures: readonly Failure[]): void {
-    const { log } = this.#parts
-    const failed = Map.groupBy(failures, ({ feature }) => feature)
-    for (const { feature } of this.#failures) {
-      if (!failed.has(feature) && this.#once.forget(feature)) log.info({ feature }, 'host configuration restored')
-    }
-    for (const [feature, [first]] of failed) {
-      const reason = messageOf(first!.error)
-      if (!this.#once.isNew(feature, reason)) continue
-      log.warn({ feature, object: first!.name, reason }, 'failed to configure the host; will retry')
-    }
-    this.#failures = failures
-    if (failures.length > 0) this.retryLater()
   }
 
   async #compare(): Promise<HostPlanView> {

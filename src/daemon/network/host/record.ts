@@ -18,6 +18,8 @@ const port = z.int().min(1).max(65_535)
 const changes = z.object({
   /** The interfaces on which tapmesh has enabled forwarding, by address family. */
   opened: z.object({ 4: z.array(z.string()), 6: z.array(z.string()) }),
+  /** Their indexes, by name. */
+  indexes: z.record(z.string(), z.int().min(1)),
   /** Set while net.ipv6.conf.all.forwarding may be on because of tapmesh. */
   globalIpv6: z.object({
     /** The bridges that existed before; null if that is not recorded yet. */
@@ -42,13 +44,14 @@ export type RouterRole = z.output<typeof role>
 /** A change is recorded before it is made, and forgotten after it is undone. */
 export type HostRecord = { readonly value: HostChanges; update(patch: Partial<HostChanges>): void }
 
-export const NO_CHANGES: HostChanges = { opened: { 4: [], 6: [] }, globalIpv6: null, ports: [] }
+export const NO_CHANGES: HostChanges = { opened: { 4: [], 6: [] }, indexes: {}, globalIpv6: null, ports: [] }
 
 export function openHostRecord(
   { config, log, state }: Readonly<{ config: Config; log: Log; state: NodeState }>,
 ): HostRecord {
   const path = `${config.paths.state}/${FILE}`
-  let saved = parse(readOrEmpty(path))
+  const boot = readOrEmpty('/proc/sys/kernel/random/boot_id').trim()
+  let saved = parse(readOrEmpty(path), boot)
   if (saved === null) log.warn({ path }, 'ignoring an invalid record of host settings')
   let value = withSettings(saved ?? NO_CHANGES, state)
   let problem = ''
@@ -61,7 +64,9 @@ export function openHostRecord(
     if (isDeepStrictEqual(value, saved)) return
     try {
       if (isDeepStrictEqual(value, NO_CHANGES)) rmSync(path, { force: true })
-      else replaceFile(config.paths.state, { name: FILE, text: `${JSON.stringify(value, null, 2)}\n`, mode: 0o600 })
+      else
+        replaceFile(config.paths.state, { name: FILE, text: `${JSON.stringify({ boot, ...value }, null, 2)}\n`,
+          mode: 0o600 })
       saved = value
       problem = ''
     } catch (error) {
@@ -78,9 +83,12 @@ export function openHostRecord(
   }
 }
 
-function parse(text: string): HostChanges | null {
+/** The indexes of another boot mean nothing. */
+function parse(text: string, currentBoot: string): HostChanges | null {
+  if (text === '') return NO_CHANGES
   try {
-    return text === '' ? NO_CHANGES : changes.parse(JSON.parse(text))
+    const { boot, ...saved } = changes.extend({ boot: z.string() }).parse(JSON.parse(text))
+    return boot === currentBoot ? saved : { ...saved, indexes: {} }
   } catch {
     return null
   }

@@ -24,6 +24,8 @@ export type Step = Readonly<{
   kind: HostObjectView['kind']
   name: string
   why: string
+  /** What it sets besides its name. */
+  contents?: string
   /** Its failure affects only this device of the feature. */
   device?: string
   /** It removes an object, or restores a setting of the host. */
@@ -33,4 +35,9 @@ export type Step = Readonly<{
   /** Reads the kernel, after the earlier steps have run. */
   isDone(): Promise<boolean> | boolean
   run(): Promise<void> | void
+}>
+
+/** Without `kind` and `name`, the feature could not be planned at all. */
+export type Failure = Pick<Step, 'feature' | 'family' | 'device'> & Partial<Pick<Step, 'kind' | 'name'>> & Readonly<{
+  error: unknown
 }>

@@ -65,6 +65,7 @@ export function writeTable({ kernel, written }: StepContext, owner: Owner, plan:
     ...tableFields(owner, table),
     stage: role === 'entry' ? 'entries' : 'tables',
     why,
+    contents: text,
     after: [],
     async isDone() {
       const last = written.get(table.label)
@@ -116,6 +117,7 @@ function configureDevice(context: StepContext, owner: Owner, plan: DevicePlan, f
       family: null,
       kind: 'device',
       name: device,
+      contents: JSON.stringify(linkPlan),
       why: plan.why,
       isDone: async () => hasSettings(await kernel.link(device), linkPlan),
       async run() {

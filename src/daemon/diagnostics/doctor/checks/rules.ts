@@ -1,7 +1,7 @@
 // What the reconciler has failed to put on the host, unless another check reports it.
 import { messageOf } from '../../../../base/errors.ts'
 import type { FeatureName } from '../../../network/host/plan.ts'
-import type { Failure } from '../../../network/host/reconciler.ts'
+import type { Failure } from '../../../network/host/step.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'rules'
