@@ -140,10 +140,11 @@ export function checkVni(
  */
 export function widestSubnets(taken: readonly Taken[]): Taken[] {
   const told: { cidr: Prefix; reason: string }[] = []
-  for (const one of obstaclesOf(taken).sort((a, b) => a.cidr.length - b.cidr.length
-    || a.cidr.first.compare(b.cidr.first))) {
-    if (!told.some(({ cidr }) => cidr.overlaps(one.cidr))) told.push(one)
+  // In this order, a subnet comes right after the widest one that contains it, or after others inside that one.
+  for (const one of obstaclesOf(taken).sort((a, b) => a.cidr.first.compare(b.cidr.first) || a.cidr.length - b.cidr.length)) {
+    if (told.at(-1)?.cidr.overlaps(one.cidr) !== true) told.push(one)
   }
+  told.sort((a, b) => a.cidr.length - b.cidr.length)
   return told.map(({ cidr, reason }) => ({ cidr: cidr.toString(),
     reason: reason.slice(0, REASON_LETTERS_MAX) }))
 }
