@@ -129,26 +129,27 @@ test("an older release's rules serve the ports until the table is in place", asy
   ])
 })
 
-test('notifications start a pass at once, except those about the devices of tasks, and a burst starts two', async t => {
+test('notifications start a pass at once, except those about tasks and single routes, and a burst starts two', async t => {
   const host = new ModelHost()
   const { clock, kernel, reconciler } = host
   let passes = 0
   reconciler.add({ name: 'policy', plan: () => ({}), prepare: () => void passes++ })
   reconciler.start()
   await host.apply(PUBLISHED)
-  const notify = async (device: number | null) => {
-    kernel.onChange(new Set([device]))
+  const notify = async (device: number | null, kind = 'changed') => {
+    kernel.onChange({ changed: [], routed: [], [kind]: [device] })
     await nextTurn()
     return passes
   }
   kernel.addLink('tmg000000000001', 'veth')
   t.is(await notify(kernel.links.get('tmg000000000001').index), 1)
+  t.is(await notify(kernel.links.get('eth0').index, 'routed'), 1)
   kernel.nft.clear()
   t.is(await notify(null), 2)
   t.true(kernel.nft.has('ip tapmesh_ports'))
   for (let count = 0; count < 10; count++) await notify(kernel.links.get('eth0').index)
   clock.advance(NOTIFICATION_GAP_MS)
-  await reconciler.settled()
+  await nextTurn()
   t.is(passes, 3)
 })
 

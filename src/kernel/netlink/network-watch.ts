@@ -9,46 +9,55 @@ const { NEWLINK, DELLINK, NEWADDR, DELADDR, NEWROUTE, DELROUTE } = netlink.rt.Me
 const NETCONF_TYPES = [80, 81]
 /** In struct ifinfomsg and struct ifaddrmsg. */
 const INDEX_AT = 4
+/** In struct rtmsg. */
+const PREFIX_LENGTH_AT = 1
+/** A route with a prefix up to this length may serve as a default route, as 0.0.0.0/1 and 2000::/3 do. */
+const WIDE_PREFIX_MAX = 3
 const RTA_OIF = 4
 const NETCONFA_IFINDEX = 1
 /** struct netconfmsg, padded. */
 const NETCONF_HEADER_BYTES = 4
 
+/** Indexes of devices; null stands for a change that names none. */
+export type NetworkChanges = Readonly<{
+  changed: ReadonlySet<number | null>
+  /** These have gained or lost a route to a subnet, which a routing daemon causes all the time. */
+  routed: ReadonlySet<number | null>
+}>
+
 /**
  * Watches the calling thread's network namespace until the returned function is called, once. The caller's own changes
  * are reported too. Notifications that overflow the socket are lost, so the caller must also check periodically.
- * @param onChange gets the index of each device that has changed, and null for a change that names no device
  * @throws KernelError as the kernel refuses
  */
-export function watchNetwork(onChange: (devices: ReadonlySet<number | null>) => void): () => void {
+export function watchNetwork(onChange: (changes: NetworkChanges) => void): () => void {
   const socket = openNetlinkSocket()
   socket.unref()
   for (const group of GROUPS) socket.addMembership(group)
   socket.on('error', () => {})
-  let changed: Set<number | null> | null = null
+  let pending: Record<keyof NetworkChanges, Set<number | null>> | null = null
   socket.on('message', (datagram, from) => {
     if (from.port !== 0) return
-    if (changed === null) {
-      const devices = changed = new Set()
+    if (pending === null) {
+      const changes = pending = { changed: new Set(), routed: new Set() }
       // An exception inside a callback of the package would abort the process.
       setImmediate(() => {
-        changed = null
-        onChange(devices)
+        pending = null
+        onChange(changes)
       })
     }
-    for (const device of devicesIn(datagram)) changed.add(device)
+    try {
+      for (const { data, type } of netlink.parseMessages(datagram)) {
+        const isSubnet = (type === NEWROUTE || type === DELROUTE) && data[PREFIX_LENGTH_AT]! > WIDE_PREFIX_MAX
+        // The settings for `all` and `default` have negative indexes.
+        const index = indexIn(type, data) | 0
+        pending[isSubnet ? 'routed' : 'changed'].add(index > 0 ? index : null)
+      }
+    } catch {
+      pending.changed.add(null)
+    }
   })
   return () => socket.close()
-}
-
-export function devicesIn(datagram: Buffer): (number | null)[] {
-  try {
-    // The settings for `all` and `default` have negative indexes.
-    return netlink.parseMessages(datagram).map(({ data, type }) => indexIn(type, data) | 0)
-      .map(index => index > 0 ? index : null)
-  } catch {
-    return [null]
-  }
 }
 
 function indexIn(type: number, data: Buffer): number {

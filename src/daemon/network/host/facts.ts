@@ -2,7 +2,7 @@
 import type { Family } from '../../../base/ip.ts'
 import type { SysctlPath } from '../../../kernel/device/sysctl.ts'
 import type { Link } from '../../../kernel/netlink/link.ts'
-import type { Route } from '../../../kernel/netlink/route.ts'
+import { MAIN_TABLE, type Route } from '../../../kernel/netlink/route.ts'
 import type { Rule } from '../../../kernel/netlink/rule.ts'
 import type { HostKernel } from './kernel.ts'
 import { GATEWAY_DEVICE, isRoutedTable } from './names.ts'
@@ -45,7 +45,8 @@ export async function readHost(kernel: HostKernel): Promise<HostFacts> {
   const routesOf = async (family: Family): Promise<HostRoute[]> => {
     const routes: HostRoute[] = []
     for (const route of await kernel.routes(family)) {
-      const leadsToTask = isRoutedTable(route.table) || (route.source !== null && gateways.includes(route.source))
+      const leadsToTask = isRoutedTable(route.table)
+        || (route.table === MAIN_TABLE && gateways.includes(route.source ?? ''))
       if (!leadsToTask) routes.push({ ...route, deviceName: await nameOf(route.device) })
     }
     return routes

@@ -11,7 +11,7 @@ import { NftTables, type TableState } from '../../../kernel/firewall/nft-tables.
 import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
 import { type Address, addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, type Link, linkByIndex, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
-import { watchNetwork } from '../../../kernel/netlink/network-watch.ts'
+import { type NetworkChanges, watchNetwork } from '../../../kernel/netlink/network-watch.ts'
 import { hasRedirect, redirectIpv6 } from '../../../kernel/netlink/redirect.ts'
 import { deleteRoute, putRoute, type Route, routes, type RouteSpec } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
@@ -46,8 +46,7 @@ export type HostKernel = Readonly<{
   /** tapmesh's tables, by labels such as "ip tapmesh". */
   tables(): Promise<ReadonlyMap<string, TableState>>
   changeNft(commands: readonly NftCommand[]): Promise<void>
-  /** `onChange` gets the index of each device that a change concerns, and null for any other change. */
-  watch(onChange: (devices: ReadonlySet<number | null>) => void): Cancel
+  watch(onChange: (changes: NetworkChanges) => void): Cancel
   close(): void
 }>
 
@@ -89,7 +88,7 @@ export function openHostKernel(host: Rtnetlink): HostKernel {
     watch(onChange) {
       const cancels = [watchNetwork(onChange)]
       try {
-        cancels.push(watchTables(TABLE_PREFIX, () => onChange(new Set([null]))))
+        cancels.push(watchTables(TABLE_PREFIX, () => onChange({ changed: new Set([null]), routed: new Set() })))
       } catch (error) {
         if (!(error instanceof KernelError)) throw error // without nftables, writing a table reports it
       }

@@ -1,7 +1,7 @@
 // The one owner of the host's network configuration. A pass collects the plans of all features, compares them with the
 // kernel, and applies the difference. Passes follow changes of a feature and the kernel's notifications; a slow timer
 // covers what the kernel does not report.
-import type { Cancel, Clock } from '../../../base/clock.ts'
+import { type Cancel, type Clock, sleep } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Family } from '../../../base/ip.ts'
 import type { Log } from '../../../base/log.ts'
@@ -11,12 +11,13 @@ import { planForwarding } from './forwarding-plan.ts'
 import { followRenames, forwardingSteps } from './forwarding-steps.ts'
 import type { HostKernel } from './kernel.ts'
 import { HostLog } from './log.ts'
-import { isTaskDevice } from './names.ts'
+import { isOwnDevice, isTaskDevice } from './names.ts'
 import type { FeatureName, HostFeature } from './plan.ts'
 import type { HostRecord } from './record.ts'
 import { type Failure, STAGES, type Step } from './step.ts'
 import { type StepContext, stepsOf } from './steps.ts'
 import type { HostObjectView, HostPlanView } from './views.ts'
+import type { NetworkChanges } from '../../../kernel/netlink/network-watch.ts'
 
 type Parts = Readonly<{ config: Config; log: Log; clock: Clock; kernel: HostKernel; record: HostRecord }>
 
@@ -31,7 +32,10 @@ type Planned = Readonly<{
 const FAMILIES = [4, 6] as const
 /** The first delay after a failure. It doubles up to the interval of the timer. */
 const RETRY_MS = 300
-/** Notifications within this time after a pass that they caused share the next one. */
+/**
+ * After a pass that notifications have caused, the next one waits for this time, or for as long as that pass took. So
+ * a program that keeps changing the host cannot occupy the daemon.
+ */
 export const NOTIFICATION_GAP_MS = 100
 
 export class HostReconciler {
@@ -49,12 +53,13 @@ export class HostReconciler {
   /** The last pass or view, which may still run or wait. */
   #last: Promise<unknown> = Promise.resolve()
   #isRequested = false
-  #isStopped = false
+  readonly #stopping = new AbortController()
   #cancels: Cancel[] = []
   #cancelRetry: Cancel | undefined
   #retryMs = RETRY_MS
   #failedMs = -Infinity
-  #gap: { cancel: Cancel; isNotified: boolean } | undefined
+  #isNotified = false
+  #isFollowing = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -74,7 +79,7 @@ export class HostReconciler {
   start(): void {
     const { clock, config, kernel } = this.#parts
     this.#cancels = [
-      kernel.watch(devices => void this.#notice(devices)),
+      kernel.watch(changes => void this.#notice(changes)),
       clock.every(config.timers.reconcileSeconds * 1000, () => this.#refresh()),
     ]
   }
@@ -82,15 +87,15 @@ export class HostReconciler {
   /** Applies the last plans, in which stopped features have left what must outlive the daemon. */
   async stop(): Promise<void> {
     this.request()
-    this.#isStopped = true
-    for (const cancel of [...this.#cancels, this.#cancelRetry, this.#gap?.cancel]) cancel?.()
+    this.#stopping.abort()
+    for (const cancel of [...this.#cancels, this.#cancelRetry]) cancel?.()
     await this.#last
     this.#parts.kernel.close()
   }
 
   /** A plan has changed. Requests that arrive during a pass share the next one. */
   request(): void {
-    if (this.#isRequested || this.#isStopped) return
+    if (this.#isRequested || this.#stopping.signal.aborted) return
     this.#isRequested = true
     this.#last = this.#last.then(() => this.#pass())
   }
@@ -110,7 +115,7 @@ export class HostReconciler {
     const { clock, config } = this.#parts
     if (clock.nowMs() - this.#failedMs > 2 * this.#retryMs) this.#retryMs = RETRY_MS
     this.#failedMs = clock.nowMs()
-    if (this.#isStopped || this.#cancelRetry !== undefined) return
+    if (this.#stopping.signal.aborted || this.#cancelRetry !== undefined) return
     if (this.#retryMs > config.timers.reconcileSeconds * 1000) return
     this.#cancelRetry = clock.after(this.#retryMs, () => {
       this.#cancelRetry = undefined
@@ -143,27 +148,32 @@ export class HostReconciler {
     return view
   }
 
-  /** Tasks come and go all the time, and repair their own devices. */
-  async #notice(devices: ReadonlySet<number | null>): Promise<void> {
-    for (const index of devices) {
-      if (index !== null && !this.#links.has(index)) {
-        const link = await this.#parts.kernel.link(index).catch(() => null)
-        if (link === null || isTaskDevice(link.name)) continue
-      }
-      return this.#notified()
+  /** Tasks come and go all the time, and repair their own devices. No plan depends on one more route of an uplink. */
+  async #notice({ changed, routed }: NetworkChanges): Promise<void> {
+    const matters = async (index: number | null, isRoute: boolean): Promise<boolean> => {
+      if (index === null) return !isRoute
+      const known = this.#links.get(index)
+      if (known !== undefined) return !isRoute || isOwnDevice(known.name)
+      const link = await this.#parts.kernel.link(index).catch(() => null)
+      return link !== null && !isTaskDevice(link.name)
     }
+    for (const index of changed) if (await matters(index, false)) return this.#notified()
+    for (const index of routed) if (await matters(index, true)) return this.#notified()
   }
 
-  #notified(): void {
-    if (this.#isStopped) return
-    if (this.#gap !== undefined) return void (this.#gap.isNotified = true)
-    const cancel = this.#parts.clock.after(NOTIFICATION_GAP_MS, () => {
-      const { isNotified } = this.#gap!
-      this.#gap = undefined
-      if (isNotified) this.#notified()
-    })
-    this.#gap = { cancel, isNotified: false }
-    this.#refresh()
+  async #notified(): Promise<void> {
+    const { clock } = this.#parts
+    this.#isNotified = true
+    if (this.#isFollowing) return
+    this.#isFollowing = true
+    while (this.#isNotified && !this.#stopping.signal.aborted) {
+      this.#isNotified = false
+      const beganMs = clock.nowMs()
+      this.#refresh()
+      await this.settled()
+      await sleep(clock, Math.max(NOTIFICATION_GAP_MS, clock.nowMs() - beganMs), this.#stopping.signal)
+    }
+    this.#isFollowing = false
   }
 
   #refresh(): void {
