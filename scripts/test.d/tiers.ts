@@ -206,6 +206,11 @@ const subjects: readonly Subject[] = [
       'observability/missing-addons'],
   },
   {
+    name: 'host firewalls',
+    paths: ['src/daemon/diagnostics/firewall/', 'src/daemon/network/host/', 'scripts/setup.d/firewalls'],
+    jobs: ['neighbors/ufw', 'neighbors/firewalld'],
+  },
+  {
     name: 'request limits',
     paths: [...under('src/api', 'docker/ engines/ options/ schema/ server/'), 'src/cluster/services/spec/requests'],
     jobs: ['src/api/server/request-cost.long'],
