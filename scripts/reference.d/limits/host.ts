@@ -17,6 +17,7 @@ import { BACKUP_BYTES_MAX } from '../../../src/daemon/orchestrator/backup/unpack
 import { STATE_OCTETS_MAX } from '../../../src/daemon/store/state-file.ts'
 import { ROOM_MIN_OCTETS } from '../../../src/daemon/store/store-keeper.ts'
 import { TASKS_MAX } from '../../../src/daemon/runtime/tasks/plan.ts'
+import { CHECKED_MAX } from '../../../src/daemon/diagnostics/firewall/needs.ts'
 import { NFT_LIST_OCTETS_MAX, NFT_TIMEOUT_MS } from '../../../src/kernel/firewall/nft.ts'
 import { MEMBERS_MAX, NETWORKS_MAX, PORTS_MAX } from '../../../src/path/fib/image.ts'
 import { bytes, count, duration, ERROR, type Limit, longest, unitSetting } from './limit.ts'
@@ -42,6 +43,8 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['MTU of the egress interface', bytes(WAY_OUT_MTU_OCTETS), 'The sender gets an ICMP error.'],
   ['Time for an nftables change', duration(NFT_TIMEOUT_MS), 'Tasks have no egress until a retry succeeds.'],
   ["Size of other firewalls' rules", bytes(NFT_LIST_OCTETS_MAX), 'The daemon does not check them, and logs this.'],
+  ['Published ports, and nodes, checked against the host firewall', count(CHECKED_MAX),
+    'A blocked one beyond these is not reported.'],
   ['Queued commands', count(WAITING_MAX), 'Error; try again.'],
   ['Local state', bytes(STATE_OCTETS_MAX), 'New tasks and networks are refused.'],
   ['Backup, uncompressed', bytes(BACKUP_BYTES_MAX), '`restore` refuses it.'],
