@@ -167,6 +167,7 @@ const subjects: readonly Subject[] = [
       ...under('src/api/cli', 'task image secret/ volume/')],
     jobs: [
       'src/api/cli/volume/transfer.long',
+      'src/api/cli/printed-names.long',
       'tasks/unprivileged',
       'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
       'tasks/crun tasks/terminals tasks/logs',

@@ -31,6 +31,7 @@ import type { Attachments } from './runtime/tasks/attachments.ts'
 import { networkLacks, type Networks, networkServices, pruneNetworks } from './network/networks/networks.ts'
 import { makeEcho } from './diagnostics/ping/ping.ts'
 import { makePackets } from './diagnostics/packets/control.ts'
+import { findAnyTask } from './store/find-task.ts'
 import { contentFacts } from './store/records/facts.ts'
 import { type ClusterLink, notInCluster } from './store/records/link.ts'
 import { checkFiles, plannedFiles } from './runtime/secrets/plan.ts'
@@ -91,7 +92,7 @@ export type Control = ReturnType<typeof makeControl>
 
 export function makeControl(parts: Parts) {
   const { addresses, attachments, changes, clock, cluster, networks, secrets, services, tasks, vteps } = parts
-  const dns = makeDnsControl(parts.dns, tasks)
+  const dns = makeDnsControl(parts.dns, tasks, word => findAnyTask(parts, word)?.fullName)
   return {
     status: () => statusOf(parts),
     hostPlan: () => parts.reconciler.view(),
@@ -152,7 +153,7 @@ export function makeControl(parts: Parts) {
     faults: parts.faults,
     traffic: parts.traffic,
     connections: parts.connections,
-    ping: makeEcho({ ...parts, names: () => dns.names(undefined), findTask: which => tasks.find(which) }),
+    ping: makeEcho({ ...parts, names: () => dns.names(undefined) }),
     packets: makePackets(parts, parts.records),
     doctor: makeDoctor({ ...parts, statusOf: () => statusOf(parts) }),
     trace: makeTrace(parts),

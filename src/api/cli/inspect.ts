@@ -70,6 +70,7 @@ async function anything(client: Client, name: string): Promise<unknown> {
     ],
   ]
   let byId: Found | Error | undefined
+  let elsewhere: NotFoundError | undefined
   for (const find of kinds) {
     try {
       const object = await find()
@@ -78,9 +79,10 @@ async function anything(client: Client, name: string): Promise<unknown> {
     } catch (error) {
       if (error instanceof ConflictError) byId ??= error
       else if (!(error instanceof NotFoundError)) throw error
+      else if ('node' in error.facts) elsewhere ??= error
     }
   }
-  if (byId === undefined) throw new NotFoundError(`no such object: ${name}`, { name })
+  if (byId === undefined) throw elsewhere ?? new NotFoundError(`no such object: ${name}`, { name })
   if (byId instanceof Error) throw byId
   return byId.inspection
 }

@@ -176,6 +176,7 @@ const WITHOUT_DAEMON = ['daemon', 'restore', 'whoami', 'completion', 'stack conf
 
 const FOOTER = `
 Refer to an object by its name, its ID, or a unique prefix of its ID.
+A task of a service is also SERVICE.SLOT, or SERVICE.NODE in a global service.
 Run 'tapmesh COMMAND --help' for more information on a command.
 
 Example:

@@ -18,7 +18,7 @@ const SIGKILL = 9
 /** By name, ID or ID prefix. Clients recognize the message for a missing one. */
 export function findContainer({ tasks }: Pick<Control, 'tasks'>, which: string): TaskRecord {
   try {
-    return tasks.find(which.replace(/^\//, ''))
+    return tasks.findContainer(which.replace(/^\//, ''))
   } catch (error) {
     throw error instanceof NotFoundError ? new NotFoundError(`No such container: ${which}`, { which }) : error
   }

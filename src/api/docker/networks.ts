@@ -152,5 +152,5 @@ async function disconnect({ body, control, params }: Context): Promise<void> {
 
 /** Docker prints container names with a leading slash, and accepts them so. */
 function taskOf(control: Control, which: string): string {
-  return control.tasks.find(which.replace(/^\//, '')).id
+  return control.tasks.findContainer(which.replace(/^\//, '')).id
 }

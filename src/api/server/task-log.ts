@@ -9,7 +9,8 @@ import type { taskLogs } from '../schema/schema.ts'
 import type { Exchange } from './http.ts'
 
 export async function sendTaskLog(control: Pick<Control, 'tasks' | 'waitTask'>, read: typeof readTaskLog,
-  task: string, { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {
+  which: string, { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {
+  const task = control.tasks.find(which).id
   const path = control.tasks.streams.logPathOf(task)
   // The wait ends with the exchange: for whoever only reads what is there it is not begun.
   const over = new AbortController()

@@ -34,7 +34,7 @@ export function define(command: Command): void {
       const stranger = isOverlay ? new NotFoundError('') : await showIfNode(client, target, count, showNode)
       if (stranger === null) return
       const echo = await echoes({ client, to: target, from, count, repeat, ipv6: ipv6 === true }).catch((error: unknown) => {
-        if (!(error instanceof NotFoundError) || isOverlay) throw error
+        if (!(error instanceof NotFoundError) || isOverlay || 'node' in error.facts) throw error
         // In no cluster, or an ambiguous id: there is more to say than that nothing is called so.
         throw stranger instanceof ConflictError ? stranger
           : new NotFoundError(`node "${target}" not found; ${error.message}`)

@@ -16,7 +16,7 @@ export function define(command: Command): void {
   command
     .description('Fetch the logs of a service from all nodes, or of one task, in time order. Each line starts with its '
       + 'task and node. Run this on a manager.')
-    .argument('<service|task>', 'service name or ID, or task ID')
+    .argument('<service|task>', 'service name or ID, task name or ID, or SERVICE.SLOT for all tasks of a slot')
     .option('-f, --follow', 'follow log output, including tasks that start later')
     .option('-n, --tail <n>', "number of lines to show from the end of each task's log (default: all)",
       wholeNumber('--tail', 0, TAIL_LINES_MAX))

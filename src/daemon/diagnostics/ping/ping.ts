@@ -10,6 +10,7 @@ import { type Echo, openEcho } from '../../../kernel/socket/echo.ts'
 import type { DnsNameView } from '../../network/dns/views.ts'
 import type { Needs } from '../../network/parts.ts'
 import { pingLineOf } from '../../orchestrator/membership/ping.ts'
+import { findAnyTask, findLocalTask, serviceNamed } from '../../store/find-task.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
 import { hasEnded } from '../../store/task-record.ts'
@@ -21,9 +22,8 @@ const INTERVAL_MS = 300
 /** What has not come back by then is lost. */
 const WAIT_MS = 1000
 
-type Parts = Needs<'clock' | 'state' | 'plane'> & Readonly<{
+type Parts = Needs<'clock' | 'config' | 'state' | 'plane'> & Readonly<{
   names: () => DnsNameView[]
-  findTask: (which: string) => TaskRecord
 }>
 type Target = Pick<EchoView, 'address' | 'kind' | 'network'>
 
@@ -42,7 +42,8 @@ export function makeEcho(parts: Parts) {
 }
 
 /** All that `to` may mean. */
-function targetsOf({ names, plane, state }: Parts, { from, ipv6, to }: EchoSpec): Target[] {
+function targetsOf(parts: Parts, { from, ipv6, to }: EchoSpec): Target[] {
+  const { plane, state } = parts
   const address = familyOf(to) === 6 ? parseIp(to) : IpAddress.tryParse(to)
   if (address !== null) {
     if (ipv6 === true && address.family === 4) throw new UsageError(`${to} is not an IPv6 address`)
@@ -60,9 +61,14 @@ function targetsOf({ names, plane, state }: Parts, { from, ipv6, to }: EchoSpec)
         network: network.name }
     })
   }
-  const found = names().filter(name => isCalled(name, to.toLowerCase())).flatMap(({ addresses, kind, network }) =>
+  const found = dnsNamesOf(parts, to).flatMap(({ addresses, kind, network }) =>
     addresses.map((address): Target => ({ kind: kind === 'task' ? 'task' : 'service', address, network })))
   if (found.length === 0) {
+    const task = findAnyTask(parts, to)
+    if (task !== undefined) {
+      throw new NotFoundError(`task "${to}" on ${task.node} has no name in an overlay network: it is not running, not `
+        + 'healthy or not connected to one; run `tapmesh dns ls` to list names', { to, node: task.node })
+    }
     throw new NotFoundError(`task or service "${to}" not found; run \`tapmesh dns ls\` to list names`, { to })
   }
   if (ipv6 !== true) return found
@@ -79,7 +85,6 @@ function targetsOf({ names, plane, state }: Parts, { from, ipv6, to }: EchoSpec)
 /** A task of this node that is where the target is. */
 function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
 ): { target: Target; task: TaskRecord } {
-  const { findTask } = parts
   const names = new Map(parts.state.networks.list().map(({ id, name }) => [id, name]))
   const isBeside = (task: TaskRecord, { network }: Target): boolean => network === null
     || task.endpoints.some(endpoint => names.get(endpoint.network) === network)
@@ -89,7 +94,7 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   // A task that asks itself shows little.
   const living = parts.state.tasks.list().filter(task => task.complete && task.handedOver === undefined && !hasEnded(task))
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))
-  for (const task of from === undefined ? living : [findTask(from)]) {
+  for (const task of from === undefined ? living : [findLocalTask(parts, from)]) {
     if (from !== undefined && task.hostNetwork === true) {
       throw new ConflictError(`task "${from}" is on the host network; run ping(8) on its node instead`, { task: from })
     }
@@ -135,7 +140,13 @@ async function echoesFrom(task: TaskRecord, address: string,
   return { sent, times, notes: [...notes] }
 }
 
-/** "web.1" is the task in this slot, whose whole name ends with its id. */
-function isCalled({ kind, name }: DnsNameView, to: string): boolean {
-  return name === to || (kind === 'task' && /\.\w+$/.test(to) && name.startsWith(`${to}.`))
+/** A DNS name wins over the other names and the IDs of tasks and services. */
+function dnsNamesOf(parts: Parts, to: string): DnsNameView[] {
+  const all = parts.names()
+  const word = to.toLowerCase()
+  const direct = all.filter(({ kind, name }) =>
+    name === word || (kind === 'task' && /\.\w+$/.test(word) && name.startsWith(`${word}.`)))
+  if (direct.length > 0) return direct
+  const meant = findAnyTask(parts, to)?.fullName ?? serviceNamed(parts, to)
+  return all.filter(({ name }) => name === meant?.toLowerCase())
 }

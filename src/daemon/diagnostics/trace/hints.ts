@@ -1,5 +1,5 @@
 // What to try when nothing was seen.
-import { type NameBook, networksWith } from './names.ts'
+import { endpointsNamed, type NameBook, networksWith } from './names.ts'
 import type { TraceSpec } from './views.ts'
 import { literalOf } from './wanted.ts'
 
@@ -19,7 +19,7 @@ export function hintsOf(spec: TraceSpec, book: NameBook): string[] {
     return [`${to} is outside the overlay networks: tasks reach it through egress, which is not traced; `
       + 'run `tapmesh status` to check egress']
   }
-  const task = names.tasks.find(({ name }) => name === from)?.name ?? 'TASK'
+  const task = endpointsNamed(names, from ?? '')[0]?.name ?? 'TASK'
   const target = to ?? 'NAME'
   return [
     'only the first packet of a connection is traced; open a new connection, for example: '

@@ -5,6 +5,7 @@ import { INGRESS_SUBNET6, ipv4Of, ipv6Of } from '../../../cluster/networks/dual-
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { accepts, type Binding } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import { isShortId, parseTaskName, shortTaskName, tasksNamed } from '../../../cluster/services/task-names.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import { servedFacts, serviceFacts } from '../../store/records/facts.ts'
@@ -57,11 +58,12 @@ export type Names = Readonly<{
   isWhole: boolean
   /** Names of the services, and of this node's tasks, that are on the host network. */
   onHost?: readonly string[]
+  /** Names of nodes and networks by ID. */
+  ids?: ReadonlyMap<string, string>
 }>
 
 /** What a node itself is called as an endpoint, in the network of published ports. */
 const HOST_TASK_ID = 'ingress'
-const SHORT_ID_DIGITS = 12
 
 export function namesOf(parts: Parts): Names {
   const { config, plane: { underlay }, state } = parts
@@ -71,9 +73,11 @@ export function namesOf(parts: Parts): Names {
   const vnis = new Map(state.networks.list().map(({ id, vni }) => [id, vni]))
   const onHost = [...state.tasks.list().filter(({ hostNetwork }) => hostNetwork).map(({ name }) => name),
     ...(link === null ? [] : serviceFacts(link.records)).flatMap(({ spec }) => spec.task.hostNetwork ? spec.name : [])]
+  const ids = new Map([...state.networks.list().map(({ id, name }) => [id, name] as const),
+    ...[...link?.records.nodes ?? []].map(([id, { name }]) => [id, name] as const)])
   if (link === null) {
     return {
-      ...own, isWhole, onHost,
+      ...own, isWhole, onHost, ids,
       tasks: state.tasks.list().flatMap(({ endpoints, id, name }) => endpoints.map(({ address, network }) =>
         ({ ...own, id, name, fullName: name, service: null, address, vni: vnis.get(network) ?? 0 }))),
       services: [],
@@ -88,11 +92,12 @@ export function namesOf(parts: Parts): Names {
   const vniOf = (network: string): number => networks.get(network)?.vni ?? vnis.get(network) ?? 0
   const nodeName = (id: string): string => nodes.get(id)?.name ?? id
   return {
-    ...own, isWhole, onHost,
+    ...own, isWhole, onHost, ids,
     tasks: [...endpoints.values()].filter(({ hidden }) => !hidden)
       .map(({ address, key, network, task, taskId }) => {
         const node = nodeName(ownerOf(key))
-        const named = taskId === HOST_TASK_ID ? { name: node, service: null } : shortName(task, node)
+        const named = taskId === HOST_TASK_ID ? { name: node, service: null }
+          : { name: shortTaskName({ fullName: task, node }), service: parseTaskName(task)?.service ?? null }
         return { address, id: taskId, fullName: task, node, vni: vniOf(network), ...named }
       }),
     services: servedFacts(link.records).map(({ id, spec, vips }) => ({
@@ -139,11 +144,17 @@ export function nodeAddresses({ nodes, nodes6 }: Names, name: string): string[] 
   return [nodes.get(name) ?? [], nodes6?.get(name) ?? []].flat()
 }
 
-/** "web.1.<25 digits>" -> "web.1"; of a service that has one task on each node "web.node2". */
-function shortName(task: string, node: string): Pick<NamedTask, 'name' | 'service'> {
-  const [, service, slot] = /^(.+)\.(\d+|[0-9a-z]{25})\.[0-9a-z]{25}$/.exec(task) ?? []
-  if (service === undefined) return { name: task, service: null }
-  return { name: `${service}.${/^\d+$/.test(slot!) ? slot : node}`, service }
+/** The name of the service, node or network with this ID. Any other word is returned as it is. */
+export function nameOfId({ ids = new Map(), networks, nodes, services }: Names, word: string): string {
+  if (networks.has(word) || nodes.has(word) || services.some(({ name }) => name === word)) return word
+  return [...ids, ...services.map(({ id, name }) => [id, name] as const)]
+    .find(([id]) => id === word || isShortId(word, id))?.[1] ?? word
+}
+
+/** The endpoints of the tasks that `word` refers to. A node's name also refers to its ingress endpoint. */
+export function endpointsNamed({ tasks }: Names, word: string): NamedTask[] {
+  const named = new Set(tasksNamed(tasks, word))
+  return tasks.filter(task => task.name === word || named.has(task))
 }
 
 /** Looks addresses up, for one story or many. */
@@ -194,9 +205,8 @@ export class NameBook {
   command(word: 'exec' | 'inspect', vni: number, address: string, more = ''): string | null {
     const task = this.task(vni, address)
     if (task === undefined || isHostRow({ taskId: task.id })) return null
-    const { id, name, node, service } = task
-    return `tapmesh ${word} ${service === null ? name : id.slice(0, SHORT_ID_DIGITS)}${more}`
-      + (node === this.names.node ? '' : `, on ${node}`)
+    const { name, node } = task
+    return `tapmesh ${word} ${name}${more}` + (node === this.names.node ? '' : `, on ${node}`)
   }
 
   /** A task, service or node by its address, else the address. */

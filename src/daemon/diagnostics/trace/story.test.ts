@@ -47,7 +47,7 @@ const rows: [name: string, records: readonly Seen[], words: string[]][] = [
     '605 node2 into web.2',
     '797 node2 web.2 refuses the connection: no listener on port 80',
     '1920 node1 into a',
-    'tapmesh exec web.20000000 ss -ltn, on node2',
+    'tapmesh exec web.2 ss -ltn, on node2',
   ]],
   ['a published port', PUBLISHED, [
     'tcp client → node1:8080, network ingress: answered in 253 µs',

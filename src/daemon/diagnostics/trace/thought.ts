@@ -4,7 +4,8 @@ import { type Family, familyOf } from '../../../base/ip.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { ThoughtPacket } from './made-frame.ts'
 import {
-  address6Of, listedAddress, type NameBook, type NamedTask, type Names, networksWith, nodeAddresses,
+  address6Of, endpointsNamed, listedAddress, type NameBook, type NamedTask, nameOfId, type Names, networksWith,
+  nodeAddresses,
 } from './names.ts'
 import { literalOf, unknownName, vniOf } from './wanted.ts'
 
@@ -42,7 +43,8 @@ export function thoughtOf(text: string, book: NameBook, network?: string): Thoug
   const ports = { fromPort: protocol === 'icmp' ? 0 : portOf(fromPort ?? String(CLIENT_PORT)),
     toPort: protocol === 'icmp' ? 0 : portOf(toPort!) }
   const literals = [literalOf(fromWord), literalOf(toWord)]
-  const [from, to] = [literals[0]?.toString() ?? fromWord, literals[1]?.toString() ?? toWord]
+  const from = literals[0]?.toString() ?? nameOfId(book.names, fromWord)
+  const to = literals[1]?.toString() ?? nameOfId(book.names, toWord)
   const family = six === '6' || literals.some(one => one?.family === 6) ? 6 : 4
   if (literals.some(one => one !== null && one.family !== family)) {
     throw new UsageError(`invalid packet "${text}": it mixes IPv4 and IPv6`)
@@ -63,7 +65,7 @@ export function thoughtOf(text: string, book: NameBook, network?: string): Thoug
     if (address !== null) return thought(sender, address, { protocol, ...ports })
   }
   if (literals[1] === null && !names.nodes.has(to)) {
-    const known = names.tasks.some(task => isNamed(task, to)) || names.services.some(({ name }) => name === to)
+    const known = endpointsNamed(names, to).length > 0 || names.services.some(({ name }) => name === to)
     if (!known) throw unknownName(to, names)
     const shared = senders.map(sender => book.network(sender.vni)).join(', ')
     throw new ConflictError(`${to} shares no ${family === 6 ? 'dual-stack ' : ''}network with ${from}, which is on: ${shared}`, { from, to })
@@ -98,15 +100,12 @@ function portOf(text: string): number {
   throw new UsageError(`invalid port ${text}: must be from 1 to ${PORT_MAX}`)
 }
 
-function isNamed({ fullName, id, name }: NamedTask, word: string): boolean {
-  return name === word || fullName === word || (word.length >= 12 && id.startsWith(word))
-}
-
 /** Endpoints that `word` may mean, one for each network; of a service those of its first task. */
 function sendersOf(word: string, names: Names, vni: number | undefined): NamedTask[] {
   const { services, tasks } = names
   const isThere = (task: NamedTask): boolean => (vni ?? task.vni) === task.vni && task.id !== 'ingress'
-  const own = tasks.filter(task => task.address === listedAddress(names, task.vni, word) || isNamed(task, word))
+  const named = endpointsNamed(names, word)
+  const own = tasks.filter(task => task.address === listedAddress(names, task.vni, word) || named.includes(task))
   const first = services.some(({ name }) => name === word)
     ? tasks.find(({ service }) => service === word)?.fullName : undefined
   // Tasks begin nothing in the network of published ports.
@@ -119,8 +118,9 @@ function targetOf(word: string, sender: NamedTask, family: Family, names: Names)
   const literal = literalOf(word)
   if (literal !== null) return networksWith(names, literal).includes(sender.vni) ? word : null
   const service = names.services.find(({ name }) => name === word)
+  const named = endpointsNamed(names, word)
   const address = service?.vips.get(sender.vni)
-    ?? names.tasks.find(task => task.vni === sender.vni && (isNamed(task, word) || task.service === word)
+    ?? names.tasks.find(task => task.vni === sender.vni && (named.includes(task) || task.service === word)
       && task.id !== 'ingress')?.address
   return address === undefined ? null : inFamily(family, names, sender.vni, address)
 }

@@ -4,7 +4,7 @@ import { NotFoundError, UsageError } from '../../../base/errors.ts'
 import { familyOf, IpAddress } from '../../../base/ip.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { PacketFilter } from '../../../path/trace/reader.ts'
-import { address6Of, type NameBook, type Names, nodeAddresses } from './names.ts'
+import { address6Of, endpointsNamed, type NameBook, nameOfId, type Names, nodeAddresses } from './names.ts'
 import { isNeighborDiscovery, type Packet } from './packet.ts'
 import type { TraceSpec } from './views.ts'
 
@@ -49,8 +49,8 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
   }
   const { names } = book
   const vni = network === undefined ? undefined : vniOf(network, names)
-  const source = from === undefined ? undefined : sideOf(from, names, vni)
-  const target = to === undefined ? undefined : sideOf(to, names, vni)
+  const source = from === undefined ? undefined : sideOf(nameOfId(names, from), names, vni)
+  const target = to === undefined ? undefined : sideOf(nameOfId(names, to), names, vni)
   // Filters see a packet as its sender wrote it, so a target port is found by the published ports that lead to it.
   const translated = (vni ?? VNI_INGRESS) !== VNI_INGRESS ? [] : names.services.flatMap(({ ports }) => ports)
     .filter(one => one.target === port && one.published !== port && (protocol ?? one.protocol) === one.protocol)
@@ -86,8 +86,9 @@ function isFor(ports: readonly HostPort[], { protocol, to, toPort }: Packet, vni
 }
 
 /** @throws NotFoundError */
-export function vniOf(network: string, { networks }: Names): number {
-  const vni = networks.get(network)
+export function vniOf(network: string, names: Names): number {
+  const { networks } = names
+  const vni = networks.get(nameOfId(names, network))
   if (vni !== undefined) return vni
   throw new NotFoundError(`network "${network}" not found; ${listed('networks', networks.keys())}`, { network })
 }
@@ -96,9 +97,8 @@ function sideOf(word: string, names: Names, vni: number | undefined): Side {
   const literal = literalOf(word)?.toString()
   if (literal !== undefined) return { addresses: [literal], published: [], hosts: [literal] }
   const isThere = (of: number): boolean => vni === undefined || vni === of
-  const tasks = names.tasks.filter(task => task.name === word || task.fullName === word
-    || (word.length >= 12 && task.id.startsWith(word)))
-  const services = names.services.filter(({ id, name }) => name === word || id === word)
+  const tasks = endpointsNamed(names, word)
+  const services = names.services.filter(({ name }) => name === word)
   const node = names.nodes.get(word)
   if (tasks.length + services.length === 0 && node === undefined) throw unknownName(word, names)
   if (tasks.length === 0 && node === undefined && names.onHost?.includes(word) === true) throw unknownName(word, names)
@@ -109,7 +109,7 @@ function sideOf(word: string, names: Names, vni: number | undefined): Side {
   const hosts = nodeAddresses(names, word)
   const all = [...new Set([...addresses, ...hosts])]
   if (all.length === 0 && services.length === 0) {
-    const of = names.tasks.filter(({ name }) => name === word).map(task => networkName(task.vni, names))
+    const of = tasks.map(task => networkName(task.vni, names))
     throw new NotFoundError(`${word} has no address in this network; ${listed('its networks', of)}`,
       { name: word })
   }

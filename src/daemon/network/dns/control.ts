@@ -16,7 +16,9 @@ const WAY = { isTcp: false, limitOctets: MESSAGE_OCTETS_MAX }
 
 type Tasks = { find(which: string): NamedTask & { hostNetwork?: boolean | undefined } }
 
-export function makeDnsControl(dns: DnsServers, tasks: Tasks): DnsControl {
+/** @param dnsNameOf the full name of the task that a word refers to, on any node */
+export function makeDnsControl(dns: DnsServers, tasks: Tasks, dnsNameOf: (word: string) => string | undefined,
+): DnsControl {
   const served = (which: string): NamedTask => {
     const task = tasks.find(which)
     if (task.hostNetwork !== true) return task
@@ -30,7 +32,10 @@ export function makeDnsControl(dns: DnsServers, tasks: Tasks): DnsControl {
       const networks = networksOf(spec.task)
       const task = { ...spec.task === undefined ? {} : tasks.find(spec.task),
         endpoints: networks.map(({ id }) => ({ network: id })) }
-      return why(dns, spec, task, networks.map(({ name }) => name))
+      const view = await why(dns, spec, task, networks.map(({ name }) => name))
+      const dnsName = view.rcode !== 'NOERROR' ? dnsNameOf(spec.name) : undefined
+      return dnsName === undefined || dnsName === spec.name ? view : { ...view, steps: [...view.steps,
+        `commands accept "${spec.name}" for a task, but its DNS name is ${dnsName}`] }
     },
     names: which => networksOf(which).flatMap(nameViews),
   }

@@ -5,6 +5,7 @@ import { IpAddress } from '../../../base/ip.ts'
 import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { portFamily } from '../../../cluster/services/spec/port-claims.ts'
+import { isShortId } from '../../../cluster/services/task-names.ts'
 import { PHASE_NAMES } from '../../../path/conntrack/memory.ts'
 import { type FlowRow, flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
 import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
@@ -72,7 +73,7 @@ function balancedView(parts: Parts, { mark, row, networkId, service }: Balanced)
 function flowsOf(parts: Parts, which: string | undefined, most: number): FlowsView {
   const all = parts.plane.balancing.all
   const wanted = all.filter(({ service }) => which === undefined || service.name === which
-    || service.id === which)
+    || isShortId(which, service.id))
   if (which !== undefined && wanted.length === 0) {
     throw new NotFoundError(`service "${which}" not found in the load balancer of this node; `
       + 'run `tapmesh lb ls`', { service: which })

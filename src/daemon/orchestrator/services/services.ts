@@ -15,6 +15,7 @@ import { planRebalance } from '../../../cluster/services/rollout/rebalance.ts'
 import {
   previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
+import { tasksNamed } from '../../../cluster/services/task-names.ts'
 import { firstVersion } from '../../../cluster/services/versions.ts'
 import { checkLength, encodeService, serviceRow } from '../../../cluster/services/service-codec.ts'
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
@@ -315,7 +316,7 @@ export class Services {
     return serviceLogs({ link, readLog, clock, spec, signal }, tasks)
   }
 
-  /** What `which` has at the time of the call, oldest first: a service, or one task of any. */
+  /** What `which` has at the time of the call, oldest first: a service, or one slot or task of any. */
   #tasksFor(which: string): () => ServiceTaskView[] | null {
     const { records } = this.#needed()
     const services = namedServices(records)
@@ -323,11 +324,20 @@ export class Services {
       const service = namedServices(records).find(one => one.id === id)
       return service === undefined ? null : serviceTaskViews(records, service).reverse()
     }
-    const tasks = services.flatMap(service => serviceTaskViews(records, service))
-      .filter(({ id }) => id !== '' && id.startsWith(which))
-    if (tasks.length === 1 && !services.some(({ name }) => name === which)) {
-      const { id, service } = tasks[0]!
-      return () => ofService(service)?.filter(task => task.id === id) ?? null
+    const named = (tasks: readonly ServiceTaskView[]): ServiceTaskView[] => tasksNamed(tasks.map(task => ({
+      task, fullName: `${task.name}.${task.id}`, id: task.container ?? '', node: task.node?.name ?? '' })), which)
+      .map(({ task }) => task)
+    const all = services.some(({ name }) => name === which) ? []
+      : services.flatMap(service => serviceTaskViews(records, service)).filter(({ id }) => id !== '')
+    const byId = all.filter(({ id }) => id.startsWith(which))
+    if (byId.length === 1) return () => ofService(byId[0]!.service)?.filter(({ id }) => id === byId[0]!.id) ?? null
+    // The name of a slot includes the tasks that replace the present one.
+    const [first] = named(all)
+    if (first !== undefined) {
+      return () => {
+        const tasks = ofService(first.service)
+        return tasks && named(tasks)
+      }
     }
     const { id } = findNamed('service or task', services, which)
     return () => ofService(id)

@@ -17,6 +17,7 @@ import { attachmentOf } from '../../network/attachment/kinds.ts'
 import type { AttachmentParts } from '../../network/attachment/steps.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
+import { findLocalTask } from '../../store/find-task.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
@@ -101,7 +102,13 @@ export class Tasks {
     return this.#parts.state.tasks.list().map(task => this.#viewOf(task))
   }
 
+  /** By any name or ID that a listing prints. */
   find(which: string): TaskRecord {
+    return findLocalTask(this.#parts, which)
+  }
+
+  /** By its own name, ID or ID prefix only: to Docker's clients, the ID of a service's task names another object. */
+  findContainer(which: string): TaskRecord {
     return this.#parts.state.tasks.find(which)
   }
 
