@@ -18,7 +18,9 @@ import type {
   AcceptedService, ServiceChanged, ServiceLogLine, ServiceProblem, ServiceRebalanced, ServiceTaskView, ServiceView,
 } from '../daemon/orchestrator/services/views.ts'
 import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
-import type { LearnedView, NetworkServiceView, NetworkView, VtepView } from '../daemon/network/networks/views.ts'
+import type {
+  FdbEntryView, LearnedView, NetworkServiceView, NetworkView, VtepEntryView, VtepView,
+} from '../daemon/network/networks/views.ts'
 import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/views.ts'
 import type { StatusView } from '../daemon/diagnostics/status/views.ts'
 import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views.ts'
@@ -52,7 +54,7 @@ export type {
 } from '../daemon/orchestrator/membership/views.ts'
 export type { EndpointView } from '../daemon/network/endpoints/views.ts'
 export type {
-  LearnedView, NetworkServiceView, NetworkView, VtepView,
+  FdbEntryView, LearnedView, NetworkServiceView, NetworkView, VtepEntryView, VtepView,
 } from '../daemon/network/networks/views.ts'
 export type { ExecPlaceView, TaskState, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/views.ts'
@@ -163,6 +165,8 @@ export function makeClient(options: ClientOptions = {}) {
     addVtep: (body: VtepAdd): Promise<VtepView> => call('addVtep', body),
     removeVtep: ({ address, network }: VtepAdd) => call('removeVtep', address, { network }),
     learned: (): Promise<LearnedView[]> => call('learned'),
+    fdbEntries: (): Promise<FdbEntryView[]> => call('fdbEntries'),
+    vtepEntries: (): Promise<VtepEntryView[]> => call('vtepEntries'),
     tasks: (): Promise<TaskView[]> => call('tasks'),
     task: (which: string): Promise<TaskView> => call('task', which),
     /** New volumes take in files first. */

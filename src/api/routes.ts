@@ -112,6 +112,10 @@ export const ROUTES = {
   hostPlan: { method: 'GET', path: '/v1/host/plan', json: 'hostPlanShape',
     summary: 'Compare the network configuration of the host with what tapmesh needs' },
   learned: { method: 'GET', path: '/v1/fdb', list: 'learnedShape', summary: 'List learned FDB entries' },
+  fdbEntries: { method: 'GET', path: '/v1/fdb/entries', list: 'fdbEntryShape',
+    summary: 'List local, replicated and learned FDB entries' },
+  vtepEntries: { method: 'GET', path: '/v1/fdb/vteps', list: 'vtepEntryShape',
+    summary: 'List the replicated and static VTEPs of each network' },
 
   tasks: { method: 'GET', path: '/v1/tasks', list: 'taskShape',
     summary: 'List the tasks on this node, including stopped ones' },

@@ -1,12 +1,9 @@
 // What the API can ask of a daemon: its components, and the operations that involve several of them or the queue of
 // changes. Objects are given by name, ID or unique ID prefix.
 import { logLinesLost } from '../base/log.ts'
-import { formatMac } from '../base/text.ts'
 import { type ContentFiles, type FilledFile, filesOf, type PlacedFile } from '../cluster/secrets/rows.ts'
 import { flowsInUse } from '../path/conntrack/rows.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../path/counters.ts'
-import { FROM_UNDERLAY } from '../path/fdb/fdb.ts'
-import { vtepText } from '../path/vtep-numbers.ts'
 import type { Vteps } from './network/underlay/vteps.ts'
 import { makeDnsControl } from './network/dns/control.ts'
 import type { DnsServers } from './network/dns/servers.ts'
@@ -45,10 +42,11 @@ import { searchPathOf } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { makeTrace } from './diagnostics/trace/control.ts'
 import type {
-  ConnectSpec, LearnedView, NetworkSpec, NetworkView, PruneSpec, VtepSpec,
+  ConnectSpec, NetworkSpec, NetworkView, PruneSpec, VtepSpec,
 } from './network/networks/views.ts'
 import type { EndpointView } from './network/endpoints/views.ts'
 import type { TunnelGso } from './network/underlay/tunnel-gso.ts'
+import { fdbEntries, learnedEntries, vtepEntries } from './diagnostics/status/forwarding.ts'
 import type { StatusView } from './diagnostics/status/views.ts'
 import type { TaskSpec, WaitView } from './runtime/tasks/views.ts'
 import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts'
@@ -131,7 +129,9 @@ export function makeControl(parts: Parts) {
     vteps: () => vteps.list(),
     addVtep: (spec: VtepSpec) => changes.run(() => vteps.add(spec)),
     removeVtep: (spec: VtepSpec) => changes.run(() => vteps.remove(spec)),
-    learned: () => learnedOf(parts),
+    learned: () => learnedEntries(parts),
+    fdbEntries: () => fdbEntries(parts),
+    vtepEntries: () => vtepEntries(parts),
     runTask: async (request: TaskSpec, files: ContentFiles) => {
       const spec = withHostNetwork(request, parts.state.networks.list())
       const checkNetworks = (): void => spec.networks.forEach(({ network }) => attachments.checkAttachable(network))
@@ -250,20 +250,6 @@ function endpointsOf({ plane, state }: Parts): EndpointView[] {
   return state.tasks.list().flatMap(task => task.endpoints.flatMap(endpoint => {
     const network = plane.networksInUse().find(one => one.id === endpoint.network)
     return network === undefined ? [] : [endpointView(task, endpoint, network)]
-  }))
-}
-
-async function learnedOf({ plane, state }: Parts): Promise<LearnedView[]> {
-  const rows = await plane.datapath.learned()
-  const names = new Map(state.networks.list().map(network => [network.vni, network.name]))
-  const owners = new Map(state.tasks.list().flatMap(task =>
-    task.endpoints.map(endpoint => [endpoint.slot, task.name] as const)))
-  return rows.map(row => ({
-    network: names.get(row.vni) ?? `vni ${row.vni}`,
-    mac: formatMac(row.macHigh, row.macLow),
-    via: row.port === FROM_UNDERLAY ? vtepText(row.address)
-      : owners.get(row.port) ?? 'a local port',
-    ageMs: row.ageMs,
   }))
 }
 

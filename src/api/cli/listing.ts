@@ -6,6 +6,7 @@ import { hasLabel } from '../../base/labels.ts'
 import { jsonText } from '../../base/text.ts'
 import type { Client } from '../client.ts'
 import { clientOf } from './connect.ts'
+import { complain } from './failure.ts'
 import { addHelpList } from './help.ts'
 import { print, printJson } from './output.ts'
 import { GAP, tableText } from './table.ts'
@@ -74,6 +75,24 @@ export function defineList<T>(command: Command, listing: Listing<T>, fetch: (cli
 ): void {
   addListOptions(command, listing)
   command.action(async (options: ListOptions) => printList(listing, await fetch(clientOf(command)), options))
+}
+
+type Source<T> = Readonly<{ listing: Listing<T>; fetch(client: Client): Promise<readonly T[]> }>
+
+/**
+ * As defineList(), with a longer list for --all. The help describes that one.
+ * @param hint printed on stderr below an empty default table
+ */
+export function defineListWithAll<T, U>(command: Command, usual: Source<T> & { hint: string },
+  all: Source<U> & { help: string }): void {
+  command.option('-a, --all', all.help)
+  addListOptions(command, all.listing)
+  command.action(async (options: ListOptions & { all?: boolean }) => {
+    if (options.all === true) return printList(all.listing, await all.fetch(clientOf(command)), options)
+    const things = await usual.fetch(clientOf(command))
+    printList(usual.listing, things, options)
+    if (things.length === 0 && options.json !== true && (options.format ?? TABLE) === TABLE) complain(usual.hint)
+  })
 }
 
 export function addListOptions<T>(command: Command, { columns, quiet, filters, table }: Listing<T>): void {

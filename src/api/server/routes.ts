@@ -55,6 +55,8 @@ export function makeHandlers(control: Control): Handlers {
     addVtep: spec => applied(control.addVtep(spec)),
     removeVtep: (address, query) => applied(control.removeVtep(check(vtepRemove, { ...query, address }))),
     learned: () => control.learned(),
+    fdbEntries: () => control.fdbEntries(),
+    vtepEntries: () => control.vtepEntries(),
 
     tasks: () => tasks.list(),
     runTask: ({ secrets, configs, ...spec }) => applied(control.runTask(spec, { secrets, configs })),

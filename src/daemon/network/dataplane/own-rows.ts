@@ -9,7 +9,8 @@ import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { Known } from '../../store/records/records.ts'
 import {
-  encodeRow, endpointKey, type EndpointRow, HOSTNAME_MAX, hostTaskId, INGRESS_TASK, ownerOf, TABLE_ENDPOINT,
+  encodeRow, endpointKey, type EndpointRow, HOSTNAME_MAX, hostTaskId, INGRESS_ENDPOINT, INGRESS_TASK, ownerOf,
+  TABLE_ENDPOINT,
 } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
@@ -112,7 +113,7 @@ export class OwnRows {
     const hostname = task?.hostname ?? ''
     const labels = task && announcedLabels(task)
     return { network: endpoint.network, address: endpoint.address, mac: endpoint.mac,
-      task: task?.name ?? 'ingress-endpoint', taskId: task?.id ?? INGRESS_TASK,
+      task: task?.name ?? INGRESS_ENDPOINT, taskId: task?.id ?? INGRESS_TASK,
       interface: endpoint.interface ?? INGRESS_DEVICE, promiscuous: task?.promiscuous ?? false,
       ...endpoint.noIpv6 !== undefined && { noIpv6: true }, ...labels !== undefined && { labels },
       // A default host name follows from the id, and one that is no DNS name is not announced.

@@ -42,12 +42,12 @@ export class Publisher {
   readonly directory: Directory
   readonly balancing: Balancing
   readonly policies: NodePolicies
+  readonly remotes: RemoteRows
   readonly #parts: PublisherParts
   readonly #editor: TableEditor
   readonly #networks: NetworkRows
   readonly #ruleSets: RuleSetRows
   readonly #ports: PortRows
-  readonly #remotes: RemoteRows
   readonly #own: OwnRows
   readonly #once = new LogOnce()
   readonly #released = Promise.withResolvers<void>()
@@ -74,7 +74,7 @@ export class Publisher {
     this.policies = new NodePolicies(state, soon)
     this.#ruleSets = new RuleSetRows({ state, networks, policies: this.policies, editor: editor.policy })
     this.#ports = new PortRows(state, editor, this.#networks, this.#ruleSets.guards)
-    this.#remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
+    this.remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
     this.#own = new OwnRows(state, touchKeys)
     this.directory = new Directory(state)
     this.balancing = new Balancing(this.directory.services, networks, editor)
@@ -181,7 +181,7 @@ export class Publisher {
     this.policies.update()
     this.#ruleSets.update()
     const taps = this.isHeld || this.#isFrozen ? null : this.#ports.update(datapath, areNew)
-    this.#remotes.update()
+    this.remotes.update()
     this.directory.update()
     this.balancing.update(link?.nodeId ?? '')
     this.#reportLeftOut()
@@ -221,7 +221,7 @@ export class Publisher {
   }
 
   #reportLeftOut(): void {
-    const leftOut = { ...this.#remotes.leftOut, services: this.balancing.leftOut }
+    const leftOut = { ...this.remotes.leftOut, services: this.balancing.leftOut }
     const counts = Object.values(leftOut)
     if (!this.#once.isNew('left out', counts.join()) || counts.every(count => count === 0)) return
     this.#parts.log.warn({ leftOut }, 'forwarding tables are full; some cluster entries were omitted')

@@ -7,7 +7,7 @@ import { LimitError } from '../../../base/errors.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import type { MemberRow, RemoteRow } from '../../../path/fib/rows.ts'
-import { vtepNumber } from '../../../path/vtep-numbers.ts'
+import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { Known } from '../../store/records/records.ts'
 import { type NodeRow, ownerOf } from '../../store/records/shapes.ts'
@@ -68,6 +68,24 @@ export class RemoteRows {
   /** VTEPs for which there is no room, and endpoints with a multicast MAC. */
   get leftOut(): { members: number; damaged: number } {
     return { members: this.#waiting.size, damaged: this.#damaged.size }
+  }
+
+  /** The endpoints in the tables, by the keys of their rows. */
+  endpoints(): { key: string; node: string; vtep: string }[] {
+    return [...this.#remotes.values()].filter(({ vtep }) => this.#members.has(vtep))
+      .map(({ key, member, node }) => ({ key, node: node.name, vtep: vtepText(member) }))
+  }
+
+  /** The VTEPs in the tables. `node` and `endpoints` are null for a static one. */
+  vteps(): (Pick<VtepRecord, 'address' | 'port' | 'remoteChecksum'>
+    & { network: string; node: string | null; endpoints: number | null })[] {
+    return [...this.#members].map(key => {
+      const [network = '', address = ''] = key.split(' ')
+      const { port, remoteChecksum } = this.#memberOf(key)!
+      const behind = this.#behind.get(key)
+      return { address, port, network, remoteChecksum: remoteChecksum === true, node: behind[0]?.node.name ?? null,
+        endpoints: behind.length === 0 ? null : behind.length }
+    })
   }
 
   update(): void {

@@ -65,6 +65,30 @@ export const learnedShape = z.strictObject({
 }).meta({ id: 'Learned' })
 export interface LearnedView extends z.output<typeof learnedShape> {}
 
+export const fdbEntryShape = z.strictObject({
+  network: z.string(),
+  vni: z.int(),
+  mac: z.string(),
+  address: z.string().nullable().describe('null for a learned entry'),
+  address6: z.string().nullable(),
+  task: z.string().nullable(),
+  node: z.string().nullable(),
+  vtep: z.string().nullable().describe('Address of the VTEP; null on this node'),
+  origin: z.enum(['local', 'replicated', 'learned']),
+  ageMs: z.number().nullable().describe('Only for a learned entry'),
+}).meta({ id: 'FdbEntry' })
+export interface FdbEntryView extends z.output<typeof fdbEntryShape> {}
+
+export const vtepEntryShape = z.strictObject({
+  ...vtepShape.shape,
+  network: z.string(),
+  vni: z.int(),
+  node: z.string().nullable(),
+  endpoints: z.int().nullable().describe('Number of endpoints behind it; null for a static VTEP'),
+  origin: z.enum(['replicated', 'static']),
+}).meta({ id: 'VtepEntry' })
+export interface VtepEntryView extends z.output<typeof vtepEntryShape> {}
+
 export type NetworkSpec = {
   name: string
   subnet?: string | undefined

@@ -208,6 +208,8 @@ export const nodeKey = (nodeId: string): string => `${nodeId}/self`
 export const endpointKey = (nodeId: string, portId: number): string => `${nodeId}/${portId}`
 /** The `taskId` of a node's endpoint in the ingress network. */
 export const INGRESS_TASK = 'ingress'
+/** Its `task`, as in Docker. */
+export const INGRESS_ENDPOINT = 'ingress-endpoint'
 /** The `taskId` of a host's endpoint in an exposed network. */
 export const hostTaskId = (nodeId: string): string => `host:${nodeId}`
 export const isHostRow = ({ taskId }: Pick<EndpointRow, 'taskId'>): boolean => taskId.startsWith(hostTaskId(''))
