@@ -168,6 +168,18 @@ t.test('a restart of the daemon leaves tasks alone', { skip }, async t => {
   await untilSame(t, 'the state after a reload', () => host!.out('systemctl', 'is-active', UNIT), 'active')
 })
 
+t.test('an invalid configuration fails the reload, and the daemon keeps running', { skip }, async t => {
+  const before = await mainPid()
+  configure(host!, 'log: {levle: debug}\n')
+  t.equal((await host!.run('systemctl', 'reload', UNIT)).code, 1)
+  t.equal(await host!.out('systemctl', 'is-active', UNIT), 'active')
+  t.equal(await mainPid(), before)
+  t.match((await host!.run('tapmesh', 'doctor')).stdout, /the next start of the daemon would fail: .*"levle"/)
+  configure(host!)
+  t.equal((await host!.run('systemctl', 'reload', UNIT)).code, 0)
+  await untilSame(t, 'the state after a reload', () => host!.out('systemctl', 'is-active', UNIT), 'active')
+})
+
 t.test('the start limit counts failures, and not restarts by hand', { skip }, async t => {
   await host!.sh(`mkdir -p /run/systemd/system/${UNIT}.d
     printf '[Unit]\\nStartLimitBurst=2\\nStartLimitIntervalSec=1h\\n' >/run/systemd/system/${UNIT}.d/low.conf

@@ -25,7 +25,8 @@ export function settingsPage(): string {
     '## Reload',
     '`systemctl reload tapmesh`, or SIGHUP, applies '
       + `${SETTINGS.filter(({ reloads }) => reloads).map(({ name }) => code(name)).join(', ')}.\n`
-      + 'All other settings need a restart, and a reload logs those that have changed.',
+      + 'All other settings need a restart, and a reload logs those that have changed. If the file is invalid,\n'
+      + '`systemctl reload` fails and nothing changes; `tapmesh daemon --check` prints the errors.',
     ...[...sections].flatMap(([section, settings]) =>
       [`## ${section}`, table(['Setting', 'Values', 'Default', 'Description'], settings.map(rowOf))]),
   ])

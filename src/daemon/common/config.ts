@@ -1,6 +1,7 @@
 // The configuration file: YAML, checked whole, every fault reported at once with its path.
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { resolve } from 'node:path'
 import { parse as parseYaml, YAMLError } from 'yaml'
 import type { z } from 'zod'
 import { codePointOf, encodingOf, UNUSUAL_SPACE } from '../../base/encoding.ts'
@@ -18,6 +19,8 @@ export type Config = Readonly<File & {
   node: { name: string }
   underlay: { sourcePorts: number }
   paths: { socket: string; pidFile: string }
+  /** The absolute path of the file, if one was named. */
+  path?: string
 }>
 
 /**
@@ -37,7 +40,7 @@ export function loadConfig(configPath?: string): Config {
       throw new ConfigError(message, { path: where }, error)
     }
   }
-  return parseConfig(decodeText(octets, where), where)
+  return { ...parseConfig(decodeText(octets, where), where), ...configPath !== undefined && { path: resolve(configPath) } }
 }
 
 /** @param where the file's name, for faults */

@@ -1,9 +1,11 @@
 // tapmesh daemon: the one command that does not speak to a daemon but is one.
+import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
+import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
-type Options = Readonly<{ config?: string; exportState?: true; resetHost?: true; stopTasks?: string }>
+type Options = Readonly<{ check?: true; config?: string; exportState?: true; resetHost?: true; stopTasks?: string }>
 
 export function define(command: Command): void {
   command
@@ -11,12 +13,15 @@ export function define(command: Command): void {
       + 'keeps forwarding. SIGHUP reloads log.level, tasks and metrics from the configuration file, and logs which '
       + 'other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
+    .addOption(new Option('--check', 'validate the configuration file, and exit; it does not check that the addresses '
+      + 'and directories exist').conflicts(['exportState', 'resetHost', 'stopTasks']))
     .option('--export-state', 'convert the state of a stopped daemon for an older release, and exit')
     .addOption(new Option('--reset-host', 'remove the devices, rules and tables of a stopped daemon, restore the '
       + 'sysctls that it changed, and exit; tasks lose their egress until the next start').conflicts('exportState'))
     .addOption(new Option('--stop-tasks <directory>', 'stop the tasks recorded in this directory, and exit; used by '
       + 'tapmesh-tasks.service').conflicts(['config', 'exportState', 'resetHost']))
-    .action(async ({ config, exportState, resetHost, stopTasks }: Options) => {
+    .action(async ({ check, config, exportState, resetHost, stopTasks }: Options) => {
+      if (check) return checkConfig(config)
       if (stopTasks !== undefined) return (await import('../../server/stop-tasks.ts')).stopTasks(stopTasks)
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
       if (resetHost) return (await import('../../server/serve.ts')).resetHost(config)
@@ -33,5 +38,12 @@ export function define(command: Command): void {
         await forwarding.stop()
       }
     })
-  addExample(command, 'tapmesh daemon --config /etc/tapmesh/tapmesh.yaml')
+  addExample(command, 'tapmesh daemon --config /etc/tapmesh/tapmesh.yaml', 'tapmesh daemon --check')
+}
+
+async function checkConfig(path: string | undefined): Promise<void> {
+  const { DEFAULT_CONFIG_PATH, loadConfig } = await import('../../../daemon/common/config.ts')
+  loadConfig(path)
+  print(path === undefined && !existsSync(DEFAULT_CONFIG_PATH)
+    ? `${DEFAULT_CONFIG_PATH} does not exist, so the defaults apply` : `${path ?? DEFAULT_CONFIG_PATH} is valid`)
 }

@@ -5,6 +5,7 @@ import { buffers } from './checks/buffers.ts'
 import { certificate } from './checks/certificate.ts'
 import { changes } from './checks/changes.ts'
 import { clocks } from './checks/clocks.ts'
+import { config } from './checks/config.ts'
 import { firewall } from './checks/firewall.ts'
 import { flows } from './checks/flows.ts'
 import { forwarding } from './checks/forwarding.ts'
@@ -32,5 +33,5 @@ export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, subnets, hostAccess,
   clocks, tables, generation, buffers, flows,
-  services, changes, names, certificate, versions, leftovers,
+  services, changes, names, config, certificate, versions, leftovers,
 ]

@@ -96,6 +96,8 @@ export const DOCTOR_CHECKS = [
     title: 'upstream DNS servers respond',
     description: 'Queries the servers in `/etc/resolv.conf` once a task\'s external lookup has failed; only warns if '
       + 'at least one responds.' },
+  { id: 'config', severity: 'warning', scope: 'node', title: 'the configuration file is valid',
+    description: 'Reads the configuration file again, and reports errors that would prevent the next start.' },
   { id: 'certificate', severity: 'error', scope: 'node', title: 'node certificates are renewed in time',
     description: 'Reports an expired node certificate; warns when renewal is overdue.' },
   { id: 'versions', severity: 'warning', scope: 'cluster', title: 'all nodes run the same version',
