@@ -28,6 +28,7 @@ import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
 import { SAY_EVERY_MS, SOURCES_MAX } from '../../../src/base/rate-limited-log.ts'
 import { NESTING_MAX } from '../../../src/base/template/parse.ts'
 import { CHECK_MS_MAX } from '../../../src/daemon/diagnostics/doctor/check.ts'
+import { CRASH_LOOP_FAILURES, CRASH_LOOP_WINDOW_MS } from '../../../src/daemon/diagnostics/doctor/checks/services.ts'
 import { EVENT_HISTORY_MAX } from '../../../src/daemon/diagnostics/events/event-log.ts'
 import { LISTEN_WAIT_MS } from '../../../src/daemon/diagnostics/trace/cluster-records.ts'
 import { GATHERED_MAX, GATHERED_PAST_MAX } from '../../../src/daemon/diagnostics/trace/gathering.ts'
@@ -86,6 +87,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Connections to `tapmesh whoami`', count(WHOAMI_CONNECTIONS_MAX), 'Refused.'],
   ['Time for `tapmesh whoami` to finish requests after SIGTERM', duration(DRAIN_MS_MAX), 'Connections are closed.'],
   ['Duration of a doctor check', duration(CHECK_MS_MAX), 'The check counts as not tested.'],
+  ['Failures of one replica', `${CRASH_LOOP_FAILURES} in ${duration(CRASH_LOOP_WINDOW_MS)}`, '`doctor` reports a crash loop until the task stays up.'],
   ['Files in `tapmesh report`',
     `${bytes(TAIL_OCTETS_MAX)} of the daemon's log, ${count(FILE_LETTERS_MAX)} characters of other files`,
     'Truncated.'],

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../../base/until.test-kit.ts'
-import { missingTasks } from '../../../daemon/diagnostics/doctor/checks/services.ts'
+import { serviceProblems } from '../../../daemon/diagnostics/doctor/checks/services.ts'
 import { clusterLab } from '../cli.test-kit.ts'
 
 const JOB = ['--mode', 'replicated-job', '--image', 'app:1']
@@ -19,7 +19,7 @@ async function bench(t: ExecutionContext) {
     },
     listed: async () => (await run('service', 'ls', '--format', '{{.Mode}} {{.Replicas}}')).stdout,
     problems: async (name: string) =>
-      missingTasks(await client.service(name), await client.serviceTasks(name), Infinity).map(({ text }) => text),
+      serviceProblems(await client.service(name), await client.serviceTasks(name), Infinity).map(({ text }) => text),
   }
 }
 

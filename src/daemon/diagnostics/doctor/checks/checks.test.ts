@@ -14,7 +14,7 @@ import { silentServers } from './names.ts'
 import { downWords } from './nodes.ts'
 import { stopText } from './ports.ts'
 import { failureProblems } from './rules.ts'
-import { missingTasks } from './services.ts'
+import { serviceProblems } from './services.ts'
 import { complaints } from './status.ts'
 import { olderNodes } from './versions.ts'
 
@@ -106,11 +106,50 @@ const serviceRows: [what: string, service: ServiceView, tasks: ServiceTaskView[]
 ]
 for (const [what, view, tasks, told] of serviceRows) {
   test(`services: ${what}`, t => {
-    const [found] = missingTasks(view, tasks, NOW)
+    const [found] = serviceProblems(view, tasks, NOW)
     if (told === null) t.is(found, undefined)
     else t.regex(found?.text ?? '', told)
   })
 }
+
+/** A slot whose task has run for `upSeconds`, after tasks that each ran for 15 s and failed that many seconds ago. */
+const restarted = (slot: string, upSeconds: number, failedAgo: number[], changed: object = {}): ServiceTaskView[] => [
+  task(slot, { state: 'running', stateAt: at(upSeconds), generation: 2 }),
+  ...failedAgo.map(ago => task(slot, { desired: 'shutdown', state: 'failed', exitCode: 3, generation: 2,
+    error: 'task: non-zero exit (3)', createdAt: at(ago + 15), stateAt: at(ago), ...changed })),
+]
+
+test('a crash loop is reported while its tasks run, with the command for their output', t => {
+  t.deepEqual(serviceProblems(service({ running: 2 }), [...restarted('1', 5, [10, 30, 50]),
+    ...restarted('2', 5, [10, 30, 50, 70])], NOW), [{
+    severity: 'warning',
+    text: 'service web keeps restarting: web.1 failed at least 3 times in the last 10 minutes, and so did 1 other task; '
+      + 'last error: task: non-zero exit (3)',
+    mend: 'tapmesh service logs --tail 20 web   # shows the output of the failed tasks',
+  }])
+})
+
+const loopRows: [what: string, tasks: ServiceTaskView[], isLoop: boolean][] = [
+  ['two failures', restarted('1', 5, [10, 30]), false],
+  ['one failure of each replica', ['1', '2', '3'].flatMap(slot => restarted(slot, 5, [10])), false],
+  ['old failures', restarted('1', 5, [10, 30, 601]), false],
+  ['tasks that were lost', restarted('1', 5, [10, 30, 50], { exitCode: null }), false],
+  ['tasks that were stopped', restarted('1', 5, [10, 30, 50], { state: 'shutdown', exitCode: 143 }), false],
+  ['failures before an update', restarted('1', 5, [10, 30, 50], { generation: 1 }), false],
+  ['a task that has recovered', restarted('1', 61, [70, 90, 110]), false],
+  ['a job that succeeded in the end', restarted('1', 5, [10, 30, 50]).with(0, task('1', { state: 'complete', generation: 2 })), false],
+  ['a slow loop', restarted('1', 100, [105, 230, 355]).map(one => one.state === 'running' ? one
+    : { ...one, createdAt: new Date(Date.parse(one.stateAt) - 120_000).toISOString() }), true],
+]
+for (const [what, tasks, isLoop] of loopRows) {
+  test(`crash loop: ${what}`, t => t.is(serviceProblems(service({ running: 2 }), tasks, NOW).length, isLoop ? 1 : 0))
+}
+
+test('a missing task points to the logs only if its process failed', t => {
+  const advice = (changed: object) => serviceProblems(service(), restarted('1', 0, [1], changed).slice(1), NOW)[0]!.mend
+  t.regex(advice({}), /^tapmesh service logs .*\ntapmesh service ps web /)
+  t.regex(advice({ state: 'rejected', exitCode: null }), /^tapmesh service ps web /)
+})
 
 test('milder cases lower the severity to a warning', t => {
   const overrides = (...found: Problem[][]) => found.map(([problem]) => problem!.severity)
@@ -120,7 +159,7 @@ test('milder cases lower the severity to a warning', t => {
   for (const pair of [
     overrides(endingSoon(at(-86_400), NOW, 7946), endingSoon(at(60), NOW, 7946)),
     overrides(fullFlows({ capacity: 100, used: 95, evicted: 0 }), fullFlows({ capacity: 100, used: 95, evicted: 1 })),
-    overrides(missingTasks(service({ running: 1 }), failed, NOW), missingTasks(service(), failed, NOW)),
+    overrides(serviceProblems(service({ running: 1 }), failed, NOW), serviceProblems(service(), failed, NOW)),
     overrides(silentServers(['192.0.2.1'], 2), silentServers(['192.0.2.1'], 1)),
     overrides(complaintsOf({ faults: 1 }), complaintsOf({ underlay: { fault: 'no address' } })),
   ]) t.deepEqual(pair, ['warning', undefined])
