@@ -30,6 +30,7 @@ lab.test('made: JavaScript and types, without tests', async t => {
   const files = stdout.trim().split('\n')
   for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/runtime/tasks/task-shim.sh',
     'dist/api/ui/page/page.js', 'bin/tapmesh', 'bin/tapmesh-plugin', 'dist/third-party-notices.txt',
+    'man/man1/tapmesh.1', 'man/man5/tapmesh.yaml.5',
     'node_modules/cap/build/Release/cap.node',
     'node_modules/raw-socket/build/Release/raw.node']) t.ok(files.includes(`package/${file}`), file)
   t.same(files.filter(file => /(?<!\.d)\.ts$|\.test\.|\.deb$/.test(file)), [])

@@ -28,6 +28,7 @@ if (compiled.length > 0) put(HEADERS, manifestOf(join(MODULES, HEADERS)))
 write(target, {
   ...Object.fromEntries(FIELDS.map(field => [field, own[field]])),
   os: ['linux'],
+  man: globSync('man/*/*', { cwd: target }).sort(),
   bundleDependencies: compiled.map(([name]) => name),
 })
 for (const name of Object.keys(NATIVE)) {

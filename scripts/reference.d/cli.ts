@@ -4,7 +4,7 @@ import { makeWholeProgram } from '../../src/api/cli/program.ts'
 import { DEFAULT_SOCKET_PATH } from '../../src/api/client.ts'
 import { code, codeBlock, escaped, page, table } from './markdown.ts'
 
-const EXIT_CODES = [
+export const EXIT_CODES = [
   ['0', 'Success.'],
   ['1', 'The command failed, and stderr has the cause. `doctor`: it found a problem.'],
   ['2', 'Usage error.'],
@@ -13,11 +13,11 @@ const EXIT_CODES = [
   ['other', "`run`, `exec`: the command's exit code."],
 ]
 
-function nameOf(command: Command): string {
+export function nameOf(command: Command): string {
   return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`
 }
 
-function childrenOf(command: Command): Command[] {
+export function childrenOf(command: Command): Command[] {
   return command.createHelp().visibleCommands(command)
 }
 
@@ -27,22 +27,30 @@ function indexOf(commands: readonly Command[]): string {
 }
 
 /** The text that follows the options, such as examples. */
-function helpAfterOptions(command: Command): string {
+export function helpAfterOptions(command: Command): string {
   let help = ''
   command.configureOutput({ writeOut: text => { help += text } })
   command.outputHelp()
-  const text = help.slice(command.helpInformation().length).trim()
+  return help.slice(command.helpInformation().length).trim()
+}
+
+function helpBlock(command: Command): string {
+  const text = helpAfterOptions(command)
   return text === '' ? '' : codeBlock(text)
 }
 
 /** Options of every command appear once, with those of the program. */
-function parametersOf(command: Command, common: readonly string[]): string {
+export function parametersOf(command: Command, common: readonly string[]): string[][] {
   const help = command.createHelp()
-  const rows = [
-    ...help.visibleArguments(command).map(one => [code(help.argumentTerm(one)), help.argumentDescription(one)]),
+  return [
+    ...help.visibleArguments(command).map(one => [help.argumentTerm(one), help.argumentDescription(one)]),
     ...help.visibleOptions(command).filter(({ flags }) => !common.includes(flags))
-      .map(one => [code(help.optionTerm(one)), help.optionDescription(one)]),
+      .map(one => [help.optionTerm(one), help.optionDescription(one)]),
   ]
+}
+
+function parameterTable(command: Command, common: readonly string[]): string {
+  const rows = parametersOf(command, common).map(([term, text]) => [code(term!), text!])
   return rows.length === 0 ? '' : table(['Argument or option', 'Description'], rows)
 }
 
@@ -54,8 +62,8 @@ function sectionOf(command: Command, common: readonly string[]): string[] {
     escaped(command.description()),
     children.length === 0 ? codeBlock(command.createHelp().commandUsage(command)) : indexOf(children),
     aliases === '' ? '' : `Aliases: ${aliases}`,
-    parametersOf(command, common),
-    helpAfterOptions(command),
+    parameterTable(command, common),
+    helpBlock(command),
     ...children.flatMap(child => sectionOf(child, common)),
   ]
 }
@@ -70,8 +78,8 @@ export async function cliPage(): Promise<string> {
     ...[...Map.groupBy(commands, command => command.helpGroup() || 'Commands:')]
       .flatMap(([group, members]) => [`## ${group.replace(/:$/, '')}`, indexOf(members)]),
     '## Global options',
-    parametersOf(program, []),
-    helpAfterOptions(program),
+    parameterTable(program, []),
+    helpBlock(program),
     '## Exit codes',
     table(['Code', 'Meaning'], EXIT_CODES),
     ...commands.toSorted((one, other) => one.name() < other.name() ? -1 : 1)
