@@ -122,8 +122,8 @@ export const configSchema = z.strictObject({
   }),
   underlay: section({
     address: address.optional().meta({ defaultText: 'the address of `underlay.device`' })
-      .describe('Local address for traffic to other nodes. With an IPv6 address, the node uses only IPv6. '
-        + 'Set either this or `underlay.device`.'),
+      .describe('Address of one of this host\'s interfaces, for traffic to other nodes; behind NAT, the private one. '
+        + 'With an IPv6 address, the node uses only IPv6. Set either this or `underlay.device`.'),
     address6: address6.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
       .describe('IPv6 address at which a node with an IPv4 underlay address also serves IPv6-only nodes. `auto` takes '
         + 'a stable address of the underlay interface, and `off` keeps the node on IPv4.'),

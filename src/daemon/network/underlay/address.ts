@@ -87,8 +87,9 @@ function underlayAt(address: string, device: string | undefined,
   there: readonly AddressedDevice[]): UnderlayAddress {
   const found = deviceOfAddress(there, address)
   if (found === null) {
-    const note = familyOf(address) === 6 ? ', or is temporary, tentative or deprecated' : ''
-    throw absent(`underlay.address ${address} is not assigned to any interface on this host${note}`, there)
+    const what = `underlay.address ${address} is not assigned to any interface on this host`
+    throw familyOf(address) === 6 ? absent(`${what}, or is temporary, tentative or deprecated`, there)
+      : absent(what, there, `; behind NAT, set the private address there, and pass --advertise-addr ${address} to init or join`)
   }
   if (device === undefined || device === found.device) return underlayFrom(found)
   throw new ConfigError(`underlay.address ${address} is on ${found.device}, not on underlay.device ${device}; `
@@ -99,9 +100,9 @@ function underlayFrom({ address, device, mtu }: AddressedDevice): UnderlayAddres
   return { device, address, mtu }
 }
 
-function absent(what: string, there: readonly AddressedDevice[]): AbsentError {
+function absent(what: string, there: readonly AddressedDevice[], advice = ''): AbsentError {
   const found = hostAddresses(there)
   const candidates = found.length === 0 ? 'this host has no other address'
     : `this host has ${addressesText(found)}`
-  return new AbsentError(`${what}; ${candidates}; set underlay.address or underlay.device`)
+  return new AbsentError(`${what}; ${candidates}; set underlay.address or underlay.device${advice}`)
 }

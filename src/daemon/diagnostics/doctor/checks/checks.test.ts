@@ -151,6 +151,12 @@ test('a missing task points to the logs only if its process failed', t => {
   t.regex(advice({ state: 'rejected', exitCode: null }), /^tapmesh service ps web /)
 })
 
+test('a missing underlay address is not to be added to a placeholder interface', t => {
+  const status = { obstacles: [], lastCluster: null, unsaved: [], wayOut: { state: 'open' },
+    underlay: { device: 'lo', fault: 'no address' } } as unknown as StatusView
+  t.regex(complaints(status)[0]!.mend, /^restore the address, or set underlay\.address to one that `ip -br address` lists /)
+})
+
 test('milder cases lower the severity to a warning', t => {
   const overrides = (...found: Problem[][]) => found.map(([problem]) => problem!.severity)
   const failed = [task('1', { desired: 'shutdown', state: 'failed', exitCode: 1 })]
