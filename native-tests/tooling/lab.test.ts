@@ -224,6 +224,8 @@ t.test('up starts daemons that know each other, and they can be stopped and kill
   t.ok(await soon(async () =>
     (await run('node1', 'tapmesh', 'node', 'ls')).stdout.match(/node[123] +Ready/g)?.length === 3))
   t.equal((await run('node1', 'tapmesh', 'vtep', 'ls')).stdout.split('\n').length, 2, 'no VTEP')
+  t.match(await lab('up', '--peers', 'none'), { code: 1, stderr: 'is up with --peers cluster; remove it first' })
+  t.equal((await lab('up', '--peers', 'cluster')).code, 0)
   for (const way of ['kill', 'stop']) {
     t.match(await lab('daemon', 'node2', way), { code: 0, stdout: 'down' })
     t.match((await lab('status')).stdout, /^node2 .* down$/m)
@@ -282,6 +284,7 @@ t.test('bad input gets one line that names the thing', async t => {
     [['exec', 'node1'], 2, 'exec HOST -- CMD'],
     [['status', '--nodes', '2'], 2, 'apply only to "up"'],
     [['status', '--ipv6'], 2, 'apply only to "up"'],
+    [['up', '--no-daemon', '--peers', 'vteps'], 2, 'omit --no-daemon'],
     [['up', '--nat', '2', '--ipv6'], 2, 'cannot be combined'],
     [['up', '--ipv6-only=4'], 2, 'there is no node4'],
     [['up', '--nat', '2,4'], 2, 'there is no node4'],
