@@ -217,6 +217,12 @@ t.test('up heals what is left after everything was killed', async t => {
   for (const host of ['node2', 'client', 'inet']) t.equal((await ping('node1', host)).code, 0, host)
 })
 
+t.test('an interactive shell has completion', { skip: lacking({ tools: ['script'] }) }, async t => {
+  const { stdout } = await exec(['sh', '-c',
+    `echo 'complete -p tapmesh; exit' | script -qec '${LAB} sh --name ${NAME} node1' /dev/null`])
+  t.match(stdout, 'complete -o default -F _tapmesh tapmesh')
+})
+
 t.test('up starts daemons that know each other, and they can be stopped and killed', async t => {
   const { code, stderr } = await lab('up')
   t.equal(code, 0, stderr)
