@@ -21,8 +21,9 @@ const rank = file => SLOW.findIndex(pattern => pattern.test(file))
  */
 function fillCompileCache(files) {
   const imports = ['data:text/javascript,process.exit()', ...files.map(file => pathToFileURL(file).href)]
+  // process.exit() can deadlock with a compiler thread that waits for a garbage collection.
   spawnSync(process.execPath, [...NODE_ARGUMENTS, '--input-type=module'],
-    { input: imports.map(url => `import ${JSON.stringify(url)}`).join('\n') })
+    { input: imports.map(url => `import ${JSON.stringify(url)}`).join('\n'), timeout: 30_000, killSignal: 'SIGKILL' })
 }
 
 const named = process.argv.filter(word => word.endsWith('.test.ts'))
