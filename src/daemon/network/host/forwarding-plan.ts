@@ -97,12 +97,13 @@ export function forwardingRules(host: HostFacts, family: Family, plan: Forwardin
 
 /** The interfaces on which clients and replies can arrive. One with a single address, as for VRRP, has no route. */
 function uplinksOf(host: HostFacts, family: Family): string[] {
-  return [
+  const names = new Set([
     ...host.routes[family].filter(({ destination }) => !isLinkLocal6(destination)).map(({ deviceName }) => deviceName),
     ...host.addresses.filter(({ address }) => familyOf(address) === family && !isLinkLocal6(address)).map(one =>
       one.device
     ),
-  ].flatMap(name => name === null || name === 'lo' || isOwnDevice(name) ? [] : name)
+  ])
+  return [...names].flatMap(name => name === null || name === 'lo' || isOwnDevice(name) ? [] : name)
 }
 
 /**
