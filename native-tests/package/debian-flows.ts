@@ -42,9 +42,8 @@ export async function openFlows(hosts: readonly DebianHost[]): Promise<{ flows: 
       vips.push({ name: `VIP of ${name}`, address: await untilBalanced(host, name, name, hosts.length), port: PORT })
       await untilBalanced(host, name, 'ingress', hosts.length)
       await until(`${name} listens on ${host.name}, and its ports are steered`, async () => {
-        const [rules = ''] = (await host.out('ip', 'rule')).split('lookup local')
-        // One rule for TCP and one for UDP. These hosts have no names for protocols.
-        return rules.split('\n').filter(rule => rule.includes(` dport ${published} `)).length >= 2
+        const { stdout } = await host.run('nft', '-n', 'list', 'chain', 'ip', 'tapmesh_ports', 'prerouting')
+        return ['tcp', 'udp'].every(protocol => new RegExp(`${protocol} dport [^a-z]*\\b${published}\\b`).test(stdout))
           && await host.sh(`ip netns exec "$(ls /run/netns | grep '^tm-${name}')" ss -Hlt 'sport = :${PORT}'`) !== ''
       })
     }
