@@ -139,7 +139,9 @@ lab.test('ports and egress return after another program has switched forwarding 
     async () => !(await lab.sh(NODE, 'nft list tables ip')).includes('tapmesh_forward'))
   await lab.sh(NODE, 'sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0')
   for (const address of [HOST, IPV6.ofNode(NODE)]) await untilEchoed('client', address)
-  await t.resolves(untilReached(lab, `${NODE}/named`, INET))
+  await untilReached(lab, `${NODE}/named`, INET)
+  await lab.sh(NODE, 'ip link del tapmesh_gw')
+  await t.resolves(untilReached(lab, `${NODE}/named`, INET), 'also after the gateway was deleted')
 })
 
 lab.test('after a stop, clients are refused, and another program can serve the port', async t => {
@@ -156,6 +158,9 @@ lab.test('--reset-host removes what a killed daemon has left, and the next daemo
   await lab.daemon(NODE, 'start')
   await untilEchoed('client', HOST)
   t.match(await lab.run(NODE, 'tapmesh', 'daemon', '--reset-host'), { code: 1, stderr: /daemon/ }, 'not while it runs')
+  await lab.daemon(NODE, 'hand-over')
+  t.match(await lab.run(NODE, 'tapmesh', 'daemon', '--reset-host'), { code: 1, stderr: /standby/ })
+  await lab.daemon(NODE, 'start')
   await lab.daemon(NODE, 'kill')
   await lab.tapmesh(NODE, 'daemon', '--reset-host')
   const left = `nft list tables; ls /sys/class/net | grep -v '^eth\\|^lo$'

@@ -82,7 +82,7 @@ type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{
   tasks: Tasks
   egress: Egress
   engines: EngineEndpoints
-  reconciler: Pick<HostReconciler, 'watchForwarding'>
+  reconciler: Pick<HostReconciler, 'watchHostSide'>
 }>
 
 export class Reconciler {
@@ -104,7 +104,7 @@ export class Reconciler {
     const { endpoints, taps, tasks } = this.#parts.state
     // A TAP that goes while its endpoint stays has to be created again.
     taps.watch((portId, tap) => { if (tap === undefined && endpoints.has(portId)) this.#soon() })
-    this.#parts.reconciler.watchForwarding(() => this.#soon())
+    this.#parts.reconciler.watchHostSide(() => this.#soon())
     if (tasks.size > THOROUGH_TASKS_MAX) this.#soon()
   }
 

@@ -1,6 +1,6 @@
 // Removes everything that tapmesh has put on the host, while no daemon runs: every feature gets its empty plan.
 import { systemClock } from '../base/clock.ts'
-import { messageOf, TapmeshError } from '../base/errors.ts'
+import { ConflictError, messageOf, TapmeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { openRtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import type { Config } from './common/config.ts'
@@ -14,6 +14,7 @@ import { HostReconciler } from './network/host/reconciler.ts'
 import { openHostRecord } from './network/host/record.ts'
 import { planIngress } from './network/ingress/plan.ts'
 import { POLICY_TABLE } from './network/policy/gateway-rules.ts'
+import { readOffer } from './network/restart/offer.ts'
 import { planRoutedPods } from './network/routed/feature.ts'
 import { NodeState } from './store/node-state.ts'
 import { StateFile } from './store/state-file.ts'
@@ -34,11 +35,16 @@ const REMOVALS: readonly HostFeature[] = [
 
 /** It leaves state.db as it is, so the next daemon sets everything up again. @throws if something is left */
 export async function resetHost(config: Config, log: Log): Promise<void> {
+  const standby = readOffer(`${config.paths.run}/forwarding`, 'standby')
+  if (standby !== null) {
+    throw new ConflictError(`a standby is still forwarding for a planned restart; stop it with \`kill ${standby.pid}\``)
+  }
   const file = new StateFile({ directory: config.paths.state, clock: systemClock, log })
   const state = new NodeState(file.loaded, { commit() {}, note() {} }, file.unsaved)
   const record = openHostRecord({ config, log, state })
   const host = openRtnetlink()
-  const reconciler = new HostReconciler({ config, log, clock: systemClock, record, kernel: openHostKernel(host) })
+  const reconciler = new HostReconciler({ config, log: log.child({}, { level: 'silent' }), clock: systemClock, record,
+    kernel: openHostKernel(host) })
   try {
     reconciler.add(...REMOVALS)
     await reconciler.stop()

@@ -24,7 +24,10 @@ export function define(command: Command): void {
       if (check) return checkConfig(config)
       if (stopTasks !== undefined) return (await import('../../server/stop-tasks.ts')).stopTasks(stopTasks)
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
-      if (resetHost) return (await import('../../server/serve.ts')).resetHost(config)
+      if (resetHost) {
+        await (await import('../../server/serve.ts')).resetHost(config)
+        return print("Removed tapmesh's devices, rules and tables, and restored the host's settings.")
+      }
       resolveOwnModulesAtOnce()
       const forwarding = await (await import('../../server/resume.ts')).resumeForwarding(config)
       try {

@@ -22,7 +22,11 @@ export function define(command: Command): void {
   addExample(command, 'tapmesh host plan')
 }
 
-export function planText({ objects, waiting }: HostPlanView): string {
+export function planText({ objects: all, waiting }: HostPlanView): string {
+  // One cause often blocks many objects.
+  const objects = all.map((one, n) =>
+    all.findIndex(({ error }) => error === one.error) === n ? one : { ...one, error: null }
+  )
   const sections = [...Map.groupBy(objects, ({ feature }) => feature)].map(([feature, own]) =>
     [feature,
       ...[...Map.groupBy(own, ({ why }) => why)].flatMap(([why, group]) => [`  # ${why}`, ...group.flatMap(linesOf)])]

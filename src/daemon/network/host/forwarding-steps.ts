@@ -56,7 +56,7 @@ export function forwardingSteps(
   const opening = plan.devices.map((device): Step => ({
     ...common,
     name: `${sysctlName(forwardingOf(device, family))}=1`,
-    why: `forwards the packets of ${why}; it was 0`,
+    why: `forwards the packets of ${why}`,
     isDone: () => kernel.readSysctl(forwardingOf(device, family)) !== 0,
     run() {
       setOpened(record, family, device, true)
@@ -67,7 +67,7 @@ export function forwardingSteps(
     opening.push({
       ...common,
       name: `${sysctlName(GLOBAL)}=1`,
-      why: `forwards the packets of ${why}, which Linux before 6.17 cannot limit to single interfaces; it was 0`,
+      why: `forwards the packets of ${why}, which Linux before 6.17 cannot limit to single interfaces`,
       isDone() {
         const { bridges = null, roles = null } = record.value.globalIpv6 ?? {}
         return bridges !== null && roles === null && kernel.readSysctl(GLOBAL) === 1

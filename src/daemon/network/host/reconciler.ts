@@ -43,7 +43,7 @@ export class HostReconciler {
   readonly #features: HostFeature[] = []
   readonly #written: StepContext['written'] = new Map()
   readonly #log: HostLog
-  readonly #forwardingWatchers: (() => void)[] = []
+  readonly #watchers: (() => void)[] = []
   /** As of the last change; null: it has to be read again. */
   #host: Promise<HostFacts> | null = null
   /** The devices that had an address or a route in the last pass. */
@@ -71,9 +71,12 @@ export class HostReconciler {
     this.#features.push(...features)
   }
 
-  /** Calls `watcher` when a pass enables forwarding. Whatever had turned it off did so for the devices of tasks too. */
-  watchForwarding(watcher: () => void): void {
-    this.#forwardingWatchers.push(watcher)
+  /**
+   * Calls `watcher` when a pass enables forwarding, or adds an address that routes to tasks have as their source.
+   * Whatever had removed these has removed the settings and routes of the tasks' devices too.
+   */
+  watchHostSide(watcher: () => void): void {
+    this.#watchers.push(watcher)
   }
 
   start(): void {
@@ -261,7 +264,7 @@ export class HostReconciler {
       }, error => errors.set(step, error))
     }
     this.#log.changes(changed, steps.filter(step => !errors.has(step)))
-    if (changed.some(({ stage }) => stage === 'open')) { for (const watcher of this.#forwardingWatchers) watcher() }
+    if (changed.some(affectsTasks)) { for (const watcher of this.#watchers) watcher() }
     return [...errors].map(([{ device, family, feature, kind, name }, error]) => ({ feature, family, kind, name, error,
       ...device !== undefined && { device } })
     )
@@ -290,6 +293,10 @@ export class HostReconciler {
     // The plans of both families may remove one device.
     return { objects: [...new Map(objects.map(one => [JSON.stringify(one), one])).values()], waiting: [...waiting] }
   }
+}
+
+function affectsTasks({ feature, kind, stage }: Step): boolean {
+  return stage === 'open' || (kind === 'address' && (feature === 'egress' || feature === 'host access'))
 }
 
 function ofWhole({ name }: HostFeature, error: unknown): Failure {
