@@ -80,7 +80,7 @@ lab.test('an address that nobody has: the setting is named, and what there is', 
   await lab.daemon('node3', 'restart')
   t.equal((await lab.status('node3')).underlay.fault,
     'underlay.address 192.168.56.99 is not assigned to any interface on this host; this host has 192.168.56.33 (eth1) '
-    + 'and 10.0.2.15 (eth0); set underlay.address or underlay.device; behind NAT, set the private address there, and '
+    + 'and 10.0.2.15 (eth0); set underlay.address or underlay.device; behind NAT, use the private address, and '
     + 'pass --advertise-addr 192.168.56.99 to init or join')
   await lab.sh('node3', 'ip address add 192.168.56.99/24 dev eth1')
   await untilAt('node3', '192.168.56.99')

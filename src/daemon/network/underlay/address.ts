@@ -89,7 +89,7 @@ function underlayAt(address: string, device: string | undefined,
   if (found === null) {
     const what = `underlay.address ${address} is not assigned to any interface on this host`
     throw familyOf(address) === 6 ? absent(`${what}, or is temporary, tentative or deprecated`, there)
-      : absent(what, there, `; behind NAT, set the private address there, and pass --advertise-addr ${address} to init or join`)
+      : absent(what, there, `; behind NAT, use the private address, and pass --advertise-addr ${address} to init or join`)
   }
   if (device === undefined || device === found.device) return underlayFrom(found)
   throw new ConfigError(`underlay.address ${address} is on ${found.device}, not on underlay.device ${device}; `

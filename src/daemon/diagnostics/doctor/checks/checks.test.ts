@@ -154,7 +154,7 @@ test('a missing task points to the logs only if its process failed', t => {
 test('a missing underlay address is not to be added to a placeholder interface', t => {
   const status = { obstacles: [], lastCluster: null, unsaved: [], wayOut: { state: 'open' },
     underlay: { device: 'lo', fault: 'no address' } } as unknown as StatusView
-  t.regex(complaints(status)[0]!.mend, /^restore the address, or set underlay\.address to one that `ip -br address` lists /)
+  t.regex(complaints(status)[0]!.mend, /^restore the address, or set underlay\.address in the configuration file/)
 })
 
 test('milder cases lower the severity to a warning', t => {

@@ -25,7 +25,7 @@ export function complaints({ cluster, faults = 0, lastCluster, metrics, networks
     ...faults === 0 ? [] : [warning({ text: `${plural(faults, 'injected fault')} may drop or delay packets`,
       mend: 'tapmesh fault rm --all   # to list them first: tapmesh fault ls' })],
     ...underlay.fault === null ? [] : [{ text: `the underlay address is unavailable: ${underlay.fault}`,
-      mend: `restore the address, or ${settingText('underlay.address to one that `ip -br address` lists')}` }],
+      mend: `restore the address, or ${settingText('underlay.address')}` }],
     // Each is a cause, a semicolon and the fix.
     ...(cluster?.addressFaults ?? []).map(fault => ({ text: fault.split('; ')[0]!, mend: fault.replace(/^.*?; /, '') })),
     ...networks.flatMap(({ name, sealing }) => (sealing?.faults ?? []).filter(fault => fault.node === node).map(({ reason }) =>
