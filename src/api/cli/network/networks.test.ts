@@ -98,3 +98,16 @@ for (const text of ['2026-02-30', 'yesterday', '2026-13-45', '']) {
     t.throws(() => momentMs(text, 1e12), { code: 'TM_USAGE' })
   })
 }
+
+test('a network from before init is reported as local, by init and by services', async t => {
+  const { client, run } = await lab(t)
+  t.regex((await run('init')).stderr, /^tapmesh: existing networks stay local to this node: mynet; /m)
+  await client.createService({ name: 'db', command: ['app'], replicas: 0 })
+  const { id } = await client.network('mynet')
+  for (const words of [['create', '-d', '--network', 'mynet', '--', 'app'], ['update', '-d', '--network-add', id, 'db']]) {
+    const { code, stderr } = await run('service', ...words)
+    t.is(code, 1)
+    t.regex(stderr, /network "mynet" is local to this node, .*`tapmesh network rm mynet`/)
+  }
+  t.regex((await run('service', 'create', '-d', '--network', 'none1', '--', 'app')).stderr, /network "none1" not found/)
+})

@@ -51,6 +51,12 @@ const ANNOUNCE_TIMEOUT_MS = 3000
 /** How long a start waits for the other nodes' changes. It then goes on with the rows from its disk. */
 const ROWS_TIMEOUT_MS = 5000
 
+function localNetworkNotices({ networks }: ClusterHost['state']): string[] {
+  const names = networks.list().filter(({ scope }) => scope === 'local').map(({ name }) => name)
+  return names.length === 0 ? [] : [`existing networks stay local to this node: ${names.join(', ')}; to use one for `
+    + 'services or on other nodes, remove it and create it again on a manager']
+}
+
 const hasIdentity = (stateDirectory: string): boolean => isThere(`${stateDirectory}/identity`)
 
 const noticesField = (notices: readonly string[]): { notices?: string[] } =>
@@ -167,7 +173,8 @@ export class Cluster {
         nodeName: config.node.name, address: own.mesh.advertised,
       }, clock.wallMs())))
       writeFirstSettings(life, spec, pool, clock.wallMs())
-      return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
+      return { cluster: clusterView(life), worker: life.trust.token('worker'),
+        ...noticesField([...notices, ...localNetworkNotices(this.#host.state)]) }
     })
   }
 
@@ -196,7 +203,7 @@ export class Cluster {
         const life = await this.#become(joined.identity, joined)
         await this.#untilJoined(life)
         await untilVoting(life, life.nodeId)
-        const all = [...notices, ...joined.notices, ...sizeAdvice(life.records)]
+        const all = [...notices, ...joined.notices, ...sizeAdvice(life.records), ...localNetworkNotices(this.#host.state)]
         return { ...clusterView(life), through: joined.place, ...noticesField(all) }
       })
     })

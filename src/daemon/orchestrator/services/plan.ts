@@ -57,6 +57,8 @@ export type PlanFacts = Readonly<{
   networks: readonly Readonly<{
     id: string; name: string; encrypted?: boolean | undefined; subnet6?: string | undefined
   }>[]
+  /** Networks that `network ls` shows, but that only this node has. */
+  localNetworks?: readonly Readonly<{ id: string; name: string }>[]
   services: readonly Readonly<{ id: string; spec: ServiceSpec }>[]
   contents: KnownContents
   /** Ports of every node that belong to the cluster itself: "7946/tcp". */
@@ -380,8 +382,19 @@ function checkName(name: string): void {
   { name })
 }
 
-function attachmentOf({ network, aliases }: ServiceInput['networks'][number], { networks }: PlanFacts) {
-  const { id } = findNamed('network', networks, network)
+function clusterNetwork({ localNetworks = [], networks }: PlanFacts, which: string): PlanFacts['networks'][number] {
+  try {
+    return findNamed('network', networks, which)
+  } catch (error) {
+    if (!(error instanceof NotFoundError)) throw error
+    const { name } = findNamed('network', localNetworks, which)
+    throw new NotFoundError(`network "${name}" is local to this node, so services cannot use it; to make it a network `
+      + `of the cluster, run \`tapmesh network rm ${name}\` and create it again`, { which })
+  }
+}
+
+function attachmentOf({ network, aliases }: ServiceInput['networks'][number], facts: PlanFacts) {
+  const { id } = clusterNetwork(facts, network)
   if (id === networkIdOf(INGRESS_NETWORK)) {
     throw new UsageError(`network "${network}" is reserved for the routing mesh; `
       + 'use --publish to attach a service to it', { network })

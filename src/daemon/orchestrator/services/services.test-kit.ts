@@ -47,7 +47,7 @@ export function bench(isManager = true, level = FEATURE_LEVEL) {
   }
   const config = { mesh: { port: 7946 }, underlay: { port: 4789 }, node: { name: 'node1' },
   } as Config
-  const parts = { state: { link }, config, log: pino({ level: 'silent' }),
+  const parts = { state: { link, networks: { list: () => [] } }, config, log: pino({ level: 'silent' }),
     version: '0.1.0', clock: { nowMs: () => 0, wallMs: () => NOW },
     readLog: async () => null,
     makeIngress: async () => {

@@ -26,6 +26,7 @@ import type { Needs } from '../../network/parts.ts'
 import type { PinnedImage } from '../../runtime/images/images.ts'
 import { checkElsewhere } from '../../network/ingress/host-ports.ts'
 import type { IngressPorts } from '../../network/ingress/ports.ts'
+import type { NodeState } from '../../store/node-state.ts'
 import {
   clusterLevels, contentFacts, portConflictsOf, requireFeature, serviceFacts, serviceTables,
 } from '../../store/records/facts.ts'
@@ -50,7 +51,7 @@ import { deferredChanges, deferredStarts, unusedHealth, warningsOf } from './war
 import { decodeRow } from '../../store/records/shapes.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
-  state: Readonly<{ link: ClusterLink | null }>
+  state: Pick<NodeState, 'link' | 'networks'>
   /** Of tasks of this node. */
   readLog: LogReader['readLog']
   /** The network of published ports is there when this settles. */
@@ -434,7 +435,8 @@ export class Services {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
     const networks = [...records.networks].map(([id, { encrypted, name, subnet6 }]) => ({ id, name, encrypted, subnet6 }))
-    return { networks, services: namedServices(records), reserved, ...clusterLevels(records),
+    const localNetworks = this.#parts.state.networks.list().filter(({ scope }) => scope === 'local')
+    return { networks, localNetworks, services: namedServices(records), reserved, ...clusterLevels(records),
       contents: contentFacts(records, service), portConflicts: portConflictsOf(records) }
   }
 

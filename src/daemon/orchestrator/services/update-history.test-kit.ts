@@ -73,7 +73,8 @@ class Manager {
       ...directWrites((writes: readonly Write[]) => host.write(...writes.filter(({ table }) => table !== 'cluster'))),
     } as unknown as ClusterLink
     this.services = new Services({
-      state: { link }, config: CONFIG, log, version: '0.1.0', readLog: async () => null, makeIngress: async () => {},
+      state: { link, networks: { list: () => [] } },
+      config: CONFIG, log, version: '0.1.0', readLog: async () => null, makeIngress: async () => {},
       clock: { nowMs: () => world.nowMs, wallMs: () => world.wallMs(host.node) }, hostPorts: { check: () => {} },
       flowsTo: () => 0,
       pinImage: async name => {
