@@ -65,7 +65,8 @@ test('services and tasks that use a network, those of services but once', t => {
   t.deepEqual(usersOf(parts, network('a')), ['service web', 'db', 'job on node2'])
   t.deepEqual(usersOf(parts, network('b')), [])
   t.throws(() => checkUnused(parts, network('a')), { instanceOf: ConflictError, message:
-    'network "net-a" is in use by service web, db, job on node2; remove them first with `tapmesh service rm`' })
+    'network "net-a" is in use by service web, db, job on node2; first remove the services with `tapmesh service rm`, '
+    + 'and the tasks with `tapmesh rm -f` or `tapmesh network disconnect` on their nodes' })
   t.throws(() => checkUnused(parts, network('a', { vni: 4096 })), { message: /; remove all published ports with .*--publish-rm/ })
 })
 

@@ -458,10 +458,12 @@ export function checkUnused(parts: Parts, network: NetworkRecord): void {
   if (users.length === 0) return
   const more = users.length - NAMES_SHOWN_MAX
   const names = users.slice(0, NAMES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
-  const isService = users[0]!.startsWith('service ')
+  const services = users.filter(user => user.startsWith('service ')).length
+  const steps = [...services > 0 ? ['the services with `tapmesh service rm`'] : [],
+    ...services < users.length ? ['the tasks with `tapmesh rm -f` or `tapmesh network disconnect` on their nodes'] : []]
   const next = network.vni === VNI_INGRESS
     ? 'remove all published ports with `tapmesh service update --publish-rm`, and retry when the tasks have stopped'
-    : `remove them first with \`tapmesh ${isService ? 'service rm' : 'rm'}\``
+    : `first remove ${steps.join(', and ')}`
   throw new ConflictError(`network "${network.name}" is in use by ${names}; ${next}`, { network: network.name })
 }
 
