@@ -46,6 +46,8 @@ const misplaced: [words: string, line: RegExp][] = [
   ['service update -e A=1 web', /use --env-add/],
   ['service update web --publish 81:80', /use --publish-add/],
   ['service update --name other web', /the name of a service cannot be changed; .*service create --name/],
+  ['run --ip 10.0.1.9 sleep 9', /use --network NETWORK,ip=ADDRESS/],
+  ['run --ip6=fd00::9 sleep 9', /use --network NETWORK,ip6=ADDRESS/],
   ['build -t app .', /^tapmesh: unsupported command 'build': tapmesh does not build .*; see 'tapmesh --help'$/m],
   ['container start web', /unsupported command 'start': tasks cannot be restarted/],
   ['run -d -p 8080:80 sleep 9', /only services can publish ports; use `tapmesh service create -p 8080:80 -- COMMAND/],

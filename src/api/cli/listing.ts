@@ -48,9 +48,11 @@ export type Listing<T> = Readonly<{
   table: readonly string[]
   /**
    * What a terminal has instead. Where it is too narrow, texts of the column `elastic` are cut, and the
-   * `spare` ones go, the first of them first.
+   * `spare` ones go, the first of them first. The `optional` ones appear only if some row has a value.
    */
-  terminal?: Readonly<{ columns: readonly string[]; spare: readonly string[]; elastic?: string }>
+  terminal?: Readonly<{
+    columns: readonly string[]; spare: readonly string[]; elastic?: string; optional?: readonly string[]
+  }>
   /** Name of the column that -q prints; absent: there is no -q. */
   quiet?: string
   filters?: Readonly<Record<string, Filter<T>>>
@@ -188,12 +190,13 @@ function cellsThatFit<T>({ columns, table, terminal }: Listing<T>, things: reado
   if (room === undefined) return cells
   const widthOf = (name: string): number =>
     Math.max(columns[name]!.heading.length, ...cells.get(name)!.map(({ length }) => length))
-  const { elastic, spare = [] } = terminal ?? {}
+  const { elastic, optional = [], spare = [] } = terminal ?? {}
   /** What is left when all columns have what they need. */
   const roomBeside = (): number => [...cells.keys()].reduce((rest, name) => rest - GAP.length
     - (name === elastic ? Math.min(widthOf(name), ELASTIC_LETTERS_MIN) : widthOf(name)), room + GAP.length)
   const silent = things.length === 0 ? []
     : names.filter(name => cells.get(name)!.every(cell => cell === ''))
+  for (const name of optional) if (things.length === 0 || silent.includes(name)) cells.delete(name)
   for (const name of [...silent, ...spare]) if (roomBeside() < 0) cells.delete(name)
   const lettersMax = ELASTIC_LETTERS_MIN + Math.max(0, roomBeside())
   if (elastic !== undefined) cells.set(elastic, cells.get(elastic)!.map(cell => cut(cell, lettersMax)))

@@ -2,7 +2,12 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { clusterLab } from '../cli.test-kit.ts'
+import { until } from '../../../base/until.test-kit.ts'
+import { clusterLab, lab } from '../cli.test-kit.ts'
+import { type Listing, listText } from '../listing.ts'
+import { SERVICE_TASKS } from '../service/tasks.ts'
+import { LISTING as TASKS } from '../task/ps.ts'
+import { NETWORKS } from './ls.ts'
 
 test('network create --ipv6, and the addresses of its services', async t => {
   const { client, run } = await clusterLab(t)
@@ -35,4 +40,21 @@ test('enable_ipv6 creates a dual-stack network, and is reported for one that exi
   t.is(code, 0)
   t.regex(stderr, /ignored: enable_ipv6; the existing network "s_old" cannot be changed/)
   t.like(await client.network('s_new'), { subnet: '10.7.0.0/24', subnet6: 'fd00:7::/64' })
+})
+
+test('a terminal shows IPv6 and the options of networks where they exist, and a pipe never does', async t => {
+  const { client } = await lab(t)
+  const text = <T>(listing: Listing<T>, rows: T[], room?: number): string =>
+    listText(listing, rows, {}, { isWhole: false, isCell: false, nowMs: Date.now(), room })
+  t.notRegex(text(NETWORKS, await client.networks(), 160) + text(TASKS, await client.tasks(), 160), /IPV6|OPTIONS/)
+  await client.initCluster({})
+  await client.createNetwork({ name: 'dual', subnet6: 'fd00:9::/64', ipv6: true, internal: true, encrypted: true })
+  await client.createService({ name: 'db', command: ['app'], networks: [{ network: 'dual' }] })
+  await until(async () => (await client.serviceTasks('db'))[0].state === 'running', 'the task')
+  const [networks, tasks] = [await client.networks(), await client.tasks()]
+  const slots = (await client.serviceTasks('db')).map(task => ({ ...task, isOlder: false }))
+  t.regex(text(NETWORKS, networks, 160), / fd00:9::\/64 +encrypted,internal$/m)
+  t.regex(text(TASKS, tasks, 160), / fd00:9::\w+\/64$/m)
+  t.regex(text(SERVICE_TASKS, slots, 160), / fd00:9::\w+\/64$/m)
+  t.notRegex(text(NETWORKS, networks) + text(TASKS, tasks) + text(SERVICE_TASKS, slots), /fd00|encrypted/)
 })

@@ -5,7 +5,9 @@ import { defineList, exactly, labelled, type Listing, part } from '../listing.ts
 import { labelsText, shortId } from '../text.ts'
 import { addExample } from '../words.ts'
 
-const LISTING: Listing<NetworkView> = {
+const COLUMNS = ['ID', 'Name', 'Driver', 'Scope', 'Subnet', 'VNI']
+
+export const NETWORKS: Listing<NetworkView> = {
   columns: {
     ID: { heading: 'NETWORK ID', of: ({ id }, { isWhole }) => isWhole ? id : shortId(id) },
     Name: { heading: 'NAME', of: ({ name }) => name },
@@ -21,11 +23,14 @@ const LISTING: Listing<NetworkView> = {
     Internal: { heading: 'INTERNAL', of: ({ internal }) => String(internal) },
     Attachable: { heading: 'ATTACHABLE', of: ({ attachable }) => String(attachable) },
     Encrypted: { heading: 'ENCRYPTED', of: ({ encrypted = false }) => String(encrypted) },
+    Options: { heading: 'OPTIONS', of: ({ defaultDeny, encrypted, internal }) =>
+      [encrypted && 'encrypted', internal && 'internal', defaultDeny && 'default-deny'].filter(Boolean).join(',') },
     HostIP: { heading: 'HOST IP', of: ({ exposure }) => exposure?.address ?? '' },
     Labels: { heading: 'LABELS', of: ({ labels }) => labelsText(labels) },
     CreatedAt: { heading: 'CREATED AT', of: ({ createdAt }) => createdAt },
   },
-  table: ['ID', 'Name', 'Driver', 'Scope', 'Subnet', 'VNI'],
+  table: COLUMNS,
+  terminal: { columns: [...COLUMNS, 'Subnet6', 'Options'], optional: ['Subnet6', 'Options'], spare: ['Subnet6', 'Options'] },
   quiet: 'ID',
   filters: {
     driver: exactly(({ driver }) => driver),
@@ -40,7 +45,7 @@ const LISTING: Listing<NetworkView> = {
 }
 
 export function define(command: Command): void {
-  defineList(command, LISTING, client => client.networks())
+  defineList(command, NETWORKS, client => client.networks())
   addExample(command, 'tapmesh network ls',
     'tapmesh network rm $(tapmesh network ls -q --filter type=custom)',
     "tapmesh network ls --filter label=team=blue --format '{{.Name}} {{.Subnet}}'")

@@ -30,7 +30,8 @@ export const SERVICE_TASKS: Listing<TaskRow> = {
       addresses.flatMap(({ address6 }) => address6 ?? []).join(', ') },
   },
   table: COLUMNS,
-  terminal: { columns: [...COLUMNS, 'Addresses'], spare: ['Addresses'], elastic: 'Name' },
+  terminal: { columns: [...COLUMNS, 'Addresses', 'Addresses6'], spare: ['Addresses6', 'Addresses'], elastic: 'Name',
+    optional: ['Addresses6'] },
   quiet: 'ID',
   filters: {
     id: beginning(({ id }) => id),

@@ -15,9 +15,9 @@ import { taskStatus } from './status.ts'
 const COMMAND_LENGTH_MAX = 20
 
 /** Docker's, but that names stand second and addresses last, as in the table that scripts read. */
-const COLUMNS = ['ID', 'Names', 'Command', 'RunningFor', 'Status', 'Ports', 'Netns', 'Addresses']
+const COLUMNS = ['ID', 'Names', 'Command', 'RunningFor', 'Status', 'Ports', 'Netns', 'Addresses', 'Addresses6']
 
-const LISTING: Listing<TaskView> = {
+export const LISTING: Listing<TaskView> = {
   columns: {
     ID: { heading: 'ID', of: ({ id }, { isWhole }) => isWhole ? id : shortId(id) },
     Names: { heading: 'NAME', of: ({ name }) => name },
@@ -43,7 +43,8 @@ const LISTING: Listing<TaskView> = {
   aliases: { Name: 'Names' }, // as all other lists have it; Docker has Names here
   table: ['ID', 'Names', 'Command', 'Status', 'Netns', 'Addresses'],
   // The name of the namespace follows from that of the task, and "Up 5 minutes" says almost the same.
-  terminal: { columns: COLUMNS, spare: ['Netns', 'RunningFor', 'Command', 'Addresses'], elastic: 'Names' },
+  terminal: { columns: COLUMNS, spare: ['Netns', 'RunningFor', 'Command', 'Addresses6', 'Addresses'], elastic: 'Names',
+    optional: ['Addresses6'] },
   quiet: 'ID',
   filters: {
     id: beginning(({ id }) => id),

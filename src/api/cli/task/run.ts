@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { TaskRun } from '../../client.ts'
 import { clientOf } from '../connect.ts'
+import { refuseOption } from '../docker-words.ts'
 import { ExitError } from '../failure.ts'
 import { addFlags } from '../flag-table.ts'
 import { addHelpTopics } from '../help-topics.ts'
@@ -26,6 +27,9 @@ export function define(command: Command): void {
     .option('--detach-keys <keys>', `key sequence for detaching, such as ctrl-a,d (default: ${DETACH_KEYS})`)
     .option('--rm', 'remove the task and its anonymous volumes when it exits')
   const requestOf = addFlags(command, 'run')
+  for (const key of ['ip', 'ip6']) {
+    refuseOption(command, `--${key} <address>`, `an address belongs to one network; use --network NETWORK,${key}=ADDRESS`)
+  }
   command
     .passThroughOptions()
     .action(async (words: string[], options: Options) => {
