@@ -88,7 +88,7 @@ const subjects: readonly Subject[] = [
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
     jobs: ['policy/exemptions', 'policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
       'policy/visibility', 'policy/suggest',
-      'src/api/server/policies.long', 'src/api/cli/stack/policies.long'],
+      'src/api/server/policies.long', 'src/api/cli/stack/policies.long', 'src/api/cli/policy/advice.long'],
   },
   {
     name: 'load balancing and DNS',

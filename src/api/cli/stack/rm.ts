@@ -1,6 +1,7 @@
 // tapmesh stack rm: the services of a stack end, and its networks, policies, secrets and configs go with them.
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import type { TaskSelector } from '../../../cluster/policy/spec.ts'
 import type { Client } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
@@ -16,7 +17,7 @@ const FREE_MS = 120_000
 export function define(command: Command): void {
   command
     .description('Remove one or more stacks, with their services, networks, policies, secrets and configs. Volumes are '
-      + 'kept.')
+      + 'kept, and so are policies that the stack file did not create.')
     .argument('<stack...>', 'names of the stacks')
     .action(async (names: string[]) => {
       const client = clientOf(command)
@@ -31,7 +32,8 @@ export function define(command: Command): void {
 async function removeStack(client: Client, stack: string): Promise<void> {
   const isOurs = ({ labels }: { labels: Readonly<Record<string, string>> }): boolean => labels[STACK_LABEL] === stack
   const services = (await client.services()).filter(({ spec }) => isOurs(spec))
-  const policies = (await policiesOf(client)).filter(({ spec }) => isOurs(spec))
+  const allPolicies = await policiesOf(client)
+  const policies = allPolicies.filter(({ spec }) => isOurs(spec))
   const [networks, secrets, configs] = await Promise.all([client.networks(), client.secrets(), client.configs()])
   const rest = [
     ...secrets.filter(isOurs).map(({ id, name }) => ({ what: `secret ${name}`, remove: () => client.removeSecret(id) })),
@@ -52,4 +54,11 @@ async function removeStack(client: Client, stack: string): Promise<void> {
   }
   await untilDropped(client, networks.filter(isOurs).map(({ id }) => id))
   await removePolicies(client, policies, services)
+  const isInStack = (target: TaskSelector): boolean => target.stack === stack
+    || services.some(({ name }) => name === target.service) || networks.filter(isOurs).some(({ name }) => name === target.network)
+  const left = allPolicies.filter(({ spec }) => !isOurs(spec) && spec.targets.every(isInStack)).map(({ name }) => name)
+  if (left.length > 0) {
+    complain(`policies created outside the stack file remain, and apply if ${stack} is deployed again; to remove them, `
+      + `run \`tapmesh policy rm ${left.join(' ')}\``)
+  }
 }

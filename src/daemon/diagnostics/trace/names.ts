@@ -3,6 +3,7 @@
 import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6, ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import type { Direction } from '../../../cluster/policy/spec.ts'
 import { accepts, type Binding } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { isShortId, parseTaskName, shortTaskName, tasksNamed } from '../../../cluster/services/task-names.ts'
@@ -60,6 +61,8 @@ export type Names = Readonly<{
   onHost?: readonly string[]
   /** Names of nodes and networks by ID. */
   ids?: ReadonlyMap<string, string>
+  /** The names of the policies that decide for a task. */
+  restricting?: (taskId: string, direction: Direction) => string[]
 }>
 
 /** What a node itself is called as an endpoint, in the network of published ports. */
@@ -93,6 +96,7 @@ export function namesOf(parts: Parts): Names {
   const nodeName = (id: string): string => nodes.get(id)?.name ?? id
   return {
     ...own, isWhole, onHost, ids,
+    restricting: (taskId, direction) => parts.plane.publisher.policies.restricting(taskId, direction),
     tasks: [...endpoints.values()].filter(({ hidden }) => !hidden)
       .map(({ address, key, network, task, taskId }) => {
         const node = nodeName(ownerOf(key))
@@ -207,6 +211,12 @@ export class NameBook {
     if (task === undefined || isHostRow({ taskId: task.id })) return null
     const { name, node } = task
     return `tapmesh ${word} ${name}${more}` + (node === this.names.node ? '' : `, on ${node}`)
+  }
+
+  /** The policies that decide for the task with this address. */
+  restricting(vni: number, address: string, direction: Direction): string[] {
+    const task = this.task(vni, address)
+    return task === undefined ? [] : this.names.restricting?.(task.id, direction) ?? []
   }
 
   /** A task, service or node by its address, else the address. */

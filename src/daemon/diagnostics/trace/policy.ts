@@ -1,12 +1,14 @@
 // Network policy in a trace: the words for its checks, and the verdict of the rules on an egress interface.
 import { z } from 'zod'
 import { type IpAddress, Prefix } from '../../../base/ip.ts'
-import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import { DEFAULT_DENY_PREFIX, isAddressSelector } from '../../../cluster/policy/select.ts'
 import { DIRECTIONS, type PolicyRule } from '../../../cluster/policy/spec.ts'
 import { VERDICT_NAMES } from '../../../path/policy/reports.ts'
 import type { PolicyCheck } from '../../../path/trace/reader.ts'
 import type { Restriction } from '../../network/policy-tables/policies.ts'
 import type { ThoughtPacket } from './made-frame.ts'
+
+const INSPECTED_MAX = 8
 
 /** Not strict, because it is also parsed from nodes of later releases. */
 export const checkShape = z.object({
@@ -22,10 +24,14 @@ export function checkText({ direction, isReply, policy, verdict }: PolicyCheck):
   return isReply ? `reply allowed by policy ${policy}` : `${direction} allowed by policy ${policy}`
 }
 
-/** The network of a default-deny policy, which is not stored and cannot be inspected. */
-export function inspectCommand(policy: string): string {
-  const [, network] = policy.split(':')
-  return network === undefined ? `tapmesh policy inspect ${policy}` : `tapmesh network inspect ${network}`
+/**
+ * A default-deny policy is not stored and cannot be inspected, so its network is if there is no other.
+ * @param others that restrict the same task: a rule in any of them would allow the connection
+ */
+export function inspectCommand(policy: string, others: readonly string[] = []): string {
+  const stored = [...new Set([policy, ...others])].filter(name => !name.startsWith(DEFAULT_DENY_PREFIX))
+  return stored.length > 0 ? `tapmesh policy inspect ${stored.slice(0, INSPECTED_MAX).join(' ')}`
+    : `tapmesh network inspect ${policy.slice(DEFAULT_DENY_PREFIX.length)}`
 }
 
 /** What the nftables rules decide on a new connection to an address outside the overlay networks. */

@@ -202,8 +202,10 @@ function endOf(steps: readonly Step[], telling: Telling): End {
   if (drop !== undefined) {
     const { checks: [denial] = [], reason, isAnswer } = drop.seen
     if (denial !== undefined) {
-      return { verdict: 'dropped', lookAt: inspectCommand(denial.policy),
-        outcome: `${isAnswer ? 'reply ' : ''}denied by policy ${denial.policy}` }
+      const { direction, isReply, policy } = denial
+      const selected = (direction === 'ingress') === isReply ? drop.packet.from : drop.packet.to
+      return { verdict: 'dropped', lookAt: inspectCommand(policy, book.restricting(drop.seen.vni, selected, direction)),
+        outcome: `${isAnswer ? 'reply ' : ''}denied by policy ${policy}` }
     }
     const facts = { sender: book.command('inspect', vni, first.from) ?? 'tapmesh status',
       to: book.who(vni, first.to), service: service?.name ?? null, network: book.network(vni) }

@@ -137,7 +137,9 @@ async function endOutside(parts: Parts, { isFromHost, isOutside, node, packet, v
   const blocked = isOutside ? blockedPort(clusterPortsPlan(parts), protocol, { address: to, port: toPort }) : null
   if (blocked !== null) return withBlockedPort(view, node, blocked)
   const given = isOutside ? await answerOf(parts, node, { isFromHost, isOutside, packet, vni }, true) : undefined
-  if (given?.egress !== undefined) return withEgressCheck(view, node, given.egress)
+  if (given?.egress !== undefined) {
+    return withEgressCheck(view, node, given.egress, book.restricting(vni, packet.from, 'egress'))
+  }
   const isUnchecked = given === null && (parts.state.link?.records.policies.size ?? 0) > 0
   const outcome = isOutside
     ? `would leave through egress on ${node}, bypassing the tunnel${isUnchecked ? ', unless a policy there denies it' : ''}`
@@ -154,7 +156,7 @@ function withBlockedPort(view: TraceView, node: string, port: string): TraceView
     steps: [sent, { ...sent, what: 'dropped', text: `DROPPED by the nftables table ${table}` }] }
 }
 
-function withEgressCheck(view: TraceView, node: string, check: PolicyCheck): TraceView {
+function withEgressCheck(view: TraceView, node: string, check: PolicyCheck, policies: readonly string[]): TraceView {
   const isDenied = check.verdict === 'denied'
   const outcome = isDenied ? `denied by policy ${check.policy}`
     : `would leave through egress on ${node}, bypassing the tunnel`
@@ -164,7 +166,7 @@ function withEgressCheck(view: TraceView, node: string, check: PolicyCheck): Tra
     : [sent, { ...sent, what: 'dropped', reason: 'policy_egress', checks: [check],
       text: text(`DROPPED on the egress interface: ${dropReason('policy_egress').text}`) }]
   return { ...view, title: `${view.about}: ${outcome}`, outcome, steps, verdict: isDenied ? 'dropped' : view.verdict,
-    lookAt: check.verdict === 'allowed' ? 'tapmesh status' : inspectCommand(check.policy) }
+    lookAt: check.verdict === 'allowed' ? 'tapmesh status' : inspectCommand(check.policy, policies) }
 }
 
 function egressOf(parts: Parts, { packet, vni }: Exclude<Question, { datagram: string }>): PolicyCheck | undefined {

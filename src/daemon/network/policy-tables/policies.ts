@@ -86,6 +86,15 @@ export class NodePolicies {
     return ingress === null && egress === null ? null : { identity, ingress, egress }
   }
 
+  /** The names of the policies that decide for the task with this ID, on any node. */
+  restricting(taskId: string, direction: Direction): string[] {
+    const row = [...this.#state.link?.records.endpoints.values() ?? []].find(one => one.taskId === taskId)
+    const identity = this.selected.get(taskId)?.identity ?? (row && this.identities.ofEndpoint(row))
+    if (identity == null) return []
+    const policies = [...this.#policies.values()].filter(({ spec }) => selects(spec, identity))
+    return restrictionOf(policies, direction)?.policies.map(({ spec }) => spec.name).sort() ?? []
+  }
+
   /** The local or remote task that now has an address in the network with this ID. */
   peerAt(networkId: string, address: IpAddress): KnownPeer | null {
     const { link, networks } = this.#state

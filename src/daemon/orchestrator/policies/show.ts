@@ -13,6 +13,7 @@ import { closedPortWarning } from './closed-ports.ts'
 import type { PolicyView } from './views.ts'
 
 const UNMATCHED_SHOWN_MAX = 10
+const SIMILAR_MAX = 3
 
 /** A service, or a task without one. */
 type Workload = Readonly<{
@@ -29,6 +30,11 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
     workloads.some(({ identity }) => selects({ targets: [target] }, identity))
   const isKnownPeer = ({ network, ...rest }: TaskSelector): boolean =>
     Object.keys(rest).length === 0 && network !== undefined ? networks.has(network) : matchesAny({ ...rest, network })
+  const services = workloads.flatMap(({ identity }) => identity.service ?? [])
+  const similarTo = ({ network, service, ...rest }: TaskSelector): TaskSelector[] =>
+    spellings(service, services).flatMap(one => spellings(network, [...networks])
+      .map(other => ({ ...rest, ...one !== undefined && { service: one }, ...other !== undefined && { network: other } })))
+      .filter(isKnownPeer)
   const enforcing = [...records.policies.values()].map(({ spec }) => spec).filter(enforcesIngress)
   const closedPorts = new Map<Workload, string | null>()
   const closedPortsOf = (workload: Workload): string | null => {
@@ -56,7 +62,7 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
       createdAt: new Date(createdAt).toISOString(), updatedAt: new Date(updatedAt).toISOString(),
       services: selected.flatMap(({ identity }) => identity.service ?? []).sort(),
       tasks: selected.reduce((sum, { tasks }) => sum + tasks, 0),
-      warnings: [...unmatchedWarnings(unmatched), ...matching.filter(({ isOnHost }) => isOnHost).map(({ identity }) =>
+      warnings: [...unmatchedWarnings(unmatched, similarTo), ...matching.filter(({ isOnHost }) => isOnHost).map(({ identity }) =>
         `service ${identity.service} uses the host network, where policies do not apply`),
       ...enforcesIngress(spec) ? selected.flatMap(workload => closedPortsOf(workload) ?? []) : [],
       ...enforcesEgress(spec) ? selected.flatMap(nameServersOf) : []],
@@ -115,9 +121,19 @@ function peersOf(spec: PolicySpec): TaskSelector[] {
     .flatMap(peer => isAddressSelector(peer) ? [] : peer)
 }
 
-function unmatchedWarnings(selectors: readonly TaskSelector[]): string[] {
-  const texts = [...new Set(selectors.map(targetText))]
-  const more = texts.length - UNMATCHED_SHOWN_MAX
-  return [...texts.slice(0, UNMATCHED_SHOWN_MAX).map(text => `selector ${text} matches nothing`),
+/** The existing names that `name` may mean: in another case, or with the prefix of a stack. */
+function spellings(name: string | undefined, existing: readonly string[]): (string | undefined)[] {
+  if (name === undefined || existing.includes(name)) return [name]
+  return existing.filter(one => `_${one}`.toLowerCase().endsWith(`_${name.toLowerCase()}`)).sort().slice(0, SIMILAR_MAX)
+}
+
+function unmatchedWarnings(selectors: readonly TaskSelector[], similarTo: (selector: TaskSelector) => TaskSelector[],
+): string[] {
+  const distinct = [...new Map(selectors.map(selector => [targetText(selector), selector]))]
+  const more = distinct.length - UNMATCHED_SHOWN_MAX
+  return [...distinct.slice(0, UNMATCHED_SHOWN_MAX).map(([text, selector]) => {
+    const similar = similarTo(selector).map(targetText).filter(one => one !== text)
+    return `selector ${text} matches nothing${similar.length === 0 ? '' : `; did you mean ${similar.join(' or ')}?`}`
+  }),
     ...more > 0 ? [`more selectors match nothing: ${more}`] : []]
 }
