@@ -5,7 +5,18 @@ import { UsageError } from '../../base/errors.ts'
 
 /** Commands for images that Docker has had from before it had groups. */
 const IMAGE: Readonly<Record<string, string>> = { images: 'ls', load: 'load', pull: 'pull', rmi: 'rm' }
-const CONTAINER: Readonly<Record<string, string>> = { ls: 'ps', list: 'ps' }
+const CONTAINER: Readonly<Record<string, string>> = { ls: 'ps', list: 'ps', remove: 'rm' }
+const LIST = { list: 'ls' }
+const LIST_AND_REMOVE = { ...LIST, remove: 'rm' }
+/** Docker's other names for the commands of a group. */
+const ALIASES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  config: LIST_AND_REMOVE, container: CONTAINER, dns: LIST, fault: LIST_AND_REMOVE, fdb: LIST, image: LIST_AND_REMOVE,
+  lb: LIST, network: LIST_AND_REMOVE, node: LIST_AND_REMOVE, policy: LIST_AND_REMOVE, secret: LIST_AND_REMOVE,
+  service: LIST_AND_REMOVE, stack: { ...LIST_AND_REMOVE, up: 'deploy', down: 'rm' }, swarm: {}, system: {},
+  volume: LIST_AND_REMOVE, vtep: LIST_AND_REMOVE,
+}
+/** Docker's groups whose commands are at the top level here. */
+const DISSOLVED = ['container', 'swarm', 'system']
 
 /**
  * The words of the command that is meant; other words stay as they are.
@@ -19,9 +30,9 @@ export function withoutDockerWords(words: readonly string[]): string[] {
   if (word === 'version') return [...before, '--version']
   const image = Object.hasOwn(IMAGE, word) ? IMAGE[word]! : null
   if (image !== null) return [...before, 'image', image, ...words.slice(at + 1)]
-  const isGroup = word === 'container' || word === 'swarm'
-  if (!isGroup || next === undefined) return [...words]
-  return [...before, word === 'container' ? CONTAINER[next] ?? next : next, ...rest]
+  if (!Object.hasOwn(ALIASES, word) || next === undefined) return [...words]
+  const verb = Object.hasOwn(ALIASES[word]!, next) ? ALIASES[word]![next]! : next
+  return [...before, ...DISSOLVED.includes(word) ? [] : [word], verb, ...rest]
 }
 
 /**
@@ -43,6 +54,9 @@ const ENDED = 'tasks cannot be restarted; start a new one with `tapmesh run`'
 const ABSENT: Readonly<Record<string, string>> = {
   build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD, save: NO_BUILD, tag: NO_BUILD,
   start: ENDED, restart: ENDED,
+  events: 'run `tapmesh cluster watch` for the changes in the cluster, or `docker events` with the Docker API',
+  stats: 'tapmesh does not report the CPU and memory use of tasks; run `tapmesh top` for their traffic',
+  port: 'only services publish ports; `tapmesh service ls` shows them',
 }
 
 /** Why there is no such command; null: it is none of Docker's either. */
