@@ -6,6 +6,7 @@ import type { Client, EchoView } from '../../client.ts'
 import { tableText } from '../table.ts'
 import { addPingLine, lineCells, PING_HEADING } from './ping-line.ts'
 
+const OWN_TASK = `ping-${process.pid}`
 const INTERVAL_MS = 300
 /** Of an echo without an answer, with all that belongs to it. */
 const ECHO_SECONDS_MAX = 3
@@ -39,7 +40,7 @@ async function echoesFrom({ client, count, from, ipv6, repeat, to }: Asked): Pro
 /** No task of this node is in the network. If we are killed, it ends by itself. */
 async function fromOwnTask(asked: Asked, network: string): Promise<EchoView> {
   const { client, count } = asked
-  const { id, name } = await client.runTask({ name: `ping-${process.pid}`, networks: [{ network }], remove: true,
+  const { id, name } = await client.runTask({ name: OWN_TASK, networks: [{ network }], remove: true,
     command: ['sleep', String(10 + count * ECHO_SECONDS_MAX)] })
   try {
     return { ...await echoesFrom({ ...asked, from: name }), from: name }
@@ -53,4 +54,14 @@ export function echoText(echo: EchoView): string {
   const place = [...to === address ? [] : [address], ...network === null ? [] : [`network ${network}`]]
   return [tableText(PING_HEADING, [lineCells('overlay', echo)]),
     `\nFrom ${from} to ${to}${place.length === 0 ? '' : ` (${place.join(', ')})`}`, ...notes].join('\n')
+}
+
+/** What to run when no reply has arrived. */
+export function nextStep({ address, from, kind, network, node }: EchoView): string {
+  if (network === null) return 'run `tapmesh doctor` to check egress'
+  const trace = from === OWN_TASK ? '`tapmesh trace --dropped` during the ping'
+    : `\`tapmesh trace --what-if 'icmp ${from} > ${address}'\``
+  const first = node !== undefined ? `\`tapmesh ping ${node}\` to check the tunnel, and `
+    : kind === 'service' ? '`tapmesh service ls` to check that the service has a running task, and ' : ''
+  return `run ${first}${trace} to see whether tapmesh drops the packet`
 }

@@ -1,5 +1,6 @@
 // Echoes to nodes, as they always were, and through the overlay to all else.
 import test from 'ava'
+import { until } from '../../../base/until.test-kit.ts'
 import { silentAddresses } from '../../../daemon/fake-kernel/kernel.test-kit.ts'
 import { addWorker } from '../../server/daemon.test-kit.ts'
 import { clusterLab, lab } from '../cli.test-kit.ts'
@@ -27,6 +28,19 @@ test('no answer is exit code 1', async t => {
   const { code, stdout } = await run('ping', '-c', '1', '10.0.1.99')
   t.is(code, 1)
   t.regex(stdout, /^overlay +100 % +- +- +-$/m)
+})
+
+test('no answer from another node points to the tunnel', async t => {
+  const manager = await clusterLab(t)
+  const worker = await addWorker(t, manager)
+  await until(async () => (await worker.client.networks()).some(({ name }) => name === 'mynet'), 'the network')
+  await manager.client.runTask({ name: 'a', networks: [{ network: 'mynet' }] })
+  await worker.client.runTask({ name: 'b', networks: [{ network: 'mynet', address: '10.0.1.98' }] })
+  await until(async () => (await manager.client.dnsNames()).some(({ name }) => name === 'b'), 'b')
+  silentAddresses.add('10.0.1.98')
+  t.like(await manager.run('ping', '-c', '1', '--from', 'a', 'b'), { code: 1, stderr: 'tapmesh: no reply from b; run '
+    + "`tapmesh ping node2` to check the tunnel, and `tapmesh trace --what-if 'icmp a > 10.0.1.98'` to see whether "
+    + 'tapmesh drops the packet\n' })
 })
 
 test('without a task in the network there is one for the time', async t => {

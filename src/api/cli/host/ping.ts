@@ -6,12 +6,12 @@ import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import type { Client, EchoView, PingView } from '../../client.ts'
 import { PING_COUNT, PING_COUNT_MAX } from '../../limits.ts'
 import { clientOf } from '../connect.ts'
-import { EXIT_FAILED, EXIT_SIGNAL_BASE, ExitError } from '../failure.ts'
+import { complain, EXIT_FAILED, EXIT_SIGNAL_BASE, ExitError } from '../failure.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { tableText } from '../table.ts'
 import { addExample, wholeNumber } from '../words.ts'
 import { addPingLine, lineCells, PING_HEADING, type PingLine } from './ping-line.ts'
-import { echoes, echoText } from './ping-overlay.ts'
+import { echoes, echoText, nextStep } from './ping-overlay.ts'
 
 type Options = ViewOptions & { count?: number; from?: string; ipv6?: true }
 
@@ -40,7 +40,9 @@ export function define(command: Command): void {
           : new NotFoundError(`node "${target}" not found; ${error.message}`)
       })
       showEcho(echo)
-      if (echo.received === 0) throw new ExitError(EXIT_FAILED)
+      if (echo.received > 0) return
+      complain(`no reply from ${target}; ${nextStep(echo)}`)
+      throw new ExitError(EXIT_FAILED)
     })
   addViewOptions(command, '{{.pathMtuOctets}}')
   addExample(command, 'tapmesh ping node2', 'tapmesh ping web', 'tapmesh ping --from web.1 10.0.1.7')

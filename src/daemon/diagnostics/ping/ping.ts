@@ -11,6 +11,7 @@ import type { DnsNameView } from '../../network/dns/views.ts'
 import type { Needs } from '../../network/parts.ts'
 import { pingLineOf } from '../../orchestrator/membership/ping.ts'
 import { findAnyTask, findLocalTask, serviceNamed } from '../../store/find-task.ts'
+import { ownerOf } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
 import { hasEnded } from '../../store/task-record.ts'
@@ -36,9 +37,19 @@ export function makeEcho(parts: Parts) {
     const notes = target.kind === 'service' && answers.times.length > 0
       ? ['This node replies for a service VIP while the service has a backend; '
         + 'ping a task to test the path to it'] : []
-    return { to: spec.to, ...target, from: task.name, ...pingLineOf(answers.sent, answers.times),
+    const node = remoteNodeOf(parts, target)
+    return { to: spec.to, ...target, ...node !== undefined && { node }, from: task.name,
+      ...pingLineOf(answers.sent, answers.times),
       notes: [...answers.notes, ...notes] }
   } }
+}
+
+function remoteNodeOf({ state: { link, networks } }: Parts, target: Target): string | undefined {
+  const network = networks.named(target.network ?? '')
+  if (link === null || network === undefined) return undefined
+  const row = [...link.records.endpoints.values()].find(({ address, network: id }) =>
+    id === network.id && [address, ipv6Of(network, address)].includes(target.address))
+  return row === undefined || ownerOf(row.key) === link.nodeId ? undefined : link.records.nodes.get(ownerOf(row.key))?.name
 }
 
 /** All that `to` may mean. */

@@ -7,6 +7,7 @@ export const echoShape = pingLineShape.extend({
   kind: z.enum(['service', 'task', 'address']),
   address: z.string(),
   network: z.string().nullable().describe('Network name; null for an address outside the overlay networks'),
+  node: z.string().optional().describe('The node of the target, if it is another one'),
   from: z.string().describe('The local task that sent the pings'),
   notes: z.array(z.string()).describe('Errors received, and remarks about the target'),
 }).meta({ id: 'Echo' })
