@@ -27,7 +27,7 @@ export function reportFailure(error: unknown, command: Command): number {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return 0
     // The help of a command that needs a subcommand stands on stderr already.
-    if (error.code !== 'commander.help') complain(withHint(wordsOf(error), command))
+    if (error.code !== 'commander.help') complain(withHint(wordsOf(error, command), command))
     return EXIT_USAGE
   }
   if (error instanceof UsageError) {
@@ -59,7 +59,10 @@ function pathOf(command: Command): string {
 }
 
 /** "error: unknown command 'x'\n(Did you mean y?)" -> "unknown command 'x' (did you mean y?)" */
-function wordsOf(error: CommanderError): string {
+function wordsOf(error: CommanderError, { args, registeredArguments }: Command): string {
+  if (error.code === 'commander.excessArguments') {
+    return `too many arguments: unexpected "${args[registeredArguments.length]}"`
+  }
   const [, command = ''] = /unknown command '([^']*)'/.exec(error.message) ?? []
   const absence = absenceOf(command)
   if (absence !== null) return `unsupported command '${command}': ${absence}`

@@ -132,3 +132,17 @@ test('times, and the middle of many', t => {
   t.is(middleOf([3, 1, 2].map(answeredIn)).micros, 2)
   t.deepEqual(grouped([answeredIn(1), LOST, answeredIn(2)]).map(({ length }) => length), [2, 1])
 })
+
+test('the source and the destination can be arguments, and arrows have several forms', async t => {
+  const { client, lastInput, run } = await lab(t)
+  await client.runTask({ name: 'a', networks: [{ network: 'mynet' }] })
+  t.regex((await run('trace', '--timeout', '1ms', 'a', 'web')).stderr, /^waiting .* from a to web /)
+  t.like(lastInput('trace'), { from: 'a', to: 'web' })
+  for (const packet of ['tcp a -> web:80', 'tcp a->web:80', 'tcp a:5000 => web:80', 'tcp a→web:80']) {
+    t.regex((await run('trace', '--what-if', packet)).stdout, /^tcp a.* → web:80/, packet)
+  }
+  t.regex((await run('trace', 'a')).stderr, /use --from a or --to a/)
+  t.regex((await run('trace', '--what-if', 'icmp', 'a')).stderr, /quote the packet/)
+  t.like(await run('trace', 'a', 'web', 'c'),
+    { code: 2, stderr: `tapmesh: too many arguments: unexpected "c"; see 'tapmesh trace --help'\n` })
+})

@@ -42,6 +42,8 @@ export function define(command: Command): void {
     .description('Wait for a packet, follow it and its reply across the nodes, and print the verdict and each '
       + 'step. Traces the first packet of a TCP connection, UDP datagrams and pings. A manager traces on all nodes, a '
       + 'worker only on itself. Exits with 1 if no packet matches.')
+    .argument('[source]', 'the same as --from')
+    .argument('[destination]', 'the same as --to')
     .option('--network <network>', 'match only this network')
     .option('--from <source>', 'match this source task, service, node or address')
     .option('--to <destination>', 'match this destination task, service (with its published ports), node or address')
@@ -58,15 +60,26 @@ export function define(command: Command): void {
       + '"udp a > dns:53" (source port 40000) or "icmp a > b"; for IPv6, use tcp6, udp6, icmp6 or an IPv6 address')
     .option('-v, --verbose', 'show addresses, MACs, VNI and forwarding table generation at each step')
     .option('--json', 'print one JSON object per line')
-    .action(async (options: Options) => {
+    .action(async (from: string | undefined, to: string | undefined, flags: Options) => {
+      const options = from === undefined ? flags : withEnds(flags, from, to)
       if (options.whatIf === undefined) return follow(command, options)
       const useless = OF_FOLLOWING.find(name => options[name] !== undefined)
       if (useless !== undefined) throw new UsageError(`conflicting options: --${useless} cannot be used with --what-if`)
       show(await clientOf(command).whatIf({ packet: options.whatIf, network: options.network }), options)
     })
   addHelpSection(command, 'Verdicts', VERDICTS)
-  addExample(command, 'tapmesh trace --from a --to web', 'tapmesh trace --to web --dport 8080 --count 20',
+  addExample(command, 'tapmesh trace a web', 'tapmesh trace --to web --dport 8080 --count 20',
     'tapmesh trace --dropped --timeout 5m', "tapmesh trace --what-if 'tcp a > web:80'")
+}
+
+function withEnds(options: Options, from: string, to: string | undefined): Options {
+  if (options.whatIf !== undefined) {
+    throw new UsageError(`unexpected argument "${from}"; quote the packet, as in --what-if 'tcp a > web:80'`)
+  }
+  if (to === undefined || (options.from ?? options.to) !== undefined) {
+    throw new UsageError(`specify both a source and a destination, or use --from ${from} or --to ${from}`)
+  }
+  return { ...options, from, to }
 }
 
 async function follow(command: Command, options: Options): Promise<void> {

@@ -27,13 +27,13 @@ const CLIENT_PORT = 40_000
 const PORT_MAX = 65_535
 /** A name, an IPv4 address, or an IPv6 address, which needs brackets before a port; then the port. */
 const END = String.raw`([^\s:>]+|\[[^\s\]]+\]|(?:[\da-f]*:){2,}[\da-f]*)(?::(\d{1,5}))?`
-const SHAPE = new RegExp(String.raw`^(icmp|ping|tcp|udp)(6?)\s+${END}\s*(?:>|→|to\s)\s*${END}$`, 'i')
+const SHAPE = new RegExp(String.raw`^(icmp|ping|tcp|udp)(6?)\s+${END}\s*(?:>|to\s)\s*${END}$`, 'i')
 
 type Rest = Pick<ThoughtPacket, 'protocol' | 'fromPort' | 'toPort'>
 
 /** @throws UsageError it is not well formed; NotFoundError nobody has such a name */
 export function thoughtOf(text: string, book: NameBook, network?: string): Thought {
-  const [, word = '', six, fromWord = '', fromPort, toWord = '', toPort] = SHAPE.exec(text.trim()) ?? []
+  const [, word = '', six, fromWord = '', fromPort, toWord = '', toPort] = SHAPE.exec(text.trim().replace(/[-=]>|→/, '>')) ?? []
   const protocol = word.toLowerCase() === 'ping' ? 'icmp' : word.toLowerCase() as ThoughtPacket['protocol']
   if (word === '' || (protocol !== 'icmp' && toPort === undefined)) {
     throw new UsageError(`invalid packet "${text}": use a form such as "tcp a:5000 > web:80" or "icmp a > b"`
