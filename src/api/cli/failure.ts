@@ -31,7 +31,7 @@ export function reportFailure(error: unknown, command: Command): number {
     return EXIT_USAGE
   }
   if (error instanceof UsageError) {
-    complain(withHint(error.message, command))
+    for (const line of withHint(error.message, command).split('\n')) complain(line)
     return EXIT_USAGE
   }
   complain(lineOf(error))

@@ -5,7 +5,7 @@ import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
 import type { Client } from '../../client.ts'
 import { print } from '../output.ts'
 import { obsoleteOf } from './contents.ts'
-import { attempt, type Refuse } from './file/mistake.ts'
+import { attempt, inFileOrder, type Refuse } from './file/mistake.ts'
 import { planStack } from './file/plan.ts'
 import { readStack } from './file/read.ts'
 import { type Changes, prepare } from './prepare.ts'
@@ -33,11 +33,6 @@ export async function dryRun(client: Client, stack: string, paths: readonly stri
     if (lines.length > 0) print(lines.map(printableLine).join('\n'))
   }
   if (refusals.size > 0) throw new ConflictError(`stack "${stack}" would be refused: ${plural(refusals.size, 'problem')}`)
-}
-
-/** Lines start with "FILE:LINE:". */
-function inFileOrder(lines: Iterable<string>): string[] {
-  return [...new Set(lines)].sort(new Intl.Collator('en', { numeric: true }).compare)
 }
 
 function serviceWarnings({ accepted, services }: Changes): string[] {

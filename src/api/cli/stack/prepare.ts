@@ -6,7 +6,7 @@ import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
-import { attempt, type Refuse, stop } from './file/mistake.ts'
+import { attempt, inFileOrder, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
 import { policiesOf, type PolicyChanges, policyChanges } from './policies.ts'
 import { atLevel, newerOptionsIn } from '../../../cluster/legacy/ignored-options.ts'
@@ -132,9 +132,9 @@ const isPredefined = ({ kind, name }: StackPlan['external'][number]): boolean =>
 function checkExternal({ external }: StackPlan, existing: Contents & { network: readonly NetworkView[] }): void {
   const missing = external.filter(({ kind, name }) => !existing[kind].some(one => one.name === name))
   if (missing.length === 0) return
-  throw new NotFoundError(missing.map(one => `${one.place}: ${isPredefined(one)
+  throw new NotFoundError(inFileOrder(missing.map(one => `${one.place}: ${isPredefined(one)
     ? `tapmesh has no ${one.name} network; use a network with "internal: true" instead`
-    : `${one.kind} "${one.name}" is declared as external, but could not be found; create it first`}`).join('\n'))
+    : `${one.kind} "${one.name}" is declared as external, but could not be found; create it first`}`)).join('\n'))
 }
 
 /** A network cannot be changed. @throws ConflictError if it lacks a protection that the file asks for */
@@ -205,7 +205,7 @@ async function checkServices(client: Client, changes: Omit<Changes, 'accepted'>,
     secrets: created('secret'), configs: created('config'),
   })
   const places = new Map(services.map(({ body, place }) => [body.name, place]))
-  const lines = problems.map(({ message, service }) => `${places.get(service) ?? service}: ${message}`)
+  const lines = inFileOrder(problems.map(({ message, service }) => `${places.get(service) ?? service}: ${message}`))
   if (refuse !== stop) for (const line of lines) refuse(new ConflictError(line))
   else if (lines.length > 0) {
     const more = lines.length - PROBLEMS_SHOWN_MAX

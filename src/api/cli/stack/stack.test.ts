@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { clusterLab, stubLab } from '../cli.test-kit.ts'
+import { clusterLab, emptyLab, stubLab } from '../cli.test-kit.ts'
 import { planStack } from './file/plan.ts'
 import { parseStack, readStack } from './file/read.ts'
 
@@ -127,4 +127,13 @@ x-note: "$$x\\n\\n"
   const sorted = (plan: typeof before) => (plan!.services[0]!.body.env!.sort(), { ...plan, external: new Set(plan!.external) })
   t.deepEqual(sorted(after), sorted(before))
   t.like(printed, { warnings: [], stack: { 'x-note': '$x\n\n' } })
+})
+
+test('the errors of a file are in line order, each with the prefix', async t => {
+  const { folder, run } = await emptyLab(t)
+  const lines = ['services:', '  a:', '    nonsense: 1', '    image: x', ...Array(7).fill(''), '    deploy: {replicas: many}']
+  writeFileSync(`${folder}/stack.yml`, lines.join('\n'))
+  const { code, stderr } = await run('stack', 'deploy', '-c', `${folder}/stack.yml`, 'shop')
+  t.is(code, 2)
+  t.regex(stderr, /^tapmesh: \S+:3: .*\ntapmesh: \S+:12: .*\n$/)
 })

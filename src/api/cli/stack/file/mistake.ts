@@ -17,6 +17,11 @@ export function mistakeLine(place: string, why: string): string {
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, half)}…${line.slice(-half)}` : line
 }
 
+/** Without duplicates. Lines start with "FILE:LINE:". */
+export function inFileOrder(lines: Iterable<string>): string[] {
+  return [...new Set(lines)].sort(new Intl.Collator('en', { numeric: true }).compare)
+}
+
 export function mistake(place: string, why: string): UsageError {
   return new UsageError(mistakeLine(place, why))
 }

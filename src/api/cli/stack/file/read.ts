@@ -8,7 +8,7 @@ import { readEnvFile, variableOf, type Variables } from '../../env-file.ts'
 import { readInput } from '../../input-file.ts'
 import { keyAndValue } from '../../words.ts'
 import { mergeStacks } from './merge.ts'
-import { at, attempt, type Locate, mistake, mistakeLine, type Path, type Refuse, stop } from './mistake.ts'
+import { at, attempt, inFileOrder, type Locate, mistake, mistakeLine, type Path, type Refuse, stop } from './mistake.ts'
 import { type Stack, stackFile } from './shape.ts'
 import { parseSyntax, type Remarks } from './syntax.ts'
 import { type Values, valuesOf } from './values.ts'
@@ -24,6 +24,8 @@ export type ReadStack = Readonly<{
 export type Source = Readonly<{ path: string; bytes: Uint8Array }>
 
 export const FAULTS_MAX = 8
+/** Finding the line of each fault in a huge file would take long. */
+const FAULTS_SORTED_MAX = 256
 /** What no version means, and "3". */
 const NEWEST_VERSION = '3.13'
 /** In a dry run, it stands for a value whose variables were refused. Most keys accept it. */
@@ -95,9 +97,9 @@ function withExtensions(stack: Stack, written: Stack): Stack {
 }
 
 function faultOf(error: z.ZodError, locate: Locate): UsageError {
-  const faults = error.issues.slice(0, FAULTS_MAX).map(deepest)
+  const faults = error.issues.slice(0, FAULTS_SORTED_MAX).map(deepest)
     .map(({ message, path }) => mistakeLine(locate(path), message))
-  return new UsageError([...new Set(faults)].join('\n'))
+  return new UsageError(inFileOrder(faults).slice(0, FAULTS_MAX).join('\n'))
 }
 
 /** Refuses each invalid key, and removes it from `value` so that a dry run can check the rest. */
