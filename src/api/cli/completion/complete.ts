@@ -1,17 +1,23 @@
 // tapmesh __complete: what may stand at the end of a command line; shells ask it, not people.
 import type { Argument, Command, Option } from 'commander'
+import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
+import { parseTaskName } from '../../../cluster/services/task-names.ts'
 import { makeClient, type Client } from '../../client.ts'
 import { socketPathOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { makeWholeProgram } from '../program.ts'
 import { addExample } from '../words.ts'
+import { NO_FILES } from './completion.ts'
 
 export function define(command: Command): void {
   command
     .argument('[words...]', 'arguments after "tapmesh"; the last one is completed')
-    .action(async (words: string[]) => {
-      const found = await completionsOf(await makeWholeProgram(), words)
+    .option('--mark-names', `print ${NO_FILES} if nothing fits and file names would not either`)
+    .action(async (words: string[], { markNames }: { markNames?: boolean }) => {
+      const program = await makeWholeProgram()
+      const found = await completionsOf(program, words)
+      if (markNames === true && found.length === 0 && takesName(program, words)) return print(NO_FILES)
       print(found.map(({ value, says }) => `${value}\t${says}`).join('\n'))
     })
   addExample(command, 'tapmesh __complete -- network ""')
@@ -27,7 +33,7 @@ const CANDIDATES_MAX = 512
 type Source = (client: Client) => Promise<readonly string[]>
 
 const networks: Source = async client => (await client.networks()).map(({ name }) => name)
-const tasks: Source = async client => (await client.tasks()).map(({ name }) => name)
+const tasks: Source = async client => (await client.tasks()).map(({ name }) => slotName(name))
 const nodes: Source = async client => (await client.nodes()).map(({ name }) => name)
 const nodesOrAll: Source = async client => ['all', ...await nodes(client).catch(() => [])]
 const services: Source = async client => (await client.services()).map(({ name }) => name)
@@ -41,11 +47,24 @@ const stacks: Source = async client =>
 const selectors: Source = async client => ['any', ...(await Promise.all(
   Object.entries({ service: services, stack: stacks, network: networks })
     .map(async ([key, source]) => (await source(client)).map(name => `${key}=${name}`)))).flat()]
+const dnsNames: Source = async client => (await client.dnsNames()).map(({ name }) => name)
+const serviceTasks: Source = async client =>
+  (await dnsNames(client)).filter(name => parseTaskName(name) !== null).map(slotName)
+const networkTasks: Source = async client =>
+  (await client.fdbEntries()).flatMap(({ network, task }) => task === null || network === INGRESS_NETWORK ? [] : task)
+const faults: Source = async client => (await client.faults()).map(({ id }) => id)
+const vteps: Source = async client => (await client.vteps()).map(({ address }) => address)
+/** Outside a cluster, some of the sources fail. */
+const anyOf = (...sources: Source[]): Source => async client =>
+  (await Promise.all(sources.map(source => source(client).catch(() => [])))).flat()
+const destinations = anyOf(networkTasks, services, nodes)
 const tables: Source = async client => (await client.tables()).map(({ table }) => table)
 
-/** Arguments by their name; "name" is one of what its group of commands is about. */
+/** Arguments by their command or by their name; "name" is one of what its group of commands is about. */
 const ARGUMENTS: Readonly<Record<string, Source | readonly string[]>> = {
   network: networks, task: tasks, node: nodes, service: services, table: tables, policy: policies,
+  stack: stacks, source: destinations, destination: destinations, 'service|task': anyOf(services, serviceTasks),
+  'ping target': destinations, 'why name': dnsNames, 'fault rm': faults, 'vtep rm': vteps,
   role: ['worker', 'manager'], shell: ['bash', 'zsh', 'fish'],
 }
 const GROUPS: Readonly<Record<string, Source>> = {
@@ -63,6 +82,8 @@ const OPTIONS: Readonly<Record<string, Source | readonly string[]>> = {
   '--node': nodesOrAll, '--hop': ['all', 'from-task', 'to-tunnel', 'from-tunnel', 'to-task', 'dropped', 'answered'],
   '--restart-condition': ['any', 'on-failure', 'none'],
   'policy --to': selectors, 'policy --from': selectors, 'policy --stack': stacks,
+  'trace --from': destinations, 'trace --to': destinations, 'ping --from': tasks, 'fault --to': anyOf(nodes, vteps),
+  '--task': tasks, '--service': services,
 }
 
 /** Where the cursor is, after all words but the one that is being written. */
@@ -90,7 +111,8 @@ export async function completionsOf(program: Command, words: readonly string[],
   const last = words.at(-1) ?? ''
   const place = placeOf(program, words.slice(0, -1))
   const found = await candidatesAt(place, last)
-  return found.filter(({ value }) => value.startsWith(last) && value !== '')
+  return [...new Map(found.map(one => [one.value, one])).values()]
+    .filter(({ value }) => value.startsWith(last) && value !== '')
     .slice(0, CANDIDATES_MAX)
 }
 
@@ -129,11 +151,8 @@ function passesOn(known: readonly Argument[], count: number): boolean {
 }
 
 async function candidatesAt(place: Place, last: string): Promise<Candidate[]> {
-  const { command, option, count, isPast } = place
-  if (option !== null) {
-    return namesFrom(place,
-      option.argChoices ?? OPTIONS[`${command.parent?.name()} ${option.long}`] ?? OPTIONS[option.long ?? ''])
-  }
+  const { command, option, isPast } = place
+  if (option !== null) return namesFrom(place, sourceAt(place))
   if (isPast) return []
   if (last.startsWith('-')) {
     return optionsOf(command).map(({ long, short, description }) =>
@@ -143,12 +162,31 @@ async function candidatesAt(place: Place, last: string): Promise<Candidate[]> {
     return command.createHelp().visibleCommands(command)
       .map(one => ({ value: one.name(), says: one.summary() }))
   }
+  return namesFrom(place, sourceAt(place))
+}
+
+function sourceAt({ command, count, isPast, option }: Place): Source | readonly string[] | undefined {
+  const [group, name] = [command.parent?.name() ?? '', command.name()]
+  if (option !== null) {
+    const { argChoices, long = '' } = option
+    return argChoices ?? OPTIONS[`${name} ${long}`] ?? OPTIONS[`${group} ${long}`] ?? OPTIONS[long]
+  }
   const known = command.registeredArguments
-  const argument = known[count] ?? (known.at(-1)?.variadic === true ? known.at(-1) : undefined)
-  if (argument === undefined) return []
-  const source = argument.name() === 'name' && command.name() !== 'create'
-    ? GROUPS[command.parent?.name() ?? ''] : ARGUMENTS[argument.name()]
-  return namesFrom(place, source)
+  const argument = (known[count] ?? (known.at(-1)?.variadic === true ? known.at(-1) : undefined))?.name()
+  if (isPast || argument === undefined) return undefined
+  return ARGUMENTS[`${group} ${name}`] ?? ARGUMENTS[`${name} ${argument}`]
+    ?? (argument === 'name' && name !== 'create' ? GROUPS[group] : ARGUMENTS[argument])
+}
+
+/** Whether the last word is the name of an object or one of some choices. */
+export function takesName(program: Command, words: readonly string[]): boolean {
+  return sourceAt(placeOf(program, words.slice(0, -1))) !== undefined
+}
+
+/** "web.1" for a task of a replicated service. */
+function slotName(name: string): string {
+  const parts = parseTaskName(name)
+  return parts !== null && /^\d+$/.test(parts.slot) ? `${parts.service}.${parts.slot}` : name
 }
 
 async function namesFrom({ command, socketPath }: Place, source: Source | readonly string[] = [],

@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
-import { DEADLINE_MS } from '../../../base/until.test-kit.ts'
+import { DEADLINE_MS, until } from '../../../base/until.test-kit.ts'
 import { lab } from '../cli.test-kit.ts'
 import { makeWholeProgram } from '../program.ts'
-import { completionsOf } from './complete.ts'
+import { completionsOf, takesName } from './complete.ts'
 import { COMPLETION_SCRIPTS } from './completion.ts'
 
 const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
@@ -64,6 +64,23 @@ test('names come from the daemon', async t => {
   await client.initCluster({})
   t.deepEqual(await at('node', 'rm', 'node1', 'node'), ['node1'])
   t.deepEqual(await at('cluster', 'tables', 'lea'), ['lease'])
+  await client.createNetwork({ name: 'shared' })
+  await client.createService({ name: 'db', command: ['app'], networks: [{ network: 'shared' }],
+    labels: { 'com.docker.stack.namespace': 'shop' } })
+  await until(async () => (await at('service', 'logs', 'd')).length === 2, 'the task')
+  for (const words of [['trace', '--to'], ['trace', '--from'], ['trace'], ['trace', 'web'], ['ping']]) {
+    t.deepEqual((await at(...words, '')).sort(), ['db', 'db.1', 'node1', 'web'], words.join(' '))
+  }
+  for (const words of [['exec'], ['ping', '--from'], ['dns', 'why', '--task']]) t.deepEqual(await at(...words, 'd'), ['db.1'])
+  t.deepEqual(await at('stack', 'rm', ''), ['shop'])
+  t.deepEqual(await at('lb', 'flows', '--service', ''), ['db'])
+})
+
+test('files are offered only where no name belongs', t => {
+  t.true(takesName(program, ['trace', '--from', 'x']))
+  t.true(takesName(program, ['logs', 'x']))
+  t.false(takesName(program, ['stack', 'deploy', '-c', 'x']))
+  t.false(takesName(program, ['exec', 'web', 'cat', 'x']))
 })
 
 test('without a daemon there are no names, and no error', async t => {
@@ -90,5 +107,6 @@ async function bash(words: string[]): Promise<string> {
 test('in a real bash', async t => {
   const { socketPath } = await lab(t)
   t.is(await bash(['tapmesh', 'network', 'pr']), 'prune\n')
+  t.is(await bash(['tapmesh', '--socket', socketPath, 'ping', 'x']), '\n')
   t.is(await bash(['tapmesh', '--socket', socketPath, 'network', 'inspect', '']), 'mynet\n')
 })

@@ -25,13 +25,17 @@ fish  tapmesh completion fish | source`)
     'tapmesh completion fish >~/.config/fish/completions/tapmesh.fish')
 }
 
+/** The only line of an answer that has no candidates, where the shell must not offer files instead. */
+export const NO_FILES = ':no-files'
+
 const BASH = `# tapmesh completion for bash: source <(tapmesh completion bash)
 _tapmesh() {
   local line
   COMPREPLY=()
   while IFS= read -r line; do
-    COMPREPLY+=("\${line%%$'\\t'*}")
-  done < <("\${COMP_WORDS[0]}" __complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+    if [[ $line == ${NO_FILES} ]]; then compopt +o default 2>/dev/null || :
+    else COMPREPLY+=("\${line%%$'\\t'*}"); fi
+  done < <("\${COMP_WORDS[0]}" __complete --mark-names -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
 }
 complete -o default -F _tapmesh tapmesh
 `
@@ -41,7 +45,8 @@ const ZSH = `#compdef tapmesh
 _tapmesh() {
   local line
   local -a found
-  for line in \${(f)"$("\${words[1]}" __complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"}; do
+  for line in \${(f)"$("\${words[1]}" __complete --mark-names -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"}; do
+    [[ $line == ${NO_FILES} ]] && return 1
     found+=("\${\${line%%$'\\t'*}//:/\\\\:}:\${line#*$'\\t'}")
   done
   if (( \${#found} )); then _describe tapmesh found; else _files; fi
@@ -53,8 +58,10 @@ const FISH = `# tapmesh completion for fish: tapmesh completion fish | source
 function __tapmesh_complete
   set -l words (commandline -opc)
   set -l last (commandline -ct)
-  set -l found ($words[1] __complete -- $words[2..-1] "$last" 2>/dev/null)
-  if test (count $found) -gt 0
+  set -l found ($words[1] __complete --mark-names -- $words[2..-1] "$last" 2>/dev/null)
+  if test "$found" = ${NO_FILES}
+    return
+  else if test (count $found) -gt 0
     printf '%s\\n' $found
   else
     __fish_complete_path "$last"
