@@ -9,7 +9,9 @@ const LISTING: Listing<VtepView> = {
     Address: { heading: 'ADDRESS', of: ({ address }) => address },
     Port: { heading: 'PORT', of: ({ port }) => String(port) },
     Network: { heading: 'NETWORK', of: ({ network }) => network ?? '*' },
-    Checksum: { heading: 'CHECKSUM', of: vtep => vtep.remoteChecksum ? 'remote' : 'ours' },
+    // Scripts read "ours", the released value.
+    Checksum: { heading: 'CHECKSUM', of: ({ remoteChecksum }, { isCell, room }) =>
+      remoteChecksum ? 'remote' : isCell && room !== undefined ? 'local' : 'ours' },
   },
   table: ['Address', 'Port', 'Network', 'Checksum'],
   filters: { network: exactly(({ network }) => network ?? '*') },
