@@ -1,6 +1,6 @@
 // What `tapmesh daemon` runs: configuration, daemon, server, pid file and signals. The only place
 // that may end the process.
-import { readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { basename, dirname } from 'node:path'
 import { replaceFile } from '../../base/atomic-files.ts'
@@ -8,7 +8,7 @@ import { systemClock } from '../../base/clock.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { componentLog, makeLog, type Log } from '../../base/log.ts'
 import { errnoName, storageText } from '../../base/storage-error.ts'
-import { loadConfig, type Config } from '../../daemon/common/config.ts'
+import { DEFAULT_CONFIG_PATH, loadConfig, type Config } from '../../daemon/common/config.ts'
 import type { Daemon } from '../../daemon/daemon.ts'
 import type { Forwarding } from '../../daemon/network/restart/forwarding.ts'
 import type { RestoreResult } from '../../daemon/orchestrator/backup/restore.ts'
@@ -33,6 +33,13 @@ export const RESTART_EXTRA_MS = 25_000
 type Optional = 'engines' | 'serveTaskSockets'
 type Served = Omit<Daemon, Optional> & Partial<Pick<Daemon, Optional>>
 export type Start = (config: Config, log: Log) => Promise<Served>
+
+/** @returns what to print. @throws ConfigError if the daemon would refuse the file */
+export function checkConfig(path: string | undefined): string {
+  loadConfig(path)
+  return path === undefined && !existsSync(DEFAULT_CONFIG_PATH)
+    ? `${DEFAULT_CONFIG_PATH} does not exist, so the defaults apply` : `${path ?? DEFAULT_CONFIG_PATH} is valid`
+}
 
 /** Prepares the state directory for an older release. @throws if a daemon is running */
 export async function exportState(configPath: string | undefined): Promise<void> {

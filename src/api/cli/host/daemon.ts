@@ -1,5 +1,4 @@
 // tapmesh daemon: the one command that does not speak to a daemon but is one.
-import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -21,7 +20,7 @@ export function define(command: Command): void {
     .addOption(new Option('--stop-tasks <directory>', 'stop the tasks recorded in this directory, and exit; used by '
       + 'tapmesh-tasks.service').conflicts(['config', 'exportState', 'resetHost']))
     .action(async ({ check, config, exportState, resetHost, stopTasks }: Options) => {
-      if (check) return checkConfig(config)
+      if (check) return print((await import('../../server/serve.ts')).checkConfig(config))
       if (stopTasks !== undefined) return (await import('../../server/stop-tasks.ts')).stopTasks(stopTasks)
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
       if (resetHost) {
@@ -42,11 +41,4 @@ export function define(command: Command): void {
       }
     })
   addExample(command, 'tapmesh daemon --config /etc/tapmesh/tapmesh.yaml', 'tapmesh daemon --check')
-}
-
-async function checkConfig(path: string | undefined): Promise<void> {
-  const { DEFAULT_CONFIG_PATH, loadConfig } = await import('../../../daemon/common/config.ts')
-  loadConfig(path)
-  print(path === undefined && !existsSync(DEFAULT_CONFIG_PATH)
-    ? `${DEFAULT_CONFIG_PATH} does not exist, so the defaults apply` : `${path ?? DEFAULT_CONFIG_PATH} is valid`)
 }
