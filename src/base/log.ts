@@ -13,8 +13,8 @@ export type Log = Logger
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
 export const LOG_FORMATS = ['auto', 'json', 'pretty'] as const
 
-/** Released names of `component`, `output` and `bytes`. JSON lines keep them for programs that filter the log. */
-const FORMER_FIELDS = 'room,said,octets'
+/** Released names of `component`, `output`, `bytes` and `feature`. JSON lines keep them for log filters. */
+const FORMER_FIELDS = 'room,said,octets,hinders'
 
 type LogSpec = Readonly<{
   level: (typeof LOG_LEVELS)[number]

@@ -146,11 +146,11 @@ export class Obstacles {
     const [before, now] = [this.#found, found].map(all => new Set(all.map(keyOf)))
     for (const one of found) {
       if (before!.has(keyOf(one))) continue
-      this.#parts.log.warn({ hinders: one.hinders, reason: one.reason,
+      this.#parts.log.warn({ ...featureFields(one.hinders), reason: one.reason,
         help: one.help.join(' && ') }, 'a host setting blocks traffic')
     }
     for (const { hinders, reason } of this.#found.filter(one => !now!.has(keyOf(one)))) {
-      this.#parts.log.info({ hinders, reason }, 'a host setting no longer blocks traffic')
+      this.#parts.log.info({ ...featureFields(hinders), reason }, 'a host setting no longer blocks traffic')
     }
     this.#found = found
   }
@@ -162,4 +162,9 @@ export class Obstacles {
       this.#parts.log.info({ complaint }, 'cannot fully inspect the host firewall')
     }
   }
+}
+
+/** `hinders` is the former name of the log field. */
+function featureFields(hinders: ObstacleView['hinders']): Record<'feature' | 'hinders', string> {
+  return { feature: hinders === 'way out' ? 'egress' : hinders, hinders }
 }
