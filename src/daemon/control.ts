@@ -184,9 +184,9 @@ async function contentsFor({ contentsOf, state }: Parts, files: ContentFiles): P
 
 async function statusOf(parts: Parts): Promise<StatusView> {
   const { config, networks, plane, state, vteps } = parts
+  const obstacles = await parts.obstacles.view()
   const { datapath, underlay } = plane
   const counters = datapath.counts()
-  const obstacles = await parts.obstacles.view()
   const cluster = parts.cluster.view()
   return {
     node: config.node.name,
