@@ -1,5 +1,5 @@
 // Keeps the tunnels and the mesh at the address that the underlay has now: DHCP may give another one
-// while the daemon runs, or the first one long after it has started.
+// while the daemon runs, or the first one long after it has started. Also follows the MTU of its interface.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, ConfigError } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
@@ -13,6 +13,7 @@ import type { Needs } from '../parts.ts'
 import { type Advertised, findUnderlay } from './address.ts'
 import { NO_UNDERLAY, type UnderlayAddress } from '../workers/underlay.ts'
 import { type Attacher, moveTunnels } from './advertise.ts'
+import { applyMtus } from './task-mtus.ts'
 
 /** A change of address is often two: the old one goes, the new one comes. */
 const GATHER_MS = 100
@@ -88,7 +89,7 @@ export class UnderlayFollower {
       }
     } finally {
       this.#isLooking = false
-      // Address notifications from the kernel can be lost.
+      // Address notifications from the kernel can be lost, and a new MTU causes none.
       this.#lookIn(this.#parts.config.timers.reconcileSeconds * 1000)
     }
   }
@@ -117,7 +118,12 @@ export class UnderlayFollower {
     const isNamed = config.underlay.address !== undefined || config.underlay.device !== undefined
     const isKept = isNamed || state.advertise === null
       || (state.advertise === address && state.advertiseDevice === device)
-    return isKept && !this.#mustMove(found)
+    return isKept && !this.#mustMove(found) && !this.#hasOtherInterface(found)
+  }
+
+  #hasOtherInterface({ device, mtu }: UnderlayAddress): boolean {
+    const { underlay } = this.#parts.plane
+    return underlay !== NO_UNDERLAY && (device !== underlay.device || mtu !== underlay.mtu)
   }
 
   /** A move restarts the packet workers, so a cluster that uses only IPv4 ignores changes of the IPv6 address. */
@@ -131,11 +137,17 @@ export class UnderlayFollower {
 
   /** In the queue of changes: `init` and `join` move the tunnels, too. */
   async #follow(found: UnderlayAddress | null): Promise<void> {
-    const { plane, state, tasks } = this.#parts
+    const { log, plane, state, tasks } = this.#parts
     if (found === null || this.#isFollowed(found)) return
+    const hasOtherInterface = this.#hasOtherInterface(found)
     if (this.#mustMove(found)) await moveTunnels(this.#parts, tasks, found)
     plane.underlayFault = null
     if (state.advertise !== null) state.set({ advertise: found.address, advertiseDevice: found.device })
+    if (!hasOtherInterface) return
+    log.info({ device: found.device, mtu: found.mtu }, 'underlay interface changed')
+    plane.tunnel.setInterface(found)
+    plane.publisher.publish()
+    await applyMtus(this.#parts)
   }
 }
 

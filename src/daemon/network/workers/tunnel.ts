@@ -147,6 +147,11 @@ export class Tunnel {
     }
   }
 
+  /** The address is on another interface now, or its MTU has changed. The sockets and workers stay. */
+  setInterface({ device, mtu }: UnderlayAddress): void {
+    this.#parts = { ...this.#parts, underlay: { ...this.underlay, device, mtu } }
+  }
+
   /** The snapshot stays. */
   stop(): Promise<void> {
     if (this.resumed !== null) stopSharingTaps()

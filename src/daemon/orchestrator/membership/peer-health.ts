@@ -30,15 +30,15 @@ export class PeerHealth {
   #paths: PathProber
   /** The last value that was queued. */
   #hasIpv6Nodes: boolean | undefined
-  /** The second address of the underlay when #paths was made. */
-  #address6: string | undefined
+  /** As it was when #paths was made. */
+  #underlay: ClusterHost['plane']['underlay']
 
   /** @param name of this node */
   constructor(host: ClusterHost, cluster: Cluster, name: string) {
     this.#host = host
     this.#cluster = cluster
     this.#paths = makeProber(host)
-    this.#address6 = host.plane.underlay.address6
+    this.#underlay = host.plane.underlay
     this.tunnels = new ClusterTunnels(host, cluster.node, name)
     this.tunnels.onSwitch = () => this.#followPaths()
   }
@@ -92,14 +92,15 @@ export class PeerHealth {
   move(): void {
     this.#paths.close()
     this.#paths = makeProber(this.#host)
-    this.#address6 = this.#host.plane.underlay.address6
+    this.#underlay = this.#host.plane.underlay
     this.#paths.start([])
     this.follow()
   }
 
-  /** The tunnels may have another IPv6 address now. */
+  /** The tunnels may have another IPv6 address or MTU now. */
   followUnderlay(): void {
-    if (this.#address6 !== this.#host.plane.underlay.address6) this.move()
+    const { address6, mtu } = this.#host.plane.underlay
+    if (address6 !== this.#underlay.address6 || mtu !== this.#underlay.mtu) this.move()
   }
 
   /** A removed node that still gossips, for example from a backup of its identity, counts as gone. */
