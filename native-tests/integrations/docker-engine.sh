@@ -16,7 +16,7 @@ case $1 in
     exec sleep infinity
     ;;
   start)
-    exec nsenter -t "$(<"$home/mounts.pid")" -m dockerd --iptables=false --bridge=none --data-root "$home/data" \
+    exec nsenter -t "$(<"$home/mounts.pid")" -m dockerd --data-root "$home/data" \
       --exec-root "$home/exec" --pidfile "$home/pid" -H "unix://$home/docker.sock" "${@:3}" >>"$home/log" 2>&1
     ;;
 esac

@@ -17,10 +17,13 @@ const DOCKER = ['env', `DOCKER_HOST=unix://${ENGINE_SOCKET}`, join(UNPACKED, 'us
 export class Docker {
   readonly #lab: Lab
   readonly #node: string
+  readonly #options: readonly string[]
 
-  constructor(lab: Lab, node: string) {
+  /** @param hasBridge the engine creates its default bridge and its iptables rules */
+  constructor(lab: Lab, node: string, { hasBridge = false } = {}) {
     this.#lab = lab
     this.#node = node
+    this.#options = hasBridge ? [] : ['--iptables=false', '--bridge=none']
   }
 
   /** Once, before the first start(). */
@@ -32,13 +35,19 @@ export class Docker {
 
   /** @param options of dockerd */
   async start(...options: string[]): Promise<void> {
-    const running = this.#lab.start(this.#node, SCRIPT, 'start', UNPACKED, ...options)
+    const running = this.#lab.start(this.#node, SCRIPT, 'start', UNPACKED, ...this.#options, ...options)
     let hasEnded = false
     void running.ended.then(() => { hasEnded = true })
     await until(`Docker's engine answers in ${this.#node}`, async () => {
       if (hasEnded) throw new Error(await this.#lab.out(this.#node, 'tail', '-n', '20', `${HOME}/log`))
       return (await this.run('version')).code === 0
     }, START_TIMEOUT_MS)
+  }
+
+  async reload(): Promise<void> {
+    await this.#lab.sh(this.#node, `kill -HUP "$(cat ${HOME}/pid)"`)
+    await until('the engine has reloaded its configuration', async () =>
+      (await this.#lab.out(this.#node, 'cat', `${HOME}/log`)).includes('Reloaded configuration'))
   }
 
   async stop(signal: 'TERM' | 'KILL' = 'TERM'): Promise<void> {

@@ -117,6 +117,12 @@ const subjects: readonly Subject[] = [
     ],
   },
   {
+    name: 'neighbors',
+    paths: [...under('src/daemon/network', 'host/ ingress/ egress/ exposure/'),
+      ...under('src/kernel', 'device/ firewall/ netlink/'), 'native-tests/integrations/docker'],
+    jobs: under('neighbors', 'removal upgrade wg-quick docker podman networkd'),
+  },
+  {
     name: 'cluster',
     paths: [...under('src/cluster', 'agreement/ identity/ leases/ mesh/ networks/ rpc/ swim/ tables/'),
       'src/daemon/orchestrator/membership/', ...under('src/daemon/network', 'endpoints/ leases/ networks/'),
