@@ -61,12 +61,13 @@ const subjects: readonly Subject[] = [
   {
     name: 'underlay',
     paths: ['src/cluster/path-probing/', 'src/daemon/network/underlay/', 'src/path/offload/', 'src/kernel/socket/',
-      'src/daemon/orchestrator/membership/tunnel'],
+      'src/daemon/orchestrator/membership/tunnel', 'docs/how-to/wireguard.md'],
     jobs: [
       'forwarding/path-mtu',
       'offloads/tunnel-gso',
       'cluster/nat',
       'cluster/nat-address',
+      'neighbors/wireguard-guide',
       'forwarding/ipv6-underlay',
       'observability/probe',
       'cluster/other-addresses',
