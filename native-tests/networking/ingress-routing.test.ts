@@ -130,7 +130,13 @@ lab.test('a bridge with br_netfilter still bridges, and the host does not route 
   for (const address of ['10.77.0.12', 'fd00:77::12']) await untilReached(lab, `${NODE}/vm1`, address)
   await lab.sh(`${NODE}/vm1`, 'ip route add 10.77.0.12 via 10.77.0.1')
   t.ok(await isSilent(lab, `${NODE}/vm1`, '10.77.0.12'))
-  await lab.sh(NODE, 'ip link del br0; for n in 1 2; do ip link del port$n; ip netns del tm-vm$n; done')
+  await lab.sh(NODE, `ip address flush dev br0; sysctl -qw net.ipv4.conf.br0.arp_ignore=1
+    ip link add own up type veth peer port0; ip link set port0 up master br0
+    ip address add 10.77.0.2/24 dev own; ip address add fd00:77::2/64 dev own nodad`)
+  // The host is now only one more machine on the bridge.
+  for (const address of ['10.77.0.2', 'fd00:77::2']) await untilEchoed(`${NODE}/vm1`, address)
+  await lab.sh(NODE,
+    'ip link del br0; ip link del own; for n in 1 2; do ip link del port$n; ip netns del tm-vm$n; done')
 })
 
 lab.test('ports and egress return after another program has switched forwarding on and off', async t => {

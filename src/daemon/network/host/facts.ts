@@ -64,6 +64,10 @@ export async function readHost(kernel: HostKernel): Promise<HostFacts> {
   }
 }
 
+export function bridgesOf(host: HostFacts): string[] {
+  return [...host.links.values()].filter(({ kind }) => kind === 'bridge').map(({ name }) => name).sort()
+}
+
 /** The kernel forwards no packet for such an address, and every interface with IPv6 has a route to them. */
 export function isLinkLocal6(address: string): boolean {
   return /^fe[89ab][\da-f]:/.test(address)

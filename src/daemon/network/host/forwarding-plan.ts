@@ -8,7 +8,7 @@ import { compareText } from '../../../base/text.ts'
 import type { SysctlPath } from '../../../kernel/device/sysctl.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { Link } from '../../../kernel/netlink/link.ts'
-import { type HostFacts, isLinkLocal6 } from './facts.ts'
+import { bridgesOf, type HostFacts, isLinkLocal6 } from './facts.ts'
 import { GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOwnDevice, OVERLAY_PREFIXES } from './names.ts'
 import { ACCEPT, COUNTED, device, DROP, field, match, meta, NftTable, otherDevice,
   PRIORITY_FILTER } from './nft-rules.ts'
@@ -47,11 +47,10 @@ export function planForwarding(host: HostFacts, family: Family, record: HostChan
   if (isGlobal || (family === 6 && demand === 'needed' && !host.hasForceForwarding)) {
     return { devices: [], global: 'on', guests }
   }
-  const kept = record.opened[family].filter(name => host.deviceNames.has(name))
-  const closed = demand === 'needed'
-    ? uplinksOf(host, family).filter(name => host.sysctl(forwardingOf(name, family)) === 0)
-    : []
-  return { devices: [...new Set([...kept, ...closed])].sort(), global: 'off', guests: [] }
+  const devices = uplinksOf(host, family).filter(name =>
+    record.opened[family].includes(name) || (demand === 'needed' && host.sysctl(forwardingOf(name, family)) === 0)
+  )
+  return { devices: devices.sort(), global: 'off', guests: [] }
 }
 
 /** Somebody else has enabled forwarding for the whole host. A write to the IPv6 setting also sets the default. */
@@ -63,10 +62,6 @@ export function isRouter(sysctl: HostFacts['sysctl'], family: Family, { globalIp
 
 export function forwardingOf(name: string, family: Family): SysctlPath {
   return family === 4 ? ['ipv4', 'conf', name, 'forwarding'] : ['ipv6', 'conf', name, 'force_forwarding']
-}
-
-export function bridgesOf(host: HostFacts): string[] {
-  return [...host.links.values()].filter(({ kind }) => kind === 'bridge').map(({ name }) => name).sort()
 }
 
 export function forwardingRules(host: HostFacts, family: Family, plan: ForwardingPlan): NftCommand[] {

@@ -3,9 +3,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Family } from '../../../base/ip.ts'
 import { sysctlName, type SysctlPath } from '../../../kernel/device/sysctl.ts'
-import type { HostFacts } from './facts.ts'
-import { bridgesOf, FORWARDING_TABLES, forwardingOf, type ForwardingPlan, forwardingRules,
-  isRouter } from './forwarding-plan.ts'
+import { bridgesOf, type HostFacts } from './facts.ts'
+import { FORWARDING_TABLES, forwardingOf, type ForwardingPlan, forwardingRules, isRouter } from './forwarding-plan.ts'
 import type { HostRecord, RouterRole } from './record.ts'
 import type { Step } from './step.ts'
 import { removeTable, type StepContext, writeTable } from './steps.ts'

@@ -6,7 +6,7 @@
 import { type Family, familyOf, parseIp, parseIpPrefix } from '../../../base/ip.ts'
 import { hostLabel, portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { LOCAL_TABLE } from '../../../kernel/netlink/route.ts'
-import { type HostFacts, isLinkLocal6 } from '../host/facts.ts'
+import { bridgesOf, type HostFacts, isLinkLocal6 } from '../host/facts.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
 import { type DevicePlan, type HostPlan, IPV6_FORWARDING, IPV6_OFF, type RulePlan,
   SENDS_AS_HOST } from '../host/plan.ts'
@@ -68,9 +68,11 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
       : { sysctls: IPV6_FORWARDING, routes: [route], ...addresses.includes('::1') && { redirectsLoopback: true } },
   }
   if (ports.length === 0) return { devices: [device], rules, obsolete: { ...obsolete, tables: [table] } }
+  const devices = new Set(host.addresses.filter(({ address }) => aliases.has(address)).map(one => one.device))
+  const bridges = bridgesOf(host).filter(name => devices.has(name))
   const why = `replaces the host's address with an alias while a packet for ${portsText(ports)} is routed`
   return {
-    tables: [{ table, commands: portRules(family, ports, aliases), role: 'entry', why }],
+    tables: [{ table, commands: portRules(family, ports, aliases, bridges), role: 'entry', why }],
     devices: [device],
     rules,
     obsolete,

@@ -6,7 +6,7 @@ import { type Family, parseIp, parseIpPrefix } from '../../../base/ip.ts'
 import { mergeRanges } from '../../../base/ranges.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
-import { ACCEPT, COUNTED, device, DROP, field, goto, match, NftTable, otherDevice,
+import { ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, otherDevice,
   PRIORITY_FILTER } from '../host/nft-rules.ts'
 import { ALIAS_RANGES, LOOPBACK } from './aliases.ts'
 import type { SteeredRange } from './steered-ports.ts'
@@ -30,11 +30,13 @@ const IS_FRAGMENT = {
 /**
  * Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor.
  * @param aliases by address, without those of IPv4 loopback
+ * @param bridges those that have one of these addresses
  */
 export function portRules(
   family: Family,
   ports: readonly SteeredRange[],
   aliases: ReadonlyMap<string, string>,
+  bridges: readonly string[],
 ): NftCommand[] {
   const table = PORT_TABLES[family]
   const daddr = field('daddr', table.family)
@@ -80,6 +82,9 @@ export function portRules(
     ...flipLoopback('from-this-host', LOOPBACK.addresses),
     table.rule('from-this-host', 'other addresses', goto('alias')),
     table.rule('alias', 'the host reassembles fragments for itself', IS_FRAGMENT[family], ACCEPT),
+    // With br_netfilter, this hook also sees bridged frames. The kernel would try to route them on that bridge.
+    table.rule('alias', 'only bridged', match('==', meta('iifkind'), 'bridge'), ...otherDevice('iifname', bridges),
+      ACCEPT),
     ...ifAny(table.rule('alias', 'route it to the ingress device', translate('daddr', pairs))),
 
     ...['forward', 'postrouting'].map(hook => table.rule(hook, 'routed', isAlias, goto('restore'))),
