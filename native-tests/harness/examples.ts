@@ -105,7 +105,7 @@ function lastingText(line: string, varying: Placeholders): string {
 }
 
 /** How far a service has come on the way differs, and pages leave out what tcpdump says of itself. */
-const PASSED_OVER = /^(?:overall progress: |\d+\/\d+: |tcpdump: |listening on |\d+ packets )/
+const PASSED_OVER = /^(?:overall progress: |\d+\/\d+: |tcpdump: |listening on |\d+ packets? (?!transmitted))/
 
 function lasting(lines: readonly string[], varying: Placeholders): string[] {
   // Counters are those of the traffic until then.
@@ -128,7 +128,7 @@ export function differences(page: readonly string[], printed: readonly string[],
 const LOOKS = new RegExp(String.raw`^(?:scripts/lab exec \w+ -- )?`
   + String.raw`(?:for|ip|nft|curl|drill|ask(?!.* -[dX] )|scripts/lab status`
   + String.raw`|tapmesh (?:info|status|ps|peers|ping|lb|dns|(?:node|network|service) (?:ls|ps|inspect|logs)`
-  + String.raw`|trace --what-if|exec \S+ -- (?:curl|dig|drill|ip|nslookup|ping|sh)))(?= |$)`)
+  + String.raw`|trace --what-if|exec \S+ -- (?:curl|dig|drill|getent|ip|nslookup|ping|sh)))(?= |$)`)
 const WATCHES = /(?:^|-- )(?:tcpdump|tapmesh (?:capture|trace --from)) /
 const LOOK_AGAIN_MS = 500
 /** One attempt ends well before the deadline, because curl waits minutes for a task that is gone. */
@@ -141,9 +141,6 @@ const JOINS_NETWORK = /^(?:scripts\/lab exec (\w+) -- )?tapmesh run .*--network 
 
 /** Where a page relies on a quick machine, and what is run instead. */
 const WITHOUT_TIME_LIMITS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
-  // Closed connections are listed for a few seconds only.
-  [/^tapmesh lb flows$/,
-    'tapmesh exec $$util -- sh -c "for i in 1 2 3 4; do curl -so /dev/null http://web/; done"; $&'],
   [/(?<=fault add --partition --for )30s$/, '10m'],
   // A change, once the stream that reports it is open.
   [/^\(sleep 2; ask (-X DELETE \S+)\) & ask -N --max-time 5 (\S+) \| grep (\S+)$/,
@@ -156,11 +153,16 @@ export type ExampleOptions = Readonly<{
   retried?: RegExp
   /** What else differs from run to run in this page's output. */
   varying?: Placeholders
+  /** How long such commands are repeated. */
+  retryMs?: number
 }>
+
+/** Where examples run: a lab, or the Vagrant machines. */
+export type Hosts = Pick<Lab, 'name' | 'nodes' | 'words'>
 
 /** Runs the examples of one page, which build on each other. */
 export class ExampleRunner {
-  readonly #lab: Lab
+  readonly #lab: Hosts
   readonly #options: ExampleOptions
   /** Commands that end with "&", for each host. */
   readonly #jobs = new Map<string, Running[]>()
@@ -172,7 +174,7 @@ export class ExampleRunner {
   /** What the page calls a lab of its own. */
   #second = 'lab2'
 
-  constructor(lab: Lab, options: ExampleOptions = {}) {
+  constructor(lab: Hosts, options: ExampleOptions = {}) {
     this.#lab = lab
     this.#options = options
   }
@@ -186,7 +188,7 @@ export class ExampleRunner {
   async run(example: Example): Promise<string[]> {
     const job = /^kill %(\d)$/.exec(example.command)?.[1]
     if (job !== undefined) {
-      await this.#jobs.get(example.host)![Number(job) - 1]!.stop()
+      await this.#jobs.get(example.host)!.splice(Number(job) - 1, 1)[0]!.stop()
       return []
     }
     const words = this.#wordsOf(example)
@@ -196,7 +198,7 @@ export class ExampleRunner {
     const onlyLooks = LOOKS.test(example.command) || WATCHES.test(example.command)
       || this.#options.retried?.test(example.command) === true
     const isUnwritten = IS_WRITING && example.output.length === 0
-    const untilMs = performance.now() + (isUnwritten ? 0 : ALL_LOOKS_MS)
+    const untilMs = performance.now() + (isUnwritten ? 0 : this.#options.retryMs ?? ALL_LOOKS_MS)
     for (;;) {
       const running = exec(words, onlyLooks ? LOOK_MAX_MS : COMMAND_MAX_MS)
       // Who looks at packets is shown some, for as long as he looks.
@@ -216,7 +218,7 @@ export class ExampleRunner {
     const [, node = host || this.#lab.nodes[0]!, network] = JOINS_NETWORK.exec(command) ?? []
     if (network === undefined) return
     await until(`${node} has the network ${network}`, async () =>
-      (await this.#lab.client(node).networks()).some(({ name }) => name === network))
+      (await exec(this.#lab.words(node, ['tapmesh', 'network', 'inspect', network]), LOOK_MAX_MS)).code === 0)
   }
 
   /** null: it is only remembered. */
@@ -240,7 +242,11 @@ export class ExampleRunner {
     const shell = (last: string) => this.#lab.words(where, ['bash', '-c', ['shopt -s expand_aliases',
       `mkdir -p ${EXAMPLE_DIRECTORY}`, `cd ${EXAMPLE_DIRECTORY}`, ...before, last].join('\n')])
     if (/[^&]&$/.test(command)) {
-      this.#jobs.set(where, [...this.#jobs.get(where) ?? [], new Running(shell(command.slice(0, -1)))])
+      // The job's process group ends with this shell: on a signal, or when ssh closes its input.
+      const job = new Running(shell(`set -m; trap 'kill -- -$!' EXIT\n{ ${command.slice(0, -1)}\n} </dev/null & read`))
+      this.#jobs.set(where, [...this.#jobs.get(where) ?? [], job])
+      // The page makes its own traffic.
+      if (/\b(?:ping|curl) /.test(command)) this.#ping = []
       return null
     }
     return shell(`{ ${command}\n} 2>&1`)

@@ -1,7 +1,7 @@
 // The examples of the tutorial and of the reference pages print what the pages show.
 import { testPages } from '../harness/pages.ts'
 
-const needs = { tools: ['curl', 'jq', 'dig', 'ping', 'tcpdump'] }
+const needs = { tools: ['curl', 'jq', 'ping'] }
 
 // A page that begins with "scripts/lab up" finds hosts that have the timers of tests, and starts their daemons.
 testPages({ nodes: 3, daemons: false, needs }, [{ path: 'docs/tutorial.md', translations: ['docs/tutorial.zh-CN.md'] }])

@@ -229,6 +229,8 @@ const subjects: readonly Subject[] = [
     jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery'],
   },
   { name: 'manual', paths: ['docs/', 'README.md', 'src/api/'], jobs: ['tooling/documents'] },
+  { name: 'course', paths: ['docs/course/', 'src/api/cli/', 'src/daemon/diagnostics/trace/'],
+    jobs: ['documents/course'] },
   {
     name: 'gossip at scale',
     isReleaseOnly: true,

@@ -1,0 +1,32 @@
+// The pages of the course, for its test in the lab and for vagrant/course.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Placeholders } from '../harness/examples.ts'
+import type { Page } from '../harness/pages.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
+
+const DIRECTORY = 'docs/course'
+const chapters = readdirSync(join(import.meta.dirname, '..', '..', DIRECTORY)).filter(name =>
+  /^\d[\w-]+\.md$/.test(name)
+)
+
+const retried = new RegExp(String.raw`^(?:ping|tapmesh (?:fdb|vtep ls|doctor|trace|network rm course`
+  + String.raw`|exec \S+ -- getent))\b`)
+
+const varying: Placeholders = [
+  // The underlay's MAC addresses.
+  [/^(?!02:42)[\da-f:]{17} > [\da-f:]{17}/g, 'MAC > MAC'],
+  // These depend on the version of ping, and on whether a neighbour entry has expired.
+  [/^ping: .*essage too long.*/g, 'TOO LONG'],
+  [/\+1 errors, /g, ''],
+  // Either backend.
+  [/\b10\.9\.0\.1[45]\b/g, 'BACKEND'],
+]
+
+export const COURSE: readonly Page[] = ['README.md', ...chapters.toSorted()].map(name => ({
+  path: `${DIRECTORY}/${name}`,
+  translations: [`${DIRECTORY}/${name.replace(/\.md$/, '.zh-CN.md')}`],
+  retried,
+  retryMs: 2 * DEADLINE_MS,
+  varying,
+}))
