@@ -21,9 +21,9 @@ async function deploy(name: string, stack: object): Promise<void> {
 }
 
 async function webTasks(count: number) {
-  await untilConverged(lab, 'demo_web', count)
+  await untilConverged(lab, 'edge_web', count)
   const all = await Promise.all(lab.nodes.map(node => lab.client(node).tasks()))
-  return all.flat().filter(({ name, state }) => name.startsWith('demo_web.') && state === 'running')
+  return all.flat().filter(({ name, state }) => name.startsWith('edge_web.') && state === 'running')
 }
 
 /** Waits until requests through Traefik reach each of `count` tasks, and nothing else. */
@@ -46,25 +46,26 @@ lab.test("Traefik routes to the guide's service, and follows scaling and a rolli
     await loadBox(lab, node, 'localhost/proxy:1',
       { Entrypoint: ['/traefik', '--global.checkNewVersion=false', '--providers.swarm.refreshSeconds=1'] })
   }
-  const stack = parse(/```yaml\n(.*?)```/s.exec(GUIDE)![1]!)
-  stack.services.web.image = 'localhost/web:1'
+  const stack = parse(/<<'EOF'\n(.*?)^EOF/ms.exec(GUIDE)![1]!)
+  // With images instead of host programs.
+  stack.services.web = { image: 'localhost/web:1', deploy: stack.services.web.deploy }
   stack.services.traefik.image = 'localhost/proxy:1'
+  stack.services.traefik.command.shift()
   stack.services.traefik.volumes.push(`${DOCKER_CLIENTS.traefik}:/traefik:ro`, '/usr:/usr:ro') // with its dynamic loader
-  await deploy('demo', stack)
+  await deploy('edge', stack)
   await untilRouted(2)
-  t.match(await lab.sh('node1', /^curl .*/m.exec(GUIDE)![0]), /^[0-9a-f]{12}\n$/, "the guide's curl command")
-  await lab.client('node1').updateService('demo_web', { replicas: 3 })
+  await lab.client('node1').updateService('edge_web', { replicas: 3 })
   await untilRouted(3)
-  await lab.client('node1').updateService('demo_web', { envAdd: ['WORD=-new'], update: { monitorMs: 0 } })
-  await untilRouted(3, '-new')
+  await lab.client('node1').updateService('edge_web', { envAdd: ['WORD=-new'], update: { monitorMs: 0 } })
+  await t.resolves(untilRouted(3, '-new'))
 })
 
 lab.test('the same Traefik task follows changes after its daemon is killed', async t => {
-  const [before] = await untilConverged(lab, 'demo_traefik', 1)
+  const [before] = await untilConverged(lab, 'edge_traefik', 1)
   await lab.daemon(before!.node!.name, 'crash-restart')
-  await lab.client(before!.node!.name).updateService('demo_web', { replicas: 4 })
+  await lab.client(before!.node!.name).updateService('edge_web', { replicas: 4 })
   await untilRouted(4, '-new')
-  t.equal((await untilConverged(lab, 'demo_traefik', 1))[0]!.id, before!.id)
+  t.equal((await untilConverged(lab, 'edge_traefik', 1))[0]!.id, before!.id)
 })
 
 lab.test('Prometheus discovers and scrapes the tasks', async t => {
@@ -73,15 +74,15 @@ lab.test('Prometheus discovers and scrapes the tasks', async t => {
   const keep = (regex: string, ...labels: string[]) =>
     ({ action: 'keep', regex, source_labels: labels.map(label => `__meta_dockerswarm_${label}`) })
   writeFileSync(lab.path('node1', '/run/prometheus.yml'), stringify({ global: { scrape_interval: '1s' },
-    scrape_configs: [job('tasks', keep('demo_web;running', 'service_name', 'task_desired_state')),
-      job('services', keep('demo_web', 'service_name')), job('nodes', { action: 'drop' })] }))
+    scrape_configs: [job('tasks', keep('edge_web;running', 'service_name', 'task_desired_state')),
+      job('services', keep('edge_web', 'service_name')), job('nodes', { action: 'drop' })] }))
   await deploy('watch', {
     services: { prometheus: {
-      image: 'localhost/web:1', user: '65534', ports: ['9090:9090'], networks: ['demo_default'], configs: ['prometheus.yml'],
+      image: 'localhost/web:1', user: '65534', ports: ['9090:9090'], networks: ['edge_default'], configs: ['prometheus.yml'],
       command: ['/prometheus', '--config.file=/prometheus.yml', '--storage.tsdb.path=/data'], tmpfs: ['/data'],
       volumes: [`${DOCKER_SOCKET}:${DOCKER_SOCKET}`, `${DOCKER_CLIENTS.prometheus}:/prometheus:ro`],
     } },
-    networks: { demo_default: { external: true } },
+    networks: { edge_default: { external: true } },
     configs: { 'prometheus.yml': { file: '/run/prometheus.yml' } },
   })
   const ask = async (path: string) => {

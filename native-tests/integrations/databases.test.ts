@@ -13,7 +13,7 @@ const UPDATES = 3
 const SETTLED_MS = 480_000
 /** By scripts/setup. */
 const DATABASES = join(ROOT, 'node_modules', '.databases')
-const PAGE = 'docs/how-to/services-and-stacks.md'
+const PAGE = 'docs/how-to/databases.md'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['useradd', 'getent'], files: [DATABASES] } })
 
@@ -38,7 +38,7 @@ lab.test('the hosts have the databases, as if they were installed there', async 
     await lab.sh(host, `cd '${DATABASES}'; mount -t overlay -o lowerdir=usr:/usr overlay /usr
       useradd -r mysql; mkdir -p /var/lib/mysql /var/lib/etcd`)
   }
-  await lab.client('node1').createNetwork({ name: 'mynet' })
+  await lab.client('node1').createNetwork({ name: 'storage' })
 })
 
 /** A member that had to wait too long for the first one has left a failed task in the history. */
@@ -49,7 +49,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
   // Who gives its data to another is well, too.
   const health = `${SQL.join(' ')} "SHOW STATUS WHERE Variable_name IN ('wsrep_local_state_comment',
     'wsrep_ready')" | tr '\\n\\t' '  ' | grep -E '(Synced|Donor/Desynced) wsrep_ready ON'`
-  await settle('create', '--name', 'galera', '--network', 'mynet', '--replicas', '3', '-p', '3306:3306',
+  await settle('create', '--name', 'galera', '--network', 'storage', '--replicas', '3', '-p', '3306:3306',
     '--hostname', 'galera-{{.Task.Slot}}', '--mount', 'source=galera-{{.Task.Slot}},target=/var/lib/mysql',
     '--update-order', 'stop-first', '--update-monitor', '500ms', '--stop-grace-period', '1m',
     '--health-cmd', health, '--health-interval', '1s', '--health-timeout', '1m', '--health-retries', '10',
@@ -87,7 +87,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
 lab.test(`etcd, as ${PAGE} has it: updated under writes by its name`, async t => {
   const example = examplesOf(readFileSync(join(ROOT, PAGE), 'utf8')).find(({ command }) => command.includes('--name etcd'))!
   t.same(differences(example.output, await new ExampleRunner(lab).run(example)), [], example.command)
-  await lab.runTask('node1', 'writer', 'mynet', 'sleep', '100000')
+  await lab.runTask('node1', 'writer', 'storage', 'sleep', '100000')
   const writes = await underWrites(lab, ['node1', 'tapmesh', 'exec', 'writer', '--'], 'etcd', ['etcd'], async () => {
     for (let n = 0; n < UPDATES; n++) await settle('update', '--force', '--update-monitor', '500ms', 'etcd')
   })
