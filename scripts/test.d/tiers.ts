@@ -232,6 +232,18 @@ const subjects: readonly Subject[] = [
   { name: 'course', paths: ['docs/course/', 'src/api/cli/', 'src/daemon/diagnostics/trace/'],
     jobs: ['documents/course'] },
   {
+    name: 'service guides',
+    paths: under('docs/how-to', 'services-and-stacks.md publish-ports.md migrate-from-swarm.md databases.md'),
+    jobs: ['documents/service-guides'],
+  },
+  {
+    name: 'network guides',
+    paths: under('docs/how-to', 'troubleshoot.md policy.md host-access.md encrypt.md'),
+    jobs: ['documents/network-guides'],
+  },
+  { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
+  { name: 'tool guides', paths: under('docs/how-to', 'monitor.md docker-api.md'), jobs: ['documents/tool-guides'] },
+  {
     name: 'gossip at scale',
     isReleaseOnly: true,
     paths: [...under('src/cluster', 'leases/ mesh/ simulation/ swim/ tables/'), 'src/wire/memberlist/'],

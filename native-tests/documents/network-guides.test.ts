@@ -1,0 +1,19 @@
+// The guides to troubleshooting, policies, host access and encryption print what they show.
+import { testPages } from '../harness/pages.ts'
+import { guide } from './guide.ts'
+
+/** Addresses that tapmesh chooses in the guides' own subnets; the guides choose .20 themselves. */
+const ADDRESS = [/\b10\.2\d\.0\.(?!20\b)\d+/g, '10.0.0.2'] as const
+
+testPages({ nodes: 3, peers: 'cluster',
+  needs: { cap: true, libpcap: true, rawSocket: true, tools: ['curl', 'dig', 'tcpdump'] } }, [
+  guide('troubleshoot', { varying: [ADDRESS, [/\([\d.]+ KiB\)/g, 'SIZE']] }),
+  guide('policy'),
+  guide('host-access', { varying: [ADDRESS] }),
+  // It comes last because it leaves `ingress` encrypted.
+  guide('encrypt', { varying: [
+    [/\b(?:vni |icmp_seq=)\d+/g, 'NUMBER'],
+    [/\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b/g, 'MAC'],
+    [/(?:, ingress-endpoint on node\d)+/g, ''],
+  ] }),
+])
