@@ -4,10 +4,12 @@ import type { Test } from 'tap'
 import { deploy, deployNetwork, WHOAMI } from '../harness/deploy.ts'
 import { FAMILIES } from '../harness/families.ts'
 import { type Lab, ROOT, useLab } from '../harness/lab.ts'
+import { removeObjects } from '../harness/reset.ts'
 import type { Running } from '../harness/running.ts'
 import { placeOf } from '../harness/services.ts'
 import { untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { applyShownFixes, commandsOf } from './firewall-guide.ts'
 
 export const NODE = 'node1'
 /** From `scripts/setup --full`. */
@@ -16,9 +18,11 @@ const UNPACKED = join(ROOT, 'node_modules', '.firewalls')
 export const HOST_PORT = 22
 /** The host listens here too, and no fix may open it. */
 const PRIVATE_PORT = 2222
+/** The port of the host that the guide opens for tasks. */
+const GUIDE_PORT = 5432
 
 export type Firewall = Readonly<{
-  name: string
+  name: 'ufw' | 'firewalld'
   /** Every line of a fix matches this. */
   commands: RegExp
   /** Runs once, with the packages mounted. */
@@ -71,6 +75,15 @@ export class FirewallScenario {
     const [lab, firewall] = [this.#lab, this.#firewall]
     const { name } = firewall
 
+    lab.test(`the commands of the guide open ${name}`, async t => {
+      await this.#install()
+      await this.followGuide(t, name === 'ufw' ? 'ufw' : 'firewall-cmd', firewall.start,
+        () => applyShownFixes(t, lab, name))
+      await firewall.stop()
+      await firewall.reset()
+      await lab.out(NODE, 'nft', 'flush', 'ruleset')
+    })
+
     lab.test(`${name} starts after tapmesh: doctor prints a fix that opens nothing else`, async t => {
       await this.#setUp()
       await this.untilWorking(t, 'without a firewall')
@@ -113,6 +126,33 @@ export class FirewallScenario {
       await firewall.reload()
       await this.untilWorking(t, 'after the fix and a reload')
     })
+  }
+
+  /** Opens a firewall with the guide's commands for `program`, for a service that it creates and removes. */
+  async followGuide(t: Test, program: string, start: () => Promise<unknown>, fix: () => Promise<unknown>) {
+    const lab = this.#lab
+    const address = FAMILIES[0].ofNode(NODE)
+    await lab.sh(NODE, commandsOf('Set the MTU', 'tapmesh'))
+    const task = await this.#deploy('mynet')
+    t.match(await lab.out(task, 'ip', 'link', 'show', 'eth0'), 'mtu 1350 ')
+    const server = lab.start(NODE, 'python3', '-c', ECHO_SERVER, String(GUIDE_PORT))
+    await untilListens(lab, NODE, GUIDE_PORT)
+    await start()
+    t.notOk(await this.answers('client', address, 8080), 'the published port is blocked')
+
+    await lab.sh(NODE, commandsOf('Open the cluster ports', program))
+    await fix()
+    await until('a client reaches the task through node2',
+      () => this.answers('client', FAMILIES[0].ofNode('node2'), 8080))
+    await until('a client reaches the task through node1', () => this.answers('client', address, 8080))
+    await until('the task reaches the internet', () => this.answers(task, FAMILIES[0].inet, 80))
+    t.ok(await this.#connects('node2', address, 7946, 60), 'a node reaches the gossip port')
+
+    t.notOk(await this.#connects(task, address, GUIDE_PORT), 'the port of the host is closed')
+    await lab.sh(NODE, commandsOf('Allow egress', program))
+    t.ok(await this.#connects(task, address, GUIDE_PORT, 60), 'the task reaches it')
+    await server.stop()
+    await removeObjects(lab)
   }
 
   /** Doctor's findings about the firewall of node1. */
@@ -167,12 +207,17 @@ export class FirewallScenario {
     }
   }
 
-  async #setUp(): Promise<void> {
+  async #install(): Promise<void> {
     const lab = this.#lab
     await lab.sh(NODE, `mount -t overlay -o lowerdir=${UNPACKED}/usr:/usr overlay /usr
       mount -t tmpfs log /var/log
       rm -rf /etc/ufw /etc/firewalld; cp -a ${UNPACKED}/etc/{default,firewalld,ufw} /etc`)
     await this.#firewall.configure()
+    lab.start('inet', ...WHOAMI)
+  }
+
+  async #setUp(): Promise<void> {
+    const lab = this.#lab
     for (const port of [HOST_PORT, PRIVATE_PORT]) {
       lab.start(NODE, 'python3', '-c', ECHO_SERVER, String(port))
       await untilListens(lab, NODE, port)
@@ -180,26 +225,34 @@ export class FirewallScenario {
     this.#hostClients = FAMILIES.map(({ ofNode }) =>
       lab.start('client', 'python3', '-c', ECHO_CLIENT, ofNode(NODE), String(HOST_PORT))
     )
-    lab.start('inet', ...WHOAMI)
     await deployNetwork(lab, 'dual', { ipv6: true, subnet6: 'fd00:70::/64' })
-    const [task] = await deploy(lab, {
+    this.#task = await this.#deploy('dual')
+  }
+
+  /** @returns the place of the service's task */
+  async #deploy(network: string): Promise<string> {
+    const [task] = await deploy(this.#lab, {
       name: 'web',
       command: WHOAMI,
-      networks: [{ network: 'dual' }],
+      networks: [{ network }],
       ports: [{ published: 8080, target: 80 }],
       constraints: [`node.hostname==${NODE}`],
     }, 80)
-    this.#task = await placeOf(lab, task!)
+    return placeOf(this.#lab, task!)
+  }
+
+  async #connects(from: string, address: string, port: number, seconds = 1): Promise<boolean> {
+    const { code } = await this.#lab.run(from, 'timeout', String(seconds), 'bash', '-c',
+      `: </dev/tcp/${address}/${port}`)
+    return code === 0
   }
 
   async #checkStillClosed(t: Test): Promise<void> {
-    const connects = async (from: string, address: string, port: number, seconds = 1): Promise<boolean> =>
-      (await this.#lab.run(from, 'timeout', String(seconds), 'bash', '-c', `: </dev/tcp/${address}/${port}`)).code === 0
     const address = FAMILIES[0].ofNode(NODE)
-    t.ok(await connects('node2', address, 7946, 60), 'a node reaches the gossip port')
-    t.notOk(await connects('client', address, 7946), 'another host does not')
+    t.ok(await this.#connects('node2', address, 7946, 60), 'a node reaches the gossip port')
+    t.notOk(await this.#connects('client', address, 7946), 'another host does not')
     for (const from of ['client', this.#task])
-      t.notOk(await connects(from, address, PRIVATE_PORT), `closed for ${from}`)
+      t.notOk(await this.#connects(from, address, PRIVATE_PORT), `closed for ${from}`)
     const rules = (await this.#lab.out(NODE, 'nft', 'list', 'ruleset')).split('\n')
     t.match(rules.filter(rule => /dport 4789 .*accept/.test(rule)).join('\n'), /^[^\n]*saddr 192\.168\.56\.12 [^\n]*$/,
       'the tunnel port is open only to node2')

@@ -1,5 +1,9 @@
 // tapmesh beside ufw with its default policies.
+import { removeObjects } from '../harness/reset.ts'
 import { untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+import { Docker, DOCKERD } from '../integrations/docker.ts'
+import { applyShownFixes, commandsOf } from './firewall-guide.ts'
 import { FirewallScenario, HOST_PORT, NODE, useFirewallLab } from './firewall-lab.ts'
 
 const lab = useFirewallLab('ufw')
@@ -27,4 +31,28 @@ lab.test('with outgoing traffic denied, the fix covers other nodes and an expose
   await scenario.applyFixes(t, /ufw drops traffic from this host to tmh/)
   for (const from of [NODE, 'client']) await untilReached(lab, from, '10.0.1.100')
   await scenario.untilWorking(t, 'after the fix')
+})
+
+lab.test("without ufw, the guide's fix for Docker opens a published port", async t => {
+  await lab.sh(NODE, 'ufw disable; nft flush ruleset; mkdir -p /run/systemd/units')
+  // As if systemd had started Docker.
+  await lab.out(NODE, 'touch', '/run/systemd/units/invocation:docker.service')
+  const docker = new Docker(lab, NODE)
+  await docker.prepare()
+  await docker.start('--iptables=true', '--bridge=')
+  t.notOk(await scenario.answers('client', '192.168.56.11', 8080), 'the published port is blocked')
+  await applyShownFixes(t, lab, 'Docker')
+  await until('a client reaches the task', () => scenario.answers('client', '192.168.56.11', 8080))
+  await docker.stop()
+}, { files: [DOCKERD] })
+
+lab.test('without ufw, the commands of the guide open nftables', async t => {
+  await lab.client(NODE).hideNetwork('dual')
+  await removeObjects(lab)
+  await lab.sh(NODE, 'ufw disable; nft flush ruleset')
+  const start = () =>
+    lab.out(NODE, 'nft', `table inet filter {
+    chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established accept; }
+    chain forward { type filter hook forward priority 0; policy drop; }; }`)
+  await scenario.followGuide(t, 'nft', start, () => lab.sh(NODE, commandsOf('nftables and iptables', 'nft')))
 })
