@@ -29,10 +29,9 @@ export class KubernetesApi {
     this.#token = token
   }
 
-  /** One request. The status is 0 if there is no connection. The body of a PATCH is a strategic merge patch. */
+  /** One request. The status is 0 if there is no connection. */
   send(method: string, path: string, body?: object): Promise<Response> {
-    const type = method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json'
-    const headers = { 'authorization': `Bearer ${this.#token}`, 'content-type': type }
+    const headers = { 'authorization': `Bearer ${this.#token}`, 'content-type': 'application/json' }
     return new Promise<Response>((resolve, reject) => {
       request({ agent: this.#agent, method, path, headers }, response => {
         resolve(text(response).then(received => ({ status: response.statusCode!, body: received })))

@@ -77,7 +77,7 @@ export const FLAGS = {
     `--service-account-issuer=${SERVER}`, '--enable-priority-and-fairness=false', '--kubelet-timeout=2m',
     '--endpoint-reconciler-type=master-count', '--feature-gates=SizeBasedListCostEstimate=false'],
   'kube-controller-manager': [...CLIENT, `--root-ca-file=${CERTIFICATE}`, '--kube-api-qps=200',
-    '--controllers=daemonset,endpointslice,garbagecollector,nodelifecycle,root-ca-cert-publisher,serviceaccount',
+    '--controllers=daemonset,endpointslice,garbagecollector,namespace,nodelifecycle,root-ca-cert-publisher,serviceaccount',
     '--node-monitor-grace-period=1h', '--node-startup-grace-period=1h'],
   'kube-scheduler': CLIENT,
 } as const

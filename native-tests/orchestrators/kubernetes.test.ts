@@ -63,9 +63,14 @@ function setUp(name: string, body: (t: Test) => Promise<void>): void {
 setUp('the manifest installs the network on both nodes, which makes them ready', async t => {
   const [image] = await Promise.all([buildImage(), cluster.up()])
   t.same((await cluster.api.list<{ status: Status }>('/api/v1/nodes')).map(isReady), [false, false])
-  await installManifest(cluster, image)
+  await installManifest(t, cluster, image)
   await untilWhole(lab)
   await checkInstallation(t, cluster)
+})
+
+cluster.test('the pods of the guide reach each other', async t => {
+  await cluster.followGuide(t, { from: 'Check the result', until: 'Upgrade' })
+  await untilTasks(0)
 })
 
 setUp('pods start, and tapmesh lists them by name', async t => {

@@ -4,9 +4,11 @@ import { randomBytes } from 'node:crypto'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import type { Hosts } from '../harness/examples.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { type Lab, ROOT } from '../harness/lab.ts'
 import type { Needs } from '../harness/needs.ts'
+import { type Page, runPage, withEnvironment } from '../harness/pages.ts'
 import type { Running } from '../harness/running.ts'
 import { DEADLINE_MS, until } from '../harness/wait.ts'
 import { KubernetesApi } from './kubernetes-api.ts'
@@ -27,6 +29,8 @@ const ENVIRONMENT = ['env', `TMPDIR=${HOME}`, `HOME=${HOME}`, 'GOGC=400', 'GOMAX
 const RELAY = `net.createServer(near => stream.pipeline(near, net.connect({ host: '${API_ADDRESS}', port: ${API_PORT},
   noDelay: true }), near, () => {})).listen('${HOME}/api.sock')`
 const LAST_LINES = 15
+/** The full name of the image in the guide's example. */
+const GUIDE_IMAGE = 'docker.io/library/busybox:1.37'
 
 export const addressOf = (node: string): string => `192.168.56.1${node.at(-1)}`
 
@@ -89,6 +93,19 @@ export class Kubernetes {
   /** Runs on node1, and must not fail. */
   kubectl(...words: string[]): Promise<string> {
     return this.lab.out('node1', ...ENVIRONMENT, 'kubectl', `--kubeconfig=${KUBECONFIG}`, ...words)
+  }
+
+  /** Runs the examples of the guide between two of its headings. */
+  followGuide(t: Test, part: Pick<Page<Hosts>, 'from' | 'until'>): Promise<void> {
+    const retried = /^kubectl (?:get|exec one|-n tapmesh (?:exec|logs)) /
+    return runPage(t, withEnvironment(this.lab, [...ENVIRONMENT.slice(1), `KUBECONFIG=${KUBECONFIG}`]),
+      { path: 'docs/how-to/kubernetes.md', ...part, retried, varying: [[/\b10\.244\.0\.\d+/g, 'POD'],
+        [/(?<=^pod\/tapmesh-|using pod\/tapmesh-)\w+/g, 'ID']] })
+  }
+
+  /** Gives an image of a node another name. */
+  async tagImage(node: string, name: string, other: string): Promise<void> {
+    await this.lab.out(node, ...ENVIRONMENT, 'ctr', '--connect-timeout=2m', '-n', 'k8s.io', 'images', 'tag', name, other)
   }
 
   /** Imports a file in the format of `docker save` into the containerd of a node. */
@@ -163,6 +180,7 @@ export class Kubernetes {
     await makeRootfs(this.lab, node, `${HOME}/box`)
     await this.#untilExists(`/api/v1/nodes/${node}`)
     await this.importImage(node, IMAGE, `${HOME}/box`, { Env: ['PATH=/bin'], Cmd: ['sleep', '2147483647'] })
+    await this.tagImage(node, IMAGE, GUIDE_IMAGE)
   }
 
   #start(node: string, name: string, ...command: string[]): void {

@@ -1,21 +1,22 @@
 // Installs packaging/kubernetes/tapmesh.yaml on a cluster whose nodes run no daemon, and checks its life cycle.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
+import { EXAMPLE_DIRECTORY } from '../harness/examples.ts'
 import { ROOT } from '../harness/lab.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
 import { isReady, type Pod, type Status } from './kubernetes-api.ts'
-import { HOME } from './kubernetes-config.ts'
 import type { Kubernetes } from './kubernetes.ts'
 
-const MANIFEST = join(ROOT, 'packaging', 'kubernetes', 'tapmesh.yaml')
+const MANIFEST = 'packaging/kubernetes/tapmesh.yaml'
+/** As the guide installs and upgrades them. The nodes have both, so they pull nothing. */
+const [IMAGE, NEW_IMAGE] = ['registry.example.com/tapmesh:VERSION', 'registry.example.com/tapmesh:NEW']
 const AGENTS = '/api/v1/namespaces/tapmesh/pods'
-const DAEMON_SET = '/apis/apps/v1/namespaces/tapmesh/daemonsets/tapmesh'
 const SETTINGS = '{timers: {failureDetectionMultiplier: 20, restartSeconds: 600}}'
 
-type Agent = Pod & { spec: { containers: { env: { name: string; value?: string }[] }[] } }
+type Agent = Pod & { spec: { containers: { image: string }[] } }
 
 /** Builds the image's files in a temporary directory, which installManifest removes. It needs no cluster. */
 export async function buildImage(): Promise<string> {
@@ -28,14 +29,18 @@ export async function buildImage(): Promise<string> {
 }
 
 /** Returns when all nodes are ready. @param image from buildImage() */
-export async function installManifest(k8s: Kubernetes, image: string): Promise<void> {
+export async function installManifest(t: Test, k8s: Kubernetes, image: string): Promise<void> {
   const { lab } = k8s
-  await Promise.all(lab.nodes.map(node =>
-    k8s.importImage(node, 'localhost/tapmesh:latest', image, { Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] })))
+  await Promise.all(lab.nodes.map(async node => {
+    await k8s.importImage(node, IMAGE, image, { Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] })
+    await k8s.tagImage(node, IMAGE, NEW_IMAGE)
+  }))
   rmSync(image, { recursive: true })
-  writeFileSync(lab.path('node1', `${HOME}/tapmesh.yaml`),
-    readFileSync(MANIFEST, 'utf8').replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`))
-  await k8s.kubectl('apply', '-f', `${HOME}/tapmesh.yaml`)
+  const copy = lab.path('node1', `${EXAMPLE_DIRECTORY}/${MANIFEST}`)
+  mkdirSync(dirname(copy), { recursive: true })
+  writeFileSync(copy,
+    readFileSync(join(ROOT, MANIFEST), 'utf8').replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`))
+  await k8s.followGuide(t, { until: 'Check the result' })
   await untilAgents(k8s, () => true)
   await k8s.until('all nodes are ready', async () =>
     (await k8s.api.list<{ status: Status }>('/api/v1/nodes')).every(isReady))
@@ -75,7 +80,8 @@ export async function checkRollingUpdate(t: Test, k8s: Kubernetes): Promise<void
   // Kubernetes deletes an old pod that is not ready, and its standby, without waiting for the new pod.
   await untilAgents(k8s, () => true)
   const before = await otherContainers(k8s)
-  await setVariable(k8s, 'REVISION', '2')
+  await k8s.followGuide(t, { from: 'Upgrade', until: 'Uninstall' })
+  await untilAgents(k8s, ({ spec }) => spec.containers[0]!.image === NEW_IMAGE)
   for (const node of k8s.lab.nodes) {
     t.match(await agentLog(k8s, node), /"from":"standby".*"forwarding resumed"/, `${node} kept forwarding`)
   }
@@ -96,18 +102,12 @@ export async function checkPodReplacement(t: Test, k8s: Kubernetes): Promise<voi
 
 /** It must be the last check. */
 export async function checkUninstallation(t: Test, k8s: Kubernetes): Promise<void> {
-  await setVariable(k8s, 'TAPMESH_UNINSTALL', 'true')
+  await k8s.followGuide(t, { from: 'Uninstall' })
   for (const node of k8s.lab.nodes) {
     const left = await k8s.lab.sh(node, `find /etc/cni/net.d /var/lib/tapmesh -mindepth 1; ls /opt/cni/bin /run/netns
       ip -brief link; nft list tables`)
     t.same(left.split('\n').filter(line => /tapmesh|^tm/.test(line)), [], `nothing is left on ${node}`)
   }
-}
-
-async function setVariable(k8s: Kubernetes, name: string, value: string): Promise<void> {
-  await k8s.api.call('PATCH', DAEMON_SET,
-    { spec: { template: { spec: { containers: [{ name: 'tapmesh', env: [{ name, value }] }] } } } })
-  await untilAgents(k8s, ({ spec }) => spec.containers[0]!.env.some(one => one.name === name && one.value === value))
 }
 
 async function untilAgents(k8s: Kubernetes, isWanted: (agent: Agent) => boolean): Promise<void> {
