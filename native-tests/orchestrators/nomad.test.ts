@@ -3,13 +3,14 @@ import { join } from 'node:path'
 import { untilEqual } from '../harness/cluster.ts'
 import { untilBalanced, WHOAMI } from '../harness/deploy.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
+import { runPage, withEnvironment } from '../harness/pages.ts'
 import { curl } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 import { deployStable } from '../networking/converged.ts'
 import { addressOf } from '../networking/ingress-lab.ts'
 import { Nomad } from './nomad.ts'
-import { NEEDS, prepareHost } from './programs.ts'
+import { BIN, NEEDS, prepareHost } from './programs.ts'
 
 const STATIC_PORT = 8080
 
@@ -91,16 +92,28 @@ function hosts(): Promise<string[][]> {
   ].toSorted()))
 }
 
-lab.test('after cni install, a job runs on both nodes', async t => {
-  for (const node of lab.nodes) {
-    await prepareHost(lab, node)
-    await lab.sh(node, 'mkdir -p /opt/cni/config; tapmesh cni install --conf-dir /opt/cni/config')
-    await untilEqual(lab)
-  }
+async function startClient(node: string): Promise<void> {
+  await nomad.start(node)
+  // The next node needs the network that this one has created.
+  await untilEqual(lab)
+}
+
+lab.test('the guide connects Nomad, and its job responds', async t => {
+  for (const node of lab.nodes) await prepareHost(lab, node)
+  const variables = [`PATH=${ROOT}/bin:${BIN}:${process.env['PATH']}`, `NOMAD_ADDR=http://${addressOf('node1')}:4646`]
+  await runPage(t, withEnvironment(lab, variables), {
+    path: 'docs/how-to/nomad.md',
+    standIns: [[/^systemctl restart nomad$/, ({ host }) => startClient(host)]],
+    retried: /^nomad (?:service info|job plan) |^sed /,
+    varying: [[/\b[0-9a-f]{8}(?:-[0-9a-f-]{27})?\b|(?<=hello_web_)\w+/g, 'ID'], [/\b10\.244\.0\.\d+/g, 'ADDRESS']],
+  })
+  await until('the allocation of the guide is gone', async () => (await lab.client('node2').tasks()).length === 0)
+})
+
+lab.test('a job runs on both nodes', async t => {
   await deployStable(lab,
     { name: 'who', replicas: 2, maxReplicasPerNode: 1, networks: [{ network: 'pods' }], command: WHOAMI }, 80)
   vip = await untilBalanced(lab, 'who', 'pods', 2)
-  await nomad.start()
   hostsBefore = await hosts()
   await nomad.runJob(JOB)
   const running = await nomad.until('two allocations run', async () => {

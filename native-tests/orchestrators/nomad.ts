@@ -53,19 +53,17 @@ export class Nomad {
     this.#lab = lab
   }
 
-  /** Starts the agents, and waits until all can run tasks. Call prepareHost first. */
-  async start(): Promise<void> {
-    for (const node of this.#lab.nodes) {
-      writeFileSync(this.#lab.path(node, CONFIG), configOf(node))
-      this.#agents.set(node,
-        this.#lab.start(node, ...inOwnCgroups('nomad', join(BIN, 'nomad'), 'agent', '-config', CONFIG)))
-      // A client that finds no leader waits for up to 30 seconds before it tries again.
-      if (node === SERVER) await this.until('Nomad has a leader', () => this.api('jobs').catch(() => null))
-    }
+  /** Starts the agent of a node, the server's first, and waits until it can run tasks. Call prepareHost first. */
+  async start(node: string): Promise<void> {
+    writeFileSync(this.#lab.path(node, CONFIG), configOf(node))
+    this.#agents.set(node,
+      this.#lab.start(node, ...inOwnCgroups('nomad', join(BIN, 'nomad'), 'agent', '-config', CONFIG)))
+    // A client that finds no leader waits for up to 30 seconds before it tries again.
+    if (node === SERVER) await this.until('Nomad has a leader', () => this.api('jobs').catch(() => null))
     await this.until('all clients are ready', async () => {
       const nodes = await this.api<{ Status: string; Drivers: Record<string, { Healthy: boolean }> | null }[]>('nodes')
       return nodes.filter(({ Drivers, Status }) => Status === 'ready' && Drivers?.['raw_exec']?.Healthy === true)
-        .length === this.#lab.nodes.length
+        .length === this.#agents.size
     })
   }
 
