@@ -1,13 +1,16 @@
 // Containers of Docker's own engine in networks of tapmesh: names, virtual addresses, published ports, two nodes; and
 // what is left when the daemon or the engine is killed.
+import { dirname } from 'node:path'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'
-import { untilWhole } from '../harness/cluster.ts'
+import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { untilBalanced } from '../harness/deploy.ts'
-import { useLab } from '../harness/lab.ts'
+import { ROOT, useLab } from '../harness/lab.ts'
+import { runPage, withEnvironment } from '../harness/pages.ts'
 import { untilLed, untilSteered } from '../harness/services.ts'
 import { untilReached as untilPinged } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { prepareHost } from '../orchestrators/programs.ts'
 import { createNetworks, untilServing } from './set-up.ts'
 
 const lab = useLab({
@@ -17,6 +20,14 @@ const [one, two] = lab.nodes.map(node => new Docker(lab, node)) as [Docker, Dock
 const PLUGIN = '/run/docker/plugins/tapmesh.sock'
 const CREATE = ['network', 'create', '-d', 'tapmesh']
 const OURS = ['--ipam-driver', 'tapmesh', '--ipam-opt']
+const PODMAN_VARIABLES = ['CONTAINERS_CONF=/run/podman.conf', 'CONTAINERS_STORAGE_CONF=/run/podman-storage.conf']
+/** With its own store, and without cgroups, which a lab host cannot delegate. */
+const PODMAN_WITH_CNI = `cat >/run/podman.conf <<TOML
+containers = { cgroups = "disabled" }
+engine = { cgroup_manager = "cgroupfs", events_logger = "file" }
+network = { network_backend = "cni" }
+TOML
+echo 'storage = { driver = "overlay", graphroot = "/run/guide/store", runroot = "/run/guide/run" }' >/run/podman-storage.conf`
 
 const tasks = (node = 'node1') => lab.api<TaskView[]>(node, 'tasks')
 /** Devices of ours and of containers that stand in the host. */
@@ -218,5 +229,25 @@ lab.test('all of it goes with the containers and networks', async t => {
   }
   await until('the tasks of the service are gone', async () => (await tasks()).length === 0)
   t.equal(await lab.out('node1', 'ls', '/run/netns'), '')
-  for (const docker of [one, two]) await docker.stop()
 })
+
+lab.test('the guide connects containers of Docker and podman', async t => {
+  for (const docker of [one, two]) await docker.out('tag', 'box', 'busybox')
+  for (const node of lab.nodes) {
+    await lab.sh(node, `sed -i '/^docker:/,$d' /etc/tapmesh/tapmesh.yaml; ln -s ${ENGINE_SOCKET} /run/docker.sock`)
+  }
+  await prepareHost(lab, 'node1')
+  await lab.sh('node1', PODMAN_WITH_CNI)
+  const path = `${ROOT}/bin:${dirname(DOCKERD)}/../bin:${process.env['PATH']}`
+  await runPage(t, withEnvironment(lab, [`PATH=${path}`, ...PODMAN_VARIABLES]), {
+    path: 'docs/how-to/other-engines.md',
+    setUp: () => lab.out('node1', 'env', ...PODMAN_VARIABLES, 'podman', 'import', '/run/engine/box.tar', 'busybox'),
+    standIns: [[/^systemctl restart tapmesh$/, async ({ host }) => {
+      await untilEqual(lab) // The node needs the network next.
+      await startDaemon(host, 'restart')
+    }]],
+    retried: /^(?:docker|podman) exec /,
+  })
+  for (const node of lab.nodes) await untilClean(node)
+  for (const docker of [one, two]) await docker.stop()
+}, { orchestrators: true, tools: ['podman'] })
