@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs'
 import { DEATH_DEADLINE_MS, peersOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
+import { changePublicAddress } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({
@@ -25,18 +26,7 @@ lab.test('mesh.advertiseAddress keeps the ID and the tasks of the node', async t
   const identity = async () => [(await lab.client('node2').node('self')).id, (await lab.task('node2', 'b')).pid]
   const before = await identity()
 
-  await lab.daemon('node2', 'stop')
-  // In a new conntrack zone, the old translations no longer apply.
-  await lab.sh(
-    'router2',
-    `ip address del 192.168.56.12/24 dev wan; ip address add ${ADDRESS}/24 dev wan
-    nft flush chain ip site prerouting; nft flush chain ip site postrouting
-    nft add rule ip site prerouting iifname wan ip daddr ${ADDRESS} dnat to 172.30.0.11
-    nft add rule ip site postrouting oifname wan snat to ${ADDRESS}
-    nft add chain ip site zones '{ type filter hook prerouting priority raw; }'
-    nft add rule ip site zones ct zone set 1`,
-  )
-  await lab.daemon('node2', 'start')
+  await changePublicAddress(lab, ADDRESS)
   const { mend } = await until(
     'the doctor reports the address',
     async () => (await findings()).find(({ check, text }) => check === 'gossip' && text.includes(ADDRESS)),

@@ -56,3 +56,19 @@ export async function resetUnderlay(lab: Lab, nodes: readonly string[] = lab.nod
 export async function learnedBy(lab: Lab, node: string): Promise<string[]> {
   return (await lab.client(node).learned()).map(({ mac, network, via }) => `${network} ${mac} ${via}`)
 }
+
+/** Gives the NAT router of node2 another public address, while the daemon is stopped. */
+export async function changePublicAddress(lab: Lab, address: string): Promise<void> {
+  await lab.daemon('node2', 'stop')
+  // In a new conntrack zone, the old translations no longer apply.
+  await lab.sh(
+    'router2',
+    `ip address del 192.168.56.12/24 dev wan; ip address add ${address}/24 dev wan
+    nft flush chain ip site prerouting; nft flush chain ip site postrouting
+    nft add rule ip site prerouting iifname wan ip daddr ${address} dnat to 172.30.0.11
+    nft add rule ip site postrouting oifname wan snat to ${address}
+    nft add chain ip site zones '{ type filter hook prerouting priority raw; }'
+    nft add rule ip site zones ct zone set 1`,
+  )
+  await lab.daemon('node2', 'start')
+}

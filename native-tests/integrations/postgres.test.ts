@@ -1,4 +1,4 @@
-// PostgreSQL goes through every procedure of docs/how-to/maintain.md and the loss of each file in its table, while a
+// PostgreSQL goes through every maintenance procedure and the loss of each file that docs/how-to/back-up.md lists, while a
 // client inserts rows. No committed row may be missing, and no second or empty server may start.
 import { chmodSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-// A database moves to another node with its volume, as docs/how-to/maintain.md describes.
+// A database moves to another node with its volume, as docs/how-to/move-a-volume.md describes.
 import { join } from 'node:path'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { untilRunning } from '../harness/services.ts'

@@ -36,7 +36,7 @@ export class DebianHost {
   #pid = 0
 
   private constructor(folder: string, release: Release) {
-    this.name = `host${NUMBERS[release]}`
+    this.name = `node${NUMBERS[release]}`
     this.address = `192.168.56.1${NUMBERS[release]}`
     this.#folder = folder
     this.root = join(folder, 'root')
@@ -109,15 +109,16 @@ export class DebianHost {
 
   /** Run a command to its end; it may fail. */
   run(...command: string[]): Promise<ExecResult> {
-    return exec(this.#inside(command), COMMAND_TIMEOUT_MS)
+    return exec(this.words(command), COMMAND_TIMEOUT_MS)
   }
 
   /** Starts a command, which runs until it is stopped or the host ends. */
   start(...command: string[]): Running {
-    return new Running(this.#inside(['setpriv', '--pdeathsig', 'TERM', ...command]))
+    return new Running(this.words(['setpriv', '--pdeathsig', 'TERM', ...command]))
   }
 
-  #inside(command: readonly string[]): string[] {
+  /** The words that run a command in this host. */
+  words(command: readonly string[]): string[] {
     return ['nsenter', '--target', String(this.#pid), ...SPACES, '--', ...ENVIRONMENT, ...command]
   }
 
@@ -136,7 +137,7 @@ export class DebianHost {
   async paths(): Promise<string[]> {
     const listing = await this.out('find', '/', '-xdev',
       '(', '-path', '/var/log', '-o', '-path', '/var/lib/dpkg', '-o', '-path', '/var/lib/systemd',
-      '-o', '-path', '/var/cache', ')', '-prune', '-o', '-print')
+      '-o', '-path', '/var/lib/apt', '-o', '-path', '/var/cache', ')', '-prune', '-o', '-print')
     return listing.split('\n').sort()
   }
 

@@ -9,6 +9,7 @@ import { exec } from '../../src/base/exec.ts'
 import { logPath, readOutputPart } from '../../src/daemon/runtime/tasks/log-files.ts'
 import { testSupportIn } from './contents.ts'
 import { openFlows, PACKAGED_NODE } from './debian-flows.ts'
+import { followGuides } from './debian-guides.ts'
 import { DebianHost } from './debian-host.ts'
 import { mainJob } from './main-job.ts'
 import { lacking } from '../harness/needs.ts'
@@ -119,17 +120,24 @@ t.test('it holds JavaScript, Node, a manual and the unit, for root', { skip }, a
   ]) t.ok(lines.some(line => line.endsWith(path)), path)
 })
 
-t.test('installed, it is there and does not run', { skip }, async t => {
+t.test('the guides install, upgrade, downgrade and purge it on two hosts', { skip }, async t => {
+  await repackage('1.0.0', '1.0.1')
   host = await making!.bookworm
-  await host.boot()
-  t.equal(await host.out('systemctl', 'list-timers', '--no-legend'), '', 'no timer changes the host during the tests')
+  const other = await making!.trixie
+  await Promise.all([host.boot(), other.boot()])
+  await host.connect(other)
   pathsBefore = await host.paths()
-  cpSync(packagePath('1.0.0'), join(host.root, inHost('1.0.0')))
-  await host.out('dpkg', '-i', inHost('1.0.0'))
-  t.equal(await host.out('tapmesh', '--version'), versionLine().replace(/ \S+/, ' 1.0.0'))
-  t.equal((await host.run('systemctl', 'is-active', UNIT)).stdout, 'inactive\n')
-  t.equal((await host.run('systemctl', 'is-enabled', UNIT)).stdout, 'disabled\n')
-  t.equal(await host.out('dpkg-query', '-W', '-f', '${Conffiles}', 'tapmesh').then(
+  await followGuides(t, [host, other], packagePath('1.0.0'), packagePath('1.0.1'))
+})
+
+t.test('installed, it is there and does not run', { skip }, async t => {
+  t.equal(await host!.out('systemctl', 'list-timers', '--no-legend'), '', 'no timer changes the host during the tests')
+  cpSync(packagePath('1.0.0'), join(host!.root, inHost('1.0.0')))
+  await host!.out('dpkg', '-i', inHost('1.0.0'))
+  t.equal(await host!.out('tapmesh', '--version'), versionLine().replace(/ \S+/, ' 1.0.0'))
+  t.equal((await host!.run('systemctl', 'is-active', UNIT)).stdout, 'inactive\n')
+  t.equal((await host!.run('systemctl', 'is-enabled', UNIT)).stdout, 'disabled\n')
+  t.equal(await host!.out('dpkg-query', '-W', '-f', '${Conffiles}', 'tapmesh').then(
     text => text.trim().split(' ')[0]), '/etc/tapmesh/tapmesh.yaml')
 })
 
@@ -252,7 +260,6 @@ if (process.argv[1] === 'server') {
 }`
 
 t.test('an upgrade under load: tasks and their connection live through it', { skip }, async t => {
-  await repackage('1.0.0', '1.0.1')
   cpSync(packagePath('1.0.1'), join(host!.root, inHost('1.0.1')))
   const run = (name: string, role: string) => host!.out('tapmesh', 'run', '-d', '--name', name,
     '--network', `mynet,ip=10.0.1.${role === 'server' ? 4 : 5}`, '--',
@@ -309,8 +316,6 @@ t.test('a downgrade to the last release, and an upgrade from it, leave tasks alo
 
 t.test('another host, with Debian 13: tasks of both reach each other', { skip }, async t => {
   const other = await making!.trixie
-  await other.boot()
-  await host!.connect(other)
   for (const version of ['1.0.0', '1.0.1']) cpSync(packagePath(version), join(other.root, inHost(version)))
   await other.out('dpkg', '-i', inHost('1.0.0'))
   configure(other)

@@ -215,7 +215,8 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'host firewalls',
-    paths: ['src/daemon/diagnostics/firewall/', 'src/daemon/network/host/', 'scripts/setup.d/firewalls'],
+    paths: ['src/daemon/diagnostics/firewall/', 'src/daemon/network/host/', 'scripts/setup.d/firewalls',
+      'docs/how-to/firewall-and-mtu.md'],
     jobs: ['neighbors/ufw', 'neighbors/firewalld'],
   },
   {
@@ -243,6 +244,12 @@ const subjects: readonly Subject[] = [
   },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   { name: 'tool guides', paths: under('docs/how-to', 'monitor.md docker-api.md'), jobs: ['documents/tool-guides'] },
+  {
+    name: 'guides to operations',
+    paths: [...under('docs/how-to', 'back-up move-a-volume nat production remove-a-node'), 'src/api/cli/cluster/',
+      'src/api/cli/volume/'],
+    jobs: ['documents/operations'],
+  },
   {
     name: 'gossip at scale',
     isReleaseOnly: true,
@@ -291,7 +298,8 @@ const subjects: readonly Subject[] = [
     name: 'engines and orchestrators',
     isReleaseOnly: true,
     paths: [...under('src/api', 'engines/ kubernetes/ cli/cni/'), 'src/daemon/runtime/engines/',
-      ...under('src/daemon/network', 'exposure/ routed/'), 'packaging/kubernetes/', 'bin/tapmesh-plugin'],
+      ...under('src/daemon/network', 'exposure/ routed/'), 'packaging/kubernetes/', 'bin/tapmesh-plugin',
+      ...under('docs/how-to', 'kubernetes nomad other-engines')],
     jobs: ['integrations/engines integrations/docker', 'orchestrators/nomad', 'orchestrators/kubernetes'],
   },
   {
@@ -305,7 +313,7 @@ const subjects: readonly Subject[] = [
     name: 'Debian package',
     isReleaseOnly: true,
     paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'),
-      ...under('src/api/server', 'service-life watchdog')],
+      ...under('src/api/server', 'service-life watchdog'), ...under('docs/how-to', 'install maintain')],
     jobs: ['package/debian'],
   },
   {
