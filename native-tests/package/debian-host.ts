@@ -1,6 +1,7 @@
 // A Debian of its own for a test: debootstrap makes it, its systemd is the first process of new
 // namespaces (boot-host.sh). Nothing of it is outside its folder, and it ends with the test.
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import {
   existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync,
 } from 'node:fs'
@@ -32,6 +33,7 @@ export class DebianHost {
   readonly #folder: string
   readonly #cgroup: string
   #boot: ChildProcess | undefined
+  #lan: ChildProcess | undefined
   #ended: Promise<unknown> = Promise.resolve()
   #pid = 0
 
@@ -77,16 +79,20 @@ export class DebianHost {
     })
   }
 
-  /** Bring the eth1 of another host into the network of this one's. */
+  /**
+   * Connects the eth1 of both hosts to a bridge in a third namespace. A bridge inside a host would reply to ARP for that
+   * host's address, and receive the packets for eth1.
+   */
   async connect(other: DebianHost): Promise<void> {
-    const wire = `wire-${other.name}`
-    const net = `/proc/${this.#pid}/ns/net`
-    execFileSync('nsenter', [`--net=/proc/${other.#pid}/ns/net`, 'ip', 'link', 'set', 'wire1',
-      'netns', String(this.#pid), 'name', wire])
-    execFileSync('nsenter', [`--net=${net}`, 'ip', '-batch', '-'], { input: [
-      'link add lan type bridge stp_state 0 forward_delay 0',
-      'link set lan up', 'link set wire1 master lan', `link set ${wire} master lan`,
-      `link set ${wire} up`, ''].join('\n') })
+    const lan = this.#lan = spawn('unshare', ['--net', 'sh', '-c', 'echo ready; exec cat'])
+    await once(lan.stdout, 'data')
+    const ip = (pid: number, ...commands: string[]) =>
+      execFileSync('nsenter', [`--net=/proc/${pid}/ns/net`, 'ip', '-batch', '-'], { input: `${commands.join('\n')}\n` })
+    ip(lan.pid!, 'link add lan up type bridge stp_state 0 forward_delay 0')
+    for (const host of [this, other]) {
+      ip(host.#pid, `link set wire1 netns ${lan.pid} name wire-${host.name}`)
+      ip(lan.pid!, `link set wire-${host.name} master lan up`)
+    }
   }
 
   /** Shut it down as its user does; answers when it is off. */
@@ -142,6 +148,7 @@ export class DebianHost {
   }
 
   async end(): Promise<void> {
+    this.#lan?.kill()
     if (this.#boot !== undefined) {
       // With the first process the kernel ends all of its namespace.
       writeFileSync(join(this.#cgroup, 'cgroup.kill'), '1')
