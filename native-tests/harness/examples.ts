@@ -165,7 +165,7 @@ export class ExampleRunner {
   readonly #lab: Hosts
   readonly #options: ExampleOptions
   /** Commands that end with "&", for each host. */
-  readonly #jobs = new Map<string, Running[]>()
+  readonly #jobs = new Map<string, (Running | null)[]>()
   /** Assignments and aliases that were typed on a host, for all commands that follow there. */
   readonly #typed = new Map<string, string[]>()
   /** Tokens of the page, and those of this lab. */
@@ -181,14 +181,18 @@ export class ExampleRunner {
 
   /** Stops the commands that the page left in the background. */
   async close(): Promise<void> {
-    await Promise.all(this.#jobs.values().flatMap(jobs => jobs.map(job => job.stop())))
+    await Promise.all(this.#jobs.values().flatMap(jobs => jobs.map(job => job?.stop())))
   }
 
   /** @returns the lines that it has printed, stderr among them: if it only looks, in the end */
   async run(example: Example): Promise<string[]> {
     const job = /^kill %(\d)$/.exec(example.command)?.[1]
     if (job !== undefined) {
-      await this.#jobs.get(example.host)!.splice(Number(job) - 1, 1)[0]!.stop()
+      // As in a shell, the other jobs keep their numbers.
+      const jobs = this.#jobs.get(example.host)!
+      await jobs[Number(job) - 1]!.stop()
+      jobs[Number(job) - 1] = null
+      while (jobs.at(-1) === null) jobs.pop()
       return []
     }
     const words = this.#wordsOf(example)
