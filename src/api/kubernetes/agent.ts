@@ -121,12 +121,9 @@ async function uninstall(parts: Parts, signal: AbortSignal): Promise<void> {
     if (await client.cluster() !== null) await client.leaveCluster(true)
   })
   if (signal.aborted) return
-  // Each fails if its object does not exist.
-  await exec(['nft', 'delete', 'table', 'ip', 'tapmesh'], COMMAND_TIMEOUT_MS)
-  await exec(['nft', 'delete', 'table', 'ip', 'tapmesh_host'], COMMAND_TIMEOUT_MS)
-  await exec(['nft', 'delete', 'table', 'inet', 'tapmesh_policy'], COMMAND_TIMEOUT_MS)
-  await exec(['nft', 'delete', 'table', 'inet', 'tapmesh_cluster'], COMMAND_TIMEOUT_MS)
-  await exec(['ip', 'link', 'delete', 'tapmesh_gw'], COMMAND_TIMEOUT_MS)
+  const reset = await exec([process.execPath, ...ownArguments(), 'daemon', '--config', CONFIG, '--reset-host'],
+    COMMAND_TIMEOUT_MS)
+  if (reset.code !== 0) log.warn({ reason: reset.stderr.trim() }, 'failed to restore the host; reboot it to finish')
   for (const directory of [STATE, CACHE, RUN]) {
     for (const name of readdirSync(directory)) {
       if (!name.endsWith('agent.lock')) rmSync(join(directory, name), { recursive: true, force: true })
