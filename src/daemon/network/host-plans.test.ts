@@ -69,6 +69,14 @@ test('an interface with an address and no route forwards too', async t => {
   t.deepEqual(lines(host, FORWARDING), ['sysctl ipv4.eth0.forwarding=1', 'sysctl ipv4.vrrp.forwarding=1'])
 })
 
+test('an interface with only a link-local address forwards IPv4, unless it is a port of a bridge', async t => {
+  const host = new ModelHost()
+  for (const name of ['eth1', 'port']) host.kernel.addLink(name, null, ['fe80::1/64'])
+  host.kernel.links.get('port').hasMaster = true
+  await host.apply(PUBLISHED)
+  t.deepEqual(lines(host, /^sysctl ipv.\.(eth1|port)\..*forwarding=1/), ['sysctl ipv4.eth1.forwarding=1'])
+})
+
 test('changes of host settings and repairs are logged, and changes of a plan are not', async t => {
   const host = new ModelHost('ipv4')
   await host.apply(PUBLISHED)

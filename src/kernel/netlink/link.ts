@@ -16,6 +16,8 @@ export type Link = Readonly<{
   up: boolean
   /** Able to carry frames: IFF_RUNNING. It follows the state of the carrier within a second. */
   running: boolean
+  /** It belongs to a bridge, a bond or a VRF. */
+  hasMaster?: true
   /** IFF_NOARP */
   noArp?: true
   /** "tun" (a TAP as well), "veth", "vxlan", …; null for hardware and lo */
@@ -33,6 +35,7 @@ type LinkChange = Readonly<{
 const IFLA_ADDRESS = 1
 const IFLA_IFNAME = 3
 const IFLA_MTU = 4
+const IFLA_MASTER = 10
 const IFLA_LINKINFO = 18
 const IFLA_EXT_MASK = 29
 const IFLA_INFO_KIND = 1
@@ -141,6 +144,7 @@ function parseLink(message: Buffer): Link {
     mac: macOf(attributes, IFLA_ADDRESS),
     up: flags.up === true,
     running: flags.running === true,
+    ...attributes.has(IFLA_MASTER) && { hasMaster: true },
     ...flags.noarp === true && { noArp: true },
     kind: info === undefined ? null : textOf(parseAttributes(info), IFLA_INFO_KIND),
   })

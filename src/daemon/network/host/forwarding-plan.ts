@@ -97,6 +97,9 @@ function uplinksOf(host: HostFacts, family: Family): string[] {
     ...host.addresses.filter(({ address }) => familyOf(address) === family && !isLinkLocal6(address)).map(one =>
       one.device
     ),
+    // Linux answers ARP requests for its addresses on every interface, also on one that has only IPv6.
+    ...[...host.links.values()].filter(({ hasMaster, kind }) => family === 4 && hasMaster !== true && kind !== 'bridge')
+      .map(({ name }) => name),
   ])
   return [...names].flatMap(name => name === null || name === 'lo' || isOwnDevice(name) ? [] : name)
 }
