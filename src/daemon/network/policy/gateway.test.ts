@@ -91,7 +91,7 @@ async function setUp(t: ExecutionContext) {
   node.put('policy', 'out', { spec, version: 1, createdAt: 1, updatedAt: 1 })
   gateway.start()
   await start(1)
-  return { connections, gateway, node, parts, remove, start }
+  return { connections, gateway, kernel, node, reconciler, parts, remove, start }
 }
 
 test.serial('a query and the totals have the connection that was just made', async t => {
@@ -143,4 +143,17 @@ test.serial('the next daemon has the connection that was made just before the st
   const next = new Connections(parts)
   await next.start()
   t.deepEqual(await recorded(next), ['local1 1'])
+})
+
+test.serial('a pass that cannot read the host closes no interface while the rules are current', async t => {
+  const { kernel, node, parts, reconciler } = await setUp(t)
+  const errors = []
+  Object.assign(parts.log, { warn: nothing, error: (_, message) => errors.push(message) })
+  kernel.addresses = () => Promise.reject(new Error('the table changed during each dump'))
+  await reconciler.apply()
+  t.deepEqual(errors, [])
+  node.put('policy', 'out', null)
+  node.publisher.policies.update()
+  await reconciler.settled()
+  t.regex(errors.join(), /stay down/)
 })

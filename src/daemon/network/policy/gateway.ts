@@ -51,6 +51,8 @@ export class GatewayPolicy implements HostFeature {
   #isInCharge = false
   /** It may take charge in the middle of a pass. */
   #isPrepared = false
+  /** The policies have changed since the last pass that reached them. */
+  #isStale = false
   #phase: 'starting' | 'running' | 'stopped' = 'starting'
 
   constructor(parts: GatewayParts) {
@@ -123,6 +125,7 @@ export class GatewayPolicy implements HostFeature {
     this.#taskAt = new Map(tasks.flatMap(task =>
       this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
     this.#isPrepared = true
+    this.#isStale = false
     if (this.#devices.length > 0) await this.#log.open()
   }
 
@@ -144,6 +147,8 @@ export class GatewayPolicy implements HostFeature {
       if (this.#devices.length === 0) this.#log.close()
       return
     }
+    // A pass that could not even read the host has left the rules as they were.
+    if (!this.#isStale && !reconciler.failures.some(one => one.feature === this.name && one.kind !== undefined)) return
     const closed = this.#devices.filter(one => isEnforced(one.policies))
     if (this.#once.isNew('write', messageOf(error))) {
       log.error({ reason: messageOf(error), closed: closed.length }, 'failed to apply network policies in nftables; the '
@@ -159,6 +164,7 @@ export class GatewayPolicy implements HostFeature {
   }
 
   #touch(): void {
+    this.#isStale = true
     if (this.#isInCharge) this.#parts.reconciler.request()
   }
 
