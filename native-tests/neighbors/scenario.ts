@@ -27,13 +27,16 @@ export type Neighbor = Readonly<{
   stop(): Promise<unknown>
 }>
 
+/** For emulated guests: the program only starts after tapmesh, and outlives it. */
+const IS_SHORT = process.env['NEIGHBORS'] === 'short'
+const ORDERS = IS_SHORT ? ['after'] as const : ['before', 'after'] as const
 /** If tapmesh's traffic does not pass by then, doctor is consulted. */
 const BEFORE_DOCTOR_MS = 1000
 
 /** The periodic repair is off, so only the kernel's notifications can explain a repair. */
 export const useSharedHosts = ({ tools = [], ...needs }: Needs): Lab =>
   useLab({
-    nodes: 2,
+    nodes: ORDERS.length,
     daemons: false,
     ipv6: true,
     timers: NO_RECONCILING,
@@ -45,7 +48,8 @@ export function flushRuleset(lab: Lab, node: string): Step {
 }
 
 export function testNeighbor(lab: Lab, name: string, neighborOn: (node: string) => Neighbor): void {
-  for (const [node, order] of [['node1', 'before'], ['node2', 'after']] as const) {
+  for (const [index, order] of ORDERS.entries()) {
+    const node = lab.nodes[index]!
     lab.test(`${name} starts ${order} tapmesh`, async t => {
       const neighbor = neighborOn(node)
       const servers = await Promise.all([node, 'inet'].map(host => startEchoServer(lab, host, HOST_PORT)))
@@ -94,7 +98,7 @@ class SharedHost {
     return [
       { name: 'the host is idle', run: async () => {} },
       ...order === 'before' ? [neighborStarts, tapmeshStarts] : [tapmeshStarts, neighborStarts],
-      ...steps,
+      ...IS_SHORT ? [] : steps,
       {
         name: 'the last port and task of tapmesh are removed',
         run: async () => {

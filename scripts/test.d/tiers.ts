@@ -308,6 +308,12 @@ const subjects: readonly Subject[] = [
     paths: ['scripts/guest', 'scripts/package.d/cross'],
     jobs: under('guests', 'command linux-5.10 arm64 linux-6.1 linux-6.12 arm64-16k'),
   },
+  {
+    name: 'host configuration on other kernels',
+    isReleaseOnly: true,
+    paths: ['src/daemon/network/host/', 'src/kernel/device/ipv6-settings'],
+    jobs: under('guests', 'neighbors-6.1 ipv6-disabled'),
+  },
   { name: 'npm package', isReleaseOnly: true, paths: PACKAGE_INPUTS, jobs: ['package/npm', 'package/git-address'] },
   {
     name: 'Debian package',

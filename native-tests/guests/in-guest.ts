@@ -1,0 +1,22 @@
+// Runs other native tests in guests, as `scripts/test --kernel` does, so that a tier can contain such a run.
+import { join } from 'node:path'
+import t from 'tap'
+import { ROOT } from '../harness/lab.ts'
+import { lacking } from '../harness/needs.ts'
+import type { Target } from './guest.ts'
+
+/**
+ * Each file gets a new guest.
+ * @param names paths below native-tests/, without ".test.ts"
+ * @param settings environment variables of the tests, as NAME=VALUE
+ */
+export function runInGuests(target: Target, names: readonly string[], ...settings: string[]): void {
+  const skip = lacking({})
+  const tree = process.env['PACKAGED_TREE']
+  const variables = [...settings, ...tree === undefined ? [] : [`PACKAGED_TREE=${tree}`]]
+  for (const name of names) {
+    const command = ['env', ...variables, 'node', 'native-tests/harness/run-files.ts', `native-tests/${name}.test.ts`]
+    void t.spawn('env', ['-u', 'NODE_OPTIONS', join(ROOT, 'scripts', 'guest'), 'run', target, '--', ...command],
+      { skip, buffered: false, timeout: 0 }, name)
+  }
+}
