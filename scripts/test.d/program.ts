@@ -48,7 +48,8 @@ export function runProgram(command: readonly string[], options: RunOptions): Pro
   const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
   const child = spawn(program, args, {
     cwd: ROOT,
-    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, PATH, ...PLAIN_OUTPUT, ...env },
+    // A top-level bash whose stdin is a socket, as Node's pipes are, assumes a remote login and runs ~/.bashrc.
+    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, PATH, SHLVL: '10', ...PLAIN_OUTPUT, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   running.add(child)
