@@ -38,6 +38,7 @@ const CLIENTS = join(import.meta.dirname, '..', '..', 'node_modules', '.docker-c
 /** Clients of the Docker API, as `scripts/setup --full` installs them. Always set DOCKER_HOST for `docker`. */
 export const DOCKER_CLIENTS = {
   docker: join(CLIENTS, 'bin', 'docker'),
+  compose: join(CLIENTS, 'bin', 'docker-compose'),
   traefik: join(CLIENTS, 'bin', 'traefik'),
   prometheus: join(CLIENTS, 'bin', 'prometheus'),
 } as const
