@@ -7,6 +7,7 @@ import { taskMount } from '../../cluster/services/spec/mounts.ts'
 import { taskResources } from '../../cluster/services/spec/resources.ts'
 import { healthCheck } from '../../cluster/services/rows.ts'
 import { taskOptions } from '../../cluster/services/spec/task-options.ts'
+import { boundPort, containerRecord } from './container-record.ts'
 
 export const taskState = z.enum(['created', 'running', 'stopping', 'exited', 'failed'])
 export const taskStdin = z.enum(['none', 'open', 'once'])
@@ -141,6 +142,12 @@ export const taskRecord = z.object({
   endpoints: z.array(endpoint.readonly()).readonly(),
   /** null: it has no way out of the cluster */
   wayOut: plug.nullable().default(null),
+  /** Present if it can be started again. */
+  container: containerRecord.readonly().optional(),
+  /** The host ports of a container's current run. */
+  boundPorts: z.array(boundPort).readonly().optional(),
+  /** Its processes are frozen. */
+  paused: z.boolean().optional(),
 })
 
 export type EndpointRecord = Readonly<z.output<typeof endpoint>>
