@@ -121,8 +121,9 @@ export function makeControl(parts: Parts) {
       ? networkServices(parts, networks.find(which)) : [],
     connectTask: async (which: string, { task, ...wanted }: ConnectSpec) => {
       attachments.checkAttachable(which)
-      return addresses.with([{ ...wanted, network: networks.find(which).id }], ([given]) =>
-        changes.run(() => attachments.connect(which, task, given!)))
+      const asked = { ...wanted, network: networks.find(which).id }
+      return await changes.run(() => attachments.connectStopped(task, asked))
+        ?? addresses.with([asked], ([given]) => changes.run(() => attachments.connect(task, asked, given!)))
     },
     disconnectTask: (which: string, task: string) => changes.run(() => attachments.disconnect(which, task)),
     pruneNetworks: (spec: PruneSpec) => changes.run(() => pruneNetworks(parts, networks, spec)),

@@ -4,10 +4,10 @@ import type { Control } from '../../daemon/control.ts'
 import type { NetworkView } from '../client.ts'
 
 /** Only the fields that Docker's filters read. */
-export type ListedNetwork = Pick<NetworkView, 'driver' | 'id' | 'ingress' | 'labels' | 'name' | 'scope'>
+export type ListedNetwork = Pick<NetworkView, 'driver' | 'id' | 'ingress' | 'labels' | 'name' | 'scope' | 'vni'>
 
 export const LISTED_HOST_NETWORK: ListedNetwork =
-  { id: HOST_NETWORK_ID, name: HOST_NETWORK, driver: 'host', scope: 'local', labels: {}, ingress: false }
+  { id: HOST_NETWORK_ID, name: HOST_NETWORK, driver: 'host', scope: 'local', labels: {}, ingress: false, vni: 0 }
 
 /** `docker network ls` prints 12 characters of the ID. */
 export function namesHostNetwork(control: Control, which: string): boolean {

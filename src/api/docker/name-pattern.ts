@@ -11,6 +11,22 @@ type Text = Readonly<{ length: number; positionsOf(character: RegExp): bigint }>
 
 const TOKEN = /\\.|\[\^?(?:\\.|[^\\\]])+\]|\(\?:|[*+?]\??|[^]/g
 
+/** The test of the "name" filter, for one request. */
+export function nameFilter(): (item: Readonly<{ name: string }>, pattern: string) => boolean {
+  const compiled = new Map<string, (name: string) => boolean>()
+  return ({ name }, pattern) => {
+    // Plain names do not count toward the limit.
+    if (/^\^?[\w-]*\$?$/.test(pattern)) return `^${name}$`.includes(pattern)
+    if (!compiled.has(pattern)) {
+      if ([...compiled.keys(), pattern].join('|').length > NAME_PATTERN_LENGTH_MAX) {
+        throw new UsageError(`invalid filter 'name': its values exceed ${NAME_PATTERN_LENGTH_MAX} characters`)
+      }
+      compiled.set(pattern, compileNamePattern(pattern))
+    }
+    return compiled.get(pattern)!(name)
+  }
+}
+
 /** Supports literals, ".", classes, anchors, groups, "|" and "?"; "*" and "+" only after a single character. */
 export function compileNamePattern(pattern: string): (name: string) => boolean {
   const tokens = [...pattern.match(TOKEN) ?? []].reverse()

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
+import type { Bridge } from '../../cluster/networks/bridge.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
@@ -9,17 +10,25 @@ import { isEmpty } from '../options/codecs.ts'
 import { networkCreate } from '../schema/schema.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
+import { Fields } from './fields.ts'
 
 const MTU_OPTION = 'com.docker.network.driver.mtu'
 const VNI_OPTION = 'com.docker.network.driver.overlay.vxlanid_list'
+const COMPOSE_LABEL = 'com.docker.compose.project'
+/** Ignoring another value of these options would allow traffic that the user meant to block. */
+const RESTRICTIONS = [
+  ['com.docker.network.bridge.enable_icc', /^(?:true|1)$/i, 'put the containers on separate networks'],
+  ['com.docker.network.bridge.enable_ip_masquerade', /^(?:true|1)$/i, 'make the network internal'],
+  ['com.docker.network.bridge.host_binding_ipv4', /^0\.0\.0\.0$/, 'specify the host address with each published port'],
+] as const
 
 const strings = z.record(z.string(), z.string()).default({})
 const NO_CONFIG_NETWORKS = 'configuration-only networks are not supported; specify the subnet on the network itself'
 
 const request = z.object({
   Name: networkCreate.shape.name,
-  Driver: z.enum(['', 'overlay'], 'only the "overlay" driver is supported; specify --driver overlay').optional(),
-  Scope: z.enum(['', 'swarm'], 'an overlay network has the scope "swarm"').optional(),
+  Driver: z.enum(['', 'bridge', 'overlay'], 'only the "bridge" and "overlay" drivers are supported').optional(),
+  Scope: z.enum(['', 'local', 'swarm'], 'must be "local" or "swarm"').optional(),
   Labels: networkCreate.shape.labels,
   Options: labels.default({}),
   Attachable: z.boolean().default(false),
@@ -35,17 +44,20 @@ const request = z.object({
     Config: z.array(z.object({
       Subnet: z.string().optional(),
       Gateway: z.string().optional(),
-      IPRange: z.literal('', 'address ranges are not supported; use a smaller subnet').optional(),
-      AuxiliaryAddresses: strings.refine(isEmpty, 'auxiliary addresses are not supported'),
+      IPRange: z.string().max(64).optional(),
+      AuxiliaryAddresses: labels.default({}),
     })).default([]),
   }).optional(),
 })
 
+type Request = z.output<typeof request>
+
 /** @throws UsageError */
-export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: string[] } {
+export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkSpec; warnings: string[] } {
   const given = decode(request, body)
   const { encrypted: encryption, [DEFAULT_DENY]: denial, [MTU_OPTION]: mtu, [VNI_OPTION]: vni, ...ignored } = given.Options
   const [encrypted, defaultDeny] = [isEnabled('encrypted', encryption), isEnabled(DEFAULT_DENY, denial)]
+  const bridge = bridgeOf(given, isManager, given.Ingress || encrypted || defaultDeny || vni !== undefined)
   if (given.Ingress && !(given.Name === INGRESS_NETWORK && encrypted)) {
     throw new UsageError('Ingress: tapmesh creates the ingress network with the first published port; to create it '
       + `yourself, name it "${INGRESS_NETWORK}" and specify --opt encrypted`)
@@ -54,13 +66,57 @@ export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: str
     .map(({ Gateway, Subnet }) => ({ subnet: Subnet || undefined, gateway: Gateway || undefined })))
   if (pools === null) throw new UsageError(`IPAM.Config: ${ONE_POOL}`)
   const { driver: _, ...spec } = check(networkCreate, {
-    name: given.Name, labels: given.Labels, attachable: given.Attachable, internal: given.Internal,
+    name: given.Name, labels: given.Labels, attachable: given.Attachable || bridge !== undefined, internal: given.Internal,
     ...pools, ...given.EnableIPv6 && { ipv6: true },
     mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
     ...defaultDeny && { defaultDeny },
   })
-  return { spec: { ...spec, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
-    warnings: Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`) }
+  return { spec: { ...spec, ...bridge && { bridge }, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
+    warnings: [...Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`),
+      ...unknownFields(body)] }
+}
+
+/** Docker's default is "bridge". Clients of 0.1.0 rely on getting an overlay from a manager, but Compose did not work. */
+function driverOf({ Driver, Labels, Scope }: Request, isManager: boolean, needsOverlay: boolean): string {
+  if (Driver) return Driver
+  if (Scope) return Scope === 'local' ? 'bridge' : 'overlay'
+  return needsOverlay || (isManager && Labels[COMPOSE_LABEL] === undefined) ? 'overlay' : 'bridge'
+}
+
+/** Undefined for an overlay. */
+function bridgeOf(given: Request, isManager: boolean, needsOverlay: boolean): Bridge | undefined {
+  const driver = driverOf(given, isManager, needsOverlay)
+  const scope = driver === 'bridge' ? 'local' : 'swarm'
+  if ((given.Scope || scope) !== scope) {
+    throw new UsageError(`Scope: the "${driver}" driver has the scope "${scope}"; services need the "overlay" driver`)
+  }
+  const divided = (given.IPAM?.Config ?? []).filter(one => one.IPRange || !isEmpty(one.AuxiliaryAddresses))
+  if (divided.some(({ Subnet }) => driver !== 'bridge' || !Subnet || Subnet.includes(':'))) {
+    throw new UsageError('IPAM.Config: address ranges and auxiliary addresses are supported only with the IPv4 subnet of '
+      + 'a bridge network; use a smaller subnet')
+  }
+  if (driver !== 'bridge') return undefined
+  if (needsOverlay) {
+    throw new UsageError('Driver: a bridge network cannot be encrypted, default-deny or the ingress network, or have a '
+      + 'VXLAN ID; specify --driver overlay')
+  }
+  for (const [option, allowed, advice] of RESTRICTIONS) {
+    const value = given.Options[option]
+    if (value && !allowed.test(value)) throw new UsageError(`Options.${option}: is not supported; ${advice} instead`)
+  }
+  const { AuxiliaryAddresses: reserved = {}, IPRange: ipRange } = divided[0] ?? {}
+  return { ...ipRange && { ipRange }, ...!isEmpty(reserved) && { reserved } }
+}
+
+function unknownFields(body: unknown): string[] {
+  const fields = new Fields(body)
+  const ipam = request.shape.IPAM.unwrap().shape
+  const read = (one: Fields, shape: object): void => Object.keys(shape).forEach(name => one.any(name))
+  // Duplicate names are always refused.
+  read(fields, { ...request.shape, CheckDuplicate: true })
+  read(fields.child('IPAM'), ipam)
+  for (const pool of fields.child('IPAM').children('Config')) read(pool, ipam.Config.unwrap().element.shape)
+  return fields.warnings()
 }
 
 function isEnabled(option: string, text: string | undefined): boolean {

@@ -1,5 +1,6 @@
 import test from 'ava'
-import { filters, swarmLab } from './docker.test-kit.ts'
+import { addWorker } from '../server/daemon.test-kit.ts'
+import { dockerLab, filters, serveDocker, swarmLab } from './docker.test-kit.ts'
 
 test('a network is created with its options, and unknown options are reported', async t => {
   const { docker } = await swarmLab(t)
@@ -20,7 +21,9 @@ test('a network is created with its options, and unknown options are reported', 
 
 test('fields that would have no effect are refused by name', async t => {
   const { docker } = await swarmLab(t)
-  for (const field of [{ Driver: 'bridge' }, { Scope: 'local' }, { EnableIPv4: false }, { Ingress: true },
+  for (const field of [{ Driver: 'macvlan' }, { Scope: 'local', Driver: 'overlay' }, { EnableIPv4: false },
+    { Driver: 'bridge', Options: { encrypted: '' } }, { Ingress: true },
+    { Options: { 'com.docker.network.bridge.enable_icc': 'false' }, Driver: 'bridge' },
     { ConfigOnly: true }, { IPAM: { Config: [{ IPRange: '10.9.0.0/25' }] } }, { Options: { encrypted: 'maybe' } }]) {
     const { status, body } = await docker.call('POST', '/networks/create', { Name: 'back', ...field })
     t.is(status, 400)
@@ -35,6 +38,7 @@ test('networks are filtered, connected and pruned', async t => {
   const names = async (wanted: object) => (await docker.get(`/networks?${filters(wanted)}`)).map((one: any) => one.Name).sort()
   t.deepEqual(await names({ scope: ['swarm'] }), ['mynet', 'mynet2'])
   t.deepEqual(await names({ name: ['^mynet$'] }), ['mynet'])
+  t.deepEqual(await names({ name: ['y.*\\d'] }), ['mynet2'])
   t.deepEqual(await names({ label: ['a='] }), [])
   t.deepEqual(await names({ dangling: ['true'] }), ['mynet2'])
   await docker.post('/networks/mynet2/connect', { Container: 'web', EndpointConfig: { Aliases: null } })
@@ -56,3 +60,58 @@ test('a network can be removed and created again right after its service, as `do
   t.is((await docker.call('DELETE', '/networks/mynet')).status, 204)
   t.is((await docker.call('POST', '/networks/create', { Name: 'mynet' })).status, 201)
 })
+
+test('without a driver, a network is a bridge, except for clients other than Compose on a manager', async t => {
+  const lab = await swarmLab(t)
+  const worker = await serveDocker(t, await addWorker(t, lab))
+  const create = async (docker: typeof worker, body: object) => {
+    const { Driver, Scope } = await docker.get(`/networks/${(await docker.post('/networks/create', body)).Id}`)
+    return `${Driver} ${Scope}`
+  }
+  t.is(await create(worker, { Name: 'a' }), 'bridge local')
+  t.is(await create(lab.docker, { Name: 'a', Driver: 'bridge' }), 'bridge local')
+  t.is(await create(lab.docker, { Name: 'b', Labels: { 'com.docker.compose.project': 'shop' } }), 'bridge local')
+  t.is(await create(lab.docker, { Name: 'c' }), 'overlay swarm')
+  t.is((await worker.call('POST', '/networks/create', { Name: 'd', Driver: 'overlay' })).status, 503)
+  t.like(await lab.docker.get('/networks/c'), { Vni: 4098, IPAM: { Config: [{ Subnet: '10.0.2.0/24' }] } })
+  t.like(await worker.get('/networks/a'), { IPAM: { Config: [{ Subnet: '172.26.0.0/22' }] } })
+  t.is((await worker.get(`/networks?${filters({ type: ['custom'], driver: ['bridge'] })}`)).length, 1)
+  t.deepEqual(await worker.post('/networks/prune'), { NetworksDeleted: ['a'] })
+})
+
+test('a bridge network allocates from its range, and has no VTEPs', async t => {
+  const { client, docker } = await dockerLab(t)
+  const pool = { Subnet: '172.28.0.0/16', IPRange: '172.28.5.0/30', Gateway: '172.28.5.1',
+    AuxiliaryAddresses: { printer: '172.28.5.2' } }
+  const create = (more: object) => docker.post('/networks/create', { Name: 'a', IPAM: { Config: [{ ...pool, ...more }] } })
+  await t.throwsAsync(create({ IPRange: '172.29.0.0/24' }), { message: /400 address range .* is not in subnet/ })
+  await t.throwsAsync(create({ AuxiliaryAddresses: { x: '10.0.0.1' } }), { message: /400 auxiliary address/ })
+  t.regex((await create({ Color: 'red' })).Warning, /^IPAM.Config\[0\].Color is ignored/)
+  t.deepEqual((await docker.get('/networks/a')).IPAM.Config, [pool])
+  const run = async () => (await client.runTask({ networks: [{ network: 'a' }] })).endpoints[0]!.address
+  t.deepEqual([await run(), await run()], ['172.28.5.0', '172.28.5.3'])
+  await t.throwsAsync(run(), { message: /no available addresses in the range 172.28.5.0\/30/ })
+  await client.addVtep({ address: '192.168.56.99' })
+  t.deepEqual((await client.network('a')).vteps, [])
+  await t.throwsAsync(client.addVtep({ address: '192.168.56.99', network: 'a' }), { message: /is a bridge network/ })
+})
+
+for (const Driver of ['bridge', 'overlay']) {
+  test(`aliases and links resolve on a network with the ${Driver} driver`, async t => {
+    const { client, docker } = await swarmLab(t)
+    await docker.post('/networks/create', { Name: 'back', Driver, Attachable: true })
+    const connect = async (name: string, EndpointConfig: object) => {
+      await client.runTask({ name, networks: [{ network: 'mynet' }] })
+      return docker.post('/networks/back/connect', { Container: name, EndpointConfig })
+    }
+    const count = async (task: string, name: string) => (await client.dnsWhy({ task, name })).answers.length
+    await connect('a', { Aliases: ['DB', 'a'] })
+    const { Warnings } = await connect('b', { Aliases: ['db'], Links: ['a:primary'], GwPriority: 1, IPAddress: '10.1.1.1' })
+    t.deepEqual(Warnings.map((line: string) => line.split(' ')[0]), ['EndpointConfig.GwPriority', 'EndpointConfig.IPAddress'])
+    await t.throwsAsync(connect('c', { Aliases: ['a b'] }), { message: /400 aliases/ })
+    t.deepEqual([await count('a', 'db'), await count('b', 'db.back'), await count('c', 'db')], [2, 2, 0])
+    t.deepEqual([await count('b', 'primary'), await count('a', 'primary')], [1, 0])
+    await docker.post('/networks/back/disconnect', { Container: 'a' })
+    t.is(await count('b', 'db'), 1)
+  })
+}

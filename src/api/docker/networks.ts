@@ -5,43 +5,30 @@ import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
 import { momentMs } from '../cli/words.ts'
 import type { NetworkView } from '../client.ts'
-import { networkConnect } from '../schema/schema.ts'
-import { check } from '../server/http.ts'
 import { decode } from './body.ts'
+import { endpointSpecOf } from './endpoint-spec.ts'
+import { Fields } from './fields.ts'
 import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
 import { hostNetworkView, LISTED_HOST_NETWORK, type ListedNetwork, namesHostNetwork } from './host-network.ts'
+import { nameFilter } from './name-pattern.ts'
 import { networkSpecOf } from './network-spec.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { networkInspection, servicesInspection } from './views/network.ts'
+import { reportIgnored } from './warnings.ts'
 
 /** Well above the default grace period of a task. */
 export const NETWORK_FREE_MS = 30_000
 const POLL_MS = 100
 const SERVICE_TASK_NAME = /\.[0-9a-z]{25}$/
 
-const container = z.string().min(1).max(128)
-const unsupported = (what: string) => z.array(z.string()).max(0, `${what} are not supported`).optional()
-const connection = z.object({
-  Container: container,
-  EndpointConfig: z.object({
-    Aliases: unsupported('aliases of standalone tasks'),
-    Links: unsupported('links'),
-    MacAddress: z.literal('', 'the MAC address follows from the IP address and cannot be set').optional(),
-    DriverOpts: z.strictObject({}, 'driver options are not supported').optional(),
-    IPAMConfig: z.object({
-      IPv4Address: z.string().optional(),
-      IPv6Address: z.string().optional(),
-      LinkLocalIPs: unsupported('link-local addresses'),
-    }).optional(),
-  }).optional(),
-})
+const connection = z.object({ Container: z.string().min(1).max(128) })
 
 export const NETWORK_ROUTES: readonly Route[] = [
   { method: 'GET', path: '/networks', reads: true, summary: 'List networks', handle: list },
   { method: 'GET', path: '/networks/:id', reads: true, conflict: 400, summary: 'Inspect a network', handle: inspect },
-  { method: 'POST', path: '/networks/create', reads: false, manager: 'create networks', status: 201,
-    summary: 'Create an overlay network', handle: create },
+  { method: 'POST', path: '/networks/create', reads: false, status: 201,
+    summary: 'Create an overlay network (on a manager) or a bridge network', handle: create },
   { method: 'POST', path: '/networks/prune', reads: false, summary: 'Remove unused networks', handle: prune },
   { method: 'POST', path: '/networks/:id/connect', reads: false, conflict: 403,
     summary: 'Connect a standalone task of this node to a network', handle: connect },
@@ -52,10 +39,10 @@ export const NETWORK_ROUTES: readonly Route[] = [
 ]
 
 function list({ control, query }: Context): object[] {
-  const isBuiltIn = (network: ListedNetwork): boolean => network.driver !== 'overlay'
+  const isBuiltIn = (network: ListedNetwork): boolean => network.vni === 0
   const tests: FilterTests<ListedNetwork> = {
     id: (network, value) => network.id.startsWith(value),
-    name: (network, value) => matchesName(network.name, value),
+    name: nameFilter(),
     driver: (network, value) => network.driver === value,
     scope: (network, value) => network.scope === value,
     label: (network, value) => hasLabel(network.labels, value),
@@ -69,11 +56,6 @@ function list({ control, query }: Context): object[] {
   const hasHost = namesHostNetwork(control, LISTED_HOST_NETWORK.name) && matches(LISTED_HOST_NETWORK, filters, tests)
   return [...control.networks().filter(network => matches(network, filters, tests))
     .map(network => ({ ...networkView(network), Containers: {} })), ...hasHost ? [hostNetworkView()] : []]
-}
-
-/** Docker takes a regular expression. Only its anchors are supported: a client's pattern could block the daemon. */
-function matchesName(name: string, pattern: string): boolean {
-  return `^${name}$`.includes(pattern)
 }
 
 function networkView(network: NetworkView): object {
@@ -92,9 +74,13 @@ function inspect({ control, params, query }: Context): object {
   return { ...networkView(network), Services: servicesInspection(control.networkServices(network.id)) }
 }
 
+const isManager = (control: Control): boolean => control.cluster.view()?.role === 'manager'
+
 async function create({ body, control }: Context): Promise<object> {
-  const { spec, warnings } = networkSpecOf(body)
-  const { id, warnings: more = [] } = await control.applied(control.createNetwork(spec))
+  const { spec, warnings } = networkSpecOf(body, isManager(control))
+  if (spec.bridge === undefined) control.cluster.checkManager('create overlay networks')
+  const { id, mtu, warnings: more = [] } = await control.applied(control.createNetwork(spec))
+  if (mtu < (spec.mtu ?? 0)) warnings.push(`the MTU is ${mtu}, the largest that tapmesh supports on this node`)
   return { Id: id, Warning: [...warnings, ...more].join('; ') }
 }
 
@@ -135,18 +121,20 @@ async function prune({ control, query }: Context): Promise<object> {
   return { NetworksDeleted: await control.pruneNetworks({
     untilMs: until === undefined ? undefined : momentMs(until.replace(/^(\d+)\.\d+$/, '$1'), Date.now()),
     labels: [...filters.get('label') ?? []], labelsNot: [...filters.get('label!') ?? []],
+    isLocalOnly: !isManager(control),
   }) }
 }
 
-async function connect({ body, control, params }: Context): Promise<void> {
-  const { Container: which, EndpointConfig: endpoint } = decode(connection, body)
-  const spec = check(networkConnect, { task: taskOf(control, which),
-    address: endpoint?.IPAMConfig?.IPv4Address || undefined, address6: endpoint?.IPAMConfig?.IPv6Address || undefined })
-  await control.applied(control.connectTask(params['id']!, spec))
+async function connect(context: Context): Promise<object | undefined> {
+  const { body, control, params } = context
+  const task = taskOf(control, decode(connection, body).Container)
+  const endpoint = new Fields(body).child('EndpointConfig')
+  await control.applied(control.connectTask(params['id']!, { task, ...endpointSpecOf(endpoint) }))
+  return reportIgnored(context, endpoint.warnings())
 }
 
 async function disconnect({ body, control, params }: Context): Promise<void> {
-  const { Container: which } = decode(z.object({ Container: container }), body)
+  const { Container: which } = decode(connection, body)
   await control.applied(control.disconnectTask(params['id']!, taskOf(control, which)))
 }
 

@@ -47,7 +47,7 @@ export function layoutOf(answers: Answers): Layout {
 
 /** Without the gateway network of a node, in which no frame is ours. */
 export function overlays(networks: readonly NetworkView[]): NetworkView[] {
-  return networks.filter(({ driver }) => driver === 'overlay')
+  return networks.filter(({ vni }) => vni !== 0)
 }
 
 /** Members that do not answer, or whose tables were others when they were last compared. */

@@ -7,6 +7,7 @@ import { ALL, ask, BACK_NAMES, DEMO_NAMES, DIGITS, taskOf } from './answer.test-
 import {
   TYPE_A, TYPE_AAAA, TYPE_ANY, TYPE_NS, TYPE_PTR, TYPE_SOA, TYPE_SRV,
 } from './message.ts'
+import { NameIndex, networkNames } from './names.ts'
 
 const TYPE_MX = 15
 const TYPE_HTTPS = 65
@@ -141,4 +142,13 @@ test('an answer says step by step where it comes from', t => {
     'network Back.Net: "both" matches service both (VIP)',
     'resolved to 10.0.5.2',
   ])
+})
+
+test('a public name that is the alias of a container is still forwarded for other networks', t => {
+  const index = new NameIndex()
+  index.toggleTask({ ...taskOf('proxy', '10.9.0.2'), network: 'edge', aliases: ['Shop.example.com'] }, true)
+  const edge = networkNames('edge', { name: 'edge', subnet: '10.9.0.0/24' }, index)
+  const from = (network: typeof edge) =>
+    textOf(answerName({ networks: [network], others: () => [edge] }, { name: 'shop.example.com', type: TYPE_A }, () => 0))
+  t.deepEqual([from(edge), from(DEMO_NAMES)], ['10.9.0.2', 'forward'])
 })

@@ -4,13 +4,14 @@
 import { isLinkLocal } from '../../base/ip.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
 import { ipv4Of } from '../networks/dual-stack.ts'
+import { type EndpointNames, followLinks } from './endpoint-names.ts'
 import {
   type Additional, type NameRecord, TYPE_A, TYPE_AAAA, TYPE_ANY, TYPE_DNSKEY, TYPE_DS, TYPE_NS, TYPE_PTR, TYPE_SOA,
   TYPE_SRV,
 } from './message.ts'
 import {
-  address6Of, addresses6Of, type Found, hasIpv6, lookUp, nameOfTask, type NetworkNames, taskAt, TASKS_PREFIX,
-  tasksBehind,
+  address6Of, addresses6Of, aliasesOf, type Found, hasIpv6, lookUp, nameOfTask, type NetworkNames, taskAt,
+  TASKS_PREFIX, tasksBehind,
 } from './names.ts'
 import { reversedPrefix } from './reverse.ts'
 
@@ -41,6 +42,8 @@ export type Asker = Readonly<{
   networks: readonly NetworkNames[]
   /** Id of the service that the task belongs to. */
   service?: string | undefined
+  /** For their links. */
+  endpoints?: readonly EndpointNames[]
   /** All networks: names of those that it is not on are not its to know, nor the outside's. */
   others: () => readonly NetworkNames[]
 }>
@@ -62,7 +65,7 @@ export function answerName(asker: Asker, question: Question, random: Random32,
     if (ports !== null) return ports
   }
   let isOurs = false
-  const places = placesOf(asker.networks, name)
+  const places = placesOf(asker.networks, followLinks(name, asker.endpoints))
     .map(([network, part]) => ({ network, part, found: lookUp(network, part, asker.service) }))
   const isOfService = places.some(({ found }) => found?.isOfService)
   for (const { found, network, part } of places) {
@@ -95,7 +98,10 @@ function placesOf(networks: readonly NetworkNames[], name: string): [NetworkName
 /** A name that none of the asker's networks has. */
 function unknown({ networks, others }: Asker, { name, type }: Question, note?: Note): Verdict {
   for (const [network, part] of placesOf(others(), name)) {
-    if (networks.includes(network) || lookUp(network, part) === null) continue
+    const found = networks.includes(network) ? null : lookUp(network, part)
+    if (found === null) continue
+    // A proxy often has a public name as an alias, which the tasks of other networks must still resolve.
+    if (name.includes('.') && found.tasks.some(task => aliasesOf(task).includes(name))) continue
     return nobody(`"${part}" belongs to network ${network.name}, which the task is not connected to`, note,
       true)
   }

@@ -23,7 +23,7 @@ export type NetworkNames = Readonly<{
 export class NameIndex {
   /** By name and alias. */
   readonly services = new MultiMap<string, DirectoryService>()
-  /** By name and short id. */
+  /** By name, short id and alias. */
   readonly tasks = new MultiMap<string, DirectoryTask>()
   /** By the host name that they were given, with and without its domain. */
   readonly hosts = new MultiMap<string, DirectoryTask>()
@@ -40,7 +40,7 @@ export class NameIndex {
 
   toggleTask(task: DirectoryTask, isPresent: boolean): void {
     const { address, name, network, shortId } = task
-    for (const one of [name, shortId]) this.tasks.toggle(keyOf(network, one), task, isPresent)
+    for (const one of [name, shortId, ...aliasesOf(task)]) this.tasks.toggle(keyOf(network, one), task, isPresent)
     for (const one of hostNames(task)) this.hosts.toggle(keyOf(network, one), task, isPresent)
     this.all.toggle(network, task, isPresent)
     this.addresses.toggle(keyOf(network, address), task, isPresent)
@@ -84,8 +84,14 @@ export function taskAt({ id, index }: NetworkNames, address: string): DirectoryT
 
 /** All names of a network, sorted, except for the short ids of its tasks. */
 export function namesIn({ id, index }: NetworkNames): string[] {
-  const names = index.all.get(id).flatMap(one => [one.name, ...'aliases' in one ? one.aliases : hostNames(one)])
+  const names = index.all.get(id)
+    .flatMap(one => [one.name, ...'stamp' in one ? [...hostNames(one), ...aliasesOf(one)] : one.aliases])
   return [...new Set(names.map(name => name.toLowerCase()))].sort()
+}
+
+/** In lower case. */
+export function aliasesOf({ aliases = [], isOfService }: DirectoryTask): string[] {
+  return isOfService === true ? [] : aliases.map(alias => alias.toLowerCase())
 }
 
 function hostNames({ hostname }: DirectoryTask): string[] {

@@ -74,22 +74,25 @@ export class AddressPool {
 
   /**
    * @param mayGive addresses that are not for others to give; all are ours when it is not said
+   * @param range   the part of the subnet to search
    * @throws LimitError when none is free
    */
-  allocate(nowMs: number, mayGive?: (address: IpAddress) => boolean): IpAddress {
+  allocate(nowMs: number, mayGive?: (address: IpAddress) => boolean, range = this.subnet): IpAddress {
     this.#wake(nowMs)
     const usage = this.usage()
     const { used, resting, capacity } = usage
     if (used + resting >= capacity) throw this.#full(usage)
     let address = this.#last
-    for (let hosts = Number(this.subnet.size) - 2; hosts > 0; hosts -= 1) {
-      address = this.#after(address)
-      if (!this.#isFree(address) || mayGive?.(address) === false) continue
+    for (let hosts = Number(range.size); hosts > 0; hosts -= 1) {
+      address = range.contains(address) && !address.equals(range.last) ? address.plus(1) : range.first
+      if (!this.subnet.hasHost(address) || !this.#isFree(address) || mayGive?.(address) === false) continue
       this.#taken.add(address.value)
       this.#last = address
       return address
     }
-    throw this.#full(usage)
+    if (range === this.subnet) throw this.#full(usage)
+    throw new LimitError(`no available addresses in the range ${range}: all are in use or waiting out the `
+      + `${this.#restMs / 1000} s reuse delay; specify an address, or recreate the network with a larger range`)
   }
 
   /**
@@ -141,11 +144,6 @@ export class AddressPool {
 
   #isFree(address: IpAddress): boolean {
     return !address.equals(this.gateway) && !this.#taken.has(address.value) && !this.#resting.has(address.value)
-  }
-
-  #after(address: IpAddress): IpAddress {
-    const { first, last } = this.subnet
-    return address.value + 1n >= last.value ? first.plus(1) : address.plus(1)
   }
 
   #checkHost(address: IpAddress, what: string): void {

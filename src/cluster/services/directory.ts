@@ -11,6 +11,8 @@ export type DirectoryTask = Readonly<{
   shortId: string
   /** The host name that it was given. */
   hostname: string | null
+  /** Only those of a standalone task count. */
+  aliases?: readonly string[]
   /** id of its node */
   node: string
   slot: string
@@ -56,14 +58,15 @@ type Endpoint = Readonly<{
   task: string
   taskId: string
   hostname?: string | null | undefined
+  aliases?: readonly string[] | undefined
   noIpv6?: boolean | string | undefined
 }>
 
 const HOSTNAME_DIGITS = 12
 
 /** The entry of a task that belongs to no service. */
-export function endpointTask({ address, hostname, network, noIpv6, task, taskId }: Endpoint, node: string,
+export function endpointTask({ address, aliases, hostname, network, noIpv6, task, taskId }: Endpoint, node: string,
   stamp: bigint): DirectoryTask {
   return { network, name: task, shortId: taskId.slice(0, HOSTNAME_DIGITS), hostname: hostname ?? null, node, slot: '',
-    address, stamp, isTaking: true, ...Boolean(noIpv6) && { noIpv6: true } }
+    address, stamp, isTaking: true, ...Boolean(noIpv6) && { noIpv6: true }, ...aliases && { aliases } }
 }

@@ -9,6 +9,8 @@ const network = z.object({
   address: z.string().optional(),
   address6: z.string().optional(),
   aliases: z.array(z.string()).default([]),
+  links: z.array(z.string()).optional(),
+  interface: z.string().optional(),
 })
 
 const port = z.object({ protocol: z.enum(['tcp', 'udp']), target: z.int(), hostIp: z.string().optional() })

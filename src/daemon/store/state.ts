@@ -29,6 +29,8 @@ const network = z.object({
   defaultDeny: z.boolean().optional(),
   /** As a client of the Docker API specified them, only to be shown. */
   driverOptions: z.record(z.string(), z.string()).optional(),
+  /** It never leaves this node: cluster/networks/bridge.ts. */
+  bridge: z.object({ ipRange: z.string().optional(), reserved: z.record(z.string(), z.string()).optional() }).optional(),
   isHiddenHere: z.boolean().optional(),
   skipped: z.array(z.object({ subnet: z.string(), reason: z.string() })),
   /** Address that was given last, for serial allocation; null before the first. */

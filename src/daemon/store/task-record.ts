@@ -2,6 +2,7 @@
 import { constants } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
+import { endpointNames } from '../../cluster/dns/endpoint-names.ts'
 import { placedFile } from '../../cluster/secrets/rows.ts'
 import { taskMount } from '../../cluster/services/spec/mounts.ts'
 import { taskResources } from '../../cluster/services/spec/resources.ts'
@@ -26,6 +27,7 @@ const endpoint = z.object({
   engineId: z.string().optional(),
   /** Why it has no IPv6 address although its network is dual-stack. */
   noIpv6: z.string().optional(),
+  ...endpointNames.shape,
 })
 
 /** The end of a task in the gateway network. */

@@ -38,7 +38,7 @@ export const NETWORKS: Listing<NetworkView> = {
     label: labelled(({ labels }) => labels),
     name: part(({ name }) => name),
     scope: exactly(({ scope }) => scope, ['swarm', 'global', 'local']),
-    type: exactly(({ driver, ingress }) => ingress || driver === 'bridge' ? 'builtin' : 'custom',
+    type: exactly(({ ingress, vni }) => ingress || vni === 0 ? 'builtin' : 'custom',
       ['custom', 'builtin']),
   },
   labels: ({ labels }) => labels,

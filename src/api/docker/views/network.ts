@@ -21,7 +21,9 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
   const sealing = network.sealing && sealingInspection(network.sealing)
   return {
     Name: name, Id: id, Created: createdAt, Scope: scope, Driver: driver, EnableIPv6: subnet6 !== undefined,
-    IPAM: { Driver: 'default', Options: null, Config: [{ Subnet: subnet, Gateway: gateway },
+    IPAM: { Driver: 'default', Options: null, Config: [
+      { Subnet: subnet, ...network.ipRange !== undefined && { IPRange: network.ipRange }, Gateway: gateway,
+        ...network.reserved && { AuxiliaryAddresses: network.reserved } },
       ...subnet6 === undefined ? [] : [{ Subnet: subnet6, Gateway: gateway6 }]] },
     Internal: network.internal, Attachable: network.attachable, Ingress: network.ingress,
     Containers: Object.fromEntries(network.endpoints.map(endpoint => [endpoint.taskId, {
@@ -30,7 +32,7 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
       IPv6Address: endpoint.address6 === undefined ? '' : `${endpoint.address6}/${endpoint.prefix6}`,
       ...endpoint.ipv6Error !== undefined && { IPv6Error: endpoint.ipv6Error },
     }])),
-    Options: driver === 'bridge' ? GATEWAY_OPTIONS
+    Options: vni === 0 ? GATEWAY_OPTIONS : driver === 'bridge' ? network.driverOptions ?? {}
       : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' },
         ...network.defaultDeny === true && { 'default-deny': '' }, ...network.driverOptions },
     Labels: labels,

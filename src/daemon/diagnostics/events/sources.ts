@@ -27,18 +27,19 @@ export function recordEvents({ clock, state, tasks }: Parts): EventLog {
   }
   watchChanges(state.networks, (id, after, before) => {
     if (after !== undefined && before !== undefined) return
-    const { name, scope } = (after ?? before)!
+    const { bridge, name, scope } = (after ?? before)!
     const action = after !== undefined ? 'create' : scope === 'swarm' ? 'remove' : 'destroy'
     if (scope === 'swarm' && state.link?.isManager !== true) return
-    events.add({ type: 'network', action, id, scope, attributes: { name, type: 'overlay' } })
+    events.add({ type: 'network', action, id, scope, attributes: { name, type: bridge ? 'bridge' : 'overlay' } })
   })
   // Not `state.endpoints`, whose watchers run before the task's "create" is recorded.
   watchChanges(state.tasks, (container, after, before) => {
     for (const [action, has, lacks] of [['connect', after, before], ['disconnect', before, after]] as const) {
       for (const { network: id, portId } of has?.endpoints ?? []) {
         if (lacks?.endpoints.some(one => one.portId === portId) === true) continue
+        const { bridge, name = '' } = state.networks.get(id) ?? {}
         events.add({ type: 'network', action, id, scope: 'local',
-          attributes: { container, name: state.networks.get(id)?.name ?? '', type: 'overlay' } })
+          attributes: { container, name, type: bridge ? 'bridge' : 'overlay' } })
       }
     }
   })

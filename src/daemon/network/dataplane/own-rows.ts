@@ -116,6 +116,7 @@ export class OwnRows {
       task: task?.name ?? INGRESS_ENDPOINT, taskId: task?.id ?? INGRESS_TASK,
       interface: endpoint.interface ?? INGRESS_DEVICE, promiscuous: task?.promiscuous ?? false,
       ...endpoint.noIpv6 !== undefined && { noIpv6: true }, ...labels !== undefined && { labels },
+      ...endpoint.aliases !== undefined && { aliases: endpoint.aliases },
       // A default host name follows from the id, and one that is no DNS name is not announced.
       ...hostname.length <= HOSTNAME_MAX && /^[\w.-]+$/.test(hostname) && { hostname } }
   }

@@ -207,6 +207,7 @@ export class RemoteRows {
 /** The VTEPs that serve a network. One that was added for it alone replaces one that was added for all networks. */
 export function vtepsOf(vteps: readonly VtepRecord[], network: NetworkRecord): VtepRecord[] {
   if (network.encrypted === true) return [] // they have no keys
+  if (network.bridge !== undefined) return []
   const own = vteps.filter(vtep => vtep.network === network.id)
   return [...own, ...vteps.filter(vtep => vtep.network === null
     && !own.some(({ address }) => address === vtep.address))]

@@ -39,7 +39,7 @@ export function drain<K>(keys: Set<K>): K[] {
 /** The endpoint of a task, or that of the host in an exposed network or in the ingress network. */
 export type LocalEndpoint = Readonly<{
   endpoint: Pick<EndpointRecord, 'address' | 'mac' | 'network' | 'slot'>
-    & { interface?: string; noIpv6?: string | undefined }
+    & { interface?: string; noIpv6?: string | undefined; aliases?: string[] | undefined }
   task?: TaskRecord
   exposure?: ExposureRecord
 }>

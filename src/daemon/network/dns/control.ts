@@ -30,8 +30,9 @@ export function makeDnsControl(dns: DnsServers, tasks: Tasks, dnsNameOf: (word: 
   return {
     why: async spec => {
       const networks = networksOf(spec.task)
-      const task = { ...spec.task === undefined ? {} : tasks.find(spec.task),
-        endpoints: networks.map(({ id }) => ({ network: id })) }
+      const asking = spec.task === undefined ? undefined : tasks.find(spec.task)
+      const task = { ...asking, endpoints: networks.map(({ id }) =>
+        asking?.endpoints.find(({ network }) => network === id) ?? { network: id }) }
       const view = await why(dns, spec, task, networks.map(({ name }) => name))
       const dnsName = view.rcode !== 'NOERROR' ? dnsNameOf(spec.name) : undefined
       return dnsName === undefined || dnsName === spec.name ? view : { ...view, steps: [...view.steps,

@@ -14,7 +14,7 @@ import { lacksHostIpv6 } from '../endpoints/host-ipv6.ts'
 
 /** A task, as far as its names go: the networks of its interfaces, in their order. */
 export type NamedTask = Readonly<{
-  endpoints: readonly Readonly<{ network: string }>[]
+  endpoints: readonly Readonly<{ network: string; links?: string[] | undefined }>[]
   service?: Readonly<{ service: string }> | null
   id?: string
   name?: string
@@ -63,6 +63,7 @@ export class NameDirectory {
     this.#directory.update()
     return {
       networks: task.endpoints.flatMap(({ network }) => this.#networks.get(network) ?? []),
+      endpoints: task.endpoints,
       service: task.service?.service,
       others: () => this.networks(),
     }

@@ -57,6 +57,7 @@ export function savedSource(saved: SavedNames): NameSource {
   return {
     askerOf: ({ endpoints, service }) => ({
       networks: endpoints.flatMap(({ network }) => networks.get(network) ?? []),
+      endpoints,
       service: service?.service,
       others: () => all,
     }),
@@ -93,7 +94,7 @@ function saveNetwork({ id, index, name, subnets }: NetworkNames): SavedNetwork {
     name,
     ...subnets,
     tasks: entries.filter(one => 'stamp' in one).map(saveTask),
-    services: entries.filter(one => 'aliases' in one)
+    services: entries.filter(one => 'vip' in one)
       .map(one => ({ ...one, tasks: one.tasks.map(saveTask), starting: one.starting.map(saveTask) })),
   }
 }
@@ -103,7 +104,7 @@ function namedFields({ dns, dnsSearch, endpoints, id, isHost, service }: NamedTa
   return {
     dns,
     dnsSearch,
-    endpoints: endpoints.map(({ network }) => ({ network })),
+    endpoints: endpoints.map(({ links, network }) => ({ network, ...links && { links } })),
     service: service ? { service: service.service } : null,
     ...id !== undefined && { id },
     ...isHost === true && { isHost },

@@ -5,6 +5,7 @@ import { makeObjectId } from '../../../base/ids.ts'
 import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
+import { checkBridge, chooseBridgeSubnet } from '../../../cluster/networks/bridge.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
@@ -70,7 +71,8 @@ export class Networks {
 
   async create(spec: NetworkSpec): Promise<NetworkView> {
     const ofHost = await hostSubnets(this.#host)
-    const { state, state: { link: cluster } } = this.#parts
+    const { state } = this.#parts
+    const cluster = this.#clusterOf(spec)
     if (cluster !== null) {
       return cluster.change(() => {
         const network = this.#planNew(spec, ofHost)
@@ -91,8 +93,14 @@ export class Networks {
     return this.view(network)
   }
 
+  /** Null if the new network is local. */
+  #clusterOf({ bridge }: NetworkSpec): ClusterLink | null {
+    return bridge === undefined ? this.#parts.state.link : null
+  }
+
   #planNew(spec: NetworkSpec, ofHost: Awaited<ReturnType<typeof hostSubnets>>): NetworkRecord {
-    const { state, state: { link: cluster } } = this.#parts
+    const { state } = this.#parts
+    const cluster = this.#clusterOf(spec)
     checkNetworkName(spec.name)
     if (cluster !== null) checkLevel(cluster.records, spec)
     const isIngress = spec.name === INGRESS_NETWORK
@@ -210,7 +218,8 @@ export class Networks {
       pool.claim(parseAddress(named))
       return { address: named, lease: null }
     }
-    const address = pool.allocate(this.#parts.clock.nowMs())
+    const range = network.bridge?.ipRange
+    const address = pool.allocate(this.#parts.clock.nowMs(), undefined, range ? parsePrefix(range) : undefined)
     this.#parts.state.networks.update(network, { lastGiven: toUint32(address) })
     return { address: address.toString(), lease: null }
   }
@@ -223,11 +232,12 @@ export class Networks {
     const { state } = this.#parts
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
-    const { lastGiven: _, isHiddenHere: __, subnet6, ...shown } = network
+    const { lastGiven: _, isHiddenHere: __, bridge, subnet6, ...shown } = network
     return {
       ...shown,
       ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },
-      driver: 'overlay',
+      ...bridge,
+      driver: bridge === undefined ? 'overlay' : 'bridge',
       ...exposureView(state, network),
       ...ipv6Warnings(state, network),
       ingress: network.vni === VNI_INGRESS,
@@ -240,7 +250,8 @@ export class Networks {
     }
   }
 
-  #willUseIpv6({ encrypted }: NetworkSpec): boolean {
+  #willUseIpv6({ bridge, encrypted }: NetworkSpec): boolean {
+    if (bridge !== undefined) return false
     const { plane, state } = this.#parts
     return plane.hasIpv6Vteps({ id: '', scope: state.link === null ? 'local' : 'swarm', encrypted })
   }
@@ -250,14 +261,17 @@ export class Networks {
     const isIngress = spec.name === INGRESS_NETWORK
     const taken = this.#taken(ofHost)
     const vnis = state.networks.list().map(network => network.vni)
-    const { link: cluster } = this.#parts.state
+    const { bridge } = spec
+    const cluster = this.#clusterOf(spec)
+    const id = cluster === null ? makeObjectId() : networkIdOf(spec.name)
     // Halves of a split that create the same network are to agree: then both follow its name.
     const derived = cluster !== null && cluster.isSplit
     const isIpv6 = this.#willUseIpv6(spec)
     const overheadOctets = tunnelOverheadOctets(spec.encrypted, isIpv6)
     const mtuMax = underlay.mtu - overheadOctets
     // The default stays that of IPv4, so that it applies again when the last IPv6 VTEP is gone.
-    const mtu = spec.mtu ?? underlay.mtu - tunnelOverheadOctets(spec.encrypted)
+    const mtu = spec.mtu === undefined ? underlay.mtu - tunnelOverheadOctets(spec.encrypted)
+      : bridge === undefined ? spec.mtu : Math.min(spec.mtu, mtuMax)
     if (mtu < MTU_MIN_OCTETS || (spec.mtu !== undefined && mtu > mtuMax)) {
       throw new UsageError(`invalid --mtu ${mtu}: must be from ${MTU_MIN_OCTETS} to ${mtuMax}, because underlay `
         + `interface ${underlay.device} has MTU ${underlay.mtu} and `
@@ -268,19 +282,23 @@ export class Networks {
       checkVni(spec.vni, state.networks.list().map(({ vni, name }) => ({ vni, network: name })))
     }
     if (spec.subnet !== undefined) checkSubnet(spec.subnet, taken)
-    const pool = cluster?.records.settings.get(KEY_SETTINGS)?.pool
+    const pool = state.link?.records.settings.get(KEY_SETTINGS)?.pool
     const choice = spec.subnet !== undefined ? { subnet: parsePrefix(spec.subnet).toString(), skipped: [] }
+      : bridge !== undefined ? chooseBridgeSubnet(taken, pool)
       : pool !== undefined ? chooseFromPool(pool, taken, derived ? spec.name : undefined)
       : isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
     const subnets = { name: spec.name, subnet: choice.subnet, ...this.#planIpv6(spec, choice.subnet, taken) }
+    if (bridge !== undefined) checkBridge(bridge, choice.subnet)
     return {
-      id: cluster === null ? makeObjectId() : networkIdOf(spec.name),
+      id,
+      ...bridge && { bridge },
       ...subnets,
       scope: cluster === null ? 'local' : 'swarm',
       createdAt: new Date(this.#parts.clock.wallMs()).toISOString(),
       gateway: gatewayOf(choice.subnet, requestedAddress(subnets, { address: spec.gateway, address6: spec.gateway6 })),
+      // The managers do not know a bridge network, and would give the next free VNI to an overlay.
       vni: isIngress ? VNI_INGRESS : spec.vni
-        ?? (derived ? deriveVni(spec.name, vni => vnis.includes(vni)) : nextVni(vnis)),
+        ?? (derived || bridge ? deriveVni(bridge ? id : spec.name, vni => vnis.includes(vni)) : nextVni(vnis)),
       mtu,
       labels: spec.labels,
       attachable: spec.attachable,
@@ -369,6 +387,9 @@ function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
   const taken = [...parts.state.endpointsIn(network.id).values()].map(({ endpoint }) => parseAddress(endpoint.address))
   const exposure = parts.state.exposures.get(network.id)
   if (exposure !== undefined) taken.push(parseAddress(exposure.address))
+  for (const address of new Set(Object.values(network.bridge?.reserved ?? {}))) {
+    if (address !== network.gateway) taken.push(parseAddress(address))
+  }
   const subnet = parsePrefix(network.subnet)
   const last = network.lastGiven === null ? subnet.first : fromUint32(network.lastGiven)
   return new AddressPool(subnet, parseAddress(network.gateway), { last, taken },
@@ -505,9 +526,10 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
  * @throws ConflictError on a worker when one of them is the cluster's
  */
 export async function pruneNetworks(parts: Parts, networks: Networks,
-  { untilMs, labels, labelsNot }: PruneSpec): Promise<string[]> {
+  { untilMs, labels, labelsNot, isLocalOnly = false }: PruneSpec): Promise<string[]> {
   const unused = parts.state.networks.list().filter(network =>
     usersOf(parts, network).length === 0 && !isExposed(parts, network) && !networks.view(network).ingress
+    && (!isLocalOnly || network.scope === 'local')
     && (untilMs === undefined || Date.parse(network.createdAt) < untilMs)
     && labels.every(label => hasLabel(network.labels, label))
     && !labelsNot.some(label => hasLabel(network.labels, label)))

@@ -1,5 +1,7 @@
 // API shapes of networks, their endpoints and VTEPs.
 import { z } from 'zod'
+import type { EndpointNames } from '../../../cluster/dns/endpoint-names.ts'
+import type { Bridge } from '../../../cluster/networks/bridge.ts'
 import { labels, time } from '../../common/view-parts.ts'
 import { endpointShape } from '../endpoints/views.ts'
 import { sealingShape } from '../../store/records/views.ts'
@@ -14,16 +16,18 @@ const exposureShape = z.strictObject({
 })
 
 export const networkShape = z.strictObject({
-  id: z.string().describe('25 base-36 digits; 64 hex digits for a "bridge" network'),
+  id: z.string().describe('25 base-36 digits; 64 hex digits for the gateway network'),
   name: z.string(),
-  driver: z.string().describe('"overlay", or "bridge" for the node\'s gateway network, which has no VNI'),
+  driver: z.string().describe('"overlay", or "bridge" for a network that never leaves this node'),
   scope: z.string().describe('"swarm": cluster-wide; "local": this node only'),
   createdAt: time,
   subnet: z.string().describe('"10.0.1.0/24"'),
   gateway: z.string(),
   subnet6: z.string().optional().describe('IPv6 subnet, such as "fd00:1::/64"; absent in an IPv4-only network'),
   gateway6: z.string().optional(),
-  vni: z.int(),
+  ipRange: z.string().optional().describe('The part of the subnet from which a bridge network allocates addresses'),
+  reserved: labels.optional().describe('Addresses of a bridge network that no task gets, by name'),
+  vni: z.int().describe("0 for the node's gateway network"),
   mtu: z.int().describe('MTU of task interfaces, in bytes'),
   labels,
   attachable: z.boolean().describe('Standalone tasks (POST /v1/tasks) can attach, in addition to service tasks'),
@@ -104,6 +108,8 @@ export type NetworkSpec = {
   encrypted?: boolean | undefined
   expose?: boolean | undefined
   defaultDeny?: boolean | undefined
+  /** Makes it a bridge network, on any node. */
+  bridge?: Bridge | undefined
   driverOptions?: Record<string, string> | undefined
 }
 
@@ -125,13 +131,14 @@ export const networkServiceShape = z.strictObject({
 /** What a network knows of a service; name "": tasks that belong to none. */
 export interface NetworkServiceView extends z.output<typeof networkServiceShape> {}
 
-export type ConnectSpec = { task: string } & Pick<Attachment, 'address' | 'address6' | 'interface'>
+export type ConnectSpec = { task: string } & EndpointNames & Pick<Attachment, 'address' | 'address6' | 'interface'>
 export type PruneSpec = {
   /** Only those created before, milliseconds since 1970. */
   untilMs?: number | undefined
   /** "KEY" or "KEY=VALUE": only those with all of these, and none of the others. */
   labels: string[]
   labelsNot: string[]
+  isLocalOnly?: boolean
 }
 
 export type VtepSpec = {
@@ -141,7 +148,7 @@ export type VtepSpec = {
 }
 
 /** One network of a task that is to be started; with address and lease once they are given. */
-export type Attachment = Readonly<{
+export type Attachment = EndpointNames & Readonly<{
   network: string
   address?: string | undefined
   /** Only in requests: it selects `address`. */

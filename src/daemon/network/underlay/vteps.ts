@@ -54,6 +54,10 @@ export class Vteps {
       throw new ConflictError(`network "${named.name}" is encrypted, and only cluster nodes receive its keys; `
         + `join ${text} to the cluster, or use an unencrypted network`, { address: text, network: named.name })
     }
+    if (named?.bridge !== undefined) {
+      throw new ConflictError(`network "${named.name}" is a bridge network, which never leaves this node; create an `
+        + 'overlay with `tapmesh network create`', { address: text, network: named.name })
+    }
     const network = named?.id ?? null
     const remoteChecksum = spec.remoteChecksum ?? false
     const record: VtepRecord = { address: text, port, network, remoteChecksum }

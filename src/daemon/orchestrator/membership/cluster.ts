@@ -52,7 +52,7 @@ const ANNOUNCE_TIMEOUT_MS = 3000
 const ROWS_TIMEOUT_MS = 5000
 
 function localNetworkNotices({ networks }: ClusterHost['state']): string[] {
-  const names = networks.list().filter(({ scope }) => scope === 'local').map(({ name }) => name)
+  const names = networks.list().filter(({ bridge, scope }) => scope === 'local' && !bridge).map(({ name }) => name)
   return names.length === 0 ? [] : [`existing networks stay local to this node: ${names.join(', ')}; to use one for `
     + 'services or on other nodes, remove it and create it again on a manager']
 }

@@ -1,8 +1,10 @@
 // Networks that a living task gets or loses. What it is to have is written down first, so that a
 // daemon that is killed meanwhile finishes a connect at its next start; a disconnect takes the
 // device away first, and is then either done or not begun.
-import { ConflictError, LimitError, NotFoundError } from '../../../base/errors.ts'
-import { macOf } from '../../../base/ip.ts'
+import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
+import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { leadOutside } from '../../network/endpoints/outside.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -44,19 +46,27 @@ export class Attachments {
     checkAttachable(this.#networks, which)
   }
 
-  /** A change: it is called in its turn. */
-  async connect(which: string, name: string, wanted: Attachment): Promise<TaskView> {
-    const network = this.#networks.find(which)
+  /** A change. A stopped container gets its address when it starts. @returns null if the task runs */
+  connectStopped(name: string, asked: Attachment): TaskView | null {
+    const task = this.#changeableTask(name)
+    const network = this.#networks.find(asked.network)
     this.checkAttachable(network.id)
-    const task = this.#livingTask(name)
-    if (task.endpoints.some(endpoint => endpoint.network === network.id)) {
-      throw new ConflictError(`task "${task.name}" is already connected to network "${network.name}"`,
-        { task: task.name, network: network.name })
+    checkRoom(task, network)
+    if (!hasEnded(task)) return null
+    const address = requestedAddress(network, asked)
+    if (address !== undefined && !parsePrefix(network.subnet).hasHost(parseAddress(address))) {
+      throw new UsageError(`address ${address} is not a host address in subnet ${network.subnet}; choose another`)
     }
-    if (task.endpoints.length >= NETWORKS_PER_TASK_MAX) {
-      throw new LimitError(
-        `task "${task.name}" has reached the limit of ${NETWORKS_PER_TASK_MAX} networks`, { task: task.name })
-    }
+    this.#parts.state.tasks.commit(task, withNetwork(task, asked))
+    return this.#tasks.view(task.id)
+  }
+
+  /** A change: it is called in its turn. @param wanted `asked` with its lease */
+  async connect(name: string, asked: Attachment, wanted: Attachment): Promise<TaskView> {
+    const stopped = this.connectStopped(name, asked)
+    if (stopped !== null) return stopped
+    const network = this.#networks.find(asked.network)
+    const task = this.#tasks.find(name)
     const device = wanted.interface ?? freeInterface(task)
     if (interfacesOf(task).has(device)) {
       throw new ConflictError(
@@ -71,7 +81,7 @@ export class Attachments {
         plug = this.#egress.allocate(task.id,
           task.givenNetns === null ? freeInterface({ ...task, endpoints }) : WAY_OUT_APART)
       }
-      this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug })
+      this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug, ...withNetwork(task, asked) })
       await this.#tasks.attach(task)
     } catch (error) {
       if (task.wayOut === null) this.#egress.release(plug)
@@ -85,8 +95,14 @@ export class Attachments {
 
   /** A change: it is called in its turn. */
   async disconnect(which: string, name: string): Promise<TaskView> {
-    const network = this.#networks.find(which)
-    const task = this.#livingTask(name)
+    const task = this.#changeableTask(name)
+    // The network of a stopped container may have been removed.
+    const network = hasEnded(task) && networksOf(task).includes(which) ? { id: which, name: which }
+      : this.#networks.find(which)
+    if (hasEnded(task) && networksOf(task).includes(network.id)) {
+      this.#parts.state.tasks.commit(task, withoutNetwork(task, network.id))
+      return this.#tasks.view(task.id)
+    }
     const endpoint = task.endpoints.find(one => one.network === network.id)
     if (endpoint === undefined) {
       throw new NotFoundError(`task "${task.name}" is not connected to network "${network.name}"`,
@@ -108,7 +124,7 @@ export class Attachments {
     }
   }
 
-  #livingTask(name: string): TaskRecord {
+  #changeableTask(name: string): TaskRecord {
     const task = this.#tasks.find(name)
     if (task.service !== null) {
       throw new ConflictError(`task "${task.name}" belongs to a service; `
@@ -127,7 +143,7 @@ export class Attachments {
       throw new ConflictError(`task "${task.name}" is in routed mode, which supports exactly one tapmesh interface; `
         + 'to change its networks, recreate the container without routed mode', { task: task.name })
     }
-    if (hasEnded(task)) {
+    if (hasEnded(task) && task.container === undefined) {
       throw new ConflictError(`task "${task.name}" has exited and is no longer connected to any network`,
         { task: task.name })
     }
@@ -139,7 +155,7 @@ export class Attachments {
     const { address, lease } = this.#networks.takeAddress(network, wanted)
     return {
       ...port, address, lease, network: network.id, interface: device,
-      mac: macOf(address),
+      mac: macOf(address), ...namesOf(wanted),
     }
   }
 
@@ -149,8 +165,8 @@ export class Attachments {
     const others = (): EndpointRecord[] => task.endpoints.filter(one => one.portId !== endpoint.portId)
     // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.
     const left = others().flatMap(({ network }) => this.#parts.state.networks.get(network) ?? [])
-    if (!leadOutside(left)) await this.#egress.detach(task)
-    this.#parts.state.tasks.update(task, { endpoints: others() })
+    if (!leadOutside(left) && !isOnDefaultBridge(task)) await this.#egress.detach(task)
+    this.#parts.state.tasks.update(task, { endpoints: others(), ...withoutNetwork(task, endpoint.network) })
     this.#parts.state.taps.delete(endpoint.portId)
     this.#networks.releaseAddress(endpoint.network, endpoint.address)
     writeTaskFiles(this.#parts, task) // its hosts file names its addresses
@@ -163,6 +179,39 @@ export function checkAttachable(networks: Networks, which: string): void {
   if (network.attachable && !networks.view(network).ingress) return
   throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it`,
     { network: network.name })
+}
+
+/** The IDs of the networks that a task has, or gets at its next start. */
+function networksOf(task: TaskRecord): string[] {
+  return (task.container?.networks ?? task.endpoints).map(({ network }) => network)
+}
+
+function checkRoom(task: TaskRecord, network: NetworkRecord): void {
+  const networks = networksOf(task)
+  if (networks.includes(network.id)) {
+    throw new ConflictError(`task "${task.name}" is already connected to network "${network.name}"`,
+      { task: task.name, network: network.name })
+  }
+  if (networks.length < NETWORKS_PER_TASK_MAX) return
+  throw new LimitError(
+    `task "${task.name}" has reached the limit of ${NETWORKS_PER_TASK_MAX} networks`, { task: task.name })
+}
+
+/** Such a container has its egress interface in its own right, and not through a network. */
+function isOnDefaultBridge({ container }: TaskRecord): boolean {
+  return container?.isIsolated === false
+    && ['', 'default', 'bridge'].includes(String(container.hostConfig['NetworkMode'] ?? ''))
+}
+
+function withNetwork({ container }: TaskRecord, asked: Attachment): Partial<TaskRecord> {
+  if (container === undefined) return {}
+  return { container: { ...container, networks: [...container.networks, { ...asked, aliases: asked.aliases ?? [] }] } }
+}
+
+function withoutNetwork(task: TaskRecord, id: string): Partial<TaskRecord> {
+  if (task.container === undefined) return {}
+  const networks = task.container.networks.filter(({ network }) => network !== id)
+  return { container: { ...task.container, networks, isIsolated: !isOnDefaultBridge(task) } }
 }
 
 /** The first of eth0, eth1, … that the task does not have. */

@@ -5,6 +5,7 @@ import { AbsentError, ConflictError, LimitError, UsageError } from '../../../bas
 import { makeTaskId } from '../../../base/ids.ts'
 import { macOf } from '../../../base/ip.ts'
 import { parseSignal } from '../../../base/signals.ts'
+import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
 import { changeResources, type TaskResources } from '../../../cluster/services/spec/resources.ts'
 import { HEALTH_DEFAULTS, type HealthCheck, isChecked, leaseKey } from '../../../cluster/services/rows.ts'
 import { leaseSlot } from '../../../cluster/services/slots.ts'
@@ -184,7 +185,7 @@ function planEndpoints(parts: Parts, networks: Networks, egress: Egress, id: str
       endpoints.push({
         portId: 0, slot: 0, network: network.id, address,
         interface: device,
-        mac: macOf(address), lease,
+        mac: macOf(address), lease, ...namesOf(wanted),
       })
       Object.assign(endpoints.at(-1)!, parts.state.nextPort(endpoints.slice(0, -1)))
     }

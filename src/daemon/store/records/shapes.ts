@@ -125,6 +125,8 @@ export const endpointRow = z.object({
   taskId: z.string().max(64),
   /** The task's host name, if it was given one. Nodes of before do not write it, nor read it. */
   hostname: z.string().min(1).max(HOSTNAME_MAX).optional(),
+  /** Of a standalone task. Older releases neither write nor resolve them. */
+  aliases: z.array(z.string().min(1).max(253)).optional(),
   interface: z.string().max(15),
   /** Machines with addresses of their own may live behind it. */
   promiscuous: z.boolean(),

@@ -1,0 +1,34 @@
+// The addresses of a bridge network: a local network that never leaves its node. The managers do not know it, so its
+// subnet comes from ranges that they do not allocate from.
+import { UsageError } from '../../base/errors.ts'
+import { parseAddress, parsePrefix } from '../../base/ip.ts'
+import { chooseFromPool, type SubnetPool } from './subnet-pool.ts'
+import type { ChosenSubnet, Taken } from './subnets.ts'
+
+export type Bridge = Readonly<{
+  /** Addresses are allocated only from this part of the subnet. */
+  ipRange?: string | undefined
+  /** Addresses that no task gets, by name. */
+  reserved?: Record<string, string> | undefined
+}>
+
+/** Docker's ranges. The search starts in the middle, because Docker and the egress network start at the bottom. */
+const POOL: SubnetPool = { ranges: ['172.26.0.0/15', '172.16.0.0/12', '192.168.0.0/16'], subnetSize: 22 }
+
+/** @throws LimitError */
+export function chooseBridgeSubnet(taken: readonly Taken[], clusterPool?: SubnetPool): ChosenSubnet {
+  const ofCluster = (clusterPool?.ranges ?? []).map(cidr => ({ cidr, reason: "the cluster's default address pool" }))
+  return chooseFromPool(POOL, [...taken, ...ofCluster])
+}
+
+/** @throws UsageError */
+export function checkBridge({ ipRange, reserved = {} }: Bridge, subnet: string): void {
+  const prefix = parsePrefix(subnet)
+  const range = parsePrefix(ipRange ?? subnet)
+  if (range.length < prefix.length || !prefix.contains(range.first)) {
+    throw new UsageError(`address range ${ipRange} is not in subnet ${subnet}; specify a part of the subnet`)
+  }
+  const outside = Object.values(reserved).find(address => !prefix.hasHost(parseAddress(address)))
+  if (outside === undefined) return
+  throw new UsageError(`auxiliary address ${outside} is not a host address in subnet ${subnet}; correct or remove it`)
+}
