@@ -62,6 +62,13 @@ export function filtered<T>(items: readonly T[], query: URLSearchParams, tests: 
   return items.filter(item => matches(item, filters, tests))
 }
 
+/** For a filter with a fixed set of values, in any case. @throws UsageError */
+export function checkFilterValues(filters: Filters, name: string, allowed: readonly string[]): void {
+  const invalid = filters.get(name)?.find(value => !allowed.includes(value.toLowerCase()))
+  if (invalid === undefined) return
+  throw new UsageError(`invalid filter '${name}=${invalid}': must be one of ${allowed.join(', ')}`)
+}
+
 /** The value of a filter such as `dangling`. @throws UsageError */
 export function booleanFilter(name: string, value: string): boolean {
   if (['true', '1', 'false', '0'].includes(value)) return value === 'true' || value === '1'

@@ -36,7 +36,8 @@ test('the log of a container has one frame for each line, selected by stream, ta
   const seconds = Date.parse(`${time}Z`) / 1000
   t.deepEqual(await read(`stderr=1&since=${seconds}.${decimals}&until=${seconds}.${decimals}`), ['2:oops\n'])
   t.deepEqual(await read(`stderr=1&since=${seconds + 1}`), [])
-  for (const query of ['', 'stdout=1&tail=x', 'stdout=1&since=yesterday']) {
+  t.deepEqual(await read('stdout=1&tail=x'), ['1:one\n', '1:two\n'])
+  for (const query of ['', 'stdout=1&tail=99999999999', 'stdout=1&since=yesterday']) {
     t.is((await docker.call('GET', `/containers/a/logs?${query}`)).status, 400, query)
   }
 

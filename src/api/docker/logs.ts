@@ -32,6 +32,8 @@ function tailOf(text: string): number | undefined {
 
 async function containerLogs({ apiMinor, control, params, query, signal, stream }: Context): Promise<void> {
   const { id, tty } = findContainer(control, params['id']!)
+  // For a container, Docker takes any word for "all".
+  if (!/^\d+$/.test(query.get('tail') ?? '')) query.delete('tail')
   const { streams, tail, ...options } = logOptions(query)
   const path = control.tasks.streams.logPathOf(id)
   const response = stream(streamType(tty, apiMinor))

@@ -26,6 +26,7 @@ test('of concurrent updates with one version, only one is applied', async t => {
     ['abc'[results.findIndex(({ status }) => status === 200)]])
   await docker.post('/nodes/node1/update?version=2', { role: 'manager', availability: 'Drain', labels: null })
   t.deepEqual((await docker.get('/nodes/node1')).Spec, { Labels: {}, Role: 'manager', Availability: 'drain' })
+  t.regex((await docker.post('/nodes/node1/update?version=3', { ...Spec, Name: 'other' })).Warnings[0], /^Name is ignored/)
   t.is((await docker.call('POST', '/nodes/node1/update', Spec)).status, 400)
 })
 

@@ -5,10 +5,12 @@ import { labels, oneOf } from '../../base/schemas.ts'
 import type { NodeView } from '../client.ts'
 import { decode } from './body.ts'
 import { OUT_OF_SEQUENCE } from './errors.ts'
-import { filtered, type FilterTests, hasSwarmLabel } from './filters.ts'
+import { Fields } from './fields.ts'
+import { checkFilterValues, type FilterTests, hasSwarmLabel, matches, parseFilters } from './filters.ts'
 import { isSet, versionIndex } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { nodeInspection } from './views/node.ts'
+import { reportIgnored } from './warnings.ts'
 
 /** A node's `specVersion` starts at 0, and Docker's indexes at 1. */
 const FIRST_INDEX = 1
@@ -23,7 +25,6 @@ const FILTERS: FilterTests<NodeView> = {
   'node.label': (node, value) => hasSwarmLabel(node.labels, value),
 }
 
-/** `Name` is ignored: Docker also names a node by its hostname, and the view does not return the field. */
 const nodeSpec = z.object({
   Labels: labels.default({}),
   Role: z.string().toLowerCase().pipe(oneOf('worker', 'manager')),
@@ -31,8 +32,7 @@ const nodeSpec = z.object({
 })
 
 export const NODE_ROUTES: readonly Route[] = [
-  { method: 'GET', path: '/nodes', reads: true, manager: 'list nodes', summary: 'List nodes',
-    handle: ({ control, query }) => filtered(control.cluster.nodes(), query, FILTERS).map(nodeView) },
+  { method: 'GET', path: '/nodes', reads: true, manager: 'list nodes', summary: 'List nodes', handle: list },
   { method: 'GET', path: '/nodes/:id', reads: true, manager: 'inspect nodes', conflict: 400, summary: 'Inspect a node',
     handle: ({ control, params }) => nodeView(control.cluster.node(params['id']!)) },
   { method: 'POST', path: '/nodes/:id/update', reads: false, manager: 'update nodes', conflict: 400,
@@ -40,6 +40,13 @@ export const NODE_ROUTES: readonly Route[] = [
   { method: 'DELETE', path: '/nodes/:id', reads: false, manager: 'remove nodes', conflict: 400, summary: 'Remove a node',
     handle: ({ control, params, query }) => control.cluster.removeNode(params['id']!, isSet(query, 'force')) },
 ]
+
+function list({ control, query }: Context): object[] {
+  const filters = parseFilters(query, Object.keys(FILTERS))
+  checkFilterValues(filters, 'role', ['manager', 'worker'])
+  checkFilterValues(filters, 'membership', ['accepted', 'pending'])
+  return control.cluster.nodes().filter(node => matches(node, filters, FILTERS)).map(nodeView)
+}
 
 function nodeView(node: NodeView): object {
   const { Status: status, ...inspection } = nodeInspection(node)
@@ -50,7 +57,8 @@ function nodeView(node: NodeView): object {
   }
 }
 
-async function update({ body, control: { cluster }, params, query }: Context): Promise<void> {
+async function update(context: Context): Promise<object | undefined> {
+  const { body, control: { cluster }, params, query } = context
   const index = versionIndex(query, 'node')
   const spec = decode(nodeSpec, body)
   const { id, labels: before, name, specVersion } = cluster.node(params['id']!)
@@ -63,4 +71,8 @@ async function update({ body, control: { cluster }, params, query }: Context): P
     specVersion, role: spec.Role, availability: spec.Availability, labelsAdd: spec.Labels,
     labelsRemove: Object.keys(before).filter(key => !Object.hasOwn(spec.Labels, key)),
   })
+  const fields = new Fields(body)
+  for (const known of Object.keys(nodeSpec.shape)) fields.any(known)
+  if (fields.any('Name') !== name) fields.ignore('Name', 'the setting node.name determines the name of a node')
+  return reportIgnored(context, fields.warnings())
 }

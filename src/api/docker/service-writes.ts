@@ -33,7 +33,10 @@ const HISTORY_BYTES = 512
 export async function createService(context: Context): Promise<object> {
   const spec = parseServiceSpec(context.body)
   const { input, pinned, warnings } = await prepare(context, spec)
-  const { pending, service } = await context.control.services.create(input, pinned)
+  const { pending, service } = await context.control.services.create(input, pinned).catch(error => {
+    // To Docker's clients, 409 means that the name is in use.
+    throw error instanceof ConflictError && 'port' in error.facts ? new UsageError(error.message) : error
+  })
   return { ID: service.id, ...warningsOf([...warnings, ...socketNotice(spec.input), ...pending]) }
 }
 
@@ -71,6 +74,9 @@ async function replace(context: Context, { name, spec: current, version }: Servi
   const spec = parseServiceSpec(body)
   if ((spec.input.name ?? name) !== name) {
     throw new DockerError(501, `renaming services is not supported; create a new service and remove "${name}"`)
+  }
+  if (spec.input.mode !== current.mode) {
+    throw new DockerError(501, `service mode change is not allowed; remove "${name}" and create it again`)
   }
   const shown = submittedSpec(services.specsOf(name).current)
   const shownCount = BigInt(valueAt(shown, FORCE_UPDATE) as number | string)

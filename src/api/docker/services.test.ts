@@ -141,3 +141,15 @@ test('neither read-only access nor a worker can write', async t => {
   }
   t.is((await made.readOnly.call('GET', '/distribution/web:1/json')).status, 403)
 })
+
+test("refusals have Docker's status codes", async t => {
+  const { docker } = await lab(t)
+  const EndpointSpec = { Ports: [{ TargetPort: 80, PublishedPort: 8080 }] }
+  await docker.post('/services/create', specOf({}, { EndpointSpec, Mode: { Replicated: { Replicas: 0 } } }))
+  const update = `/services/web/update?version=${(await docker.get('/services/web')).Version.Index}`
+  t.is((await docker.call('POST', '/services/create', specOf({}, { Name: 'other', EndpointSpec }))).status, 400)
+  t.is((await docker.call('POST', update, specOf({}, { Mode: { Global: {} } }))).status, 501)
+  t.is((await docker.call('POST', `${update}&rollback=previous`, specOf())).status, 400)
+  t.is((await docker.call('GET', `/tasks?${filters({ 'desired-state': ['up'] })}`)).status, 400)
+  t.is((await docker.call('GET', `/nodes?${filters({ role: ['leader'] })}`)).status, 400)
+})

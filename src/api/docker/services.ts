@@ -30,7 +30,7 @@ export const SERVICE_ROUTES: readonly Route[] = [
   { method: 'POST', path: '/services/create', reads: false, summary: 'Create a service', manager: 'create services',
     status: 201, slow: true, reviver: keepDigits, handle: createService },
   { method: 'POST', path: '/services/:id/update', reads: false, summary: 'Update or roll back a service',
-    manager: 'update services', slow: true, reviver: keepDigits, handle: updateService },
+    manager: 'update services', conflict: 400, slow: true, reviver: keepDigits, handle: updateService },
   { method: 'DELETE', path: '/services/:id', reads: false, summary: 'Remove a service', manager: 'remove services',
     handle: async ({ control, params }) => void await control.services.remove(params['id']!) },
 ]

@@ -3,7 +3,7 @@ import { findNamed } from '../../base/ids.ts'
 import { taskName } from '../../cluster/services/rows.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
-import { type FilterTests, hasSwarmLabel, matches, parseFilters } from './filters.ts'
+import { checkFilterValues, type FilterTests, hasSwarmLabel, matches, parseFilters } from './filters.ts'
 import type { Context, Route } from './route.ts'
 import { dockerLabels } from '../options/service.ts'
 import { desiredState, dockerTasks, nodeId, taskId } from './task-view.ts'
@@ -15,6 +15,9 @@ function named(task: ListedTask): NamedTask {
   const id = taskId(task)
   return { id, name: taskName(task.spec.name, task.slot, id), task }
 }
+
+const STATES = ['new', 'pending', 'assigned', 'accepted', 'preparing', 'ready', 'starting', 'running', 'complete',
+  'shutdown', 'failed', 'rejected', 'remove', 'orphaned']
 
 const FILTERS: FilterTests<NamedTask> = {
   'desired-state': ({ task }, value) => desiredState(task) === value.toLowerCase(),
@@ -37,6 +40,7 @@ export const TASK_ROUTES: readonly Route[] = [
 
 function list({ access, control, query }: Context): object[] {
   const filters = new Map(parseFilters(query, Object.keys(FILTERS)))
+  checkFilterValues(filters, 'desired-state', STATES)
   if (filters.has('node')) {
     filters.set('node', filters.get('node')!.map(which => control.cluster.node(which).id))
   }
