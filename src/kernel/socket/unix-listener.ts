@@ -3,9 +3,9 @@
 import { chmodSync, closeSync, openSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { AF_UNIX, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM } from '../constants.ts'
-import { copyDescriptorOf } from '../descriptor.ts'
+import { copyDescriptorOf, openPipe } from '../descriptor.ts'
 import { checkResult } from '../node-error.ts'
-import { LISTENER_DESCRIPTOR } from '../process/spawn.ts'
+import { LISTENER_DESCRIPTOR, spawnProgram } from '../process/spawn.ts'
 import { bind, close, listen, socket } from '../syscalls.ts'
 
 /** Node's default. */
@@ -39,12 +39,23 @@ export function copyListenerOf(pid: number): number {
   return copyDescriptorOf(pid, LISTENER_DESCRIPTOR)
 }
 
-/** Whether the kernel supports copyListenerOf(): Linux 5.6. */
+/**
+ * Whether copyListenerOf() works: it needs Linux 5.6 and permission to trace the process. Security modules such as Yama
+ * always let a process trace itself, so this tries a child.
+ */
 export function canCopyListeners(): boolean {
+  const { from, to } = openPipe()
   try {
-    close(copyDescriptorOf(process.pid, 0))
-    return true
-  } catch {
-    return false
+    // The child exits when the pipe is closed.
+    const { pid } = spawnProgram({ argv: ['/bin/sh', '-c', 'read _'], env: {}, cwd: '/', input: from, output: from })
+    try {
+      close(copyDescriptorOf(pid, 0))
+      return true
+    } catch {
+      return false
+    }
+  } finally {
+    close(from)
+    close(to)
   }
 }

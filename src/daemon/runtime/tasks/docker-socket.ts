@@ -33,8 +33,8 @@ export function openDockerSocket(task: Task, directory: string): number | undefi
 /** @throws AbsentError */
 export function checkDockerSocket(task: Task): void {
   if (dockerAccessOf(task) === null || canCopyListeners()) return
-  throw new AbsentError('cannot mount /var/run/docker.sock: this node does not support pidfd_getfd(2); '
-    + 'run the task on a node with Linux 5.6 or later')
+  throw new AbsentError('cannot mount /var/run/docker.sock: this node does not allow pidfd_getfd(2); '
+    + 'run the task on a node with Linux 5.6 or later, on which kernel.yama.ptrace_scope is below 3')
 }
 
 /** If a Docker engine on this host would listen at `path`: that path, without links in its directory. */
