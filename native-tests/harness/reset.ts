@@ -4,7 +4,7 @@ import { untilEqual } from './cluster.ts'
 import type { Lab } from './lab.ts'
 import { until } from './wait.ts'
 
-const isRemovable = ({ driver, name }: NetworkView): boolean => driver !== 'bridge' && name !== 'ingress'
+const isRemovable = ({ name, vni }: NetworkView): boolean => vni !== 0 && name !== 'ingress'
 
 /** Removes every fault, service, task, secret, config, volume and network that a test can create. */
 export async function removeObjects(lab: Lab): Promise<void> {

@@ -227,7 +227,7 @@ const subjects: readonly Subject[] = [
   {
     name: 'Docker API',
     paths: ['src/api/docker/'],
-    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery'],
+    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery docker-api/agents'],
   },
   { name: 'manual', paths: ['docs/', 'README.md', 'src/api/'], jobs: ['tooling/documents'] },
   { name: 'course', paths: ['docs/course/', 'src/api/cli/', 'src/daemon/diagnostics/trace/'],

@@ -4,6 +4,8 @@ import { cleanPath, type TaskMount } from './mounts.ts'
 import { DOCKER_API_LEVELS, type TaskOptions } from './task-options.ts'
 
 export const DOCKER_SOCKET_PATHS: readonly string[] = ['/var/run/docker.sock', '/run/docker.sock']
+/** Agents such as Portainer's mount it beside the socket, to browse the volumes that the API lists. */
+export const DOCKER_VOLUMES = '/var/lib/docker/volumes'
 /** Docker's formats have no field for the `dockerApi` option, so this service label stands for it. */
 export const DOCKER_API_LABEL = 'tapmesh.docker-api'
 

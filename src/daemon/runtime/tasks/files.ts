@@ -1,7 +1,8 @@
 // The files that a task has of its own in /etc: who answers names, its host name, and who it is
 // itself. They stand in the task's folder and are mounted upon those of the host, in the task's
 // mount namespace only. So they are written in place: a new file would not be seen.
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
@@ -66,9 +67,23 @@ function plainFiles(parts: Parts, task: TaskRecord, directory: string): Record<s
   }
 }
 
+/**
+ * The source of one of TASK_FILES in a container. Programs find their container's ID by looking for Docker's
+ * "containers/ID/" in /proc/self/mountinfo, so the file is mounted through a hard link with such a path.
+ */
+export function containerFile(directory: string, name: string): string {
+  return `${directory}/containers/${basename(directory)}/${name}`
+}
+
 /** What the shim mounts for crun: the view of the task's cgroups, and its layer if it has an image. */
 export function prepareContainer(rootfs: string, directory: string, layer: string | null,
   groups: readonly TaskGroup[]): void {
+  for (const name of Object.keys(TASK_FILES)) {
+    const link = containerFile(directory, name)
+    makeDirectory(dirname(link), 0o700)
+    rmSync(link, { force: true })
+    linkSync(`${directory}/${name}`, link)
+  }
   const view = prepareCgroupView(directory, groups)
     .map(({ source, target }) => `${escaped(source)} ${escaped(target)} none bind,ro,nosuid,nodev,noexec 0 0\n`)
   writeFileSync(`${directory}/fstab`, view.join('') + CRUN_FSTAB + (layer === null ? '' : prepareLayer(layer, rootfs)))

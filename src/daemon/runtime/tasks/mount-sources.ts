@@ -6,8 +6,8 @@ import { UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { pathExists } from '../../../base/read-file.ts'
 import { StorageError } from '../../../base/storage-error.ts'
-import { dockerApiOf, isDockerSocketMount } from '../../../cluster/services/spec/docker-socket.ts'
-import type { TaskMount } from '../../../cluster/services/spec/mounts.ts'
+import { DOCKER_VOLUMES, dockerApiOf, isDockerSocketMount } from '../../../cluster/services/spec/docker-socket.ts'
+import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
 import { isDirectory, makeDirectory } from '../../../kernel/directory.ts'
 import type { MountedVolume } from '../volumes/mounted.ts'
 import type { TaskSpec } from './views.ts'
@@ -44,6 +44,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
   const release = volumes.reserve(mounts)
   try {
     for (const mount of mounts) {
+      if (socket !== null && lacksDockerVolumes(mount)) Object.assign(mount, { source: volumes.store.directory() })
       if (mount.type === 'bind' && (socket === null || !isDockerSocketMount(mount))) checkSource(mount, node)
       if (mount.type !== 'volume') continue
       const { source = '' } = mount
@@ -77,6 +78,11 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
 function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
   return mount.type === 'volume' && mount.source === undefined ? { ...mount, source: makeTaskId(), isOwn: true }
     : { ...mount }
+}
+
+/** The volumes of tapmesh have the same layout, NAME/_data, and can take their place. */
+function lacksDockerVolumes({ source = '', type }: TaskMount): boolean {
+  return type === 'bind' && cleanPath(source) === DOCKER_VOLUMES && !pathExists(DOCKER_VOLUMES)
 }
 
 function checkSource(mount: TaskMount, node: string): void {

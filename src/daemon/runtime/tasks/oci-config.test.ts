@@ -59,9 +59,9 @@ test('its files are mounted last', t => {
   const mounts = configOf({}).mounts.slice(-3).map(({ destination, source }) =>
     [destination, source])
   t.deepEqual(mounts, [
-    ['/etc/resolv.conf', '/var/lib/tapmesh/tasks/ab/resolv.conf'],
-    ['/etc/hosts', '/var/lib/tapmesh/tasks/ab/hosts'],
-    ['/etc/hostname', '/var/lib/tapmesh/tasks/ab/hostname'],
+    ['/etc/resolv.conf', '/var/lib/tapmesh/tasks/ab/containers/ab/resolv.conf'],
+    ['/etc/hosts', '/var/lib/tapmesh/tasks/ab/containers/ab/hosts'],
+    ['/etc/hostname', '/var/lib/tapmesh/tasks/ab/containers/ab/hostname'],
   ])
 })
 
@@ -79,8 +79,8 @@ test('what it was given comes in place of what all have, and after what it lies 
     [['size=1024']])
   t.deepEqual(mounts.slice(-5).map(({ destination, options, source }) => [destination, source, options.at(-1)]), [
     ['/etc', '/srv/etc', 'rprivate'],
-    ['/etc/resolv.conf', '/var/lib/tapmesh/tasks/ab/resolv.conf', 'ro'],
-    ['/etc/hostname', '/var/lib/tapmesh/tasks/ab/hostname', 'ro'],
+    ['/etc/resolv.conf', '/var/lib/tapmesh/tasks/ab/containers/ab/resolv.conf', 'ro'],
+    ['/etc/hostname', '/var/lib/tapmesh/tasks/ab/containers/ab/hostname', 'ro'],
     ['/dev/shm', 'tmpfs', 'size=1024'],
     ['/etc/hosts', '/srv/hosts', 'ro'],
   ])

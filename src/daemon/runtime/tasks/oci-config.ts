@@ -7,7 +7,7 @@ import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import { hostFilter } from '../images/seccomp.ts'
 import { containerCapabilities } from './capabilities.ts'
 import { CGROUP_MOUNT, cgroupViewIn } from './cgroup-view.ts'
-import { canCover, TASK_FILES } from './files.ts'
+import { canCover, containerFile, TASK_FILES } from './files.ts'
 import { CONTAINER_INIT, initProgram } from './init.ts'
 import { depthOf, type OwnMount } from './own-mounts.ts'
 import { HOST_ROOT, hostProgram, isBelow } from './rootfs.ts'
@@ -154,7 +154,7 @@ function mountsOf(task: OciTask): Mount[] {
 function fileMounts({ directory, isReadonly, mounts, rootfs }: OciTask): Mount[] {
   return Object.entries(TASK_FILES)
     .filter(([, destination]) => canCover(rootfs, destination, mounts))
-    .map(([name, destination]) => ({ destination, type: 'bind', source: `${directory}/${name}`,
+    .map(([name, destination]) => ({ destination, type: 'bind', source: containerFile(directory, name),
       options: ['rbind', 'rprivate', ...isReadonly ? ['ro'] : []] }))
 }
 

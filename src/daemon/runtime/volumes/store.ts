@@ -71,6 +71,12 @@ export class VolumeStore {
     return unlessMissing(() => readdirSync(this.#folder))?.filter(name => VOLUME_NAME.test(name)).sort() ?? []
   }
 
+  /** The directory of all volumes, which is created if there is none yet. */
+  directory(): string {
+    makeDirectory(this.#folder, 0o700)
+    return this.#folder
+  }
+
   dataOf(name: string): string {
     return volumeData(this.#state, name)
   }
