@@ -19,6 +19,7 @@ import type { Faults } from './diagnostics/faults/faults.ts'
 import type { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
 import type { Needs } from './network/parts.ts'
+import { makeDiskControl } from './runtime/disk/control.ts'
 import { makeImageControl } from './runtime/images/control.ts'
 import { makeLb } from './network/lb/show.ts'
 import type { AddressClient } from './network/leases/client.ts'
@@ -158,6 +159,7 @@ export function makeControl(parts: Parts) {
     packets: makePackets(parts, parts.records),
     doctor: makeDoctor({ ...parts, statusOf: () => statusOf(parts) }),
     trace: makeTrace(parts),
+    disk: makeDiskControl(parts, tasks),
     images: makeImageControl(tasks.images),
     volumes: makeVolumeControl(tasks.volumes, changes, () => clock.wallMs()),
   }

@@ -17,6 +17,7 @@ import { DnsServers } from './network/dns/servers.ts'
 import { History } from './diagnostics/doctor/history.ts'
 import { Egress } from './network/egress/egress.ts'
 import { EngineEndpoints } from './runtime/engines/endpoints.ts'
+import { ImageCollector } from './runtime/images/collector.ts'
 import { Exclusive } from './common/exclusive.ts'
 import { Exposures } from './network/exposure/exposures.ts'
 import { isOverlayDevice } from './network/host/names.ts'
@@ -218,6 +219,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     agent,
     policies,
     new LogCutter(base, clock),
+    new ImageCollector(base, tasks.images),
     obstacles,
     { start: () => mounts.start(), stop: () => mounts.close() },
     engines,
@@ -261,7 +263,7 @@ function reload(config: Config, log: Log, tasks: Tasks, fresh: Config): void {
     log.warn({ settings: waiting.join(' ') }, 'changed settings require a daemon restart')
   }
   log.level = fresh.log.level
-  Object.assign(config, { log: { ...config.log, level: fresh.log.level }, tasks: fresh.tasks })
+  Object.assign(config, { log: { ...config.log, level: fresh.log.level }, tasks: fresh.tasks, images: fresh.images })
   tasks.streams.applyLogLimit()
   log.info('configuration reloaded')
 }

@@ -55,7 +55,7 @@ function fieldsOfKey(key: string, value: string, mount: Mount, words: string): P
     case 'volume-label': return { labels: { ...mount.labels, ...mappingOf([value]) } }
     case 'volume-driver':
       if (value === 'local') return {}
-      throw wrong(words, 'only the "local" volume driver is supported')
+      throw wrong(words, 'only the "local" volume driver is supported; its volume-opt can mount NFS, SMB or a directory')
     case 'volume-opt': return { driverOptions: { ...mount.driverOptions, ...driverOptionsOf([value])! } }
     case 'tmpfs-size': return { sizeOctets: memoryOf(key)(value) }
     case 'tmpfs-mode': return { mode: modeOf(value, words) }

@@ -22,8 +22,8 @@ const FILTERS: FilterTests<NodeEvent> = {
     .map(type => [type, (event: NodeEvent, value: string) => event.type === type && isActor(event, value)])),
   // "health_status" also selects "health_status: healthy".
   event: ({ action }, value) => action === value || action.startsWith(`${value}: `),
-  image: ({ attributes: { image } }, value) =>
-    image !== undefined && [image, image.split('@')[0], repositoryOf(image)].includes(value),
+  image: ({ attributes, id, type }, value) => (type === 'image' ? [id, attributes['name']] : [attributes['image']])
+    .some(image => image !== undefined && [image, image.split('@')[0], repositoryOf(image)].includes(value)),
   label: ({ attributes, labels = {} }, value) => hasLabel(attributes, value) || hasLabel(labels, value),
   scope: ({ scope }, value) => scope === value,
   type: ({ type }, value) => type === value,
@@ -35,6 +35,7 @@ function eventLine(event: NodeEvent): string {
   const { action, attributes, id, labels, scope, timeMicros, type } = event
   const text = JSON.stringify({
     ...type === 'container' && { status: action, id, from: attributes['image'] },
+    ...type === 'image' && { status: action, id },
     Type: type, Action: action, Actor: { ID: id, Attributes: { ...labels, ...attributes } }, scope,
     time: Math.floor(timeMicros / 1e6),
   })
@@ -43,7 +44,8 @@ function eventLine(event: NodeEvent): string {
 }
 
 async function sendEvents({ control, log, query, signal, stream }: Context): Promise<void> {
-  const filters = parseFilters(query, Object.keys(FILTERS).sort())
+  // Docker accepts any filter here, and clients send some that it does not know.
+  const filters = parseFilters(query, Object.keys(FILTERS), 'skip')
   const since = timeParameter(query, 'since')
   const until = timeParameter(query, 'until')
   if (since !== undefined && until !== undefined && since > until) throw new UsageError('"since" cannot be after "until"')

@@ -14,10 +14,11 @@ export type FilterTests<T> = Readonly<Record<string, (item: T, value: string) =>
  * Accepts both encodings: {"name":{"web":true}} and {"name":["web"]}.
  * @throws UsageError if it is malformed, or has a filter that is not in `known`
  */
-export function parseFilters(query: URLSearchParams, known: readonly string[]): Filters {
+export function parseFilters(query: URLSearchParams, known: readonly string[], others: 'refuse' | 'skip' = 'refuse'): Filters {
   const filters = new Map<string, string[]>()
   for (const [name, encoded] of Object.entries(parseObject(query.get('filters') || '{}'))) {
     if (!known.includes(name)) {
+      if (others === 'skip') continue
       throw new UsageError(`invalid filter '${name}'; supported filters: ${known.join(', ') || 'none'}`)
     }
     const values = valuesOf(name, encoded)

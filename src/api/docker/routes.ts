@@ -2,6 +2,7 @@
 import { CONTAINER_ROUTES } from './containers.ts'
 import { EVENT_ROUTES } from './events.ts'
 import { EXEC_ROUTES } from './exec.ts'
+import { IMAGE_ARCHIVE_ROUTES } from './image-archives.ts'
 import { IMAGE_ROUTES } from './images.ts'
 import { LOG_ROUTES } from './logs.ts'
 import { NETWORK_ROUTES } from './networks.ts'
@@ -10,9 +11,11 @@ import { DISTRIBUTION_ROUTES } from './registry.ts'
 import type { Route } from './route.ts'
 import { CONFIG_ROUTES, SECRET_ROUTES } from './secrets.ts'
 import { SERVICE_ROUTES } from './services.ts'
+import { SIZE_ROUTES } from './sizes.ts'
 import { SWARM_ROUTES } from './swarm.ts'
 import { SYSTEM_ROUTES } from './system.ts'
 import { TASK_ROUTES } from './tasks.ts'
+import { UNSUPPORTED_ROUTES } from './unsupported.ts'
 import { VOLUME_ROUTES } from './volumes.ts'
 
 export const ROUTES: readonly Route[] = [
@@ -30,5 +33,8 @@ export const ROUTES: readonly Route[] = [
   ...LOG_ROUTES,
   ...EVENT_ROUTES,
   ...IMAGE_ROUTES,
+  ...IMAGE_ARCHIVE_ROUTES,
   ...VOLUME_ROUTES,
+  ...SIZE_ROUTES,
+  ...UNSUPPORTED_ROUTES,
 ]

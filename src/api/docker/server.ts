@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createServer, ServerResponse as Response } from '../node-http.ts'
 import { close, listen, refuseIfAnswered } from '../server/server.ts'
+import { limitBodyTime } from '../server/streams.ts'
 import type { Served } from './router.ts'
 
 /** Per socket. Each `logs --follow`, `events` and `exec` holds one. */
@@ -35,6 +36,7 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
   setMaxListeners(0, stopping.signal)
   let turn = Promise.resolve()
   const exchange = async (request: IncomingMessage, response: ServerResponse, isUpgrade: boolean): Promise<void> => {
+    if (!isUpgrade) limitBodyTime(request, response)
     const gone = new AbortController()
     const onStop = () => gone.abort(stopping.signal.reason)
     if (stopping.signal.aborted) onStop()
@@ -70,6 +72,7 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
     void exchange(request, response, true)
   })
   await listen(server, socketPath, connectionsMax, log, fd)
+  server.requestTimeout = 0 // it would end uploads; limitBodyTime() applies the limit to other requests
   return {
     close: async () => {
       const closed = close(server, stopping)

@@ -64,6 +64,11 @@ async function info({ apiMinor, control }: Context): Promise<object> {
 
 function imageCount(control: Control): Promise<number> {
   let cached = imageCounts.get(control)
+  if (cached === undefined) {
+    control.events.subscribe(({ type }) => {
+      if (type === 'image') imageCounts.get(control)!.atMs = -Infinity
+    })
+  }
   if (cached === undefined || performance.now() - cached.atMs > IMAGE_COUNT_AGE_MS) {
     cached = { atMs: performance.now(), count: control.images.list().then(({ length }) => length, () => 0) }
     imageCounts.set(control, cached)

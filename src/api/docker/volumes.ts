@@ -4,10 +4,12 @@ import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
 import { requestedVolumeOptions } from '../../cluster/services/spec/volume-options.ts'
 import type { VolumeView } from '../../daemon/runtime/volumes/views.ts'
-import { DRIVER, volumeInspection } from '../cli/volume/text.ts'
+import { DRIVER, isDangling, LOCAL_DRIVER_HINT, volumeInspection } from '../cli/volume/text.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
-import { booleanFilter, filtered, type FilterTests, hasLabel } from './filters.ts'
+import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
+import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
+import { flagOf, pruneSpecOf } from './prune-filters.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 
@@ -20,20 +22,33 @@ const createBody = z.object({
 })
 
 const FILTERS: FilterTests<VolumeView> = {
-  dangling: ({ tasks }, value) => (tasks.length === 0) === booleanFilter('dangling', value),
+  dangling: (volume, value) => isDangling(volume) === booleanFilter('dangling', value),
   driver: (_, value) => value === DRIVER,
   label: (volume, value) => hasLabel(volume.labels, value),
-  name: ({ name }, value) => name.includes(value),
 }
 
 function list({ control, query }: Context) {
-  return { Volumes: filtered(control.volumes.list(), query, FILTERS).map(volumeInspection), Warnings: [] }
+  const filters = parseFilters(query, [...Object.keys(FILTERS), 'name'])
+  const patterns = filters.get('name') ?? []
+  if (patterns.join('|').length > NAME_PATTERN_LENGTH_MAX) {
+    throw new UsageError(`invalid filter 'name': its values exceed ${NAME_PATTERN_LENGTH_MAX} characters`)
+  }
+  const names = new Map(patterns.map(pattern => [pattern, compileNamePattern(pattern)]))
+  const tests: FilterTests<VolumeView> = { ...FILTERS, name: ({ name }, value) => names.get(value)!(name) }
+  return { Volumes: control.volumes.list().filter(one => matches(one, filters, tests)).map(volumeInspection), Warnings: [] }
+}
+
+async function prune({ apiMinor, control, query }: Context): Promise<object> {
+  const filters = parseFilters(query, ['all', 'label', 'label!'])
+  // Before API 1.42, a prune includes named volumes, and the client's prompt says so.
+  const { bytes, names } = await control.volumes.prune({ ...pruneSpecOf(filters), all: flagOf(filters, 'all') ?? apiMinor < 42 })
+  return { VolumesDeleted: names, SpaceReclaimed: bytes }
 }
 
 async function create({ body, control }: Context) {
   const { Driver, DriverOpts, Labels, Name } = decode(createBody, body)
   if (Driver !== '' && Driver !== DRIVER) {
-    throw new UsageError(`volume driver "${Driver}" is not supported; the only driver is "${DRIVER}"`)
+    throw new UsageError(`volume driver "${Driver}" is not supported; ${LOCAL_DRIVER_HINT}`)
   }
   const options = Object.keys(DriverOpts).length === 0 ? undefined : check(requestedVolumeOptions, DriverOpts)
   return volumeInspection(await control.volumes.create({ name: Name || undefined, labels: Labels, options }))
@@ -52,5 +67,7 @@ export const VOLUME_ROUTES: readonly Route[] = [
   { method: 'GET', path: '/volumes/:name', reads: true, summary: 'Inspect a volume',
     handle: ({ control, params }) => volumeInspection(control.volumes.get(params['name']!)) },
   { method: 'POST', path: '/volumes/create', reads: false, status: 201, summary: 'Create a volume', handle: create },
+  { method: 'POST', path: '/volumes/prune', reads: false, slow: true, rawBody: true, summary: 'Remove unused volumes',
+    handle: prune },
   { method: 'DELETE', path: '/volumes/:name', reads: false, status: 204, summary: 'Remove a volume', handle: remove },
 ]

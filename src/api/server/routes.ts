@@ -131,7 +131,7 @@ export function makeHandlers(control: Control): Handlers {
 
     volumes: () => volumes.list(),
     createVolume: spec => volumes.create(spec),
-    pruneVolumes: spec => volumes.prune(spec),
+    pruneVolumes: async spec => (await volumes.prune(spec)).names,
     volume: name => volumes.get(name),
     removeVolume: name => volumes.remove(name),
     exportVolume: (name, { force }, exchange) => sendStream(volumes.export(name, force, exchange.signal), exchange),

@@ -235,6 +235,12 @@ export const configSchema = z.strictObject({
       .describe('Socket for the Docker Engine API. The daemon never replaces a socket that is in use.'),
   }),
   tasks: section({ logMaxBytes, logOctetsMax: logMaxBytes }),
+  images: section({
+    pruneAbovePercent: z.number().min(0).max(100).default(80).meta(RELOADS).describe('Usage of the file system above '
+      + 'which the node removes unused images that it has pulled. 100 turns this off.'),
+    keepUnusedSeconds: z.number().min(1).max(31_536_000).default(3600).meta(RELOADS)
+      .describe('Time after its last pull or use during which an image is not removed automatically.'),
+  }),
   metrics: section({
     listen: listenAddress.optional().meta(RELOADS).describe('TCP address on which the daemon serves Prometheus '
       + 'metrics, such as `192.168.56.11:9464`. `:9464` listens on all addresses.'),

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { repositoryOf } from '../../cluster/services/spec/image-names.ts'
 import type { Ran } from '../../kernel/process/spawn.ts'
 
@@ -13,39 +14,55 @@ for (const name of ['app', 'crun', 'podman']) writeFileSync(join(ROOT, 'bin', na
 process.env['PATH'] += `:${ROOT}/bin`
 process.on('exit', () => rmSync(ROOT, { recursive: true }))
 
-/** The names of the images in each store. */
-const stores = new Map<string, Set<string>>()
+type Image = { Id: string; Names: string[]; RepoDigests: string[] }
+const stores = new Map<string, Set<Image>>()
 
 const idOf = (name: string): string => createHash('sha256').update(name).digest('hex')
 const digestOf = (name: string): string => `${repositoryOf(name)}@sha256:${idOf(idOf(name))}`
 const withRegistry = (name: string): string => name.includes('/') ? name : `docker.io/library/${name}`
-const factsOf = (name: string) => ({ Id: idOf(name), Names: [name], RepoDigests: [digestOf(name)],
-  Created: 1_767_323_045, Size: 3 << 20, Config: { Entrypoint: ['/bin/app'] } })
+const factsOf = (image: Image) => ({ ...image, Created: 1_767_323_045, Size: 3 << 20, Config: { Entrypoint: ['/bin/app'] } })
 
-/** @param words the global options, each with a value, and then the command */
+/** A saved archive is the list of its names. @param words the global options, each with a value, and then the command */
 export function runPodman(words: readonly string[]): Ran {
   const store = words[words.indexOf('--root') + 1]!
   if (!stores.has(store)) stores.set(store, new Set())
   mkdirSync(store, { recursive: true })
-  const names = stores.get(store)!
+  const images = stores.get(store)!
   const [command, second] = words.slice(words.findIndex((word, n) => n % 2 === 0 && !word.startsWith('--')))
   const last = words.at(-1)!
-  const found = [...names].find(name => [name, idOf(name), digestOf(name)].some(one =>
-    one === last || one === withRegistry(last)))
+  const find = (name: string) => [...images].find(({ Id, Names, RepoDigests }) =>
+    [Id, `sha256:${Id}`, ...Names, ...RepoDigests].some(one => one === name || one === withRegistry(name)))
+  const add = (name: string, Names = [name]): string => {
+    const image = find(name) ?? { Id: idOf(name), Names, RepoDigests: Names.map(digestOf) }
+    images.add(image)
+    return image.Id
+  }
+  const found = find(last)
+  const untag = () => found?.Names.splice(found.Names.indexOf(last), 1)
   const done = (output = ''): Ran => ({ exitCode: 0, output })
   switch (command === 'image' ? second : command) {
-    case 'pull':
-      names.add(found ?? withRegistry(last))
-      return done(`Trying to pull ${withRegistry(last)}...\n`)
-    case 'load':
-      names.add(`localhost/${basename(last, '.tar')}:1`)
-      return done(`Loaded image: localhost/${basename(last, '.tar')}:1\n`)
-    case 'images': return done(JSON.stringify([...names].map(factsOf)))
+    case 'pull': return done(`Trying to pull ${withRegistry(last)}...\n${found?.Id ?? add(withRegistry(last))}\n`)
+    case 'load': {
+      const names = (readOrEmpty(last) || `localhost/${basename(last, '.tar')}:1`).split(',')
+      for (const name of names) add(name)
+      return done(`Loaded image: ${names.join()}\n`)
+    }
+    case 'save':
+      writeFileSync(words[words.indexOf('-o') + 1]!, words.slice(words.indexOf('--') + 1).join())
+      return done()
+    case 'import': return done(`sha256:${add(last, [])}\n`)
+    case 'tag':
+      untag()
+      find(words.at(-2)!)!.Names.push(last)
+      return done()
+    case 'history': return done(JSON.stringify([{ id: last, CreatedBy: 'COPY app /bin', size: 3 << 20 }]))
+    case 'images': return done(JSON.stringify([...images].map(factsOf)))
     case 'inspect': return found === undefined ? { exitCode: 125, output: `Error: ${last}: image not known` }
       : done(JSON.stringify([factsOf(found)]))
     case 'mount': return done(ROOT)
     case 'rmi':
-      names.delete(found!)
+      if (found?.Id === last) images.delete(found)
+      else untag()
       return done()
     default: return done()
   }

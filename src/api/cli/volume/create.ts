@@ -5,7 +5,7 @@ import { clientOf } from '../connect.ts'
 import { driverOptionsOf } from '../mounts.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
-import { DRIVER } from './text.ts'
+import { DRIVER, LOCAL_DRIVER_HINT } from './text.ts'
 
 type Options = { driver?: string; label?: string[]; opt?: string[] }
 
@@ -22,7 +22,7 @@ export function define(command: Command): void {
     .option('-o, --opt <key=value>', 'set a driver option: type, device or o (repeatable)', collect)
     .action(async (name: string | undefined, { driver = DRIVER, label = [], opt = [] }: Options) => {
       if (driver !== DRIVER) {
-        throw new UsageError(`volume driver "${driver}" is not supported; use the "local" driver with --opt`)
+        throw new UsageError(`volume driver "${driver}" is not supported; ${LOCAL_DRIVER_HINT}`)
       }
       const body = { name, labels: labelsOf(label), options: driverOptionsOf(opt) }
       print((await clientOf(command).createVolume(body)).name)

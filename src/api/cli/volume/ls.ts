@@ -5,7 +5,7 @@ import { clientOf } from '../connect.ts'
 import { addListOptions, exactly, labelled, type Listing, type ListOptions, part, printList } from '../listing.ts'
 import { labelsText } from '../text.ts'
 import { addExample } from '../words.ts'
-import { DRIVER, SCOPE } from './text.ts'
+import { DRIVER, isDangling, SCOPE } from './text.ts'
 
 const LISTING: Listing<VolumeView> = {
   columns: {
@@ -19,7 +19,7 @@ const LISTING: Listing<VolumeView> = {
   table: ['Driver', 'Name'],
   quiet: 'Name',
   filters: {
-    dangling: exactly(({ tasks }) => String(tasks.length === 0), ['true', 'false']),
+    dangling: exactly(volume => String(isDangling(volume)), ['true', 'false']),
     driver: exactly(() => DRIVER),
     label: labelled(({ labels }) => labels),
     name: part(({ name }) => name),

@@ -3,6 +3,12 @@ import type { VolumeView } from '../../client.ts'
 
 export const DRIVER = 'local'
 export const SCOPE = 'local'
+/** What to use instead of a volume plugin. */
+export const LOCAL_DRIVER_HINT = 'use the "local" driver, whose options type, device and o can mount NFS, SMB or a directory '
+  + 'of each node'
+
+/** Scripts pass dangling volumes to `volume rm`, so one that a service needs is not dangling. */
+export const isDangling = ({ services = [], tasks }: VolumeView): boolean => tasks.length + services.length === 0
 
 /** And our own UsedBy: names of tasks of this node. */
 export function volumeInspection(volume: VolumeView): Record<string, unknown> {

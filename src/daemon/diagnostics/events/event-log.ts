@@ -9,7 +9,7 @@ type Attributes = Readonly<Record<string, string>>
 
 /** Types, actions and attributes have Docker's names. No event contains environment values, arguments or output. */
 export type Change = Readonly<{
-  type: 'container' | 'network' | 'service' | 'node' | 'secret' | 'config' | 'policy'
+  type: 'container' | 'image' | 'volume' | 'network' | 'service' | 'node' | 'secret' | 'config' | 'policy'
   action: string
   id: string
   /** "swarm": every node of the cluster sees the change. */

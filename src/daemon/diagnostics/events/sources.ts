@@ -10,7 +10,7 @@ import type { TaskRecord } from '../../store/state.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { type Change, EventLog } from './event-log.ts'
 
-type Parts = Needs<'clock' | 'state'> & Readonly<{ tasks: Pick<Tasks, 'health' | 'onSignal'> }>
+type Parts = Needs<'clock' | 'state'> & Readonly<{ tasks: Pick<Tasks, 'health' | 'onSignal' | 'images' | 'volumes'> }>
 type Attributes = Change['attributes']
 
 export function recordEvents({ clock, state, tasks }: Parts): EventLog {
@@ -43,12 +43,31 @@ export function recordEvents({ clock, state, tasks }: Parts): EventLog {
       }
     }
   })
+  watchStorage(events, { clock, state, tasks })
   let unwatch: (() => void)[] = []
   state.watch('link', () => {
     for (const stop of unwatch) stop()
     unwatch = state.link === null ? [] : watchCluster(events, state.link, clock.wallMs())
   })
   return events
+}
+
+function watchStorage(events: EventLog, { state, tasks: { images, volumes } }: Parts): void {
+  const add = (type: Change['type'], action: string, id: string, attributes: Attributes): void =>
+    events.add({ type, action, id, scope: 'local', attributes })
+  images.onEvent = (action, id, name = id) => add('image', action, id, { name })
+  images.onPrune = bytes => add('image', 'prune', '', { reclaimed: String(bytes) })
+  volumes.store.onEvent = (action, name) => add('volume', action, name, { driver: 'local' })
+  volumes.onPrune = bytes => add('volume', 'prune', '', { reclaimed: String(bytes) })
+  const runs = (task: TaskRecord | undefined): boolean => task !== undefined && hasStarted(task) && !hasEnded(task)
+  watchChanges(state.tasks, (container, after, before) => {
+    if (runs(after) === runs(before)) return
+    for (const { readOnly, source, target, type } of (after ?? before)!.mounts) {
+      if (type !== 'volume' || source === undefined) continue
+      add('volume', runs(after) ? 'mount' : 'unmount', source, { driver: 'local', container,
+        ...runs(after) && { 'destination': target, 'read/write': String(readOnly !== true) } })
+    }
+  })
 }
 
 /** Skips the entries that exist already. */

@@ -2,38 +2,30 @@
 import { z } from 'zod'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { checkImageName, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { noSuchImage } from './failure.ts'
-import { guardOf, type Images } from './images.ts'
+import type { Images } from './images.ts'
+import { checkNewTag, explain, importImage, loadImages, tagAmong, tagImage } from './local-images.ts'
 import { PodmanError } from './podman.ts'
+import { pruneImages, removeImage } from './removal.ts'
 import { SharedQueries } from './shared-queries.ts'
-import type { ImageControl, ImagesRemoved, ImageView } from './views.ts'
+import type { ImageControl, ImageView } from './views.ts'
 
-/** Of `podman images`. */
-const listed = z.array(z.object({
-  Id: z.string(),
-  Names: z.array(z.string()).nullish(),
-  RepoDigests: z.array(z.string()).nullish(),
-  Created: z.number(),
-  Size: z.number(),
+/** Of `podman history`. */
+const steps = z.array(z.object({
+  id: z.string(),
+  created: z.string().nullish(),
+  CreatedBy: z.string().default(''),
+  size: z.number().default(0),
+  comment: z.string().default(''),
 }))
 const DIGITS = /^(?:sha256:)?[0-9a-f]{4,64}$/
 
 export function makeImageControl(images: Images): ImageControl {
-  const { podman } = images
+  const { archives, changes, podman } = images
   // Clients with read-only access can repeat these at will. Tasks, pulls and removals do not wait for the inspections.
-  const listings = new SharedQueries(async () =>
-    listed.parse(await podman.ask(['images', '--format', 'json', '--no-trunc'])))
   const inspections = new SharedQueries(name => images.inspect(name))
-  const list = async (): Promise<ImageView[]> => {
-    if (!podman.hasStore) return []
-    const rows = await listings.get()
-    // podman prints an image once for each of its tags.
-    return [...new Map(rows.map(row => [row.Id, row])).values()].map(({ Created, Id, Names, RepoDigests, Size }) => ({
-      id: Id.replace('sha256:', ''), names: (Names ?? []).filter(name => !name.includes('@')), digests: RepoDigests ?? [],
-      createdAt: new Date(Created * 1000).toISOString(), octets: Size, tasks: images.usersOf(Id.replace('sha256:', '')),
-    }))
-  }
+  const list = (): Promise<ImageView[]> => images.list()
   const find = async (which: string, inspect = (name: string) => images.inspect(name)): Promise<ImageView> => {
     const all = await list()
     const named = DIGITS.test(which) ? all.filter(({ id }) => id.startsWith(which.replace('sha256:', ''))) : []
@@ -44,14 +36,13 @@ export function makeImageControl(images: Images): ImageControl {
     if (found === undefined) throw new NotFoundError(`No such image: ${withTag(which)}`, { image: which })
     return found
   }
-  const remove = async (image: ImageView, names: readonly string[]): Promise<ImagesRemoved> => {
-    const isWhole = names.length >= image.names.length
-    await images.removing(async () => {
-      if (isWhole) await removeGuard(images, image.id)
-      // Its guard has gone, and no task has it: only its further names could stand in the way.
-      await podman.run(['rmi', ...isWhole ? ['--force', '--', image.id] : ['--', ...names]])
-    })
-    return { untagged: [...names], deleted: isWhole ? [image.id] : [], octets: isWhole ? image.octets : 0 }
+  /** As in Docker, a repository stands for all of its tags, and an ID or digest for none. */
+  const toSave = async (which: string): Promise<{ id: string; name: string }[]> => {
+    const tagged = withTag(which) === which ? [] : (await list()).flatMap(({ id, names }) => names
+      .filter(name => repositoryOf(familiarName(name)) === repositoryOf(familiarName(which))).map(name => ({ id, name })))
+    if (tagged.length > 0) return tagged
+    const { id, names } = await find(which)
+    return [{ id, name: tagAmong(names, which) ?? id }]
   }
   return {
     list,
@@ -70,34 +61,54 @@ export function makeImageControl(images: Images): ImageControl {
     },
     load: async path => {
       if (!path.startsWith('/')) throw new UsageError(`invalid archive path "${path}": must be absolute`)
-      const output = await podman.run(['load', '-q', '-i', path])
-      return [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, names = '']) => names.split(','))
+      return changes.run(() => loadImages(images, path))
     },
-    remove: async (which, force) => {
+    loadStream: archive => archives.receive(archive, path =>
+      changes.run(() => loadImages(images, path)).catch(explain('cannot load the archive'))),
+    import: async (archive, spec) => {
+      if (spec.name !== undefined) checkNewTag(spec.name)
+      if ([...spec.changes, spec.message].join().includes('\0')) {
+        throw new UsageError('cannot import the archive: a change or the message contains a NUL character; remove it')
+      }
+      return archives.receive(archive, path => changes.run(async () => find(await importImage(images, path, spec))))
+    },
+    save: wanted => archives.send(path => changes.run(async () => {
+      if (wanted.length === 0) throw new UsageError('no image to save; specify at least one')
+      const ids = new Map<string, string>()
+      for (const which of new Set(wanted)) for (const { id, name } of await toSave(which)) ids.set(name, id)
+      await podman.run(['save', '-q', '--multi-image-archive', '-o', path, '--', ...ids.keys()], { isLong: true })
+      for (const id of new Set(ids.values())) images.onEvent('save', `sha256:${id}`)
+    })),
+    tag: (which, name) => changes.run(async () => {
+      checkNewTag(name)
+      await tagImage(images, (await find(which)).id, name)
+    }),
+    history: async which => {
       const image = await find(which)
-      const isId = DIGITS.test(which) && image.id.startsWith(which.replace('sha256:', ''))
-      const names = isId ? image.names : image.names.filter(name => name.endsWith(withTag(which)))
+      const output = await podman.run(['history', '--format', 'json', '--no-trunc', image.id])
+      // An image need not have a history, and podman then prints "null".
+      const rows = steps.parse(JSON.parse(/^\[[^]*/m.exec(output)?.[0] ?? '[]'))
+      return rows.map(({ comment, created, CreatedBy, id, size }, n) => ({
+        id: n === 0 ? image.id : DIGITS.test(id) && id !== image.id ? id : null, names: n === 0 ? image.names : [],
+        createdAt: new Date(created ?? image.createdAt).toISOString(), createdBy: CreatedBy, bytes: Math.max(0, size),
+        comment,
+      }))
+    },
+    remove: (which, force) => changes.run(async () => {
+      const image = await find(which)
+      const tag = tagAmong(image.names, which)
+      const names = tag === undefined ? image.names : [tag]
       const isWhole = names.length >= image.names.length
       if (isWhole && images.isUsed(image.id)) {
         throw new ConflictError(`image ${which} is in use by ${image.tasks.map(name => `"${name}"`).join(', ')
           || 'a starting task'}; remove the tasks that use it first, including stopped ones`, { image: which })
       }
-      if (isId && names.length > 1 && !force) {
+      if (names.length > 1 && !force) {
         throw new ConflictError(`image ${which} has ${names.length} tags; remove each tag, or specify --force`)
       }
-      return remove(image, names)
-    },
-    prune: async all => {
-      const gone: ImagesRemoved = { untagged: [], deleted: [], octets: 0 }
-      for (const image of await list()) {
-        if (images.isUsed(image.id) || (!all && image.names.length + image.digests.length > 0)) continue
-        const { deleted, octets, untagged } = await remove(image, image.names)
-        gone.untagged.push(...untagged)
-        gone.deleted.push(...deleted)
-        gone.octets += octets
-      }
-      return gone
-    },
+      return removeImage(images, image, names)
+    }),
+    prune: (all, spec) => pruneImages(images, all, spec),
     login: login => images.logins.logIn(login),
     checkLogin: login => images.logins.check(login),
     logout: registry => images.logins.logOut(registry),
@@ -113,8 +124,4 @@ export function makeImageControl(images: Images): ImageControl {
 function noIdUnlessLimit(error: unknown): string {
   if (error instanceof LimitError) throw error
   return ''
-}
-
-async function removeGuard({ podman }: Images, id: string): Promise<void> {
-  await podman.run(['rm', '--force', '--ignore', guardOf(id)])
 }

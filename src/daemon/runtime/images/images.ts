@@ -2,18 +2,24 @@
 // asynchronous, and is done before a task has its turn.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { z } from 'zod'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { Turns } from '../../../base/turns.ts'
-import { checkImageName, digestOf, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { checkImageName, digestOf, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
+import { checkKnowsServices, serviceImages } from '../disk/service-needs.ts'
 import type { TaskSpec } from '../tasks/views.ts'
+import { Archives } from './archives.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
 import { hasHealthcheck, type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
 import { sweepLayers } from './layers.ts'
 import { type Auths, Logins } from './logins.ts'
 import { Podman, PodmanError } from './podman.ts'
+import { PulledImages } from './pulled.ts'
+import { SharedQueries } from './shared-queries.ts'
 import { pulledDigest, storedConfig } from './stored-documents.ts'
-import type { PullView } from './views.ts'
+import type { ImageView, PullView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
@@ -34,11 +40,33 @@ export type PinnedImage = Readonly<{
 
 type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
 
+/** Of `podman images`. */
+const listed = z.array(z.object({
+  Id: z.string(),
+  ParentId: z.string().nullish(),
+  Names: z.array(z.string()).nullish(),
+  RepoDigests: z.array(z.string()).nullish(),
+  Labels: z.record(z.string(), z.string()).nullish(),
+  Created: z.number(),
+  Size: z.number(),
+}))
+
 export class Images {
+  /** With Docker's action, actor and name. */
+  onEvent: (action: string, id: string, name?: string) => void = () => {}
+  onPrune: (reclaimedBytes: number) => void = () => {}
+  /** Also after a failure, whose cause may be a full disk. */
+  onPullEnd: () => void = () => {}
   readonly #parts: Parts
   readonly #clock: Clock
   readonly podman: Podman
   readonly logins: Logins
+  readonly pulled: PulledImages
+  readonly archives: Archives
+  /** Tags, loads, saves and removals run one at a time, so that none acts on a listing that another has outdated. */
+  readonly changes = new Exclusive()
+  readonly #listings = new SharedQueries(async () =>
+    listed.parse(await this.podman.ask(['images', '--format', 'json', '--no-trunc'])))
   readonly #turns = new Turns(PULLS_AT_ONCE)
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
   /** By the reference, as long as the mount stands. */
@@ -54,8 +82,35 @@ export class Images {
     const { run, state } = parts.config.paths
     this.podman = new Podman(state, run, clock)
     this.logins = new Logins(this.podman)
+    this.pulled = new PulledImages(state)
+    this.archives = new Archives(state)
+    this.archives.sweep().catch(error => parts.log.warn({ err: error }, 'failed to delete temporary image archives'))
+    parts.state.tasks.watch((_, after, before) => {
+      if (after === undefined && before?.image) this.pulled.touch(before.image.id, clock.wallMs())
+    })
     sweepLayers(state, new Set(parts.state.tasks.list().map(({ id }) => id)))
       .catch(error => parts.log.warn({ err: error }, 'failed to delete layers of removed tasks'))
+  }
+
+  async list(): Promise<ImageView[]> {
+    if (!this.podman.hasStore) return []
+    // podman prints an image once for each of its tags.
+    const rows = new Map((await this.#listings.get()).map(row => [row.Id.replace('sha256:', ''), row]))
+    return [...rows].map(([id, { Created, Labels, Names, ParentId, RepoDigests, Size }]) => ({
+      id, names: (Names ?? []).filter(name => !name.includes('@')), digests: RepoDigests ?? [],
+      createdAt: new Date(Created * 1000).toISOString(), octets: Size, tasks: this.usersOf(id),
+      ...Labels && { labels: Labels }, ...ParentId && { parent: ParentId },
+    }))
+  }
+
+  /** The references of services, of their previous specs, and of running pulls. */
+  wanted(): string[] {
+    return [...serviceImages(this.#parts), ...this.#pulls.keys()]
+  }
+
+  /** @throws ConflictError if wanted() may be incomplete */
+  checkPrunable(): void {
+    checkKnowsServices(this.#parts, 'images')
   }
 
   /** What is being pulled. */
@@ -81,8 +136,11 @@ export class Images {
     if (spec.image === undefined) return change(spec)
     const removals = this.#removals
     await removals
-    const { facts, folder } = await this.#unpack(spec.image, spec.imageName ?? withTag(spec.image))
+    const unpacking = this.#unpack(spec.image, spec.imageName ?? withTag(spec.image))
+    const [result] = await Promise.allSettled([unpacking])
     if (removals !== this.#removals) return this.withImage(spec, change) // that removal did not see it as used
+    if (result.status === 'rejected') throw result.reason
+    const { facts, folder } = result.value
     this.#awaited.push(facts.Id)
     try {
       return await change(inImage(spec, facts, folder))
@@ -124,12 +182,15 @@ export class Images {
     if (known !== undefined) return known.done
     const view = { name, layers: 0, since: new Date(this.#clock.wallMs()).toISOString() }
     const done = this.#turns.run(async () => {
-      let source = name
+      await this.#removals
+      let source: string | undefined
+      let id: string | undefined
       const { log } = this.#parts
       log.info({ image: name }, 'pulling image')
       const onLine = (line: string): void => {
         const [, tried] = /^Trying to pull (\S+?)\.{3}$/.exec(line) ?? []
         if (tried !== undefined) source = tried
+        if (/^[0-9a-f]{64}$/.test(line)) id = line
         if (line.startsWith('Copying blob')) view.layers += 1
       }
       for (let tries = 1; ; tries += 1) {
@@ -144,9 +205,18 @@ export class Images {
         }
       }
       log.info({ image: name }, 'image pulled')
-      this.#forgetTags()
-      return source
-    }).finally(() => this.#pulls.delete(name))
+      this.forgetTags()
+      try {
+        if (id !== undefined && source !== undefined) this.pulled.add(id, source, this.#clock.wallMs())
+      } catch (error) {
+        log.warn({ err: error, image: name }, 'failed to record a pull; the image will not be removed automatically')
+      }
+      this.onEvent('pull', familiarName(name), repositoryOf(familiarName(name)))
+      return source ?? name
+    }).finally(() => {
+      this.#pulls.delete(name)
+      this.onPullEnd()
+    })
     this.#pulls.set(name, { view, done })
     return done
   }
@@ -164,7 +234,7 @@ export class Images {
   }
 
   /** A tag may belong to another image than before. */
-  #forgetTags(): void {
+  forgetTags(): void {
     for (const reference of this.#unpacked.keys()) {
       if (digestOf(reference) === '') this.#unpacked.delete(reference)
     }
@@ -192,7 +262,7 @@ export class Images {
     const fault = platformFault(facts, process.arch, existsSync)
     if (fault !== null) throw new ImageError(fault, { image: name })
     try {
-      await this.#guard(facts.Id)
+      await this.guard(facts.Id)
       const folder = (await this.podman.run(['image', 'mount', facts.Id])).trim().split('\n').at(-1)!
       return { facts, folder }
     } catch (error) {
@@ -217,7 +287,7 @@ export class Images {
    * podman removes an image that is only mounted, and tasks lose their files. One that a container has it
    * leaves alone, so there is one that never runs.
    */
-  async #guard(id: string): Promise<void> {
+  async guard(id: string): Promise<void> {
     try {
       await this.podman.run(['create', '--pull=never', '--network=none', '--image-volume=ignore',
         '--name', guardOf(id), id, 'guard'])

@@ -33,6 +33,8 @@ export class PodmanError extends TapmeshError {
 type Options = Readonly<{
   /** Something that is read or written while it works: its silence ends it. */
   isPull?: boolean
+  /** It copies whole images, and may take as long as a pull. */
+  isLong?: boolean
   /** Goes to its stdin. */
   input?: string
   /** Each whole line that it writes. */
@@ -82,7 +84,7 @@ export class Podman {
    * @throws AbsentError podman is not installed; PodmanError it fails, or takes too long
    */
   async run(words: readonly string[], options: Options = {}): Promise<string> {
-    const { input, isPull = false, onLine } = options
+    const { input, isLong = false, isPull = false, onLine } = options
     const podman = podmanPath()
     makeDirectory(this.#folder, 0o700)
     const handed = input === undefined ? undefined : openMemory(Buffer.from(input))
@@ -96,7 +98,7 @@ export class Podman {
         cwd: '/', env: Object.fromEntries(Object.entries(process.env)
           .flatMap(([name, value]) => PASSED_ON.test(name) && value !== undefined ? [[name, value]] : [])),
         input: handed,
-      }, isPull ? PULL_MS_MAX : QUERY_MS_MAX, OUTPUT_OCTETS_MAX, pid => signalProcess(-pid, 'SIGKILL'), {
+      }, isPull || isLong ? PULL_MS_MAX : QUERY_MS_MAX, OUTPUT_OCTETS_MAX, pid => signalProcess(-pid, 'SIGKILL'), {
         started: pid => watch.begin(pid),
         wrote: octets => {
           const lines = (rest + octets.toString()).split('\n')

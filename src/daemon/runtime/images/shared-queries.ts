@@ -19,7 +19,7 @@ export class SharedQueries<T> {
     const waiting = this.#waiting.get(key)
     if (waiting !== undefined) return waiting
     if (this.#waiting.size >= WAITING_QUERIES_MAX) {
-      throw new LimitError(`cannot inspect image ${key}: ${WAITING_QUERIES_MAX} others are waiting; try again later`)
+      throw new LimitError(`cannot inspect ${key}: ${WAITING_QUERIES_MAX} others are waiting; try again later`)
     }
     const result = this.#last.then(() => {
       this.#waiting.delete(key)

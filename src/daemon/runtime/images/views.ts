@@ -1,7 +1,8 @@
 // What the daemon shows of images, and what it can be asked to do with them.
 import { z } from 'zod'
 import type { Pinned } from '../../../cluster/services/spec/requests.ts'
-import { count, time } from '../../common/view-parts.ts'
+import { count, labels, time } from '../../common/view-parts.ts'
+import type { PruneSpec } from '../../network/networks/views.ts'
 import type { ImageFacts } from './image-config.ts'
 
 export const pullShape = z.strictObject({
@@ -19,8 +20,26 @@ export const imageShape = z.strictObject({
   createdAt: time,
   octets: count.describe('Size in bytes, including layers shared with other images'),
   tasks: z.array(z.string()).describe('Names of the tasks on this node that use the image, including stopped ones'),
+  labels: labels.optional(),
+  parent: z.string().optional().describe('ID of the image on this node on which this one is built'),
 }).meta({ id: 'Image' })
 export interface ImageView extends z.output<typeof imageShape> {}
+
+export const imageStepShape = z.strictObject({
+  id: z.string().nullable().describe('ID of the image that this step produced, if it is on this node'),
+  names: z.array(z.string()).describe('For the last step, the tags of the image'),
+  createdAt: time,
+  createdBy: z.string().describe('The build instruction'),
+  bytes: count.describe('Size of the layer that the step added'),
+  comment: z.string(),
+}).meta({ id: 'ImageStep' })
+export interface ImageStep extends z.output<typeof imageStepShape> {}
+
+/** `changes`: Dockerfile instructions, such as "USER web". */
+export type ImageImport = Readonly<{ name?: string | undefined; changes: readonly string[]; message?: string | undefined }>
+
+/** `untagged`: an image that has a digest but no tag is dangling too, as in Docker. */
+export type ImagePruneSpec = Partial<PruneSpec> & Readonly<{ untagged?: boolean }>
 
 export const removedShape = z.strictObject({
   untagged: z.array(z.string()).describe('Tags that were removed'),
@@ -51,10 +70,18 @@ export interface ImageControl {
   pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned>
   /** Take in an archive of `docker save`. @returns names */
   load(path: string): Promise<string[]>
+  loadStream(archive: AsyncIterable<Buffer>): Promise<string[]>
+  /** Creates an image from a tar archive of a root file system. */
+  import(archive: AsyncIterable<Buffer>, spec: ImageImport): Promise<ImageView>
+  /** An archive in the format of `docker save`. */
+  save(which: readonly string[]): AsyncIterable<Buffer>
+  tag(which: string, name: string): Promise<void>
+  /** Newest first. */
+  history(which: string): Promise<ImageStep[]>
   /** @throws ConflictError that names who uses it */
   remove(which: string, force: boolean): Promise<ImagesRemoved>
-  /** Those that no task has; `all`: also those with a name. */
-  prune(all: boolean): Promise<ImagesRemoved>
+  /** Those that no task or service needs; `all`: also those with a name. */
+  prune(all: boolean, spec?: ImagePruneSpec): Promise<ImagesRemoved>
   login(login: Login): Promise<void>
   /** Asks the registry, and keeps nothing. */
   checkLogin(login: Login): Promise<void>

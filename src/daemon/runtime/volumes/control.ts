@@ -10,7 +10,18 @@ export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: 
     get: name => volumes.get(name),
     create: spec => changes.run(() => volumes.create(spec, spec.name === undefined, wallMs())),
     remove: name => changes.run(() => volumes.remove(name)),
-    prune: spec => changes.run(() => volumes.prune(spec)),
+    prune: async spec => {
+      const chosen = volumes.prunable(spec)
+      // Freeing space matters more than reporting how much.
+      const sizes = await volumes.sizesOf(chosen).catch(() => new Map<string, number>())
+      const measured = new Set(chosen.map(({ name }) => name))
+      return changes.run(() => {
+        const names = volumes.prune(spec, name => measured.has(name))
+        const bytes = names.reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0)
+        volumes.onPrune(bytes)
+        return { names, bytes }
+      })
+    },
     export: (name, force, signal) => exportVolume(volumes, name, force, signal),
     import: (name, archive, signal) => importVolume(volumes, name, archive, wallMs, signal),
   }

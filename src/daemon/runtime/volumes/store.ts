@@ -57,6 +57,7 @@ export const dataIn = (folder: string): string => `${folder}/${DATA}`
 export class VolumeStore {
   /** Called when a volume is about to be created, described or removed. */
   onChange: (name: string) => void = () => {}
+  onEvent: (action: 'create' | 'destroy', name: string) => void = () => {}
   readonly #state: string
   readonly #folder: string
   readonly #used: string
@@ -181,6 +182,7 @@ export class VolumeStore {
     replaceFile(prepared, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
     renameSync(prepared, `${this.#folder}/${name}`)
     syncDirectory(this.#folder)
+    this.onEvent('create', name)
   }
 
   /** Replaces the facts of an existing volume. */
@@ -195,6 +197,7 @@ export class VolumeStore {
     const at = this.#makeWorkFolder()
     renameSync(`${this.#folder}/${name}`, `${at}/gone`)
     syncDirectory(this.#folder)
+    this.onEvent('destroy', name)
     return this.drop(at)
   }
 

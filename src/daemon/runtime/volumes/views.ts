@@ -12,6 +12,8 @@ export const volumeShape = z.strictObject({
   options: volumeOptions.optional().describe('Options of the "local" driver, with passwords hidden'),
   isOwn: z.boolean().describe('Whether this is an anonymous volume, created for one task'),
   tasks: z.array(z.string()).describe('Names of the tasks on this node that use the volume, including stopped ones'),
+  services: z.array(z.string()).optional()
+    .describe('Names of the services whose current or previous spec mounts the volume; absent if there are none'),
 }).meta({ id: 'Volume' })
 /** A folder that outlives tasks, on this node. */
 export interface VolumeView extends z.output<typeof volumeShape> {}
@@ -46,8 +48,8 @@ export interface VolumeControl {
   create(spec: VolumeSpec): Promise<VolumeView>
   /** @throws ConflictError that names who uses it */
   remove(name: string): Promise<void>
-  /** Removes volumes that no task has, and answers their names. */
-  prune(spec: VolumePruneSpec): Promise<string[]>
+  /** Removes volumes that no task or service needs. */
+  prune(spec: VolumePruneSpec): Promise<{ names: string[]; bytes: number }>
   /** A tar archive. @param force even if a running task can write to the volume */
   export(name: string, force: boolean, signal: AbortSignal): AsyncIterable<Buffer>
   /** Creates the volume, or fills an empty one. */

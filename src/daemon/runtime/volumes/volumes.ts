@@ -11,6 +11,8 @@ import { volumeKey } from '../../../cluster/services/volume-rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hasEnded } from '../../store/task-record.ts'
+import { directorySizes, type Sizes } from '../disk/directory-sizes.ts'
+import { checkKnowsServices, serviceVolumes } from '../disk/service-needs.ts'
 import { MountedVolumes } from './mounted.ts'
 import { dataIn, type VolumeFacts, VolumeStore } from './store.ts'
 import type { VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
@@ -23,6 +25,7 @@ type Transfer = 'exported' | 'imported'
 export const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
 
 export class Volumes {
+  onPrune: (reclaimedBytes: number) => void = () => {}
   readonly #parts: Parts
   readonly store: VolumeStore
   readonly mounted: MountedVolumes
@@ -57,7 +60,8 @@ export class Volumes {
   }
 
   list(): VolumeView[] {
-    return this.store.names().flatMap(name => this.#viewOf(name) ?? [])
+    const servicesOf = this.#services()
+    return this.store.names().flatMap(name => this.#viewOf(name, servicesOf) ?? [])
   }
 
   get(name: string): VolumeView {
@@ -215,18 +219,35 @@ export class Volumes {
     }
   }
 
-  prune({ all, labels, labelsNot }: VolumePruneSpec): string[] {
-    const gone = this.list().filter(volume => volume.tasks.length === 0 && (all || volume.isOwn)
+  /** @throws ConflictError */
+  prunable({ all, labels, labelsNot }: VolumePruneSpec): VolumeView[] {
+    checkKnowsServices(this.#parts, 'volumes')
+    return this.list().filter(volume => volume.tasks.length === 0 && volume.services === undefined && (all || volume.isOwn)
       && !this.#isReserved(volume.name) && !this.#transfers.has(volume.name)
       && labels.every(label => hasLabel(volume.labels, label)) && !labelsNot.some(label => hasLabel(volume.labels, label)))
-    for (const { name } of gone) this.remove(name)
-    return gone.map(({ name }) => name)
   }
 
-  #viewOf(name: string): VolumeView | null {
+  prune(spec: VolumePruneSpec, isChosen: (name: string) => boolean = () => true): string[] {
+    const names = this.prunable(spec).map(({ name }) => name).filter(isChosen)
+    for (const name of names) this.#clear(this.store.remove(name))
+    return names
+  }
+
+  /** Of those that store their data here. */
+  sizesOf(volumes: readonly VolumeView[]): Promise<Sizes> {
+    return directorySizes(volumes.filter(({ options }) => options === undefined).map(({ name }) => name),
+      name => this.store.dataOf(name))
+  }
+
+  #services(): (volume: string) => string[] {
+    return serviceVolumes(this.#parts, name => this.store.usesOf(name))
+  }
+
+  #viewOf(name: string, servicesOf = this.#services()): VolumeView | null {
     const found = this.store.find(name)
     if (found === null) return null
-    const { options, ...about } = found
+    const services = servicesOf(name)
+    const { options, ...about } = { ...found, ...services.length > 0 && { services } }
     return { name, ...about, tasks: this.usersOf(name), ...options === undefined ? { mountpoint: this.store.dataOf(name) }
       : { mountpoint: this.mounted.pointOf(name, options),
         options: present({ ...options, o: options.o && withoutPasswords(options.o) }) } }

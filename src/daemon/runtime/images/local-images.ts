@@ -1,0 +1,82 @@
+// Images and tags that come from no registry: load, import and tag. Each runs in `images.changes`, and exempts its
+// image from automatic removal.
+import { statSync } from 'node:fs'
+import { UsageError } from '../../../base/errors.ts'
+import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
+import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import type { Images } from './images.ts'
+import { PodmanError } from './podman.ts'
+import type { ImageImport } from './views.ts'
+
+/** As Docker completes a name. podman would put "localhost/" in front. */
+function fullTag(name: string): string {
+  if (hasRegistry(name) && !/^(?:index\.)?docker\.io\//.test(name)) return withTag(name)
+  const short = familiarName(name)
+  return `docker.io/${short.includes('/') ? '' : 'library/'}${short}`
+}
+
+/** The one of an image's tags that `name` stands for. */
+export function tagAmong(tags: readonly string[], name: string): string | undefined {
+  return tags.find(tag => tag === fullTag(name)) ?? tags.find(tag => `/${tag}`.endsWith(`/${withTag(name)}`))
+}
+
+/** @throws UsageError */
+export function checkNewTag(name: string): void {
+  checkImageName(name)
+  if (/@|^sha256:|^[0-9a-f]{64}(?::|$)/.test(name)) {
+    throw new UsageError(`invalid tag "${name}": it must not be a digest or an ID; specify a name such as app:2`)
+  }
+  if (/\/.*[A-Z]/.test(repositoryOf(fullTag(name)))) {
+    throw new UsageError(`invalid reference format: the repository name of "${name}" must be lowercase`)
+  }
+}
+
+export async function tagImage(images: Images, id: string, name: string): Promise<void> {
+  const tag = (full: string): Promise<string> =>
+    images.podman.run(['tag', '--', id, full]).finally(() => images.forgetTags())
+  images.pulled.forget(id)
+  await tag(fullTag(name)).catch(explain(`cannot create tag ${name}`))
+  if (!hasRegistry(name)) {
+    // podman tries localhost/ and its search registries first, so the short name may still mean another image.
+    const { Id, RepoTags } = await images.inspect(withTag(name))
+    const preferred = Id === id ? undefined : tagAmong(RepoTags ?? [], name)
+    if (preferred !== undefined) await tag(preferred)
+  }
+  images.onEvent('tag', `sha256:${id}`, familiarName(name))
+}
+
+/** @returns the tags, or "sha256:ID" for an image that has none */
+export async function loadImages(images: Images, path: string): Promise<string[]> {
+  const output = await images.podman.run(['load', '-q', '-i', path], { isLong: true }).finally(() => images.forgetTags())
+  const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
+  for (const { id, names: tags } of await images.list()) {
+    if (!names.some(name => name.endsWith(id) || tagAmong(tags, name) !== undefined)) continue
+    images.pulled.forget(id)
+    images.onEvent('load', `sha256:${id}`)
+  }
+  return names
+}
+
+/** @returns the ID */
+export async function importImage(images: Images, path: string, { changes, message, name }: ImageImport): Promise<string> {
+  if (statSync(path).size === 0) throw new UsageError('cannot import the archive: it is empty; send a tar archive of a root file system')
+  const options = [...changes.map(change => `--change=${change}`), `--message=${message || 'Imported from -'}`]
+  const output = await images.podman.run(['import', '-q', ...options, '--', path], { isLong: true })
+    .catch(explain('cannot import the archive'))
+  const [id] = /[0-9a-f]{64}$/m.exec(output) ?? []
+  if (id === undefined) throw new PodmanError(`podman reported no image ID: ${output}`, ['import'])
+  images.onEvent('import', `sha256:${id}`)
+  if (name !== undefined) await tagImage(images, id, name)
+  return id
+}
+
+/** For podman's failures that the client's input causes. */
+export function explain(action: string): (error: unknown) => never {
+  return error => {
+    if (!(error instanceof PodmanError) || /no space left|timed out/.test(error.message)) throw error
+    const cause = error.message.includes('payload does not match')
+      ? 'it is truncated or was not written by `docker save`; for a root file system, use `docker import`'
+      : error.message.replace(/^Error: /, '')
+    throw new UsageError(`${action}: ${cause}`)
+  }
+}
