@@ -229,6 +229,12 @@ const subjects: readonly Subject[] = [
     paths: ['src/api/docker/'],
     jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery docker-api/agents'],
   },
+  {
+    name: 'disk space',
+    paths: [...under('src/daemon/runtime', 'disk/ images/ volumes/'), ...under('src/api/docker', 'image volumes sizes'),
+      'src/api/cli/system/', 'docs/how-to/free-disk-space.md'],
+    jobs: ['docker-api/housekeeping'],
+  },
   { name: 'manual', paths: ['docs/', 'README.md', 'src/api/'], jobs: ['tooling/documents'] },
   { name: 'course', paths: ['docs/course/', 'src/api/cli/', 'src/daemon/diagnostics/trace/'],
     jobs: ['documents/course'] },

@@ -4,7 +4,7 @@ import { text as textOf } from 'node:stream/consumers'
 import type { DnsNameView, DnsWhySpec, DnsWhyView } from '../daemon/network/dns/views.ts'
 import type { Diagnosis, Finding } from '../daemon/diagnostics/doctor/views.ts'
 import type { FaultView } from '../daemon/diagnostics/faults/views.ts'
-import type { ImagesRemoved, ImageView, PullView, SharedLoginView } from '../daemon/runtime/images/views.ts'
+import type { ImageImport, ImagesRemoved, ImageView, PullView, SharedLoginView } from '../daemon/runtime/images/views.ts'
 import type { HostPlanView } from '../daemon/network/host/views.ts'
 import type { BalancedView, FlowsView, LbRuleView } from '../daemon/network/lb/views.ts'
 import type {
@@ -279,7 +279,7 @@ export function makeClient(options: ClientOptions = {}) {
     importVolume: (name: string, archive: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<VolumeView> =>
       call('importVolume', name, archive, { timeoutMs: 0, signal }),
     /** Answers the names of those that are gone. */
-    pruneVolumes: (body: VolumePrune) => call('pruneVolumes', body),
+    pruneVolumes: (body: VolumePrune) => call('pruneVolumes', body, slowly),
 
     images: (): Promise<ImageView[]> => call('images'),
     /** Those that are being pulled. */
@@ -288,7 +288,14 @@ export function makeClient(options: ClientOptions = {}) {
     /** Answers names. @param path of an archive on the node */
     loadImages: (path: string) => call('loadImages', { path }, slowly),
     removeImage: (name: string, force = false): Promise<ImagesRemoved> => call('removeImage', { name, force }, slowly),
-    pruneImages: (all = false): Promise<ImagesRemoved> => call('pruneImages', { all }, slowly),
+    pruneImages: (all = false, filters: NetworkPrune = {}): Promise<ImagesRemoved> =>
+      call('pruneImages', { all, ...filters }, slowly),
+    saveImages: (names: readonly string[]) => call('saveImages', { names: names.join() }, { timeoutMs: 0 }),
+    importImage: (archive: AsyncIterable<Uint8Array>, { changes, ...spec }: ImageImport): Promise<ImageView> =>
+      call('importImage', { ...spec, changes: changes.join('\n') }, archive, { timeoutMs: 0 }),
+    tagImage: (name: string, tag: string) => call('tagImage', { name, tag }, slowly),
+    imageHistory: (name: string) => call('imageHistory', { name }, slowly),
+    diskUsage: () => call('diskUsage', slowly),
     logIn: (body: RegistryLogin) => call('logIn', body, slowly),
     shareLogin: (image: string): Promise<SharedLoginView> => call('shareLogin', { image }, slowly),
     logOut: (registry: string) => call('logOut', { registry }, slowly),

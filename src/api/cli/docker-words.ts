@@ -4,7 +4,9 @@ import { type Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 
 /** Commands for images that Docker has had from before it had groups. */
-const IMAGE: Readonly<Record<string, string>> = { images: 'ls', load: 'load', pull: 'pull', rmi: 'rm' }
+const IMAGE: Readonly<Record<string, string>> = {
+  history: 'history', images: 'ls', import: 'import', load: 'load', pull: 'pull', rmi: 'rm', save: 'save', tag: 'tag',
+}
 const CONTAINER: Readonly<Record<string, string>> = { ls: 'ps', list: 'ps', remove: 'rm' }
 const LIST = { list: 'ls' }
 const LIST_AND_REMOVE = { ...LIST, remove: 'rm' }
@@ -31,6 +33,7 @@ export function withoutDockerWords(words: readonly string[]): string[] {
   const image = Object.hasOwn(IMAGE, word) ? IMAGE[word]! : null
   if (image !== null) return [...before, 'image', image, ...words.slice(at + 1)]
   if (!Object.hasOwn(ALIASES, word) || next === undefined) return [...words]
+  if (word === 'system' && /^(?:df$|prune$|-|$)/.test(next)) return [...words]
   const verb = Object.hasOwn(ALIASES[word]!, next) ? ALIASES[word]![next]! : next
   return [...before, ...DISSOLVED.includes(word) ? [] : [word], verb, ...rest]
 }
@@ -47,12 +50,12 @@ export function refuseOption(command: Command, flags: string, hint: string): voi
   command.addOption(option).on(`option:${option.name()}`, refuse) // one without a value is not parsed
 }
 
-const NO_BUILD = 'tapmesh does not build or export images; use podman or Docker, then pull the image from a registry '
+const NO_BUILD = 'tapmesh does not build or push images; use podman or Docker, then pull the image from a registry '
   + 'or run `tapmesh image load`'
 const ENDED = 'tasks cannot be restarted; start a new one with `tapmesh run`'
 /** Commands of Docker that are not here, and why. */
 const ABSENT: Readonly<Record<string, string>> = {
-  build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD, save: NO_BUILD, tag: NO_BUILD,
+  build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD,
   start: ENDED, restart: ENDED,
   events: 'run `tapmesh cluster watch` for the changes in the cluster, or `docker events` with the Docker API',
   stats: 'tapmesh does not report the CPU and memory use of tasks; run `tapmesh top` for their traffic',

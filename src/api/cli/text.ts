@@ -1,4 +1,5 @@
 // Texts that many listings have, in the words of Docker: ids, labels, lengths of time.
+import { octetsText } from '../../base/text.ts'
 
 /** Docker cuts ids to this many characters. */
 export const SHORT_ID_LENGTH = 12
@@ -49,3 +50,6 @@ export function elapsedText(since: string, nowMs: number): string {
 export function agoText(since: string, nowMs: number): string {
   return `${elapsedText(since, nowMs).toLowerCase()} ago`
 }
+
+/** "3MiB": one word, as in Docker's tables. */
+export const sizeText = (bytes: number): string => octetsText(bytes).replace(' ', '')

@@ -29,8 +29,10 @@ export async function importImage(context: Context): Promise<void> {
 async function load(context: Context): Promise<void> {
   try {
     const names = await withUpload(context, archive => context.control.images.loadStream(archive))
-    sendProgress(context, names.map(name =>
-      ({ stream: name.startsWith('sha256:') ? `Loaded image ID: ${name}\n` : `Loaded image: ${familiarName(name)}\n` })))
+    sendProgress(context,
+      names.map(name => ({
+        stream: name.startsWith('sha256:') ? `Loaded image ID: ${name}\n` : `Loaded image: ${familiarName(name)}\n`,
+      })))
   } catch (error) {
     if (!(error instanceof UsageError)) throw error
     // Docker reports an invalid archive in the stream, and its libraries have an exception for that.
@@ -40,11 +42,13 @@ async function load(context: Context): Promise<void> {
 
 function save(context: Context): Promise<void> {
   const { control, params: { name }, query } = context
-  return sendStream(control.images.save(name === undefined ? query.getAll('names') : [name]), context, 'application/x-tar')
+  return sendStream(control.images.save(name === undefined ? query.getAll('names') : [name]), context,
+    'application/x-tar')
 }
 
 export const IMAGE_ARCHIVE_ROUTES: readonly Route[] = [
-  { method: 'POST', path: '/images/load', reads: false, rawBody: true, summary: 'Load images from an archive', handle: load },
+  { method: 'POST', path: '/images/load', reads: false, rawBody: true, summary: 'Load images from an archive',
+    handle: load },
   // The files of an image may hold credentials.
   { method: 'GET', path: '/images/get', reads: false, summary: 'Save images as an archive', handle: save },
   { method: 'GET', path: '/images/*name/get', reads: false, summary: 'Save an image as an archive', handle: save },

@@ -10,7 +10,8 @@ import type { Context, Route } from './route.ts'
 export async function withSizes<T extends { Id: string; Image: string; ImageID?: string }>({ disk, images }: Control,
   containers: readonly T[]): Promise<(T & { SizeRw: number; SizeRootFs: number })[]> {
   if (containers.length === 0) return []
-  const [layers, all] = await Promise.all([disk.layers(containers.length === 1 ? containers[0]!.Id : undefined), images.list()])
+  const [layers, all] = await Promise.all([disk.layers(containers.length === 1 ? containers[0]!.Id : undefined),
+    images.list()])
   const imageBytes = new Map(all.map(({ id, octets }) => [`sha256:${id}`, octets]))
   return containers.map(container => {
     const SizeRw = layers.get(container.Id) ?? 0
@@ -23,8 +24,10 @@ const USAGES: Readonly<Record<string, (control: Control) => Promise<object>>> = 
   'image': async ({ disk, images }) => {
     const [all, { bytes, items, shared }] = await Promise.all([images.list(), disk.images()])
     const active = new Set(items.filter(({ isActive }) => isActive).map(({ id }) => id))
-    return { LayersSize: bytes, Images: all.map(image => ({ ...imageSummary(image), SharedSize: shared.get(image.id) ?? 0,
-      Containers: image.tasks.length || Number(active.has(image.id)) })) }
+    return { LayersSize: bytes,
+      Images: all.map(image => ({ ...imageSummary(image), SharedSize: shared.get(image.id) ?? 0,
+        Containers: image.tasks.length || Number(active.has(image.id)) })
+      ) }
   },
   'container': async control => {
     const { tasks } = control
@@ -33,8 +36,12 @@ const USAGES: Readonly<Record<string, (control: Control) => Promise<object>>> = 
   },
   'volume': async ({ disk, volumes }) => {
     const sizes = await disk.volumes()
-    return { Volumes: volumes.list().map(volume => ({ ...volumeInspection(volume),
-      UsageData: { Size: sizes.get(volume.name) ?? -1, RefCount: volume.tasks.length || (volume.services?.length ?? 0) } })) }
+    return {
+      Volumes: volumes.list().map(volume => ({ ...volumeInspection(volume),
+        UsageData: { Size: sizes.get(volume.name) ?? -1,
+          RefCount: volume.tasks.length || (volume.services?.length ?? 0) } })
+      ),
+    }
   },
   'build-cache': async () => ({ BuildCache: [] }),
 }
@@ -43,11 +50,13 @@ async function diskUsage({ control, query }: Context): Promise<object> {
   const known = Object.keys(USAGES)
   const types = query.has('type') ? [...new Set(query.getAll('type'))] : known
   const unknown = types.find(type => !known.includes(type))
-  if (unknown !== undefined) throw new UsageError(`unknown object type "${unknown}"; specify one of ${known.join(', ')}`)
+  if (unknown !== undefined)
+    throw new UsageError(`unknown object type "${unknown}"; specify one of ${known.join(', ')}`)
   return Object.assign({ LayersSize: 0, Images: null, Containers: null, Volumes: null, BuildCache: null },
     ...await Promise.all(types.map(type => USAGES[type]!(control))))
 }
 
 export const SIZE_ROUTES: readonly Route[] = [
-  { method: 'GET', path: '/system/df', reads: true, slow: true, summary: 'Show the disk usage of this node', handle: diskUsage },
+  { method: 'GET', path: '/system/df', reads: true, slow: true, summary: 'Show the disk usage of this node',
+    handle: diskUsage },
 ]

@@ -21,7 +21,8 @@ export const UNSUPPORTED_ROUTES: readonly Route[] = [
   refusal('POST', '/build', 'build an image', BUILD),
   refusal('POST', '/session', 'start a BuildKit session', BUILD),
   refusal('POST', '/commit', 'commit a container', 'run `docker export CONTAINER | docker import - NAME`'),
-  refusal('POST', '/images/*name/push', 'push an image', 'run `docker save NAME | podman load`, then `podman push NAME`'),
+  refusal('POST', '/images/*name/push', 'push an image',
+    'run `docker save NAME | podman load`, then `podman push NAME`'),
   refusal('GET', '/plugins/privileges', 'look up a plugin', PLUGINS),
   refusal('POST', '/plugins/pull', 'install a plugin', PLUGINS),
 ]

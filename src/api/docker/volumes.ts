@@ -7,8 +7,8 @@ import type { VolumeView } from '../../daemon/runtime/volumes/views.ts'
 import { DRIVER, isDangling, LOCAL_DRIVER_HINT, volumeInspection } from '../cli/volume/text.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
-import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
-import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
+import { booleanFilter, filtered, type FilterTests, hasLabel, parseFilters } from './filters.ts'
+import { nameFilter } from './name-pattern.ts'
 import { flagOf, pruneSpecOf } from './prune-filters.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
@@ -28,14 +28,8 @@ const FILTERS: FilterTests<VolumeView> = {
 }
 
 function list({ control, query }: Context) {
-  const filters = parseFilters(query, [...Object.keys(FILTERS), 'name'])
-  const patterns = filters.get('name') ?? []
-  if (patterns.join('|').length > NAME_PATTERN_LENGTH_MAX) {
-    throw new UsageError(`invalid filter 'name': its values exceed ${NAME_PATTERN_LENGTH_MAX} characters`)
-  }
-  const names = new Map(patterns.map(pattern => [pattern, compileNamePattern(pattern)]))
-  const tests: FilterTests<VolumeView> = { ...FILTERS, name: ({ name }, value) => names.get(value)!(name) }
-  return { Volumes: control.volumes.list().filter(one => matches(one, filters, tests)).map(volumeInspection), Warnings: [] }
+  const volumes = filtered(control.volumes.list(), query, { ...FILTERS, name: nameFilter() })
+  return { Volumes: volumes.map(volumeInspection), Warnings: [] }
 }
 
 async function prune({ apiMinor, control, query }: Context): Promise<object> {

@@ -140,6 +140,11 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/images', []],
   ['GET /v1/images/pulls', []],
   ['POST /v1/images/load', [], { path: '/srv/app.tar' }],
+  ['GET /v1/images/save', ['?names=nginx']],
+  ['POST /v1/images/import', ['?name=root:1']],
+  ['POST /v1/images/tag', [], { name: 'nginx', tag: 'web:1' }],
+  ['GET /v1/images/history', ['?name=nginx']],
+  ['GET /v1/disk', []],
   ['POST /v1/images/remove', [], { name: 'nginx', force: true }],
   ['POST /v1/images/prune', [], { all: true }],
   ['POST /v1/registries/login', [], { registry: 'a.example', username: 'joe', password: 'x' }],
@@ -219,7 +224,8 @@ test('what the server answers fits the file, route by route', async t => {
     if (route === 'POST /v1/cluster/keys/rotate') await untilKeysMayRotate(daemon)
     if (body !== undefined) t.is(bodyMisfit(route, body), '', route)
     const [method = ''] = route.split(' ')
-    const upload = route === 'POST /v1/volumes/:volume/import' ? await textOf(client.exportVolume('data')) : ''
+    const upload = route === 'POST /v1/volumes/:volume/import' ? await textOf(client.exportVolume('data'))
+      : route === 'POST /v1/images/import' ? 'files' : ''
     const asking = ask(socketPath, method, pathOf(route, words), body === undefined ? upload : JSON.stringify(body))
     if (route === 'GET /v1/cluster/watch') {
       await until(() => requests('watchCluster').length === 1, 'the watch')

@@ -60,7 +60,8 @@ function fromDocker(mount: Fields): object {
   bind.ignore('ReadOnlyNonRecursive', 'the mounts below the source are read-only too', 'flag')
   const driver = volume.child('DriverConfig')
   if (driver.text('Name') !== 'local') {
-    driver.refuse('Name', 'the only volume driver is "local"; its options can mount NFS, SMB or a directory of each node')
+    driver.refuse('Name',
+      'the only volume driver is "local"; its options can mount NFS, SMB or a directory of each node')
   }
   const { size, ...options } = driver.mapping('Options') ?? {}
   if (size !== undefined) driver.warn('Options.size', `is ignored: ${NO_QUOTA}`)

@@ -90,7 +90,7 @@ export const networkDisconnect = z.strictObject({ task })
 /** POST /v1/networks/prune */
 export const networkPrune = z.strictObject({
   untilMs: z.number().min(0).optional()
-    .describe('Only networks created before this time, in milliseconds since the Unix epoch'),
+    .describe('Only objects created before this time, in milliseconds since the Unix epoch'),
   labels: z.array(text).max(LABELS_MAX).default([])
     .describe('Only objects with all of these labels ("KEY" or "KEY=VALUE")'),
   labelsNot: z.array(text).max(LABELS_MAX).default([]).describe('Only objects with none of these labels'),
@@ -399,8 +399,26 @@ export const imageRemove = z.strictObject({
 })
 
 /** POST /v1/images/prune */
-export const imagePrune = z.strictObject({ all: z.boolean().default(false)
-  .describe('Remove all unused images, not just dangling ones') })
+export const imagePrune = z.strictObject({
+  all: z.boolean().default(false).describe('Remove all unused images, not just dangling ones'),
+  ...networkPrune.shape,
+})
+
+/** GET /v1/images/save */
+export const imageSave = z.strictObject({ names: imageName.describe('Image names or IDs, separated by commas') })
+
+/** POST /v1/images/import */
+export const imageImport = z.strictObject({
+  name: imageName.optional(),
+  changes: text.optional().describe('Dockerfile instructions, one on each line'),
+  message: text.optional().describe('Comment for the history of the image'),
+})
+
+/** POST /v1/images/tag */
+export const imageTag = z.strictObject({ name: imageName, tag: imageName.describe('New name, as NAME[:TAG]') })
+
+/** GET /v1/images/history */
+export const imageHistory = z.strictObject({ name: imageName })
 
 /** POST /v1/registries/login */
 export const registryLogin = z.strictObject({

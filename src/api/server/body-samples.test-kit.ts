@@ -75,6 +75,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   createConfig: { body: { name: 'c@', data: 'YQ==' } },
   createVolume: { body: {} },
   pruneVolumes: { body: {} },
+  pruneImages: { body: {} },
 
   '/auth': { body: { username: 'a', password: 'b', serveraddress: 'registry.test' } },
   '/configs/create': { body: { Name: 'c@', Data: 'YQ==' } },

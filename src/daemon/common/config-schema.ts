@@ -238,7 +238,7 @@ export const configSchema = z.strictObject({
   images: section({
     pruneAbovePercent: z.number().min(0).max(100).default(80).meta(RELOADS).describe('Usage of the file system above '
       + 'which the node removes unused images that it has pulled. 100 turns this off.'),
-    keepUnusedSeconds: z.number().min(1).max(31_536_000).default(3600).meta(RELOADS)
+    keepUnusedSeconds: z.number().min(1).max(31_536_000).default(900).meta(RELOADS)
       .describe('Time after its last pull or use during which an image is not removed automatically.'),
   }),
   metrics: section({

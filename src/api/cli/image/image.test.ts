@@ -23,6 +23,22 @@ test('images are pulled, shown and removed in the words of Docker', async t => {
   t.regex((await run('image', 'prune', '-af')).stdout, /localhost\/app:1\n[^]*Total reclaimed space: 3MiB\n$/)
 })
 
+test('images are tagged, saved, imported, measured and pruned by filter', async t => {
+  const { folder, run } = await emptyLab(t)
+  const archive = join(folder, 'saved.tar')
+  await run('pull', 'nginx')
+  t.like(await run('tag', 'nginx', 'web:1'), { code: 0, stdout: '' })
+  t.regex((await run('history', 'web:1')).stdout, /^IMAGE +CREATED +CREATED BY +SIZE +COMMENT\n\w{12} .* COPY app \/bin +3MiB\n$/)
+  await run('save', '-o', archive, 'web')
+  t.is((await run('load', '-i', archive)).stdout, 'Loaded image: docker.io/library/web:1\n')
+  t.regex((await run('import', archive, 'root:1')).stdout, /^sha256:\w{64}\n$/)
+  await run('network', 'create', 'mynet')
+  await run('run', '-d', '--network', 'mynet', 'root:1')
+  t.regex((await run('system', 'df')).stdout, /\nImages +2 +1 +6MiB +3MiB \(50%\)\nTasks +1 +1 /)
+  t.regex((await run('system', 'df', '-v')).stdout, /\nImage +\w{12} +docker.io\/library\/root:1 +yes +3MiB\n/)
+  t.is((await run('image', 'prune', '-af', '--filter', 'until=2020-01-01')).stdout, 'Total reclaimed space: 0B\n')
+})
+
 const words: [words: string, asked: object][] = [
   ['nginx', { command: ['nginx'], orImage: true }],
   ['nginx:1 -g x', { command: ['-g', 'x'], image: 'nginx:1' }],

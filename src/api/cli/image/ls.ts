@@ -1,10 +1,9 @@
 // tapmesh image ls: Docker's columns, a row for each name.
 import type { Command } from 'commander'
-import { octetsText } from '../../../base/text.ts'
 import { digestOf, repositoryOf } from '../../../cluster/services/spec/image-names.ts'
 import type { ImageView } from '../../client.ts'
 import { defineList, exactly, type Listing, part } from '../listing.ts'
-import { elapsedText, shortId } from '../text.ts'
+import { elapsedText, shortId, sizeText } from '../text.ts'
 import { addExample } from '../words.ts'
 
 type Row = Readonly<{ image: ImageView; repository: string; tag: string; digest: string }>
@@ -18,7 +17,7 @@ const LISTING: Listing<Row> = {
     ID: { heading: 'IMAGE ID', of: ({ image }, { isWhole }) => isWhole ? `sha256:${image.id}` : shortId(image.id) },
     CreatedSince: { heading: 'CREATED', of: ({ image }, { nowMs }) => `${elapsedText(image.createdAt, nowMs)} ago` },
     CreatedAt: { heading: 'CREATED AT', of: ({ image }) => image.createdAt },
-    Size: { heading: 'SIZE', of: ({ image }) => octetsText(image.octets).replace(' ', '') },
+    Size: { heading: 'SIZE', of: ({ image }) => sizeText(image.octets) },
     Containers: { heading: 'CONTAINERS', of: ({ image }) => String(image.tasks.length) },
   },
   table: ['Repository', 'Tag', 'ID', 'CreatedSince', 'Size'],

@@ -1,4 +1,4 @@
-// tapmesh volume prune: removes volumes that no task of this node has, after a question.
+// tapmesh volume prune: removes volumes that no task or service needs, after a question.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { confirm } from '../confirm.ts'
@@ -17,7 +17,7 @@ export function define(command: Command): void {
     .action(async ({ all = false, force, filter = [] }: Options) => {
       const body = { all, ...labelsIn(filter) }
       const which = all ? 'volumes' : 'anonymous volumes'
-      if (force !== true) await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)
+      if (force !== true) await confirm(`WARNING! This will remove all ${which} on this node that no task or service needs.`)
       const names = await clientOf(command).pruneVolumes(body)
       if (names.length > 0) print(`Deleted Volumes:\n${names.join('\n')}`)
     })

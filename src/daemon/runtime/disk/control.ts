@@ -26,7 +26,8 @@ export function makeDiskControl({ config, state }: Needs<'config' | 'state'>,
   { images, volumes }: Readonly<{ images: Images; volumes: Volumes }>): DiskControl {
   const layerSizes = new SharedQueries(id =>
     directorySizes(id === '' ? state.tasks.list().map(task => task.id) : [id],
-      task => `${layerOf(config.paths.state, task)}/upper`))
+      task => `${layerOf(config.paths.state, task)}/upper`)
+  )
   const volumeSizes = new SharedQueries(() => volumes.sizesOf(volumes.list()))
   const imageUsage: DiskControl['images'] = async () => {
     const all = await images.list()
@@ -35,7 +36,8 @@ export function makeDiskControl({ config, state }: Needs<'config' | 'state'>,
     const active = new Set(all.filter(image => isNeeded(images, index, image, references)))
     const bytes = index.bytesOf(all)
     const items = all.map(image => ({ id: image.id, name: image.names[0] ?? repositoryOf(image.digests[0] ?? ''),
-      bytes: image.octets, isActive: active.has(image) }))
+      bytes: image.octets, isActive: active.has(image) })
+    )
     return { bytes, reclaimableBytes: bytes - index.bytesOf([...active]), items, shared: index.sharedBytes(all) }
   }
   return {
@@ -43,13 +45,20 @@ export function makeDiskControl({ config, state }: Needs<'config' | 'state'>,
     volumes: () => volumeSizes.get(),
     images: imageUsage,
     async usage() {
-      const [{ shared: _, ...ofImages }, layers, data] = await Promise.all([imageUsage(), layerSizes.get(), volumeSizes.get()])
+      const [{ shared: _, ...ofImages }, layers, data] = await Promise.all([imageUsage(), layerSizes.get(),
+        volumeSizes.get()])
       return {
         images: ofImages,
-        tasks: summed(state.tasks.list().map(task =>
-          ({ id: task.id, name: task.name, bytes: layers.get(task.id) ?? 0, isActive: !hasEnded(task) }))),
-        volumes: summed(volumes.list().map(({ name, services = [], tasks }) =>
-          ({ id: name, name, bytes: data.get(name) ?? 0, isActive: tasks.length + services.length > 0 }))),
+        tasks: summed(
+          state.tasks.list().map(task => ({ id: task.id, name: task.name, bytes: layers.get(task.id) ?? 0,
+            isActive: !hasEnded(task) })
+          ),
+        ),
+        volumes: summed(
+          volumes.list().map(({ name, services = [], tasks }) => ({ id: name, name, bytes: data.get(name) ?? 0,
+            isActive: tasks.length + services.length > 0 })
+          ),
+        ),
       }
     },
   }

@@ -8,7 +8,8 @@ import { runProgram } from '../../../kernel/process/spawn.ts'
 export const MEASURE_MS_MAX = 600_000
 const OUTPUT_BYTES_MAX = 32 << 20
 /** Errors are about files that a task has deleted meanwhile, and contain names that the task chose. */
-const SCRIPT = 'exec setpriv --pdeathsig KILL nice du --summarize --one-file-system --block-size=1 --null --files0-from=- 2>/dev/null'
+const SCRIPT =
+  'exec setpriv --pdeathsig KILL nice du --summarize --one-file-system --block-size=1 --null --files0-from=- 2>/dev/null'
 
 export type Sizes = ReadonlyMap<string, number>
 
@@ -25,7 +26,8 @@ async function runDu(paths: readonly string[]): Promise<string> {
   try {
     const { exitCode, output } = await runProgram(
       { argv: ['/bin/sh', '-c', SCRIPT], cwd: '/', env: { PATH: process.env['PATH'] ?? '' }, input },
-      MEASURE_MS_MAX, OUTPUT_BYTES_MAX, pid => signalProcess(-pid, 'SIGKILL'))
+      MEASURE_MS_MAX, OUTPUT_BYTES_MAX, pid => signalProcess(-pid, 'SIGKILL'),
+    )
     if (exitCode === 0 || exitCode === 1) return output
     const cause = exitCode === null ? `took over ${MEASURE_MS_MAX / 60_000} minutes` : `exited with code ${exitCode}`
     throw new TapmeshError('TM_STORE', `cannot measure disk usage: du ${cause}; run it on the state directory instead`)

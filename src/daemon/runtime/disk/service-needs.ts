@@ -43,7 +43,8 @@ export function serviceVolumes(parts: Parts, usesOf: (volume: string) => VolumeU
     const { spec } = service
     // No later task gets a volume that is named after one task.
     const names = (spec.task.mounts ?? []).flatMap(({ source, type }) =>
-      type === 'volume' && source !== undefined && !/\{\{\s*\.Task\.(?:ID|Name)\s*\}\}/.test(source) ? [source] : [])
+      type === 'volume' && source !== undefined && !/\{\{\s*\.Task\.(?:ID|Name)\s*\}\}/.test(source) ? [source] : []
+    )
     if (names.some(name => name.includes('{{'))) {
       templated.push(service)
       // volumeNamesOn() skips global services, because volumes do not affect their placement.

@@ -61,7 +61,8 @@ export class ImageCollector {
       const { deleted, octets, untagged } = await removeUnneeded(images,
         image => pulled.covers(image) && isIdle(image.id) && isFull(),
         (err, { id }) => log.warn({ err, image: id }, 'failed to remove an unused image'))
-      if (deleted.length > 0) log.info({ images: deleted.length, tags: untagged, bytes: octets }, 'removed unused images')
+      if (deleted.length > 0)
+        log.info({ images: deleted.length, tags: untagged, bytes: octets }, 'removed unused images')
     }
     const isStillFull = isFull()
     if (isStillFull && !this.#wasFull) {

@@ -47,7 +47,9 @@ export async function tagImage(images: Images, id: string, name: string): Promis
 
 /** @returns the tags, or "sha256:ID" for an image that has none */
 export async function loadImages(images: Images, path: string): Promise<string[]> {
-  const output = await images.podman.run(['load', '-q', '-i', path], { isLong: true }).finally(() => images.forgetTags())
+  const output = await images.podman.run(['load', '-q', '-i', path], { isLong: true }).finally(() =>
+    images.forgetTags()
+  )
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
   for (const { id, names: tags } of await images.list()) {
     if (!names.some(name => name.endsWith(id) || tagAmong(tags, name) !== undefined)) continue
@@ -58,8 +60,10 @@ export async function loadImages(images: Images, path: string): Promise<string[]
 }
 
 /** @returns the ID */
-export async function importImage(images: Images, path: string, { changes, message, name }: ImageImport): Promise<string> {
-  if (statSync(path).size === 0) throw new UsageError('cannot import the archive: it is empty; send a tar archive of a root file system')
+export async function importImage(images: Images, path: string,
+  { changes, message, name }: ImageImport): Promise<string> {
+  if (statSync(path).size === 0)
+    throw new UsageError('cannot import the archive: it is empty; send a tar archive of a root file system')
   const options = [...changes.map(change => `--change=${change}`), `--message=${message || 'Imported from -'}`]
   const output = await images.podman.run(['import', '-q', ...options, '--', path], { isLong: true })
     .catch(explain('cannot import the archive'))

@@ -18,7 +18,7 @@ function bench(t: ExecutionContext, slow: 'rm' | 'image') {
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-images-'))
   t.teardown(() => rmSync(state, { recursive: true }))
   const { tasks } = memoryState()
-  const images = new Images({ config: { paths: { state, run: state } }, state: { tasks },
+  const images = new Images({ config: { paths: { state, run: state } }, state: { tasks, link: null },
     log: pino({ level: 'silent' }) }, systemClock)
   mkdirSync(images.podman.store, { recursive: true })
   const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]

@@ -59,7 +59,7 @@ export function removeUnneeded(images: Images, isSelected: (image: ImageView) =>
     for (const image of queue) {
       queue.delete(image)
       // podman only untags the base of another image, which frees nothing. A base is queued again after that image.
-      if (!isSelected(image) || left.values().some(({ parent }) => parent === image.id)) continue
+      if (!isSelected(image) || [...left.values()].some(({ parent }) => parent === image.id)) continue
       images.checkPrunable()
       if (isNeeded(images, index, image, images.wanted())) continue
       try {
@@ -81,9 +81,10 @@ export function removeUnneeded(images: Images, isSelected: (image: ImageView) =>
 
 export async function pruneImages(images: Images, all: boolean,
   { labels = [], labelsNot = [], untagged = false, untilMs = Infinity }: ImagePruneSpec = {}): Promise<ImagesRemoved> {
-  const removed = await removeUnneeded(images, ({ createdAt, digests, labels: own = {}, names }) =>
-    (all || names.length === 0 && (untagged || digests.length === 0)) && Date.parse(createdAt) < untilMs
-    && labels.every(label => hasLabel(own, label)) && !labelsNot.some(label => hasLabel(own, label)))
+  const removed = await removeUnneeded(images,
+    ({ createdAt, digests, labels: own = {}, names }) =>
+      (all || names.length === 0 && (untagged || digests.length === 0)) && Date.parse(createdAt) < untilMs
+      && labels.every(label => hasLabel(own, label)) && !labelsNot.some(label => hasLabel(own, label)))
   images.onPrune(removed.octets)
   return removed
 }

@@ -5,7 +5,8 @@ import { z } from 'zod'
 import { errnoName } from '../../../base/storage-error.ts'
 import type { ImageView } from './views.ts'
 
-const imageRow = z.object({ 'id': z.string(), 'layer': z.string().optional(), 'big-data-names': z.array(z.string()).nullish() })
+const imageRow = z.object({ 'id': z.string(), 'layer': z.string().optional(),
+  'big-data-names': z.array(z.string()).nullish() })
 const layerRow = z.object({ 'id': z.string(), 'parent': z.string().optional(), 'diff-size': z.number().default(0) })
 type Layer = z.output<typeof layerRow>
 type Sized = Pick<ImageView, 'id' | 'octets'>
@@ -28,7 +29,8 @@ export async function readStoreIndex(store: string): Promise<StoreIndex> {
     for (; layer !== undefined && !chain.has(layer); layer = layers.get(layer.parent ?? '')) chain.add(layer)
     return [...chain]
   }
-  const sum = (some: Iterable<Layer>): number => [...some].reduce((total, layer) => total + Math.max(0, layer['diff-size']), 0)
+  const sum = (some: Iterable<Layer>): number =>
+    [...some].reduce((total, layer) => total + Math.max(0, layer['diff-size']), 0)
   return {
     hasManifest: (id, digest) => rows.get(id)?.['big-data-names']?.includes(`manifest-${digest}`) === true,
     bytesOf(images) {
