@@ -226,8 +226,9 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'Docker API',
-    paths: ['src/api/docker/'],
-    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery docker-api/agents'],
+    paths: ['src/api/docker/', 'src/daemon/runtime/containers/'],
+    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/run',
+      'docker-api/task-socket docker-api/discovery docker-api/agents'],
   },
   {
     name: 'disk space',

@@ -20,6 +20,7 @@ import type { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
 import type { Needs } from './network/parts.ts'
 import { makeDiskControl } from './runtime/disk/control.ts'
+import type { Containers } from './runtime/containers/containers.ts'
 import { makeImageControl } from './runtime/images/control.ts'
 import { makeLb } from './network/lb/show.ts'
 import type { AddressClient } from './network/leases/client.ts'
@@ -73,6 +74,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   faults: Faults
   vteps: Vteps
   tasks: Tasks
+  containers: Containers
   dns: DnsServers
   egress: Egress
   attachments: Attachments
@@ -104,6 +106,8 @@ export function makeControl(parts: Parts) {
       return result
     },
     networks: () => [...networks.list(), ...gatewayNetworks(parts)],
+    /** Cheaper than networks(), which lists all endpoints. */
+    networkNames: () => ({ nameOf: (id: string) => parts.state.networks.get(id)?.name, egressId: parts.state.wayOut?.id }),
     network: (which: string): NetworkView => {
       const gateway = gatewayNetwork(parts, which)
       if (gateway !== undefined) return gateway
@@ -149,6 +153,7 @@ export function makeControl(parts: Parts) {
     backup: async () => (await import('./orchestrator/backup/backup.ts')).createBackup(parts),
     events: recordEvents(parts),
     tasks, cluster, services, secrets,
+    containers: parts.containers,
     policies: parts.policies,
     lb: makeLb(parts),
     dns,

@@ -15,6 +15,9 @@ import { type Machine, openMachine } from './machine.ts'
 import { Vteps } from './network/underlay/vteps.ts'
 import { DnsServers } from './network/dns/servers.ts'
 import { History } from './diagnostics/doctor/history.ts'
+import { ContainerPorts } from './network/egress/container-ports.ts'
+import { Containers } from './runtime/containers/containers.ts'
+import { ContainerSupervisor } from './runtime/containers/supervisor.ts'
 import { Egress } from './network/egress/egress.ts'
 import { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import { ImageCollector } from './runtime/images/collector.ts'
@@ -142,6 +145,9 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const cgroups = new TaskCgroups(log)
   const tasks = new Tasks({ ...base, networks, changes, dns, egress, reconciler, policy: gatewayPolicy }, cgroups)
   const attachments = new Attachments(base, networks, tasks, egress)
+  const containerPorts = new ContainerPorts(base)
+  const containers = new Containers({ ...base, networks, tasks, egress, changes, addresses: leases.client,
+    ports: containerPorts })
   const engines = new EngineEndpoints({ ...base, networks, tasks, egress, changes, addresses: leases.client, host })
   const keeper = new SecretKeeper(base)
   const secrets = new Secrets({ ...base, keeper })
@@ -197,6 +203,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     { start: () => plane.publisher.publish() },
     reconciler,
     { stop: () => egress.stop() },
+    containerPorts,
     { stop: () => tasks.streams.close() },
     { stop: () => changes.close(async () => {}) },
     // A member joins first: with hundreds of tasks it would be declared dead before they are adopted.
@@ -217,6 +224,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     exposures,
     { stop: () => tasks.health.close() },
     agent,
+    new ContainerSupervisor({ ...base, containers, unit: tasks.unit }),
     policies,
     new LogCutter(base, clock),
     new ImageCollector(base, tasks.images),
@@ -241,7 +249,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
-      connections,
+      connections, containers,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

@@ -47,8 +47,9 @@ async function recoverOne(parts: Parts, tasks: Tasks, engines: EngineEndpoints, 
   isHurried: boolean): Promise<void> {
   try {
     if (isHalfMade(task)) {
-      parts.log.warn({ task: task.name }, 'removing a partially created task')
-      await tasks.discard(task)
+      parts.log.warn({ task: task.name },
+        task.container === undefined ? 'removing a partially created task' : 'undoing the interrupted setup of a container')
+      await tasks.undoStart(task, 'the daemon stopped while the container was starting')
     } else if (hasEnded(task)) await tasks.tidy(task)
     else if (!await engines.look(task)) await tasks.recover(task, isHurried)
   } catch (error) {

@@ -4,6 +4,7 @@ import { NAMES_TIMEOUT_MS } from '../../../src/api/cli/completion/complete.ts'
 import { CONNECTIONS_MAX as WHOAMI_CONNECTIONS_MAX, DRAIN_MS_MAX } from '../../../src/api/cli/host/whoami-server.ts'
 import { TEMPLATE_LENGTH_MAX } from '../../../src/api/cli/template/template.ts'
 import { ANSWER_TIMEOUT_MS } from '../../../src/api/client.ts'
+import { CONTAINER_PORTS_MAX } from '../../../src/api/docker/container-networking.ts'
 import { WARNINGS_MAX } from '../../../src/api/docker/fields.ts'
 import { EVENTS_BEHIND_MAX } from '../../../src/api/docker/events.ts'
 import { EXEC_COMMAND_BYTES_MAX } from '../../../src/api/docker/exec.ts'
@@ -53,6 +54,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Pipelined requests on a Docker API connection', count(PIPELINED_MAX), 'The connection is closed.'],
   ['Wait for stopping tasks when a Docker client removes a network', duration(NETWORK_FREE_MS),
     'Status 403, or the node keeps the network until they have stopped.'],
+  ['Published ports of a Docker container', count(CONTAINER_PORTS_MAX), 'Status 400.'],
   ['Docker exec instances on a node', `${count(EXECS_MAX)}, kept for ${duration(EXEC_KEEP_MS)} unless running`,
     'The oldest that has exited is forgotten; without one, status 409.'],
   ['Command and environment of a Docker exec', bytes(EXEC_COMMAND_BYTES_MAX), 'Status 400.'],

@@ -2,17 +2,28 @@
 import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/spec/image-names.ts'
 import { perFamily } from '../../cluster/services/spec/port-claims.ts'
+import type { Control } from '../../daemon/control.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { taskStatus } from '../cli/task/status.ts'
 import { NS_PER_MS } from '../options/codecs.ts'
 import { hiddenEnv } from '../options/container.ts'
-import { valueAt } from '../options/paths.ts'
+import { MOUNTS } from '../options/mounts.ts'
+import { type JsonObject, valueAt } from '../options/paths.ts'
 import { OPTIONS } from '../options/table.ts'
 import type { Access } from './route.ts'
 import { containerConfig, containerNetworks, containerState, containerStatus } from './views/container.ts'
 
-export type Container = Readonly<{ view: TaskView; record: TaskRecord }>
+export type Container = Readonly<{ view: TaskView; record: TaskRecord; networks: ReturnType<Control['networkNames']> }>
+
+/** Docker's name for the network of a container that specifies none. Here it has only the egress interface. */
+const DEFAULT_NETWORK = 'bridge'
+const NO_ENDPOINT = { NetworkID: '', IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0, GlobalIPv6Address: '',
+  MacAddress: '', Aliases: null, Links: null, DriverOpts: null }
+
+/** With those that a container has from its image. */
+export const labelsOf = ({ container, labels }: TaskRecord): Record<string, string> =>
+  container === undefined ? labels : { ...container.config['Labels'] as object, ...labels }
 
 /** A task without an image shows its program, as in `tapmesh ps`. */
 const imageOf = ({ command, image }: TaskView): string => image ?? command[0] ?? ''
@@ -31,9 +42,10 @@ export function containerSummary(container: Container, nowMs: number) {
     Id: view.id, Names: [`/${view.name}`], Image: imageOf(view), ImageID: imageIdOf(record),
     Command: view.command.map((word, n) => n > 0 && word.includes(' ') ? `'${word}'` : word).join(' '),
     Created: Math.floor(Date.parse(view.createdAt) / 1000),
-    Ports: portsOf(view), Labels: view.labels, State: containerStatus(view), Status: taskStatus(view, nowMs),
-    HostConfig: { NetworkMode: networkMode(view) }, NetworkSettings: { Networks: networksOf(container) },
-    Mounts: mountsOf(view),
+    Ports: portsOf(container), Labels: labelsOf(record), State: containerStatus(view),
+    Status: taskStatus(view, nowMs),
+    HostConfig: { NetworkMode: networkMode(container) }, NetworkSettings: { Networks: networksOf(container) },
+    Mounts: mountsOf(container),
   }
 }
 
@@ -41,44 +53,72 @@ export function containerInspection(container: Container, access: Access) {
   const { record, view } = container
   const { Health: health, ...state } = containerState(view)
   const [path = '', ...args] = view.command
-  const bindings = portBindings(view)
+  const bindings = portBindings(container)
+  const networks = networksOf(container)
+  const { Gateway, IPAddress, IPPrefixLen, MacAddress } = networks[DEFAULT_NETWORK] ?? NO_ENDPOINT
+  const { Env: unset = [], Healthcheck: givenCheck, ...submitted } = record.container?.config ?? {}
   return {
     Id: view.id, Created: view.createdAt, Path: path, Args: args,
     State: { ...state, ...health != null && { Health: access === 'full' ? health : { ...health, Log: [] } } },
-    Image: imageIdOf(record), Name: `/${view.name}`, RestartCount: 0, Platform: 'linux',
-    HostConfig: hostConfig(view, bindings),
-    Mounts: mountsOf(view),
+    Image: imageIdOf(record), Name: `/${view.name}`, RestartCount: record.container?.restartCount ?? 0,
+    Driver: 'overlay', Platform: 'linux',
+    HostConfig: hostConfig(container, bindings, access),
+    Mounts: mountsOf(container),
     Config: {
-      ...containerConfig(view), Image: imageOf(view), Env: access === 'full' ? record.env : hiddenEnv(record.env),
+      ...containerConfig(view), Image: imageOf(view), Domainname: '', Volumes: null,
+      AttachStdin: false, AttachStdout: false, AttachStderr: false,
+      Env: access === 'full' ? [...record.env, ...unset as string[]] : hiddenEnv(record.env),
       Cmd: view.command, Entrypoint: null, WorkingDir: record.workdir ?? '',
       ExposedPorts: Object.fromEntries(Object.keys(bindings).map(port => [port, {}])),
       StopSignal: view.stopSignal?.toString(), StopTimeout: Math.ceil(view.stopGraceMs / 1000),
-      ...record.health !== null && { Healthcheck: healthcheck(record.health) },
+      Healthcheck: record.health === null ? givenCheck : { ...healthcheck(record.health), ...givenCheck as object },
+      ...submitted, Labels: labelsOf(record),
     },
-    NetworkSettings: { Ports: bindings, IPAddress: '', Networks: networksOf(container) },
+    NetworkSettings: { Ports: bindings, Gateway, IPAddress, IPPrefixLen, MacAddress, Networks: networks },
   }
 }
 
-export function networksOf({ record, view }: Container) {
-  return containerNetworks(view, device => record.endpoints.find(one => one.interface === device)?.network)
+/** A container that does not run has its networks without addresses. */
+export function networksOf({ networks, record, view }: Container): Record<string, JsonObject & { NetworkID: string }> {
+  const { container, endpoints } = record
+  const all: ReturnType<typeof networksOf> =
+    containerNetworks(view, device => endpoints.find(one => one.interface === device)?.network)
+  for (const { address, address6, aliases, links, network } of container?.networks ?? []) {
+    const name = networks.nameOf(network) ?? network
+    all[name] = { ...NO_ENDPOINT, ...all[name], NetworkID: network, Aliases: aliases.length === 0 ? null : aliases,
+      Links: links ?? null, DNSNames: [...new Set([view.name, ...aliases, view.hostname])],
+      IPAMConfig: (address ?? address6) === undefined ? null : { IPv4Address: address, IPv6Address: address6 } }
+  }
+  if (Object.keys(all).length > 0) return all
+  if (container?.isIsolated === true) return container.hostConfig['NetworkMode'] === 'none' ? { none: NO_ENDPOINT } : {}
+  const { wayOut: plug } = view
+  if (plug === null && container === undefined) return {}
+  return { [DEFAULT_NETWORK]: { ...NO_ENDPOINT, NetworkID: networks.egressId ?? '',
+    ...plug && { Gateway: plug.gateway, IPAddress: plug.address, IPPrefixLen: plug.prefix, MacAddress: plug.mac } } }
 }
 
-function networkMode({ endpoints, hostNetwork }: TaskView): string {
+function networkMode({ record, view: { endpoints, hostNetwork } }: Container): unknown {
+  if (record.container !== undefined) return record.container.hostConfig['NetworkMode'] ?? 'default'
   return hostNetwork === true ? HOST_NETWORK : endpoints[0]?.network ?? 'default'
 }
 
 /** As in Docker, a port of the routing mesh belongs to the service, and has no public port here. */
-export function portsOf({ ports }: TaskView) {
+export function portsOf({ record, view: { pid, ports } }: Container): Port[] {
+  const targets = new Set(ports.map(({ protocol, target }) => `${target}/${protocol}`))
+  const exposed = Object.keys(record.container?.config['ExposedPorts'] ?? {}).filter(key => pid !== null && !targets.has(key))
+    .map(key => ({ PrivatePort: Number.parseInt(key, 10), Type: key.split('/')[1]! }))
   return ports.flatMap(port => port.mode === 'host' ? perFamily([port]) : port)
-    .map(({ family, hostIp = family === 'ipv6' ? '::' : '0.0.0.0', mode, protocol, published, target }) =>
+    .map(({ family, hostIp = family === 'ipv6' ? '::' : '0.0.0.0', mode, protocol, published, target }): Port =>
       ({ PrivatePort: target, Type: protocol, ...mode === 'host' && { IP: hostIp, PublicPort: published } }))
+    .concat(exposed)
 }
 
+type Port = { PrivatePort: number; Type: string; IP?: string; PublicPort?: number }
 type Bindings = Record<string, { HostIp: string; HostPort: string }[] | null>
 
-function portBindings(view: TaskView): Bindings {
+function portBindings(container: Container): Bindings {
   const bindings: Bindings = {}
-  for (const { IP, PrivatePort, PublicPort, Type } of portsOf(view)) {
+  for (const { IP, PrivatePort, PublicPort, Type } of portsOf(container)) {
     const key = `${PrivatePort}/${Type}`
     const known = bindings[key] ?? null
     bindings[key] = IP === undefined ? known : [...known ?? [], { HostIp: IP, HostPort: String(PublicPort) }]
@@ -86,20 +126,29 @@ function portBindings(view: TaskView): Bindings {
   return bindings
 }
 
-function mountsOf({ mounts }: TaskView) {
-  return mounts.map(({ name, readOnly, source, target, type }) =>
-    ({ Type: type, ...name !== null && { Name: name, Driver: 'local' }, Source: source, Destination: target, RW: !readOnly }))
+/** As in Docker, without those of --tmpfs and --shm-size. */
+function mountsOf({ record: { container, mounts }, view }: Container) {
+  const given = (container?.hostConfig['Mounts'] ?? []) as JsonObject[]
+  return view.mounts.map(({ name, readOnly, source, target, type }, n) => ({
+    Type: type, ...name !== null && { Name: name, Driver: 'local' }, Source: source, Destination: target, RW: !readOnly,
+    Mode: readOnly ? 'ro' : 'rw', Propagation: type === 'bind' ? mounts[n]!.propagation ?? 'rprivate' : '',
+  })).filter(({ Destination, Type }) =>
+    Type !== 'tmpfs' || container === undefined || given.some(mount => mount['Target'] === Destination))
 }
 
-function hostConfig(view: TaskView, bindings: Bindings) {
+function hostConfig(container: Container, bindings: Bindings, access: Access) {
+  const { record, view } = container
+  const { hostConfig: submitted = {}, restart } = record.container ?? {}
   const options = OPTIONS.flatMap(({ field, hostConfig: shown }) =>
     shown === undefined ? [] : [[shown.name, shown.convert(valueAt(view, field))] as const])
   return {
-    NetworkMode: networkMode(view), AutoRemove: view.remove, ReadonlyRootfs: view.readOnly, Privileged: false,
+    NetworkMode: networkMode(container), AutoRemove: view.remove, Privileged: false, PublishAllPorts: false, Binds: null,
     PortBindings: Object.fromEntries(Object.entries(bindings).filter(([, hosts]) => hosts !== null)),
-    RestartPolicy: { Name: 'no', MaximumRetryCount: 0 },
     LogConfig: { Type: view.logDriver ?? 'json-file', Config: view.logOptions ?? {} },
     Runtime: view.runtime, ...Object.fromEntries(options),
+    ...submitted,
+    ...access !== 'full' && 'Mounts' in submitted && { Mounts: MOUNTS.conceal!(submitted['Mounts']) },
+    RestartPolicy: { Name: restart?.policy ?? 'no', MaximumRetryCount: restart?.maxRetries ?? 0 },
   }
 }
 

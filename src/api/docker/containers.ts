@@ -2,16 +2,18 @@
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { parseSignal } from '../../base/signals.ts'
 import type { Control } from '../../daemon/control.ts'
-import type { TaskRecord } from '../../daemon/store/state.ts'
+import type { NodeEvent } from '../../daemon/diagnostics/events/event-log.ts'
+import { hasEnded, isRestarting, type TaskRecord } from '../../daemon/store/task-record.ts'
 import { GRACE_MS_MAX } from '../limits.ts'
 import {
-  type Container, containerInspection, containerSummary, hasImage, networksOf, portsOf,
+  type Container, containerInspection, containerSummary, hasImage, labelsOf, networksOf, portsOf,
 } from './container-views.ts'
 import { booleanFilter, type Filters, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
 import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
-import { containerStatus } from './views/container.ts'
+import { withSizes } from './sizes.ts'
+import { containerStatus, isRunning } from './views/container.ts'
 
 const SIGKILL = 9
 
@@ -24,8 +26,7 @@ export function findContainer({ tasks }: Pick<Control, 'tasks'>, which: string):
   }
 }
 
-const hasEnded = (task: TaskRecord): boolean => containerStatus(task) === 'exited'
-const containerOf = ({ control, params }: Context): TaskRecord => findContainer(control, params['id']!)
+export const containerOf = ({ control, params }: Context): TaskRecord => findContainer(control, params['id']!)
 
 /** Filters whose values are parsed once for a request. Each returns the test for one value. */
 const FILTERS: Readonly<Record<string, (value: string, control: Control) => (container: Container) => boolean>> = {
@@ -36,7 +37,7 @@ const FILTERS: Readonly<Record<string, (value: string, control: Control) => (con
   },
   'exited': value => {
     if (!/^-?\d{1,9}$/.test(value)) throw new UsageError(`invalid filter 'exited=${value}': must be an exit code`)
-    return ({ record }) => hasEnded(record) && (record.exitCode ?? 0) === Number(value)
+    return ({ view }) => containerStatus(view) === 'exited' && (view.exitCode ?? 0) === Number(value)
   },
   'expose': value => portFilter('expose', value, 'PrivatePort'),
   'health': value => {
@@ -48,7 +49,7 @@ const FILTERS: Readonly<Record<string, (value: string, control: Control) => (con
     const isWanted = booleanFilter('is-task', value)
     return ({ view }) => (view.service !== null) === isWanted
   },
-  'label': value => ({ view }) => hasLabel(view.labels, value),
+  'label': value => ({ record }) => hasLabel(labelsOf(record), value),
   'name': value => {
     const test = compileNamePattern(value)
     return ({ view }) => test(view.name) || test(`/${view.name}`)
@@ -75,7 +76,7 @@ function checkOneOf(name: string, value: string, allowed: readonly string[]): vo
 function portFilter(name: string, value: string, field: 'PrivatePort' | 'PublicPort') {
   const [, first, last = first, protocol = 'tcp'] = /^(\d{1,5})(?:-(\d{1,5}))?(?:\/(tcp|udp|sctp))?$/.exec(value) ?? []
   if (first === undefined) throw new UsageError(`invalid filter '${name}=${value}': must be a port or range, such as 80/tcp`)
-  return ({ view }: Container): boolean => portsOf(view).some(({ Type, [field]: port = -1 }) =>
+  return (container: Container): boolean => portsOf(container).some(({ Type, [field]: port = -1 }) =>
     Type === protocol && port >= Number(first) && port <= Number(last))
 }
 
@@ -103,17 +104,21 @@ function list({ control, query }: Context) {
   const limit = integerOf(query, 'limit') ?? 0
   const isAll = isSet(query, 'all') || limit > 0 || filters.has('status')
   const nowMs = Date.now()
-  return control.tasks.list().reverse()
-    .filter(view => isAll || containerStatus(view) === 'running')
-    .map(view => ({ view, record: control.tasks.find(view.id) }))
+  const networks = control.networkNames()
+  const summaries = control.tasks.list().reverse()
+    .filter(view => isAll || isRunning(view))
+    .map(view => ({ view, record: control.tasks.find(view.id), networks }))
     .filter(container => matches(container, filters, tests))
     .slice(0, limit > 0 ? limit : undefined)
     .map(container => containerSummary(container, nowMs))
+  return isSet(query, 'size') ? withSizes(control, summaries) : summaries
 }
 
-function inspect(context: Context) {
+async function inspect(context: Context) {
   const record = containerOf(context)
-  return containerInspection({ record, view: context.control.tasks.view(record.id) }, context.access)
+  const { access, control, query } = context
+  const shown = containerInspection({ record, view: control.tasks.view(record.id), networks: control.networkNames() }, access)
+  return isSet(query, 'size') ? (await withSizes(control, [shown]))[0] : shown
 }
 
 function signalOf(query: URLSearchParams): NodeJS.Signals | number | undefined {
@@ -133,19 +138,22 @@ async function kill(context: Context): Promise<void> {
   if (signal === 'SIGKILL') await control.waitTask(id, context.signal)
 }
 
-async function stop(context: Context): Promise<void> {
-  const { control, query, response } = context
-  const task = containerOf(context)
-  const signal = signalOf(query)
+export function stopOptions(query: URLSearchParams): { graceMs?: number; signal?: NodeJS.Signals | number } {
   const seconds = integerOf(query, 't')
   if (seconds !== undefined && seconds * 1000 > GRACE_MS_MAX) {
     throw new UsageError(`invalid timeout ${seconds}: the maximum is ${GRACE_MS_MAX / 1000} seconds`)
   }
-  if (hasEnded(task)) return void response.writeHead(304)
+  return { signal: signalOf(query), graceMs: seconds === undefined ? undefined : seconds < 0 ? GRACE_MS_MAX : seconds * 1000 }
+}
+
+async function stop(context: Context): Promise<void> {
+  const { control, query, response } = context
+  const task = containerOf(context)
+  const { graceMs, signal } = stopOptions(query)
+  if (hasEnded(task) && !isRestarting(task)) return void response.writeHead(304)
   if (task.command.length === 0) {
     throw new ConflictError(`task "${task.name}" is a network namespace without a process to stop; remove it instead`)
   }
-  const graceMs = seconds === undefined ? undefined : seconds < 0 ? GRACE_MS_MAX : seconds * 1000
   await control.tasks.stop(task.id, graceMs, signal)
 }
 
@@ -157,36 +165,39 @@ async function wait(context: Context): Promise<void> {
   if (!['not-running', 'next-exit', 'removed'].includes(condition)) {
     throw new UsageError(`invalid condition "${condition}": must be not-running, next-exit or removed`)
   }
-  // A task never starts again, so the next exit of one that has exited is its removal.
-  const awaitsRemoval = condition === 'removed' || condition === 'next-exit' && hasEnded(task)
   const response = context.stream('application/json')
-  if (!awaitsRemoval && (task.command.length > 0 || hasEnded(task))) await control.waitTask(task.id, signal)
-  else await untilEvent(context, task.id, awaitsRemoval ? ['destroy'] : ['die', 'destroy'])
-  response.write(`${JSON.stringify({ StatusCode: task.exitCode ?? 0 })}\n`)
+  const event = condition === 'not-running' && hasEnded(task) ? null
+    : await untilEvent(context, task.id, condition === 'removed' ? ['destroy'] : ['die', 'destroy'])
+  const exitCode = task.exitCode ?? 0 // before a restart clears it
+  if (event?.action !== 'destroy') await control.waitTask(task.id, signal) // until its log is complete
+  response.write(`${JSON.stringify({ StatusCode: exitCode })}\n`)
 }
 
-async function untilEvent({ control, signal }: Context, id: string, actions: readonly string[]): Promise<void> {
-  const seen = Promise.withResolvers<void>()
+async function untilEvent({ control, signal }: Context, id: string, actions: readonly string[]): Promise<NodeEvent | null> {
+  const seen = Promise.withResolvers<NodeEvent | null>()
   const unsubscribe = control.events.subscribe(event => {
-    if (event.id === id && actions.includes(event.action)) seen.resolve()
+    if (event.id === id && actions.includes(event.action)) seen.resolve(event)
   })
-  signal.addEventListener('abort', () => seen.resolve(), { once: true })
+  signal.addEventListener('abort', () => seen.resolve(null), { once: true })
   if (!signal.aborted) await seen.promise
   unsubscribe()
   signal.throwIfAborted()
+  return seen.promise
 }
 
 async function remove(context: Context): Promise<void> {
   const { control, query } = context
   const task = containerOf(context)
   if (isSet(query, 'link')) throw new UsageError('container links are not supported; omit --link')
-  // Cleanup after an exit may still be running.
-  const force = isSet(query, 'force') || hasEnded(task)
-  if (!force && containerStatus(task) === 'running') {
-    throw new ConflictError(`cannot remove container "/${task.name}": container is running: stop the container before `
-      + 'removing or force remove', { task: task.name })
-  }
-  await control.applied(control.tasks.remove(task.id, force, isSet(query, 'v')))
+  await control.applied(control.containers.exclusively(task, () => {
+    const view = control.tasks.view(task.id)
+    if (!isSet(query, 'force') && isRunning(view)) {
+      throw new ConflictError(`cannot remove container "/${task.name}": container is ${containerStatus(view)}: stop the `
+        + 'container before removing or force remove', { task: task.name })
+    }
+    // Cleanup after an exit may still be running.
+    return control.tasks.remove(task.id, isSet(query, 'force') || hasEnded(task), isSet(query, 'v'))
+  }))
 }
 
 export const CONTAINER_ROUTES: readonly Route[] = [

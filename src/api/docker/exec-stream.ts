@@ -1,4 +1,4 @@
-// Copies between the hijacked connection of an exec and its command.
+// Copies between the hijacked connection of an exec or an attach and its command.
 import type { Socket } from 'node:net'
 import { systemClock } from '../../base/clock.ts'
 import { settlesWithin } from '../../base/promises.ts'
@@ -14,8 +14,10 @@ const PROBE_MS = 1000
 const LINGER_MS = 2000
 const NOTHING = new Uint8Array()
 
+type Command = Pick<RunningExec, 'endInput' | 'input' | 'leave'>
+
 type Options = Readonly<{
-  spec: ExecSpec
+  spec: Pick<ExecSpec, 'stdin' | 'tty'>
   streams: Readonly<Record<OutputName, boolean>>
   detachKeys: Uint8Array
   /** The output has no frames. */
@@ -43,7 +45,7 @@ export class ExecStream {
    * disconnecting, so the command keeps running in both cases. Call this in the same turn of the event loop in which the
    * command starts.
    */
-  async serve({ isUpgraded, socket }: Readonly<{ socket: Socket; isUpgraded: boolean }>, running: RunningExec,
+  async serve({ isUpgraded, socket }: Readonly<{ socket: Socket; isUpgraded: boolean }>, running: Command,
     ended: Promise<void>, signal: AbortSignal): Promise<void> {
     this.#outflow = new Outflow(socket)
     const gone = new Promise<void>(resolve => {
@@ -65,7 +67,7 @@ export class ExecStream {
   }
 
   /** Reads until the client closes its input, even if the command no longer takes any. */
-  async #readInput(socket: Socket, running: RunningExec, detach: () => void): Promise<void> {
+  async #readInput(socket: Socket, running: Command, detach: () => void): Promise<void> {
     const { detachKeys, spec: { stdin, tty } } = this.#options
     const keys = tty ? new DetachKeys(detachKeys) : null
     try {

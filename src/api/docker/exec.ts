@@ -2,29 +2,23 @@
 import { z } from 'zod'
 import { systemClock } from '../../base/clock.ts'
 import { ConflictError, UsageError } from '../../base/errors.ts'
-import { whole } from '../../base/schemas.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ExecOutput, ExecSpec, RunningExec } from '../../daemon/runtime/tasks/exec.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
-import type { WindowSize } from '../../kernel/process/terminal.ts'
 import { DETACH_KEYS, parseDetachKeys } from '../cli/task/detach-keys.ts'
-import { check } from '../server/http.ts'
 import { decode } from './body.ts'
 import { findContainer } from './containers.ts'
 import { type ExecRecord, ExecRecords } from './exec-records.ts'
 import { ExecStream } from './exec-stream.ts'
 import type { Context, Route } from './route.ts'
 import { streamType } from './streams.ts'
+import { consoleSize, windowOf } from './terminal-size.ts'
 
 /** For crun they become one environment variable with the task's, which Linux limits to 128 KiB. */
 export const EXEC_COMMAND_BYTES_MAX = 65_536
 
 const word = z.string().refine(text => !text.includes('\0'), 'must not contain a NUL character')
 const flag = z.boolean().default(false)
-const size = whole(0, 65_535)
-/** Height and width. Zero: not known. */
-const consoleSize = z.tuple([size, size]).optional()
-  .transform(pair => pair === undefined || pair.includes(0) ? null : { rows: pair[0], columns: pair[1] })
 
 const createBody = z.object({
   AttachStdin: flag, AttachStdout: flag, AttachStderr: flag, Tty: flag, Privileged: flag, ConsoleSize: consoleSize,
@@ -35,8 +29,6 @@ const createBody = z.object({
   WorkingDir: word.max(4096).refine(path => path === '' || path.startsWith('/'), 'must be an absolute path').default(''),
 })
 const startBody = z.object({ Detach: flag, Tty: flag, ConsoleSize: consoleSize })
-const dimension = z.string().regex(/^\d+$/, 'must be a number of characters').transform(Number).pipe(size)
-const resizeQuery = z.object({ h: dimension, w: dimension })
 
 type Exec = {
   readonly task: TaskRecord
@@ -113,9 +105,8 @@ async function start({ apiMinor, body, control, hijack, log, params, signal }: C
 
 function resize({ control, params, query }: Context): void {
   const { id, state, value: exec } = recordsOf(control).get(params['id']!)
-  const { h, w } = check(resizeQuery, { h: query.get('h') ?? '', w: query.get('w') ?? '' })
+  const window = windowOf(query)
   if (!exec.spec.tty) throw new UsageError(`exec ${id} has no TTY to resize`)
-  const window: WindowSize = { rows: h, columns: w }
   // A short command may exit before the client's first resize, which is not worth an error.
   if (state === 'created') exec.spec = { ...exec.spec, window }
   else exec.running?.resize(window)

@@ -80,6 +80,13 @@ export class Fields {
       entries.length === 0 ? undefined : Object.fromEntries(entries.map(([key, value]) => [key, value ?? ''])))
   }
 
+  /** The keys of an object that Go uses as a set or a map. It is shown as a set. */
+  keys(name: string): string[] {
+    const keys = Object.keys(this.#typed<JsonObject>(name, 'an object', isObject) ?? {})
+    this.show(name, keys.length === 0 ? undefined : Object.fromEntries(keys.map(key => [key, {}])))
+    return keys
+  }
+
   /** An absent object has no fields. */
   child(name: string): Fields {
     return this.#adopt(name, () => new Fields(this.any(name), this.#pathOf(name)))

@@ -1,4 +1,6 @@
 // All routes of the Docker Engine API, by subject. The first match wins.
+import { ATTACH_ROUTES } from './attach.ts'
+import { CONTAINER_LIFECYCLE_ROUTES } from './container-lifecycle.ts'
 import { CONTAINER_ROUTES } from './containers.ts'
 import { EVENT_ROUTES } from './events.ts'
 import { EXEC_ROUTES } from './exec.ts'
@@ -29,6 +31,8 @@ export const ROUTES: readonly Route[] = [
   ...TASK_ROUTES,
   ...DISTRIBUTION_ROUTES,
   ...CONTAINER_ROUTES,
+  ...CONTAINER_LIFECYCLE_ROUTES,
+  ...ATTACH_ROUTES,
   ...EXEC_ROUTES,
   ...LOG_ROUTES,
   ...EVENT_ROUTES,

@@ -31,7 +31,9 @@ const USAGES: Readonly<Record<string, (control: Control) => Promise<object>>> = 
   },
   'container': async control => {
     const { tasks } = control
-    const all = tasks.list().reverse().map(view => containerSummary({ view, record: tasks.find(view.id) }, Date.now()))
+    const networks = control.networkNames()
+    const all = tasks.list().reverse()
+      .map(view => containerSummary({ view, networks, record: tasks.find(view.id) }, Date.now()))
     return { Containers: await withSizes(control, all) }
   },
   'volume': async ({ disk, volumes }) => {

@@ -43,10 +43,12 @@ async function info({ apiMinor, control }: Context): Promise<object> {
   const images = await imageCount(control)
   const { name, stateDirectory, version: serverVersion } = control.about
   const tasks = control.tasks.list()
+  const paused = tasks.filter(task => task.paused).length
   const running = tasks.filter(({ state }) => state === 'running' || state === 'stopping').length
   return {
     ID: control.cluster.view()?.nodeId ?? name, Name: name, ServerVersion: serverVersion,
-    Containers: tasks.length, ContainersRunning: running, ContainersPaused: 0, ContainersStopped: tasks.length - running,
+    Containers: tasks.length, ContainersRunning: running - paused, ContainersPaused: paused,
+    ContainersStopped: tasks.length - running,
     Images: images, DockerRootDir: stateDirectory, LoggingDriver: 'local', DefaultRuntime: 'crun',
     Plugins: { Volume: ['local'], Network: ['host', 'overlay'], Authorization: null,
       Log: ['json-file', 'local'] },

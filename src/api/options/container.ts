@@ -76,6 +76,7 @@ export const HOSTS: Codec<string[]> = {
       return names.map(host => `${host}:${address}`)
     })
   },
+  fromContainer: LIST.fromDocker,
   toDocker: hosts => hosts?.map(entry => entry.replace(/^(.*?):(.*)$/, '$2 $1')),
 }
 

@@ -55,6 +55,8 @@ export type Codec<T = unknown> = FlagSyntax & {
   /** Also called if the key is absent. */
   fromStack?(normal: unknown, scope: StackScope): unknown
   fromDocker?(parent: Fields, name: string): unknown
+  /** For a container, if its field has another form than that of a service. */
+  fromContainer?(parent: Fields, name: string): unknown
   toDocker?(value: T | undefined, view: View): unknown
   /** Removes credentials from the Docker field, for clients with read-only access. */
   conceal?(shown: unknown): unknown
@@ -73,6 +75,7 @@ export class Option {
   composeKey?: string
   dockerPath?: string
   inspectPath?: string
+  configPath?: string
   hostConfig?: Readonly<{ name: string; convert(value: unknown): unknown }>
   readonly #verbs: Flag['only']
 
@@ -112,6 +115,12 @@ export class Option {
   /** Its path in `tapmesh service inspect`. Without a Docker path, it survives updates by Docker clients. */
   inspect(path: string): this {
     this.inspectPath = path
+    return this
+  }
+
+  /** Its path in the Config of a container; by default, the same as in a ContainerSpec. */
+  config(path = this.dockerPath!.slice(CONTAINER.length + 1)): this {
+    this.configPath = path
     return this
   }
 

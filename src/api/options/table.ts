@@ -94,20 +94,21 @@ export const OPTIONS: readonly Option[] = [
     .flag('-e, --env <key=value>',
       'set an environment variable; KEY alone takes the value from the current environment',
       edit('an environment variable', '<key>')),
-  option('workdir', PATH).compose('working_dir').container('Dir')
+  option('workdir', PATH).compose('working_dir').container('Dir').config('WorkingDir')
     .flag('-w, --workdir <directory>', 'working directory'),
-  option('user', TEXT).compose('user').container('User')
+  option('user', TEXT).compose('user').container('User').config()
     .flag('-u, --user <name|uid[:group|gid]>', "user and group, by name or ID (default: the image's user, or root)"),
-  option('tty', BOOLEAN).compose('tty').container('TTY')
+  option('tty', BOOLEAN).compose('tty').container('TTY').config('Tty')
     .flag('-t, --tty', 'allocate a pseudo-TTY')
     .flag('--tty=false', 'do not allocate a pseudo-TTY (default)', { only: SERVICE }),
-  option('hostname', TEXT).compose('hostname').container('Hostname')
+  option('hostname', TEXT).compose('hostname').container('Hostname').config()
     .flag('--hostname <name>', 'task hostname (default: the first 12 characters of the task ID)'),
   option('stopGraceMs', time(Math.ceil, GRACE_MS_MAX)).compose('stop_grace_period').container('StopGracePeriod')
     .flag('--stop-grace-period <duration>', 'time between SIGTERM and SIGKILL (default: 10s)')
     .flag('--stop-timeout <seconds>', 'same as --stop-grace-period, in seconds',
       { only: RUN, parse: flag => text => wholeNumber(flag, 0, GRACE_MS_MAX / 1000)(text) * 1000 }),
   option('stopSignal', { ...TEXT, parse: () => text => text || null }).compose('stop_signal').container('StopSignal')
+    .config()
     .flag('--stop-signal <signal>', "signal that stops the task (default: the image's, or SIGTERM)"),
   option('init', BOOLEAN).compose('init').container('Init').host('Init', init => init ?? false)
     .flag('--init', 'run an init process that forwards signals and reaps processes')
@@ -163,7 +164,7 @@ export const OPTIONS: readonly Option[] = [
     .flag('--docker-api <access>', "what a bind mount of /var/run/docker.sock provides: tapmesh's Docker API with "
       + "read-only or full access (root on every node), or host for the socket of the host's Docker engine (default: "
       + 'read-only)'),
-  option('readOnly', BOOLEAN).compose('read_only').container('ReadOnly')
+  option('readOnly', BOOLEAN).compose('read_only').container('ReadOnly').host('ReadonlyRootfs')
     .flag('--read-only', 'mount the root filesystem read-only, including /tmp; mounts stay writable')
     .flag('--read-only=false', 'make the root filesystem writable', { only: ['update'] }),
 
@@ -190,24 +191,24 @@ export const OPTIONS: readonly Option[] = [
     .flag('--ulimit <name=soft[:hard]>', 'set a ulimit, such as nofile=1024:2048; -1 for unlimited',
       edit('a ulimit', '<name>', { addField: 'resources.ulimits' })),
 
-  option('health.command', HEALTH_COMMAND).compose('healthcheck.test').container('Healthcheck.Test')
+  option('health.command', HEALTH_COMMAND).compose('healthcheck.test').container('Healthcheck.Test').config()
     .flag('--health-cmd <command>', 'shell command to run in the task; exit code 0 means healthy'),
   option('health.tcpPort', HEALTH_PORT).inspect(`${CONTAINER}.Healthcheck.Test`)
     .flag('--health-tcp <port>', 'instead of a command, check that the task listens on this TCP port'),
   option('health.intervalMs', healthSetting(OPTIONAL_TIME)).compose('healthcheck.interval')
-    .container('Healthcheck.Interval')
+    .container('Healthcheck.Interval').config()
     .flag('--health-interval <duration>', "time between checks (default: the image's, or 30s)"),
   option('health.timeoutMs', healthSetting(OPTIONAL_TIME)).compose('healthcheck.timeout')
-    .container('Healthcheck.Timeout')
+    .container('Healthcheck.Timeout').config()
     .flag('--health-timeout <duration>', "maximum time for one check (default: the image's, or 30s)"),
   option('health.retries', healthSetting(count(1, 1000))).compose('healthcheck.retries')
-    .container('Healthcheck.Retries')
+    .container('Healthcheck.Retries').config()
     .flag('--health-retries <n>', "consecutive failures needed to report unhealthy (default: the image's, or 3)"),
   option('health.startPeriodMs', healthSetting(OPTIONAL_TIME)).compose('healthcheck.start_period')
-    .container('Healthcheck.StartPeriod')
+    .container('Healthcheck.StartPeriod').config()
     .flag('--health-start-period <duration>',
       "startup time during which failures do not count (default: the image's, or 0s)"),
-  option('noHealthcheck', NO_HEALTHCHECK).compose('healthcheck.disable').container('Healthcheck.Test')
+  option('noHealthcheck', NO_HEALTHCHECK).compose('healthcheck.disable').container('Healthcheck.Test').config()
     .flag('--no-healthcheck', "disable the health check, including the image's"),
 
   option('constraints', LIST, SERVICE).compose('deploy.placement.constraints').template('Placement.Constraints')

@@ -85,6 +85,7 @@ const KERNEL: Record<string, object> = {
   'netlink/rtnetlink': { openRtnetlink: openNetlink },
   'process/cgroup': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },
   'process/cgroup-devices': { denyDevices: nothing, probeDevices: (_: unknown, paths: string[]) => paths.map(() => 'rw') },
+  'process/cgroup-freezer': { freezeCgroups: async () => {}, thawCgroups: nothing, isFrozen: () => true },
   'process/cgroup-limits': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
     findDevicesHierarchy: () => [],
     findHierarchies: () => Object.fromEntries(['cpu', 'memory', 'pids'].map(name =>

@@ -31,9 +31,11 @@ export const containerRecord = z.object({
   restartCount: z.int(),
   /** A user has stopped it or has not started it yet, so its restart policy does not apply. */
   isStopped: z.boolean(),
-  /** Of the host, at the last start or stop. */
+  /** Of the host. A reboot cancels `isStopped` under the policy "always". */
   bootId: z.string(),
   autoRemove: z.boolean(),
+  /** The initial size of its terminal. */
+  window: z.object({ rows: z.int(), columns: z.int() }).optional(),
   /** Docker's Config and HostConfig, only to be shown. */
   config: z.record(z.string(), z.unknown()),
   hostConfig: z.record(z.string(), z.unknown()),

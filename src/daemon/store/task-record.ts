@@ -173,3 +173,11 @@ export function newTaskRecord(record: z.input<typeof taskRecord>): TaskRecord {
 }
 
 export const hasEnded = ({ state }: Pick<TaskRecord, 'state'>): boolean => state === 'exited' || state === 'failed'
+
+/** Whether it is a container that has exited, and that its restart policy will start again. */
+export function isRestarting(task: TaskRecord): boolean {
+  if (task.container === undefined || task.container.isStopped || !hasEnded(task)) return false
+  const { restart: { maxRetries, policy }, restartCount } = task.container
+  if (policy !== 'on-failure') return policy !== 'no'
+  return task.exitCode !== 0 && (maxRetries === 0 || restartCount < maxRetries)
+}

@@ -22,12 +22,13 @@ export function define(command: Command): void {
 async function infoOf(client: Client) {
   const [status, tasks] = await Promise.all([client.status(), client.tasks()])
   const nodes = status.cluster === null ? [] : await client.nodes()
+  const paused = tasks.filter(task => task.paused).length
   const isIn = (...states: TaskView['state'][]): number =>
     tasks.filter(({ state }) => states.includes(state)).length
   return {
     ID: status.cluster?.nodeId ?? '', Name: status.node, ServerVersion: status.version,
-    Containers: tasks.length, ContainersRunning: isIn('created', 'running', 'stopping'),
-    ContainersPaused: 0, ContainersStopped: isIn('exited', 'failed'),
+    Containers: tasks.length, ContainersRunning: isIn('created', 'running', 'stopping') - paused,
+    ContainersPaused: paused, ContainersStopped: isIn('exited', 'failed'),
     Networks: status.networks.length, Driver: 'overlay', OSType: type().toLowerCase(),
     KernelVersion: release(), NCPU: cpus().length, MemTotal: totalmem(),
     Swarm: swarmOf(status, nodes),

@@ -61,6 +61,9 @@ export function define(command: Command): void {
       if (task.state === 'created' && task.command.length > 0) {
         throw new ConflictError(`task "${task.name}" is still starting; try again when it is running`, { name })
       }
+      if (task.paused === true) {
+        throw new ConflictError(`task "${task.name}" is paused; run \`docker unpause\` first`, { name })
+      }
       if (task.pid === null && task.hostNetwork === true) {
         throw new ConflictError(`task "${task.name}" is not running`, { name })
       }

@@ -9,6 +9,9 @@ export function taskStatus(task: TaskView, nowMs: number, isWhole = false): stri
   const { state, error, exitCode, startedAt, finishedAt, createdAt } = task
   const lengthMax = isWhole ? Infinity : ERROR_LENGTH_MAX
   const since = (moment: string | null) => elapsedText(moment ?? createdAt, nowMs)
+  if (task.paused === true) return `Up ${since(startedAt)} (Paused)`
+  if (task.restarting === true) return `Restarting (${exitCode}) ${since(finishedAt)} ago`
+  if (state === 'exited' && startedAt === null && finishedAt === null) return 'Created'
   switch (state) {
     case 'created':
       return task.command.length > 0 ? 'Created' : `Up ${since(createdAt)} (no process)`

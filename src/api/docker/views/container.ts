@@ -5,18 +5,28 @@ import type { TaskView } from '../../client.ts'
 /** How Go formats a time that is not set. */
 const NO_TIME = '0001-01-01T00:00:00Z'
 
+type Status = Pick<TaskView, 'command' | 'finishedAt' | 'paused' | 'restarting' | 'startedAt' | 'state'>
+
 /** A namespace without a process counts as running, as in `tapmesh ps`. */
-export function containerStatus({ command, state }: Pick<TaskView, 'command' | 'state'>): 'created' | 'running' | 'exited' {
+export function containerStatus({ command, finishedAt, paused, restarting, startedAt, state }: Status,
+): 'created' | 'running' | 'paused' | 'restarting' | 'exited' {
+  if (paused === true) return 'paused'
+  if (restarting === true) return 'restarting'
+  if (state === 'exited' && startedAt === null && finishedAt === null) return 'created'
   if (state === 'exited' || state === 'failed') return 'exited'
-  return state === 'created' && command.length > 0 ? 'created' : 'running'
+  if (state !== 'created' || command.length === 0) return 'running'
+  return finishedAt === null ? 'created' : 'restarting'
 }
+
+/** To Docker, a paused or restarting container is running too. */
+export const isRunning = (task: Status): boolean => !['created', 'exited'].includes(containerStatus(task))
 
 export function containerState(task: TaskView) {
   const { health } = task
   const status = containerStatus(task)
   return {
-    Status: status, Running: status === 'running', Paused: false, Restarting: false, OOMKilled: task.oomKilled,
-    Dead: false, Pid: task.pid ?? 0, ExitCode: task.exitCode ?? 0, Error: task.error ?? '',
+    Status: status, Running: isRunning(task), Paused: status === 'paused', Restarting: status === 'restarting',
+    OOMKilled: task.oomKilled, Dead: false, Pid: task.pid ?? 0, ExitCode: task.exitCode ?? 0, Error: task.error ?? '',
     StartedAt: task.startedAt ?? NO_TIME, FinishedAt: task.finishedAt ?? NO_TIME,
     // Only the output of the last check is kept, without its times.
     Health: health && { Status: health.status, FailingStreak: health.failures, Log: health.output === '' ? []

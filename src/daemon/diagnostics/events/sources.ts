@@ -83,8 +83,12 @@ function watchChanges<V, K>(source: { watch(watcher: Watcher<V, K>): () => void 
 function taskActions(after: TaskRecord | undefined, before: TaskRecord | undefined): [string, Attributes?][] {
   if (after === undefined) return [['destroy']]
   const actions: [string, Attributes?][] = before === undefined ? [['create']] : []
-  if (hasStarted(after) && (before === undefined || !hasStarted(before))) actions.push(['start'])
+  // A container also becomes complete when it is created, and when its start is undone.
+  const canStart = after.container === undefined || before?.complete === true
+  if (canStart && hasStarted(after) && (before === undefined || !hasStarted(before))) actions.push(['start'])
   if (before === undefined) return actions
+  if (after.paused !== before.paused) actions.push([after.paused ? 'pause' : 'unpause'])
+  if (after.container && after.name !== before.name) actions.push(['rename', { oldName: `/${before.name}` }])
   if (after.oomKilled && !before.oomKilled) actions.push(['oom'])
   if (hasEnded(after) && !hasEnded(before)) {
     if (before.state === 'stopping') actions.push(['stop'])

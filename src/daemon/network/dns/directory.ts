@@ -5,6 +5,7 @@ import type { Asker } from '../../../cluster/dns/answer.ts'
 import { NameIndex, type NetworkNames, networkNames } from '../../../cluster/dns/names.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
+import type { ContainerRecord } from '../../store/container-record.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { hostTaskId } from '../../store/records/shapes.ts'
 import type { Directory } from '../directory/directory.ts'
@@ -18,6 +19,7 @@ export type NamedTask = Readonly<{
   service?: Readonly<{ service: string }> | null
   id?: string
   name?: string
+  container?: ContainerRecord | undefined
   /** The host, which has other name servers for other names. */
   isHost?: boolean
   dns?: readonly string[] | undefined
@@ -76,9 +78,9 @@ export class NameDirectory {
   }
 
   /** Of a task whose networks are all internal, nothing leaves the cluster. */
-  mayAskOutside({ endpoints }: NamedTask): boolean {
+  mayAskOutside({ container, endpoints }: NamedTask): boolean {
     const { link, networks } = this.#state
-    return endpoints.length === 0
+    return (endpoints.length === 0 && container?.isIsolated !== true)
       || leadOutside(endpoints.flatMap(({ network }) =>
         link?.records.networks.get(network) ?? networks.get(network) ?? []))
   }

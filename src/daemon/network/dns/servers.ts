@@ -50,8 +50,7 @@ export class DnsServers {
       askerOf: task => directory.askerOf(task),
       mayAskOutside: task => directory.mayAskOutside(task),
       // As in Docker, a task's own servers are queried from its namespace, so they can be on its networks.
-      serversOf: ({ dns = [], name = '' }) =>
-        dns.map(address => ({ address, port: DNS_PORT, netns: netnsOf({ name }) })),
+      serversOf: task => task.dns?.map(address => ({ address, port: DNS_PORT, netns: netnsOf(task) })) ?? [],
       denial: (task, protocol) => this.#denial(task, protocol),
     }, clock)
   }

@@ -8,6 +8,8 @@ import { type Family, IpAddress, macOf, parseAddress, parsePrefix } from '../../
 import type { Index } from '../../../base/watched-map.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { takenByNetwork } from '../../../cluster/networks/subnets.ts'
+import { writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { forgetUdpFlows } from '../../../kernel/firewall/conntrack.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import type { HostFacts } from '../host/facts.ts'
 import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
@@ -49,11 +51,16 @@ export class Egress implements HostFeature {
   /** As of the last pass. The end of the last task does not start one, because another task often follows. */
   #isUsed = { 4: false, 6: false }
   #hasIpv6 = true
+  #hostAddresses: HostFacts['addresses'] = []
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#attached = parts.state.tasks.index(task => task.wayOut === null ? null : '')
     this.#faults = { 4: new WayOutFaults(parts.log), 6: new WayOutFaults(parts.log, 'IPv6 egress') }
+    parts.state.tasks.watch((_, after, before) => {
+      if (before === undefined || (after?.boundPorts ?? before.boundPorts) === undefined) return
+      if (after?.wayOut !== before.wayOut) parts.reconciler.request()
+    })
   }
 
   /** Call it once the tasks are adopted. New tasks wait for the subnet; the caller does not. */
@@ -77,6 +84,7 @@ export class Egress implements HostFeature {
     const hasDualStack = [...this.#attached('').values()].some(task => this.hasIpv6(task))
     this.#isUsed = { 4: this.#hasTasks(), 6: hasDualStack }
     this.#hasIpv6 = host.hasIpv6
+    this.#hostAddresses = host.addresses
     const hasIpv4 = hasPublicRoute(host, 4)
     this.isPublic = { 4: hasIpv4, 6: (hasDualStack || !hasIpv4) && hasPublicRoute(host, 6) }
     if (hasDualStack && !host.hasIpv6) this.#faults[6].tell('host', IPV6_DISABLED)
@@ -93,6 +101,8 @@ export class Egress implements HostFeature {
       isUsed: { 4: this.#isUsed[4], 6: this.#isUsed[6] && host.hasIpv6 },
       tunnelPort: config.underlay.port,
       gossipPort: config.mesh.port,
+      forwarded: [...this.#attached('').values()]
+        .flatMap(task => task.boundPorts?.map(port => ({ ...port, address: task.wayOut!.address })) ?? []),
     }, family)
   }
 
@@ -164,6 +174,8 @@ export class Egress implements HostFeature {
       await policy.protect(task)
       const isIpv6Only = isDualStack && this.isPublic[6] && !this.isPublic[4]
       await setPlug(host, netns, plug, gatewayOf(network), await reach(4, !isIpv6Only))
+      if (task.boundPorts !== undefined && isOpen(4)) writeSysctl(['ipv4', 'conf', plug.device, 'route_localnet'], 1)
+      if (!task.complete) await this.#redirectFlows(task)
     } catch (error) {
       return this.#faults[4].tell('devices', error)
     }
@@ -184,6 +196,19 @@ export class Egress implements HostFeature {
     await removePlug(host, plug)
     state.tasks.update(task, { wayOut: null })
     this.release(plug)
+    await this.#redirectFlows(task)
+  }
+
+  /** Waits for the rules of a container's ports. A UDP client that never pauses would keep its old destination. */
+  async #redirectFlows({ boundPorts, name }: TaskRecord): Promise<void> {
+    if (boundPorts === undefined) return
+    await this.#parts.reconciler.settled()
+    const ports = new Set(boundPorts.filter(({ protocol }) => protocol === 'udp').map(({ published }) => published))
+    if (ports.size === 0) return
+    const isLocal = (address: string): boolean =>
+      address.startsWith('127.') || this.#hostAddresses.some(one => one.address === address)
+    await forgetUdpFlows((address, port) => ports.has(port) && isLocal(address))
+      .catch(err => this.#parts.log.warn({ task: name, err }, 'failed to reset the UDP flows of published ports'))
   }
 
   #queueSubnet(): void {

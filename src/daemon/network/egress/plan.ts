@@ -4,6 +4,7 @@ import type { WayOutRecord } from '../../store/state.ts'
 import { GATEWAY_DEVICE } from '../host/names.ts'
 import { type HostPlan, IPV6_OFF, IPV6_ON } from '../host/plan.ts'
 import { gateway6Of, gatewayOf, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
+import { containerPortRules, type ForwardedPort } from './port-rules.ts'
 import { EGRESS_TABLES, egressRules } from './rules.ts'
 
 export type EgressState = Readonly<{
@@ -13,19 +14,21 @@ export type EgressState = Readonly<{
   isUsed: Readonly<Record<Family, boolean>>
   tunnelPort: number
   gossipPort: number
+  forwarded?: readonly ForwardedPort[]
 }>
 
-export function planEgress({ isUsed, network, ...ports }: EgressState, family: Family): HostPlan {
+export function planEgress({ forwarded = [], isUsed, network, ...ports }: EgressState, family: Family): HostPlan {
   const table = EGRESS_TABLES[family]
   if (network === null) return { obsolete: { devices: family === 4 ? [GATEWAY_DEVICE] : [], tables: [table] } }
   const device = { name: GATEWAY_DEVICE, why: 'has the gateway address of the tasks' }
   if (family === 6 && !isUsed[6]) return { devices: [{ ...device, sysctls: IPV6_OFF }], obsolete: { tables: [table] } }
 
   const { address, mac, subnet } = family === 4 ? gatewayOf(network) : gateway6Of(network)
+  const portRules = family === 4 ? containerPortRules(table, forwarded, { address, subnet }) : []
   return {
     tables: [{
       table,
-      commands: egressRules({ subnet, isUsed: isUsed[family], ...ports }, family),
+      commands: egressRules({ subnet, isUsed: isUsed[family], portRules, ...ports }, family),
       role: 'filter',
       why: `masquerades ${subnet}, admits only replies to it, and isolates its tasks from each other`,
     }],

@@ -17,13 +17,15 @@ export type EgressRulesPlan = Readonly<{
   gossipPort: number
   /** Whether a task has a plug. */
   isUsed: boolean
+  /** From containerPortRules(). */
+  portRules?: readonly NftCommand[]
 }>
 
 /**
  * Masquerading has netfilter follow the connections of the whole host, so a node without tasks does
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
-export function egressRules({ subnet, tunnelPort, gossipPort, isUsed }: EgressRulesPlan,
+export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules = [] }: EgressRulesPlan,
   family: Family = 4): NftCommand[] {
   const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
@@ -39,6 +41,7 @@ export function egressRules({ subnet, tunnelPort, gossipPort, isUsed }: EgressRu
     ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, IS_SPOOFED].map(test =>
       table.rule('prerouting', 'drop spoofed source addresses', fromTask, test, COUNTED, DROP))],
     table.chain('forward', 'filter', PRIORITY_FILTER),
+    ...portRules,
     table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
     ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],

@@ -24,7 +24,9 @@ const NETNS_PREFIX = 'tm-'
 /** An endpoint with its task and its network, which has the MTU that is in use. */
 export type TaskPort = Readonly<{ task: TaskRecord; endpoint: EndpointRecord; network: NetworkRecord }>
 
-export const netnsOf = (task: Pick<TaskRecord, 'name'>): string => `${NETNS_PREFIX}${task.name}`
+/** A container can be renamed while it runs, so its namespace is named after its ID. */
+export const netnsOf = ({ container, id = '', name = '' }: Partial<Pick<TaskRecord, 'container' | 'id' | 'name'>>): string =>
+  `${NETNS_PREFIX}${container === undefined ? name : id}`
 
 export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
   network: NetworkRecord): EndpointView {

@@ -22,6 +22,7 @@ export const imageFacts = z.object({
   Config: z.object({
     Entrypoint: words, Cmd: words, Env: words, User: z.string().nullish(), WorkingDir: z.string().nullish(),
     StopSignal: z.string().nullish(), Volumes: z.record(z.string(), z.unknown()).nullish(),
+    Labels: z.record(z.string(), z.string()).nullish(), ExposedPorts: z.record(z.string(), z.unknown()).nullish(),
   }).nullish(),
   Healthcheck: healthcheck.nullish(),
 })

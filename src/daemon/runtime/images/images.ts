@@ -228,6 +228,14 @@ export class Images {
     return withRawConfig(facts, await storedConfig(this.podman.store, facts.Id))
   }
 
+  /** As inspect(), for a name from a user. @throws ImageError or UsageError */
+  async local(name: string): Promise<ImageFacts> {
+    checkImageName(name)
+    return this.inspect(name).catch(error => {
+      throw error instanceof PodmanError ? noSuchImage(name, /not known/.test(error.message) ? '' : error.message) : error
+    })
+  }
+
   /** Whether the image is on this node and has no health check. */
   lacksHealthcheck(name: string): Promise<boolean> {
     return this.inspect(name).then(facts => !hasHealthcheck(facts), () => false)

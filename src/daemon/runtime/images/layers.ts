@@ -28,8 +28,11 @@ export const rootIn = (layer: string): string => `${layer}/root`
 export function prepareLayer(layer: string, image: string): string {
   const upper = `${layer}/upper`
   for (const part of ['work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)
-  makeLike(upper, statSync(image))
-  addDockerFiles(upper, image)
+  // Only once: a container that has run may have put links there.
+  if (!existsSync(upper)) {
+    makeLike(upper, statSync(image))
+    addDockerFiles(upper, image)
+  }
   return `overlay ${rootIn(layer)} overlay nodev,lowerdir=${image},upperdir=${upper},workdir=${layer}/work 0 0\n`
 }
 

@@ -87,7 +87,8 @@ function plan({ tasks }: Parts, which: string, spec: ExecSpec) {
   return { ...words, isContainer, terminalUid: isContainer ? 0 : place.user.uid }
 }
 
-function checkRunning({ command, name, state }: TaskView): void {
+function checkRunning({ command, name, paused, state }: TaskView): void {
+  if (paused === true) throw new ConflictError(`task "${name}" is paused; run \`docker unpause\` first`, { task: name })
   if (state === 'exited' || state === 'failed') throw new ConflictError(`task "${name}" is not running`, { task: name })
   if (state === 'created' && command.length > 0) {
     throw new ConflictError(`task "${name}" is still starting; try again when it is running`, { task: name })

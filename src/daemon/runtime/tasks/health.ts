@@ -29,7 +29,7 @@ export const SLOW_CHECK_MS = 1000
 
 type Watched = {
   readonly spec: HealthCheck
-  readonly check: () => Promise<Verdict>
+  readonly check: () => Promise<Verdict | null>
   readonly alarm: Alarm
   health: TaskHealth
   /** Until it has been healthy, a failure before this time does not count. */
@@ -55,10 +55,10 @@ export class HealthMonitor {
   }
 
   /**
-   * @param check does one check, bounded in time; it never rejects
+   * @param check does one check, bounded in time; it never rejects. null: the check was skipped
    * @param status what is known from before a restart of the daemon
    */
-  watch(id: string, spec: HealthCheck, check: () => Promise<Verdict>, status: HealthStatus = 'starting'): void {
+  watch(id: string, spec: HealthCheck, check: () => Promise<Verdict | null>, status: HealthStatus = 'starting'): void {
     this.end(id)
     const one: Watched = {
       spec, check, alarm: makeAlarm(this.#clock), awaited: [], gapMs: STARTING_GAP_MS, isSlow: false,
@@ -120,7 +120,7 @@ export class HealthMonitor {
     const verdict = await one.check()
     if (this.#watched.get(id) !== one) return
     const before = one.health.status
-    this.#judge(one, verdict)
+    if (verdict !== null) this.#judge(one, verdict)
     if (one.health.status !== before) this.onStatus(id, one.health.status)
     this.#next(id, one)
   }

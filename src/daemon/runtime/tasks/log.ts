@@ -19,6 +19,8 @@ type LogReading = TimeRange & Readonly<{
   follow: boolean
   /** Only the last lines, counted before the time range is applied; undefined: all. */
   tailLines: number | undefined
+  /** The position to start at, instead of `tailLines`. */
+  from?: number | undefined
   /** Put the time before each line. */
   timestamps?: boolean
   /** The task waits for this reader before a rotation would remove what it has not read. */
@@ -47,7 +49,7 @@ export async function* readTaskLog(reading: LogReading, clock = systemClock): As
   const hold = reading.hold === true ? takeHold(path) : null
   const inLine = new Set<OutputName>()
   let needsTimes = timestamps || since !== undefined || until !== undefined
-  let at: number | null = null
+  let at = reading.from ?? null
   let stopAt = Infinity
   try {
     while (!signal.aborted) {

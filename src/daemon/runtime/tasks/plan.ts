@@ -44,6 +44,20 @@ const SIDES = [0, 1]
 export function planTask(
   parts: Parts, networks: Networks, egress: Egress, spec: TaskSpec, wallMs: number,
 ): TaskRecord {
+  const task = planRecord(parts, spec, wallMs, name => {
+    const netns = netnsOf({ name })
+    if (spec.hostNetwork !== true && hasNetnsName(netns)) {
+      throw new ConflictError(`network namespace "${netns}" already exists and is not managed by tapmesh; `
+        + `run \`ip netns del ${netns}\` to remove it`, { netns })
+    }
+    checkTask(spec)
+    if (spec.routed === true) checkExposed(parts, networks.find(spec.networks[0]!.network))
+  })
+  return { ...task, ...planEndpoints(parts, networks, egress, task.id, spec) }
+}
+
+/** The record without addresses. @param check is called with a name that no task has */
+export function planRecord(parts: Parts, spec: TaskSpec, wallMs: number, check?: (name: string) => void): TaskRecord {
   const { tasks } = parts.state
   if (tasks.size >= TASKS_MAX) {
     throw new LimitError(`limit of ${TASKS_MAX} tasks on this node reached; run \`tapmesh rm\` to remove some`)
@@ -55,14 +69,8 @@ export function planTask(
     throw new ConflictError(`task name "${name}" is already in use; run \`tapmesh rm ${name}\` to reuse it`,
       { name })
   }
-  const netns = netnsOf({ name })
-  if (spec.hostNetwork !== true && hasNetnsName(netns)) {
-    throw new ConflictError(`network namespace "${netns}" already exists and is not managed by tapmesh; `
-      + `run \`ip netns del ${netns}\` to remove it`, { netns })
-  }
-  checkTask(spec)
-  if (spec.routed === true) checkExposed(parts, networks.find(spec.networks[0]!.network))
-  const task = newTaskRecord({
+  check?.(name)
+  return newTaskRecord({
     ...spec, id, name, image: imageOf(spec), health: healthOf(spec), contents: [...contents],
     resources: changeResources(undefined, spec.resources ?? {}),
     ...spec.hostNetwork === true && { hostname: spec.hostname ?? hostname() },
@@ -75,7 +83,6 @@ export function planTask(
     state: 'created', complete: false, error: null, pid: null, pidStart: null, exitCode: null,
     createdAt: new Date(wallMs).toISOString(), startedAt: null, finishedAt: null, endpoints: [],
   })
-  return { ...task, ...planEndpoints(parts, networks, egress, id, spec) }
 }
 
 /**
@@ -163,12 +170,12 @@ function checkCrun(): void {
  * Its interfaces, as Docker has them: eth1 is the way out, if it gets one; the networks have eth0,
  * eth2, eth3 and so on. Without a network the way out is eth0.
  */
-function planEndpoints(parts: Parts, networks: Networks, egress: Egress, id: string, spec: TaskSpec,
+export function planEndpoints(parts: Parts, networks: Networks, egress: Egress, id: string, spec: TaskSpec,
 ): { endpoints: EndpointRecord[]; wayOut: PlugRecord | null } {
   const endpoints: EndpointRecord[] = []
   // Engines lead their containers outside by themselves, and a routed task leaves through its only interface.
   const hasWayOut = spec.isHandedOver !== true && spec.routed !== true && spec.hostNetwork !== true
-    && egress.isFor(spec.networks.map(({ network }) => networks.find(network)))
+    && spec.isIsolated !== true && egress.isFor(spec.networks.map(({ network }) => networks.find(network)))
   if (!hasWayOut) checkHostsWithoutEgress(parts, spec)
   try {
     for (const [n, wanted] of spec.networks.entries()) {

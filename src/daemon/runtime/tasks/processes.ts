@@ -51,7 +51,7 @@ export type Started = Readonly<{
   ended: Promise<number | null>
 }>
 
-/** Whether its start has not finished. A daemon that finds such a task at startup removes it. */
+/** Whether its start has not finished. A daemon that finds such a task at startup undoes the start. */
 export function isHalfMade({ command, complete, state }: Pick<TaskRecord, 'command' | 'complete' | 'state'>): boolean {
   return !complete || state === 'created' && command.length > 0
 }
@@ -70,6 +70,8 @@ export type Home = Readonly<{
   cgroup: string | null
   limiting: readonly string[]
 }>
+
+export const cgroupsOf = ({ cgroup, limiting }: Home): (string | null)[] => [cgroup, ...limiting]
 
 const statusPath = (directory: string): string => `${directory}/status`
 

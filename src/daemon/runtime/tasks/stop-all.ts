@@ -7,8 +7,9 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { listOrEmpty } from '../../../base/read-file.ts'
 import { nodeErrorCode } from '../../../kernel/node-error.ts'
 import { untilEnded } from '../../../kernel/process/adopted.ts'
+import { thawCgroups } from '../../../kernel/process/cgroup-freezer.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
-import { KILL_TIMEOUT_MS, killRest, signalTask } from './processes.ts'
+import { cgroupsOf, KILL_TIMEOUT_MS, killRest, signalTask } from './processes.ts'
 import { interruptedPath, type StopOrder } from './tasks-unit.ts'
 
 const POLL_MS = 250
@@ -56,6 +57,7 @@ async function stopTask(path: string, { clock, report }: Parts): Promise<void> {
     const ended = untilEnded(pid, pidStart)
     // Many servers take a second signal as a request to skip their cleanup.
     if (!task.isSignaled) signalTask(task, home.directory, task.stopSignal)
+    thawCgroups(cgroupsOf(home))
     if (!await settlesWithin(ended, stopGraceMs, clock)) {
       report(`task "${name}" did not exit within its grace period of ${stopGraceMs / 1000} seconds; killing it`)
       signalTask(task, home.directory, 'SIGKILL')

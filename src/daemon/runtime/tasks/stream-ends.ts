@@ -32,7 +32,9 @@ export type OpenedStreams = Readonly<{
 
 const NONE: Readonly<StreamEnds> = { terminal: null, input: null, output: null, errors: null }
 
-export const hasStreams = ({ stdin, tty }: Pick<TaskRecord, 'stdin' | 'tty'>): boolean => tty || stdin !== 'none'
+/** Clients attach to other tasks through the log, so a container without a log has streams too. */
+export const hasStreams = ({ container, logDriver, stdin, tty }: TaskRecord): boolean =>
+  tty || stdin !== 'none' || (container !== undefined && logDriver === 'none')
 
 /** @throws KernelError the kernel has no terminal, pipe or process left */
 export function openStreams(task: TaskRecord, home: Home, window: WindowSize | null): OpenedStreams {
@@ -52,7 +54,11 @@ export function openStreams(task: TaskRecord, home: Home, window: WindowSize | n
     given.push(input.from, output.to, errors.to)
     given.forEach(fd => fchmodSync(fd, 0o666)) // so that any user of the task can open /dev/stdout
     Object.assign(ours, { input: input.to, output: output.from, errors: errors.from })
-    keepers.push(keep('input', home, input.to), keep('output', home, output.from, errors.from))
+    if (task.stdin === 'none') {
+      given.push(input.to)
+      ours.input = null
+    } else keepers.push(keep('input', home, input.to))
+    keepers.push(keep('output', home, output.from, errors.from))
     return { given: { input: input.from, output: output.to, errors: errors.to }, ours, keepers, closeGiven }
   } catch (error) {
     closeGiven()

@@ -117,17 +117,19 @@ export class StreamsOfTasks {
           + `run \`tapmesh logs -f ${task.name}\` to read its output`, { task: task.name })
     }
     const { endInput, ...stdio } = streams.attach(client)
-    const resize = (window: WindowSize): void => {
-      stdio.resize(window)
-      // crun copies between our terminal and one of its own, which it does not resize before version 1.8.7.
-      if (task.rootfs !== null && task.pid !== null) resizeBelow(task.pid, window)
-    }
+    const resize = (window: WindowSize): void => this.resize(task, window)
     return { ...stdio, resize, input: octets => task.stdin === 'none' ? Promise.resolve() : stdio.input(octets),
       endInput: () => {
         if (task.stdin !== 'once') return
         task.keepers.filter(({ holds }) => holds === 'input').forEach(endKeeper)
         endInput()
       } }
+  }
+
+  resize(task: TaskRecord, window: WindowSize): void {
+    this.#tasks.get(task.id)?.resize(window)
+    // crun copies between our terminal and one of its own, which it does not resize before version 1.8.7.
+    if (task.rootfs !== null && task.pid !== null) resizeBelow(task.pid, window)
   }
 
   /** Settles when the end of the task may be told: who started it to be attached has come, or will not. */

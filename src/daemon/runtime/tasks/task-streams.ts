@@ -9,7 +9,7 @@ import { LogOnce } from '../../../base/log-once.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { copyDescriptor } from '../../../kernel/descriptor.ts'
 import { CrunOutput } from '../../../kernel/process/crun-output.ts'
-import { setWindow, writeWhatFits } from '../../../kernel/process/terminal.ts'
+import { setWindow, type WindowSize, writeWhatFits } from '../../../kernel/process/terminal.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { AttachedClient, OutputName, TaskStdio, WaitView } from './views.ts'
 import type { LogSink } from './log-sink.ts'
@@ -82,11 +82,13 @@ export class TaskStreams {
     return {
       input: octets => this.#type(client, octets),
       endInput: () => void this.#input?.end(),
-      resize: window => {
-        if (this.#ends.terminal !== null) setWindow(this.#ends.terminal, window)
-      },
+      resize: window => this.resize(window),
       leave: () => void this.#clients.delete(client),
     }
+  }
+
+  resize(window: WindowSize): void {
+    if (this.#ends.terminal !== null) setWindow(this.#ends.terminal, window)
   }
 
   /** No process of the task is left: pass on what it wrote last, and tell who is attached. */

@@ -10,15 +10,17 @@ import { Turns } from '../../../base/turns.ts'
 import { SETUP_MS_MAX } from '../../../cluster/services/spec/limits.ts'
 import { outOfMemoryText } from '../../../cluster/services/spec/resources.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
-import { changeResources } from '../../../cluster/services/spec/resources.ts'
+import { changeResources, type TaskResources } from '../../../cluster/services/spec/resources.ts'
 import { untilEnded } from '../../../kernel/process/adopted.ts'
+import { isCgroupPopulated } from '../../../kernel/process/cgroup.ts'
+import { freezeCgroups, isFrozen, thawCgroups } from '../../../kernel/process/cgroup-freezer.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import { attachmentOf } from '../../network/attachment/kinds.ts'
 import type { AttachmentParts } from '../../network/attachment/steps.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import { findLocalTask } from '../../store/find-task.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded, isRestarting } from '../../store/task-record.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -35,7 +37,9 @@ import { withMounts } from './mount-sources.ts'
 import { ownMounts } from './own-mounts.ts'
 import { planTask } from './plan.ts'
 import { checkTaskPort } from './port-check.ts'
-import { exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess } from './processes.ts'
+import {
+  cgroupsOf, exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess,
+} from './processes.ts'
 import { Remnants } from './remnants.ts'
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
@@ -43,6 +47,8 @@ import { interruptedPath, TasksUnit } from './tasks-unit.ts'
 import { taskView } from './view.ts'
 
 const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
+/** As in Docker. */
+const NOT_STARTED_EXIT_CODE = 128
 /** Service tasks that are being created or set up. More would only make commands and stops wait longer. */
 export const STARTS_AT_ONCE = 4
 
@@ -167,15 +173,44 @@ export class Tasks {
     if (spec.service == null) await this.unit.waitForStart(this.#clock)
     const create = () => {
       check()
-      return this.#create(spec)
+      const task = planTask(this.#parts, this.#parts.networks, this.#parts.egress, spec, this.#clock.wallMs())
+      this.add(task)
+      return this.#launch(task, spec)
     }
     return spec.service == null ? this.#untilSetUp(this.#changes.run(create))
       : this.#serviceStarts.run(() => this.#untilSetUp(this.#changes.runSurely(create)))
   }
 
-  async #create(spec: TaskSpec): Promise<Created> {
-    const task = planTask(this.#parts, this.#parts.networks, this.#parts.egress, spec, this.#clock.wallMs())
-    this.add(task)
+  /**
+   * As start(), for a container that does not run.
+   * @param record called in the turn; it stores the state "created" and the endpoints of this run, or throws
+   */
+  async startAgain(task: TaskRecord, spec: TaskSpec, record: () => void): Promise<TaskView> {
+    await this.unit.waitForStart(this.#clock)
+    return this.#untilSetUp(this.#changes.run(() => {
+      const cgroup = this.#cgroups.pathOf(task)
+      if (cgroup !== null && isCgroupPopulated(cgroup)) {
+        throw new ConflictError(`cannot start container "${task.name}": processes of its last run have survived SIGKILL; `
+          + 'check that the file systems that it mounts respond', { task: task.name })
+      }
+      record()
+      return this.#launch(task, spec)
+    }))
+  }
+
+  /** Undoes a start that has failed or was interrupted. A container keeps its files; any other task is removed. */
+  async undoStart(task: TaskRecord, reason: string): Promise<void> {
+    if (task.container === undefined) return this.discard(task)
+    // Its creation or its removal was interrupted.
+    if (hasEnded(task) && !task.complete) return this.discard(task, task.container.autoRemove)
+    if (!this.#parts.state.tasks.has(task)) return
+    await this.#detach(task)
+    this.#update(task,
+      { state: 'exited', complete: true, pid: null, pidStart: null, exitCode: NOT_STARTED_EXIT_CODE, error: reason })
+    await this.streams.end(task, this.#homeOf(task))
+  }
+
+  async #launch(task: TaskRecord, spec: TaskSpec): Promise<Created> {
     try {
       this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
       await this.attach(task)
@@ -183,7 +218,7 @@ export class Tasks {
       this.#parts.state.tasks.commit(task, { complete: true })
       return { task, setUp: null }
     } catch (error) {
-      await this.discard(task)
+      await this.undoStart(task, messageOf(error))
       throw error
     }
   }
@@ -196,7 +231,7 @@ export class Tasks {
           + 'check that the file systems that it mounts respond', { task: task.name })
       }
     } catch (error) {
-      await this.#changes.runSurely(() => this.discard(task))
+      await this.#changes.runSurely(() => this.undoStart(task, messageOf(error)))
       throw error
     }
     this.#parts.log.info({ task: task.name, id: task.id, pid: task.pid }, 'task started')
@@ -208,10 +243,15 @@ export class Tasks {
     try {
       this.#parts.state.tasks.add(task)
     } catch (error) {
-      for (const { address, network } of task.endpoints) this.#parts.networks.releaseAddress(network, address)
-      this.#parts.egress.release(task.wayOut)
+      this.releaseAddresses(task)
       throw error
     }
+  }
+
+  /** Frees addresses that were planned but not stored. */
+  releaseAddresses({ endpoints, wayOut }: Pick<TaskRecord, 'endpoints' | 'wayOut'>): void {
+    for (const { address, network } of endpoints) this.#parts.networks.releaseAddress(network, address)
+    this.#parts.egress.release(wayOut)
   }
 
   /** Writes the files that name its addresses and name servers, unless it still waits for its container. */
@@ -242,6 +282,7 @@ export class Tasks {
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
     if (task.state === 'stopping') this.#update(task, { state: 'running' }) // the stop ended with the last daemon
+    if (task.paused === true && !isFrozen(cgroupsOf(this.#homeOf(task)))) this.unpause(task)
     const isResumed = isHurried && await attachmentOf(task).resume?.(this.#parts, task) === true
     if (!isResumed) await this.attach(task)
     if (!lives) return
@@ -273,10 +314,51 @@ export class Tasks {
 
   signal(which: string, signal: NodeJS.Signals | number): void {
     const task = this.find(which)
-    if (task.pid === null || task.pidStart === null) {
+    if (task.pid === null && !isRestarting(task)) {
       throw new ConflictError(`task "${task.name}" is not running`, { task: task.name })
     }
     this.#signal(task, signal)
+    if (![constants.signals.SIGKILL, task.stopSignal].includes(signalNumber(signal))) return
+    this.#keepStopped(task)
+    this.unpause(task)
+  }
+
+  /** Freezes its processes. Health checks are skipped meanwhile, and a stop or SIGKILL ends the pause. */
+  pause(task: TaskRecord): Promise<void> {
+    return this.#changes.run(async () => {
+      if (task.state !== 'running' || task.paused === true) {
+        throw new ConflictError(`container "${task.name}" is ${task.paused ? 'already paused' : 'not running'}`)
+      }
+      const groups = cgroupsOf(this.#homeOf(task))
+      this.#parts.state.tasks.commit(task, { paused: true })
+      try {
+        await freezeCgroups(groups, `task "${task.name}"`, this.#clock)
+      } catch (error) {
+        this.unpause(task)
+        throw error
+      }
+      if (task.paused === undefined) thawCgroups(groups) // it was stopped meanwhile
+    })
+  }
+
+  unpause(task: TaskRecord): void {
+    if (task.paused !== true) return
+    thawCgroups(cgroupsOf(this.#homeOf(task)))
+    this.#update(task, { paused: undefined })
+  }
+
+  /** Checks new limits, and applies them if the task runs. The caller stores them. */
+  applyLimits(task: TaskRecord, resources: TaskResources | null): void {
+    this.#cgroups.check(resources)
+    if (hasEnded(task)) return
+    const changed = { ...task, resources }
+    this.#cgroups.limit(changed)
+    this.#cgroups.gather(changed, task.pid)
+  }
+
+  /** Suspends the restart policy of a container. */
+  #keepStopped(task: TaskRecord): void {
+    if (task.container !== undefined) this.#update(task, { container: { ...task.container, isStopped: true } })
   }
 
   /**
@@ -285,6 +367,13 @@ export class Tasks {
    */
   async stop(which: string, graceMs?: number, signal?: NodeJS.Signals | number): Promise<TaskView> {
     const task = this.find(which)
+    this.#keepStopped(task)
+    await this.endRun(task, graceMs, signal)
+    return this.#viewOf(task)
+  }
+
+  /** As stop(), but a restart policy still applies. */
+  async endRun(task: TaskRecord, graceMs?: number, signal?: NodeJS.Signals | number): Promise<void> {
     await this.#untilWatched(task)
     const ending = this.#exits.of(task)
     if (ending !== undefined && task.pid !== null) {
@@ -295,12 +384,12 @@ export class Tasks {
         this.#signal(task, signal ?? task.stopSignal)
         this.unit.register(task, this.#homeOf(task), true)
       }
+      this.unpause(task)
       if (!hasBegun || !await settlesWithin(ending, graceMs ?? task.stopGraceMs, this.#clock)) {
         this.#signal(task, 'SIGKILL')
         await ending
       }
     }
-    return this.#viewOf(task)
   }
 
   /**
@@ -310,13 +399,15 @@ export class Tasks {
    */
   async remove(which: string, force: boolean, volumes: boolean, isOwn = false): Promise<void> {
     const task = this.find(which)
-    const withVolumes = volumes || task.remove
+    const withVolumes = volumes || task.remove || task.container?.autoRemove === true
     await this.#recovered.promise
     const ending = this.#exits.of(task)
+    if (!force && (ending !== undefined || isRestarting(task))) throw runningError(task)
+    this.#keepStopped(task)
     if (ending !== undefined) {
-      if (!force) throw runningError(task)
       this.#update(task, { remove: false }) // it is being removed right here
       this.#signal(task, 'SIGKILL')
+      this.unpause(task)
       await ending
     }
     const discard = (): Promise<void> => {
@@ -336,6 +427,7 @@ export class Tasks {
     if (!this.#parts.state.tasks.has(task)) return // its namespace's name may belong to a new task by now
     // It has no process whose end would tell the next daemon to finish this.
     if (task.command.length === 0) this.#update(task, { state: 'exited', remove: true })
+    if (task.container !== undefined) this.#update(task, { state: 'exited', complete: false })
     await this.#detach(task)
     await this.streams.end(task, this.#homeOf(task))
     // First, for its output may be what has filled the disk.
@@ -381,7 +473,7 @@ export class Tasks {
   }
 
   #signal(task: TaskRecord, signal: NodeJS.Signals | number): void {
-    this.onSignal(task, typeof signal === 'number' ? signal : constants.signals[signal])
+    this.onSignal(task, signalNumber(signal))
     signalTask(task, taskDirectory(this.#parts, task), signal)
   }
 
@@ -392,7 +484,11 @@ export class Tasks {
 
   #watchHealth(task: TaskRecord, status?: HealthStatus): void {
     const { health } = task
-    if (health !== null) this.health.watch(task.id, health, () => this.#check(task, health), status)
+    if (health === null) return
+    this.health.watch(task.id, health, async () => {
+      const verdict = task.paused ? null : await this.#check(task, health)
+      return task.paused ? null : verdict
+    }, status)
   }
 
   async #check(task: TaskRecord, { command, tcpPort, timeoutMs }: HealthCheck): Promise<Verdict> {
@@ -434,6 +530,7 @@ export class Tasks {
   /** Addresses, ports, leftover processes and the namespace of a task go. */
   async #detach(task: TaskRecord): Promise<void> {
     this.health.end(task.id)
+    this.unpause(task)
     const attachment = attachmentOf(task)
     await attachment.detach(this.#parts, task, async () => {
       if (attachment.netns === 'own' || attachment.netns === 'host') {
@@ -446,6 +543,7 @@ export class Tasks {
       this.unit.unregister(task)
       this.#cgroups.remove(task)
     })
+    this.#update(task, { boundPorts: undefined })
   }
 
   #homeOf(task: TaskRecord): Home {
@@ -463,6 +561,9 @@ export class Tasks {
     this.#parts.state.link?.records.services)
   }
 }
+
+const signalNumber = (signal: NodeJS.Signals | number): number =>
+  typeof signal === 'number' ? signal : constants.signals[signal]
 
 function runningError(task: TaskRecord): ConflictError {
   return new ConflictError(`task "${task.name}" is running; stop it before removing, or run \`tapmesh rm -f\``,

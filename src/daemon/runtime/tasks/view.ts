@@ -6,7 +6,7 @@ import { optionsOf } from '../../../cluster/services/spec/task-options.ts'
 import { plugView } from '../../network/networks/gateway.ts'
 import { routedView } from '../../network/routed/show.ts'
 import type { NetworkRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
-import { hasEnded, recordedOptions } from '../../store/task-record.ts'
+import { hasEnded, isRestarting, recordedOptions } from '../../store/task-record.ts'
 import type { TaskView } from './views.ts'
 import { endpointView, netnsOf } from '../../network/endpoints/endpoints.ts'
 import type { TaskHealth } from './health.ts'
@@ -35,6 +35,8 @@ export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], w
     id: task.id,
     name: task.name,
     state: task.state,
+    ...task.paused === true && { paused: true },
+    ...isRestarting(task) && { restarting: true },
     error: task.error,
     pid: task.pid,
     exitCode: task.exitCode,
@@ -63,12 +65,13 @@ export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], w
     stdin: task.stdin,
     labels: task.labels,
     service: task.service,
-    ports: hasEnded(task) ? [] : services.get(task.service?.service ?? '')?.spec.ports ?? [],
+    ports: hasEnded(task) ? [] : services.get(task.service?.service ?? '')?.spec.ports
+      ?? task.boundPorts?.map(port => ({ ...port, mode: 'host', source: 'preserve', family: 'ipv4' })) ?? [],
     createdAt: task.createdAt,
     startedAt: task.startedAt,
     finishedAt: task.finishedAt,
     promiscuous: task.promiscuous,
-    remove: task.remove,
+    remove: task.container?.autoRemove ?? task.remove,
     endpoints: task.endpoints.flatMap(endpoint => {
       const network = networks.find(one => one.id === endpoint.network)
       return network === undefined ? [] : [endpointView(task, endpoint, network)]

@@ -18,6 +18,8 @@ export const taskShape = z.strictObject({
   id: z.string().describe('64 hex digits'),
   name: z.string(),
   state: taskState,
+  paused: z.boolean().optional().describe('Its processes are frozen by `docker pause`'),
+  restarting: z.boolean().optional().describe('It has exited, and its Docker restart policy will start it again'),
   error: z.string().nullable().describe('Why the task failed, or that its process daemonized'),
   pid: z.int().nullable(),
   exitCode: z.int().nullable(),
@@ -55,7 +57,7 @@ export const taskShape = z.strictObject({
   stdin: taskStdin.describe('"none": stdin is empty; "once": the first client to send EOF closes stdin'),
   labels,
   service: taskService.strict().nullable().describe('The service that owns the task; null for a standalone task'),
-  ports: z.array(portShape).describe('Ports published by its service, while the task is running'),
+  ports: z.array(portShape).describe('Ports published by the task or its service, while the task is running'),
   createdAt: time,
   startedAt: time.nullable(),
   finishedAt: time.nullable(),
@@ -89,6 +91,8 @@ export type TaskSpec = Omit<TaskTemplate, 'secrets' | 'configs' | 'mounts'> & {
   routed?: boolean | undefined
   /** A container engine will make one, and put the device there. */
   isHandedOver?: boolean | undefined
+  /** It gets no egress. */
+  isIsolated?: boolean | undefined
   labels: Record<string, string>
   service?: TaskView['service'] | undefined
   /** As the user gave it; absent: `image`. */

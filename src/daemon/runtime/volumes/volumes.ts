@@ -43,12 +43,10 @@ export class Volumes {
     this.store = new VolumeStore(parts.config.paths.state)
     this.#clear(this.store.sweep())
     parts.state.tasks.watch((_, after, before) => {
-      if (before === undefined) {
-        for (const name of volumesOf(after!)) {
-          this.#users.set(name, (this.#users.get(name) ?? new Set<string>()).add(after!.name))
-        }
-      } else if (after === undefined) {
-        for (const name of volumesOf(before)) this.#release(name, before.name)
+      if (after?.name === before?.name) return
+      for (const name of before === undefined ? [] : volumesOf(before)) this.#release(name, before!.name)
+      for (const name of after === undefined ? [] : volumesOf(after)) {
+        this.#users.set(name, (this.#users.get(name) ?? new Set<string>()).add(after!.name))
       }
     })
   }

@@ -1,0 +1,112 @@
+// The lifecycle of containers with the real docker CLI. The node is in no cluster until the last test.
+import { join } from 'node:path'
+import { ROOT, useLab } from '../harness/lab.ts'
+import { DOCKER_CLIENTS } from '../harness/needs.ts'
+import { until } from '../harness/wait.ts'
+import { loadBox } from './box.ts'
+
+const lab = useLab({ nodes: 1,
+  needs: { dockerClients: true, tools: ['podman', 'crun', 'curl', 'nft', 'python3'], files: ['/bin/busybox'] } })
+const NODE = 'node1'
+const ADDRESS = '192.168.56.11'
+const DOCKER = ['env', 'DOCKER_HOST=unix:///run/tapmesh/docker.sock', 'DOCKER_CONFIG=/run/docker-config',
+  process.env['DOCKER_CLI'] ?? DOCKER_CLIENTS.docker]
+
+const docker = (...words: string[]) => lab.run(NODE, ...DOCKER, ...words)
+const sh = async (script: string) => (await lab.sh(NODE, `docker() { ${DOCKER.join(' ')} "$@"; }; ${script}`)).trim()
+const inspect = (name: string, format: string) => sh(`docker inspect -f '${format}' ${name}`)
+const reaches = (name: string, format: string, wanted: string) =>
+  until(`${format} of ${name} to be ${wanted}`, async () => await inspect(name, format) === wanted)
+const page = async (host: string, address: string) => (await lab.run(host, 'curl', '-s', '-m', '20', address)).stdout
+
+lab.test('run passes on both streams, stdin and the exit code, and --rm leaves nothing', async t => {
+  await loadBox(lab, NODE, 'box:1', { Cmd: ['sh', '/run.sh'], ExposedPorts: { '80/tcp': {} } },
+    'echo run >>/www/index.html; exec httpd -f -v -h /www')
+  t.same(await docker('run', '--rm', '-v', '/data', 'box:1', 'sh', '-c', 'echo out; echo err >&2; exit 3'),
+    { code: 3, stdout: 'out\n', stderr: 'err\n' })
+  t.equal(await sh('head -c 3000000 /dev/zero | docker run --rm -i box:1 cat | wc -c'), '3000000')
+  t.equal(await sh('docker run --rm --log-opt max-size=100k box:1 seq 200000 | (sleep 2; wc -l)'), '200000')
+  t.equal(await sh('docker run --rm --log-driver none --network none box:1 sh -c "cat; ip route; echo end"'), 'end')
+  t.equal((await docker('run', '--rm', 'box:1', 'no-such-program')).code, 127)
+  t.equal(await sh('docker ps -aq; docker volume ls -q; ip netns; ls /var/lib/tapmesh/tasks'), '')
+})
+
+lab.test("run -it has a terminal that follows the client's", async t => {
+  const steps = [['see', '# '], ['type', 'stty size\n'], ['see', '30 100'], ['resize', 40, 120],
+    ['type', 'until [ "$(stty size)" = "40 120" ]; do sleep 0.1; done; exit 5\n'], ['end']]
+  t.match(JSON.parse(await lab.out(NODE, 'python3', join(ROOT, 'native-tests/harness/at-terminal.py'), '30', '100',
+    JSON.stringify(steps), ...DOCKER, 'run', '-it', '--rm', 'box:1', 'sh')), { exitCode: 5 })
+})
+
+lab.test('each start finds the files and the log of the last', async t => {
+  await sh(`docker create --name again -v /data -v /var/run/docker.sock:/docker.sock box:1 \
+    sh -c 'printf a >>/file; printf b >>/data/file; echo $(cat /file /data/file)'`)
+  t.equal(await sh('docker start -a again; docker start -a again'), 'ab\naabb')
+  t.equal(await sh('docker logs again'), 'ab\naabb')
+})
+
+lab.test('published ports are reachable from other hosts, the node and other containers', async t => {
+  await sh(`docker run -d --name web --restart unless-stopped --stop-timeout 0 -p 8080:80 -p 127.0.0.1:8081:80 \
+    --health-cmd 'wget -qO- 127.0.0.1' --health-interval 1s box:1`)
+  await reaches('web', '{{.State.Health.Status}}', 'healthy')
+  t.equal(await page('client', `${ADDRESS}:8080`), 'run\n')
+  t.match(await sh('docker logs web 2>&1'), /192\.168\.56\.1\b/, "the container sees the client's address")
+  for (const address of [`${ADDRESS}:8080`, 'localhost:8080', '127.0.0.1:8081',
+    await inspect('web', '{{.NetworkSettings.Networks.bridge.IPAddress}}')]) t.equal(await page(NODE, address), 'run\n')
+  t.equal(await page('client', `${ADDRESS}:8081`), '')
+  t.match(await docker('run', '--rm', '-p', '8080:80', 'box:1'), { code: 125, stderr: /port is already allocated/ })
+  const port = await sh('docker run -d -P --name all box:1 >/dev/null; docker port all 80 | cut -d: -f2')
+  await until('the ephemeral port', async () => await page('client', `${ADDRESS}:${port}`) === 'run\n')
+  for (const name of ['all', 'web']) t.equal(await sh(`docker exec ${name} wget -qO- ${ADDRESS}:8080`), 'run')
+})
+
+lab.test('a UDP client that keeps its port reaches each run', async t => {
+  const send = () =>
+    lab.out('client', 'python3', '-c', 'from socket import *; s = socket(AF_INET, SOCK_DGRAM); '
+      + `s.bind(("", 4000)); s.sendto(b"x", ("${ADDRESS}", 5000))`)
+  await sh('docker create --name udp -p 5000:53/udp box:1')
+  for (let runs = 0; runs < 2; runs++) {
+    await send()
+    await sh('docker restart -t 0 udp')
+    await send()
+    t.equal(await sh(`docker exec udp awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp`), '1', 'NoPorts')
+  }
+})
+
+lab.test('a paused container does not run, also after a restart of the daemon', async t => {
+  await sh('docker pause web all')
+  await lab.daemon(NODE, 'restart')
+  t.equal((await lab.run('client', 'curl', '-s', '-m', '1', `${ADDRESS}:8080`)).code, 28)
+  t.equal(await inspect('web', '{{.State.Status}}'), 'paused')
+  await sh('docker unpause web; docker rm -f all')
+  t.equal(await page('client', `${ADDRESS}:8080`), 'run\n')
+})
+
+lab.test('ports work without a daemon, and the next one restarts what has exited', async t => {
+  await sh('docker rename web site')
+  const pid = await inspect('site', '{{.State.Pid}}')
+  await lab.daemon(NODE, 'kill')
+  t.equal(await page('client', `${ADDRESS}:8080`), 'run\n')
+  await sh(`kill -9 -- -${pid}`)
+  await lab.daemon(NODE, 'start')
+  await until('the second run', async () => await page('client', `${ADDRESS}:8080`) === 'run\nrun\n')
+  await reaches('site', '{{.RestartCount}} {{.State.Status}}', '1 running')
+})
+
+lab.test('update limits a running container', async t => {
+  await sh('docker update --pids-limit 77 site')
+  const { cgroups } = await lab.client(NODE).task('site')
+  t.equal(await sh(`for group in ${cgroups.join(' ')}; do
+    if [ -e $group/pids.max ] && grep -q . $group/cgroup.procs; then cat $group/pids.max; fi; done`), '77')
+})
+
+lab.test('a container reaches a service on an overlay network', async t => {
+  await sh(`docker stop -t 0 site udp; docker container prune -f; docker swarm init --advertise-addr ${ADDRESS}
+    docker network create -d overlay --attachable wire
+    docker service create -d --name api --no-resolve-image --network wire box:1
+    docker service create -d --name alone --no-resolve-image box:1`)
+  t.equal(await sh('docker run --rm --network wire box:1 sh -c "until wget -qO- api; do sleep 0.2; done"'), 'run')
+  await until('the task without a network', async () => await sh('docker ps -q -f name=alone') !== '')
+  t.match(await inspect('$(docker ps -q -f name=alone)', '{{.NetworkSettings.Networks.bridge.IPAddress}}'), /^172\./)
+  t.notMatch(await sh('nft list ruleset; ss -ltun'), /:8080|dport 8080|container-ports/)
+})

@@ -1,0 +1,171 @@
+import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { buffer, json } from 'node:stream/consumers'
+import test, { type ExecutionContext } from 'ava'
+import { until } from '../../base/until.test-kit.ts'
+import { filters, swarmLab } from './docker.test-kit.ts'
+import { encodeFrames } from './streams.ts'
+
+const Image = 'app:1'
+
+async function containerLab(t: ExecutionContext) {
+  const lab = await swarmLab(t)
+  const { control, docker } = lab
+  await control.tasks.images.pull(Image)
+  const create = (name: string, HostConfig = {}, config = {}) =>
+    docker.post(`/containers/create?name=${name}`, { Image, HostConfig, ...config })
+  return {
+    ...lab,
+    create,
+    run: async (...args: Parameters<typeof create>) => docker.post(`/containers/${(await create(...args)).Id}/start`),
+    inspect: (name: string) => docker.get(`/containers/${name}/json`),
+    status: async (path: string, body?: object) => (await docker.call('POST', `/containers/${path}`, body)).status,
+    actions: () => control.events.history().filter(one => one.type === 'container').map(one => one.action).join(' '),
+  }
+}
+
+test('a container keeps its ID, volumes and log over its runs, and has an address only during them', async t => {
+  const { actions, client, create, docker, inspect, processOf, status } = await containerLab(t)
+  const { Id, Warnings } = await create('web', { NetworkMode: 'mynet' }, { Volumes: { '/data': {} } })
+  t.deepEqual(Warnings, [])
+  const created = await inspect('web')
+  t.like(created, { State: { Status: 'created', Running: false },
+    NetworkSettings: { Networks: { mynet: { NetworkID: (await client.network('mynet')).id, IPAddress: '' } } } })
+  t.deepEqual([await status('web/stop'), await status('web/kill'), await status('web/pause')], [304, 409, 409])
+  for (const code of [3, 4]) {
+    const exit = await docker.open('POST', '/containers/web/wait?condition=next-exit')
+    const output = await docker.open('POST', '/containers/web/attach?stream=1&stdout=1')
+    t.deepEqual((await Promise.all([status('web/start'), status('web/start')])).sort(), [204, 304])
+    t.regex((await inspect('web')).NetworkSettings.Networks.mynet.IPAddress, /^10\./)
+    const process = await processOf('web')
+    process.write(`${code}\n`)
+    process.exit(code)
+    t.deepEqual(await json(exit), { StatusCode: code })
+    t.deepEqual(await buffer(output), encodeFrames('stdout', [Buffer.from(`${code}\n`)]))
+  }
+  t.regex(await docker.get('/containers/web/logs?stdout=1'), /3\n.*4\n/)
+  t.is(await status('web/rename?name=site'), 204)
+  t.like(await inspect('site'), { Id, Mounts: created.Mounts, State: { Status: 'exited', ExitCode: 4 } })
+  await docker.delete('/containers/site?v=1')
+  t.deepEqual((await docker.get('/volumes')).Volumes, [])
+  t.is(actions(), 'create attach start die attach start die rename destroy')
+})
+
+test('inspect returns what was sent, and read-only access gets no credentials', async t => {
+  const { create, inspect, readOnly } = await containerLab(t)
+  const HostConfig = { Binds: ['data:/data:ro,z'], Tmpfs: { '/run': 'size=3M' }, CapDrop: ['net_raw'], Memory: 1 << 26,
+    ExtraHosts: ['db:10.0.0.5'], CpuShares: 512, PortBindings: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } }
+  const Config = { Cmd: ['-v'], Env: ['A=hunter2', 'B'], StopSignal: 'SIGINT', StopTimeout: 3, Labels: { a: 'b' },
+    Healthcheck: { Test: ['CMD-SHELL', 'true'] } }
+  const LogConfig = { Type: 'splunk', Config: { token: 'hunter2' } }
+  const { Warnings } = await create('web', { ...HostConfig, LogConfig, Future: 1 }, Config)
+  t.deepEqual(Warnings.map((text: string) => text.split(' ')[0]),
+    ['HostConfig.CpuShares', 'HostConfig.LogConfig', 'HostConfig.Future', 'published'])
+  t.like(await inspect('web'), { HostConfig, Config: { ...Config, Image, Entrypoint: ['/bin/app'] }, Args: ['-v'] })
+  t.notRegex(JSON.stringify(await readOnly.get('/containers/web/json')), /hunter2/)
+})
+
+test('a request that cannot be honored creates nothing', async t => {
+  const { client, create, status } = await containerLab(t)
+  const port = (binding: object, key = '80/tcp') => ({ PortBindings: { [key]: [binding] } })
+  for (const HostConfig of [{ Privileged: true }, { PidMode: 'host' }, { SecurityOpt: ['apparmor=strict'] },
+    { NetworkMode: 'container:a' }, { Binds: ['./a:/a'] }, { Binds: ['a:/a', 'b:/a/'] }, { Mounts: [{}] },
+    { RestartPolicy: { Name: 'often' } }, { AutoRemove: true, RestartPolicy: { Name: 'always' } }, { Memory: 5 },
+    { ConsoleSize: 'big' }, port({ HostPort: '70000' }), port({ HostIp: '::1' }), port({}, '80/sctp')]) {
+    t.is(await status('create', { Image, HostConfig }), 400, JSON.stringify(HostConfig))
+  }
+  t.is(await status('create?name=../a', { Image }), 400)
+  t.is(await status('create', { Image: 'other:1' }), 404)
+  t.is(await status('create', { Image, HostConfig: { NetworkMode: 'other' } }), 404)
+  t.deepEqual(await client.tasks(), [])
+  await create('web')
+  t.is(await status('create?name=web', { Image }), 409)
+})
+
+test('on-failure restarts up to its limit, and a stop suspends any policy', async t => {
+  const { inspect, processOf, run, status } = await containerLab(t)
+  await run('job', { RestartPolicy: { Name: 'on-failure', MaximumRetryCount: 2 } })
+  for (let runs = 0; runs < 3; runs++) (await processOf('job')).exit(1)
+  await until(async () => (await inspect('job')).State.Status === 'exited', 'the last exit')
+  t.is((await inspect('job')).RestartCount, 2)
+  t.is(await status('job/update', { RestartPolicy: { Name: 'always' } }), 200)
+  t.is((await inspect('job')).State.Status, 'exited')
+  await status('job/start')
+  ;(await processOf('job')).exit(0)
+  await processOf('job')
+  await status('job/stop')
+  t.like(await inspect('job'), { RestartCount: 1, State: { Status: 'exited' } })
+})
+
+test('after a reboot, the restart policy decides which containers run', async t => {
+  const { client, control, create, processOf, restart, run, status } = await containerLab(t)
+  const policies = ['no', 'always', 'unless-stopped']
+  for (const Name of policies) {
+    for (const name of [Name, `stopped-${Name}`]) await run(name, { RestartPolicy: { Name } })
+    await status(`stopped-${Name}/stop`)
+  }
+  await create('new', { RestartPolicy: { Name: 'always' } })
+  await create('new-rm', { AutoRemove: true })
+  await run('rm', { AutoRemove: true })
+  for (const { id } of control.tasks.list()) {
+    await control.containers.update(control.tasks.find(id),
+      container => ({ container: { ...container, bootId: 'earlier' }, resources: null }))
+  }
+  const running = await Promise.all([...policies, 'rm'].map(processOf))
+  await restart(() => running.forEach(process => process.exit(137)))
+  await Promise.all(['always', 'stopped-always', 'unless-stopped'].map(processOf))
+  await until(async () => (await client.tasks()).every(({ name }) => name !== 'rm'), 'the removal')
+  t.deepEqual((await client.tasks()).filter(task => task.state === 'exited' && !task.restarting).map(task => task.name),
+    ['no', 'stopped-no', 'stopped-unless-stopped', 'new', 'new-rm'])
+})
+
+test('a start that fails keeps the files of the container, and no start follows a link in them', async t => {
+  const { config, control, create, folder, inspect, status } = await containerLab(t)
+  const { Id } = await create('web', { NetworkMode: 'mynet' })
+  const marker = `${config.paths.state}/images/layers/${Id}/upper/.dockerenv`
+  writeFileSync(`${folder}/outside`, 'kept')
+  rmSync(marker)
+  symlinkSync(`${folder}/outside`, marker)
+  control.tasks.unit.check = () => {
+    control.tasks.unit.check = () => {}
+    throw new Error('not now')
+  }
+  t.is(await status('web/start'), 500)
+  t.like(await inspect('web'), { State: { Status: 'created', ExitCode: 128, Error: 'not now' },
+    NetworkSettings: { Networks: { mynet: { IPAddress: '' } } } })
+  t.is(await status('web/start'), 204)
+  t.is(readFileSync(marker, 'utf8'), 'kept')
+})
+
+test('AutoRemove applies to an exit and to a failed start, but not to a restart', async t => {
+  const { client, create, docker, processOf, run, status } = await containerLab(t)
+  await run('web', { AutoRemove: true }, { Volumes: { '/data': {} } })
+  t.is(await status('web/restart'), 204)
+  const removal = await docker.open('POST', '/containers/web/wait?condition=removed')
+  ;(await processOf('web')).exit(7)
+  t.deepEqual(await json(removal), { StatusCode: 7 })
+  await create('typo', { AutoRemove: true }, { Entrypoint: ['nope'] })
+  t.is(await status('typo/start'), 400)
+  t.deepEqual([await client.tasks(), (await docker.get('/volumes')).Volumes], [[], []])
+})
+
+test('a paused container refuses exec, attach and start, and can be stopped', async t => {
+  const { actions, docker, run, status } = await containerLab(t)
+  await run('web')
+  t.deepEqual([await status('web/unpause'), await status('web/pause')], [409, 204])
+  t.like(await docker.get('/containers/json'), [{ State: 'paused' }])
+  for (const verb of ['exec', 'attach', 'start', 'pause'])
+    t.is(await status(`web/${verb}`, { Cmd: ['app'] }), 409, verb)
+  t.is(await status('web/stop'), 204)
+  t.is(actions(), 'create start pause kill unpause stop die')
+})
+
+test('prune removes the stopped containers that match, and no volume', async t => {
+  const { create, docker, run } = await containerLab(t)
+  await run('up')
+  await create('kept', {}, { Labels: { keep: '' } })
+  const { Id } = await create('old', {}, { Volumes: { '/data': {} } })
+  const prune = async (filter: object) => (await docker.post(`/containers/prune?${filters(filter)}`)).ContainersDeleted
+  t.deepEqual(await prune({ until: ['1h'] }), [])
+  t.deepEqual(await prune({ 'label!': ['keep'] }), [Id])
+  t.is((await docker.get('/volumes')).Volumes.length, 1)
+})

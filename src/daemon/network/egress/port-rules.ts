@@ -1,0 +1,44 @@
+// The rules that lead the published ports of containers to their egress addresses. They need neither a cluster nor a
+// running daemon. IPv4 only. Pure.
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import type { BoundPort } from '../../store/container-record.ts'
+import { HOST_END_PREFIX } from '../host/names.ts'
+import { ACCEPT, COUNTED, device, DROP, field, goto, match, type NftTable, PRIORITY_DESTINATION_NAT,
+  PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
+
+/** `address`: that of the container in the gateway network. */
+export type ForwardedPort = BoundPort & Readonly<{ address: string }>
+
+const LOOPBACK = '127.0.0.0/8'
+const IS_TO_HOST = match('==', { fib: { result: 'type', flags: ['daddr'] } }, 'local')
+const IS_TRANSLATED = match('in', { ct: { key: 'status' } }, 'dnat')
+
+/** They go before the other rules of the chain "forward". */
+export function containerPortRules(table: NftTable, ports: readonly ForwardedPort[],
+  gateway: Readonly<{ address: string; subnet: string }>): NftCommand[] {
+  if (ports.length === 0) return []
+  const [fromTask, toTask] = [device('iifname', `${HOST_END_PREFIX}*`), device('oifname', `${HOST_END_PREFIX}*`)]
+  return [
+    // The host's end has route_localnet for the host's own clients, which would also open the host's loopback services.
+    ...(['saddr', 'daddr'] as const).map(name =>
+      table.rule('untracked-prerouting', 'drop loopback addresses from tasks', fromTask,
+        table.address(name, '==', LOOPBACK), COUNTED, DROP)
+    ),
+    table.regularChain('container-ports'),
+    ...ports.map(({ address, hostIp, protocol, published, target }) =>
+      table.rule('container-ports', 'published port', ...hostIp ? [table.address('daddr', '==', hostIp)] : [],
+        match('==', field('dport', protocol), published), { dnat: { addr: address, port: target } })
+    ),
+    ...['prerouting', 'output'].flatMap(hook => [
+      table.chain(hook, 'nat', PRIORITY_DESTINATION_NAT, `ports-${hook}`),
+      table.rule(`ports-${hook}`, 'ports of containers', IS_TO_HOST,
+        ...hook === 'output' ? [] : [table.address('daddr', '!=', LOOPBACK)], goto('container-ports')),
+    ]),
+    table.rule('forward', 'allow published ports', toTask, IS_TRANSLATED, ACCEPT),
+    table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT, 'ports-postrouting'),
+    ...[LOOPBACK, gateway.subnet].map(source =>
+      table.rule('ports-postrouting', 'replies to local clients return through the host', toTask, IS_TRANSLATED,
+        table.address('saddr', '==', source), { snat: { addr: gateway.address } })
+    ),
+  ]
+}

@@ -1,0 +1,40 @@
+// What has to be prepared and checked again for each run of a container.
+import { UsageError } from '../../../base/errors.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { searchPathOf } from '../tasks/processes.ts'
+import { resolveProgram, withoutLinks } from '../tasks/rootfs.ts'
+import type { TaskSpec } from '../tasks/views.ts'
+
+/** For Tasks.withFiles() and planEndpoints(). The process itself is started from the record. */
+export function specOfRun(task: TaskRecord): TaskSpec {
+  const { command, devices, dockerApi, env, hostNetwork, hosts, labels, mounts, name, stdin, stopGraceMs, tty } = task
+  const { isIsolated, networks, window } = task.container!
+  return { command, devices, dockerApi, env, hostNetwork, hosts, labels, mounts, name, stdin, stopGraceMs, tty, window,
+    image: task.image!.id, imageName: task.image!.name, entrypoint: [], resources: task.resources ?? undefined,
+    networks: [...networks], isIsolated: isIsolated && networks.length === 0, runtime: 'crun', awaitsClient: false,
+    promiscuous: false, remove: false }
+}
+
+/**
+ * Refuses the first start if neither the image nor the layer has the program. After a run, the layer may have changed
+ * any link on its path, so only the runtime can tell.
+ * @throws UsageError in words from which the docker CLI derives the exit code 127
+ */
+export function checkProgram(task: TaskRecord, { prepared, rootfs = '' }: TaskSpec, layer: string): void {
+  if (task.startedAt !== null) return
+  const [program = ''] = task.command
+  const place = { workdir: task.workdir ?? '/', path: searchPathOf(task), mounts: prepared?.mounts, makesWorkdir: true }
+  const isIn = (root: string, path: string): boolean => {
+    try {
+      resolveProgram(path, { ...place, root })
+      return true
+    } catch (error) {
+      if (error instanceof UsageError) return false
+      throw error
+    }
+  }
+  const resolved = program.startsWith('/') ? withoutLinks(rootfs, program) : null
+  if (isIn(rootfs, program) || isIn(`${layer}/upper`, resolved ?? program)) return
+  throw new UsageError(`cannot run "${program}" in container "${task.name}": executable file not found; check the `
+    + 'command, its permissions and the working directory', { program })
+}
