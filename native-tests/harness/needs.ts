@@ -13,7 +13,7 @@ export type Needs = Readonly<{
   files?: readonly string[]
   /** Kinds of device that `ip link add` must know. */
   links?: readonly (keyof typeof LINKS)[]
-  /** Control groups of version 2 that can be written, with cgroup.kill. */
+  /** Control groups of version 2 that can be written, with cgroup.freeze. */
   cgroup2?: boolean
   /** Controllers of control groups that tasks can be limited by. */
   limits?: readonly Controller[]
@@ -50,7 +50,7 @@ const LINKS = {
 } as const
 
 const CGROUP = 'group=$(awk \'$3 == "cgroup2" { print $2; exit }\' /proc/self/mounts)/lack$$ '
-  + '&& mkdir "$group" && test -e "$group/cgroup.kill"; had=$?; rmdir "$group"; exit $had'
+  + '&& mkdir "$group" && test -e "$group/cgroup.freeze"; had=$?; rmdir "$group"; exit $had'
 
 /** What is lacking, in words for the report of a skipped test; false when nothing is. */
 export function lacking(needs: Needs): string | false {

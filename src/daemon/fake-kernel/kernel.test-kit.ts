@@ -87,7 +87,7 @@ const KERNEL: Record<string, object> = {
   'process/cgroup-devices': { denyDevices: nothing, probeDevices: (_: unknown, paths: string[]) => paths.map(() => 'rw') },
   'process/cgroup-freezer': { freezeCgroups: async () => {}, thawCgroups: nothing, isFrozen: () => true },
   'process/cgroup-limits': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
-    findDevicesHierarchy: () => [],
+    findV1Hierarchy: () => [],
     findHierarchies: () => Object.fromEntries(['cpu', 'memory', 'pids'].map(name =>
       [name, { mount: '/nonexistent', version: 2 }])) },
   'process/processes': processFakes,

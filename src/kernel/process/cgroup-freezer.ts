@@ -1,10 +1,10 @@
 // Suspends and resumes the processes of a cgroup and its descendants: "cgroup.freeze" in cgroup-v2.rst, and
 // cgroup-v1/freezer-subsystem.rst. Each function takes all cgroups of a task, and uses the first that has a freezer.
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { AbsentError, ConflictError, LimitError } from '../../base/errors.ts'
-import { readOrEmpty, unlessMissing } from '../../base/read-file.ts'
-import { kernelErrorOf } from '../node-error.ts'
+import { readOrEmpty } from '../../base/read-file.ts'
+import { writeControl } from './cgroup.ts'
 
 export const FREEZE_TIMEOUT_MS = 10_000
 const POLL_MS = 10
@@ -32,7 +32,7 @@ export async function freezeCgroups(groups: Groups, subject: string, clock: Cloc
   const deadlineMs = clock.nowMs() + FREEZE_TIMEOUT_MS
   do {
     // Repeated, because version 1 can miss a process that is forking.
-    write(freezer.path, freezer.frozen)
+    writeControl(freezer.path, freezer.frozen)
     if (readOrEmpty(freezer.statePath).includes(freezer.done)) return
     await sleep(clock, POLL_MS)
     if (!isFrozen(groups)) throw new ConflictError(`cannot pause ${subject}: it was resumed or has exited`)
@@ -45,7 +45,7 @@ export async function freezeCgroups(groups: Groups, subject: string, clock: Cloc
 /** Does nothing if there is no freezer. With version 1, even SIGKILL takes effect only after this. */
 export function thawCgroups(groups: Groups): void {
   const freezer = findFreezer(groups)
-  if (freezer !== undefined) write(freezer.path, freezer.thawed)
+  if (freezer !== undefined) writeControl(freezer.path, freezer.thawed)
 }
 
 /** Also true while the processes are still stopping. */
@@ -60,8 +60,4 @@ function findFreezer(groups: Groups) {
       FREEZERS.map(kind => ({ ...kind, path: `${group}/${kind.file}`, statePath: `${group}/${kind.stateFile}` }))
     )
     .find(({ path }) => existsSync(path))
-}
-
-function write(path: string, value: string): void {
-  unlessMissing(() => writeFileSync(path, value, { flag: 'r+' }), error => kernelErrorOf(error, '', path))
 }

@@ -91,9 +91,9 @@ export function findHierarchies(): Hierarchies {
   return { cpu: visible(cpu), memory: visible(memory), pids: visible(pids) }
 }
 
-/** The mount of the version 1 controller for devices, if tasks can use it. Version 2 needs no controller for them. */
-export function findDevicesHierarchy(): [mount: string] | [] {
-  const found = visible(singleHierarchy('devices', readOrEmpty('/proc/self/mountinfo'), readOrEmpty('/proc/self/cgroup')))
+/** The mount of a version 1 controller, if tasks can use it. */
+export function findV1Hierarchy(name: string): [mount: string] | [] {
+  const found = visible(singleHierarchy(name, readOrEmpty('/proc/self/mountinfo'), readOrEmpty('/proc/self/cgroup')))
   return typeof found === 'string' ? [] : [found.mount]
 }
 
@@ -119,7 +119,7 @@ export function hierarchiesOf(mountinfo: string, own: string, unified: string): 
  * One of version 1. A group there that is not of our unit of systemd is somebody's who counts or holds us by
  * it: a task must not leave that.
  */
-function singleHierarchy(name: Controller | 'devices', mountinfo: string, own: string): Hierarchy | string {
+function singleHierarchy(name: string, mountinfo: string, own: string): Hierarchy | string {
   const line = mountinfo.split('\n').findLast(one => {
     const [type, , options = ''] = (one.split(' - ')[1] ?? '').split(' ')
     return type === 'cgroup' && options.split(',').includes(name)
@@ -143,7 +143,7 @@ function singleHierarchy(name: Controller | 'devices', mountinfo: string, own: s
  * `path` itself first move into its child "unit".
  * @throws AbsentError
  */
-export function enableControllers(mount: string, path: string, names: readonly Controller[]): void {
+export function enableControllers(mount: string, path: string, names: readonly string[]): void {
   const parts = path.split('/')
   for (let depth = 0; depth <= parts.length; depth += 1) {
     const group = [mount, ...parts.slice(0, depth)].join('/')

@@ -1,7 +1,10 @@
 // Where the control groups of version 2 are, as /proc/self/mountinfo has it on real machines.
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import test from 'ava'
-import { cgroupMount, joinWords } from './cgroup.ts'
+import { cgroupMount, joinWords, killCgroup } from './cgroup.ts'
 
 const rows: [name: string, lines: string[], mount: string | null][] = [
   ['version 2 alone', ['28 22 0:25 / /sys/fs/cgroup rw,nosuid shared:9 - cgroup2 cgroup2 rw'],
@@ -18,6 +21,16 @@ const rows: [name: string, lines: string[], mount: string | null][] = [
 for (const [name, lines, mount] of rows) {
   test(`cgroup mount: ${name}`, t => t.is(cgroupMount(lines.join('\n')), mount))
 }
+
+test('without cgroup.kill, the processes of descendant cgroups are killed one by one', async t => {
+  const group = mkdtempSync(`${tmpdir()}/cgroup-`)
+  t.teardown(() => rmSync(group, { recursive: true }))
+  const child = spawn('sleep', ['30'])
+  mkdirSync(`${group}/below`)
+  writeFileSync(`${group}/below/cgroup.procs`, `0\n${child.pid}\n`)
+  killCgroup(group)
+  t.deepEqual(await once(child, 'exit'), [null, 'SIGKILL'])
+})
 
 test('a command that cannot join its cgroup does not run', t => {
   const [program, ...words] = [...joinWords([null, '/nonexistent/task']), 'echo', 'ran']

@@ -1,6 +1,6 @@
 // Control groups, version 2, as far as a task needs one: a group that a process and all of its
-// children are in, wherever else they go, and that is killed at one stroke (cgroup.kill: Linux
-// 5.14, Documentation/admin-guide/cgroup-v2.rst).
+// children are in, wherever else they go, and that can be frozen (Linux 5.2) and killed as a whole
+// (Documentation/admin-guide/cgroup-v2.rst).
 import {
   accessSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync,
 } from 'node:fs'
@@ -8,7 +8,7 @@ import { dirname } from 'node:path'
 import { NotFoundError } from '../../base/errors.ts'
 import { readOrEmpty, unlessMissing } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
-import { childrenOf } from './processes.ts'
+import { signalProcess } from './processes.ts'
 
 /** Of looks at a group that is being emptied, while those in it have children. */
 const MOVE_ROUNDS_MAX = 100
@@ -42,10 +42,21 @@ export function openCgroupRoot(path: string): string | null {
     if (mount === null) return null
     const root = `${mount}/${path}`
     makeCgroup(root)
-    for (const path of [root, `${root}/cgroup.kill`]) accessSync(path, constants.W_OK)
+    for (const path of [root, `${root}/cgroup.freeze`]) accessSync(path, constants.W_OK)
     return root
   } catch {
     return null
+  }
+}
+
+/** Creates a cgroup if possible. @returns whether this process can create cgroups below it */
+export function tryMakeCgroup(path: string): boolean {
+  try {
+    makeCgroup(path)
+    accessSync(path, constants.W_OK)
+    return true
+  } catch {
+    return false
   }
 }
 
@@ -111,10 +122,11 @@ export function pidsInCgroup(path: string): number[] {
   return text.split('\n').map(Number).filter(pid => pid > 0)
 }
 
-/** Moves a process and its descendants into a cgroup. */
-export function moveProcessTree(pid: number, to: string): void {
-  moveProcess(pid, to)
-  for (const child of childrenOf(pid)) moveProcessTree(child, to)
+/** The processes of a cgroup and of its descendants. */
+export function pidsBelowCgroup(path: string): number[] {
+  const children = unlessMissing(() => readdirSync(path, { withFileTypes: true }), kernelErrorOf) ?? []
+  return [...readOrEmpty(`${path}/cgroup.procs`).split('\n').map(Number).filter(pid => pid > 0),
+    ...children.filter(entry => entry.isDirectory()).flatMap(({ name }) => pidsBelowCgroup(`${path}/${name}`))]
 }
 
 /** The words before a command that runs in these cgroups, or exits with code 125. */
@@ -130,7 +142,7 @@ const JOIN = `while [ -n "$1" ]; do
   shift
 done; shift; exec "$@"`
 
-function moveProcess(pid: number, to: string): void {
+export function moveProcess(pid: number, to: string): void {
   try {
     writeFileSync(`${to}/cgroup.procs`, String(pid), { flag: 'r+' })
   } catch (error) {
@@ -141,7 +153,19 @@ function moveProcess(pid: number, to: string): void {
 /** SIGKILL for all that live in the group and below; one that is not there is no error. */
 export function killCgroup(path: string): void {
   const file = `${path}/cgroup.kill`
-  unlessMissing(() => writeFileSync(file, '1', { flag: 'r+' }), error => kernelErrorOf(error, '', file))
+  if (existsSync(file)) return writeControl(file, '1')
+  // Before Linux 5.14. Frozen processes cannot fork faster than they are killed.
+  writeControl(`${path}/cgroup.freeze`, '1')
+  try {
+    for (const pid of pidsBelowCgroup(path)) signalProcess(pid, 'SIGKILL')
+  } finally {
+    writeControl(`${path}/cgroup.freeze`, '0')
+  }
+}
+
+/** Writes a file of a cgroup, unless the cgroup has been removed. */
+export function writeControl(file: string, value: string): void {
+  unlessMissing(() => writeFileSync(file, value, { flag: 'r+' }), error => kernelErrorOf(error, '', file))
 }
 
 /** Whether anybody lives in the group or below. */

@@ -2,6 +2,7 @@
 // namespace. A pid alone names nobody for long, so it goes with the time at which it was started.
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { assert } from '../../base/assert.ts'
+import { listOrEmpty, readOrEmpty } from '../../base/read-file.ts'
 
 /** Start of a process in clock ticks since boot (proc(5), stat field 22), or null: no such one. */
 export function processStart(pid: number): string | null {
@@ -19,6 +20,19 @@ export function childrenOf(pid: number): number[] {
     return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').map(Number).filter(child => child > 0)
   } catch { // the kernel lacks CONFIG_PROC_CHILDREN
     return readdirSync('/proc').map(Number).filter(child => child > 0 && statusOf(child)[1] === String(pid))
+  }
+}
+
+/** A process and its descendants. The children of each are listed after the caller has seen it. */
+export function* processTree(pid: number): Generator<number> {
+  const found = new Set([pid])
+  for (const parent of found) {
+    yield parent
+    for (const thread of listOrEmpty(`/proc/${parent}/task`)) {
+      const children = thread === String(parent) ? childrenOf(parent)
+        : readOrEmpty(`/proc/${parent}/task/${thread}/children`).split(' ').map(Number)
+      for (const child of children) if (child > 0) found.add(child)
+    }
   }
 }
 

@@ -1,17 +1,19 @@
 // The control groups of tasks: one for each, below a slice that systemd knows. Limits of a task are those of
 // its group; where controllers are in hierarchies of version 1 it has a group of the same path in each.
-import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { AbsentError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { readOrEmpty } from '../../../base/read-file.ts'
 import type { TaskResources } from '../../../cluster/services/spec/resources.ts'
 import {
-  isCgroupPopulated, makeCgroup, moveCgroup, moveProcessTree, openCgroupRoot, removeCgroup,
+  makeCgroup, moveCgroup, moveProcess, openCgroupRoot, pidsInCgroup, removeCgroup, tryMakeCgroup,
 } from '../../../kernel/process/cgroup.ts'
 import {
-  type Controller, CONTROLLERS, enableControllers, findDevicesHierarchy, findHierarchies, type GroupLimits,
+  type Controller, CONTROLLERS, enableControllers, findHierarchies, findV1Hierarchy, type GroupLimits,
   type Hierarchies, oomKillsIn, repairThreadedCgroup, settingsOf, writeSettings,
 } from '../../../kernel/process/cgroup-limits.ts'
+import { processTree } from '../../../kernel/process/processes.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { TaskGroup } from './cgroup-view.ts'
 
@@ -21,15 +23,20 @@ const TASKS_SLICE = 'tapmesh.slice'
 const TASKS_UNIT = 'tapmesh-tasks.service'
 const TASKS_PATH = `${TASKS_SLICE}/${TASKS_UNIT}`
 
+/** Controllers that count the usage of every task. Version 2 counts CPU time and freezes without a controller. */
+const ACCOUNTING = { v2: ['memory', 'pids', 'io'], v1: ['memory', 'pids', 'blkio'], withoutV2: ['cpuacct', 'freezer'] }
+
 type Task = Pick<TaskRecord, 'devices' | 'id' | 'resources'>
 
 export class TaskCgroups {
   readonly #log: Log
+  readonly #once = new LogOnce()
   /** null where the kernel or the host has none for us. */
   readonly #root = openCgroupRoot(TASKS_PATH)
   /** Found when the first limit asks for it. */
   #hierarchies: Hierarchies | null = null
   #devicesHierarchy: string[] | undefined
+  #accountingHierarchies: string[] | undefined
 
   constructor(log: Log) {
     this.#log = log
@@ -48,13 +55,15 @@ export class TaskCgroups {
     return this.#root === null ? null : `${this.#root}/${task.id}`
   }
 
-  /** Its groups in hierarchies of version 1, which it has for limits and devices alone. */
+  /** Its groups in hierarchies of version 1: for accounting, the freezer, limits and devices. */
   limitingOf({ devices = [], id, resources }: Task): string[] {
     const mounts = controllersFor(resources).flatMap(name => {
       const found = this.#found()[name]
       return typeof found === 'string' || found.version === 2 ? [] : [found.mount]
     })
-    if (devices.length > 0) mounts.push(...this.#devicesHierarchy ??= findDevicesHierarchy())
+    if (devices.length > 0) mounts.push(...this.#devicesHierarchy ??= findV1Hierarchy('devices'))
+    mounts.push(...this.#accountingHierarchies ??= [...ACCOUNTING.v1, ...this.#root === null ? ACCOUNTING.withoutV2 : []]
+      .flatMap(name => findV1Hierarchy(name)).filter(mount => tryMakeCgroup(`${mount}/${TASKS_PATH}`)))
     return [...new Set(mounts)].map(mount => `${mount}/${TASKS_PATH}/${id}`)
   }
 
@@ -78,6 +87,7 @@ export class TaskCgroups {
 
   /** Make the groups of a task whose limits have passed check(), and write those down, before anybody is in them. */
   limit({ id, resources }: Task): void {
+    this.#enableAccounting()
     const limits = groupLimitsOf(resources)
     for (const name of controllersFor(resources)) {
       const found = this.#found()[name]
@@ -104,17 +114,38 @@ export class TaskCgroups {
   }
 
   /**
-   * Moves a task into its cgroup. Earlier releases had no unit for tasks, or ignored a failure to join the cgroup.
+   * Moves a task into its cgroups. Earlier releases had no unit for tasks, ignored a failure to join the cgroup, used
+   * none before Linux 5.14, and used version 1 only for limits.
    * @param shim null: it has ended
    */
-  gather(task: Pick<TaskRecord, 'id'>, shim: number | null): void {
-    if (this.#root === null) return
-    const group = `${this.#root}/${task.id}`
+  gather(task: Task, shim: number | null): void {
     try {
-      moveCgroup(`${dirname(this.#root)}/${task.id}`, group)
-      if (shim !== null && existsSync(group) && !isCgroupPopulated(group)) moveProcessTree(shim, group)
+      if (this.#root !== null) moveCgroup(`${dirname(this.#root)}/${task.id}`, `${this.#root}/${task.id}`)
+      if (shim === null) return
+      const groups = this.groupsOf(task).map(({ path }) => path)
+      const empty = groups.filter(group => pidsInCgroup(group).length === 0)
+      // All of them first, because a health check fails if one is missing.
+      for (const group of empty) makeCgroup(group)
+      for (const group of empty) {
+        for (const pid of processTree(shim)) moveProcess(pid, group)
+        for (const pid of pidsInCgroup(groups[0]!)) moveProcess(pid, group)
+      }
     } catch (error) {
       this.#log.warn({ task: task.id, err: error }, 'failed to move task cgroup into the systemd unit')
+    }
+  }
+
+  /** Repeated for each task, because systemd resets the controllers when it starts the unit. */
+  #enableAccounting(): void {
+    if (this.#root === null) return
+    const mount = this.#root.slice(0, -`/${TASKS_PATH}`.length)
+    const names = readOrEmpty(`${mount}/cgroup.controllers`).split(/\s/).filter(name => ACCOUNTING.v2.includes(name))
+    if (names.length === 0) return
+    try {
+      makeCgroup(this.#root)
+      enableControllers(mount, TASKS_PATH, names)
+    } catch (err) {
+      if (this.#once.isNew('accounting')) this.#log.warn({ err }, 'cgroup accounting is unavailable; task stats are estimated')
     }
   }
 

@@ -60,7 +60,7 @@ function checkAccess({ permissions, source }: Device, allowed: string, unit: str
       + `\`systemctl set-property ${unit} DeviceAllow="${source} ${permissions}"\``)
   }
   if (allowed !== permissions) {
-    throw new AbsentError(`cannot restrict device ${source} on this node: that requires Linux 5.14 with cgroup v2, or `
+    throw new AbsentError(`cannot restrict device ${source} on this node: that requires cgroup v2, or `
       + 'the "devices" controller of cgroup v1; omit the permissions')
   }
 }
