@@ -9,6 +9,7 @@ const OBSERVED = {
     cluster: { counters: {}, certificate: {} },
   },
   links: [{}], tasks: [], flows: {}, peers: [{ tunnel: {} }], nodes: [{}], services: [{}], connections: [{}],
+  stats: [{ cpu: {}, throttling: {}, memory: {}, limits: {}, blockDevices: [{}], interfaces: { eth0: {} } }],
   process: {},
 } as unknown as Observed
 

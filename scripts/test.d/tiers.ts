@@ -236,6 +236,8 @@ const subjects: readonly Subject[] = [
       'src/api/cli/system/', 'docs/how-to/free-disk-space.md'],
     jobs: ['docker-api/housekeeping'],
   },
+  { name: 'task stats', jobs: ['docker-api/stats'],
+    paths: ['src/daemon/runtime/stats/', 'src/kernel/process/', 'src/api/docker/stats.ts', 'src/api/cli/task/stats.ts'] },
   { name: 'manual', paths: ['docs/', 'README.md', 'src/api/'], jobs: ['tooling/documents'] },
   { name: 'course', paths: ['docs/course/', 'src/api/cli/', 'src/daemon/diagnostics/trace/'],
     jobs: ['documents/course'] },

@@ -24,6 +24,7 @@ import type {
 import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/views.ts'
 import type { StatusView } from '../daemon/diagnostics/status/views.ts'
 import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views.ts'
+import type { TaskStatsView } from '../daemon/runtime/stats/views.ts'
 import type { TrafficView } from '../daemon/diagnostics/traffic/views.ts'
 import type { ClusterVolumeView, VolumeView } from '../daemon/runtime/volumes/views.ts'
 import { UsageError } from '../base/errors.ts'
@@ -71,6 +72,7 @@ export type { ConfigView, SecretView } from '../daemon/runtime/secrets/views.ts'
 export type { DnsNameView, DnsWhyView } from '../daemon/network/dns/views.ts'
 export type { PacketRecordView, PacketsView } from '../daemon/diagnostics/packets/views.ts'
 export type { TraceLineView, TraceStepView, TraceView } from '../daemon/diagnostics/trace/views.ts'
+export type { TaskStatsView } from '../daemon/runtime/stats/views.ts'
 export type { LinkView, NodeTrafficView, TaskTrafficView, TrafficView } from '../daemon/diagnostics/traffic/views.ts'
 export type {
   HealthCheck, PublishedPort, ServiceChanged, ServiceLogLine, ServiceTaskView, ServiceUpdateView, ServiceView,
@@ -130,6 +132,8 @@ export function makeClient(options: ClientOptions = {}) {
     status: (): Promise<StatusView> => call('status'),
     /** @param node "self"; on managers also "all", or a node by name or id */
     traffic: (node?: string, signal?: AbortSignal): Promise<TrafficView> => call('traffic', { node }, { signal }),
+    /** The resource usage of the running tasks on this node. */
+    stats: (signal?: AbortSignal): Promise<TaskStatsView[]> => call('stats', { signal }),
     /** What the tasks that network policies select have connected to and accepted; on a manager, on all nodes. */
     connections: (query: ConnectionsQuery = {}, signal?: AbortSignal): Promise<ConnectionsView> =>
       call('connections', query, { signal }),

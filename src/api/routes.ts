@@ -42,6 +42,9 @@ export const ROUTES = {
     summary: 'Show traffic counters for nodes and tasks',
     description: 'Counters are cumulative: subtract two readings to get a rate. Unreachable nodes are listed in '
       + '`notes`.' },
+  stats: { method: 'GET', path: '/v1/stats', list: 'taskStatsShape',
+    summary: 'Show the resource usage of the running tasks on this node',
+    description: 'Counters are cumulative: subtract two readings to get a rate.' },
   connections: { method: 'GET', path: '/v1/connections', query: 'connectionsOf', json: 'connectionsShape',
     summary: 'List the observed connections of tasks that network policies select',
     description: 'A manager collects from all nodes. Unreachable nodes and lost entries are listed in `notes`.' },

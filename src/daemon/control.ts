@@ -41,6 +41,7 @@ import type { Services } from './orchestrator/services/services.ts'
 import { endpointView } from './network/endpoints/endpoints.ts'
 import { readTaskLog } from './runtime/tasks/log.ts'
 import { searchPathOf } from './runtime/tasks/processes.ts'
+import type { TaskStats } from './runtime/stats/stats.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { makeTrace } from './diagnostics/trace/control.ts'
 import type {
@@ -80,6 +81,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   attachments: Attachments
   addresses: AddressClient
   traffic: TrafficControl
+  stats: TaskStats
   connections: Connections
   /** Packets of all nodes. */
   records: ClusterRecordsParts
@@ -159,6 +161,7 @@ export function makeControl(parts: Parts) {
     dns,
     faults: parts.faults,
     traffic: parts.traffic,
+    stats: parts.stats,
     connections: parts.connections,
     ping: makeEcho({ ...parts, names: () => dns.names(undefined) }),
     packets: makePackets(parts, parts.records),

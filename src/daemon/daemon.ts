@@ -54,6 +54,7 @@ import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
 import { serveProgramLookups } from './orchestrator/services/programs.ts'
 import { Services } from './orchestrator/services/services.ts'
 import { VolumePublisher } from './orchestrator/services/volume-publisher.ts'
+import { TaskStats } from './runtime/stats/stats.ts'
 import { TaskCgroups } from './runtime/tasks/cgroups.ts'
 import { type ServeDocker, serveTaskSockets } from './runtime/tasks/docker-listeners.ts'
 import { LogCutter } from './runtime/tasks/log-cutter.ts'
@@ -246,6 +247,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   return {
     order,
     control: makeControl({
+      stats: new TaskStats(base, cgroups),
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,

@@ -43,6 +43,10 @@ import { REMOVED_PEERS_MAX } from '../../../src/daemon/network/policy-tables/pee
 import { WAITING_QUERIES_MAX } from '../../../src/daemon/runtime/images/shared-queries.ts'
 import { ANSWER_MS } from '../../../src/daemon/network/node-queries.ts'
 import { EXEC_DRAIN_BYTES_MAX, EXEC_DRAIN_MS } from '../../../src/daemon/runtime/tasks/exec.ts'
+import { COMMAND_LINES_LENGTH_MAX, LISTED_PROCESSES_MAX, PROCESS_LISTS_MAX } from '../../../src/daemon/runtime/stats/process-list.ts'
+import { FREEZE_TIMEOUT_MS } from '../../../src/kernel/process/cgroup-freezer.ts'
+import { COUNTER_FILES_MAX } from '../../../src/kernel/process/counter-files.ts'
+import { COMMAND_LINE_BYTES_MAX } from '../../../src/kernel/process/process-table.ts'
 import { FILE_LETTERS_MAX } from '../../../src/kernel/process/host-report.ts'
 import { KERNEL_BUFFER_OCTETS, WITNESS_SNAP_OCTETS } from '../../../src/kernel/socket/capture.ts'
 import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
@@ -63,6 +67,12 @@ export const API_LIMITS: readonly Limit[] = [
   ['Docker container filters by name', `${count(NAME_PATTERN_LENGTH_MAX)} characters`, 'Status 400.'],
   ['Past Docker events', `${count(EVENT_HISTORY_MAX)}, since the daemon started`, 'The oldest are forgotten.'],
   ['Docker events that a client has not read', count(EVENTS_BEHIND_MAX), 'The connection is closed and logged.'],
+  ['Samples of `docker stats` that wait for a client', 'one, after the socket buffer is full', 'Samples are skipped.'],
+  ['Counter files kept open for `docker stats`', count(COUNTER_FILES_MAX), 'The others are opened for each sample.'],
+  ['`docker top`', `${count(LISTED_PROCESSES_MAX)} processes, ${count(PROCESS_LISTS_MAX)} waiting requests`, ERROR],
+  ['Command lines in `docker top`', `${bytes(COMMAND_LINE_BYTES_MAX)} each, ${count(COMMAND_LINES_LENGTH_MAX)} characters in total`,
+    'Truncated.'],
+  ['Time for the processes of a task to pause', duration(FREEZE_TIMEOUT_MS), 'Error; the task continues.'],
   ['Request body', bytes(BODY_OCTETS_MAX), 'Status 413.'],
   ['Entries in a request body', `${count(LIST_ENTRIES_MAX)} per list or object, ${count(BODY_ENTRIES_MAX)} in total`,
     'Status 400.'],
@@ -82,7 +92,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['`--format` template', `${count(TEMPLATE_LENGTH_MAX)} characters, ${count(NESTING_MAX)} levels`, ERROR],
   ['Wait for names in shell completion', duration(NAMES_TIMEOUT_MS), 'No names are offered.'],
   ['Connections to `metrics.listen`', count(METRICS_CONNECTIONS_MAX), 'Refused.'],
-  ['Links, nodes and services in the metrics', `${count(NAMED_MAX)} each`,
+  ['Links, nodes, services and tasks in the metrics', `${count(NAMED_MAX)} each`,
     'The others are omitted, links with the least traffic first; metric `tapmesh_metrics_left_out`.'],
   ['Connections to the web UI', count(UI_CONNECTIONS_MAX), 'Refused.'],
   ['Pending web UI requests with an invalid token', `${count(WAITING_MAX)} per address`, 'Status 429.'],

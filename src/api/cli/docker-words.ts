@@ -58,7 +58,6 @@ const ABSENT: Readonly<Record<string, string>> = {
   build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD,
   start: ENDED, restart: ENDED,
   events: 'run `tapmesh cluster watch` for the changes in the cluster, or `docker events` with the Docker API',
-  stats: 'tapmesh does not report the CPU and memory use of tasks; run `tapmesh top` for their traffic',
   port: 'only services publish ports; `tapmesh service ls` shows them',
 }
 

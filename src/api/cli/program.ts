@@ -145,6 +145,7 @@ const DIAGNOSTIC: readonly Row[] = [
   ['ping', 'Test connectivity to a node, service, task or overlay address', () => import('./host/ping.ts')],
   ['trace', 'Trace a packet across the nodes', () => import('./trace/trace.ts')],
   ['capture', 'Capture packets on the underlay or at each overlay hop', () => import('./host/capture.ts')],
+  ['stats', 'Display the live resource usage of tasks', () => import('./task/stats.ts')],
   ['top', 'Display live traffic by link, service or task', () => import('./top/top.ts')],
   ['peers', 'List gossip peers and the state of their tunnels', () => import('./cluster/peers.ts')],
   ['ui', 'Serve the web UI', () => import('./host/ui.ts')],

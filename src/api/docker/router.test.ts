@@ -47,7 +47,6 @@ test('other routes are reported as not implemented', async t => {
   const { status, body } = await docker.call('POST', '/v1.44/build')
   t.is(status, 501)
   t.regex(body.message, /does not implement POST \/build/)
-  t.regex((await docker.call('GET', '/containers/web/stats')).body.message, /does not report the CPU and memory use/)
   t.is((await docker.call('GET', '/plugins/x/json')).status, 404, 'so that `docker inspect` reports a missing object')
 })
 

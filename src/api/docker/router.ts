@@ -43,10 +43,7 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
       + 'access, give the service the option --docker-api full or the label tapmesh.docker-api=full')
   }
   if (found === undefined) {
-    const next = /^\/containers\/.+\/stats$/.test(path)
-      ? 'it does not report the CPU and memory use of tasks; run `tapmesh top` for their traffic'
-      : 'it serves the Swarm subset of the Docker Engine API'
-    throw new DockerError(501, `tapmesh does not implement ${method} ${path}; ${next}`)
+    throw new DockerError(501, `tapmesh does not implement ${method} ${path}; it serves a subset of the Docker Engine API`)
   }
   const { route, params } = found
   // Routes that only read have no body, so a client with read-only access cannot make the daemon buffer one.

@@ -14,6 +14,7 @@ import type { Route } from './route.ts'
 import { CONFIG_ROUTES, SECRET_ROUTES } from './secrets.ts'
 import { SERVICE_ROUTES } from './services.ts'
 import { SIZE_ROUTES } from './sizes.ts'
+import { STATS_ROUTES } from './stats.ts'
 import { SWARM_ROUTES } from './swarm.ts'
 import { SYSTEM_ROUTES } from './system.ts'
 import { TASK_ROUTES } from './tasks.ts'
@@ -35,6 +36,7 @@ export const ROUTES: readonly Route[] = [
   ...ATTACH_ROUTES,
   ...EXEC_ROUTES,
   ...LOG_ROUTES,
+  ...STATS_ROUTES,
   ...EVENT_ROUTES,
   ...IMAGE_ROUTES,
   ...IMAGE_ARCHIVE_ROUTES,

@@ -75,5 +75,5 @@ test('a node that was reinstalled under its name has one series', t => {
   const samplesOf = (name: string) => families.find(family => family.name === name)!.samples
   t.deepEqual(samplesOf('tapmesh_node_ready'), [[{ node: 'node2' }, 1], [{ node: 'node3' }, 0]])
   t.deepEqual(samplesOf('tapmesh_link_transmit_bytes_total'), [[{ network: 'mynet', peer: 'node2' }, 40]])
-  t.deepEqual(samplesOf('tapmesh_metrics_left_out').map(([, count]) => count), [0, 0, 0])
+  t.deepEqual(samplesOf('tapmesh_metrics_left_out').map(([, count]) => count), [0, 0, 0, 0])
 })

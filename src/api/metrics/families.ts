@@ -4,11 +4,12 @@ import { findCounter } from '../../daemon/diagnostics/counters/descriptions.ts'
 import { DROP_REASONS } from '../../daemon/diagnostics/counters/drops.ts'
 import type { Total } from '../../daemon/network/policy/connections-log.ts'
 import type {
-  FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskView,
+  FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskStatsView, TaskView,
 } from '../client.ts'
+import { taskFamilies } from './task-families.ts'
 import { counterName, type Family, type Sample } from './text.ts'
 
-/** Of each: pairs of network and peer, services, nodes. */
+/** Of each: pairs of network and peer, services, nodes, tasks. */
 export const NAMED_MAX = 1000
 
 const MEMBER_STATES: readonly PeerView['state'][] = ['alive', 'suspect', 'dead', 'left']
@@ -22,6 +23,7 @@ export type Observed = Readonly<{
   status: StatusView
   links: readonly LinkView[]
   tasks: readonly Pick<TaskView, 'state'>[]
+  stats: readonly TaskStatsView[]
   flows: Pick<FlowsView, 'used' | 'capacity'>
   peers: readonly PeerView[]
   /** As managers tell of them; other nodes would only say the same. */
@@ -39,6 +41,7 @@ export function familiesOf(observed: Observed): Family[] {
   const links = allLinks.toSorted((a, b) => octetsOf(b) - octetsOf(a)).slice(0, NAMED_MAX)
   const nodes = allNodes.slice(0, NAMED_MAX)
   const services = observed.services.slice(0, NAMED_MAX)
+  const stats = observed.stats.slice(0, NAMED_MAX)
   return [
     ...aboutNode(observed),
     ...linkFamilies(links),
@@ -61,10 +64,12 @@ export function familiesOf(observed: Observed): Family[] {
       services.map(({ completed, name }) => [{ service: name }, completed])),
     gauge('tapmesh_tunnel_open', 'Whether the tunnel to a peer passes traffic (1) or is blocked (0), by direction; '
       + 'absent while unknown.', observed.peers.flatMap(tunnelSamples)),
+    ...taskFamilies(stats),
     gauge('tapmesh_metrics_left_out',
-      `Links, nodes or services omitted from the metrics because there are more than ${NAMED_MAX}.`, [
+      `Links, nodes, services or tasks omitted from the metrics because there are more than ${NAMED_MAX}.`, [
       [{ of: 'links' }, allLinks.length - links.length], [{ of: 'nodes' }, allNodes.length - nodes.length],
       [{ of: 'services' }, observed.services.length - services.length],
+      [{ of: 'tasks' }, observed.stats.length - stats.length],
     ]),
   ]
 }

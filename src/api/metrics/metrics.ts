@@ -10,7 +10,8 @@ export function makeMetrics(control: Control): () => Promise<string> {
 }
 
 async function observe(control: Control): Promise<string> {
-  const [status, traffic] = await Promise.all([control.status(), control.traffic.read('self')])
+  const [status, traffic, stats] =
+    await Promise.all([control.status(), control.traffic.read('self'), control.stats.list()])
   const cluster = control.cluster.view()
   const isManager = cluster?.role === 'manager'
   const { user, system } = process.cpuUsage()
@@ -18,7 +19,7 @@ async function observe(control: Control): Promise<string> {
     status, links: traffic.nodes[0]!.links, tasks: control.tasks.list(), flows: control.lb.flows(undefined, 0),
     peers: cluster === null ? [] : control.cluster.peers(),
     nodes: isManager ? control.cluster.nodes() : [], services: isManager ? control.services.list() : [],
-    connections: control.connections.totals(),
+    connections: control.connections.totals(), stats,
     process: { startedSeconds: Date.parse(status.startedAt) / 1000, processorSeconds: (user + system) / 1e6,
       memoryOctets: process.memoryUsage.rss() },
   }))

@@ -10,7 +10,7 @@ export async function observeCluster(t: ExecutionContext): Promise<Observed> {
   await addWorker(t, manager)
   return {
     status: await client.status(), links: (await client.traffic()).nodes[0]!.links, tasks: [{ state: 'running' }],
-    flows: await client.flows(), peers: await client.peers(), nodes: await client.nodes(),
+    flows: await client.flows(), peers: await client.peers(), nodes: await client.nodes(), stats: await client.stats(),
     services: [{ name: 'web', running: 1, wanted: 2, completed: 0 }],
     connections: [{ service: 'web', direction: 'ingress', verdict: 'denied', count: 4 }],
     process: { startedSeconds: 1, processorSeconds: 2, memoryOctets: 3 },

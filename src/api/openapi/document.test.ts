@@ -112,6 +112,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/networks/:network/expose', ['other'], { route: true }],
   ['POST /v1/networks/:network/hide', ['other']],
   ['GET /v1/status', []],
+  ['GET /v1/stats', []],
   ['GET /v1/traffic', ['?node=all']],
   ['GET /v1/connections', ['?denied=true&policy=db&withinMs=1000']],
   ['POST /v1/packets', [], { nodes: 'all', network: 'mynet', hops: ['dropped'] }],

@@ -21,6 +21,7 @@ export * from '../../daemon/orchestrator/services/views.ts'
 export * from '../../daemon/runtime/disk/views.ts'
 export * from '../../daemon/runtime/images/views.ts'
 export * from '../../daemon/runtime/secrets/views.ts'
+export * from '../../daemon/runtime/stats/views.ts'
 export * from '../../daemon/runtime/tasks/views.ts'
 export * from '../../daemon/runtime/volumes/views.ts'
 

@@ -22,6 +22,7 @@ export function makeHandlers(control: Control): Handlers {
     status: () => control.status(),
     ping: (spec, { signal }) => control.ping.echo(spec, signal),
     traffic: ({ node }) => control.traffic.read(node),
+    stats: () => control.stats.list(),
     connections: query => control.connections.read(query),
     packets: (spec, { signal }) => control.packets.watch(spec, signal),
     metrics: async ({ response }) => send(response, 200, METRICS_TYPE, await metrics()),

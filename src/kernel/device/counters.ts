@@ -42,3 +42,19 @@ function countsOf(numbers: readonly number[]): DeviceCounts {
   const [receivedOctets = 0, received = 0, , , , , , , sentOctets = 0, sent = 0, , sendDropped = 0] = numbers
   return { receivedOctets, received, sentOctets, sent, sendDropped }
 }
+
+export type InterfaceCounters = Readonly<Record<`${'rx' | 'tx'}${'Bytes' | 'Packets' | 'Errors' | 'Dropped'}`, number>>
+
+const COUNTERS = / *(\d+) +(\d+) +(\d+) +(\d+)(?: +\d+){4} +(\d+) +(\d+) +(\d+) +(\d+)/y
+
+/** One interface in the text of /proc/net/dev, without parsing the others. */
+export function interfaceCounters(text: string, name: string): InterfaceCounters | undefined {
+  const heading = `\n${name.padStart(6)}:`
+  const at = text.indexOf(heading)
+  COUNTERS.lastIndex = at + heading.length
+  const found = at < 0 ? null : COUNTERS.exec(text)
+  return found === null ? undefined : {
+    rxBytes: Number(found[1]), rxPackets: Number(found[2]), rxErrors: Number(found[3]), rxDropped: Number(found[4]),
+    txBytes: Number(found[5]), txPackets: Number(found[6]), txErrors: Number(found[7]), txDropped: Number(found[8]),
+  }
+}
