@@ -25,8 +25,9 @@ lab.test(`streaming the stats of ${TASKS} containers`, async t => {
   }))
   const statPath = lab.path(NODE, `/proc/${(await lab.status(NODE)).pid}/stat`)
   /** User and system time of all threads. */
-  const cpuMs = () => statFields(readFileSync(statPath, 'utf8')).slice(14, 16)
-    .reduce((sum, ticks) => sum + Number(ticks) * 1000 / TICKS_PER_SECOND, 0)
+  const cpuMs = () =>
+    statFields(readFileSync(statPath, 'utf8')).slice(14, 16)
+      .reduce((sum, ticks) => sum + Number(ticks) * 1000 / TICKS_PER_SECOND, 0)
   let samples = 0
   const measure = async () => {
     await delay(WARM_UP_MS)
@@ -38,8 +39,10 @@ lab.test(`streaming the stats of ${TASKS} containers`, async t => {
 
   t.comment(`measured daemon CPU without a client: ${(await measure()).cpu.toFixed(1)} ms/s`)
   const socketPath = lab.path(NODE, '/run/tapmesh/docker.sock')
-  const requests = names.map(name => get({ socketPath, path: `/containers/${name}/stats`, agent: false }, response =>
-    response.setEncoding('utf8').on('data', (text: string) => (samples += text.split('\n').length - 1))))
+  const requests = names.map(name =>
+    get({ socketPath, path: `/containers/${name}/stats`, agent: false },
+      response => response.setEncoding('utf8').on('data', (text: string) => (samples += text.split('\n').length - 1)))
+  )
   const streaming = await measure()
   for (const request of requests) request.destroy()
   checkBound(t, 'samples received', streaming.samples, { min: 0.95 * TASKS, unit: 'per second' })

@@ -10,24 +10,28 @@ import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { taskOutput } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 1, needs: { dockerClients: true, cgroup2: true, limits: ['cpu', 'pids'],
-  tools: ['crun', 'curl', 'python3'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 1,
+  needs: { dockerClients: true, cgroup2: true, limits: ['cpu', 'pids'], tools: ['crun', 'curl', 'python3'],
+    files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const DOCKER_SOCKET = '/run/tapmesh/docker.sock'
 const DOCKER = ['env', `DOCKER_HOST=unix://${DOCKER_SOCKET}`, 'DOCKER_CONFIG=/run/docker-config', DOCKER_CLIENTS.docker]
 const MIB = 2 ** 20
 /** dd holds its buffer, because nothing reads more than one byte of the pipe. */
-const HOLD_MEMORY = 'dd if=/dev/zero bs=32M count=1 | { head -c 1 >/dev/null; echo ready; exec sleep 3600; }'
+const HOLD_MEMORY = '/bin/dd if=/dev/zero bs=32M count=1 | { head -c 1 >/dev/null; echo ready; exec sleep 3600; }'
 const UNITS: Record<string, number> = { B: 1, kB: 1e3, MB: 1e6, KiB: 1024, MiB: MIB, GiB: 1024 * MIB }
 
 const sizes = (text: string) => [...text.matchAll(/([\d.]+)(\w+)/g)].map(([, n, unit]) => Number(n) * UNITS[unit!]!)
 const get = (socket: string, path: string) => lab.out(NODE, 'curl', '-sSf', '--unix-socket', socket, `localhost${path}`)
-const oneShot = async (name: string) => JSON.parse(await get(DOCKER_SOCKET, `/containers/${name}/stats?stream=0&one-shot=1`))
+const oneShot = async (name: string) =>
+  JSON.parse(await get(DOCKER_SOCKET, `/containers/${name}/stats?stream=0&one-shot=1`))
 const groupsOf = async (name: string) => (await lab.task(NODE, name)).cgroups.map(group => lab.path(NODE, group))
 
 /** The docker CLI prints an empty row if the response takes two seconds, as it may on a busy machine. */
 const dockerStats = (name: string) => until('a row from docker stats', async () => {
-  const row = JSON.parse((await lab.run(NODE, ...DOCKER, 'stats', '--no-stream', '--format', 'json', name)).stdout || '{}')
+  const row = JSON.parse(
+    (await lab.run(NODE, ...DOCKER, 'stats', '--no-stream', '--format', 'json', name)).stdout || '{}',
+  )
   return Number(row.PIDs) > 0 && row
 })
 
@@ -52,12 +56,14 @@ lab.test('a container without limits holds 32 MiB and exchanges 500 kB', async t
   await lab.sh(`${NODE}/box`, `ping -qAc 10 -w 50 -s 50000 ${address}; head -c 50000 /dev/zero >/dev/udp/${address}/9`)
 
   const groups = await groupsOf('box')
-  const [rx = 0, tx = 0] = (await lab.sh(`${NODE}/box`, 'cat /sys/class/net/eth0/statistics/{rx,tx}_bytes')).split('\n').map(Number)
+  const [rx = 0, tx = 0] = (await lab.sh(`${NODE}/box`, 'cat /sys/class/net/eth0/statistics/{rx,tx}_bytes')).split('\n')
+    .map(Number)
   t.ok(rx > 500_000 && tx > rx + 40_000)
   const charged = (counter(groups, 'memory.current') || counter(groups, 'memory.usage_in_bytes'))
     - counter(groups, 'memory.stat', /^inactive_file (\d+)/m)
   if (existsSync('/sys/fs/cgroup/cgroup.controllers')) t.ok(charged > 0, 'cgroup v2 counts memory without a limit')
-  const rows = { docker: await dockerStats('box'), tapmesh: JSON.parse(await lab.tapmesh(NODE, 'stats', '--format', 'json')) }
+  const rows = { docker: await dockerStats('box'),
+    tapmesh: JSON.parse(await lab.tapmesh(NODE, 'stats', '--format', 'json')) }
   for (const [client, row] of Object.entries(rows)) {
     t.match(row, { Name: 'box', CPUPerc: /^0\.00%/, PIDs: String(counter(groups, 'pids.current')) })
     near(t, `${client}: memory`, sizes(row.MemUsage)[0]!, 40 * MIB, 8 * MIB)
@@ -71,40 +77,47 @@ lab.test('a container without limits holds 32 MiB and exchanges 500 kB', async t
   t.equal(cpu.cpu_usage.total_usage, usedUs * 1000)
   t.same(Object.keys(networks), ['eth0', 'eth1'])
   const metrics = (await get(SOCKET, '/v1/metrics')).split('\n')
-  const metric = (series: string) => Number(metrics.find(line => line.startsWith(`tapmesh_task_${series}`))?.split(' ')[1])
+  const metric = (series: string) =>
+    Number(metrics.find(line => line.startsWith(`tapmesh_task_${series}`))?.split(' ')[1])
   near(t, 'CPU metric', metric('cpu_seconds_total{task="box"'), usedUs / 1e6, 1e-6)
   near(t, 'memory metric', metric('memory_working_set_bytes{task="box"'), sizes(rows.docker.MemUsage)[0]!, MIB)
   near(t, 'network metric', metric('network_transmit_bytes_total{task="box",service="",interface="eth0"}'), tx, 5000)
 })
 
 lab.test('a busy task that is limited to 5% of a CPU shows 5%', async t => {
-  await lab.bareTask(NODE, 'busy', 'wire', { command: ['sh', '-c', 'while :; do :; done'], resources: { limitNanoCpus: 5e7 } })
+  await lab.bareTask(NODE, 'busy', 'wire', { command: ['sh', '-c', 'while :; do :; done'],
+    resources: { limitNanoCpus: 5e7 } })
   // A busy machine can withhold even that for a second.
   const isRight = (text: string) => Math.abs(Number.parseFloat(text) - 5) < 1.5
   await until('5% in docker stats', async () => isRight((await dockerStats('busy')).CPUPerc))
-  await until('5% in tapmesh stats', async () => isRight(await lab.tapmesh(NODE, 'stats', '--format', '{{.CPUPerc}}', 'busy')))
+  await until('5% in tapmesh stats',
+    async () => isRight(await lab.tapmesh(NODE, 'stats', '--format', '{{.CPUPerc}}', 'busy')))
   t.ok((await oneShot('busy')).cpu_stats.throttling_data.throttled_time > 0)
   await lab.client(NODE).removeTask('busy', true)
 })
 
 lab.test('both clients stream on a terminal, and the daemon then closes the counter files', async t => {
-  for (const client of [DOCKER, ['tapmesh']]) {
+  for (const client of [DOCKER, ['env', 'TERM=xterm', 'tapmesh']]) {
     const steps = [['see', 'MiB / '], ['see', 'MiB / '], ['type', '\u0003'], ['end']]
     t.match(await lab.out(NODE, 'python3', join(ROOT, 'native-tests/harness/at-terminal.py'), '30', '120',
       JSON.stringify(steps), ...client, 'stats', 'box'), /box +0\.00%/)
   }
   const { pid } = await lab.status(NODE)
-  await until('the files are closed', async () => !(await lab.run(NODE, 'ls', '-l', `/proc/${pid}/fd`)).stdout.includes('cpu.stat'))
+  await until('the files are closed',
+    async () => !(await lab.run(NODE, 'ls', '-l', `/proc/${pid}/fd`)).stdout.includes('cpu.stat'))
 })
 
 lab.test('top lists only the processes of the container, as ps does, and never their environment', async t => {
   const table = (text: string) => text.trim().split('\n').map(line => line.trim().split(/\s+/))
   const columns = 'pid,ppid,user,stat,vsz,time,args'
   const shown = table(await lab.out(NODE, ...DOCKER, 'top', 'box', '-o', columns))
-  t.same(shown.slice(1).map(row => row[6]), ['sh', 'dd', 'sleep'])
+  t.same(shown.slice(1).map(row => row[6]), ['sh', '/bin/dd', 'sleep'])
   t.same(shown.map(row => row.slice(0, 6)),
-    table(await lab.out(NODE, 'ps', '-o', columns, '-p', shown.slice(1).map(([pid]) => pid).join())).map(row => row.slice(0, 6)))
-  t.match(await lab.run(NODE, ...DOCKER, 'top', 'box', 'auxe'), { code: 1, stdout: /^$/, stderr: /"auxe" is not supported/ })
+    table(await lab.out(NODE, 'ps', '-o', columns, '-p', shown.slice(1).map(([pid]) => pid).join())).map(row =>
+      row.slice(0, 6)
+    ))
+  t.match(await lab.run(NODE, ...DOCKER, 'top', 'box', 'auxe'), { code: 1, stdout: /^$/,
+    stderr: /"auxe" is not supported/ })
 })
 
 lab.test('without cgroup v2, a running task is moved into v1 cgroups if there are any, and is still measured', async t => {
@@ -115,7 +128,8 @@ lab.test('without cgroup v2, a running task is moved into v1 cgroups if there ar
   await until('CPU time', async () => (await oneShot('busy')).cpu_stats.cpu_usage.total_usage > 0)
   const groups = await groupsOf('busy')
   if (groups.length === 0) return
-  for (const group of await groupsOf('box')) t.equal(await lab.sh(NODE, `wc -l <${group.replace(/^.*?\/root/, '')}/cgroup.procs`), '5\n')
+  for (const group of (await lab.task(NODE, 'box')).cgroups)
+    t.equal(await lab.sh(NODE, `wc -l <${group}/cgroup.procs`), '5\n')
   await freezeCgroups(groups, 'busy', systemClock)
   try {
     t.equal((await dockerStats('busy')).CPUPerc, '0.00%')

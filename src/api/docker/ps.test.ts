@@ -30,7 +30,7 @@ test('a process is shown without control characters', async t => {
     [[child.pid, process.pid, process.geteuid!(), 1, 'sh', 'sh -c echo; read a two lines'].map(String)])
   t.deepEqual(processTable(parsePsArgs('-o time,bsdtime,etime,pcpu,tty'),
     [{ ...row, cpuSeconds: 45_001, ageSeconds: 90_002, terminal: 0x10_8803 }]).Processes,
-  [['12:30:01', '750:01', '1-01:00:02', '50.0', 'pts/259']])
+    [['12:30:01', '750:01', '1-01:00:02', '50.0', 'pts/259']])
   await once(child, 'exit')
   t.is(await readProcess(child.pid!), null)
 })

@@ -29,11 +29,12 @@ const COLUMNS: readonly [Record<string, string>, Cell][] = [
   [{ 'pmem': '%MEM', '%mem': '%MEM' }, (row, host) => (100 * row.residentBytes / host.memoryBytes).toFixed(1)],
   [{ vsz: 'VSZ', vsize: 'VSZ' }, row => row.virtualBytes / 1024],
   [{ rss: 'RSS' }, row => row.residentBytes / 1024],
-  [{ tty: 'TT', tt: 'TT', tname: 'TTY' }, ({ terminal }) =>
-    (terminal >> 8 & 0xfff) === PTS_MAJOR ? `pts/${terminal & 0xff | terminal >>> 20 << 8}` : '?'],
+  [{ tty: 'TT', tt: 'TT', tname: 'TTY' },
+    ({ terminal }) => (terminal >> 8 & 0xfff) === PTS_MAJOR ? `pts/${terminal & 0xff | terminal >>> 20 << 8}` : '?'],
   [{ s: 'S', state: 'S' }, row => row.state],
-  [{ stat: 'STAT' }, row => [row.state, row.nice < 0 && '<', row.nice > 0 && 'N', row.session === row.pid && 's',
-    row.threads > 1 && 'l', row.isForeground && '+'].filter(Boolean).join('')],
+  [{ stat: 'STAT' }, row =>
+    [row.state, row.nice < 0 && '<', row.nice > 0 && 'N', row.session === row.pid && 's',
+      row.threads > 1 && 'l', row.isForeground && '+'].filter(Boolean).join('')],
   [{ ni: 'NI', nice: 'NI' }, row => row.nice],
   [{ nlwp: 'NLWP', thcount: 'THCNT' }, row => row.threads],
   [{ stime: 'STIME', start_time: 'START', start: 'STARTED' }, startText],
@@ -78,8 +79,8 @@ export function parsePsArgs(text: string): PsColumn[] {
 }
 
 /** As in Docker, the PIDs and user names are those of the host. */
-export function processTable(columns: readonly PsColumn[], rows: readonly ProcessRow[],
-): { Titles: string[]; Processes: string[][] } {
+export function processTable(columns: readonly PsColumn[],
+  rows: readonly ProcessRow[]): { Titles: string[]; Processes: string[][] } {
   const host = { users: namesIn('/etc/passwd'), groups: namesIn('/etc/group'), memoryBytes: totalmem() }
   return {
     Titles: columns.map(({ title }) => title),
@@ -106,5 +107,6 @@ function timeText(seconds: number): string {
 /** "14:05" for a day, then "Dec30". */
 function startText({ ageSeconds }: ProcessRow): string {
   const start = new Date(Date.now() - ageSeconds * 1000)
-  return ageSeconds < DAY_SECONDS ? start.toTimeString().slice(0, 5) : start.toDateString().slice(4, 10).replace(' ', '')
+  return ageSeconds < DAY_SECONDS ? start.toTimeString().slice(0, 5)
+    : start.toDateString().slice(4, 10).replace(' ', '')
 }

@@ -57,7 +57,20 @@ test('read-only access passes only routes that are declared as reads', async t =
   for (const route of [...ROUTES.filter(({ reads }) => !reads), { method: 'POST', path: '/build' }]) {
     const { status, body } = await readOnly.call(route.method, `/v1.44${pathOf(route)}`)
     t.is(status, 403, route.path)
-    t.regex(body.message, /--docker-api full/)
+    if (route.method !== 'HEAD') t.regex(body.message, /--docker-api full/)
+  }
+})
+
+test('read-only access gets no files or streams of containers, images and volumes, whatever a route declares', async t => {
+  const { readOnly } = await swarmLab(t)
+  // Before you extend this list, check that the route returns neither files nor credentials.
+  const allowed = ['GET /containers/json', 'GET /containers/x/json', 'GET /containers/x/logs', 'GET /containers/x/stats',
+    'GET /containers/x/top', 'POST /containers/x/wait', 'GET /images/json', 'GET /images/x/json', 'GET /images/x/history',
+    'GET /volumes', 'GET /volumes/x']
+  for (const route of ROUTES.filter(({ path }) => /^\/(containers|exec|images|volumes)\b/.test(path))) {
+    const request = `${route.method} ${pathOf(route)}`
+    const { status } = await readOnly.call(route.method, pathOf(route))
+    t.is(status !== 403, route.reads && allowed.includes(request), `${request}: ${status}`)
   }
 })
 

@@ -67,17 +67,32 @@ function statsView({ id, name }: TaskRecord, sample: TaskStatsView | null, earli
   // The counters start again when a container restarts.
   const previous = sample !== null && earlier !== null && earlier.cpu.totalNs <= sample.cpu.totalNs ? earlier : null
   return {
-    id, name: `/${name}`, read: sample?.readAt ?? NO_TIME, preread: previous?.readAt ?? NO_TIME,
-    cpu_stats: cpuView(sample), precpu_stats: cpuView(previous),
-    memory_stats: { usage: sample?.memory.usageBytes, limit: sample?.limits.memoryBytes, stats: sample?.memory.details },
+    id,
+    name: `/${name}`,
+    read: sample?.readAt ?? NO_TIME,
+    preread: previous?.readAt ?? NO_TIME,
+    cpu_stats: cpuView(sample),
+    precpu_stats: cpuView(previous),
+    memory_stats: { usage: sample?.memory.usageBytes, limit: sample?.limits.memoryBytes,
+      stats: sample?.memory.details },
     pids_stats: { current: sample?.pids, limit: sample?.limits.pids ?? undefined },
     blkio_stats: {
-      io_service_bytes_recursive: sample?.blockDevices.flatMap(({ major, minor, readBytes, writtenBytes }) =>
-        [{ major, minor, op: 'read', value: readBytes }, { major, minor, op: 'write', value: writtenBytes }]) ?? null,
-      io_serviced_recursive: null, io_queue_recursive: null, io_service_time_recursive: null,
-      io_wait_time_recursive: null, io_merged_recursive: null, io_time_recursive: null, sectors_recursive: null,
+      io_service_bytes_recursive:
+        sample?.blockDevices.flatMap((
+          { major, minor, readBytes, writtenBytes },
+        ) => [{ major, minor, op: 'read', value: readBytes }, { major, minor, op: 'write', value: writtenBytes }])
+          ?? null,
+      io_serviced_recursive: null,
+      io_queue_recursive: null,
+      io_service_time_recursive: null,
+      io_wait_time_recursive: null,
+      io_merged_recursive: null,
+      io_time_recursive: null,
+      sectors_recursive: null,
     },
-    num_procs: 0, storage_stats: {}, networks: networksView(sample?.interfaces ?? {}),
+    num_procs: 0,
+    storage_stats: {},
+    networks: networksView(sample?.interfaces ?? {}),
   }
 }
 
@@ -88,7 +103,8 @@ function cpuView(sample: TaskStatsView | null): object {
   return {
     cpu_usage: { total_usage: cpu.totalNs, usage_in_kernelmode: cpu.systemNs, usage_in_usermode: cpu.userNs },
     // Docker sums the busy and idle time of all CPUs. This grows at the same rate, without reading /proc/stat.
-    system_cpu_usage: Math.round(monotonicMs * 1e6 * onlineCpus), online_cpus: onlineCpus,
+    system_cpu_usage: Math.round(monotonicMs * 1e6 * onlineCpus),
+    online_cpus: onlineCpus,
     throttling_data: { periods: throttling.periods, throttled_periods: throttling.throttledPeriods,
       throttled_time: throttling.throttledNs },
   }
@@ -99,8 +115,14 @@ function networksView(interfaces: TaskStatsView['interfaces']): object | undefin
   for (const [name, one] of Object.entries(interfaces)) {
     networks ??= {}
     networks[name] = {
-      rx_bytes: one.rxBytes, rx_packets: one.rxPackets, rx_errors: one.rxErrors, rx_dropped: one.rxDropped,
-      tx_bytes: one.txBytes, tx_packets: one.txPackets, tx_errors: one.txErrors, tx_dropped: one.txDropped,
+      rx_bytes: one.rxBytes,
+      rx_packets: one.rxPackets,
+      rx_errors: one.rxErrors,
+      rx_dropped: one.rxDropped,
+      tx_bytes: one.txBytes,
+      tx_packets: one.txPackets,
+      tx_errors: one.txErrors,
+      tx_dropped: one.txDropped,
     }
   }
   return networks

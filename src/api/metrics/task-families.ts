@@ -11,9 +11,14 @@ const INTERFACE_COUNTERS = [
 
 export function taskFamilies(tasks: readonly TaskStatsView[]): Family[] {
   const family = (name: string, help: string, samplesOf: (task: TaskStatsView) => Sample[]): Family => ({
-    name: `tapmesh_task_${name}`, type: name.endsWith('_total') ? 'counter' : 'gauge', help,
-    samples: tasks.flatMap(task => samplesOf(task).map(([labels, value]): Sample =>
-      [{ task: task.name, service: task.service ?? '', ...labels }, value])),
+    name: `tapmesh_task_${name}`,
+    type: name.endsWith('_total') ? 'counter' : 'gauge',
+    help,
+    samples: tasks.flatMap(task =>
+      samplesOf(task).map((
+        [labels, value],
+      ): Sample => [{ task: task.name, service: task.service ?? '', ...labels }, value])
+    ),
   })
   const one = (value: number | null, divisor = 1): Sample[] => value === null ? [] : [[{}, value / divisor]]
   const byDevice = (field: 'readBytes' | 'writtenBytes') => ({ blockDevices }: TaskStatsView): Sample[] =>
@@ -25,7 +30,8 @@ export function taskFamilies(tasks: readonly TaskStatsView[]): Family[] {
       ({ cpu }) => one(cpu.systemNs, 1e9)),
     family('cpu_throttled_seconds_total', 'Time for which its CPU limit delayed a task, in seconds.',
       ({ throttling }) => one(throttling.throttledNs, 1e9)),
-    family('cpu_limit', 'CPU limit of a task, in CPUs; absent without a limit.', ({ limits }) => one(limits.nanoCpus, 1e9)),
+    family('cpu_limit', 'CPU limit of a task, in CPUs; absent without a limit.',
+      ({ limits }) => one(limits.nanoCpus, 1e9)),
     family('memory_usage_bytes', 'Memory of a task, including the page cache.', ({ memory }) => one(memory.usageBytes)),
     family('memory_working_set_bytes', 'Memory of a task without inactive page cache, as tapmesh stats shows it.',
       ({ memory }) => one(memory.workingSetBytes)),
@@ -35,7 +41,9 @@ export function taskFamilies(tasks: readonly TaskStatsView[]): Family[] {
     family('pids_limit', 'PID limit of a task; absent without a limit.', ({ limits }) => one(limits.pids)),
     family('block_read_bytes_total', 'Bytes that a task read from a block device.', byDevice('readBytes')),
     family('block_written_bytes_total', 'Bytes that a task wrote to a block device.', byDevice('writtenBytes')),
-    ...INTERFACE_COUNTERS.map(([name, field, help]) => family(`network_${name}_total`, `${help} on an interface of a task.`,
-      ({ interfaces }) => Object.entries(interfaces).map(([key, counters]) => [{ interface: key }, counters[field]]))),
+    ...INTERFACE_COUNTERS.map(([name, field, help]) =>
+      family(`network_${name}_total`, `${help} on an interface of a task.`,
+        ({ interfaces }) => Object.entries(interfaces).map(([key, counters]) => [{ interface: key }, counters[field]]))
+    ),
   ]
 }

@@ -48,7 +48,8 @@ export function makeUsageReader(groups: readonly string[], leader: number): (rea
     let summed: Pick<Usage, 'cpu' | 'pids'> | undefined
     const sum = () => summed ??= sumProcesses(processes(read), read)
     return {
-      cpu: cpuStat !== undefined ? { totalNs: usec('usage_usec'), userNs: usec('user_usec'), systemNs: usec('system_usec') }
+      cpu: cpuStat !== undefined
+        ? { totalNs: usec('usage_usec'), userNs: usec('user_usec'), systemNs: usec('system_usec') }
         : cpuacct !== undefined ? readCpuacct(cpuacct, read) : sum().cpu,
       throttling: { periods: quota['nr_periods'] ?? 0, throttledPeriods: quota['nr_throttled'] ?? 0,
         throttledNs: quota['throttled_time'] ?? usec('throttled_usec') },
@@ -107,6 +108,7 @@ function sumProcesses(pids: readonly number[], read: ReadFile): Pick<Usage, 'cpu
 function parseBlockDevices(text: string): Usage['blockDevices'] {
   if (!text.includes(':')) return []
   return [...text.matchAll(/(\d+):(\d+) (?:rbytes=|Read )(\d+)(?: wbytes=|\n\S+ Write )(\d+)/g)]
-    .map(([, major, minor, read, written]) =>
-      ({ major: Number(major), minor: Number(minor), readBytes: Number(read), writtenBytes: Number(written) }))
+    .map(([, major, minor, read, written]) => ({ major: Number(major), minor: Number(minor), readBytes: Number(read),
+      writtenBytes: Number(written) })
+    )
 }

@@ -56,11 +56,24 @@ export async function readProcess(pid: number): Promise<ProcessRow | null> {
   if (commandLine === null || stat.length === 0 || status === '') return null
   const field = (number: number): number => Number(stat[number])
   return {
-    pid, name: stat[2]!, state: stat[3]!, parent: field(4), group: field(5), session: field(6), terminal: field(7),
-    isForeground: field(8) === field(5), cpuSeconds: (field(14) + field(15)) / TICKS_PER_SECOND, nice: field(19),
-    threads: field(20), ageSeconds: Math.max(0, uptime() - field(22) / TICKS_PER_SECOND), virtualBytes: field(23),
-    residentBytes: field(24) * pageBytes(), commandLine, isContained: /\nNSpid:\t\d+\t/.test(status),
-    uid: Number(/\nUid:\t\d+\t(\d+)/.exec(status)?.[1]), gid: Number(/\nGid:\t\d+\t(\d+)/.exec(status)?.[1]),
+    pid,
+    name: stat[2]!,
+    state: stat[3]!,
+    parent: field(4),
+    group: field(5),
+    session: field(6),
+    terminal: field(7),
+    isForeground: field(8) === field(5),
+    cpuSeconds: (field(14) + field(15)) / TICKS_PER_SECOND,
+    nice: field(19),
+    threads: field(20),
+    ageSeconds: Math.max(0, uptime() - field(22) / TICKS_PER_SECOND),
+    virtualBytes: field(23),
+    residentBytes: field(24) * pageBytes(),
+    commandLine,
+    isContained: /\nNSpid:\t\d+\t/.test(status),
+    uid: Number(/\nUid:\t\d+\t(\d+)/.exec(status)?.[1]),
+    gid: Number(/\nGid:\t\d+\t(\d+)/.exec(status)?.[1]),
   }
 }
 

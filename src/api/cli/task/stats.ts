@@ -25,8 +25,10 @@ export const LISTING: Listing<Row> = {
     ID: { heading: 'ID', of: ({ id }, { isWhole }) => isWhole ? id : shortId(id) },
     Name: { heading: 'NAME', of: ({ name }) => name },
     CPUPerc: { heading: 'CPU %', of: ({ cpuPercent }) => cpuPercent === null ? '--' : `${cpuPercent.toFixed(2)}%` },
-    MemUsage: { heading: 'MEM USAGE / LIMIT', of: ({ limits, memory }) => sizesText([memory.workingSetBytes, limits.memoryBytes]) },
-    MemPerc: { heading: 'MEM %', of: ({ limits, memory }) => `${(100 * memory.workingSetBytes / limits.memoryBytes).toFixed(2)}%` },
+    MemUsage: { heading: 'MEM USAGE / LIMIT',
+      of: ({ limits, memory }) => sizesText([memory.workingSetBytes, limits.memoryBytes]) },
+    MemPerc: { heading: 'MEM %',
+      of: ({ limits, memory }) => `${(100 * memory.workingSetBytes / limits.memoryBytes).toFixed(2)}%` },
     NetIO: { heading: 'NET I/O', of: ({ interfaces }) => sumsText(Object.values(interfaces), 'rxBytes', 'txBytes') },
     BlockIO: { heading: 'BLOCK I/O', of: ({ blockDevices }) => sumsText(blockDevices, 'readBytes', 'writtenBytes') },
     PIDs: { heading: 'PIDS', of: ({ pids }) => String(pids) },
@@ -57,7 +59,8 @@ async function startReading(client: Client, names: readonly string[]): Promise<N
   const ids = new Set<string>()
   for (const name of names) {
     const { id, pid } = await client.task(name)
-    if (pid === null) throw new ConflictError(`task "${name}" has no running process; \`tapmesh ps -a\` shows its state`)
+    if (pid === null)
+      throw new ConflictError(`task "${name}" has no running process; \`tapmesh ps -a\` shows its state`)
     ids.add(id)
   }
   let samples = await client.stats()
@@ -78,7 +81,7 @@ function cpuPercentOf(before: TaskStatsView | undefined, { cpu, monotonicMs }: T
 async function showLive(first: Row[], next: NextRows, options: Options): Promise<void> {
   const screen = await Screen.take(() => {})
   try {
-    for (let rows = first; ; rows = await next(screen.left)) {
+    for (let rows = first;; rows = await next(screen.left)) {
       const { columns, rows: height } = screen.size
       const isWhole = options.trunc === false
       const shown = { isWhole, isCell: false, nowMs: Date.now(), room: isWhole ? Infinity : columns }

@@ -16,8 +16,8 @@ const turns = new Turns(2)
 let pending = 0
 
 /** Ordered by PID. @param group one of the task's cgroups */
-export async function listProcesses(task: TaskRecord, group: string | undefined, signal: AbortSignal,
-): Promise<ProcessRow[]> {
+export async function listProcesses(task: TaskRecord, group: string | undefined,
+  signal: AbortSignal): Promise<ProcessRow[]> {
   if (pending >= PROCESS_LISTS_MAX) {
     throw new LimitError(`cannot list the processes of "${task.name}": ${pending} such requests are waiting; try again`)
   }
@@ -25,8 +25,8 @@ export async function listProcesses(task: TaskRecord, group: string | undefined,
   return turns.run(() => readRows(task, group, signal)).finally(() => (pending -= 1))
 }
 
-async function readRows({ name, pid: shim, rootfs }: TaskRecord, group: string | undefined, signal: AbortSignal,
-): Promise<ProcessRow[]> {
+async function readRows({ name, pid: shim, rootfs }: TaskRecord, group: string | undefined,
+  signal: AbortSignal): Promise<ProcessRow[]> {
   if (shim === null) throw new ConflictError(`container "${name}" is not running`, { task: name })
   const members = (): Set<number> => new Set(group === undefined ? processTree(shim) : pidsBelowCgroup(group))
   const pids = [...members()].filter(pid => pid !== shim).sort((a, b) => a - b)

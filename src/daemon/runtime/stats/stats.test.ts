@@ -13,14 +13,17 @@ function setUp(t: ExecutionContext) {
   const path = mkdtempSync(`${tmpdir()}/stats-`)
   t.teardown(() => rmSync(path, { recursive: true }))
   const clock = new FakeClock()
-  const task = { pid: process.pid, endpoints: [], wayOut: null, service: null, resources: null } as unknown as TaskRecord
+  const task = { pid: process.pid, endpoints: [], wayOut: null, service: null,
+    resources: null } as unknown as TaskRecord
   const tasks = new Set([task])
   const stats = new TaskStats({ clock, state: { tasks } } as never, { groupsOf: () => [{ hierarchy: '', path }] })
   writeFileSync(`${path}/pids.current`, '1\n')
   return {
-    task, tasks,
-    openFiles: () => readdirSync('/proc/self/fd')
-      .filter(fd => unlessMissing(() => readlinkSync(`/proc/self/fd/${fd}`))?.startsWith(path)).length,
+    task,
+    tasks,
+    openFiles: () =>
+      readdirSync('/proc/self/fd')
+        .filter(fd => unlessMissing(() => readlinkSync(`/proc/self/fd/${fd}`))?.startsWith(path)).length,
     async tick(pids: number) {
       writeFileSync(`${path}/pids.current`, `${pids}\n`)
       clock.advance(STATS_INTERVAL_MS)
@@ -28,8 +31,10 @@ function setUp(t: ExecutionContext) {
     },
     watch() {
       const client = { isReady: true, hasEnded: false, samples: [] as (TaskStatsView | null)[] }
-      return Object.assign(client, { cancel: stats.watch(task, { isReady: () => client.isReady,
-        onSample: sample => void client.samples.push(sample), onEnd: () => void (client.hasEnded = true) }) })
+      return Object.assign(client, {
+        cancel: stats.watch(task, { isReady: () => client.isReady, onSample: sample => void client.samples.push(sample),
+          onEnd: () => void (client.hasEnded = true) }),
+      })
     },
   }
 }

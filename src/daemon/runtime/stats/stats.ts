@@ -3,6 +3,7 @@ import { totalmem } from 'node:os'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Cancel } from '../../../base/clock.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
+import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
 import { interfaceCounters } from '../../../kernel/device/counters.ts'
 import { makeUsageReader } from '../../../kernel/process/cgroup-usage.ts'
 import { CounterFiles, type ReadFile } from '../../../kernel/process/counter-files.ts'
@@ -28,8 +29,9 @@ export type StatsWatcher = Readonly<{
 
 type Parts = Needs<'clock' | 'log' | 'state'>
 /** What stays the same while a task has the same process and limits. */
-type Meter = Pick<TaskRecord, 'pid' | 'resources'> & Pick<TaskStatsView, 'limits'>
-  & Readonly<{ usage: ReturnType<typeof makeUsageReader>; netPath: string }>
+type Meter = Pick<TaskRecord, 'pid' | 'resources'> & Pick<TaskStatsView, 'limits'> & Readonly<
+  { usage: ReturnType<typeof makeUsageReader>; netPath: string }
+>
 type Watch = Readonly<{ task: TaskRecord; watcher: StatsWatcher; sinceMs: number }>
 
 export class TaskStats {
@@ -39,7 +41,7 @@ export class TaskStats {
   readonly #watches = new Set<Watch>()
   readonly #files = new CounterFiles()
   #stopTimer: Cancel | null = null
-  #round: Promise<void> | null = null
+  #isDelivering = false
 
   constructor(parts: Parts, cgroups: Pick<TaskCgroups, 'groupsOf'>) {
     this.#parts = parts
@@ -72,8 +74,10 @@ export class TaskStats {
     watcher.onSample(this.read(task))
     this.#watches.add(watch)
     this.#stopTimer ??= clock.every(STATS_INTERVAL_MS, () => {
-      this.#round ??= this.#deliver().catch(err => log.warn({ err }, 'failed to sample task stats'))
-        .finally(() => (this.#round = null))
+      if (this.#isDelivering) return
+      this.#isDelivering = true
+      void this.#deliver().catch(err => log.warn({ err }, 'failed to sample task stats'))
+        .finally(() => (this.#isDelivering = false))
     })
     return () => this.#unwatch(watch)
   }
@@ -121,10 +125,18 @@ export class TaskStats {
       if (counters !== undefined) interfaces[name] = counters
     }
     return {
-      id: task.id, name: task.name,
-      service: task.service === null ? null : task.labels['com.docker.swarm.service.name'] ?? null,
-      readAt: new Date(clock.wallMs()).toISOString(), monotonicMs,
-      cpu, throttling, memory, pids, limits, blockDevices, interfaces,
+      id: task.id,
+      name: task.name,
+      service: task.service === null ? null : task.labels[SERVICE_NAME_LABEL] ?? null,
+      readAt: new Date(clock.wallMs()).toISOString(),
+      monotonicMs,
+      cpu,
+      throttling,
+      memory,
+      pids,
+      limits,
+      blockDevices,
+      interfaces,
     }
   }
 
@@ -133,7 +145,9 @@ export class TaskStats {
     const known = this.#meters.get(task)
     if (known?.pid === pid && known.resources === resources) return known
     const meter = {
-      pid, resources, netPath: `/proc/${pid}/net/dev`,
+      pid,
+      resources,
+      netPath: `/proc/${pid}/net/dev`,
       usage: makeUsageReader(this.#cgroups.groupsOf(task).map(({ path }) => path), pid),
       limits: { memoryBytes: Math.min(resources?.limitMemoryOctets ?? Infinity, totalmem()),
         nanoCpus: resources?.limitNanoCpus ?? null, pids: resources?.limitPids ?? null },

@@ -25,8 +25,14 @@ export const taskStatsShape = z.strictObject({
   }),
   blockDevices: z.array(z.strictObject({ major: count, minor: count, readBytes: count, writtenBytes: count })),
   interfaces: z.record(z.string(), z.strictObject({
-    rxBytes: count, rxPackets: count, rxErrors: count, rxDropped: count,
-    txBytes: count, txPackets: count, txErrors: count, txDropped: count,
+    rxBytes: count,
+    rxPackets: count,
+    rxErrors: count,
+    rxDropped: count,
+    txBytes: count,
+    txPackets: count,
+    txErrors: count,
+    txDropped: count,
   })).describe('By name; empty on the host network'),
 }).meta({ id: 'TaskStats' })
 export interface TaskStatsView extends z.output<typeof taskStatsShape> {}
