@@ -225,6 +225,11 @@ const subjects: readonly Subject[] = [
     jobs: ['src/api/server/request-cost.long'],
   },
   {
+    name: 'docker cp',
+    paths: ['src/api/docker/archive', 'src/daemon/runtime/copy/', 'src/kernel/namespace/confine'],
+    jobs: ['docker-api/copy'],
+  },
+  {
     name: 'Docker API',
     paths: ['src/api/docker/', 'src/daemon/runtime/containers/'],
     jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/run',

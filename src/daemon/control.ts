@@ -19,6 +19,7 @@ import type { Faults } from './diagnostics/faults/faults.ts'
 import type { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
 import type { Needs } from './network/parts.ts'
+import { Copies } from './runtime/copy/copies.ts'
 import { makeDiskControl } from './runtime/disk/control.ts'
 import type { Containers } from './runtime/containers/containers.ts'
 import { makeImageControl } from './runtime/images/control.ts'
@@ -156,6 +157,7 @@ export function makeControl(parts: Parts) {
     events: recordEvents(parts),
     tasks, cluster, services, secrets,
     containers: parts.containers,
+    copies: new Copies(parts),
     policies: parts.policies,
     lb: makeLb(parts),
     dns,

@@ -35,6 +35,7 @@ export const O_CLOEXEC = 0o2000000
 
 // linux/fcntl.h
 export const AT_FDCWD = -100
+export const AT_RECURSIVE = 0x8000
 export const F_SETFL = 4
 export const F_SETFD = 2
 export const FD_CLOEXEC = 1
@@ -167,6 +168,9 @@ export const MFD_CLOEXEC = 1
 export const MFD_NOEXEC_SEAL = 8
 
 // linux/mount.h
+export const MS_RDONLY = 1
+export const MS_NODEV = 4
+export const MS_REMOUNT = 32
 export const MS_BIND = 4096
 export const MS_REC = 16384
 export const MS_SHARED = 1 << 20

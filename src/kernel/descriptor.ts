@@ -2,7 +2,7 @@
 import { writeSync } from 'node:fs'
 import { EINVAL, F_DUPFD_CLOEXEC, F_SETFD, FD_CLOEXEC, MFD_CLOEXEC, MFD_NOEXEC_SEAL, O_CLOEXEC } from './constants.ts'
 import { checkResult } from './node-error.ts'
-import { close, fcntl, memfdCreate, pidfdGetfd, pidfdOpen, pipe2 } from './syscalls.ts'
+import { close, fcntl, memfdCreate, mkfifo, pidfdGetfd, pidfdOpen, pipe2 } from './syscalls.ts'
 
 /** Descriptors below are for stdin, stdout, stderr and the like. */
 const LOWEST_COPY = 10
@@ -60,4 +60,8 @@ export function openPipe(): Pipe {
   checkResult('pipe2', pipe2(ends, O_CLOEXEC), {})
   const [from = -1, to = -1] = ends
   return { from, to }
+}
+
+export function makeFifo(path: string, mode: number): void {
+  checkResult('mkfifo', mkfifo(path, mode), { path })
 }

@@ -208,9 +208,15 @@ const cUnshare = libc.func('int unshare(int)')
 export const unshare = (flags: number): number => answer(cUnshare(flags))
 
 const cMount = libc.func(
-  'int mount(const char *, const char *, const char *, unsigned long, void *)')
-export const mount = (source: string, target: string, type: string, flags: number): number =>
-  answer(cMount(source, target, type, flags, null))
+  'int mount(const char *, const char *, const char *, unsigned long, const char *)')
+export const mount = (source: string, target: string, type: string, flags: number, data?: string): number =>
+  answer(cMount(source, target, type, flags, data ?? null))
+
+const cChroot = libc.func('int chroot(const char *)')
+export const chroot = (path: string): number => answer(cChroot(path))
+
+const cMkfifo = libc.func('int mkfifo(const char *, unsigned int)')
+export const mkfifo = (path: string, mode: number): number => answer(cMkfifo(path, mode))
 
 const cUmount2 = libc.func('int umount2(const char *, int)')
 export const umount2 = (target: string, flags: number): number => answer(cUmount2(target, flags))

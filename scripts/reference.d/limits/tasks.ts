@@ -9,6 +9,7 @@ import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts
 import { TRANSFER_IDLE_MS_MAX } from '../../../src/api/server/streams.ts'
 import { LABELS_MAX } from '../../../src/base/schemas.ts'
 import { ANNOUNCED_LABELS_BYTES_MAX } from '../../../src/daemon/network/policy-tables/labels.ts'
+import { COPIES_MAX } from '../../../src/daemon/runtime/copy/copies.ts'
 import { IMAGE_NAME_MAX } from '../../../src/cluster/services/spec/image-names.ts'
 import { LOG_FILE_BYTES_MAX, LOG_FILE_BYTES_MIN, LOG_FILES_MAX } from '../../../src/cluster/services/spec/log-options.ts'
 import { MOUNTS_MAX, VOLUME_NAME_MAX } from '../../../src/cluster/services/spec/mounts.ts'
@@ -82,6 +83,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Driver option of a volume', `${count(VOLUME_OPTION_LENGTH_MAX)} characters`, ERROR],
   ['Labels of an exported volume', bytes(ARCHIVE_LABELS_BYTES_MAX), ERROR],
   ['Pause in the export or import of a volume', duration(TRANSFER_IDLE_MS_MAX), ERROR],
+  ['`docker cp` and `docker export` at once; a pause in one', `${count(COPIES_MAX)}; ${duration(TRANSFER_IDLE_MS_MAX)}`,
+    ERROR],
   ['Time to mount a volume', duration(MOUNT_MS_MAX), 'The task is rejected.'],
   ["A task's placeholders; its templated secrets and configs",
     `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],

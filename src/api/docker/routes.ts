@@ -1,4 +1,5 @@
 // All routes of the Docker Engine API, by subject. The first match wins.
+import { ARCHIVE_ROUTES } from './archive.ts'
 import { ATTACH_ROUTES } from './attach.ts'
 import { CONTAINER_LIFECYCLE_ROUTES } from './container-lifecycle.ts'
 import { CONTAINER_ROUTES } from './containers.ts'
@@ -34,6 +35,7 @@ export const ROUTES: readonly Route[] = [
   ...CONTAINER_ROUTES,
   ...CONTAINER_LIFECYCLE_ROUTES,
   ...ATTACH_ROUTES,
+  ...ARCHIVE_ROUTES,
   ...EXEC_ROUTES,
   ...LOG_ROUTES,
   ...STATS_ROUTES,

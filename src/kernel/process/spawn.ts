@@ -27,7 +27,7 @@ const REAP_TRIES_MAX = 5000
 /** What was killed is gone by then, unless the kernel has something left to do for it. */
 const KILL_WAIT_MS = 1000
 
-type Program = Readonly<{
+export type Program = Readonly<{
   /** The program's path, absolute, and its words. */
   argv: readonly string[]
   env: Readonly<Record<string, string>>
@@ -51,7 +51,7 @@ type OnTerminal = Readonly<{ terminal: string }>
 export type Streams = PlainStreams | OnTerminal
 export type SpawnSpec = Program & Streams
 
-type Child = Readonly<{
+export type Child = Readonly<{
   pid: number
   /** Whether it wrote to LIFE_DESCRIPTOR before it ended. */
   notified: Promise<boolean>

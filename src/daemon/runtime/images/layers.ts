@@ -33,7 +33,11 @@ export function prepareLayer(layer: string, image: string): string {
     makeLike(upper, statSync(image))
     addDockerFiles(upper, image)
   }
-  return `overlay ${rootIn(layer)} overlay nodev,lowerdir=${image},upperdir=${upper},workdir=${layer}/work 0 0\n`
+  return `overlay ${rootIn(layer)} overlay nodev,${overlayOptions(layer, image)} 0 0\n`
+}
+
+export function overlayOptions(layer: string, image: string): string {
+  return `lowerdir=${image},upperdir=${layer}/upper,workdir=${layer}/work`
 }
 
 /** Programs recognize a container by /.dockerenv, and older ones read their mounts from /etc/mtab. */

@@ -1,12 +1,11 @@
 // A directory as a tar stream, through the host's GNU tar. By itself, tar ends an archive properly even after an error,
 // and accepts one that stops between two members, so both directions check the end-of-archive marker.
-import { Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { AbsentError, TapmeshError } from '../../../base/errors.ts'
 import { printableLine } from '../../../base/text.ts'
-import { closeDescriptor, openPipe } from '../../../kernel/descriptor.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
-import { spawnProgram } from '../../../kernel/process/spawn.ts'
+import { spawnPiped } from '../../../kernel/process/spawn-piped.ts'
 
 const RECORD_BYTES = 65_536
 /** The marker is two blocks of zeros, and padding fills its last record. */
@@ -96,27 +95,11 @@ type Tar = Readonly<{
 
 function startTar(script: string, options: readonly string[], cwd: string, signal: AbortSignal): Tar {
   signal.throwIfAborted()
-  const [stdin, stdout, stderr] = [openPipe(), openPipe(), openPipe()]
-  const input = new Socket({ fd: stdin.to, readable: false }).on('error', () => {}) // tar reports why it stopped reading
-  const output = new Socket({ fd: stdout.from, writable: false })
-  const errors = new Socket({ fd: stderr.from, writable: false })
-  const close = (): void => [input, output, errors].forEach(socket => socket.destroy())
-  let child: ReturnType<typeof spawnProgram>
-  try {
-    child = spawnProgram({
-      argv: ['/bin/sh', '-ec', `${REQUIRE_TAR}\n${script}`, 'sh', ...COMMON_OPTIONS, ...options],
-      cwd,
-      env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
-      input: stdin.from,
-      output: stdout.to,
-      errors: stderr.to,
-    })
-  } catch (error) {
-    close()
-    throw error
-  } finally {
-    for (const fd of [stdin.from, stdout.to, stderr.to]) closeDescriptor(fd)
-  }
+  const { close, errors, input, output, ...child } = spawnPiped({
+    argv: ['/bin/sh', '-ec', `${REQUIRE_TAR}\n${script}`, 'sh', ...COMMON_OPTIONS, ...options],
+    cwd,
+    env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
+  })
 
   let isRunning = true
   // The child does not keep this process alive, so a command would exit with code 0 while it waits.

@@ -1,0 +1,67 @@
+// The routes of `docker cp` and `docker export`.
+import { constants } from 'node:fs'
+import { Readable } from 'node:stream'
+import { UsageError } from '../../base/errors.ts'
+import type { PathStat } from '../../daemon/runtime/copy/copy-main.ts'
+import { TRANSFER_IDLE_MS_MAX, withUpload } from '../server/streams.ts'
+import { findContainer } from './containers.ts'
+import { isSet } from './query.ts'
+import type { Context, Route } from './route.ts'
+import { write } from './streams.ts'
+
+/** The bits of Go's fs.FileMode, in which clients expect the mode. */
+const GO_TYPES: Readonly<Record<number, number>> = {
+  [constants.S_IFDIR]: 2 ** 31,
+  [constants.S_IFLNK]: 2 ** 27,
+  [constants.S_IFBLK]: 2 ** 26,
+  [constants.S_IFCHR]: 2 ** 26 + 2 ** 21,
+  [constants.S_IFIFO]: 2 ** 25,
+  [constants.S_IFSOCK]: 2 ** 24,
+}
+
+function statHeader({ mode, ...stat }: PathStat): string {
+  const setIdAndSticky = (mode & 0o6000) << 12 | (mode & 0o1000) << 11
+  const goMode = (GO_TYPES[mode & constants.S_IFMT] ?? 0) + setIdAndSticky + (mode & 0o777)
+  return Buffer.from(JSON.stringify({ ...stat, mode: goMode })).toString('base64')
+}
+
+function pathOf({ query }: Context): string {
+  const path = query.get('path') ?? ''
+  if (path === '' || path.includes('\0'))
+    throw new UsageError('invalid parameter "path"; specify a path in the container')
+  return path
+}
+
+/** The router ends the response only after success, so the client notices an incomplete archive. */
+function send(context: Context, kind: 'stat' | 'read' | 'export', path: string): Promise<void> {
+  const { control, params, request, response, signal } = context
+  return control.copies.run(findContainer(control, params['id']!), { kind, path }, { signal,
+    async onFound(stat, archive) {
+      response.setHeader('X-Docker-Container-Path-Stat', statHeader(stat))
+      if (kind === 'stat') return
+      context.stream('application/x-tar')
+      request.socket.setTimeout(TRANSFER_IDLE_MS_MAX)
+      for await (const chunk of archive) await write(response, chunk, signal)
+    } })
+}
+
+function receive(context: Context): Promise<void> {
+  const { control, params, query, signal } = context
+  return withUpload(context,
+    body =>
+      control.copies.run(findContainer(control, params['id']!), { kind: 'write', path: pathOf(context),
+        asUser: isSet(query, 'copyUIDGID'), keepKinds: isSet(query, 'noOverwriteDirNonDir') }, { signal,
+        input: Readable.from(body).on('error', () => {}) }))
+}
+
+const ARCHIVE = { path: '/containers/:id/archive', reads: false, slow: true } as const
+
+export const ARCHIVE_ROUTES: readonly Route[] = [
+  { ...ARCHIVE, method: 'HEAD', summary: 'Describe a file of a container',
+    handle: context => send(context, 'stat', pathOf(context)) },
+  { ...ARCHIVE, method: 'GET', summary: 'Copy files from a container',
+    handle: context => send(context, 'read', pathOf(context)) },
+  { ...ARCHIVE, method: 'PUT', rawBody: true, summary: 'Copy files into a container', handle: receive },
+  { ...ARCHIVE, method: 'GET', path: '/containers/:id/export',
+    summary: "Export a container's files, without its mounts", handle: context => send(context, 'export', '/') },
+]
