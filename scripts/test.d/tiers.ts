@@ -244,6 +244,7 @@ const subjects: readonly Subject[] = [
   { name: 'task stats', jobs: ['docker-api/stats'],
     paths: ['src/daemon/runtime/stats/', 'src/kernel/process/', 'src/api/docker/stats.ts',
       'src/api/cli/task/stats.ts'] },
+  { name: 'Compose', paths: ['src/api/docker/', 'src/cluster/networks/bridge'], jobs: ['docker-api/compose'] },
   { name: 'manual', paths: ['docs/', 'README.md', 'src/api/'], jobs: ['tooling/documents'] },
   { name: 'course', paths: ['docs/course/', 'src/api/cli/', 'src/daemon/diagnostics/trace/'],
     jobs: ['documents/course'] },

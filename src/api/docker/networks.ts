@@ -67,11 +67,24 @@ function inspect({ control, params, query }: Context): object {
     return hostNetworkView(query.get('scope') === 'swarm' ? 'swarm' : 'local',
       control.tasks.list().filter(({ hostNetwork, pid }) => hostNetwork === true && pid !== null))
   }
-  const network = control.network(params['id']!)
+  const network = defaultBridge(control, params['id']!) ?? control.network(params['id']!)
   const scope = query.get('scope') || network.scope
   if (scope !== network.scope) throw new NotFoundError(`network "${params['id']}" not found in the scope "${scope}"`)
   if (!isSet(query, 'verbose')) return networkView(network)
   return { ...networkView(network), Services: servicesInspection(control.networkServices(network.id)) }
+}
+
+/** Containers without a network show their egress interface under Docker's name "bridge". */
+function defaultBridge(control: Control, which: string): NetworkView | undefined {
+  if (which !== 'bridge') return undefined
+  const all = control.networks()
+  return all.some(({ name }) => name === which) ? undefined : all.find(({ vni }) => vni === 0)
+}
+
+function checkUserDefined(control: Control, which: string): void {
+  if (defaultBridge(control, which) === undefined) return
+  throw new ConflictError('network "bridge" carries only egress, and cannot be connected or disconnected; use a network '
+    + 'from `docker network create`')
 }
 
 const isManager = (control: Control): boolean => control.cluster.view()?.role === 'manager'
@@ -128,6 +141,7 @@ async function prune({ control, query }: Context): Promise<object> {
 async function connect(context: Context): Promise<object | undefined> {
   const { body, control, params } = context
   const task = taskOf(control, decode(connection, body).Container)
+  checkUserDefined(control, params['id']!)
   const endpoint = new Fields(body).child('EndpointConfig')
   await control.applied(control.connectTask(params['id']!, { task, ...endpointSpecOf(endpoint) }))
   return reportIgnored(context, endpoint.warnings())
@@ -135,6 +149,7 @@ async function connect(context: Context): Promise<object | undefined> {
 
 async function disconnect({ body, control, params }: Context): Promise<void> {
   const { Container: which } = decode(connection, body)
+  checkUserDefined(control, params['id']!)
   await control.applied(control.disconnectTask(params['id']!, taskOf(control, which)))
 }
 

@@ -177,8 +177,8 @@ export class Attachments {
 export function checkAttachable(networks: Networks, which: string): void {
   const network = networks.find(which)
   if (network.attachable && !networks.view(network).ingress) return
-  throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it`,
-    { network: network.name })
+  throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it; `
+    + 'recreate it with --attachable, or with "attachable: true" in the stack file', { network: network.name })
 }
 
 /** The IDs of the networks that a task has, or gets at its next start. */
