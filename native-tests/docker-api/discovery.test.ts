@@ -46,7 +46,7 @@ lab.test("Traefik routes to the guide's service, and follows scaling and a rolli
     await loadBox(lab, node, 'localhost/proxy:1',
       { Entrypoint: ['/traefik', '--global.checkNewVersion=false', '--providers.swarm.refreshSeconds=1'] })
   }
-  const stack = parse(/<<'EOF'\n(.*?)^EOF/ms.exec(GUIDE)![1]!)
+  const stack = parse(/edge.yml <<'EOF'\n(.*?)^EOF/ms.exec(GUIDE)![1]!)
   // With images instead of host programs.
   stack.services.web = { image: 'localhost/web:1', deploy: stack.services.web.deploy }
   stack.services.traefik.image = 'localhost/proxy:1'

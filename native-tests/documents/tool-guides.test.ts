@@ -1,19 +1,30 @@
-// The guides to monitoring and Docker tools print what they show, with the real Prometheus, docker CLI and Traefik.
+// The guides to monitoring and Docker tools print what they show, with the real Prometheus, docker CLI, Compose
+// and Traefik.
 import { join } from 'node:path'
+import { loadImage, makeRootfs } from '../harness/images.ts'
 import { ROOT } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { testPages } from '../harness/pages.ts'
 import { guide, install } from './guide.ts'
 
-const { docker, prometheus, traefik } = DOCKER_CLIENTS
+const { compose, docker, prometheus, traefik } = DOCKER_CLIENTS
 const monitoring = join(ROOT, 'monitoring')
 
-testPages({ nodes: 3, peers: 'cluster', needs: { dockerClients: true, tools: ['curl', 'jq'] } }, [
+const needs = { dockerClients: true, tools: ['curl', 'jq', 'podman', 'crun'], files: ['/bin/busybox'] }
+
+testPages({ nodes: 3, peers: 'cluster', needs }, [
   guide('monitor', {
     setUp: lab =>
       install(lab, { '/usr/local/sbin/prometheus': prometheus, '/usr/share/tapmesh/monitoring': monitoring }),
   }),
   guide('docker-api', {
-    setUp: lab => install(lab, { '/usr/local/sbin/docker': docker, '/usr/local/sbin/traefik': traefik }),
+    varying: [[/[\d.]+(?:%|[kKMGT]?i?B\b)/g, 'AMOUNT'], [/(?<=AMOUNT +)\d+$/g, 'PIDS']],
+    setUp: async lab => {
+      await install(lab, { '/usr/local/sbin/docker': docker, '/usr/local/sbin/traefik': traefik,
+        '/usr/local/lib/docker/cli-plugins/docker-compose': compose })
+      await makeRootfs(lab, 'node1', '/run/box')
+      await lab.sh('node1', 'mkdir /run/box/tmp')
+      await loadImage(lab, 'node1', 'docker.io/library/busybox:latest', '/run/box', {})
+    },
   }),
 ])
