@@ -57,7 +57,7 @@ lab.test('a network, and a task with an address of it', async t => {
 rowsTest('words that are no command', [
   [['dance'], 2, /unknown command 'dance'.*--help/],
   [['network', 'dance'], 2, /unknown command 'dance'/],
-  [['staus'], 2, /did you mean status\?/i],
+  [['statuss'], 2, /did you mean status\?/i],
   [['status', '--dance'], 2, /unknown option '--dance'/],
   [['run', '--dance', '--network', 'mynet'], 2, /unknown option '--dance'/],
   [['network', 'create'], 2, /missing required argument 'name'/],

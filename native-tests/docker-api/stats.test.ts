@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
+import { readOrEmpty } from '../../src/base/read-file.ts'
 import { freezeCgroups, thawCgroups } from '../../src/kernel/process/cgroup-freezer.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { ROOT, SOCKET, useLab } from '../harness/lab.ts'
@@ -94,6 +95,21 @@ lab.test('a busy task that is limited to 5% of a CPU shows 5%', async t => {
     async () => isRight(await lab.tapmesh(NODE, 'stats', '--format', '{{.CPUPerc}}', 'busy')))
   t.ok((await oneShot('busy')).cpu_stats.throttling_data.throttled_time > 0)
   await lab.client(NODE).removeTask('busy', true)
+})
+
+lab.test('block I/O is what the cgroup has counted', async t => {
+  await lab.runTask(NODE, 'writer', 'wire', 'sh', '-c',
+    'file=$(mktemp); dd if=/dev/zero of=$file bs=1M count=2 oflag=direct 2>/dev/null; rm $file; echo ready; exec sleep 3600')
+  await until('the file is written', async () => await taskOutput(lab, NODE, 'writer') === 'ready')
+  const files = (await groupsOf('writer')).flatMap(
+    group => [`${group}/io.stat`, `${group}/blkio.throttle.io_service_bytes`]
+  )
+  // It is 0 where /tmp is not on a block device, and with cgroup v1 on some kernels.
+  const written = [...files.map(readOrEmpty).join('').matchAll(/(?:wbytes=|Write )(\d+)/g)].reduce(
+    (sum, [, n]) => sum + Number(n), 0,
+  )
+  near(t, 'written', sizes((await dockerStats('writer')).BlockIO)[1]!, written, 100_000)
+  await lab.client(NODE).removeTask('writer', true)
 })
 
 lab.test('both clients stream on a terminal, and the daemon then closes the counter files', async t => {

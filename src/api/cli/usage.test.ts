@@ -8,7 +8,7 @@ import { STACK_LABEL } from './stack/file/plan.ts'
 import { commandOf } from './words.ts'
 
 const usage: [what: string, words: string, line: RegExp][] = [
-  ['an unknown command', 'staus', /^tapmesh: unknown command 'staus' \(did you mean status\?\); /],
+  ['an unknown command', 'statuss', /^tapmesh: unknown command 'statuss' \(did you mean status\?\); /],
   ['an unknown subcommand', 'network lss', /unknown command 'lss'.*see 'tapmesh network --help'$/],
   ['an unknown option', 'ps --colour', /unknown option '--colour'; see 'tapmesh ps --help'$/],
   ['a missing name', 'network create', /argument 'name'; see 'tapmesh network create --help'$/],

@@ -77,11 +77,10 @@ function statsView({ id, name }: TaskRecord, sample: TaskStatsView | null, earli
       stats: sample?.memory.details },
     pids_stats: { current: sample?.pids, limit: sample?.limits.pids ?? undefined },
     blkio_stats: {
-      io_service_bytes_recursive:
-        sample?.blockDevices.flatMap((
-          { major, minor, readBytes, writtenBytes },
-        ) => [{ major, minor, op: 'read', value: readBytes }, { major, minor, op: 'write', value: writtenBytes }])
-          ?? null,
+      io_service_bytes_recursive: sample?.blockDevices.flatMap((
+        { major, minor, readBytes, writtenBytes },
+      ) => [{ major, minor, op: 'read', value: readBytes }, { major, minor, op: 'write', value: writtenBytes }])
+        ?? null,
       io_serviced_recursive: null,
       io_queue_recursive: null,
       io_service_time_recursive: null,

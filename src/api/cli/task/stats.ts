@@ -15,7 +15,7 @@ const INTERVAL_MS = 1000
 
 /** `cpuPercent` is null for a task that started after the previous reading. */
 type Row = TaskStatsView & Readonly<{ cpuPercent: number | null }>
-type Options = ListOptions & Readonly<{ stream: boolean }>
+type Options = ListOptions & Readonly<{ stream?: boolean }>
 type NextRows = (signal?: AbortSignal) => Promise<Row[]>
 
 const COLUMNS = ['ID', 'Name', 'CPUPerc', 'MemUsage', 'MemPerc', 'NetIO', 'BlockIO', 'PIDs']
@@ -48,7 +48,8 @@ export function define(command: Command): void {
   command.action(async (names: string[], options: Options) => {
     const next = await startReading(clientOf(command), names)
     const rows = await next()
-    const isLive = options.stream && options.json !== true && process.stdout.isTTY && process.env['TERM'] !== 'dumb'
+    const isLive = options.stream !== false && options.json !== true && process.stdout.isTTY
+      && process.env['TERM'] !== 'dumb'
     if (isLive) await showLive(rows, next, options)
     else printList(LISTING, rows, options)
   })
