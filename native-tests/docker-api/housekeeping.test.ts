@@ -13,7 +13,10 @@ const DOCKER =
 const PODMAN = podmanWords.join(' ')
 const DB = 'registry:5000/db:1'
 
-const sh = (script: string) => lab.sh(NODE, `docker() { ${DOCKER} "$@"; }; mkdir -p /run/work; cd /run/work; ${script}`)
+const sh = (script: string) =>
+  lab.sh(NODE, `docker() { ${DOCKER} "$@"; }; mkdir -p /run/work; cd /run/work; ${script}`).then(output =>
+    output.trim()
+  )
 const failure = (script: string) => sh(`! ${script} 2>&1`)
 const ids = async () => (await lab.client(NODE).images()).map(({ id }) => id).sort()
 
@@ -38,6 +41,7 @@ lab.test('an image is imported, tagged, saved and loaded', async t => {
   t.equal(await sh(`tapmesh save ${id} | docker load`), `Loaded image ID: ${id}`)
   t.match(await failure('head -c 100000 mine.tar | docker load'), /cannot load the archive: it is truncated/)
   t.match(await failure('echo text | docker import -'), /cannot import the archive/)
+  t.match(await failure('echo FROM scratch | docker build -'), /build the image with podman/)
   t.match(await failure('docker push mine:1'), /podman push/)
   t.equal(await sh('ls /var/lib/tapmesh/images/archives'), '')
 })
@@ -47,6 +51,7 @@ lab.test('sizes agree with what a task wrote, and shared layers count once', asy
     'head -c 3000000 /dev/zero >/big; head -c 5000000 /dev/zero >/data/big; ln -s /usr /data/link'`)
   t.match(await sh('docker system df'),
     /\nImages +2 +1 .*\nContainers +1 +0 +3\.0\d*MB .*\nLocal Volumes +2 +2 +5\.0\d*MB +0B/)
+  t.match(await sh('docker ps -as --format {{.Size}}'), /^3(?:\.0\d)?MB \(virtual [4-6][.\d]*MB\)$/)
   const before = (await lab.client(NODE).diskUsage()).images.bytes
   await sh(`mkdir child; head -c 1000000 /dev/zero >child/more; printf 'FROM ${DB}\\nCOPY more /\\n' >child/Dockerfile
     ${PODMAN} build -q --pull=never -t registry:5000/child:1 child; ${PODMAN} push -q registry:5000/child:1
@@ -74,11 +79,16 @@ lab.test('above the threshold, only unneeded images from a registry are removed'
 })
 
 lab.test('a prune of everything keeps what a service and its rollback need', async t => {
-  t.match(await sh('docker image prune -af'), /untagged: mine:1/)
-  t.match(await sh('docker volume prune -af'), /Total reclaimed space: 0B/)
+  await sh('docker create --name created -v kept:/kept mine:1')
+  t.equal(await sh('docker image prune -af'), 'Total reclaimed space: 0B', 'a container that never ran holds its image')
+  t.equal(await sh('docker volume prune -af --filter label=none; docker volume ls -qf dangling=false'),
+    'Total reclaimed space: 0B\ndata\nkept')
+  t.match(await sh('docker system prune -af --volumes'),
+    /^Deleted Containers:\n\w{64}\n\nDeleted Networks:\nmynet\n\nDeleted Volumes:\n\w{64}\n\nDeleted Images:[^]*mine:1/)
+  t.match(await sh('docker volume prune -af'), /^Deleted Volumes:\nkept\n\n/)
   t.equal((await ids()).length, 2)
   await lab.client(NODE).removeService('db')
   t.match(await sh('docker volume prune -af'), /^Deleted Volumes:\ndata\n\nTotal reclaimed space: 5\.0\d*MB$/)
-  await sh('tapmesh image prune -af')
+  await sh('tapmesh system prune -af')
   t.same(await ids(), [])
 })

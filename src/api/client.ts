@@ -299,6 +299,7 @@ export function makeClient(options: ClientOptions = {}) {
       call('importImage', { ...spec, changes: changes.join('\n') }, archive, { timeoutMs: 0 }),
     tagImage: (name: string, tag: string) => call('tagImage', { name, tag }, slowly),
     imageHistory: (name: string) => call('imageHistory', { name }, slowly),
+    pruneSystem: (body: NetworkPrune & { all?: boolean; volumes?: boolean }) => call('pruneSystem', body, slowly),
     diskUsage: () => call('diskUsage', slowly),
     logIn: (body: RegistryLogin) => call('logIn', body, slowly),
     shareLogin: (image: string): Promise<SharedLoginView> => call('shareLogin', { image }, slowly),

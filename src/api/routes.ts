@@ -316,6 +316,8 @@ export const ROUTES = {
     summary: 'Remove unused images' },
   diskUsage: { method: 'GET', path: '/v1/disk', json: 'diskUsageShape', slow: true,
     summary: 'Measure the images, writable layers and volumes on this node' },
+  pruneSystem: { method: 'POST', path: '/v1/disk/prune', body: 'systemPrune', json: 'systemPrunedShape', slow: true,
+    summary: 'Remove stopped standalone tasks, and unused networks, images and volumes' },
   logIn: { method: 'POST', path: '/v1/registries/login', body: 'registryLogin', slow: true,
     summary: 'Log in to a registry',
     description: 'A manager shares the login with the nodes that run services from that registry.' },

@@ -58,6 +58,7 @@ const ABSENT: Readonly<Record<string, string>> = {
   build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD,
   start: ENDED, restart: ENDED,
   events: 'run `tapmesh cluster watch` for the changes in the cluster, or `docker events` with the Docker API',
+  prune: 'run `tapmesh system prune`, which also removes unused networks and images, or `docker container prune`',
   port: 'only services publish ports; `tapmesh service ls` shows them',
 }
 

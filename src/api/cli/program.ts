@@ -69,6 +69,7 @@ const MANAGEMENT: readonly Row[] = [
   ['volume export', 'Export a volume as a tar archive', () => import('./volume/export.ts')],
   ['volume import', 'Create a volume from a tar archive', () => import('./volume/import.ts')],
   ['system df', 'Show disk usage', () => import('./system/df.ts')],
+  ['system prune', 'Remove stopped tasks and unused networks and images', () => import('./system/prune.ts')],
   ['vtep add', 'Add one or more static VTEPs', () => import('./vtep/add.ts')],
   ['vtep ls', 'List VTEPs', () => import('./vtep/ls.ts')],
   ['vtep rm', 'Remove a static VTEP', () => import('./vtep/rm.ts')],

@@ -146,6 +146,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/images/tag', [], { name: 'nginx', tag: 'web:1' }],
   ['GET /v1/images/history', ['?name=nginx']],
   ['GET /v1/disk', []],
+  ['POST /v1/disk/prune', [], { labels: ['none'] }],
   ['POST /v1/images/remove', [], { name: 'nginx', force: true }],
   ['POST /v1/images/prune', [], { all: true }],
   ['POST /v1/registries/login', [], { registry: 'a.example', username: 'joe', password: 'x' }],

@@ -404,6 +404,12 @@ export const imagePrune = z.strictObject({
   ...networkPrune.shape,
 })
 
+/** POST /v1/disk/prune */
+export const systemPrune = imagePrune.extend({
+  volumes: z.boolean().default(false).describe('Also remove unused anonymous volumes'),
+}).refine(({ untilMs, volumes }) => !volumes || untilMs === undefined,
+  'volumes cannot be pruned by age; omit either --volumes or the filter "until"')
+
 /** GET /v1/images/save */
 export const imageSave = z.strictObject({ names: imageName.describe('Image names or IDs, separated by commas') })
 

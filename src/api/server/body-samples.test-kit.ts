@@ -76,6 +76,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   createVolume: { body: {} },
   pruneVolumes: { body: {} },
   pruneImages: { body: {} },
+  pruneSystem: { body: { untilMs: 0 } },
 
   '/auth': { body: { username: 'a', password: 'b', serveraddress: 'registry.test' } },
   '/configs/create': { body: { Name: 'c@', Data: 'YQ==' } },

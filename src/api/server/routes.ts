@@ -11,6 +11,7 @@ import { check, send } from './http.ts'
 import type { Handlers } from './router.ts'
 import { createServices } from './service-batch.ts'
 import { sendStream } from './streams.ts'
+import { pruneSystem } from './system-prune.ts'
 import { sendTaskLog } from './task-log.ts'
 
 export function makeHandlers(control: Control): Handlers {
@@ -149,6 +150,7 @@ export function makeHandlers(control: Control): Handlers {
       images.import(archive, { ...spec, changes: changes ? changes.split('\n') : [] }),
     tagImage: ({ name, tag }) => images.tag(name, tag),
     imageHistory: ({ name }) => images.history(name),
+    pruneSystem: spec => applied(pruneSystem(control, spec)),
     diskUsage: () => control.disk.usage(),
     logIn: login => images.login(login),
     shareLogin: ({ image }) => images.shareLogin(image),

@@ -33,10 +33,16 @@ test('images are tagged, saved, imported, measured and pruned by filter', async 
   t.is((await run('load', '-i', archive)).stdout, 'Loaded image: docker.io/library/web:1\n')
   t.regex((await run('import', archive, 'root:1')).stdout, /^sha256:\w{64}\n$/)
   await run('network', 'create', 'mynet')
-  await run('run', '-d', '--network', 'mynet', 'root:1')
+  await run('run', '-d', '--network', 'mynet', '--name', 'one', 'root:1')
   t.regex((await run('system', 'df')).stdout, /\nImages +2 +1 +6MiB +3MiB \(50%\)\nTasks +1 +1 /)
   t.regex((await run('system', 'df', '-v')).stdout, /\nImage +\w{12} +docker.io\/library\/root:1 +yes +3MiB\n/)
   t.is((await run('image', 'prune', '-af', '--filter', 'until=2020-01-01')).stdout, 'Total reclaimed space: 0B\n')
+  t.regex((await run('system', 'prune')).stderr, /nothing was removed/)
+  t.regex((await run('system', 'prune', '-f', '--volumes', '--filter', 'until=1h')).stderr, /cannot be pruned by age/)
+  t.is((await run('system', 'prune', '-f')).stdout, 'Total reclaimed space: 0B\n')
+  await run('stop', 'one')
+  t.regex((await run('system', 'prune', '-af')).stdout,
+    /^Deleted Tasks:\n\w{64}\n\nDeleted Networks:\nmynet\n\nDeleted Images:\n[^]*space: 6MiB\n$/)
 })
 
 const words: [words: string, asked: object][] = [

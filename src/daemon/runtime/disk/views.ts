@@ -1,6 +1,7 @@
 // The disk usage of a node, as the API shows it.
 import { z } from 'zod'
 import { count } from '../../common/view-parts.ts'
+import { removedShape } from '../images/views.ts'
 
 const usage = z.strictObject({
   bytes: count.describe('Total size; layers that images share count once'),
@@ -16,3 +17,12 @@ export interface KindUsage extends z.output<typeof usage> {}
 
 export const diskUsageShape = z.strictObject({ images: usage, tasks: usage, volumes: usage }).meta({ id: 'DiskUsage' })
 export interface DiskUsage extends z.output<typeof diskUsageShape> {}
+
+export const systemPrunedShape = z.strictObject({
+  tasks: z.array(z.string()).describe('IDs'),
+  networks: z.array(z.string()).describe('Names'),
+  volumes: z.array(z.string()).describe('Names'),
+  images: removedShape,
+  bytes: count.describe('Disk space reclaimed'),
+}).meta({ id: 'SystemPruned' })
+export interface SystemPruned extends z.output<typeof systemPrunedShape> {}
