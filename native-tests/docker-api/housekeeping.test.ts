@@ -36,7 +36,10 @@ lab.test('an image is imported, tagged, saved and loaded', async t => {
   t.match(await sh('docker tag mine:1 mine:2; docker save -o mine.tar mine; docker rmi mine:1 mine:2'),
     `Deleted: ${id}`)
   t.equal(await sh(`docker tag ${DB} mine:1; tapmesh run --network mynet --rm mine:1 cat /data/file`), 'first')
-  t.equal(await sh('docker load -i mine.tar | sort'), 'Loaded image: mine:1\nLoaded image: mine:2')
+  // As Docker writes it.
+  await sh('mkdir saved; tar -C saved -xf mine.tar; sed -i s,docker.io/library/,,g saved/manifest.json')
+  t.equal(await sh('tar -C saved -cz . | docker load | sort'), 'Loaded image: mine:1\nLoaded image: mine:2')
+  t.notMatch(await sh('tapmesh images'), 'localhost/')
   t.equal(await sh('tapmesh run --network mynet --rm mine:1'), 'imported', 'tasks follow a tag that a load has moved')
   t.equal(await sh(`tapmesh save ${id} | docker load`), `Loaded image ID: ${id}`)
   t.match(await failure('head -c 100000 mine.tar | docker load'), /cannot load the archive: it is truncated/)
@@ -61,7 +64,10 @@ lab.test('sizes agree with what a task wrote, and shared layers count once', asy
 
 lab.test('above the threshold, only unneeded images from a registry are removed', async t => {
   const client = lab.client(NODE)
-  const child = (await client.pullImage('registry:5000/child:1')).id
+  // Nodes pull the images of services by digest.
+  const { digests, id: child } = await client.pullImage('registry:5000/child:1')
+  await client.removeImage(child)
+  await client.pullImage(digests[0]!)
   const { id: previous } = await client.pullImage(DB)
   await client.removeTask('writer')
   // The image of the rollback loses its tag, and is the base of one that is removed.
@@ -73,7 +79,8 @@ lab.test('above the threshold, only unneeded images from a registry are removed'
     await client.pullImage(DB)
     return (await lab.log(NODE)).includes('removed unused images')
   })
-  t.match(await sh('docker events --since 0 --until 0s --filter event=delete'), `image delete sha256:${child}`)
+  t.match(await sh(`docker events --since 0 --until 0s --filter image=sha256:${child} --format {{.Action}}`),
+    /delete\ndelete$/)
   t.same((await client.images()).map(({ id, names }) => names.sort()[0] ?? id).sort(),
     [previous, DB, 'docker.io/library/mine:1'].sort())
 })

@@ -84,7 +84,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Images that wait for inspection', count(WAITING_QUERIES_MAX), 'Error; try again.'],
   ['Name in a request path', `${count(PARAM_LENGTH_MAX)} characters`, 'Status 404.'],
   ['Time to send a request',
-    `${duration(HEADERS_TIMEOUT_MS)} for the headers, ${duration(REQUEST_TIMEOUT_MS)} in total, except for a volume import`,
+    `${duration(HEADERS_TIMEOUT_MS)} for the headers, ${duration(REQUEST_TIMEOUT_MS)} in total, except for archives`,
     'Status 408.'],
   ['Idle connection', `${duration(IDLE_TIMEOUT_MS)}; ${duration(KEEP_ALIVE_MS)} between requests`,
     'Closed. `wait`, `logs -f`, `run` and `stop` are exempt from the first limit.'],

@@ -22,6 +22,8 @@ import { TEMPLATE_CHARACTERS_MAX, TEMPLATE_STEPS_MAX } from '../../../src/cluste
 import { VOLUME_OPTION_LENGTH_MAX } from '../../../src/cluster/services/spec/volume-options.ts'
 import { HANDOVER_MS_MAX } from '../../../src/daemon/runtime/engines/endpoints.ts'
 import { VOLUME_USES_MAX } from '../../../src/cluster/services/volume-rows.ts'
+import { MEASURE_MS_MAX } from '../../../src/daemon/runtime/disk/directory-sizes.ts'
+import { IMAGE_TRANSFERS_MAX } from '../../../src/daemon/runtime/images/archives.ts'
 import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
 import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
 import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/runtime/images/podman.ts'
@@ -82,9 +84,12 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Name of a volume', `${count(VOLUME_NAME_MAX)} characters`, ERROR],
   ['Driver option of a volume', `${count(VOLUME_OPTION_LENGTH_MAX)} characters`, ERROR],
   ['Labels of an exported volume', bytes(ARCHIVE_LABELS_BYTES_MAX), ERROR],
-  ['Pause in the export or import of a volume', duration(TRANSFER_IDLE_MS_MAX), ERROR],
   ['`docker cp` and `docker export` at once; a pause in one', `${count(COPIES_MAX)}; ${duration(TRANSFER_IDLE_MS_MAX)}`,
     ERROR],
+  ['Pause in the export or import of a volume or image', duration(TRANSFER_IDLE_MS_MAX), ERROR],
+  ['Image archives in transfer', count(IMAGE_TRANSFERS_MAX), 'Error; try again.'],
+  ['Time to unpack an image archive', duration(PULL_MS_MAX), ERROR],
+  ['Time to measure volumes or writable layers', duration(MEASURE_MS_MAX), 'Error; a prune continues, and reports 0 bytes.'],
   ['Time to mount a volume', duration(MOUNT_MS_MAX), 'The task is rejected.'],
   ["A task's placeholders; its templated secrets and configs",
     `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],

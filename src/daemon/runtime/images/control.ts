@@ -5,7 +5,7 @@ import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { noSuchImage } from './failure.ts'
 import type { Images } from './images.ts'
-import { checkNewTag, explain, importImage, loadImages, tagAmong, tagImage } from './local-images.ts'
+import { checkNewTag, explain, importImage, loadAsDocker, loadImages, tagAmong, tagImage } from './local-images.ts'
 import { PodmanError } from './podman.ts'
 import { pruneImages, removeImage } from './removal.ts'
 import { SharedQueries } from './shared-queries.ts'
@@ -64,7 +64,7 @@ export function makeImageControl(images: Images): ImageControl {
       return changes.run(() => loadImages(images, path))
     },
     loadStream: archive => archives.receive(archive, path =>
-      changes.run(() => loadImages(images, path)).catch(explain('cannot load the archive'))),
+      changes.run(() => loadAsDocker(images, path)).catch(explain('cannot load the archive'))),
     import: async (archive, spec) => {
       if (spec.name !== undefined) checkNewTag(spec.name)
       if ([...spec.changes, spec.message].join().includes('\0')) {

@@ -66,7 +66,7 @@ export class Images {
   /** Tags, loads, saves and removals run one at a time, so that none acts on a listing that another has outdated. */
   readonly changes = new Exclusive()
   readonly #listings = new SharedQueries(async () =>
-    listed.parse(await this.podman.ask(['images', '--format', 'json', '--no-trunc'])))
+    listed.parse(await this.podman.ask(['images', '--all', '--format', 'json', '--no-trunc'])))
   readonly #turns = new Turns(PULLS_AT_ONCE)
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
   /** By the reference, as long as the mount stands. */

@@ -4,8 +4,12 @@ import { statSync } from 'node:fs'
 import { UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { signalProcess } from '../../../kernel/process/processes.ts'
+import { runProgram } from '../../../kernel/process/spawn.ts'
+import { hostProgram } from '../tasks/rootfs.ts'
 import type { Images } from './images.ts'
-import { PodmanError } from './podman.ts'
+import { PodmanError, PULL_MS_MAX } from './podman.ts'
+import { DOCUMENT_BYTES_MAX } from './stored-documents.ts'
 import type { ImageImport } from './views.ts'
 
 /** As Docker completes a name. podman would put "localhost/" in front. */
@@ -57,6 +61,28 @@ export async function loadImages(images: Images, path: string): Promise<string[]
     images.onEvent('load', `sha256:${id}`)
   }
   return names
+}
+
+/** Docker writes "app:1" into its archives, which podman loads as "localhost/app:1". This restores such names. */
+export async function loadAsDocker(images: Images, path: string): Promise<string[]> {
+  const before = (await images.list()).flatMap(({ names }) => names)
+  const loaded = await loadImages(images, path)
+  if (!loaded.some(name => name.startsWith('localhost/'))) return loaded
+  const { output: manifest } = await runProgram(
+    { argv: [hostProgram('tar'), '-xOf', path, '--no-anchored', 'manifest.json'], cwd: '/',
+      env: { PATH: process.env['PATH'] ?? '' } },
+    PULL_MS_MAX, DOCUMENT_BYTES_MAX, pid => signalProcess(-pid, 'SIGKILL'),
+  )
+  for (const [n, name] of loaded.entries()) {
+    const [, short] = /^localhost\/(.+)/.exec(name) ?? []
+    if (short === undefined || !manifest.includes(`"${short}"`)) continue
+    loaded[n] = fullTag(short)
+    const { Id } = await images.inspect(name)
+    // A service may use the name from an earlier `tapmesh image load`.
+    if (!before.includes(name) && !manifest.includes(`"${name}"`)) await images.podman.run(['untag', Id, name])
+    await tagImage(images, Id, short)
+  }
+  return loaded
 }
 
 /** @returns the ID */

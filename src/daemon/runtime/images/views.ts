@@ -70,6 +70,7 @@ export interface ImageControl {
   pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned>
   /** Take in an archive of `docker save`. @returns names */
   load(path: string): Promise<string[]>
+  /** Short names get no "localhost/", as in Docker. */
   loadStream(archive: AsyncIterable<Buffer>): Promise<string[]>
   /** Creates an image from a tar archive of a root file system. */
   import(archive: AsyncIterable<Buffer>, spec: ImageImport): Promise<ImageView>
