@@ -1,15 +1,19 @@
 // Temporary files for the archives of load, import and save, because podman needs to seek in them. They are beside the
 // image store: /tmp may be in memory.
 import { createReadStream, createWriteStream, readdirSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { LimitError } from '../../../base/errors.ts'
+import { createGunzip } from 'node:zlib'
+import { LimitError, UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { errnoName, unwritable } from '../../../base/storage-error.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 
 export const IMAGE_TRANSFERS_MAX = 8
+/** RFC 1952, section 2.3.1. */
+const GZIP_MAGIC = Buffer.of(0x1f, 0x8b)
 
 export class Archives {
   readonly #directory: string
@@ -38,6 +42,22 @@ export class Archives {
     }
   }
 
+  /** The podman of Debian 12 fails to load an archive that is compressed with gzip. */
+  async decompressed<T>(source: string, use: (path: string) => Promise<T>): Promise<T> {
+    const isFile = await stat(source).then(found => found.isFile(), () => false)
+    if (!isFile || !GZIP_MAGIC.equals(await buffer(createReadStream(source, { end: 1 })))) return use(source)
+    const path = this.#newPath()
+    try {
+      await pipeline(createReadStream(source), createGunzip(), createWriteStream(path, { mode: 0o600 })).catch((error: Error) => {
+        if (errnoName(error) !== null) throw unwritable(path, error)
+        throw new UsageError(`cannot decompress the archive: ${error.message}; copy or save it again`)
+      })
+      return await use(path)
+    } finally {
+      await rm(path, { force: true })
+    }
+  }
+
   async *send(write: (path: string) => Promise<void>): AsyncGenerator<Buffer> {
     const path = this.#reserve()
     try {
@@ -52,8 +72,13 @@ export class Archives {
     if (this.#count >= IMAGE_TRANSFERS_MAX) {
       throw new LimitError(`${IMAGE_TRANSFERS_MAX} image archives are already being transferred; try again later`)
     }
-    makeDirectory(this.#directory, 0o700)
+    const path = this.#newPath()
     this.#count += 1
+    return path
+  }
+
+  #newPath(): string {
+    makeDirectory(this.#directory, 0o700)
     return `${this.#directory}/${makeTaskId()}.tar`
   }
 

@@ -51,9 +51,8 @@ export async function tagImage(images: Images, id: string, name: string): Promis
 
 /** @returns the tags, or "sha256:ID" for an image that has none */
 export async function loadImages(images: Images, path: string): Promise<string[]> {
-  const output = await images.podman.run(['load', '-q', '-i', path], { isLong: true }).finally(() =>
-    images.forgetTags()
-  )
+  const load = (file: string): Promise<string> => images.podman.run(['load', '-q', '-i', file], { isLong: true })
+  const output = await images.archives.decompressed(path, load).finally(() => images.forgetTags())
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
   for (const { id, names: tags } of await images.list()) {
     if (!names.some(name => name.endsWith(id) || tagAmong(tags, name) !== undefined)) continue
@@ -103,7 +102,7 @@ export async function importImage(images: Images, path: string,
 /** For podman's failures that the client's input causes. */
 export function explain(action: string): (error: unknown) => never {
   return error => {
-    if (!(error instanceof PodmanError) || /no space left|timed out/.test(error.message)) throw error
+    if (!(error instanceof PodmanError) || /no space left|not permitted|timed out/.test(error.message)) throw error
     const cause = error.message.includes('payload does not match')
       ? 'it is truncated or was not written by `docker save`; for a root file system, use `docker import`'
       : error.message.replace(/^Error: /, '')
