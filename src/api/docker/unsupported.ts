@@ -1,13 +1,16 @@
 // Builds and plugins, which tapmesh does not have. Their lists are empty, and other requests name the alternative.
+import { finished } from 'node:stream/promises'
 import { LOCAL_DRIVER_HINT } from '../cli/volume/text.ts'
 import { DockerError } from './errors.ts'
-import type { Route } from './route.ts'
+import type { Context, Route } from './route.ts'
 
 const BUILD = 'build the image with podman, Buildah or Docker, then push it to a registry or run `docker load`'
 const PLUGINS = `it has no plugins; for volumes, ${LOCAL_DRIVER_HINT}`
 
 function refusal(method: Route['method'], path: string, action: string, alternative: string): Route {
-  const handle = (): never => {
+  const handle = async ({ request, signal }: Context): Promise<never> => {
+    // A client that is still sending its build context would report a broken pipe instead of the response.
+    if (path === '/build') await finished(request.resume(), { signal })
     throw new DockerError(501, `tapmesh does not implement ${method} ${path.replace('*name', 'NAME')}; ${alternative}`)
   }
   return { method, path, reads: false, rawBody: true, summary: `Refuse to ${action}`, handle }

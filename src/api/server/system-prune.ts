@@ -4,7 +4,6 @@ import { hasLabel } from '../../base/labels.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { PruneSpec } from '../../daemon/network/networks/views.ts'
 import type { SystemPruned } from '../../daemon/runtime/disk/views.ts'
-import { hasEnded } from '../../daemon/store/task-record.ts'
 import type { systemPrune } from '../schema/schema.ts'
 
 /** The stopped tasks of services stay, because they hold the logs of the task history. */
@@ -13,8 +12,8 @@ export async function pruneTasks({ containers, disk, tasks }: Control,
   const stopped = tasks.list().map(({ id }) => tasks.find(id)).filter(task => {
     const has = (label: string): boolean =>
       hasLabel({ ...task.container?.config['Labels'] as object, ...task.labels }, label)
-    return task.service === null && hasEnded(task) && Date.parse(task.createdAt) < untilMs && labels.every(has)
-      && !labelsNot.some(has)
+    return task.service === null && ['exited', 'failed'].includes(task.state)
+      && Date.parse(task.createdAt) < untilMs && labels.every(has) && !labelsNot.some(has)
   })
   const sizes = stopped.length === 0 ? undefined : await disk.layers().catch(() => undefined)
   const ids: string[] = []

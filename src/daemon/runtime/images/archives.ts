@@ -48,10 +48,12 @@ export class Archives {
     if (!isFile || !GZIP_MAGIC.equals(await buffer(createReadStream(source, { end: 1 })))) return use(source)
     const path = this.#newPath()
     try {
-      await pipeline(createReadStream(source), createGunzip(), createWriteStream(path, { mode: 0o600 })).catch((error: Error) => {
-        if (errnoName(error) !== null) throw unwritable(path, error)
-        throw new UsageError(`cannot decompress the archive: ${error.message}; copy or save it again`)
-      })
+      await pipeline(createReadStream(source), createGunzip(), createWriteStream(path, { mode: 0o600 })).catch(
+        (error: Error) => {
+          if (errnoName(error) !== null) throw unwritable(path, error)
+          throw new UsageError(`cannot decompress the archive: ${error.message}; copy or save it again`)
+        },
+      )
       return await use(path)
     } finally {
       await rm(path, { force: true })
