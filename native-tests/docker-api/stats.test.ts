@@ -102,7 +102,7 @@ lab.test('block I/O is what the cgroup has counted', async t => {
     'file=$(mktemp); dd if=/dev/zero of=$file bs=1M count=2 oflag=direct 2>/dev/null; rm $file; echo ready; exec sleep 3600')
   await until('the file is written', async () => await taskOutput(lab, NODE, 'writer') === 'ready')
   const files = (await groupsOf('writer')).flatMap(
-    group => [`${group}/io.stat`, `${group}/blkio.throttle.io_service_bytes`]
+    group => [`${group}/io.stat`, `${group}/blkio.throttle.io_service_bytes`],
   )
   // It is 0 where /tmp is not on a block device, and with cgroup v1 on some kernels.
   const written = [...files.map(readOrEmpty).join('').matchAll(/(?:wbytes=|Write )(\d+)/g)].reduce(

@@ -2,7 +2,6 @@
 import { cpus } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { UsageError } from '../../base/errors.ts'
-import { STATS_INTERVAL_MS } from '../../daemon/runtime/stats/stats.ts'
 import type { TaskStatsView } from '../../daemon/runtime/stats/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { findContainer } from './containers.ts'
@@ -41,7 +40,7 @@ async function stats(context: Context): Promise<object | void> {
   }
   const first = control.stats.read(task)
   if (isOneShot || first === null) return statsView(task, first, null)
-  await delay(STATS_INTERVAL_MS, undefined, { signal })
+  await delay(control.stats.intervalMs, undefined, { signal })
   return statsView(task, control.stats.read(task), first)
 }
 

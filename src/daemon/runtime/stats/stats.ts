@@ -35,6 +35,7 @@ type Meter = Pick<TaskRecord, 'pid' | 'resources'> & Pick<TaskStatsView, 'limits
 type Watch = Readonly<{ task: TaskRecord; watcher: StatsWatcher; sinceMs: number }>
 
 export class TaskStats {
+  readonly intervalMs = STATS_INTERVAL_MS
   readonly #parts: Parts
   readonly #cgroups: Pick<TaskCgroups, 'groupsOf'>
   readonly #meters = new WeakMap<TaskRecord, Meter>()
