@@ -1,10 +1,10 @@
 import test from 'ava'
-import fc from 'fast-check'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { gzipSync } from 'node:zlib'
 import { UsageError } from '../../../base/errors.ts'
+import fc from '../../../base/fast-check.test-kit.ts'
 import { extract } from './extract.ts'
 import { pack } from './pack.ts'
 
@@ -79,6 +79,6 @@ test('a damaged archive is extracted or refused, and leaves no partial file', t 
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
     }
-  }), { seed: 1, numRuns: 200 })
+  }), { numRuns: 200 })
   t.is(sh('find . -name ".tapmesh*"').toString(), '')
 })
