@@ -8,12 +8,11 @@ import {
   checkMachine, type OnLack, probeSteering, probeTap, probeUringReads, type TapKind,
 } from '../kernel/device/features.ts'
 import { makeDirectory } from '../kernel/directory.ts'
-import { tryLockDirectory } from '../kernel/file-lock.ts'
 import { primeThreadPool } from '../kernel/namespace/netns.ts'
 import { type AddressWatch, watchAddresses } from '../kernel/netlink/address-watch.ts'
 import { openRtnetlink, type Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import { makeSteering } from '../path/steering.ts'
-import type { Component, Components } from './common/components.ts'
+import type { Components } from './common/components.ts'
 import type { Config } from './common/config.ts'
 import type { Forwarding } from './network/restart/forwarding.ts'
 import { Tunnel } from './network/workers/tunnel.ts'
@@ -21,7 +20,7 @@ import { tunnelConfigOf } from './network/workers/tunnel-settings.ts'
 import { firstUnderlay } from './network/underlay/follower.ts'
 import { preloadCluster } from './orchestrator/membership/cluster.ts'
 import { NodeState } from './store/node-state.ts'
-import { finishRestore } from './store/restored.ts'
+import { lockState } from './state-lock.ts'
 import { StateFile } from './store/state-file.ts'
 
 export type Machine = Readonly<{
@@ -50,11 +49,11 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   await components.start({ stop: () => file.stop() })
   const state = new NodeState(file.loaded, file, file.unsaved)
   const hasState = isThere(config.paths.state)
-  if (hasState) await components.start(lockState(config))
+  if (hasState) await components.start(lockState(config.paths.state))
   const { underlay, fault } = await firstUnderlay(host, config, state, log)
   // ---- above this line nothing on the machine has been changed, except to finish a restore ----
   makeDirectories(config)
-  if (!hasState) await components.start(lockState(config))
+  if (!hasState) await components.start(lockState(config.paths.state))
   const onLack: OnLack = (feature, error) => log.info({ feature, err: error },
     'data plane feature not available in this kernel; using a slower fallback')
   const tapKind = probeTapKind(config, onLack)
@@ -79,21 +78,6 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   if (uringFault !== null) onLack('io_uring', new AbsentError(uringFault))
   file.start() // only now is it certain that no other daemon runs
   return { state, host, addressWatch, tapKind, tunnel, forwarding, underlayFault: fault }
-}
-
-/** Keeps `tapmesh restore` out while the daemon runs, and finishes one that was interrupted. */
-function lockState({ paths: { state: path } }: Config): Component {
-  const lock = tryLockDirectory(path)
-  if (lock === null) {
-    throw new ConfigError(`paths.state (${path}) is in use by another daemon or by \`tapmesh restore\``, { path })
-  }
-  try {
-    finishRestore(path)
-  } catch (error) {
-    closeDescriptor(lock)
-    throw error
-  }
-  return { stop: () => closeDescriptor(lock) }
 }
 
 /** What this kernel's TAPs have of what is configured. */

@@ -41,21 +41,32 @@ export function checkConfig(path: string | undefined): string {
     ? `${DEFAULT_CONFIG_PATH} does not exist, so the defaults apply` : `${path ?? DEFAULT_CONFIG_PATH} is valid`
 }
 
-/** Prepares the state directory for an older release. @throws if a daemon is running */
-export async function exportState(configPath: string | undefined): Promise<void> {
-  const { log, node, paths } = loadConfig(configPath)
-  await refuseIfAnswered(paths.socket)
-  const { StateFile } = await import('../../daemon/store/state-file.ts')
-  new StateFile({ directory: paths.state, clock: systemClock, log: await makeLog(log, node.name) }).export()
-  const { forgetCapabilities } = await import('../../daemon/orchestrator/membership/downgrade.ts')
-  forgetCapabilities(paths.state, systemClock.wallMs())
+/** Prepares the state directory for an older release. */
+export function exportState(configPath: string | undefined): Promise<void> {
+  return withoutDaemon(configPath, async ({ paths }, log) => {
+    const { StateFile } = await import('../../daemon/store/state-file.ts')
+    new StateFile({ directory: paths.state, clock: systemClock, log }).export()
+    const { forgetCapabilities } = await import('../../daemon/orchestrator/membership/downgrade.ts')
+    forgetCapabilities(paths.state, systemClock.wallMs())
+  })
 }
 
-/** @throws if a daemon is running */
 export async function resetHost(configPath: string | undefined): Promise<void> {
+  await withoutDaemon(configPath, (await import('../../daemon/reset-host.ts')).resetHost)
+}
+
+/** A starting daemon has the lock but no socket yet; that of an older release has only the socket. */
+async function withoutDaemon(configPath: string | undefined, work: (config: Config, log: Log) => Promise<void>,
+): Promise<void> {
   const config = loadConfig(configPath)
   await refuseIfAnswered(config.paths.socket)
-  await (await import('../../daemon/reset-host.ts')).resetHost(config, await makeLog(config.log, config.node.name))
+  const { lockState } = await import('../../daemon/state-lock.ts')
+  const lock = existsSync(config.paths.state) ? lockState(config.paths.state) : null
+  try {
+    await work(config, await makeLog(config.log, config.node.name))
+  } finally {
+    lock?.stop()
+  }
 }
 
 /** @throws if a daemon is running */

@@ -136,7 +136,6 @@ export type NetworkRecord = Readonly<z.output<typeof network>>
 export type ExposureRecord = Readonly<z.output<typeof exposure>>
 export type VtepRecord = Readonly<z.output<typeof vtep>>
 export type WayOutRecord = Readonly<z.output<typeof wayOut>>
-export type Ipv6ForwardingRecord = Readonly<z.output<typeof ipv6Forwarding>>
 export type LastCluster = z.output<typeof lastCluster>
 export type Settings = Readonly<Omit<z.output<typeof settings>, 'wayOut'> & { wayOut: WayOutRecord | null }>
 

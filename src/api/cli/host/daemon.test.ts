@@ -1,8 +1,9 @@
-// tapmesh daemon --check validates the configuration file and starts nothing.
+// The options of `tapmesh daemon` that start no daemon.
 import test from 'ava'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { lockState } from '../../../daemon/state-lock.ts'
 import { cli } from '../cli.test-kit.ts'
 
 test('--check exits with 0 for a valid file, and otherwise with 1 and the error', async t => {
@@ -19,4 +20,16 @@ test('--check exits with 0 for a valid file, and otherwise with 1 and the error'
 
   writeFileSync(path, 'log: {levle: debug}\n')
   t.deepEqual(await check(), { code: 1, stdout: '', stderr: `tapmesh: ${path}: log: Unrecognized key: "levle"\n` })
+})
+
+test('--export-state and --reset-host refuse a daemon that has no socket yet', async t => {
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-check-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  const path = join(directory, 'tapmesh.yaml')
+  writeFileSync(path, `paths: {run: ${directory}/run, state: ${directory}}\n`)
+  const lock = lockState(directory)
+  t.teardown(() => lock.stop())
+  for (const option of ['--export-state', '--reset-host']) {
+    t.regex((await cli(['daemon', option, '--config', path])).stderr, /is in use by another daemon/)
+  }
 })
