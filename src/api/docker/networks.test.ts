@@ -1,4 +1,5 @@
 import test from 'ava'
+import { until } from '../../base/until.test-kit.ts'
 import { addWorker } from '../server/daemon.test-kit.ts'
 import { dockerLab, filters, serveDocker, swarmLab } from './docker.test-kit.ts'
 
@@ -115,3 +116,13 @@ for (const Driver of ['bridge', 'overlay']) {
     t.is(await count('b', 'db'), 1)
   })
 }
+
+test('other nodes resolve an alias on an overlay network', async t => {
+  const lab = await swarmLab(t)
+  const { client } = await addWorker(t, lab)
+  await lab.client.createNetwork({ name: 'first' })
+  await lab.client.runTask({ name: 'a', networks: [{ network: 'first' }] })
+  await lab.docker.post('/networks/mynet/connect', { Container: 'a', EndpointConfig: { Aliases: ['db'] } })
+  await until(async () => (await client.dnsNames()).some(({ name }) => name === 'db'), 'the alias')
+  t.like((await client.dnsWhy({ name: 'db' })).answers, [{ data: (await lab.client.task('a')).endpoints[1]!.address }])
+})
