@@ -18,7 +18,8 @@ function hostOf(t: ExecutionContext) {
   for (const file of ['file', 'target/.keep', 'box/data/first']) writeFileSync(`${at}/${file}`, 'text')
   symlinkSync('/etc', `${at}/folder/away`)
   const { tasks } = memoryState()
-  const volumes = new Volumes({ config: { paths: { state: `${at}/state` } }, state: { tasks } })
+  const config = { node: { name: 'node1' }, paths: { state: `${at}/state` } }
+  const volumes = new Volumes({ config, state: { tasks } })
   const start = (mounts: TaskMount[], rootfs?: string) =>
     withMounts(volumes, 'node1', { mounts, rootfs } as TaskSpec, async ({ mounts: ready, prepared }) => {
       const name = `task-${tasks.size}`
