@@ -73,6 +73,16 @@ lab.test('a UDP client that keeps its port reaches each run', async t => {
   }
 })
 
+lab.test("a container with ports cannot reach the node's loopback servers", async t => {
+  lab.start(NODE, 'busybox', 'httpd', '-f', '-p', '127.0.0.1:9099', '-h', '/run/box/www')
+  await until('the server', async () => await page(NODE, '127.0.0.1:9099') !== '')
+  const { id, wayOut } = await lab.client(NODE).task('udp')
+  await lab.sh(`${NODE}/${id}`, `ip address flush dev lo; echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
+    ip route add 127.0.0.1 via ${wayOut!.gateway}`)
+  t.equal((await lab.run(`${NODE}/${id}`, 'curl', '-s', '-m', '1', '127.0.0.1:9099')).code, 28)
+  t.match(await sh('nft list table ip tapmesh'), /daddr 127\.0\.0\.0\/8 counter packets [1-9]/)
+})
+
 lab.test('a paused container does not run, also after a restart of the daemon', async t => {
   await sh('docker pause web all')
   await lab.daemon(NODE, 'restart')
@@ -91,6 +101,27 @@ lab.test('ports work without a daemon, and the next one restarts what has exited
   await lab.daemon(NODE, 'start')
   await until('the second run', async () => await page('client', `${ADDRESS}:8080`) === 'run\nrun\n')
   await reaches('site', '{{.RestartCount}} {{.State.Status}}', '1 running')
+})
+
+lab.test('a container keeps its files if the daemon is killed during its start', async t => {
+  // The daemon blocks on the FIFO after it has recorded the start and created the namespace.
+  const { directory, netns } = await lab.client(NODE).task('again')
+  await sh(`rm ${directory}/fstab; mkfifo ${directory}/fstab`)
+  const starting = docker('start', 'again')
+  await until('the namespace', async () => (await sh('ip netns')).includes(netns))
+  await lab.daemon(NODE, 'kill')
+  await starting
+  await sh(`rm ${directory}/fstab`)
+  await lab.daemon(NODE, 'start')
+  t.equal(await inspect('again', '{{.State.Status}} {{.State.ExitCode}}'), 'exited 128')
+  t.equal(await sh('docker start -a again'), 'aaabbb')
+})
+
+lab.test('options that services lack take effect', async t => {
+  await sh(`docker run -d --name own --volumes-from again:ro --shm-size 5m --security-opt no-new-privileges box:1`)
+  t.match(await sh('docker exec own cat /data/file /proc/mounts'), /^bbb.* \/dev\/shm [^\n]*size=5120k/s)
+  t.equal(await sh('docker exec own grep -h NoNewPrivs /proc/1/status /proc/self/status | cut -f2'), '1\n1')
+  t.match(await docker('exec', 'own', 'touch', '/data/file'), { stderr: /Read-only/ })
 })
 
 lab.test('update limits a running container', async t => {

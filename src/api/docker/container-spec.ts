@@ -18,7 +18,7 @@ import { decode } from './body.ts'
 import { readMounts } from './container-mounts.ts'
 import { readNetworks, readPorts } from './container-networking.ts'
 import type { Fields } from './fields.ts'
-import { checkHostConfig, readHostOptions, readRestartPolicy } from './host-config.ts'
+import { checkHostConfig, readHostOptions, readRestartPolicy, readSecurityOptions } from './host-config.ts'
 import { consoleSize } from './terminal-size.ts'
 
 const template = taskTemplate.extend({
@@ -43,7 +43,7 @@ export function parseContainer(control: Control, config: Fields,
   const { ConsoleSize: window } = decode(z.object({ ConsoleSize: consoleSize }),
     { ConsoleSize: host.show('ConsoleSize', host.any('ConsoleSize')) })
   const settings = { ...networking, autoRemove, ...window && { window }, ports: readPorts(config, image),
-    restart: readRestartPolicy(host, autoRemove) }
+    restart: readRestartPolicy(host, autoRemove), ...readSecurityOptions(host) }
   const { HostConfig: _, NetworkingConfig: __, ...shown } = config.submitted()
   return {
     spec: { ...check(template, JSON.parse(JSON.stringify(request))), imageName: config.text('Image'), stdin,

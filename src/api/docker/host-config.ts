@@ -25,13 +25,6 @@ export function checkHostConfig(host: Fields): void {
   host.refuse('Privileged', 'specify the capabilities and devices with --cap-add and --device')
   host.refuse('DeviceRequests', 'specify the device files with --device')
   for (const name of ['MaskedPaths', 'ReadonlyPaths']) host.refuse(name, "Docker's default paths apply, so remove it")
-  for (const option of host.texts('SecurityOpt') ?? []) {
-    if (/^seccomp[=:]unconfined$/.test(option))
-      host.warn('SecurityOpt', 'is ignored: the default seccomp profile applies')
-    else if (!/^(?:label[=:]disable|apparmor[=:]unconfined|no-new-privileges[=:]false)$/.test(option)) {
-      host.refuse('SecurityOpt', 'remove it, and restrict the container with --cap-drop, --user or --read-only')
-    }
-  }
   host.text('ContainerIDFile') // the client writes it
   host.texts('DeviceCgroupRules')
   host.ignore('DeviceCgroupRules', 'containers cannot create device files; use --device')
@@ -42,6 +35,21 @@ export function checkHostConfig(host: Fields): void {
   host.ignore('CgroupParent', 'all containers are in tapmesh.slice', 'text')
   host.ignore('StorageOpt', 'the writable layer has no options', 'mapping')
   ignoreResources(host)
+}
+
+/** Containers have no SELinux label and no AppArmor profile. */
+export function readSecurityOptions(host: Fields): Pick<ContainerRecord, 'noNewPrivileges'> {
+  let noNewPrivileges = false
+  for (const option of host.texts('SecurityOpt') ?? []) {
+    if (/^no-new-privileges(?:[=:](?:true|false))?$/.test(option)) {
+      noNewPrivileges = !option.endsWith('false')
+    } else if (/^seccomp[=:]unconfined$/.test(option)) {
+      host.warn('SecurityOpt', 'is not fully applied: containers always have the default seccomp profile')
+    } else if (!/^(?:label[=:]disable|apparmor[=:]unconfined)$/.test(option)) {
+      throw host.error('SecurityOpt', 'has an option that tapmesh does not support; keep only no-new-privileges')
+    }
+  }
+  return { noNewPrivileges }
 }
 
 export function ignoreResources(host: Fields): void {

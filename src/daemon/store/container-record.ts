@@ -34,6 +34,7 @@ export const containerRecord = z.object({
   /** Of the host. A reboot cancels `isStopped` under the policy "always". */
   bootId: z.string(),
   autoRemove: z.boolean(),
+  noNewPrivileges: z.boolean().optional(),
   /** The initial size of its terminal. */
   window: z.object({ rows: z.int(), columns: z.int() }).optional(),
   /** Docker's Config and HostConfig, only to be shown. */

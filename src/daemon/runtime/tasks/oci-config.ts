@@ -58,6 +58,7 @@ export type OciTask = Readonly<{
   root: string
   /** It may make only the system calls that containers usually may. */
   isFiltered: boolean
+  noNewPrivileges?: boolean | undefined
   command: readonly string[]
   /** "KEY=VALUE" */
   env: readonly string[]
@@ -99,7 +100,7 @@ export function ociConfig(task: OciTask): Record<string, unknown> {
         inheritable: [],
         ambient: [],
       },
-      noNewPrivileges: false,
+      noNewPrivileges: task.noNewPrivileges ?? false,
       rlimits: task.ulimits.map(rlimitOf),
     },
     ...rootOf(task),

@@ -208,7 +208,7 @@ function rootfsCommand(task: TaskRecord, home: Home, parts: StartParts): Launch 
     directory, user, mounts, command: task.command, workdir: task.workdir, isReadonly: task.readOnly,
     env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     hostname: hostnameOf(task), ulimits: task.resources?.ulimits ?? [],
-    tty: task.tty, window: parts.window, options: task,
+    tty: task.tty, window: parts.window, options: task, noNewPrivileges: task.container?.noNewPrivileges,
   })
   writeFileSync(`${directory}/config.json`, JSON.stringify(config, null, 1), { mode: 0o600 })
   return crunCommand(directory, 'run', '--bundle', directory)
