@@ -76,10 +76,10 @@ lab.test('a UDP client that keeps its port reaches each run', async t => {
 lab.test("a container with ports cannot reach the node's loopback servers", async t => {
   lab.start(NODE, 'busybox', 'httpd', '-f', '-p', '127.0.0.1:9099', '-h', '/run/box/www')
   await until('the server', async () => await page(NODE, '127.0.0.1:9099') !== '')
-  const { id, wayOut } = await lab.client(NODE).task('udp')
-  await lab.sh(`${NODE}/${id}`, `ip address flush dev lo; echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
+  const { hostname, wayOut } = await lab.client(NODE).task('udp')
+  await lab.sh(`${NODE}/${hostname}`, `ip address flush dev lo; echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
     ip route add 127.0.0.1 via ${wayOut!.gateway}`)
-  t.equal((await lab.run(`${NODE}/${id}`, 'curl', '-s', '-m', '1', '127.0.0.1:9099')).code, 28)
+  t.equal((await lab.run(`${NODE}/${hostname}`, 'curl', '-s', '-m', '1', '127.0.0.1:9099')).code, 28)
   t.match(await sh('nft list table ip tapmesh'), /daddr 127\.0\.0\.0\/8 counter packets [1-9]/)
 })
 

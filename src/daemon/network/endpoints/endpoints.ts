@@ -1,6 +1,7 @@
 // The kernel objects of an endpoint: a TAP in the task's network namespace, with its addresses.
 // Each step looks first and changes only what differs, so all of it can be done again at any time.
 import { ConflictError, KernelError } from '../../../base/errors.ts'
+import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
@@ -26,7 +27,7 @@ export type TaskPort = Readonly<{ task: TaskRecord; endpoint: EndpointRecord; ne
 
 /** A container can be renamed while it runs, so its namespace is named after its ID. */
 export const netnsOf = ({ container, id = '', name = '' }: Partial<Pick<TaskRecord, 'container' | 'id' | 'name'>>): string =>
-  `${NETNS_PREFIX}${container === undefined ? name : id}`
+  `${NETNS_PREFIX}${container === undefined ? name : id.slice(0, HOSTNAME_DIGITS)}`
 
 export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
   network: NetworkRecord): EndpointView {
