@@ -1,12 +1,15 @@
-// The lifecycle of containers with the real docker CLI. The node is in no cluster until the last test.
+// The lifecycle of containers with the real docker CLI. The node is in no cluster until the last tests.
 import { join } from 'node:path'
-import { ROOT, useLab } from '../harness/lab.ts'
+import { Lab, ROOT, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
+import { PREVIOUS_RELEASE, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 import { loadBox } from './box.ts'
 
 const lab = useLab({ nodes: 1,
-  needs: { dockerClients: true, tools: ['podman', 'crun', 'curl', 'nft', 'python3'], files: ['/bin/busybox'] } })
+  needs: { dockerClients: true, tools: ['podman', 'crun', 'curl', 'nft', 'python3', 'iptables-nft', 'git'],
+    files: ['/bin/busybox'], commit: PREVIOUS_RELEASE } })
+const old = new Lab({ nodes: 1, tree: useRelease(lab.lacks === false, 1, PREVIOUS_RELEASE) })
 const NODE = 'node1'
 const ADDRESS = '192.168.56.11'
 const DOCKER = ['env', 'DOCKER_HOST=unix:///run/tapmesh/docker.sock', 'DOCKER_CONFIG=/run/docker-config',
@@ -58,6 +61,25 @@ lab.test('published ports are reachable from other hosts, the node and other con
   const port = await sh('docker run -d -P --name all box:1 >/dev/null; docker port all 80 | cut -d: -f2')
   await until('the ephemeral port', async () => await page('client', `${ADDRESS}:${port}`) === 'run\n')
   for (const name of ['all', 'web']) t.equal(await sh(`docker exec ${name} wget -qO- ${ADDRESS}:8080`), 'run')
+})
+
+lab.test('doctor prints a working fix for a firewall that drops a published port', async t => {
+  const findings = async () =>
+    (await lab.client(NODE).doctor()).checks.filter(({ name }) => name === 'firewall').flatMap(one => one.findings)
+  const table = (name: string, rules: string) =>
+    `nft 'table inet ${name} { chain forward { type filter hook forward priority 0; policy drop; ${rules} }; }'`
+  // As firewalld does, the last one accepts whatever DNAT has translated.
+  await sh(`iptables-nft -P FORWARD DROP; ${table('strict', '')}; ${table('lenient', 'ct status dnat accept;')}`)
+  t.equal((await lab.run('client', 'curl', '-s', '-m', '1', `${ADDRESS}:8080`)).code, 28)
+  const found = await until('the findings', async () => {
+    const all = await findings()
+    return all.some(({ text }) => text.includes('lenient')) && all
+  })
+  t.equal(found.filter(({ text }) => text.includes('80/tcp of containers')).length, 2)
+  for (const { mend } of found) await sh(mend)
+  t.equal(await page('client', `${ADDRESS}:8080`), 'run\n')
+  await until('doctor finds nothing', async () => (await findings()).length === 0)
+  await sh('iptables-nft -P FORWARD ACCEPT; nft delete table inet strict; nft delete table inet lenient')
 })
 
 lab.test('a UDP client that keeps its port reaches each run', async t => {
@@ -131,8 +153,22 @@ lab.test('update limits a running container', async t => {
     if [ -e $group/pids.max ] && grep -q . $group/cgroup.procs; then cat $group/pids.max; fi; done`), '77')
 })
 
+lab.test('the previous release refuses to start while there is a container or a bridge network', async t => {
+  for (const script of ['docker stop -t 0 site udp own', 'docker container prune -f; docker network create near']) {
+    await sh(`${script}; echo {} >/run/defaults.yaml`)
+    await lab.daemon(NODE, 'stop')
+    t.match(await old.run(NODE, 'tapmesh', 'daemon', '--config', '/run/defaults.yaml'),
+      { code: 1, stderr: /state\.db has format 2/ })
+    await lab.daemon(NODE, 'start')
+  }
+  await sh('docker network rm near')
+  await lab.daemon(NODE, 'stop')
+  await old.daemon(NODE, 'start')
+  await lab.daemon(NODE, 'restart')
+})
+
 lab.test('a container reaches a service on an overlay network', async t => {
-  await sh(`docker stop -t 0 site udp; docker container prune -f; docker swarm init --advertise-addr ${ADDRESS}
+  await sh(`docker swarm init --advertise-addr ${ADDRESS}
     docker network create -d overlay --attachable wire
     docker service create -d --name api --no-resolve-image --network wire box:1
     docker service create -d --name alone --no-resolve-image box:1`)
@@ -140,4 +176,18 @@ lab.test('a container reaches a service on an overlay network', async t => {
   await until('the task without a network', async () => await sh('docker ps -q -f name=alone') !== '')
   t.match(await inspect('$(docker ps -q -f name=alone)', '{{.NetworkSettings.Networks.bridge.IPAddress}}'), /^172\./)
   t.notMatch(await sh('nft list ruleset; ss -ltun'), /:8080|dport 8080|container-ports/)
+})
+
+lab.test('default-deny and policies filter published ports, also after a restart of the container', async t => {
+  await sh(`tapmesh network create --default-deny closed
+    tapmesh policy create guarded --to label=tier=b --from cidr=203.0.113.0/24
+    docker run -d --name a -l tier=a --network closed -p 8001:80 box:1
+    docker run -d --name b -l tier=b -p 8002:80 box:1; docker restart -t 0 b`)
+  for (const [name, port] of [['a', 8001], ['b', 8002]] as const) {
+    for (const [host, address] of [['client', ADDRESS], [NODE, '127.0.0.1']] as const) {
+      t.equal((await lab.run(host, 'curl', '-s', '-m', '1', `${address}:${port}`)).code, 28, `${host} to ${name}`)
+    }
+    await sh(`tapmesh policy create to-${name} --to label=tier=${name} --from cidr=192.168.56.1/32 --port 80/tcp`)
+    t.match(await page('client', `${ADDRESS}:${port}`), /^run/)
+  }
 })

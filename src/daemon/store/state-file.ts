@@ -16,7 +16,7 @@ import { rowsOfStateJson, stateJson, stateJsonOf } from '../../cluster/legacy/st
 import { damagedStateName } from './damaged-states.ts'
 import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
-import { emptyState, settings, type State, TABLES, type TaskRecord } from './state.ts'
+import { emptyState, type NetworkRecord, settings, type State, TABLES, type TaskRecord } from './state.ts'
 import type { RowKind, StateWriter } from './table.ts'
 import { hasEnded, issuesOf } from './task-record.ts'
 
@@ -28,7 +28,7 @@ const MARKER = JSON.stringify({ format: 2, note: 'The state is in state.db. Do n
 
 const STATE_DB: DatabaseKind = {
   applicationId: 0x544d534c, // "TMSL"
-  // Format 2: a task with options of feature level 4 runs. An older daemon would not adopt it, or ignore its options.
+  // Format 2: it has a record that an older daemon would not adopt, or whose options it would ignore: see isNewer().
   formatMax: 2,
   schema:
     'CREATE TABLE records (kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, UNIQUE (kind, key)) STRICT;',
@@ -61,8 +61,8 @@ export class StateFile implements StateWriter {
   #damaged: string | null = null
   readonly #sizes = new Map<string, number>()
   #size = 0
-  /** The IDs of the tasks that make it format 2. */
-  #newerTasks: ReadonlySet<string>
+  /** The keys of the records that make it format 2. */
+  #newerKeys: ReadonlySet<string>
 
   /**
    * Reads the state, and changes nothing.
@@ -78,7 +78,7 @@ export class StateFile implements StateWriter {
       this.#database = new Database(this.#path, STATE_DB, { mustExist: true })
     }
     this.loaded = this.#load(json?.format === 1 ? rowsOfStateJson(json, TABLES, settings.shape) : this.#readRows(), log)
-    this.#newerTasks = new Set(this.loaded.tasks.filter(isNewer).map(TABLES.tasks.keyOf))
+    this.#newerKeys = new Set(newerRecords(this.loaded).map(({ id }) => id))
   }
 
   /** Migrates the state of an older release: now, or as soon as the disk has room. */
@@ -128,9 +128,10 @@ export class StateFile implements StateWriter {
       this.#database.close()
     }
     removeDatabase(this.#path)
-    const names = this.loaded.tasks.filter(isNewer).map(({ name }) => name).join(', ')
+    const names = newerRecords(this.loaded).map(({ name }) => name).join(', ')
     if (names === '') return
-    throw new ConflictError(`an older release cannot adopt these tasks: ${names}; start the daemon, and remove them`)
+    const kinds = this.loaded.networks.some(isNewer) ? 'networks or tasks' : 'tasks'
+    throw new ConflictError(`an older release cannot adopt these ${kinds}: ${names}; start the daemon, and remove them`)
   }
 
   #readRows(): Row[] {
@@ -202,18 +203,18 @@ export class StateFile implements StateWriter {
     // What happens to an existing task needs no fsync: a power failure ends the task anyway.
     const isSynced = request !== null || !this.#isMarked
       || writes.some(one => one.kind !== 'tasks' || one.json === null)
-    const newer = new Set(this.#newerTasks)
+    const newer = new Set(this.#newerKeys)
     database.transaction(() => {
       for (const { json, key, kind } of writes) {
         if (json === null) remove.run(kind, key)
         else put.run(kind, key, json)
-        if (kind !== 'tasks') continue
+        if (kind !== 'tasks' && kind !== 'networks') continue
         if (json !== null && isNewer(JSON.parse(json))) newer.add(key)
         else newer.delete(key)
       }
-      if (newer.size + this.#newerTasks.size > 0) database.setFormat(newer.size > 0 ? 2 : 1)
+      if (newer.size + this.#newerKeys.size > 0) database.setFormat(newer.size > 0 ? 2 : 1)
     }, isSynced)
-    this.#newerTasks = newer
+    this.#newerKeys = newer
     this.#pending.clear()
   }
 
@@ -231,7 +232,14 @@ export class StateFile implements StateWriter {
   }
 }
 
-const isNewer = (task: TaskRecord): boolean => !hasEnded(task) && newerOptionsIn(task).length > 0
+/** A bridge network, a container in any state, or a running task that is paused or has options of feature level 4. */
+function isNewer(record: TaskRecord | NetworkRecord): boolean {
+  if ('vni' in record) return record.bridge !== undefined
+  if (record.container !== undefined) return true
+  return !hasEnded(record) && (record.paused === true || newerOptionsIn(record).length > 0)
+}
+
+const newerRecords = ({ networks, tasks }: State): (TaskRecord | NetworkRecord)[] => [...networks, ...tasks].filter(isNewer)
 
 const idOf = ({ key, kind }: Write): string => `${kind} ${key}`
 

@@ -68,8 +68,8 @@ function conditionOf({ name, words: [value = ''] }: Option): Condition {
       value === 'all' ? true : protocol === null ? null : protocol === value
     case '--dport': case '--dports': return ({ port }) => isPort(port, value)
     case '--sport': case '--sports': return ({ sourcePort }) => isPort(sourcePort, value)
-    case '--ctstate': case '--state': return ({ state }) =>
-      value.toLowerCase().split(',').includes(state)
+    case '--ctstate': case '--state': return ({ isTranslated = false, state }) =>
+      (isTranslated && value.split(',').includes('DNAT')) || value.toLowerCase().split(',').includes(state)
     case '--dst-type': return packet => any(value.split(',').map(type => hasDestinationType(packet, type)))
     case '--rt-type': return () => false // no packet here has a routing header
     case '--mark': return () => value === KUBE_PROXY_MARK ? false : null

@@ -160,8 +160,8 @@ function comparisonOf(left: Fields): Comparison | null {
       return ({ sourcePort }, value) => isPort(sourcePort, value)
     case 'state':
       return ({ state }, value) => value === state
-    case 'status': // what is passed on to tasks, or comes from them, has kept its destination
-      return (_, value) => value === 'dnat' ? false : null
+    case 'status':
+      return ({ isTranslated = false }, value) => value === 'dnat' ? isTranslated : null
     default:
       return null
   }

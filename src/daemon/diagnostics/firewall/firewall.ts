@@ -20,6 +20,8 @@ export type Packet = Readonly<{
   state: 'new' | 'established' | 'untracked'
   /** It comes in with an address of this host as its source, so it fails every reverse path filter. */
   hasHostSource?: true
+  /** Its destination was changed by DNAT. */
+  isTranslated?: true
 }>
 
 /** null: it depends on something that is not known. */

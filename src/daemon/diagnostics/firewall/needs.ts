@@ -2,6 +2,7 @@
 import type { Family } from '../../../base/ip.ts'
 import { HOST_END_PREFIX, INGRESS_DEVICE, POD_TAP_PREFIX, POD_VETH_PREFIX } from '../../network/host/names.ts'
 import { isLoopback, type Steered } from '../../network/ingress/steered-ports.ts'
+import type { BoundPort } from '../../store/container-record.ts'
 import type { Hook, Packet } from './firewall.ts'
 import type { ObstacleView } from './views.ts'
 
@@ -55,6 +56,7 @@ export type Passing = Readonly<{
   /** The address of a task in the egress network; null without egress. */
   wayOut: string | null
   published: readonly Steered[]
+  containerPorts?: readonly BoundPort[]
   exposed?: readonly Exposed[]
   /** An address in the network of routed pods, if this node has or expects any. */
   pod?: string | undefined
@@ -75,12 +77,13 @@ const TCP: Packet = {
 const REPLY: Packet = { ...TCP, state: 'established' }
 
 export function needsOf(
-  { exposed = [], family = 4, pod, published, underlay, uplinks, wayOut }: Passing,
+  { containerPorts = [], exposed = [], family = 4, pod, published, underlay, uplinks, wayOut }: Passing,
 ): (Need & Readonly<{ family: Family }>)[] {
   const { gossip, tunnels } = underlay ?? {}
   return [
     ...wayOut === null ? [] : egressNeeds(uplinks, wayOut),
     ...publishedNeeds(uplinks, published, family),
+    ...containerNeeds(uplinks, containerPorts),
     ...tunnels ? clusterNeeds('tunnels', tunnels, 'udp') : [],
     ...gossip ? [...clusterNeeds('cluster', gossip, 'udp'), ...clusterNeeds('cluster', gossip, 'tcp')] : [],
     ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
@@ -156,6 +159,25 @@ function publishedNeeds(uplinks: readonly string[], published: readonly Steered[
     need('published ports', 'forward', replies, uplinks.map(output => ({ ...reply, output }))),
     toHost,
   ]
+}
+
+/** Firewalls see the container's own port. Its replies pass as egress does. */
+function containerNeeds(uplinks: readonly string[], all: readonly BoundPort[]): Need[] {
+  const external = all.filter(port => !isLoopback(port)).slice(0, CHECKED_MAX)
+  return [...Map.groupBy(external, one => one.protocol)].map(([protocol, ports]): Need => ({
+    hinders: 'published ports',
+    hook: 'forward',
+    cases: [...new Set(ports.map(({ target }) => target))].map(port => ({
+      port,
+      packets: uplinks.map(input => ({ ...TCP, input, output: `${HOST_END_PREFIX}0`, protocol, port,
+        isTranslated: true })
+      ),
+    })),
+    allowanceFor(dropped) {
+      const allowance = toPublished(protocol, dropped.map(({ port }) => port!))
+      return { ...allowance, what: `${allowance.what} of containers`, output: `${HOST_END_PREFIX}*` }
+    },
+  }))
 }
 
 function toPublished(protocol: Steered['protocol'], ports: readonly number[]): Allowance {

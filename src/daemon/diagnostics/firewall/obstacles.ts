@@ -113,6 +113,7 @@ export class Obstacles {
       peers.length > 0 || familyOf(underlay.address) === family ? { device, port, peers } : null
     return {
       family, uplinks, published: portsOfFamily(published(), family),
+      containerPorts: family === 4 ? state.tasks.list().flatMap(one => one.boundPorts ?? []) : [],
       exposed: exposures.flatMap(one => inFamily(one) === undefined ? [] : [{ ...one, address: inFamily(one)! }]),
       pod: inFamily(state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]
         ?? exposures.find(one => this.#forPods.has(one))),

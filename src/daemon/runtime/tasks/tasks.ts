@@ -356,9 +356,15 @@ export class Tasks {
     this.#cgroups.gather(changed, task.pid)
   }
 
-  /** Suspends the restart policy of a container. */
+  /** Suspends the restart policy of a container, also beyond a power failure. */
   #keepStopped(task: TaskRecord): void {
-    if (task.container !== undefined) this.#update(task, { container: { ...task.container, isStopped: true } })
+    if (task.container?.isStopped !== false) return
+    const patch = { container: { ...task.container, isStopped: true } }
+    try {
+      this.#parts.state.tasks.commit(task, patch)
+    } catch {
+      this.#update(task, patch) // a container that fills the disk must still stop
+    }
   }
 
   /**
