@@ -1,10 +1,8 @@
 // Attaches a Docker client to the current run of a task, or to the next run of a container. The output of a task
 // without a terminal or stdin comes from its log.
 import { ConflictError } from '../../base/errors.ts'
-import { readStoredPart } from '../../daemon/runtime/tasks/log-files.ts'
-import { hasStreams } from '../../daemon/runtime/tasks/stream-ends.ts'
 import type { TaskStdio } from '../../daemon/runtime/tasks/views.ts'
-import { hasEnded, type TaskRecord } from '../../daemon/store/task-record.ts'
+import type { TaskRecord } from '../../daemon/store/task-record.ts'
 import { DETACH_KEYS, parseDetachKeys } from '../cli/task/detach-keys.ts'
 import { containerOf } from './containers.ts'
 import { ExecStream } from './exec-stream.ts'
@@ -12,6 +10,7 @@ import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { streamType } from './streams.ts'
 import { windowOf } from './terminal-size.ts'
+import { hasEnded } from './views/container.ts'
 
 async function attach(context: Context): Promise<void> {
   const { apiMinor, control, query } = context
@@ -23,7 +22,7 @@ async function attach(context: Context): Promise<void> {
     detachKeys: parseDetachKeys(query.get('detachKeys') || DETACH_KEYS) })
   const gone = new AbortController()
   const stdio = Promise.withResolvers<TaskStdio | null>()
-  const from = isSet(query, 'logs') ? undefined : await logEnd(context, task)
+  const from = isSet(query, 'logs') ? undefined : await control.tasks.streams.logEndOf(task)
   // The client starts the container as soon as it has the response, so nothing may be awaited from here on.
   const connection = context.hijack(streamType(task.tty, apiMinor))
   const sent = sendOutput({ ...context, signal: gone.signal }, task, stream, from, stdio.resolve)
@@ -42,10 +41,6 @@ async function attach(context: Context): Promise<void> {
 
 const note = (text: string): Buffer => Buffer.from(`tapmesh: ${text}\n`)
 
-async function logEnd({ control }: Context, { id, logDriver }: TaskRecord): Promise<number> {
-  return logDriver === 'none' ? 0 : (await readStoredPart(control.tasks.streams.logPathOf(id), null, 0, 0)).next
-}
-
 /** @param from a position in the log; undefined: its start */
 async function sendOutput({ control, query, signal }: Context, task: TaskRecord, stream: ExecStream,
   from: number | undefined, onAttached: (stdio: TaskStdio | null) => void): Promise<void> {
@@ -59,7 +54,7 @@ async function sendOutput({ control, query, signal }: Context, task: TaskRecord,
   }
   if (!isSet(query, 'stream') || (hasEnded(task) && task.container === undefined)) return sendLog(false)
   const spawned = containers.untilSpawned(task, signal)
-  if (!hasStreams(task)) {
+  if (!tasks.streams.isAttachable(task)) {
     onAttached(null)
     return containers.keepDuring(task, sendLog(true, spawned.then(async isThere => isThere && tasks.ended(task.id))))
   }

@@ -5,16 +5,16 @@ import { DOCKER_API_LABEL, dockerApiOf } from '../../cluster/services/spec/docke
 import { changeResources, requestedResources } from '../../cluster/services/spec/resources.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ImageFacts } from '../../daemon/runtime/images/image-config.ts'
-import { hasEnded } from '../../daemon/store/task-record.ts'
 import { check } from '../server/http.ts'
+import { pruneTasks } from '../server/system-prune.ts'
 import { parseContainer } from './container-spec.ts'
-import { labelsOf } from './container-views.ts'
 import { containerOf, stopOptions } from './containers.ts'
 import { Fields } from './fields.ts'
-import { hasLabel, parseFilters } from './filters.ts'
+import { parseFilters } from './filters.ts'
 import { ignoreResources, readHostOptions, readRestartPolicy } from './host-config.ts'
 import { pruneSpecOf } from './prune-filters.ts'
 import type { Context, Route } from './route.ts'
+import { hasEnded } from './views/container.ts'
 
 function nameOf(query: URLSearchParams): string {
   const name = (query.get('name') ?? '').replace(/^\//, '')
@@ -102,22 +102,9 @@ async function update(context: Context): Promise<object> {
   return { Warnings: host.warnings() }
 }
 
-/** Services remove their own tasks, and keep the last ones for their logs. */
 async function prune({ control, query }: Context): Promise<object> {
-  const { labels, labelsNot, untilMs = Infinity } = pruneSpecOf(parseFilters(query, ['until', 'label', 'label!']))
-  const stopped = control.tasks.list().map(({ id }) => control.tasks.find(id)).filter(task => {
-    const has = (label: string): boolean => hasLabel(labelsOf(task), label)
-    return task.service === null && hasEnded(task) && Date.parse(task.createdAt) < untilMs
-      && labels.every(has) && !labelsNot.some(has)
-  })
-  const result = { ContainersDeleted: [] as string[], SpaceReclaimed: 0 }
-  const sizes = await control.disk.layers()
-  for (const task of stopped) {
-    if (!await control.containers.removeIfStopped(task, false)) continue
-    result.ContainersDeleted.push(task.id)
-    result.SpaceReclaimed += sizes.get(task.id) ?? 0
-  }
-  return result
+  const { bytes, ids } = await pruneTasks(control, pruneSpecOf(parseFilters(query, ['until', 'label', 'label!'])))
+  return { ContainersDeleted: ids, SpaceReclaimed: bytes }
 }
 
 const post = (path: string, status: 200 | 201 | 204, summary: string, handle: Route['handle']): Route => (

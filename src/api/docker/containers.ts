@@ -3,7 +3,7 @@ import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { parseSignal } from '../../base/signals.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { NodeEvent } from '../../daemon/diagnostics/events/event-log.ts'
-import { hasEnded, isRestarting, type TaskRecord } from '../../daemon/store/task-record.ts'
+import type { TaskRecord } from '../../daemon/store/task-record.ts'
 import { GRACE_MS_MAX } from '../limits.ts'
 import {
   type Container, containerInspection, containerSummary, hasImage, labelsOf, networksOf, portsOf,
@@ -13,7 +13,7 @@ import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { withSizes } from './sizes.ts'
-import { containerStatus, isRunning } from './views/container.ts'
+import { containerStatus, hasEnded, isRunning } from './views/container.ts'
 
 const SIGKILL = 9
 
@@ -150,7 +150,7 @@ async function stop(context: Context): Promise<void> {
   const { control, query, response } = context
   const task = containerOf(context)
   const { graceMs, signal } = stopOptions(query)
-  if (hasEnded(task) && !isRestarting(task)) return void response.writeHead(304)
+  if (hasEnded(task) && !control.tasks.view(task.id).restarting) return void response.writeHead(304)
   if (task.command.length === 0) {
     throw new ConflictError(`task "${task.name}" is a network namespace without a process to stop; remove it instead`)
   }

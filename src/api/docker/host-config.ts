@@ -1,10 +1,11 @@
 // The HostConfig of a container. A field that tapmesh cannot apply is refused if the container would then be less
 // isolated or could not do its job, and otherwise ignored with a warning.
-import { type ContainerRecord, RESTART_POLICIES } from '../../daemon/store/container-record.ts'
+import type { ContainerRecord } from '../../daemon/store/container-record.ts'
 import { type JsonObject, setAt } from '../options/paths.ts'
 import { OPTIONS } from '../options/table.ts'
 import type { Fields } from './fields.ts'
 
+const RESTART_POLICIES = ['no', 'always', 'unless-stopped', 'on-failure'] as const
 /** The kernel's default. */
 const CPU_PERIOD_MICROS = 100_000
 

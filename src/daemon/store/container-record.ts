@@ -18,7 +18,7 @@ const port = z.object({ protocol: z.enum(['tcp', 'udp']), target: z.int(), hostI
 const portRequest = port.extend({ first: z.int(), last: z.int() })
 export const boundPort = port.extend({ published: z.int() })
 
-export const RESTART_POLICIES = ['no', 'always', 'unless-stopped', 'on-failure'] as const
+const RESTART_POLICIES = ['no', 'always', 'unless-stopped', 'on-failure'] as const
 
 export const containerRecord = z.object({
   /** Those of the next run. The task's `endpoints` are those of the current one. */

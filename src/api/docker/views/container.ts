@@ -7,13 +7,15 @@ const NO_TIME = '0001-01-01T00:00:00Z'
 
 type Status = Pick<TaskView, 'command' | 'finishedAt' | 'paused' | 'restarting' | 'startedAt' | 'state'>
 
+export const hasEnded = ({ state }: Pick<TaskView, 'state'>): boolean => state === 'exited' || state === 'failed'
+
 /** A namespace without a process counts as running, as in `tapmesh ps`. */
 export function containerStatus({ command, finishedAt, paused, restarting, startedAt, state }: Status,
 ): 'created' | 'running' | 'paused' | 'restarting' | 'exited' {
   if (paused === true) return 'paused'
   if (restarting === true) return 'restarting'
   if (state === 'exited' && startedAt === null && finishedAt === null) return 'created'
-  if (state === 'exited' || state === 'failed') return 'exited'
+  if (hasEnded({ state })) return 'exited'
   if (state !== 'created' || command.length === 0) return 'running'
   return finishedAt === null ? 'created' : 'restarting'
 }

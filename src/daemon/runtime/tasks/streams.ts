@@ -12,7 +12,7 @@ import type { TaskRecord } from '../../store/state.ts'
 import type { NamedTable } from '../../store/table.ts'
 import type { AttachedClient, TaskSpec, TaskStdio } from './views.ts'
 import { type CopierParts, LogCopier } from './log-copier.ts'
-import { logPath } from './log-files.ts'
+import { logPath, readStoredPart } from './log-files.ts'
 import { reserveHold } from './log-hold.ts'
 import { fileSink, type LogSink, pipeSink } from './log-sink.ts'
 import { LogWriter } from './log-writer.ts'
@@ -101,6 +101,16 @@ export class StreamsOfTasks {
     const task = this.#records.find(which)
     if (task.logDriver === 'none') throw noLogsError('task', task.name)
     return logPath(this.#directoryOf(task))
+  }
+
+  /** The position of the task's next output. */
+  async logEndOf(task: TaskRecord): Promise<number> {
+    return (await readStoredPart(logPath(this.#directoryOf(task)), null, 0, 0)).next
+  }
+
+  /** Whether attach() works while the task runs. Otherwise its output is only in the log. */
+  isAttachable(task: TaskRecord): boolean {
+    return hasStreams(task)
   }
 
   applyLogLimit(): void {
