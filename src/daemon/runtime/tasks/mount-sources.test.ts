@@ -19,7 +19,7 @@ function hostOf(t: ExecutionContext) {
   symlinkSync('/etc', `${at}/folder/away`)
   const { tasks } = memoryState()
   const config = { node: { name: 'node1' }, paths: { state: `${at}/state` } }
-  const volumes = new Volumes({ config, state: { tasks } })
+  const volumes = new Volumes({ config, state: { tasks, link: null } })
   const start = (mounts: TaskMount[], rootfs?: string) =>
     withMounts(volumes, 'node1', { mounts, rootfs } as TaskSpec, async ({ mounts: ready, prepared }) => {
       const name = `task-${tasks.size}`
