@@ -96,7 +96,7 @@ export const COUNT_NAMES = [
   'vip.unreachable_sent', 'vip.unreachable_limited', 'tcp.mss_clamped', 'tcp.acks_folded',
   'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
   'records.pieces_joined', 'mld.suppressed', 'frames.tunnel_gso', 'flow_cache.hits',
-  'policy.allowed', 'policy.audited', 'policy.untracked', 'policy.reports_lost',
+  'policy.allowed', 'policy.audited', 'policy.untracked', 'policy.reports_lost', 'underlay.join_probes',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -161,10 +161,11 @@ export const COUNT_POLICY_AUDITED = FIRST + 43
 /** Packets of tasks with only audit policies that passed although the connection table was full. */
 export const COUNT_POLICY_UNTRACKED = FIRST + 44
 export const COUNT_POLICY_REPORTS_LOST = FIRST + 45
+export const COUNT_JOIN_PROBES = FIRST + 46
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 46
+export const GAUGE_LEARNED = FIRST + 47
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 47
+export const GAUGE_GENERATION = FIRST + 48
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -172,7 +173,7 @@ export const GAUGE_GENERATION = FIRST + 47
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 48
+export const COUNTERS = FIRST + 49
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

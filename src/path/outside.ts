@@ -10,8 +10,8 @@ import { cacheFromTunnel } from './cache/rows.ts'
 import { NO_HIT } from './cache/state.ts'
 import { isHolding } from './conntrack/table.ts'
 import {
-  COUNT_MLD_SUPPRESSED, COUNT_TAP_OUT, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED,
-  DROP_NOT_SEALED, DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
+  COUNT_JOIN_PROBES, COUNT_MLD_SUPPRESSED, COUNT_TAP_OUT, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION,
+  DROP_MALFORMED, DROP_NOT_SEALED, DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
 } from './counters.ts'
 import { findLearned, FROM_UNDERLAY, learn } from './fdb/fdb.ts'
 import {
@@ -81,13 +81,20 @@ function takeDatagram(plane: Plane, at: number, lengthOctets: number, on: number
   } else open(plane, at, lengthOctets)
 }
 
+/** A manager tests the VXLAN port of a joining node with a header of zeros and no frame. */
+function takeWithoutVni(plane: Plane, at: number, lengthBytes: number): void {
+  const { view } = plane.ring
+  if (lengthBytes === 0 && view.getInt32(at) === 0 && view.getInt32(at + 4) === 0) plane.counters[COUNT_JOIN_PROBES]! += 1
+  else drop(plane, DROP_BAD_FLAGS)
+}
+
 function open(plane: Plane, at: number, lengthOctets: number): void {
   const { frame, tables, tos } = plane
   const view = plane.ring.view
   if (lengthOctets === -1 - VXLAN_HEADER_OCTETS) return drop(plane, DROP_TRUNCATED)
   if (lengthOctets < 0) return drop(plane, DROP_MALFORMED)
   const vni = vxlanVni(view, at)
-  if (vni < 0) return drop(plane, DROP_BAD_FLAGS)
+  if (vni < 0) return takeWithoutVni(plane, at, lengthOctets)
   const network = findNetwork(tables, vni)
   if (network < 0) {
     return isGsoProbe(view, vni, at + VXLAN_HEADER_OCTETS, lengthOctets)

@@ -35,9 +35,17 @@ for (const [name, header] of PASSES) {
   })
 }
 
+test('the probe of a join is not a drop', t => {
+  const { host } = receive('0000000000000000', STRANGER)
+  t.deepEqual(host.drops(), {})
+  t.is(host.count('underlay.join_probes'), 1)
+})
+
 const HEADER = PASSES[0]![1]
 const REFUSED: [name: string, hex: string, drop: DropName, source?: number][] = [
   ['I flag clear', `0000000000100100${FRAME}`, 'bad_flags'],
+  ['I flag clear and no frame', '0000000000100100', 'bad_flags'],
+  ['a frame after a header of zeros', `0000000000000000${FRAME}`, 'bad_flags'],
   ['all flags but I', `f700000000100100${FRAME}`, 'bad_flags'],
   ['a network that is not here', `0800000000100200${FRAME}`, 'bad_vni'],
   ['network 0', `0800000000000000${FRAME}`, 'bad_vni'],

@@ -2,7 +2,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { EventEmitter } from 'node:events'
 import { familyOf } from '../../base/ip.ts'
-import { DROP_BAD_FLAGS, GAUGE_GENERATION } from '../../path/counters.ts'
+import { COUNT_JOIN_PROBES, GAUGE_GENERATION } from '../../path/counters.ts'
 import { vtepNumber, vtepText } from '../../path/vtep-numbers.ts'
 import type { ToWorker, WorkerSpec } from '../network/workers/packet-worker.ts'
 
@@ -32,7 +32,7 @@ export class FakeWorker extends EventEmitter {
     packetWorkers.set(address, this)
     counters[GAUGE_GENERATION] = Number.MAX_SAFE_INTEGER // it is never behind
     // A joining node watches this counter for the datagrams with which a manager tests its VXLAN port.
-    this.#socket = createSocket(`udp${familyOf(address)}`).on('message', () => void counters[DROP_BAD_FLAGS]!++)
+    this.#socket = createSocket(`udp${familyOf(address)}`).on('message', () => void counters[COUNT_JOIN_PROBES]!++)
       .bind(port, address, () => this.#send({ type: 'ready', nice, uringFault: null }))
   }
 

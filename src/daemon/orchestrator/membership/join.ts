@@ -60,11 +60,10 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, tar
   const { clock, config, log, plane, version } = host
   const { mesh, node, underlay } = config
   const { advertised: address, local } = own.mesh
-  // What a manager sends to see whether it arrives is dropped there, and counted so.
-  const strangeFrames = (): number => plane.datapath.drops()['bad_flags'] ?? 0
+  const probes = (): number => plane.datapath.counts()['underlay.join_probes'] ?? 0
   const reachAt = (localAddress: string, hint: string): ReachOptions => {
-    const before = strangeFrames()
-    return { localAddress, tunnelPort: underlay.port, isTunnelHeard: () => strangeFrames() > before, hint,
+    const before = probes()
+    return { localAddress, tunnelPort: underlay.port, isTunnelHeard: () => probes() > before, hint,
       explain: error => listenError(error, { host: localAddress, port: mesh.port }) }
   }
   const { address6 } = own
