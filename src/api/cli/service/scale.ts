@@ -28,7 +28,7 @@ export function define(command: Command): void {
         return `${name} scaled to ${replicas}`
       }).then(() => null, (error: unknown) => error)
       if (failure !== null && !(failure instanceof ExitError)) throw failure
-      for (const { service, known } of scaled) await waitConverged(client, service, options, known)
+      for (const { service, known } of scaled) if (!await waitConverged(client, service, options, known)) break
       if (failure !== null) throw failure
     })
   addExample(command, 'tapmesh service scale web=3', 'tapmesh service scale web=3 db=0')

@@ -322,6 +322,15 @@ test('a service whose tasks fail is a failure that says why', async t => {
       + 'for details, run: tapmesh service ps --no-trunc bad; to remove it: tapmesh service rm bad\n' })
 })
 
+test('one Ctrl-C ends the wait for several services', async t => {
+  const { run, socketPath } = await clusterLab(t)
+  for (const name of ['web', 'db']) await run('service', 'create', '-d', '--name', name, '--update-monitor', '1h', 'app')
+  const { child, seen, ended } = start(t, ['--socket', socketPath, 'service', 'scale', 'web=2', 'db=2'])
+  await until(() => seen.stdout.includes('overall progress'), 'the wait')
+  child.kill('SIGINT')
+  t.like(await ended, { code: 0 })
+})
+
 test('Ctrl-C ends the wait and leaves the service', async t => {
   const { client, socketPath } = await clusterLab(t)
   const { child, seen, ended } = start(t,

@@ -21,18 +21,19 @@ export type WaitOptions = Readonly<{ detach?: boolean; quiet?: boolean }>
 /**
  * @param service as it was after the change
  * @param known   ids of tasks that had failed already before the change
+ * @returns false if the user does not want to wait, for this service or any further one
  * @throws ExitError when it will not get there; why has been said
  */
 export async function waitConverged(client: Client, service: ServiceView,
-  { detach, quiet }: WaitOptions, known: ReadonlySet<string> = new Set()): Promise<void> {
-  if (detach === true) return
+  { detach, quiet }: WaitOptions, known: ReadonlySet<string> = new Set()): Promise<boolean> {
+  if (detach === true) return false
   const left = new AbortController()
   const leave = (): void => left.abort()
   process.on('SIGINT', leave)
   const screen = quiet === true ? null : makeScreen(process.stdout, service.job ? 'job progress' : 'overall progress')
   try {
     const failure = await follow(client, service, known, screen, left.signal)
-    if (failure === null) return
+    if (failure === null) return !left.signal.aborted
     complain(`${service.job ? `job ${service.name} did not complete` : `service ${service.name} did not converge`}: `
       + `${failure}; `
       + `for details, run: tapmesh service ps --no-trunc ${service.name}`
@@ -43,6 +44,7 @@ export async function waitConverged(client: Client, service: ServiceView,
     if (!left.signal.aborted) throw error
     process.stdout.write('Operation continuing in background.\n'
       + `Use 'tapmesh service ps ${service.name}' to check progress.\n`)
+    return false
   } finally {
     process.off('SIGINT', leave)
   }

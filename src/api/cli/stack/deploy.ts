@@ -54,7 +54,9 @@ export function define(command: Command): void {
       if (withRegistryAuth === true) await shareRegistryAuth(client, plan.services.map(({ body }) => body.image))
       const deployed = await apply(client, changes)
       if (detach) return
-      for (const { known, service } of deployed) await waitConverged(client, service, { quiet: quiet === true }, known)
+      for (const { known, service } of deployed) {
+        if (!await waitConverged(client, service, { quiet: quiet === true }, known)) break
+      }
     })
   addPolicyTopics(command, 'Network policies')
   addExample(command, 'tapmesh stack deploy -c stack.yml shop', 'tapmesh stack deploy --dry-run -c stack.yml shop',
