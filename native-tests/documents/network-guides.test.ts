@@ -14,6 +14,5 @@ testPages({ nodes: 3, peers: 'cluster',
   guide('encrypt', { varying: [
     [/\b(?:vni |icmp_seq=)\d+/g, 'NUMBER'],
     [/\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b/g, 'MAC'],
-    [/(?:, ingress-endpoint on node\d)+/g, ''],
   ] }),
 ])

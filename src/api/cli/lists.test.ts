@@ -2,6 +2,8 @@
 import test from 'ava'
 import { clusterLab, lab } from './cli.test-kit.ts'
 import { balancedText } from './lb/ls.ts'
+import { LISTING as RULES } from './lb/rules.ts'
+import { listText } from './listing.ts'
 
 test('network ls: templates, JSON and filters', async t => {
   const { run } = await lab(t)
@@ -92,4 +94,9 @@ test('on a terminal it is said whose a mark is; programs read what ipvsadm print
     /web: published 8080\/tcp$/m)
   t.regex(balancedText([web], [{ ...rule, kind: 'published', address: '127.0.0.1', ports: '80', protocols: 'tcp' }]),
     /web: published 127\.0\.0\.1:80\/tcp$/m)
+})
+
+test('lb rules prints a mark as iptables does, also on a terminal', t => {
+  const rule = { kind: 'vip', network: 'mynet', address: '10.0.1.2', protocols: 'tcp', ports: 'all', mark: 256, service: 'web' }
+  t.regex(listText(RULES, [rule], {}, { isWhole: false, isCell: true, nowMs: 0, room: 120 }), / 0x100 +web$/)
 })

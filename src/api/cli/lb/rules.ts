@@ -4,7 +4,7 @@ import type { LbRuleView } from '../../client.ts'
 import { defineList, exactly, type Listing } from '../listing.ts'
 import { addExample } from '../words.ts'
 
-const LISTING: Listing<LbRuleView> = {
+export const LISTING: Listing<LbRuleView> = {
   columns: {
     Kind: { heading: 'KIND', of: ({ kind }) => kind },
     Network: { heading: 'NETWORK', of: ({ network }) => network },
@@ -14,9 +14,7 @@ const LISTING: Listing<LbRuleView> = {
     Family: { heading: 'FAMILY', of: ({ family }) => family ?? '' },
     Protocols: { heading: 'PROTOCOLS', of: ({ protocols }) => protocols },
     Ports: { heading: 'PORTS', of: ({ ports }) => ports },
-    // For people as `lb ls` and ipvsadm count them; programs were promised the other way.
-    Mark: { heading: 'MARK', of: ({ mark }, { isCell, room }) =>
-      isCell && room !== undefined ? String(mark) : `0x${mark.toString(16)}` },
+    Mark: { heading: 'MARK', of: ({ mark }) => `0x${mark.toString(16)}` },
     Service: { heading: 'SERVICE', of: ({ service }) => service },
   },
   table: ['Kind', 'Network', 'Address', 'Protocols', 'Ports', 'Mark', 'Service'],

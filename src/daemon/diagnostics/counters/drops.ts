@@ -231,7 +231,7 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   client_not_allowed: {
     description: 'the client is not in the allow list of the published port',
     remedy: 'If the client needs access, publish the port with its address in `allow=`.',
-    lookAt: () => 'tapmesh service inspect --pretty SERVICE',
+    lookAt: ({ service: name }) => name === null ? 'tapmesh service ls' : `tapmesh service inspect --pretty ${name}`,
   },
   policy_ingress: {
     description: 'no network policy allows this connection to the selected task',

@@ -8,6 +8,8 @@ for (const name of DROP_NAMES) {
     const { lookAt, text } = dropReason(name)
     t.is(text, DROP_REASONS[name].description)
     t.regex(lookAt({ sender: 'tapmesh inspect a', to: 'b', service: null, network: 'mynet' }), /^\S+ .+/)
+    t.notRegex(lookAt({ sender: 'tapmesh inspect a', to: 'b', service: 'web', network: 'mynet' }), /\b[A-Z]{4,}\b/,
+      'the command has no placeholder')
   })
 }
 

@@ -45,7 +45,7 @@ const rows: [name: string, records: readonly Seen[], words: string[]][] = [
     '127 node1 new connection, round robin: web.2 (10.0.1.4:80), through the tunnel to node2',
     '251 node2 arrives from node1',
     '605 node2 into web.2',
-    '797 node2 web.2 refuses the connection: no listener on port 80',
+    '797 node2 web.2 refuses the connection: no listener on port 80 of 10.0.1.4',
     '1920 node1 into a',
     'tapmesh exec web.2 ss -ltn, on node2',
   ]],

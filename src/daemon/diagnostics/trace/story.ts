@@ -129,7 +129,7 @@ function dropText({ reason }: Seen): string {
 function answerText({ from, fromPort, kind, protocol }: Packet, who: (address: string) => string,
 ): string {
   if (kind !== 'resets' || protocol !== PROTOCOL_TCP) return `${who(from)} replies`
-  return `${who(from)} refuses the connection: no listener on port ${fromPort}`
+  return `${who(from)} refuses the connection: no listener on port ${fromPort} of ${from}`
 }
 
 function sendText(packet: Packet, telling: Telling): string {

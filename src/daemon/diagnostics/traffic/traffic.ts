@@ -1,6 +1,7 @@
 // Traffic of this node: what its packet workers count by network and peer, and what the devices of its
 // tasks have counted. Only rows where anything has passed, so that a large cluster fits into one look.
 import { compareText } from '../../../base/text.ts'
+import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../../../path/counters.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { LinkView, NodeTrafficView, TaskTrafficView } from './views.ts'
@@ -48,7 +49,7 @@ function taskTraffic(parts: Parts): TaskTrafficView[] {
       if (counts === undefined || counts.received + counts.sent === 0) return []
       return [{
         task: task.name, service: task.service === null ? null
-          : services?.get(task.service.service)?.spec.name ?? task.service.service,
+          : services?.get(task.service.service)?.spec.name ?? task.labels[SERVICE_NAME_LABEL] ?? task.service.service,
         network: networks.get(endpoint.network) ?? endpoint.network,
         inFrames: counts.received, inOctets: counts.receivedOctets,
         outFrames: counts.sent, outOctets: counts.sentOctets,

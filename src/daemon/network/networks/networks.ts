@@ -30,7 +30,7 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import {
-  encodeRow, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
+  encodeRow, INGRESS_ENDPOINT, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
 } from '../../store/records/shapes.ts'
 import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
@@ -465,6 +465,8 @@ export function usersOf({ state, state: { link: cluster } }: Parts, network: Net
   const ofServices = new Set([...tasks.values()].map(({ container }) => container))
   const elsewhere = cluster.records.endpointsOf(network.id)
     .filter(row => ownerOf(row.key) !== cluster.nodeId && !ofServices.has(row.taskId) && !isHostRow(row))
+    // The nodes' own endpoints go with the last published port, so the user has nothing to do about them.
+    .filter(({ task }) => users.length === 0 || task !== INGRESS_ENDPOINT)
   return [
     ...users.map(([, { spec }]) => `service ${spec.name}`),
     ...here.filter(task => !ofServices.has(task.id)).map(task => task.name),
