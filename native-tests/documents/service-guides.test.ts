@@ -1,8 +1,10 @@
 // The guides to services, published ports, databases and migration print what they show.
 import { join } from 'node:path'
+import type { Test } from 'tap'
 import { pushImage } from '../harness/images.ts'
 import { type Lab, ROOT } from '../harness/lab.ts'
-import { testPages } from '../harness/pages.ts'
+import { partOf, testPages } from '../harness/pages.ts'
+import { until } from '../harness/wait.ts'
 import { guide, install } from './guide.ts'
 
 /** By scripts/setup --full. */
@@ -24,6 +26,30 @@ async function provideNginx(lab: Lab): Promise<void> {
   }
 }
 
+/** The complete commands in the migration guide's table, and what each shows of a service with a published port. */
+const REPLACEMENTS = {
+  'lb ls': /^FWM +\d+ rr\n +-> 10\./m,
+  'lb flows': /192\.168\.56\.11:8089/,
+  'lb rules': /8089 +0x\w+ +moved$/m,
+  'tapmesh host plan': /8089/,
+  'nft list table ip tapmesh_ports': /8089/,
+  'ip netns': /^tm-moved\./m,
+}
+
+async function checkCommandTable(t: Test, lab: Lab): Promise<void> {
+  const table = partOf({ path: 'docs/how-to/migrate-from-swarm.md', from: 'Commands that differ',
+    until: 'Behavior that differs' }).join('\n')
+  await lab.sh('node1',
+    'tapmesh service create -q --name moved -p 8089:80 --constraint node.hostname==node1 -- tapmesh whoami')
+  const client = lab.start('client', 'sh', '-c', 'while sleep 1; do curl -s -m 5 192.168.56.11:8089; done')
+  t.teardown(() => client.stop())
+  for (const [command, shown] of Object.entries(REPLACEMENTS)) {
+    t.ok(table.includes(`\`${command}\``), `the table has ${command}`)
+    await until(`${command} shows ${shown}`,
+      async () => shown.test((await lab.run('node1', 'sh', '-c', command.replace(/^lb/, 'tapmesh lb'))).stdout))
+  }
+}
+
 const needs = { tools: ['curl', 'python3', 'haproxy', 'podman', 'crun', 'docker-registry'],
   files: ['/bin/busybox', ETCD] }
 
@@ -34,7 +60,7 @@ testPages({ nodes: 3, peers: 'cluster', registry: true, needs }, [
     varying: [[/(?<=did not converge: )[^;]+/g, 'CAUSE']],
   }),
   guide('publish-ports'),
-  guide('migrate-from-swarm'),
+  { ...guide('migrate-from-swarm'), check: checkCommandTable },
   guide('databases', {
     setUp: lab => install(lab, { '/usr/local/sbin/etcd': ETCD, '/usr/local/sbin/etcdctl': `${ETCD}ctl` }),
   }),

@@ -20,6 +20,8 @@ export type Page<H = Lab> = ExampleOptions & Readonly<{
   translations?: readonly string[]
   /** Prepares what the page assumes but does not show. */
   setUp?: (hosts: H) => Promise<unknown>
+  /** Tests what the page states outside its examples, after they have run. */
+  check?: (t: Test, hosts: H) => Promise<void>
   standIns?: readonly StandIn<H>[]
 }>
 
@@ -37,6 +39,15 @@ export function partOf({ from, path, until }: Pick<Page, 'path' | 'from' | 'unti
   }
   const [start, end] = [from === undefined ? 0 : indexOf(from), until === undefined ? lines.length : indexOf(until)]
   return lines.map((line, index) => index >= start && index < end ? line : '')
+}
+
+/** The first code block in `language` below a heading of a page in docs/how-to. */
+export function blockOf(guide: string, from: string, language: string): string {
+  const path = `docs/how-to/${guide}.md`
+  const [, block] = new RegExp(`^\`{3}${language}\\n([^]*?)\\n\`{3}$`, 'm').exec(partOf({ path, from }).join('\n'))
+    ?? []
+  if (block === undefined) throw new Error(`${path} has no ${language} block below "${from}"`)
+  return block
 }
 
 /** Runs the examples of a page on hosts that the caller has prepared. */
@@ -60,6 +71,7 @@ export async function runPage<H extends Hosts>(t: Test, hosts: H, page: Page<H>)
     t.same(differing, [], `${path}:${example.line}: ${example.command.split('\n')[0]}`)
   }
   if (IS_WRITING) writeOutputs([path, ...translations], outputs)
+  await page.check?.(t, hosts)
 }
 
 /** The hosts, with these variables in the environment of every command. */

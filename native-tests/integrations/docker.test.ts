@@ -22,12 +22,19 @@ const CREATE = ['network', 'create', '-d', 'tapmesh']
 const OURS = ['--ipam-driver', 'tapmesh', '--ipam-opt']
 const PODMAN_VARIABLES = ['CONTAINERS_CONF=/run/podman.conf', 'CONTAINERS_STORAGE_CONF=/run/podman-storage.conf']
 /** With its own store, and without cgroups, which a lab host cannot delegate. */
-const PODMAN_WITH_CNI = `cat >/run/podman.conf <<TOML
+const configurePodman = (backend: string) => `cat >/run/podman.conf <<TOML
 containers = { cgroups = "disabled" }
 engine = { cgroup_manager = "cgroupfs", events_logger = "file" }
-network = { network_backend = "cni" }
+network = { network_backend = "${backend}" }
 TOML
 echo 'storage = { driver = "overlay", graphroot = "/run/guide/store", runroot = "/run/guide/run" }' >/run/podman-storage.conf`
+/** From scripts/setup --full. */
+const PODMAN_5 = `${ROOT}/node_modules/.podman`
+/** The overlay also keeps what the guide writes to /usr away from the machine. */
+const INSTALL_PODMAN_5 = `mkdir -p /run/usr/{work,new/bin,new/libexec/podman}
+ln -s '${PODMAN_5}/bin/podman' /run/usr/new/bin
+ln -s '${PODMAN_5}/lib/podman/netavark' /run/usr/new/libexec/podman
+mount -t overlay -o lowerdir=/usr,upperdir=/run/usr/new,workdir=/run/usr/work overlay /usr`
 
 const tasks = (node = 'node1') => lab.api<TaskView[]>(node, 'tasks')
 /** Devices of ours and of containers that stand in the host. */
@@ -236,12 +243,15 @@ lab.test('the guide connects containers of Docker and podman', async t => {
   for (const node of lab.nodes) {
     await lab.sh(node, `sed -i '/^docker:/,$d' /etc/tapmesh/tapmesh.yaml; ln -s ${ENGINE_SOCKET} /run/docker.sock`)
   }
-  await prepareHost(lab, 'node1')
-  await lab.sh('node1', PODMAN_WITH_CNI)
+  await lab.sh('node2', INSTALL_PODMAN_5)
+  for (const [node, backend] of Object.entries({ node1: 'cni', node2: 'netavark' })) {
+    await prepareHost(lab, node)
+    await lab.sh(node, configurePodman(backend))
+    await lab.out(node, 'env', ...PODMAN_VARIABLES, 'podman', 'import', '/run/engine/box.tar', 'busybox')
+  }
   const path = `${ROOT}/bin:${dirname(DOCKERD)}/../bin:${process.env['PATH']}`
   await runPage(t, withEnvironment(lab, [`PATH=${path}`, ...PODMAN_VARIABLES]), {
     path: 'docs/how-to/other-engines.md',
-    setUp: () => lab.out('node1', 'env', ...PODMAN_VARIABLES, 'podman', 'import', '/run/engine/box.tar', 'busybox'),
     standIns: [[/^systemctl restart tapmesh$/, async ({ host }) => {
       await untilEqual(lab) // The node needs the network next.
       await startDaemon(host, 'restart')
@@ -250,4 +260,4 @@ lab.test('the guide connects containers of Docker and podman', async t => {
   })
   for (const node of lab.nodes) await untilClean(node)
   for (const docker of [one, two]) await docker.stop()
-}, { orchestrators: true, tools: ['podman'] })
+}, { orchestrators: true, tools: ['podman'], files: [PODMAN_5] })

@@ -8,7 +8,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import { versionLine } from '../../src/api/cli/version.ts'
 import { useLab } from '../harness/lab.ts'
+import { blockOf } from '../harness/pages.ts'
 import { testSupportIn } from './contents.ts'
+import { inClone } from './in-clone.ts'
 import { mainJob } from './main-job.ts'
 import { plain, ROOT, startInstalled } from './npm-installed.ts'
 import { TUNNELLED } from '../harness/tcpdump.ts'
@@ -16,6 +18,7 @@ import { until } from '../harness/wait.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'tapmesh-npm-'))
 const command = join(folder, 'bin', 'tapmesh')
+const [build = '', ...install] = blockOf('install', 'Install with npm instead', 'sh').split('\n')
 const lab = useLab({
   nodes: 2, daemons: false,
   needs: { tools: ['npm', 'tar', 'ping', 'curl'], cap: true, rawSocket: true },
@@ -24,8 +27,7 @@ const lab = useLab({
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
 lab.test('made: JavaScript and types, without tests', async t => {
-  const made = await plain(join(ROOT, 'scripts', 'package'), 'npm', '--out', folder)
-  t.equal(made.code, 0, made.stderr)
+  await inClone(build, folder)
   const { stdout } = await plain('sh', '-c', 'tar -tzf "$0"/tapmesh-*.tgz', folder)
   const files = stdout.trim().split('\n')
   for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/runtime/tasks/task-shim.sh',
@@ -64,9 +66,8 @@ lab.test('JavaScript made in the tree leaves the packages there alone', async t 
 })
 
 lab.test('installed below node_modules, it runs there', async t => {
-  const { code, stderr } = await plain('sh', '-c',
-    'npm install --global --prefix "$0" --no-audit --no-fund "$0"/tapmesh-*.tgz', folder)
-  t.equal(code, 0, stderr)
+  t.match(await inClone(install.join('\n').replace('VERSION', '*'), folder, [`npm_config_prefix=${folder}`,
+    'npm_config_audit=false', `PATH=${folder}/bin:${process.env['PATH']}`]), versionLine())
   t.match(await plain(command, '--version'), { code: 0, stdout: `${versionLine()}\n` })
   t.ok(readdirSync(join(folder, 'lib/node_modules/tapmesh/dist/.cache')).length > 0, 'it has a compile cache')
   const settings = join(folder, 'nothing.yaml')

@@ -330,7 +330,14 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/network/host/', 'src/kernel/device/ipv6-settings'],
     jobs: under('guests', 'neighbors-6.1 ipv6-disabled'),
   },
-  { name: 'npm package', isReleaseOnly: true, paths: PACKAGE_INPUTS, jobs: ['package/npm', 'package/git-address'] },
+  { name: 'npm package', isReleaseOnly: true, paths: [...PACKAGE_INPUTS, 'docs/how-to/install'],
+    jobs: ['package/npm', 'package/git-address'] },
+  {
+    name: 'builds and settings in the guides',
+    isReleaseOnly: true,
+    paths: ['packaging/kubernetes/Containerfile', ...under('docs/how-to', 'install kubernetes host-access monitor')],
+    jobs: ['package/guide-blocks'],
+  },
   {
     name: 'Debian package',
     isReleaseOnly: true,
