@@ -20,10 +20,11 @@ const [one, two] = lab.nodes.map(node => new Docker(lab, node)) as [Docker, Dock
 const PLUGIN = '/run/docker/plugins/tapmesh.sock'
 const CREATE = ['network', 'create', '-d', 'tapmesh']
 const OURS = ['--ipam-driver', 'tapmesh', '--ipam-opt']
-const PODMAN_VARIABLES = ['CONTAINERS_CONF=/run/podman.conf', 'CONTAINERS_STORAGE_CONF=/run/podman-storage.conf']
+const PODMAN_VARIABLES = ['CONTAINERS_CONF=/run/podman.conf', 'CONTAINERS_STORAGE_CONF=/run/podman-storage.conf',
+  'PODMAN_IGNORE_CGROUPSV1_WARNING=1']
 /** With its own store, and without cgroups, which a lab host cannot delegate. */
 const configurePodman = (backend: string) => `cat >/run/podman.conf <<TOML
-containers = { cgroups = "disabled" }
+containers = { cgroups = "disabled", default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"] }
 engine = { cgroup_manager = "cgroupfs", events_logger = "file" }
 network = { network_backend = "${backend}" }
 TOML
@@ -33,6 +34,10 @@ const PODMAN_5 = `${ROOT}/node_modules/.podman`
 /** The overlay also keeps what the guide writes to /usr away from the machine. */
 const INSTALL_PODMAN_5 = `mkdir -p /run/usr/{work,new/bin,new/libexec/podman}
 ln -s '${PODMAN_5}/bin/podman' /run/usr/new/bin
+install /dev/stdin /run/usr/new/bin/crun <<'SH'
+#!/bin/sh
+LD_LIBRARY_PATH='${PODMAN_5}/lib' exec '${PODMAN_5}/bin/crun' "$@"
+SH
 ln -s '${PODMAN_5}/lib/podman/netavark' /run/usr/new/libexec/podman
 mount -t overlay -o lowerdir=/usr,upperdir=/run/usr/new,workdir=/run/usr/work overlay /usr`
 

@@ -63,7 +63,10 @@ t.test('the image is built and pushed, and its entry point runs', { skip }, asyn
   await run(blockOf('kubernetes', 'Build the image', 'sh').replaceAll('registry.example.com', address))
   t.same(await (await fetch(`http://${address}/v2/tapmesh/tags/list`)).json(), { name: 'tapmesh', tags: ['VERSION'] })
   t.match(
-    await run(`podman run --rm --pull=never --network=none --cgroups=disabled ${address}/tapmesh:VERSION --version`),
+    await run(
+      `podman run --rm --pull=never --network=none --cgroups=disabled --ulimit nofile=1024 --ulimit nproc=1024 \
+      ${address}/tapmesh:VERSION --version`,
+    ),
     /^tapmesh \d/,
   )
 })

@@ -330,7 +330,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/network/host/', 'src/kernel/device/ipv6-settings'],
     jobs: under('guests', 'neighbors-6.1 ipv6-disabled'),
   },
-  { name: 'npm package', isReleaseOnly: true, paths: [...PACKAGE_INPUTS, 'docs/how-to/install'],
+  { name: 'npm package', isReleaseOnly: true, paths: [...PACKAGE_INPUTS, 'docs/how-to/install.md'],
     jobs: ['package/npm', 'package/git-address'] },
   {
     name: 'builds and settings in the guides',
