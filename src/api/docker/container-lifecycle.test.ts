@@ -169,3 +169,12 @@ test('prune removes the stopped containers that match, and no volume', async t =
   t.deepEqual(await prune({ 'label!': ['keep'] }), [Id])
   t.is((await docker.get('/volumes')).Volumes.length, 1)
 })
+
+test('network prune keeps the network of a stopped container', async t => {
+  const { create, docker } = await containerLab(t)
+  const prune = async () => (await docker.post('/networks/prune')).NetworksDeleted
+  await create('web', { NetworkMode: 'mynet' })
+  t.deepEqual(await prune(), [])
+  await docker.delete('/containers/web')
+  t.deepEqual(await prune(), ['mynet'])
+})

@@ -529,9 +529,11 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
  */
 export async function pruneNetworks(parts: Parts, networks: Networks,
   { untilMs, labels, labelsNot, isLocalOnly = false }: PruneSpec): Promise<string[]> {
+  // A stopped container has no endpoint, but cannot start without its networks.
+  const needed = new Set(parts.state.tasks.list().flatMap(task => task.container?.networks ?? []).map(one => one.network))
   const unused = parts.state.networks.list().filter(network =>
     usersOf(parts, network).length === 0 && !isExposed(parts, network) && !networks.view(network).ingress
-    && (!isLocalOnly || network.scope === 'local')
+    && !needed.has(network.id) && (!isLocalOnly || network.scope === 'local')
     && (untilMs === undefined || Date.parse(network.createdAt) < untilMs)
     && labels.every(label => hasLabel(network.labels, label))
     && !labelsNot.some(label => hasLabel(network.labels, label)))
