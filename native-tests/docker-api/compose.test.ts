@@ -107,6 +107,11 @@ lab.test('"bridge" names the egress network', async t => {
   await t.rejects(docker('network', 'connect', 'bridge', 'shop-db-1'), /carries only egress/)
 })
 
+lab.test('a container on "bridge" resolves its own hostname', async t => {
+  t.match(await docker('run', '--rm', 'localhost/box:1', 'sh', '-c', 'hostname -i; ip -o -4 address show eth0'),
+    /^([\d.]+)\n.* inet \1\b/)
+})
+
 lab.test('down leaves nothing', async t => {
   await compose('down', '--volumes')
   t.equal(await docker('ps', '-aq'), '')
@@ -116,4 +121,14 @@ lab.test('down leaves nothing', async t => {
   // Layers are deleted in the background. After a timeout, the assertion shows what is left.
   await until('the host is as before', async () => await inventory() === before).catch(() => {})
   t.equal(await inventory(), before)
+})
+
+lab.test('a recreated container keeps its anonymous volumes, however the image spells them', async t => {
+  await loadBox(lab, NODE, 'localhost/db:1', { Cmd: ['sleep', '1d'], Volumes: { '/plain': {}, '/slash/': {} } })
+  writeFileSync(lab.path(NODE, FILE),
+    'services: {db: {image: "localhost/db:1", stop_signal: SIGKILL, volumes: [/own]}}')
+  await compose('up', '-d')
+  await compose('exec', '-T', 'db', 'touch', '/own/a', '/plain/b', '/slash/c')
+  await compose('up', '-d', '--force-recreate')
+  t.equal(await compose('exec', '-T', 'db', 'sh', '-c', 'echo /own/* /plain/* /slash/*'), '/own/a /plain/b /slash/c')
 })

@@ -1,6 +1,7 @@
 // The image routes of the Docker Engine API, for the images of this node.
 import { UsageError } from '../../base/errors.ts'
 import { repositoryOf, withTag } from '../../cluster/services/spec/image-names.ts'
+import { cleanPath } from '../../cluster/services/spec/mounts.ts'
 import type { ImagesRemoved, ImageView } from '../../daemon/runtime/images/views.ts'
 import { booleanFilter, hasLabel, matches, parseFilters, type FilterTests } from './filters.ts'
 import { importImage, sendProgress, targetName } from './image-archives.ts'
@@ -75,8 +76,10 @@ async function inspect({ access, control, params }: Context) {
   const image = await control.images.get(params['name']!)
   const { Architecture, Config, Healthcheck, Os } = await control.images.inspect(image.id)
   const env = Config?.Env ?? []
+  // Compose passes a volume on to a recreated container only if its mount point is spelled exactly as here.
+  const Volumes = Config?.Volumes && Object.fromEntries(Object.keys(Config.Volumes).map(path => [cleanPath(path), {}]))
   return { ...identityOf(image), Parent: '', Created: image.createdAt, Architecture, Os,
-    Config: { ...Config, Env: access === 'full' ? env : hiddenEnv(env), Healthcheck: Healthcheck ?? undefined } }
+    Config: { ...Config, Volumes, Env: access === 'full' ? env : hiddenEnv(env), Healthcheck: Healthcheck ?? undefined } }
 }
 
 /** The response begins when the pull has ended, so that a failure has its status code. */

@@ -91,10 +91,12 @@ export function prepareContainer(rootfs: string, directory: string, layer: strin
 
 /**
  * Where the task's own name leads: programs tell the others what they find there. They are not to
- * tell the address in the network of published ports, which only nodes reach.
+ * tell the address in the network of published ports, which only nodes reach. A container without
+ * networks has its egress address, as on Docker's default bridge.
  */
-export function namedAddresses({ endpoints }: Pick<TaskRecord, 'endpoints'>,
+export function namedAddresses({ container, endpoints, wayOut }: Pick<TaskRecord, 'container' | 'endpoints' | 'wayOut'>,
   networks: readonly Pick<NetworkRecord, 'id' | 'vni' | 'subnet' | 'subnet6'>[]): string[] {
+  if (container !== undefined && endpoints.length === 0 && wayOut !== null) return [wayOut.address]
   const chosen = chosenOf(endpoints.map(({ address, network: which, noIpv6 }) => {
     const network = networks.find(({ id }) => id === which)
     return { address, address6: network && noIpv6 === undefined ? ipv6Of(network, address) : null, vni: network?.vni ?? 0 }
