@@ -63,3 +63,19 @@ lab.test('an interrupted copy leaves the old file, and does not block the contai
     docker start -a job`)
   t.equal(await sh('docker exec live sh -c "ls -A /data/tree/sub; wc -l </data/tree/link"'), 'big\n300000')
 })
+
+lab.test('a client that stalls blocks neither a restart policy nor a removal', async t => {
+  await sh(`docker run -d --name crash --restart always -v data:/data box:1 \
+      sh -c 'until rm /exit; do sleep 0.2; done'
+    mkfifo download; docker cp crash:/data - >download & reader=$!
+    exec 8<download; head -c 1 <&8
+    curl -s -T - --unix-socket ${SOCKET} 'http://docker/containers/job/archive?path=/data/tree' <upload &
+    exec 9>upload; head -c 500000 whole >&9
+    until docker exec live ls -A /data/tree/sub | grep -q tapmesh; do sleep 0.1; done
+    docker exec -d crash touch /exit
+    docker rm job
+    until [ $(docker inspect -f '{{.RestartCount}}' crash) = 1 ]; do sleep 0.5; done
+    cat <&8 >/dev/null; wait $reader || echo failed >result`)
+  t.equal(await sh('cat result'), 'failed', 'the client learns that its archive is incomplete')
+  t.equal(await sh('docker exec crash sh -c "ls -A /data/tree/sub; wc -l </data/tree/link"'), 'big\n300000')
+})

@@ -4,6 +4,7 @@ import { ENV_FILE_BYTES_MAX } from '../../../src/api/cli/env-file.ts'
 import { GRACE_MS_MAX, TAIL_LINES_MAX } from '../../../src/api/limits.ts'
 import { IN_FLIGHT_OCTETS_MAX } from '../../../src/api/outflow.ts'
 import { NETWORKS_PER_TASK_MAX } from '../../../src/api/schema/schema.ts'
+import { COPY_STALL_MS_MAX } from '../../../src/api/docker/archive.ts'
 import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
 import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
 import { TRANSFER_IDLE_MS_MAX } from '../../../src/api/server/streams.ts'
@@ -86,6 +87,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Labels of an exported volume', bytes(ARCHIVE_LABELS_BYTES_MAX), ERROR],
   ['`docker cp` and `docker export` at once; a pause in one', `${count(COPIES_MAX)}; ${duration(TRANSFER_IDLE_MS_MAX)}`,
     ERROR],
+  ['Pause in a copy that delays the start or removal of its container',
+    `${duration(COPY_STALL_MS_MAX)} to ${duration(2 * COPY_STALL_MS_MAX)}`, 'The copy fails.'],
   ['Pause in the export or import of a volume or image', duration(TRANSFER_IDLE_MS_MAX), ERROR],
   ['Image archives in transfer', count(IMAGE_TRANSFERS_MAX), 'Error; try again.'],
   ['Time to unpack an image archive', duration(PULL_MS_MAX), ERROR],

@@ -2,12 +2,17 @@
 import { constants } from 'node:fs'
 import { Readable } from 'node:stream'
 import { UsageError } from '../../base/errors.ts'
+import type { CopyRequest } from '../../daemon/runtime/copy/copies.ts'
 import type { PathStat } from '../../daemon/runtime/copy/copy-main.ts'
+import type { Transfer } from '../../daemon/runtime/copy/copy-process.ts'
 import { TRANSFER_IDLE_MS_MAX, withUpload } from '../server/streams.ts'
 import { findContainer } from './containers.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { write } from './streams.ts'
+
+/** How long the client of a copy may stall while its container waits to be started or removed. */
+export const COPY_STALL_MS_MAX = 10_000
 
 /** The bits of Go's fs.FileMode, in which clients expect the mode. */
 const GO_TYPES: Readonly<Record<number, number>> = {
@@ -32,10 +37,28 @@ function pathOf({ query }: Context): string {
   return path
 }
 
+/** A copy locks its container, so `docker cp … | less` could otherwise keep a crashed one from restarting. */
+function copy({ control, log, params, request, response }: Context, job: CopyRequest,
+  transfer: Transfer): Promise<void> {
+  const task = findContainer(control, params['id']!)
+  const { socket } = request
+  let lastBytes = 0
+  const timer = setInterval(() => {
+    const bytes = socket.bytesRead + socket.bytesWritten
+    const awaitsClient = response.writableNeedDrain || (!request.complete && !request.isPaused())
+    if (awaitsClient && bytes === lastBytes && control.containers.hasUrgentWork(task)) {
+      log.warn({ task: task.name }, 'canceled a stalled copy to start or remove its container')
+      socket.destroy()
+    }
+    lastBytes = bytes
+  }, COPY_STALL_MS_MAX)
+  return control.copies.run(task, job, transfer).finally(() => clearInterval(timer))
+}
+
 /** The router ends the response only after success, so the client notices an incomplete archive. */
 function send(context: Context, kind: 'stat' | 'read' | 'export', path: string): Promise<void> {
-  const { control, params, request, response, signal } = context
-  return control.copies.run(findContainer(control, params['id']!), { kind, path }, { signal,
+  const { request, response, signal } = context
+  return copy(context, { kind, path }, { signal,
     async onFound(stat, archive) {
       response.setHeader('X-Docker-Container-Path-Stat', statHeader(stat))
       if (kind === 'stat') return
@@ -46,11 +69,11 @@ function send(context: Context, kind: 'stat' | 'read' | 'export', path: string):
 }
 
 function receive(context: Context): Promise<void> {
-  const { control, params, query, signal } = context
+  const { query, signal } = context
   return withUpload(context,
     body =>
-      control.copies.run(findContainer(control, params['id']!), { kind: 'write', path: pathOf(context),
-        asUser: isSet(query, 'copyUIDGID'), keepKinds: isSet(query, 'noOverwriteDirNonDir') }, { signal,
+      copy(context, { kind: 'write', path: pathOf(context), asUser: isSet(query, 'copyUIDGID'),
+        keepKinds: isSet(query, 'noOverwriteDirNonDir') }, { signal,
         input: Readable.from(body).on('error', () => {}) }))
 }
 

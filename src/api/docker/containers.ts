@@ -189,7 +189,7 @@ async function remove(context: Context): Promise<void> {
   const { control, query } = context
   const task = containerOf(context)
   if (isSet(query, 'link')) throw new UsageError('container links are not supported; omit --link')
-  await control.applied(control.containers.exclusively(task, () => {
+  await control.applied(control.containers.urgently(task, () => {
     const view = control.tasks.view(task.id)
     if (!isSet(query, 'force') && isRunning(view)) {
       throw new ConflictError(`cannot remove container "/${task.name}": container is ${containerStatus(view)}: stop the `

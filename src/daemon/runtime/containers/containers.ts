@@ -32,6 +32,7 @@ export class Containers {
   readonly bootId = readOrEmpty('/proc/sys/kernel/random/boot_id').trim()
   readonly #parts: Parts
   readonly #turns = new WeakMap<TaskRecord, Turns>()
+  readonly #urgentCounts = new WeakMap<TaskRecord, number>()
   readonly #readers = new WeakMap<TaskRecord, Set<Promise<unknown>>>()
 
   constructor(parts: Parts) {
@@ -46,6 +47,17 @@ export class Containers {
       this.#checkExists(task)
       return work()
     })
+  }
+
+  /** As exclusively(), for work that a stalled client must not delay. */
+  urgently<T>(task: TaskRecord, work: () => Promise<T>): Promise<T> {
+    const count = (change: number) => this.#urgentCounts.set(task, (this.#urgentCounts.get(task) ?? 0) + change)
+    count(1)
+    return this.exclusively(task, work).finally(() => count(-1))
+  }
+
+  hasUrgentWork(task: TaskRecord): boolean {
+    return (this.#urgentCounts.get(task) ?? 0) > 0
   }
 
   /**
@@ -86,7 +98,7 @@ export class Containers {
 
   /** @returns false if it is running already */
   start(task: TaskRecord): Promise<boolean> {
-    return this.exclusively(task, async () => {
+    return this.urgently(task, async () => {
       if (!hasEnded(task)) return false
       await this.#startOnRequest(task)
       return true
@@ -94,7 +106,7 @@ export class Containers {
   }
 
   restart(task: TaskRecord, graceMs?: number, signal?: NodeJS.Signals | number): Promise<void> {
-    return this.exclusively(task, async () => {
+    return this.urgently(task, async () => {
       containerOf(task, 'restart')
       await this.#parts.tasks.endRun(task, graceMs, signal)
       await this.#startOnRequest(task)
@@ -103,7 +115,7 @@ export class Containers {
 
   /** Starts it if its restart policy still asks for that. An attempt that fails counts too. */
   restartByPolicy(task: TaskRecord): Promise<void> {
-    return this.exclusively(task, async () => {
+    return this.urgently(task, async () => {
       if (!isRestarting(task)) return
       const restartCount = task.container!.restartCount + 1
       try {
