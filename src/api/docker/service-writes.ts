@@ -108,6 +108,7 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
   const notes = await shareCredentials(context, input.image)
   const pinned = input.image === undefined ? undefined : kept ?? await pinServiceImage(context, input.image)
   setAt(json, FORCE_UPDATE, storedForceUpdate(forceUpdate))
+  omitUnsetWindow(json, context)
   const describe = (planned: ServiceSpec) => {
     resolveNetworks(json, context.control.networks())
     return differences(json, canonicalSpec(shownSpec(planned)), spareBytes(context, planned))
@@ -118,6 +119,12 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
     for (const name of ['Devices', 'Hosts']) delete (valueAt(json, CONTAINER) as JsonObject)[name]
   }
   return { input: { ...request, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...ignored, ...notes] }
+}
+
+/** OpenTofu, which has Go's default user agent, sends 0 for no window, and plans a change if it gets that back. */
+function omitUnsetWindow(json: JsonObject, { request }: Context): void {
+  const policy = valueAt(json, 'TaskTemplate.RestartPolicy') as JsonObject | undefined
+  if (policy?.['Window'] === 0 && request.headers['user-agent']?.startsWith('Go-http-client/')) delete policy['Window']
 }
 
 /** What the row of a service can hold besides `planned`. No service is refused because of its spelling. */

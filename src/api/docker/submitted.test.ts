@@ -54,13 +54,16 @@ test('a spec comes back as it was submitted, until another route changes the sam
   } })
 })
 
-test('a restart window of 0 does not come back', async t => {
+test('a restart window of 0 comes back, unless OpenTofu sent it', async t => {
   const { docker } = await lab(t)
   for (const Condition of ['any', 'none']) {
     const RestartPolicy = { Condition, Delay: 5e9, MaxAttempts: 0 }
     const spec = specOf({}, { RestartPolicy: { ...RestartPolicy, Window: 0 } }, { Name: Condition })
-    await docker.post('/services/create', spec)
-    t.deepEqual((await docker.get(`/services/${Condition}`)).Spec.TaskTemplate.RestartPolicy, RestartPolicy)
+    await docker.call('POST', '/services/create', spec, { 'User-Agent': 'Go-http-client/1.1' })
+    const { Spec, Version } = await docker.get(`/services/${Condition}`)
+    t.deepEqual(Spec.TaskTemplate.RestartPolicy, RestartPolicy)
+    await docker.post(`/services/${Condition}/update?version=${Version.Index}`, spec)
+    t.is((await docker.get(`/services/${Condition}`)).Spec.TaskTemplate.RestartPolicy.Window, 0)
   }
 })
 

@@ -33,10 +33,6 @@ const ATTEMPTS: Codec = { ...count(), parse: flag => text => count().parse!(flag
 /** As in Docker, a policy without Parallelism replaces all tasks at once. */
 const PARALLELISM: Codec = { ...count(),
   fromDocker: (policy, name) => policy.exists ? policy.count(name) ?? 0 : undefined }
-/** OpenTofu sends 0 if the user specifies no window, and must not get it back. */
-const WINDOW: Codec<number> = { ...OPTIONAL_TIME, fromDocker(policy, name) {
-  return OPTIONAL_TIME.fromDocker!(policy, name) ?? policy.show(name, undefined)
-} }
 const TMPFS: Codec = { ...TEXT_OR_LIST, list: each(tmpfsOf), fromStack: (all?: string[]) => all?.map(tmpfsOf) }
 
 const option = (field: Field, codec: Codec, verbs?: readonly Verb[]): Option => new Option(field, codec, verbs)
@@ -236,7 +232,8 @@ export const OPTIONS: readonly Option[] = [
   option('restart.maxAttempts', ATTEMPTS, SERVICE).compose('deploy.restart_policy.max_attempts')
     .template('RestartPolicy.MaxAttempts')
     .flag('--restart-max-attempts <n>', 'maximum number of restarts per slot (default: 0, unlimited)'),
-  option('restartWindowMs', WINDOW, SERVICE).compose('deploy.restart_policy.window').template('RestartPolicy.Window')
+  option('restartWindowMs', OPTIONAL_TIME, SERVICE).compose('deploy.restart_policy.window')
+    .template('RestartPolicy.Window')
     .flag('--restart-window <duration>',
       'count only the restarts within this time toward --restart-max-attempts (default: 0s, all)'),
   ...policyOptions('update', 'UpdateConfig', 'pause, continue or rollback'),
