@@ -62,6 +62,7 @@ export function useFirewallLab(program: string): Lab {
 export class FirewallScenario {
   readonly #lab: Lab
   readonly #firewall: Firewall
+  #installed: Promise<void> | undefined
   #task = ''
   #hostClients: Running[] = []
 
@@ -75,8 +76,8 @@ export class FirewallScenario {
     const [lab, firewall] = [this.#lab, this.#firewall]
     const { name } = firewall
 
-    lab.test(`the commands of the guide open ${name}`, async t => {
-      await this.#install()
+    this.addExtraTest(`the commands of the guide open ${name}`, async t => {
+      await (this.#installed ??= this.#install())
       await this.followGuide(t, name === 'ufw' ? 'ufw' : 'firewall-cmd', firewall.start,
         () => applyShownFixes(t, lab, name))
       await firewall.stop()
@@ -85,6 +86,7 @@ export class FirewallScenario {
     })
 
     lab.test(`${name} starts after tapmesh: doctor prints a fix that opens nothing else`, async t => {
+      await (this.#installed ??= this.#install())
       await this.#setUp()
       await this.untilWorking(t, 'without a firewall')
       await firewall.start()
@@ -126,6 +128,11 @@ export class FirewallScenario {
       await firewall.reload()
       await this.untilWorking(t, 'after the fix and a reload')
     })
+  }
+
+  /** Adds a test that emulated guests leave out, so that the file fits into a shard. */
+  addExtraTest(...test: Parameters<Lab['test']>): void {
+    if (process.env['NEIGHBORS'] !== 'short') this.#lab.test(...test)
   }
 
   /** Opens a firewall with the guide's commands for `program`, for a service that it creates and removes. */

@@ -27,9 +27,7 @@ export type Neighbor = Readonly<{
   stop(): Promise<unknown>
 }>
 
-/** For emulated guests: the program only starts after tapmesh, and outlives it. */
-const IS_SHORT = process.env['NEIGHBORS'] === 'short'
-const ORDERS = IS_SHORT ? ['after'] as const : ['before', 'after'] as const
+const ORDERS = ['before', 'after'] as const
 /** If tapmesh's traffic does not pass by then, doctor is consulted. */
 const BEFORE_DOCTOR_MS = 1000
 
@@ -98,7 +96,7 @@ class SharedHost {
     return [
       { name: 'the host is idle', run: async () => {} },
       ...order === 'before' ? [neighborStarts, tapmeshStarts] : [tapmeshStarts, neighborStarts],
-      ...IS_SHORT ? [] : steps,
+      ...steps,
       {
         name: 'the last port and task of tapmesh are removed',
         run: async () => {

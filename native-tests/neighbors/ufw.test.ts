@@ -23,7 +23,7 @@ const scenario = new FirewallScenario(lab, {
 })
 scenario.addTests()
 
-lab.test('with outgoing traffic denied, the fix covers other nodes and an exposed network', async t => {
+scenario.addExtraTest('with outgoing traffic denied, the fix covers other nodes and an exposed network', async t => {
   await lab.client(NODE).exposeNetwork('dual', { route: true })
   await lab.bareTask('node2', 'far', 'dual,ip=10.0.1.100')
   await lab.out('client', 'ip', 'route', 'add', '10.0.1.0/24', 'via', '192.168.56.11')
@@ -33,7 +33,7 @@ lab.test('with outgoing traffic denied, the fix covers other nodes and an expose
   await scenario.untilWorking(t, 'after the fix')
 })
 
-lab.test("without ufw, the guide's fix for Docker opens a published port", async t => {
+scenario.addExtraTest("without ufw, the guide's fix for Docker opens a published port", async t => {
   await lab.sh(NODE, 'ufw disable; nft flush ruleset; mkdir -p /run/systemd/units')
   // As if systemd had started Docker.
   await lab.out(NODE, 'touch', '/run/systemd/units/invocation:docker.service')
@@ -46,7 +46,7 @@ lab.test("without ufw, the guide's fix for Docker opens a published port", async
   await docker.stop()
 }, { files: [DOCKERD] })
 
-lab.test('without ufw, the commands of the guide open nftables', async t => {
+scenario.addExtraTest('without ufw, the commands of the guide open nftables', async t => {
   await lab.client(NODE).hideNetwork('dual')
   await removeObjects(lab)
   await lab.sh(NODE, 'ufw disable; nft flush ruleset')

@@ -1,0 +1,4 @@
+// neighbors/networkd on Debian 12's kernel.
+import { runInGuest } from '../in-guest.ts'
+
+runInGuest('6.1', 'neighbors/networkd')
