@@ -24,6 +24,12 @@ export class SystemdNode {
     return JSON.parse(await this.#curl(path, '--json', JSON.stringify(body))) as T
   }
 
+  /** Calls the Docker API. @param words options of curl */
+  docker(path: string, ...words: string[]): Promise<string> {
+    return this.#guest.out('curl', '-sS', '--fail-with-body', '--unix-socket', '/run/tapmesh/docker.sock', ...words,
+      `http://localhost/${path}`)
+  }
+
   log(task: string): Promise<string> {
     return this.#curl(`tasks/${task}/logs`)
   }

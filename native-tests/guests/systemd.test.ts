@@ -16,6 +16,9 @@ const node = new SystemdNode(guest)
 
 const cgroupType = (): Promise<string> => guest.out('cat', `${TASKS_CGROUP}/cgroup.type`)
 const resetUnit = (): Promise<string> => guest.out('systemctl', 'restart', TASKS_UNIT)
+const pageOfSite = (): Promise<string> =>
+  guest.out('curl', '-sS', '-m', '5', '--retry', '60', '--retry-delay', '1', '--retry-all-errors',
+    `${SYSTEMD_ADDRESS}:8090`)
 
 /** Restarts the unit, and returns how long that took by the guest's clock. */
 async function timeRestartSeconds(): Promise<number> {
@@ -146,6 +149,35 @@ t.test('without a daemon, each task gets its grace period, even beyond the timeo
   t.same(await outcomeOf('deaf'), [137, 'ready'])
 })
 
+t.test('a Docker container gets files, serves a port, is measured and paused', async t => {
+  const { Id } = JSON.parse(await node.docker('containers/create?name=site', '--json', JSON.stringify({
+    Image: IMAGE,
+    Cmd: ['sh', '-c', 'busybox dd if=/dev/zero of=/www/big bs=1M count=4 conv=fsync; exec busybox httpd -f -h /www'],
+    StopSignal: 'SIGKILL',
+    HostConfig: { Binds: ['site:/www'], RestartPolicy: { Name: 'always' },
+      PortBindings: { '80/tcp': [{ HostPort: '8090' }] } },
+  })))
+  await guest.sh('cd /tmp; echo copied >index.html; tar -cf site.tar index.html')
+  await node.docker('containers/site/archive?path=/www', '-T', '/tmp/site.tar')
+  await node.docker('containers/site/start', '-XPOST')
+  t.equal(await pageOfSite(), 'copied')
+  t.match(await node.docker('containers/site/archive?path=/www/index.html'), 'copied')
+
+  await node.docker('containers/site/pause', '-XPOST')
+  const stats = JSON.parse(await node.docker('containers/site/stats?stream=false&one-shot=true'))
+  const files = await guest.sh(`cd ${TASKS_CGROUP}/${Id}; cat cgroup.events cpu.stat`)
+  const written = stats.blkio_stats.io_service_bytes_recursive.find(({ op }) => op === 'write').value
+  t.match(files, 'frozen 1')
+  t.match(files, `usage_usec ${stats.cpu_stats.cpu_usage.total_usage / 1000}\n`)
+  t.ok(stats.memory_stats.usage >= 4 << 20 && 'pgfault' in stats.memory_stats.stats, 'memory comes from the cgroup')
+  t.ok(written >= 4 << 20, 'the written file is counted')
+  await node.docker('containers/site/unpause', '-XPOST')
+
+  t.ok(JSON.parse(await node.docker('system/df')).Volumes.find(({ Name }) => Name === 'site').UsageData.Size >= 4 << 20)
+  await node.docker(`images/${IMAGE}/get`, '-o', '/tmp/saved.tar')
+  t.match(await node.docker('images/load', '-XPOST', '-T', '/tmp/saved.tar'), 'Loaded image')
+})
+
 t.test('a reboot stops a container with the signal of its image, and its service returns with its limits', async t => {
   await node.post('services', {
     name: 'web',
@@ -166,6 +198,11 @@ t.test('a reboot stops a container with the signal of its image, and its service
   t.equal(await guest.sh(`cd ${TASKS_CGROUP}/${tasks[0]!.container}; cat cpu.max memory.max`),
     `20000 100000\n${MEMORY_BYTES}`)
   t.equal(await guest.out('systemctl', 'list-units', '--failed', '--no-legend', 'tapmesh*'), '')
+})
+
+t.test('the restart policy has started the Docker container after the reboot', async t => {
+  t.equal(await pageOfSite(), 'copied')
+  await node.docker('containers/site?force=true', '-XDELETE')
 })
 
 t.test('a backup of the running unit is restored while it is stopped, and the task keeps running', async t => {
