@@ -113,3 +113,13 @@ for (const [name, mounts, own, unified, memory] of found) {
     else t.deepEqual(is, memory)
   })
 }
+
+test('in version 1, the memory limit never exceeds that for memory and swap while both change', t => {
+  for (const memoryOctets of [10, 1000]) {
+    const files = { 'memory.limit_in_bytes': 100, 'memory.memsw.limit_in_bytes': 200 }
+    for (const { file, value } of settingsOf('memory', 1, { memoryOctets })) {
+      files[file] = value === '-1' ? Infinity : Number(value)
+      t.true(files['memory.limit_in_bytes'] <= files['memory.memsw.limit_in_bytes'])
+    }
+  }
+})

@@ -54,6 +54,8 @@ export function settingsOf(controller: Controller, version: 1 | 2, limits: Group
       set('memory.max', memoryOctets)
       set('memory.swap.max', memoryOctets, { mayLack: true })
     } else {
+      // The kernel refuses a memory limit above the present one for memory and swap.
+      set('memory.memsw.limit_in_bytes', -1, { mayLack: true })
       set('memory.limit_in_bytes', memoryOctets)
       set('memory.memsw.limit_in_bytes', 2 * memoryOctets, { mayLack: true })
     }
