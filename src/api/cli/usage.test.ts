@@ -103,6 +103,9 @@ test('each template that a help shows fits what the command prints', async t => 
   handlers.watchCluster = async function* () {
     yield { at: '2026-01-02T03:04:05.000Z', what: 'member', change: 'alive', name: 'node2', detail: null }
   }
+  // The fake kernel has no podman.
+  handlers.imageHistory = () =>
+    [{ id: null, names: [], createdAt: '2026-01-02T03:04:05.000Z', createdBy: 'COPY . /', bytes: 1, comment: '' }]
   await client.createService({ name: 'web', command: ['app'] })
   await client.createService({ name: 'shop_web', command: ['app'], labels: { [STACK_LABEL]: 'shop' } })
   await client.createSecret({ name: 'db-password', data: 'YWJj' })
