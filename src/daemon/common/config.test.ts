@@ -189,9 +189,9 @@ test('a reload says what waits for a restart', t => {
   t.deepEqual(needsRestart(before, before), [])
 })
 
-test('a reload applies the log level, the log size of tasks and the metrics address, and nothing else', t => {
+test('a reload applies the log level, the log size of tasks, image removal and the metrics address, and nothing else', t => {
   t.deepEqual(DEFINED.filter(({ reloads }) => reloads).map(({ name }) => name),
-    ['log.level', 'tasks.logMaxBytes', 'metrics.listen'])
+    ['log.level', 'tasks.logMaxBytes', 'images.pruneAbovePercent', 'images.keepUnusedSeconds', 'metrics.listen'])
   const after = parseConfig('{log: {format: json}, wayOut: {enabled: false}, metrics: {listen: ":9464"}}', 'x')
   t.deepEqual(needsRestart(parseConfig('', 'x'), after), ['log.format', 'egress.enabled'])
 })
