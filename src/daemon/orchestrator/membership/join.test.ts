@@ -42,7 +42,7 @@ test('a node behind NAT whose join times out is told to try the private address'
     server.close()
   })
   const host = { clock: systemClock, version: '1', addresses: async () => [],
-    plane: { datapath: { drops: () => ({}) } },
+    plane: { datapath: { counts: () => ({}) } },
     config: { node: { name: 'node2' }, mesh: { port: 7946 }, underlay: { port: 4789 } } }
   const token = formatToken({ authorityDigest: new Uint8Array(32), secret: new Uint8Array(SECRET_OCTETS) })
   const joinAs = (advertised: string) => {

@@ -21,7 +21,8 @@ function nodeOf(t: ExecutionContext) {
   const at = fs.mkdtempSync(`${tmpdir()}/tapmesh-transfer-`)
   t.teardown(() => fs.rmSync(at, { recursive: true, force: true, maxRetries: 5 }))
   const { tasks } = memoryState()
-  const volumes = new Volumes({ config: { node: { name: 'node1' }, paths: { state: at, run: at } }, state: { tasks } })
+  const volumes = new Volumes({ config: { node: { name: 'node1' }, paths: { state: at, run: at } },
+    state: { tasks, link: null } })
   const { prepare } = Object.getPrototypeOf(volumes.store)
   volumes.store.prepare = ({ mode }) => prepare.call(volumes.store, { ...OWNER, mode }) // only root can give files away
   volumes.create({ name: 'db', labels: { team: 'blü\ne' } }, false, 0)
