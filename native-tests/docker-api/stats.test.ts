@@ -54,7 +54,9 @@ lab.test('a container without limits holds 32 MiB and exchanges 500 kB', async t
     command: ['sh', '-c', HOLD_MEMORY] })
   await until('the memory is in use', async () => await taskOutput(lab, NODE, 'box') === 'ready')
   const { address } = (await lab.task(NODE, 'peer')).endpoints[0]!
-  await lab.sh(`${NODE}/box`, `ping -qAc 10 -w 50 -s 50000 ${address}; head -c 50000 /dev/zero >/dev/udp/${address}/9`)
+  // One datagram, because the ICMP error for the closed port would fail a second write.
+  await lab.sh(`${NODE}/box`, `ping -qAc 10 -w 50 -s 50000 ${address}
+    dd if=/dev/zero bs=50000 count=1 >/dev/udp/${address}/9`)
 
   const groups = await groupsOf('box')
   const [rx = 0, tx = 0] = (await lab.sh(`${NODE}/box`, 'cat /sys/class/net/eth0/statistics/{rx,tx}_bytes')).split('\n')
