@@ -116,7 +116,8 @@ lab.test('block I/O is what the cgroup has counted', async t => {
 
 lab.test('both clients stream on a terminal, and the daemon then closes the counter files', async t => {
   for (const client of [DOCKER, ['env', 'TERM=xterm', 'tapmesh']]) {
-    const steps = [['see', 'MiB / '], ['see', 'MiB / '], ['type', '\u0003'], ['end']]
+    // The first frame of the docker CLI has no earlier sample, and shows the average since the host booted.
+    const steps = [['see', 'MiB / '], ['see', ' 0.00%'], ['see', 'MiB / '], ['type', '\u0003'], ['end']]
     t.match(await lab.out(NODE, 'python3', join(ROOT, 'native-tests/harness/at-terminal.py'), '30', '120',
       JSON.stringify(steps), ...client, 'stats', 'box'), /box +0\.00%/)
   }
