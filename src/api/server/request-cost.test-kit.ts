@@ -59,7 +59,7 @@ function exchange(socketPath: string, method: string, path: string, body: Buffer
     const headers = { 'content-length': body.length }
     request({ socketPath, method, path, headers, agent: false }, response => {
       const status = response.statusCode!
-      if (status < 300) resolve({ status, text: '' })
+      if (status < 300 || method === 'HEAD') resolve({ status, text: '' })
       if (status < 300) response.destroy()
       else response.once('data', part => resolve({ status, text: String(part).slice(0, 300) }))
     }).on('error', reject).end(body)
