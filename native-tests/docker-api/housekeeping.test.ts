@@ -80,8 +80,9 @@ lab.test('above the threshold, only unneeded images from a registry are removed'
     await client.pullImage(DB)
     return (await lab.log(NODE)).includes('removed unused images')
   })
-  t.match(await sh(`docker events --since 0 --until 0s --filter image=sha256:${child} --format {{.Action}}`),
-    /delete\ndelete$/)
+  // The client rounds a relative time down to a whole second, which would leave out the latest event.
+  t.match(await sh(`docker events --since 0 --until $(date +%s.%N) --filter image=sha256:${child} \
+    --format {{.Action}}`), /delete\ndelete$/)
   t.same((await client.images()).map(({ id, names }) => names.sort()[0] ?? id).sort(),
     [previous, DB, 'docker.io/library/mine:1'].sort())
 })
