@@ -59,6 +59,7 @@ export type {
 } from '../daemon/network/networks/views.ts'
 export type { ExecPlaceView, TaskState, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/views.ts'
+export type { ClusterFlowsView, ClusterFlowView, FlowEndView, FlowVerdict } from '../daemon/diagnostics/flows/views.ts'
 export type { StatusView } from '../daemon/diagnostics/status/views.ts'
 export type { HostObjectView, HostPlanView } from '../daemon/network/host/views.ts'
 export type {
