@@ -17,7 +17,7 @@ const VIEWS = /^daemon\/(?:\w+\/)*view(?:s|-parts)\.ts$/
 /** It runs in a browser, with what it shares with its server. */
 const PAGE = 'api/ui/page/'
 const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/diagnostics/counters/drops.ts']
-const PAGE_PACKAGES = /^preact(?:\/|$)/
+const PAGE_PACKAGES = /^(?:preact|@dagrejs\/dagre)(?:\/|$)/
 
 /** `path` is relative to src/, with slashes. */
 export type Source = Readonly<{ path: string; text: string }>
