@@ -13,6 +13,7 @@ const SCRIPT = 'page.js'
 const TYPES: Readonly<Record<string, string>> = {
   'index.html': 'text/html; charset=utf-8',
   'page.css': 'text/css; charset=utf-8',
+  'map/map.css': 'text/css; charset=utf-8',
   'icon.svg': 'image/svg+xml',
 }
 /** The program itself: what npm puts into .bin starts it by whichever Node is there. */

@@ -1,5 +1,6 @@
 // What there is in the cluster, as the page shows it, made of answers of the daemon.
 import { ipv6Of } from '../../cluster/networks/dual-stack.ts'
+import { STACK_LABEL } from '../../cluster/services/spec/stack-label.ts'
 import type {
   NetworkServiceView, NetworkView, NodeView, PeerView, ServiceTaskView, ServiceView, StatusView,
 } from '../client.ts'
@@ -100,6 +101,7 @@ function tasksOf({ contents, networks }: Answers, byAddress: ReadonlyMap<string,
 function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[], placeOf: PlaceOf): ServiceItem {
   const names = new Map(service.networks.map(({ id, name }) => [id, name]))
   return {
+    stack: service.spec.labels[STACK_LABEL] ?? null,
     vips: service.vips.map(({ address, network }) => placeOf(names.get(network) ?? 'ingress', address.split('/')[0]!)),
     ports: service.spec.ports.map(({ hostIp, protocol, published, target }) =>
       ({ published, target, protocol, ...hostIp === undefined ? {} : { hostIp } })),

@@ -35,6 +35,7 @@ export type NetworkItem = Readonly<{ subnet: string; vni: number; mtu: number; i
 export type Port = Readonly<{ published: number; target: number; protocol: string; hostIp?: string }>
 
 export type ServiceItem = Readonly<{
+  stack: string | null
   /** By network, without the prefix. */
   vips: readonly Place[]
   ports: readonly Port[]

@@ -55,7 +55,7 @@ test('the page comes from here alone, and no other page may hold it', async t =>
   t.regex(page.headers.get('content-security-policy')!, /^default-src 'self';.*frame-ancestors 'none'$/)
   const html = await page.text()
   const files = [...html.matchAll(/(?:src|href)="([^"]+)"/g)].map(([, path]) => path!)
-  t.deepEqual(files, ['icon.svg', 'page.css', 'page.js'])
+  t.deepEqual(files, ['icon.svg', 'page.css', 'map/map.css', 'page.js'])
   for (const file of files) t.is((await ask(`/${file}`)).status, 200, file)
   t.is((await ask('/main.tsx')).status, 404)
   t.is((await ask('/', { method: 'POST' })).status, 404)

@@ -1,12 +1,14 @@
 // The page of `tapmesh ui`: puts its parts together, and knows language, colours and token of the reader.
 import { render } from 'preact'
-import { useEffect, useMemo, useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { CARDS_MAX, SELF } from '../model.ts'
 import { Chart } from './chart.tsx'
 import { Drops } from './drops.tsx'
 import { Cards } from './cards.tsx'
 import { usePacket } from './following.ts'
 import { Health } from './health.tsx'
+import { ServiceMap } from './map/map.tsx'
+import { hrefOf, navigate, routeOf, TABS } from './route.ts'
 import { Packet } from './packet.tsx'
 import { Policies } from './policies.tsx'
 import { Services } from './services.tsx'
@@ -62,7 +64,7 @@ function Page() {
     {told.state === 'token' ? <TokenForm why={told.why} words={words} enter={enter} />
       : told.view.nodes.size === 0 ? <main><p class="note" role="status">{
         told.view.about.get(SELF)?.fault || told.why || words.asking}</p></main>
-      : <Body told={told} token={token} words={words} />}
+      : <Body language={language} told={told} token={token} words={words} />}
   </>
 }
 
@@ -83,31 +85,33 @@ function Header({ children, told: { view }, words }:
   </header>
 }
 
-function Body({ told, token, words }: { told: Told; token: string; words: Words }) {
+function Body({ language, told, token, words }: { language: Language; told: Told; token: string; words: Words }) {
   const { samples, state, view } = told
   const about = view.about.get(SELF)!
   const packet = usePacket(token)
-  const isMany = view.nodes.size > CARDS_MAX
-  const notes = [...about.notes, ...about.role === 'worker' ? [words.worker(about.node)] : []]
-  const services = useMemo(() => <Services view={view} words={words} token={token} packet={packet} />,
-    [view.services, view.tasks, view.about, words, token, packet.form])
+  const [route, setRoute] = useState(() => routeOf(location.hash))
+  useEffect(() => addEventListener('hashchange', () => setRoute(routeOf(location.hash))), [])
+  useEffect(() => {
+    if (packet.isWaiting) navigate(hrefOf('trace'))
+  }, [packet.isWaiting])
+  const props = { view, words, language, token, route, packet }
   return <main>
+    <nav class="wide">{TABS.map(tab => <a key={tab} href={hrefOf(tab)}>{words.views[tab]} </a>)}</nav>
     {state === 'lost' && <p class="note bad" role="alert">{told.why || words.lost}</p>}
     {about.troubles.map(text => <p key={text} class="note bad">{text}</p>)}
     {about.fault !== '' && <p class="note bad" role="alert">{words.daemonLost(about.fault)}</p>}
-    <div class="column">
-      {isMany ? <Tiles view={view} words={words} packet={packet} /> : <Cards view={view} words={words} packet={packet} />}
-      <Drops drops={view.drops} words={words} />
-    </div>
-    <div class="column">
+    {route.view === 'map' && <ServiceMap {...props} />}
+    {route.view === 'nodes' && <>
+      <div class="column">
+        {view.nodes.size > CARDS_MAX ? <Tiles {...props} /> : <Cards {...props} />}
+        <Drops drops={view.drops} words={words} />
+      </div>
       <Chart samples={samples} view={view} words={words} />
-      {services}
-    </div>
-    <Policies view={view} words={words} />
-    <Packet packet={packet} view={view} words={words} />
-    <Health token={token} words={words} />
-    {notes.length > 0 && <section class="wide quiet-box" aria-labelledby="notes">
-      <h2 id="notes">{words.notes}</h2><ul>{notes.map(note => <li key={note}>{note}</li>)}</ul></section>}
+    </>}
+    {route.view === 'services' && <Services {...props} />}
+    {route.view === 'policies' && <Policies {...props} />}
+    {route.view === 'trace' && <Packet {...props} />}
+    {route.view === 'health' && <Health {...props} />}
   </main>
 }
 

@@ -34,6 +34,8 @@ type Check = NonNullable<TraceStepView['checks']>[number]
 
 const en = {
   language: 'English',
+  views: { map: 'Map', nodes: 'Nodes', services: 'Services', networks: 'Networks', policies: 'Policies', trace: 'Trace',
+    health: 'Health', search: 'Search' },
   asking: 'Connecting to the daemon…',
   nodes: (count: number) => many(count, 'node'),
   services: (count: number) => many(count, 'service'),
@@ -158,6 +160,8 @@ function checkInChinese({ direction, isReply, policy, verdict }: Check): string 
 
 const zh: Words = {
   language: '简体中文',
+  views: { map: '拓扑', nodes: '节点', services: '服务', networks: '网络', policies: '策略', trace: '跟踪',
+    health: '健康', search: '搜索' },
   asking: '正在连接守护进程…',
   nodes: count => `${count} 个节点`,
   services: count => `${count} 个服务`,
