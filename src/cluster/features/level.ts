@@ -45,6 +45,8 @@ export const FEATURES = {
   majority: 4,
   /** Slots that wait for a majority of the nodes. */
   nodeMajority: 4,
+  /** Egress rules by domain name. */
+  fqdn: 4,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -1,7 +1,7 @@
 // The servers of --dns are queried from the task's own namespace, so its egress policies apply to them.
 import { IpAddress, Prefix } from '../../base/ip.ts'
 import type { Subnets } from '../networks/dual-stack.ts'
-import { isAddressSelector } from './select.ts'
+import { isAddressSelector, isFqdnSelector } from './select.ts'
 import type { PeerSelector, PolicyRule } from './spec.ts'
 
 const DNS_PORT = 53
@@ -31,6 +31,7 @@ export function deniedNameServers(
     if (LOOPBACK.some(contains)) return false
     const subnet = networks.flatMap(network => [network.subnet, network.subnet6 ?? []].flat()).find(contains)
     const mayMatch = (peer: PeerSelector): boolean => {
+      if (isFqdnSelector(peer)) return false
       if (!isAddressSelector(peer)) return subnet !== undefined
       if (subnet !== undefined) return Prefix.tryParse(peer.cidr)!.overlaps(Prefix.tryParse(subnet)!)
       return contains(peer.cidr) && peer.except?.some(contains) !== true

@@ -2,8 +2,9 @@
 import { Prefix } from '../../base/ip.ts'
 import { labels, name } from '../../base/schemas.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
-import { isAddressSelector } from './select.ts'
+import { isAddressSelector, isFqdnSelector } from './select.ts'
 import { DIRECTIONS, policySpec } from './spec.ts'
+import { FQDN_ONLY_IN_EGRESS } from './syntax.ts'
 
 export const requestedPolicy = policySpec.extend({ name, labels: labels.default({}) }).superRefine((spec, context) => {
   const refuse = (message: string, ...path: (string | number)[]): void =>
@@ -17,6 +18,7 @@ export const requestedPolicy = policySpec.extend({ name, labels: labels.default(
   })
   for (const direction of DIRECTIONS) {
     spec[direction]?.forEach(({ peers }, n) => {
+      if (direction === 'ingress' && peers.some(isFqdnSelector)) refuse(FQDN_ONLY_IN_EGRESS, direction, n)
       for (const { cidr, except = [] } of peers.filter(isAddressSelector)) {
         const outside = except.find(part => isOutside(part, cidr))
         if (outside !== undefined) refuse(`the exception ${outside} is not within ${cidr}`, direction, n)

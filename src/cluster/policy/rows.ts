@@ -5,6 +5,7 @@ import { LimitError } from '../../base/errors.ts'
 import { idFromName } from '../../base/ids.ts'
 import type { TableSpec } from '../tables/events.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
+import { hasFqdnRule } from './select.ts'
 import { type PolicySpec, policySpec } from './spec.ts'
 
 export const TABLE_POLICY = 'policy'
@@ -31,6 +32,15 @@ const compressedRow = z.object({ deflated: z.base64() }).transform(({ deflated }
 
 /** Key: policyIdOf(). */
 export const policyRow = z.union([compressedRow, plainRow])
+
+/** Whether a node below feature level 4 would ignore this value of a row. */
+export function isFqdnPolicy(value: Uint8Array): boolean {
+  try {
+    return hasFqdnRule(policyRow.parse(JSON.parse(Buffer.from(value).toString())).spec)
+  } catch {
+    return false
+  }
+}
 
 /** Managers that create a policy of the same name during a partition get the same ID. */
 export function policyIdOf(name: string): string {

@@ -3,7 +3,7 @@ import { hasLabel } from '../../base/labels.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import type { ServiceSpec } from '../services/rows.ts'
 import { STACK_LABEL } from '../services/spec/stack-label.ts'
-import type { AddressSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
+import type { AddressSelector, FqdnSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
 
 /** Of the labels that name the node, the service and the task. */
 export const SWARM_LABEL_PREFIX = 'com.docker.swarm.'
@@ -21,6 +21,14 @@ export type TaskIdentity = Readonly<{
 
 export function isAddressSelector(peer: PeerSelector): peer is AddressSelector {
   return 'cidr' in peer
+}
+
+export function isFqdnSelector(peer: PeerSelector): peer is FqdnSelector {
+  return 'fqdn' in peer
+}
+
+export function hasFqdnRule({ egress = [] }: Pick<PolicySpec, 'egress'>): boolean {
+  return egress.some(({ peers }) => peers.some(isFqdnSelector))
 }
 
 /** The labels by which a peer is matched. Only managers can put a task into a service or a stack. */

@@ -2,6 +2,7 @@
 // NetworkPolicy: a task that no policy selects in a direction is unrestricted in it, and policies only add permissions.
 import { z } from 'zod'
 import { Prefix } from '../../base/ip.ts'
+import { fqdnProblem } from './fqdn.ts'
 
 export const DIRECTIONS = ['ingress', 'egress'] as const
 export type Direction = typeof DIRECTIONS[number]
@@ -27,7 +28,12 @@ export const addressSelector = z.strictObject({
   except: z.array(cidr).max(POLICY_LIST_MAX).optional(),
 }).describe('Matches the address of the peer as the selected task sees it, or that of the backend of a VIP')
 
-export const peerSelector = z.union([addressSelector, taskSelector])
+export const fqdnSelector = z.strictObject({
+  fqdn: z.string().refine(text => fqdnProblem(text) === null, { error: ({ input }) => fqdnProblem(String(input))! })
+    .describe('A domain name, or *.DOMAIN for all names below it'),
+}).describe('Only in egress rules: matches the outside addresses to which the selected task has resolved the name')
+
+export const peerSelector = z.union([addressSelector, fqdnSelector, taskSelector])
 
 export const policyPort = z.union([
   z.strictObject({ protocol: z.enum(['tcp', 'udp']), first: port, last: port })
@@ -53,6 +59,7 @@ export const policySpec = z.strictObject({
 
 export type TaskSelector = z.output<typeof taskSelector>
 export type AddressSelector = z.output<typeof addressSelector>
+export type FqdnSelector = z.output<typeof fqdnSelector>
 export type PeerSelector = z.output<typeof peerSelector>
 export type PolicyPort = z.output<typeof policyPort>
 export type PolicyRule = z.output<typeof policyRule>

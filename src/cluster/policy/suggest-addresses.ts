@@ -1,7 +1,7 @@
 // Which addresses a suggested rule may contain: none that tapmesh assigns, because another task may get it later.
 import { canonicalIp, IpAddress, isLinkLocal, parseIpPrefix, type Prefix } from '../../base/ip.ts'
 import { INGRESS_SUBNET6 } from '../networks/dual-stack.ts'
-import { type AddressSelector, POLICY_LIST_MAX } from './spec.ts'
+import { type AddressSelector, type FqdnSelector, POLICY_LIST_MAX } from './spec.ts'
 import { prefixOf } from './syntax.ts'
 
 const PRIVATE = ['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'].map(parseIpPrefix)
@@ -16,6 +16,8 @@ export type PeerAddress = Readonly<{
   address: string | null
   /** It was in a subnet of tapmesh on the node that saw it. Absent: that node runs an older release. */
   isInternal?: boolean | undefined
+  /** The name that the selected task had resolved to this outside address. */
+  dnsName?: string | undefined
 }>
 
 export class AddressRules {
@@ -49,7 +51,8 @@ export class AddressRules {
   }
 
   /** null: the address is internal, or may be. */
-  selectorOf({ address, isInternal }: PeerAddress): AddressSelector | null {
+  selectorOf({ address, dnsName, isInternal }: PeerAddress): AddressSelector | FqdnSelector | null {
+    if (dnsName !== undefined) return { fqdn: dnsName }
     const prefix = prefixOf(address ?? '')
     if (prefix === null || this.isInternal(address)) return null
     return isInternal === undefined && PRIVATE.some(range => range.overlaps(prefix)) ? null : { cidr: String(prefix) }

@@ -3,8 +3,11 @@ import { IpAddress, Prefix } from '../../base/ip.ts'
 import { compareText } from '../../base/text.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import { STACK_LABEL } from '../services/spec/stack-label.ts'
+import { matchesName } from './fqdn.ts'
 import { hasSameTargets, ruleCount } from './rules.ts'
-import { defaultDenyPolicy, isAddressSelector, matchesTask, peerLabels, selects, type TaskIdentity } from './select.ts'
+import {
+  defaultDenyPolicy, isAddressSelector, isFqdnSelector, matchesTask, peerLabels, selects, type TaskIdentity,
+} from './select.ts'
 import {
   type Direction, DIRECTIONS, type PeerSelector, POLICY_LIST_MAX, POLICY_NAME_MAX, type PolicyPort, type PolicyRule,
   type PolicySpec, type TaskSelector,
@@ -127,6 +130,7 @@ function allows(policy: Rules, connection: Observed, isTranslated: boolean): boo
 }
 
 function matchesPeer(selector: PeerSelector, { network, peer }: Pick<Observed, 'network' | 'peer'>): boolean {
+  if (isFqdnSelector(selector)) return peer.dnsName !== undefined && matchesName(selector.fqdn, peer.dnsName)
   if (isAddressSelector(selector)) {
     const address = IpAddress.tryParse(peer.address ?? '')
     const has = (cidr: string): boolean => address !== null && Prefix.tryParse(cidr)!.contains(address)
@@ -169,6 +173,7 @@ function portOf({ port, protocol }: Observed): PolicyPort | null {
 function rulesFor(connections: readonly Observed[], addresses: AddressRules, gaps: Set<string>,
   notes: Set<string>): PolicyRule[] {
   const isPublic = (one: Observed): boolean => one.peer.task === null && one.network === null
+    && one.peer.dnsName === undefined
     && addresses.internet.some(range => matchesPeer(range, one))
   const pairs: { peer: PeerSelector; port: PolicyPort }[] = []
   for (const same of Map.groupBy(connections, ({ port, protocol }) => `${port}/${protocol}`).values()) {

@@ -2,20 +2,23 @@
 import { csvFields, csvRecord, INVALID_CSV } from '../../base/csv.ts'
 import { UsageError } from '../../base/errors.ts'
 import { IpAddress, ipv6Problem, Prefix } from '../../base/ip.ts'
-import { isAddressSelector } from './select.ts'
-import type { AddressSelector, PeerSelector, PolicyPort, TaskSelector } from './spec.ts'
+import { canonicalName, fqdnProblem } from './fqdn.ts'
+import { isAddressSelector, isFqdnSelector } from './select.ts'
+import type { AddressSelector, FqdnSelector, PeerSelector, PolicyPort, TaskSelector } from './spec.ts'
 
 export const ANY = 'any'
 /** As the value of "stack": tasks of any stack or none. */
 export const ANY_STACK = '*'
 export const PORT_MAX = 65_535
+export const FQDN_ONLY_IN_EGRESS = 'fqdn= can only be the peer of an egress rule, because it matches the addresses '
+  + 'that the selected task has resolved'
 
-const KEYS = ['service', 'stack', 'label', 'network', 'cidr', 'except']
+const KEYS = ['service', 'stack', 'label', 'network', 'cidr', 'except', 'fqdn']
 /** Stack files put "/" before a name that is not theirs, and call their own stack ".". */
 const NAME_IN_STACK_FILE = /^(?:\/?[a-zA-Z0-9][\w.-]{0,62}|\.)$/
 const NAME = /^[a-zA-Z0-9][\w.-]{0,62}$/
 
-type Context = Readonly<{ inStackFile?: boolean }>
+type Context = Readonly<{ inStackFile?: boolean; isIngress?: boolean }>
 type Term = readonly [key: string, value: string]
 
 /** @returns null for "any" @throws UsageError */
@@ -35,6 +38,7 @@ export function parsePeer(text: string, context: Context = {}): PeerSelector | n
       throw wrong(`all terms must hold, so "${key}" can appear only once; use one selector for each alternative`)
     }
   }
+  if (terms.some(([key]) => key === 'fqdn')) return fqdnOf(terms, context, wrong)
   return terms.some(([key]) => key === 'cidr' || key === 'except') ? addressesOf(terms, wrong)
     : tasksOf(terms, context, wrong)
 }
@@ -42,6 +46,7 @@ export function parsePeer(text: string, context: Context = {}): PeerSelector | n
 /** @throws UsageError */
 export function parseTarget(text: string, context: Context = {}): TaskSelector {
   const selector = parsePeer(text, context) ?? {}
+  if (isFqdnSelector(selector)) throw new UsageError(`invalid selector "${text}": ${FQDN_ONLY_IN_EGRESS}`)
   if (!isAddressSelector(selector)) return selector
   throw new UsageError(`invalid selector "${text}": a policy selects tasks by service, stack, label or network; `
     + 'only a peer can be a CIDR')
@@ -51,6 +56,7 @@ function hintFor(field: string): string {
   if (field === ANY) return `"${ANY}" cannot be combined with other terms`
   if (prefixOf(field) !== null) return `for an address, use cidr=${field}`
   const expected = `expected ${KEYS.join('=, ')}= or "${ANY}"`
+  if (field.includes('.') && fqdnProblem(field) === null) return `${expected}, such as fqdn=${field}`
   if (NAME.test(field)) return `${expected}, such as service=${field}`
   return field.includes('=') ? `unknown key "${field.split('=')[0]}"; ${expected}` : expected
 }
@@ -71,6 +77,15 @@ function tasksOf(terms: readonly Term[], { inStackFile }: Context, wrong: (why: 
   const labels = valuesOf(terms, 'label')
   if (labels.some(label => label.startsWith('='))) throw wrong('a label needs a key: label=KEY or label=KEY=VALUE')
   return labels.length === 0 ? selector : { ...selector, labels }
+}
+
+function fqdnOf(terms: readonly Term[], { isIngress }: Context, wrong: (why: string) => Error): FqdnSelector {
+  if (isIngress === true) throw wrong(FQDN_ONLY_IN_EGRESS)
+  if (terms.length > 1) throw wrong('fqdn cannot be combined with other terms')
+  const [, name] = terms[0]!
+  const problem = fqdnProblem(name)
+  if (problem !== null) throw wrong(problem)
+  return { fqdn: canonicalName(name) }
 }
 
 function addressesOf(terms: readonly Term[], wrong: (why: string) => Error): AddressSelector {
@@ -118,6 +133,7 @@ export function parsePort(text: string): PolicyPort | null {
 }
 
 export function peerText(peer: PeerSelector): string {
+  if (isFqdnSelector(peer)) return `fqdn=${canonicalName(peer.fqdn)}`
   const terms: (readonly [string, string | undefined])[] = isAddressSelector(peer)
     ? [['cidr', peer.cidr], ...(peer.except ?? []).map(cidr => ['except', cidr] as const)]
     : [['service', peer.service], ['stack', peer.stack], ['network', peer.network],

@@ -6,6 +6,7 @@ import { crc32 } from 'node:zlib'
 import { z } from 'zod'
 import { ConfigError } from '../../base/errors.ts'
 import { StorageError } from '../../base/storage-error.ts'
+import { isFqdnPolicy, TABLE_POLICY } from '../../cluster/policy/rows.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
 import { hasFields } from '../../cluster/services/service-codec.ts'
 import type { Persist, ReplicaMeta, Restored, StoredRow } from '../../cluster/tables/events.ts'
@@ -16,7 +17,7 @@ import { Database, type DatabaseKind } from './sqlite.ts'
 
 const CLUSTER_DB: DatabaseKind = {
   applicationId: 0x544d5348, // "TMSH"
-  // Format 2: it holds services of feature level 4. An older daemon would take them for removed, and stop their tasks.
+  // Format 2: it holds services or policies of feature level 4. An older daemon would take them for removed.
   formatMax: 2,
   schema: `
     CREATE TABLE rows (
@@ -28,6 +29,9 @@ const CLUSTER_DB: DatabaseKind = {
     ) STRICT, WITHOUT ROWID;`,
   remedy: path => `move it and ${path}-wal aside and rejoin the cluster to fetch the shared state from other nodes`,
 }
+
+/** By table, whether a value makes the store format 2. */
+const IS_NEW = new Map([[TABLE_SERVICE, hasFields], [TABLE_POLICY, isFqdnPolicy]])
 
 const EPOCH_PIECE = 'boot-epoch'
 const REPLICA_PIECE = 'replica'
@@ -106,9 +110,9 @@ export class Store {
       for (const { key, table } of removed) this.#deleteRow.run(table, key)
       this.#putJson(REPLICA_PIECE, meta)
       if (votes !== undefined) this.#putJson(VOTES_PIECE, votes)
-      const services = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => table === TABLE_SERVICE)
-      for (const row of services) this.#note(row)
-      if (services.length > 0) this.#database.setFormat(this.#newRows.size > 0 ? 2 : 1)
+      const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => IS_NEW.has(table))
+      for (const row of noted) this.#note(row)
+      if (noted.length > 0) this.#database.setFormat(this.#newRows.size > 0 ? 2 : 1)
     })
   }
 
@@ -122,9 +126,10 @@ export class Store {
   }
 
   #note({ key, table, value }: Pick<Row, 'key' | 'table'> & Partial<Pick<Row, 'value'>>): void {
-    if (table !== TABLE_SERVICE) return
-    if (value != null && hasFields(value)) this.#newRows.add(key)
-    else this.#newRows.delete(key)
+    const isNew = IS_NEW.get(table)
+    if (isNew === undefined) return
+    if (value != null && isNew(value)) this.#newRows.add(`${table} ${key}`)
+    else this.#newRows.delete(`${table} ${key}`)
   }
 
   /** The piece of that name, or null. @throws ConfigError when it is damaged */

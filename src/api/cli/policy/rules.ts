@@ -49,7 +49,7 @@ export function addRuleOptions(command: Command): () => RuleOptions {
     }
     const rules = groups.map(group => {
       const [peers, ports] = [textsOf(group, flags.peers), textsOf(group, '--port')]
-      const rule = ruleOf(peers.map(text => parsePeer(text)), ports.map(parsePort))
+      const rule = ruleOf(peers.map(text => parsePeer(text, { isIngress: direction === 'ingress' })), ports.map(parsePort))
       if (groups.length > 1 && peers.length === 0) {
         throw new UsageError(`each rule before and after --or needs ${flags.peers}, which may be "${ANY}"`)
       }
@@ -61,7 +61,7 @@ export function addRuleOptions(command: Command): () => RuleOptions {
 }
 
 function targetOf(text: string, direction: Direction): TaskSelector {
-  if (direction === 'ingress' && text.startsWith('cidr=')) {
+  if (direction === 'ingress' && /^(cidr|fqdn)=/.test(text)) {
     throw new UsageError(`--to "${text}": a policy selects tasks, not addresses; to restrict what tasks connect to, add --egress`)
   }
   return parseTarget(text)

@@ -2,7 +2,7 @@
 // select share a rule set.
 import { Prefix } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import { isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
 import { type Direction, DIRECTIONS, type PeerSelector } from '../../../cluster/policy/spec.ts'
 import type { GuardRow, RulePeer } from '../../../path/policy/rows.ts'
 import { drain } from '../directory/sources.ts'
@@ -96,6 +96,7 @@ export class RuleSetRows {
   }
 
   #peersOf(peer: PeerSelector, set: RuleSet): RulePeer[] {
+    if (isFqdnSelector(peer)) return [] // a name matches only on the egress interface
     if (isAddressSelector(peer)) {
       const prefixOf = (text: string): Prefix => Prefix.tryParse(text)!
       set.namesAddress = true

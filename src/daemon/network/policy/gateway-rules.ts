@@ -4,7 +4,7 @@
 // both directions, when its permission is removed. The hooks see a destination after DNAT and a source before SNAT.
 import { type Family, IpAddress, Prefix } from '../../../base/ip.ts'
 import { mergeRanges, type Range } from '../../../base/ranges.ts'
-import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import { isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
 import {
   type AddressSelector, type Direction, DIRECTIONS, type PolicyRule, type PolicySpec, type TaskSelector,
 } from '../../../cluster/policy/spec.ts'
@@ -136,7 +136,7 @@ class Chains {
   #peerTests({ peers }: PolicyRule, address: 'saddr' | 'daddr', network: string | undefined): NftCommand[][] {
     if (peers.length === 0) return [[]]
     const selectors = peers.flatMap(peer => isAddressSelector(peer) ? peer
-      : network === undefined ? [] : this.#localPeers(peer, network).map(cidr => ({ cidr })))
+      : network === undefined || isFqdnSelector(peer) ? [] : this.#localPeers(peer, network).map(cidr => ({ cidr })))
     return ([4, 6] as const).flatMap(family => {
       const set = mergeRanges(selectors.flatMap(selector => rangesOf(selector, family)))
         .map(range => element(range, value => String(new IpAddress(family, value))))

@@ -1,6 +1,6 @@
 // Published ports whose clients the policies of their service shut out.
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import { isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
 import type { PeerSelector, PolicyRule } from '../../../cluster/policy/spec.ts'
 import { matchesTranslatedClients } from '../../../cluster/policy/translated.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
@@ -9,6 +9,7 @@ import type { PublishedPort } from '../../../cluster/services/rows.ts'
 export function closedPortWarning(service: string, ports: readonly PublishedPort[], rules: readonly PolicyRule[],
 ): string | null {
   const isClient = (peer: PeerSelector, { mode, source }: PublishedPort): boolean => {
+    if (isFqdnSelector(peer)) return false
     if (!isAddressSelector(peer)) {
       const { labels = [], network = INGRESS_NETWORK, service: name, stack } = peer
       return network === INGRESS_NETWORK && name === undefined && stack === undefined && labels.length === 0

@@ -6,7 +6,7 @@ import { compareText } from '../../../base/text.ts'
 import {
   encodePolicy, POLICIES_BYTES_MAX, POLICIES_MAX, policyBytes, policyIdOf, type PolicyRow, TABLE_POLICY,
 } from '../../../cluster/policy/rows.ts'
-import { DEFAULT_DENY_PREFIX } from '../../../cluster/policy/select.ts'
+import { DEFAULT_DENY_PREFIX, hasFqdnRule } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
@@ -129,6 +129,7 @@ export class Policies {
 function policyWrite(link: ClusterLink, id: string, row: PolicyRow): Write {
   const value = encodePolicy(row)
   const before = link.records.policies.get(id)
+  if (hasFqdnRule(row.spec)) requireFeature(link.records, 'fqdn', `fqdn= in policy "${row.spec.name}"`)
   checkRoom(link.records, id, row.spec)
   if (largeOctetsOf(value) > 0 && before !== undefined && largeOctetsOf(encodePolicy(before)) === 0) {
     requireFeature(link.records, 'largeRows', `policy "${row.spec.name}", at ${value.length} bytes (over 4 KiB),`)

@@ -2,7 +2,7 @@
 import { deniedNameServers, deniedNameServersText } from '../../../cluster/policy/name-servers.ts'
 import type { PolicyRow } from '../../../cluster/policy/rows.ts'
 import {
-  defaultDenyPolicy, isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity,
+  defaultDenyPolicy, isAddressSelector, isFqdnSelector, matchesTask, selects, serviceIdentity, type TaskIdentity,
 } from '../../../cluster/policy/select.ts'
 import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster/policy/spec.ts'
 import { targetText } from '../../../cluster/policy/syntax.ts'
@@ -118,7 +118,7 @@ function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[]
 
 function peersOf(spec: PolicySpec): TaskSelector[] {
   return DIRECTIONS.flatMap(direction => spec[direction] ?? []).flatMap(({ peers }) => peers)
-    .flatMap(peer => isAddressSelector(peer) ? [] : peer)
+    .flatMap(peer => isAddressSelector(peer) || isFqdnSelector(peer) ? [] : peer)
 }
 
 /** The existing names that `name` may mean: in another case, or with the prefix of a stack. */

@@ -1,7 +1,9 @@
 // Shows the feature level of the cluster, and holds it at that of the previous release.
+import { ConflictError } from '../../../base/errors.ts'
 import { compareText } from '../../../base/text.ts'
 import { clusterLevel, type DOWNGRADE_LEVEL, levelOf } from '../../../cluster/features/level.ts'
 import { downgradedRows } from '../../../cluster/legacy/downgrade.ts'
+import { hasFqdnRule } from '../../../cluster/policy/select.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import { previousKey, serviceIdOf, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { checkLength, encodeService } from '../../../cluster/services/service-codec.ts'
@@ -34,10 +36,15 @@ export async function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL
   })
 }
 
-/** @throws ConflictError, LimitError if a service does not fit the level */
+/** @throws ConflictError, LimitError if a service or a policy does not fit the level */
 function conversion(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null,
   facts: PlanFacts): { warnings: string[]; writes: Write[] } {
   const { records } = link
+  const named = [...records.policies.values()].flatMap(({ spec }) => hasFqdnRule(spec) ? spec.name : []).sort()
+  if (max !== null && named.length > 0) {
+    throw new ConflictError(`these policies cannot return to feature level ${max}: ${named.join(', ')}; `
+      + 'replace their fqdn= peers with cidr=, or remove them')
+  }
   const rows = max === null ? [] : [...downgradedRows(records.facts.rows, spec => outerNeeds(spec, facts))]
   const writes = rows.map(([key, row]): Write => {
     if (row === null) return { table: TABLE_SERVICE, key, value: null }

@@ -1,6 +1,7 @@
 // The cluster's records as the machines of cluster/services/ take them.
 import { type ClusterLevels, type Feature, FEATURES, requireLevel } from '../../../cluster/features/level.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
+import { hasFqdnRule } from '../../../cluster/policy/select.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'
 import { type PinnedContent, pinnedContents, unlistedContents } from '../../../cluster/secrets/pins.ts'
 import type { RightsFacts } from '../../../cluster/secrets/rights.ts'
@@ -20,9 +21,10 @@ export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes:
   return { nodes: nodeFacts(records), maxLevel: records.settings.get(KEY_SETTINGS)?.maxLevel }
 }
 
-/** The highest feature level that a stored service needs. */
-export function levelInUse({ services }: ClusterRecords): number {
-  return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), 1)
+/** The highest feature level that a stored service or policy needs. */
+export function levelInUse({ policies, services }: ClusterRecords): number {
+  const least = [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
+  return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), least)
 }
 
 /** @throws ConflictError that names the nodes to upgrade */

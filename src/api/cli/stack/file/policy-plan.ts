@@ -1,6 +1,6 @@
 // Converts the policies of a stack file, whose names are relative to the stack, to those of the cluster, and back.
 import { UsageError } from '../../../../base/errors.ts'
-import { isAddressSelector } from '../../../../cluster/policy/select.ts'
+import { isAddressSelector, isFqdnSelector } from '../../../../cluster/policy/select.ts'
 import type { PeerSelector, PolicyRule, PolicySpec, TaskSelector } from '../../../../cluster/policy/spec.ts'
 import {
   ANY, ANY_STACK, parsePeer, parsePort, parseTarget, peerText, portText, targetText,
@@ -48,7 +48,8 @@ export function policySpecOf(key: string, policy: StackPolicy, scope: Scope): Po
   }
   const rule = (peers: readonly string[], ports: readonly string[] = []): PolicyRule => ruleOf(
     peers.map(text => parsePeer(text, IN_STACK_FILE))
-      .map(peer => peer === null || isAddressSelector(peer) ? peer : resolved(peer, false, scope)),
+      .map(peer => peer === null || isAddressSelector(peer) || isFqdnSelector(peer) ? peer
+        : resolved(peer, false, scope)),
     ports.map(parsePort))
   return {
     name: `${scope.stack}_${key}`, labels: { ...labels, [STACK_LABEL]: scope.stack }, audit,
@@ -79,7 +80,7 @@ function relative(selector: TaskSelector, isTarget: boolean, owned: Owned): Task
 export function stackPolicyOf({ audit, egress, ingress, labels, targets }: PolicySpec, owned: Owned): StackPolicy {
   const { [STACK_LABEL]: _, ...own } = labels
   const peersOf = (peers: readonly PeerSelector[]): string[] => peers.length === 0 ? [ANY]
-    : peers.map(peer => peerText(isAddressSelector(peer) ? peer : relative(peer, false, owned)))
+    : peers.map(peer => peerText(isAddressSelector(peer) || isFqdnSelector(peer) ? peer : relative(peer, false, owned)))
   const portsOf = ({ ports }: PolicyRule): { ports?: string[] } => ports.length === 0 ? {} : { ports: ports.map(portText) }
   return {
     targets: targets.map(target => targetText(relative(target, true, owned))),

@@ -30,8 +30,8 @@ const selector = z.union([text, z.record(z.string(), textOrList).transform(terms
 const targets = oneOrMore(selector.transform(parsedBy(word => targetText(parseTarget(word, IN_STACK_FILE)))),
   `specify a selector such as service=db, or "${ANY}" for all tasks of the stack`)
 
-const peers = oneOrMore(selector.transform(parsedBy(word => {
-  const peer = parsePeer(word, IN_STACK_FILE)
+const peers = (isIngress: boolean) => oneOrMore(selector.transform(parsedBy(word => {
+  const peer = parsePeer(word, { ...IN_STACK_FILE, isIngress })
   return peer === null ? ANY : peerText(peer)
 })), `specify a selector such as service=api, or "${ANY}"`)
 
@@ -46,7 +46,8 @@ function rules<T extends z.ZodType>(rule: T) {
 }
 
 const policy = strict({
-  targets: targets.optional(), ingress: rules(strict({ from: peers, ports })), egress: rules(strict({ to: peers, ports })),
+  targets: targets.optional(), ingress: rules(strict({ from: peers(true), ports })),
+  egress: rules(strict({ to: peers(false), ports })),
   audit: flag.optional(), labels: labels.optional(),
 })
 
