@@ -9,7 +9,9 @@ export type Status = { conditions?: { type: string; status: string }[] }
 export type Pod = {
   metadata: Metadata
   spec: { nodeName?: string }
-  status: Status & { podIP?: string; containerStatuses?: { containerID?: string; restartCount: number }[] }
+  status: Status & {
+    podIP?: string; podIPs?: { ip: string }[]; containerStatuses?: { containerID?: string; restartCount: number }[]
+  }
 }
 type Response = { status: number; body: string }
 
@@ -58,11 +60,11 @@ export class KubernetesApi {
     return (await this.call<{ items: T[] }>('GET', path)).items
   }
 
-  /** The plural of `kind` must be regular. A resource without `metadata.namespace` is cluster-wide. */
+  /** A resource without `metadata.namespace` is cluster-wide. */
   async create(resource: Resource): Promise<void> {
     const { apiVersion, kind, metadata: { namespace } } = resource
     const scope = namespace === undefined ? '' : `/namespaces/${namespace}`
-    await this.call('POST', `/${apiVersion === 'v1' ? 'api' : 'apis'}/${apiVersion}${scope}/${kind.toLowerCase()}s`,
-      resource)
+    const plural = `${kind.toLowerCase().replace(/y$/, 'ie')}s`
+    await this.call('POST', `/${apiVersion === 'v1' ? 'api' : 'apis'}/${apiVersion}${scope}/${plural}`, resource)
   }
 }

@@ -3,6 +3,7 @@
 export const HOME = '/run/k8s'
 export const KUBECONFIG = `${HOME}/kubeconfig`
 export const POD_SUBNET = '10.244.0.0/16'
+export const POD_SUBNET6 = 'fd00:244::/64'
 export const API_ADDRESS = '192.168.56.11'
 export const API_PORT = 6443
 export const API_SERVICE = '10.96.0.1'
@@ -71,7 +72,8 @@ const CLIENT = [`--kubeconfig=${KUBECONFIG}`, '--leader-elect=false', '--secure-
 export const FLAGS = {
   'etcd': [`--data-dir=${HOME}/etcd`, `--listen-client-urls=${ETCD}`, `--advertise-client-urls=${ETCD}`],
   'kube-apiserver': [`--etcd-servers=${ETCD}`, `--advertise-address=${API_ADDRESS}`, '--authorization-mode=RBAC',
-    '--service-cluster-ip-range=10.96.0.0/16', `--tls-cert-file=${CERTIFICATE}`, `--tls-private-key-file=${KEY}`,
+    '--service-cluster-ip-range=10.96.0.0/16,fd00:96::/112',
+    `--tls-cert-file=${CERTIFICATE}`, `--tls-private-key-file=${KEY}`,
     `--token-auth-file=${HOME}/tokens.csv`, '--allow-privileged', '--kubelet-preferred-address-types=InternalIP',
     `--service-account-key-file=${KEY}`, `--service-account-signing-key-file=${KEY}`,
     `--service-account-issuer=${SERVER}`, '--enable-priority-and-fairness=false', '--kubelet-timeout=2m',
@@ -82,9 +84,11 @@ export const FLAGS = {
   'kube-scheduler': CLIENT,
 } as const
 
-export const kubeletFlags = (address: string): string[] => [`--config=${HOME}/kubelet.json`,
-  `--kubeconfig=${KUBECONFIG}`, `--root-dir=${HOME}/kubelet`, `--node-ip=${address}`, '--housekeeping-interval=1m']
+export const kubeletFlags = (addresses: readonly string[]): string[] => [`--config=${HOME}/kubelet.json`,
+  `--kubeconfig=${KUBECONFIG}`, `--root-dir=${HOME}/kubelet`, `--node-ip=${addresses.join()}`,
+  '--housekeeping-interval=1m']
 
 /** The size of the connection table is a setting of the whole machine, so it is left alone. */
 export const proxyFlags = (mode: ProxyMode): string[] =>
-  [`--kubeconfig=${KUBECONFIG}`, `--proxy-mode=${mode}`, `--cluster-cidr=${POD_SUBNET}`, '--conntrack-max-per-core=0']
+  [`--kubeconfig=${KUBECONFIG}`, `--proxy-mode=${mode}`, `--cluster-cidr=${POD_SUBNET},${POD_SUBNET6}`,
+    '--conntrack-max-per-core=0']

@@ -3,12 +3,13 @@ import type { Resource } from './kubernetes-api.ts'
 import { CLUSTER_DNS, IMAGE } from './kubernetes-config.ts'
 import { BIN } from './programs.ts'
 
-/** Responds with "POD saw SOURCE". */
+/** Responds with "POD saw SOURCE", on port 80 for IPv4 and 86 for IPv6. */
 export const PAGE = '/cgi-bin/who'
 export const HOST_PORT = 8080
 
 const SERVE = `mkdir -p /www/cgi-bin
   printf '#!/bin/sh\\necho; echo %s saw $REMOTE_ADDR\\n' "$HOSTNAME" >/www${PAGE}; chmod +x /www${PAGE}
+  httpd -p '[::]:86' -h /www
   exec httpd -f -p 0.0.0.0:80 -h /www`
 
 const named = (name: string) => ({ name, namespace: 'default', labels: { app: name } })
@@ -24,7 +25,7 @@ export function pod(name: string, nodeName: string, container: object = {}, spec
   } }
 }
 
-const server = (name: string, node: string, container: object = {}) =>
+export const server = (name: string, node: string, container: object = {}) =>
   pod(name, node, { command: ['sh', '-c', SERVE], readinessProbe: probe(80, PAGE), ...container })
 
 const service = (name: string, spec: object): Resource =>
@@ -33,6 +34,13 @@ const service = (name: string, spec: object): Resource =>
 export const CLUSTER_IPS = { a: '10.96.0.21', a2: '10.96.0.22', b: '10.96.0.23', dns: CLUSTER_DNS } as const
 /** Of the Service "b". */
 export const NODE_PORT = 30023
+export const CLUSTER_IPS6 = { a: 'fd00:96::21', a2: 'fd00:96::22', b: 'fd00:96::23' } as const
+export const NODE_PORT6 = 30063
+
+const service6 = (app: keyof typeof CLUSTER_IPS6, nodePort?: number) => service(`${app}-ipv6`, {
+  selector: { app }, ipFamilies: ['IPv6'], clusterIP: CLUSTER_IPS6[app], type: nodePort ? 'NodePort' : 'ClusterIP',
+  ports: [{ port: 80, targetPort: 86, nodePort }],
+})
 
 /** CoreDNS runs from the machine's file, with the machine's C library. */
 const DNS_MOUNTS = Object.entries({ '/programs': BIN, '/lib': '/usr/lib', '/lib64': '/lib64' })
@@ -60,6 +68,9 @@ export const WORKLOAD: readonly Resource[] = [
   service('a2', { clusterIP: CLUSTER_IPS.a2, ports: [{ port: 80 }] }),
   service('b', { clusterIP: CLUSTER_IPS.b, type: 'NodePort', ports: [{ port: 80, nodePort: NODE_PORT }] }),
   service('dns', { clusterIP: CLUSTER_IPS.dns, ports: [{ port: 53, protocol: 'UDP' }] }),
+  service6('a'),
+  service6('a2'),
+  service6('b', NODE_PORT6),
   server('a', 'node1'),
   server('a2', 'node1'),
   server('b', 'node2', { ports: [{ containerPort: 80, hostPort: HOST_PORT }] }),

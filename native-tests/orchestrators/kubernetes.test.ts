@@ -7,8 +7,8 @@ import { useLab } from '../harness/lab.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
 import { isReady, type Pod, PODS, type Status } from './kubernetes-api.ts'
 import { API_ADDRESS, API_PORT, API_SERVICE, type ProxyMode } from './kubernetes-config.ts'
-import { CLUSTER_IPS, HOST_PORT, NODE_PORT, PAGE, pod, WORKLOAD } from './kubernetes-pods.ts'
-import { addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
+import { CLUSTER_IPS, CLUSTER_IPS6, HOST_PORT, NODE_PORT, NODE_PORT6, PAGE, pod, WORKLOAD } from './kubernetes-pods.ts'
+import { address6Of, addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
 import {
   buildImage, checkInstallation, checkPodReplacement, checkRollingUpdate, checkUninstallation, installManifest,
   withDaemonDown,
@@ -18,7 +18,7 @@ const SECONDS = String(DEADLINE_MS / 1000)
 const WAVES = 5
 const PODS_PER_WAVE = 20
 
-const lab = useLab({ nodes: 2, daemons: false, needs: KUBERNETES_NEEDS })
+const lab = useLab({ nodes: 2, daemons: false, ipv6: true, needs: KUBERNETES_NEEDS })
 const cluster = new Kubernetes(lab)
 
 const tasksOf = (node: string) => lab.api<TaskView[]>(node, 'tasks')
@@ -94,10 +94,12 @@ async function checkPaths(t: Test, mode: ProxyMode): Promise<void> {
   const pods = await podsByName()
   const backends = ['a', 'a2', 'b', 'dns'].map(name => pods[name]!.status.podIP!)
   const [a, a2, b, dns] = backends as [string, string, string, string]
+  const backends6 = ['a', 'a2', 'b'].map(name => `[${pods[name]!.status.podIPs![1]!.ip}]`)
+  const [a6, a26, b6] = backends6
   for (const node of lab.nodes) {
     await cluster.until(`kube-proxy on ${node} has all backends`, async () => {
-      const rules = await cluster.proxyRules(node, mode)
-      return backends.every(address => rules.includes(`${address}:`))
+      const rules = await cluster.proxyRules(node, mode) + await cluster.proxyRules(node, mode, 6)
+      return [...backends, ...backends6].every(address => rules.includes(`${address}:`))
     })
     t.notMatch(await cluster.proxyRules(node, mode === 'iptables' ? 'nftables' : 'iptables'), /10\.96\./,
       'the other mode has no rules')
@@ -126,6 +128,15 @@ async function checkPaths(t: Test, mode: ProxyMode): Promise<void> {
     ['API server proxy to a pod',
       async () => (await cluster.api.send('GET', `${PODS}/b/proxy${PAGE}`)).body, /^b saw /],
     ['pod to the internet', () => inPod('a', 'ping', '-c1', `-W${SECONDS}`, '198.51.100.8'), /1 packets received/],
+    ['IPv6, same node', () => fromPod('a', `${a26}:86`), `a2 saw ${a6}\n`],
+    ['IPv6, other node', () => fromPod('a', `${b6}:86`), `b saw ${a6}\n`],
+    ['IPv6, node to a pod of the other node', () => fromHost('node1', `${b6}:86`), /^b saw /],
+    ['IPv6 ClusterIP, same node', () => fromPod('a', `[${CLUSTER_IPS6.a2}]`), `a2 saw ${a6}\n`],
+    ['IPv6 ClusterIP, other node', () => fromPod('a', `[${CLUSTER_IPS6.b}]`), `b saw ${a6}\n`],
+    ['IPv6 ClusterIP, hairpin', () => fromPod('a', `[${CLUSTER_IPS6.a}]`), /^a saw /],
+    ['IPv6 NodePort, local backend', () => fromHost('client', `[${address6Of('node2')}]:${NODE_PORT6}`), /^b saw /],
+    ['IPv6 NodePort, remote backend', () => fromHost('client', `[${address6Of('node1')}]:${NODE_PORT6}`), /^b saw /],
+    ['IPv6 to the internet', () => inPod('a', 'ping', '-c1', `-W${SECONDS}`, '2001:db8:100::8'), /1 packets received/],
   ]
   // Together, so that several failures cost one timeout.
   const outputs = await Promise.all(checks.map(([, run]) => run().catch(String)))

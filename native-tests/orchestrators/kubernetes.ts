@@ -1,5 +1,5 @@
 // A real Kubernetes cluster on the nodes of a lab, without a pod network. Its processes, mounts and cgroups are all
-// inside the lab's, and are removed with it.
+// inside the lab's, and are removed with it. It is dual-stack, so the lab needs `ipv6: true`.
 import { randomBytes } from 'node:crypto'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -33,6 +33,7 @@ const LAST_LINES = 15
 const GUIDE_IMAGE = 'docker.io/library/busybox:1.37'
 
 export const addressOf = (node: string): string => `192.168.56.1${node.at(-1)}`
+export const address6Of = (node: string): string => `fd00:56::1${node.at(-1)}`
 
 export class Kubernetes {
   readonly lab: Lab
@@ -155,8 +156,9 @@ export class Kubernetes {
   }
 
   /** The NAT rules of kube-proxy; empty if it has none in that mode. */
-  async proxyRules(node: string, mode: ProxyMode): Promise<string> {
-    const command = mode === 'iptables' ? ['iptables-save', '-t', 'nat'] : ['nft', 'list', 'table', 'ip', 'kube-proxy']
+  async proxyRules(node: string, mode: ProxyMode, family: 4 | 6 = 4): Promise<string> {
+    const ip = family === 4 ? 'ip' : 'ip6'
+    const command = mode === 'iptables' ? [`${ip}tables-save`, '-t', 'nat'] : ['nft', 'list', 'table', ip, 'kube-proxy']
     return (await this.lab.run(node, ...command)).stdout
   }
 
@@ -165,7 +167,7 @@ export class Kubernetes {
     await Promise.all(lab.nodes.map(async node => {
       await prepareHost(lab, node)
       // Kubernetes requires forwarding of every node.
-      await lab.sh(node, `mkdir ${HOME}; echo 1 >/proc/sys/net/ipv4/ip_forward`)
+      await lab.sh(node, `mkdir ${HOME}; echo 1 | tee /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding`)
     }))
     await lab.sh('node1', CREATE_CERTIFICATE)
     for (const [name, text] of Object.entries(configFiles(token))) {
@@ -176,7 +178,7 @@ export class Kubernetes {
 
   async #join(node: string): Promise<void> {
     this.#start(node, 'kubelet', ...inOwnCgroups('k8s', join(import.meta.dirname, 'kubernetes-node.sh'),
-      'kubelet', ...kubeletFlags(addressOf(node))))
+      'kubelet', ...kubeletFlags([addressOf(node), address6Of(node)])))
     await makeRootfs(this.lab, node, `${HOME}/box`)
     await this.#untilExists(`/api/v1/nodes/${node}`)
     await this.importImage(node, IMAGE, `${HOME}/box`, { Env: ['PATH=/bin'], Cmd: ['sleep', '2147483647'] })

@@ -1,5 +1,5 @@
 // Installs packaging/kubernetes/tapmesh.yaml on a cluster whose nodes run no daemon, and checks its life cycle.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
@@ -37,7 +37,7 @@ export async function installManifest(t: Test, k8s: Kubernetes, image: string): 
   }))
   rmSync(image, { recursive: true })
   const copy = lab.path('node1', `${EXAMPLE_DIRECTORY}/${MANIFEST}`)
-  mkdirSync(dirname(copy), { recursive: true })
+  cpSync(dirname(join(ROOT, MANIFEST)), dirname(copy), { recursive: true })
   writeFileSync(copy,
     readFileSync(join(ROOT, MANIFEST), 'utf8').replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`))
   await k8s.followGuide(t, { until: 'Check the result' })
@@ -80,6 +80,7 @@ export async function checkRollingUpdate(t: Test, k8s: Kubernetes): Promise<void
   // Kubernetes deletes an old pod that is not ready, and its standby, without waiting for the new pod.
   await untilAgents(k8s, () => true)
   const before = await otherContainers(k8s)
+  await k8s.lab.sh('node1', `sed -i s/VERSION/NEW/ ${EXAMPLE_DIRECTORY}/my-cluster/kustomization.yaml`)
   await k8s.followGuide(t, { from: 'Upgrade', until: 'Uninstall' })
   await untilAgents(k8s, ({ spec }) => spec.containers[0]!.image === NEW_IMAGE)
   for (const node of k8s.lab.nodes) {

@@ -49,6 +49,57 @@ subjects:
     name: tapmesh
     namespace: tapmesh
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: tapmesh
+rules:
+  # To enforce NetworkPolicy.
+  - apiGroups: [""]
+    resources: [pods, namespaces]
+    verbs: [get, list, watch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch]
+  # To choose the managers.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, list]
+  # To clear the condition NetworkUnavailable. admission.yaml restricts this.
+  - apiGroups: [""]
+    resources: [nodes/status]
+    verbs: [patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: tapmesh
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: tapmesh
+subjects:
+  - kind: ServiceAccount
+    name: tapmesh
+    namespace: tapmesh
+---
+# For the service discovery of Prometheus.
+apiVersion: v1
+kind: Service
+metadata:
+  name: tapmesh-metrics
+  namespace: tapmesh
+  labels:
+    app.kubernetes.io/name: tapmesh
+  annotations:
+    prometheus.io/scrape: "true"
+spec:
+  clusterIP: None
+  selector:
+    app.kubernetes.io/name: tapmesh
+  ports:
+    - {name: metrics, port: 9464}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -87,11 +138,14 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [tapmesh, _kubernetes]
           env:
-            # The subnet and encryption cannot change after installation.
+            # The subnets and encryption cannot change after installation. Dual-stack: 10.244.0.0/16,fd00:244::/64
             - name: TAPMESH_SUBNET
               value: 10.244.0.0/16
             - name: TAPMESH_ENCRYPTED
               value: "false"
+            # Not declared under "ports": on the host network, that would keep a new pod from starting beside the old.
+            - name: TAPMESH_METRICS_PORT
+              value: "9464"
             # YAML, as in docs/reference/settings.md. For example: "{underlay: {device: eth1}, plane: {workers: 2}}"
             - name: TAPMESH_SETTINGS
               value: ""

@@ -30,8 +30,23 @@ test('the daemon gets the name and IP of the node, unless the settings name a de
   t.not(one, other)
 })
 
+test('the subnets may be in either order', t => {
+  for (const TAPMESH_SUBNET of ['10.244.0.0/16,fd00:244::/64', 'FD00:244:0::/64, 10.244.0.0/16']) {
+    t.like(readOptions({ ...ENV, TAPMESH_SUBNET }), { subnet: '10.244.0.0/16', subnet6: 'fd00:244::/64' })
+  }
+})
+
+test('metrics are served on the node IP, unless the settings name an address', t => {
+  const listen = (env: object) => configOf({ TAPMESH_METRICS_PORT: '9464', ...env }).metrics.listen?.text
+  t.is(listen({}), '192.0.2.1:9464')
+  t.is(listen({ NODE_IP: 'fd00::1', TAPMESH_SETTINGS: 'underlay: {device: eth1}' }), '[fd00::1]:9464')
+  t.is(listen({ TAPMESH_SETTINGS: 'metrics: {listen: ":9000"}' }), ':9000')
+  t.is(listen({ TAPMESH_METRICS_PORT: '' }), undefined)
+})
+
 test('an invalid option is named', t => {
   const cases = [['NODE_NAME', ''], ['TAPMESH_SUBNET', '10.244.0.1/16'], ['TAPMESH_ENCRYPTED', 'yes'],
+    ['TAPMESH_SUBNET', 'fd00::/64'], ['TAPMESH_SUBNET', '10.244.0.0/16,fd00::/112'], ['TAPMESH_METRICS_PORT', '65536'],
     ['TAPMESH_SETTINGS', '{'], ['TAPMESH_SETTINGS', 'plane: {workers: 0}'], ['TAPMESH_SETTINGS', 'paths: {run: /x}']]
   for (const [name, value] of cases) t.throws(() => configOf({ [name!]: value }), { message: new RegExp(`^${name}`) })
   t.throws(() => configOf({ NODE_IP: 'fd00::1' }), { message: /not an IPv4 address; set underlay.device/ })

@@ -18,7 +18,7 @@ export const POD_NETWORK = 'pods'
 export const ABSENT_MS = 120_000
 
 type Parts = Readonly<{ client: Client; kubernetes: Kubernetes; clock: Clock; log: Log }>
-type Options = Pick<AgentOptions, 'nodeName' | 'subnet' | 'encrypted'>
+type Options = Pick<AgentOptions, 'nodeName' | 'subnet' | 'subnet6' | 'encrypted'>
 
 export class Membership {
   readonly #parts: Parts
@@ -57,8 +57,10 @@ export class Membership {
 
   async #publishFirst(version: string): Promise<boolean> {
     const { client, kubernetes, log } = this.#parts
-    const { encrypted, subnet } = this.#options
-    if (await this.#network() === undefined) await client.createNetwork({ name: POD_NETWORK, subnet, encrypted })
+    const { encrypted, subnet, subnet6 } = this.#options
+    if (await this.#network() === undefined) {
+      await client.createNetwork({ name: POD_NETWORK, subnet, encrypted, ...subnet6 && { ipv6: true, subnet6 } })
+    }
     const record = await this.#record()
     const isFirst = await kubernetes.write(record, version)
     if (isFirst) log.info({ cluster: record.id }, 'cluster published in the Secret')
@@ -123,13 +125,16 @@ export class Membership {
   }
 
   #checkNetwork(network: NetworkView | undefined): void {
-    const { encrypted, subnet } = this.#options
+    const { encrypted, subnet, subnet6 } = this.#options
     if (network === undefined) {
       throw new NotFoundError(`network "${POD_NETWORK}" has not reached this node; if it was removed, delete Secret `
         + 'tapmesh and apply the manifest again')
     }
-    if (network.subnet === subnet && (network.encrypted ?? false) === encrypted) return
-    throw new ConflictError(`network "${POD_NETWORK}" exists with TAPMESH_SUBNET=${network.subnet} and `
+    // A dual-stack network that was created by hand has always been accepted without its IPv6 subnet.
+    const hasSubnets = network.subnet === subnet && (subnet6 === undefined || network.subnet6 === subnet6)
+    if (hasSubnets && (network.encrypted ?? false) === encrypted) return
+    const subnets = [network.subnet, network.subnet6 ?? []].flat().join()
+    throw new ConflictError(`network "${POD_NETWORK}" exists with TAPMESH_SUBNET=${subnets} and `
       + `TAPMESH_ENCRYPTED=${network.encrypted ?? false}; restore these values, or uninstall tapmesh to change them`)
   }
 

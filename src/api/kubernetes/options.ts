@@ -4,19 +4,24 @@ import { parse as parseYaml } from 'yaml'
 import { ConfigError, messageOf } from '../../base/errors.ts'
 import { isAddress, parsePrefix } from '../../base/ip.ts'
 import { checkPoolSubnet } from '../../cluster/networks/ipam.ts'
+import { checkSubnet6 } from '../../cluster/networks/subnets6.ts'
 import { parseConfig } from '../../daemon/common/config.ts'
 import type { ApiServer } from './api.ts'
 
 const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 const NAME_LENGTH_MAX = 63
 const HASH_DIGITS = 8
+const PORT_MAX = 65_535
 
 type Environment = Readonly<Record<string, string | undefined>>
 
 export type AgentOptions = Readonly<{
   server: ApiServer
+  /** The name of the Node object. `nodeName`, the name in tapmesh, may be shorter. */
+  kubernetesName: string
   nodeName: string
   subnet: string
+  subnet6?: string
   encrypted: boolean
   uninstall: boolean
   /** The daemon's configuration file. */
@@ -41,27 +46,41 @@ export function readOptions(env: Environment): AgentOptions {
     if (value === 'true' || value === 'false') return value === 'true'
     throw new ConfigError(`${name}: must be "true" or "false", not "${value}"`)
   }
-  const nodeName = toNodeName(required('NODE_NAME'))
+  const integer = (name: string, max: number): number | undefined => {
+    const value = env[name]
+    if (!value) return undefined
+    if (/^[1-9]\d*$/.test(value) && Number(value) <= max) return Number(value)
+    throw new ConfigError(`${name}: must be a number from 1 to ${max}, not "${value}"`)
+  }
+  const kubernetesName = required('NODE_NAME')
+  const nodeName = toNodeName(kubernetesName)
   return {
     server: { host: required('KUBERNETES_SERVICE_HOST'), port: Number(required('KUBERNETES_SERVICE_PORT')),
       account: ACCOUNT },
-    nodeName, subnet: checkedSubnet(required('TAPMESH_SUBNET')),
+    kubernetesName, nodeName, ...checkedSubnets(required('TAPMESH_SUBNET')),
     encrypted: flag('TAPMESH_ENCRYPTED'), uninstall: flag('TAPMESH_UNINSTALL'),
-    configText: configText(env['TAPMESH_SETTINGS'] ?? '', nodeName, required('NODE_IP')),
+    configText: configText(env['TAPMESH_SETTINGS'] ?? '', nodeName, required('NODE_IP'),
+      integer('TAPMESH_METRICS_PORT', PORT_MAX)),
   }
 }
 
-function checkedSubnet(text: string): string {
+/** The format is that of kube-proxy's --cluster-cidr. */
+function checkedSubnets(text: string): Pick<AgentOptions, 'subnet' | 'subnet6'> {
+  const { ipv4 = [], ipv6 = [] } =
+    Object.groupBy(text.split(',').map(one => one.trim()), one => one.includes(':') ? 'ipv6' : 'ipv4')
   try {
-    const subnet = parsePrefix(text)
+    if (ipv4.length !== 1 || ipv6.length > 1) {
+      throw new ConfigError('specify one IPv4 subnet and at most one IPv6 subnet, such as 10.244.0.0/16,fd00:244::/64')
+    }
+    const subnet = parsePrefix(ipv4[0]!)
     checkPoolSubnet(subnet)
-    return subnet.toString()
+    return { subnet: subnet.toString(), ...ipv6[0] !== undefined && { subnet6: checkSubnet6(ipv6[0], []) } }
   } catch (error) {
     throw new ConfigError(`TAPMESH_SUBNET: ${messageOf(error)}`)
   }
 }
 
-function configText(text: string, name: string, address: string): string {
+function configText(text: string, name: string, address: string, metricsPort: number | undefined): string {
   const { underlay } = parseConfig(text, 'TAPMESH_SETTINGS')
   const settings = (parseYaml(text) ?? {}) as Record<string, object | null>
   if (settings['node'] || settings['paths'] || underlay.address !== undefined) {
@@ -70,6 +89,7 @@ function configText(text: string, name: string, address: string): string {
   if (underlay.device === undefined && !isAddress(address)) {
     throw new ConfigError(`the node IP ${address} is not an IPv4 address; set underlay.device in TAPMESH_SETTINGS`)
   }
-  return JSON.stringify({ ...settings, node: { name },
+  const listen = metricsPort && `${isAddress(address) ? address : `[${address}]`}:${metricsPort}`
+  return JSON.stringify({ ...settings, node: { name }, metrics: { listen, ...settings['metrics'] },
     underlay: { ...settings['underlay'], ...underlay.device === undefined && { address } } })
 }
