@@ -10,6 +10,7 @@ import type { BalancedView, FlowsView, LbRuleView } from '../daemon/network/lb/v
 import type {
   ClusterChangeView, ClusterView, FeatureLevelView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView, TableView, TokenView,
 } from '../daemon/orchestrator/membership/views.ts'
+import type { KubernetesUpdate } from '../cluster/policy/kubernetes.ts'
 import type { PolicyChanged, PolicyView } from '../daemon/orchestrator/policies/views.ts'
 import type { EchoView } from '../daemon/diagnostics/ping/views.ts'
 import type { PacketsView } from '../daemon/diagnostics/packets/views.ts'
@@ -262,6 +263,7 @@ export function makeClient(options: ClientOptions = {}) {
     replacePolicy: (which: string, body: PolicyReplace): Promise<PolicyChanged> => call('replacePolicy', which, body),
     removePolicy: (which: string, options: { version?: number } = {}) =>
       call('removePolicy', which, { version: options.version }),
+    updateKubernetes: (body: KubernetesUpdate, signal?: AbortSignal) => call('updateKubernetes', body, { signal }),
 
     secrets: (): Promise<SecretView[]> => call('secrets'),
     secret: (which: string): Promise<SecretView> => call('secret', which),

@@ -245,6 +245,10 @@ export const ROUTES = {
     description: 'The name cannot change. Connections that are no longer allowed end.' },
   removePolicy: { method: 'DELETE', path: '/v1/policies/:policy', query: 'policyRemove', json: 'policyRemovedShape',
     slow: true, summary: 'Remove a network policy' },
+  updateKubernetes: { method: 'POST', path: '/v1/kubernetes', body: 'kubernetesUpdate', slow: true,
+    summary: 'Report Kubernetes pods, namespaces and NetworkPolicy objects to this node',
+    description: 'For the agent in the DaemonSet. It returns once this node enforces the changes. From the first '
+      + 'update on, a pod starts on this node only after it has been reported.' },
 
   secrets: { method: 'GET', path: '/v1/secrets', list: 'secretShape', summary: 'List secrets' },
   createSecret: { method: 'POST', path: '/v1/secrets', body: 'contentCreate', status: 201, json: 'secretShape',

@@ -25,6 +25,7 @@ import type { Containers } from './runtime/containers/containers.ts'
 import { makeImageControl } from './runtime/images/control.ts'
 import { makeLb } from './network/lb/show.ts'
 import type { AddressClient } from './network/leases/client.ts'
+import type { KubernetesSync } from './network/kubernetes/sync.ts'
 import type { Connections } from './network/policy/connections.ts'
 import type { Cluster } from './orchestrator/membership/cluster.ts'
 import type { Attachments } from './runtime/tasks/attachments.ts'
@@ -68,6 +69,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   cluster: Cluster
   services: Services
   policies: Policies
+  kubernetes: KubernetesSync
   secrets: Secrets
   networks: Networks
   exposures: Exposures
@@ -145,6 +147,7 @@ export function makeControl(parts: Parts) {
       const spec = withHostNetwork(request, parts.state.networks.list())
       const checkNetworks = (): void => spec.networks.forEach(({ network }) => attachments.checkAttachable(network))
       checkNetworks()
+      if (spec.routed === true) await parts.kubernetes.admit(spec.labels)
       const contents = await contentsFor(parts, files)
       // A network may have been replaced during the pull, so they are checked again.
       return tasks.withFiles(withImageName(spec), ready => addresses.with(spec.networks, given =>
@@ -159,6 +162,7 @@ export function makeControl(parts: Parts) {
     containers: parts.containers,
     copies: new Copies(parts),
     policies: parts.policies,
+    kubernetes: parts.kubernetes,
     lb: makeLb(parts),
     dns,
     faults: parts.faults,

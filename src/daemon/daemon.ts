@@ -33,6 +33,7 @@ import { routedPods } from './network/routed/feature.ts'
 import { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
+import { KubernetesSync } from './network/kubernetes/sync.ts'
 import { flowsTo } from './network/lb/show.ts'
 import { Leases } from './network/leases/leases.ts'
 import { Connections } from './network/policy/connections.ts'
@@ -163,11 +164,13 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     flowsTo: task => flowsTo(base, task) })
   serveLogs(handlers, makeLogReader(tasks))
   serveProgramLookups(handlers)
-  const policies = new Policies({ ...base, async enforced() {
+  const enforced = async (): Promise<void> => {
     await setImmediate() // the followers of the rows run first
     if (plane.publisher.isHeld) await plane.publisher.released
     await Promise.all([plane.datapath.caughtUp(), gatewayPolicy.apply()])
-  } })
+  }
+  const policies = new Policies({ ...base, enforced, kubernetes: plane.publisher.policies.kubernetes })
+  const kubernetes = new KubernetesSync({ ...base, enforced, objects: plane.publisher.policies.kubernetes })
   const agent = new ServiceAgent({ ...base, tasks, contentsOf,
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
   const cluster = new Cluster({
@@ -201,6 +204,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   }
   const resumption = new Resumption({ ...base, changes, cluster, ingress, dns, forwarding: machine.forwarding })
   const order: Component[] = [
+    kubernetes,
     { start: () => plane.publisher.publish() },
     reconciler,
     { stop: () => egress.stop() },
@@ -251,7 +255,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
-      connections, containers,
+      connections, containers, kubernetes,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

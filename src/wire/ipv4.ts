@@ -11,6 +11,7 @@ export const IPV4_DESTINATION = 16
 export const PROTOCOL_ICMP = 1
 export const PROTOCOL_TCP = 6
 export const PROTOCOL_UDP = 17
+export const PROTOCOL_SCTP = 132
 
 const TOS = 1
 const TOTAL = 2

@@ -1,11 +1,11 @@
 // Which of the observed connections of selected tasks to list.
 import { z } from 'zod'
-import { POLICY_NAME_MAX } from '../../cluster/policy/spec.ts'
+import { NETWORK_POLICY_NAME_MAX } from '../../cluster/policy/spec.ts'
 import { flag } from './schema.ts'
 
 /** GET /v1/connections */
 export const connectionsOf = z.strictObject({
-  policy: z.string().min(1).max(POLICY_NAME_MAX).optional()
+  policy: z.string().min(1).max(NETWORK_POLICY_NAME_MAX).optional()
     .describe('Only connections of tasks that the policy with this name selected'),
   denied: flag.optional().describe('Only connections that were denied or audited'),
   withinMs: z.string().regex(/^\d{1,15}$/, 'must be a number').transform(Number).optional()

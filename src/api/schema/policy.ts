@@ -2,6 +2,8 @@
 import { z } from 'zod'
 import { requestedPolicy } from '../../cluster/policy/requests.ts'
 
+export { kubernetesUpdate } from '../../cluster/policy/kubernetes.ts'
+
 const VERSION = 'Compare-and-set: 409 unless the policy has this version'
 
 /** POST /v1/policies */

@@ -71,6 +71,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   createPolicy: { body: POLICY, undo: removePolicies },
   replacePolicy: { body: POLICY, prepare: async ({ client }) => (await client.createPolicy(POLICY)).policy.id,
     undo: removePolicies },
+  updateKubernetes: { body: { sequence: 0, changes: [{ kind: 'namespace', key: 'n', value: {} }] } },
   createSecret: { body: { name: 's@', data: 'YQ==' } },
   createConfig: { body: { name: 'c@', data: 'YQ==' } },
   createVolume: { body: {} },

@@ -115,6 +115,7 @@ export function makeHandlers(control: Control): Handlers {
     policy: which => control.policies.get(which),
     replacePolicy: (which, { version, ...spec }) => control.policies.replace(which, spec, version),
     removePolicy: (which, { version }) => control.policies.remove(which, version),
+    updateKubernetes: update => control.kubernetes.update(update),
 
     secrets: () => secrets.list('secret'),
     createSecret: createContent('secret'),

@@ -12,6 +12,11 @@ export const requestedPolicy = policySpec.extend({ name, labels: labels.default(
   if (spec.ingress === undefined && spec.egress === undefined) {
     refuse('a policy requires ingress or egress rules; an empty list denies everything')
   }
+  const rules = DIRECTIONS.flatMap(direction => spec[direction] ?? [])
+  if ([...spec.targets, ...rules.flatMap(({ peers }) => peers)].some(selector => 'pods' in selector)
+    || rules.some(({ namedPorts, ports }) => namedPorts !== undefined || ports.some(one => one.protocol === 'sctp'))) {
+    refuse('pod selectors, named ports and SCTP ports require a Kubernetes NetworkPolicy; create it with kubectl')
+  }
   spec.targets.forEach(({ network }, n) => {
     if (network !== INGRESS_NETWORK) return
     refuse('the ingress network cannot select tasks; select the services that publish ports', 'targets', n)

@@ -3,6 +3,7 @@ import { hasLabel } from '../../base/labels.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import type { ServiceSpec } from '../services/rows.ts'
 import { STACK_LABEL } from '../services/spec/stack-label.ts'
+import { matchesPod, type PodIdentity } from './pods.ts'
 import type { AddressSelector, FqdnSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
 
 /** Of the labels that name the node, the service and the task. */
@@ -17,6 +18,7 @@ export type TaskIdentity = Readonly<{
   labels: Readonly<Record<string, string>>
   /** The names of its networks, without the ingress network. */
   networks: readonly string[]
+  pod?: PodIdentity
 }>
 
 export function isAddressSelector(peer: PeerSelector): peer is AddressSelector {
@@ -39,11 +41,13 @@ export function peerLabels({ labels, service }: Pick<TaskIdentity, 'labels' | 's
 
 /** Whether a peer of a rule matches the task. */
 export function matchesTask(selector: TaskSelector, task: TaskIdentity): boolean {
-  return matches(selector, { ...task, labels: peerLabels(task) })
+  const usesLabels = selector.labels !== undefined || selector.stack !== undefined
+  return matches(selector, usesLabels ? { ...task, labels: peerLabels(task) } : task)
 }
 
-function matches({ service, stack, labels = [], network }: TaskSelector, task: TaskIdentity): boolean {
-  return (service === undefined || service === task.service)
+function matches({ service, stack, labels = [], network, pods }: TaskSelector, task: TaskIdentity): boolean {
+  return (pods === undefined || matchesPod(pods, task.pod))
+    && (service === undefined || service === task.service)
     && (stack === undefined || stack === task.labels[STACK_LABEL])
     && (network === undefined || task.networks.includes(network))
     && labels.every(label => hasLabel(task.labels, label))

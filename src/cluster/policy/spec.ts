@@ -8,6 +8,8 @@ export const DIRECTIONS = ['ingress', 'egress'] as const
 export type Direction = typeof DIRECTIONS[number]
 
 export const POLICY_NAME_MAX = 63
+/** NAMESPACE/NAME */
+export const NETWORK_POLICY_NAME_MAX = 63 + 1 + 253
 /** Of each list in a policy. */
 export const POLICY_LIST_MAX = 1024
 
@@ -15,7 +17,25 @@ const name = z.string().min(1).max(63)
 const cidr = z.string().refine(text => Prefix.tryParse(text) !== null, 'invalid CIDR')
 const port = z.int().min(1).max(65_535)
 
+const protocol = z.enum(['tcp', 'udp', 'sctp']).describe('"sctp" only in a Kubernetes NetworkPolicy')
+
+const requirements = z.array(z.strictObject({
+  key: z.string(),
+  operator: z.enum(['In', 'NotIn', 'Exists', 'DoesNotExist']),
+  values: z.array(z.string()).max(POLICY_LIST_MAX),
+})).max(POLICY_LIST_MAX)
+
+export const podPort = z.strictObject({ name, protocol, port })
+
+const podSelector = z.strictObject({
+  namespace: name.optional(),
+  namespaceLabels: requirements,
+  labels: requirements,
+  port: podPort.optional().describe('The pod declares this port'),
+}).describe('Only in a Kubernetes NetworkPolicy: matches the pods that meet every field').meta({ id: 'PodSelector' })
+
 export const taskSelector = z.strictObject({
+  pods: podSelector.optional(),
   service: name.optional(),
   stack: name.optional(),
   labels: z.array(z.string().min(1)).max(POLICY_LIST_MAX).optional()
@@ -36,7 +56,7 @@ export const fqdnSelector = z.strictObject({
 export const peerSelector = z.union([addressSelector, fqdnSelector, taskSelector])
 
 export const policyPort = z.union([
-  z.strictObject({ protocol: z.enum(['tcp', 'udp']), first: port, last: port })
+  z.strictObject({ protocol, first: port, last: port })
     .refine(({ first, last }) => first <= last, 'the first port is above the last'),
   z.strictObject({ protocol: z.literal('icmp').describe('ICMP and ICMPv6') }),
 ])
@@ -44,6 +64,8 @@ export const policyPort = z.union([
 export const policyRule = z.strictObject({
   peers: z.array(peerSelector).max(POLICY_LIST_MAX).describe('Empty: any peer'),
   ports: z.array(policyPort).max(POLICY_LIST_MAX).describe('Destination ports. Empty: every protocol and port'),
+  namedPorts: z.array(z.strictObject({ name, protocol })).max(POLICY_LIST_MAX).optional()
+    .describe('Only in a Kubernetes NetworkPolicy: ports of the destination pod. With it, an empty `ports` adds none'),
 })
 
 const rules = z.array(policyRule).max(POLICY_LIST_MAX)
@@ -57,6 +79,12 @@ export const policySpec = z.strictObject({
   audit: z.boolean().default(false).describe('Report what would be denied, without dropping or allowing anything'),
 })
 
+/** Also fits a Kubernetes NetworkPolicy. */
+export const shownPolicySpec = policySpec.extend({ name: z.string().min(1).max(NETWORK_POLICY_NAME_MAX) })
+
+export type LabelRequirement = z.output<typeof requirements>[number]
+export type PodPort = z.output<typeof podPort>
+export type PodSelector = z.output<typeof podSelector>
 export type TaskSelector = z.output<typeof taskSelector>
 export type AddressSelector = z.output<typeof addressSelector>
 export type FqdnSelector = z.output<typeof fqdnSelector>

@@ -3,7 +3,7 @@
 import type { Prefix } from '../../base/ip.ts'
 import { powerOfTwoAbove } from '../fib/row-table.ts'
 import {
-  KEY_ANY, KEY_GROUP, KEY_IPV4, KEY_IPV6, KEY_NETWORK, SERVICE_END, SERVICE_ICMP, SERVICE_OTHER, SERVICE_TCP,
+  KEY_ANY, KEY_GROUP, KEY_IPV4, KEY_IPV6, KEY_NETWORK, SERVICE_END, SERVICE_ICMP, SERVICE_SCTP, SERVICE_TCP,
   SERVICE_UDP, SET_AT_PREFIX_KEYS, SET_BUCKETS, SET_IS_AUDIT, SET_MASK, SET_POLICY, SET_PREFIX_KEYS,
 } from './layout.ts'
 import { hashEntry } from './match.ts'
@@ -72,8 +72,8 @@ function prefixKey({ first: { family, value }, length }: Prefix): Key {
 /** See ENTRY_AT_PORTS. Where rules overlap, the lowest policy number wins. */
 function portMapOf(rules: readonly RuleRow[]): number[] {
   const ranges = rules.toSorted((a, b) => a.policy - b.policy).flatMap(({ policy, ports }) =>
-    (ports.length === 0 ? [[SERVICE_OTHER, SERVICE_END] as const] : ports.map(rangeOf)).map(range => ({ policy, range })))
-  const starts = [...new Set([SERVICE_OTHER, SERVICE_END, ...ranges.flatMap(({ range }) => range)])].sort((a, b) => a - b)
+    (ports.length === 0 ? [[SERVICE_SCTP, SERVICE_END] as const] : ports.map(rangeOf)).map(range => ({ policy, range })))
+  const starts = [...new Set([SERVICE_SCTP, SERVICE_END, ...ranges.flatMap(({ range }) => range)])].sort((a, b) => a - b)
   const indexes = new Map(starts.map((start, n) => [start, n]))
   const policies = starts.map(() => 0)
   /** For an interval that has its policy, a later interval that may have none. */
@@ -93,6 +93,6 @@ function portMapOf(rules: readonly RuleRow[]): number[] {
 
 function rangeOf(port: RulePort): ServiceRange {
   if (port.protocol === 'icmp') return [SERVICE_ICMP, SERVICE_ICMP + 1]
-  const base = port.protocol === 'tcp' ? SERVICE_TCP : SERVICE_UDP
+  const base = { tcp: SERVICE_TCP, udp: SERVICE_UDP, sctp: SERVICE_SCTP }[port.protocol]
   return [base + port.first, base + port.last + 1]
 }

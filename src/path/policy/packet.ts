@@ -8,8 +8,8 @@ import {
   ICMPV6_ECHO_REQUEST, icmpv6IsError,
 } from '../../wire/icmp.ts'
 import {
-  IPV4_DESTINATION, IPV4_HEADER_OCTETS, IPV4_SOURCE, ipv4FragmentOffset, ipv4Protocol, PROTOCOL_ICMP, PROTOCOL_TCP,
-  PROTOCOL_UDP,
+  IPV4_DESTINATION, IPV4_HEADER_OCTETS, IPV4_SOURCE, ipv4FragmentOffset, ipv4Protocol, PROTOCOL_ICMP, PROTOCOL_SCTP,
+  PROTOCOL_TCP, PROTOCOL_UDP,
 } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper, PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { isLinkIcmpv6, isLinkIgmp } from '../../wire/link-control.ts'
@@ -51,6 +51,10 @@ export function protocolOfKey(key: Int32Array): number {
   return key[KEY_KIND]! >>> 24
 }
 
+export function usesPorts(protocol: number): boolean {
+  return protocol === PROTOCOL_TCP || protocol === PROTOCOL_UDP || protocol === PROTOCOL_SCTP
+}
+
 export function isIcmpKey(key: Int32Array): boolean {
   return protocolOfKey(key) === ((key[KEY_FLAGS]! & FLAG_IPV6) === 0 ? PROTOCOL_ICMP : PROTOCOL_ICMPV6)
 }
@@ -78,7 +82,7 @@ export function readPacket(packet: Packet, view: DataView, frame: Frame, task: n
   }
   const at = transportAt(view, frame)
   const isTcp = protocol === PROTOCOL_TCP
-  const hasPorts = isTcp || protocol === PROTOCOL_UDP
+  const hasPorts = usesPorts(protocol)
   if (!hasPorts && !isIcmpKey(key)) return !isV6 && isLinkIgmp(view, frame.l3At) ? PACKET_EXEMPT : PACKET_TRACKED
   if (bytesFrom(frame, at) < (isTcp ? TCP_HEADER_OCTETS : UDP_HEADER_OCTETS)) return PACKET_MALFORMED
   if (!isIncoming && writesChecksumBefore(view, frame, at + (hasPorts ? PORTS_BYTES : ICMP_CHECKSUM))) {
@@ -126,8 +130,7 @@ function readFragment(packet: Packet, view: DataView, frame: Frame, isIncoming: 
 
 /** Completes the key from the transport header at `at`, of which it reads up to 8 bytes. */
 function readTransport(key: Int32Array, view: DataView, at: number, isIncoming: boolean): number {
-  const protocol = protocolOfKey(key)
-  if (protocol === PROTOCOL_TCP || protocol === PROTOCOL_UDP) return readPorts(key, view, at, isIncoming)
+  if (usesPorts(protocolOfKey(key))) return readPorts(key, view, at, isIncoming)
   return isIcmpKey(key) ? readIcmp(key, view, at, isIncoming) : PACKET_TRACKED
 }
 

@@ -39,7 +39,7 @@ export type RulePeer =
   | Readonly<{ kind: 'network'; network: number }>
   | Readonly<{ kind: 'cidr'; cidr: Prefix; except: readonly Prefix[] }>
 
-export type RulePort = Readonly<{ protocol: 'tcp' | 'udp'; first: number; last: number } | { protocol: 'icmp' }>
+export type RulePort = Readonly<{ protocol: 'tcp' | 'udp' | 'sctp'; first: number; last: number } | { protocol: 'icmp' }>
 
 /** A local or remote endpoint. The row also covers its IPv6 addresses. */
 export type PeerRow = Readonly<{

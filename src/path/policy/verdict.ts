@@ -1,6 +1,6 @@
 // hot: what the rules of a guarded port say about a connection
 import { macHigh, macLow } from '../../wire/ether.ts'
-import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { PROTOCOL_SCTP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { linkLocalMacHigh, linkLocalMacLow } from '../../wire/ipv6.ts'
 import {
   NOWHERE, PORT_NETWORK, PORT_RULE_SETS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
@@ -10,10 +10,10 @@ import { findStation, findStationByAddress, portWord, stationWord, type Tables }
 import type { Plane } from '../plane.ts'
 import { KEY_FLAGS, KEY_PORTS, KEY_REMOTE } from './connections.ts'
 import {
-  KEY_IPV4, KEY_IPV6, SERVICE_ICMP, SERVICE_OTHER, SERVICE_TCP, SERVICE_UDP, SET_IS_AUDIT, SET_POLICY,
+  KEY_IPV4, KEY_IPV6, SERVICE_ICMP, SERVICE_OTHER, SERVICE_SCTP, SERVICE_TCP, SERVICE_UDP, SET_IS_AUDIT, SET_POLICY,
 } from './layout.ts'
 import { findPeer, findRuleSet, matchEverything, matchRules, NO_PEER, NO_POLICY } from './match.ts'
-import { FLAG_IPV6, isIcmpKey, protocolOfKey } from './packet.ts'
+import { FLAG_IPV6, isIcmpKey, protocolOfKey, usesPorts } from './packet.ts'
 import { INGRESS, VERDICT_ALLOWED, VERDICT_AUDITED, VERDICT_DENIED } from './state.ts'
 
 /** In place of the offset of the peer's MAC: the frame is from a third party. */
@@ -61,10 +61,9 @@ function findStation6(tables: Tables, network: number, view: DataView, at: numbe
   return high < 0 ? -1 : findStation(tables, network, high, linkLocalMacLow(view.getInt32(at + 8), view.getInt32(at + 12)))
 }
 
-/** 0 unless it is TCP or UDP. */
+/** 0 unless it is TCP, UDP or SCTP. */
 export function destinationPort(key: Int32Array, direction: number): number {
-  const protocol = protocolOfKey(key)
-  if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) return 0
+  if (!usesPorts(protocolOfKey(key))) return 0
   return direction === INGRESS ? key[KEY_PORTS]! >>> 16 : key[KEY_PORTS]! & 0xffff
 }
 
@@ -74,7 +73,8 @@ export function judge(plane: Plane, slot: number, key: Int32Array, direction: nu
   const set = ruleSetOf(plane.tables, slot, direction)
   const protocol = protocolOfKey(key)
   query.service = destinationPort(key, direction) + (protocol === PROTOCOL_TCP ? SERVICE_TCP
-    : protocol === PROTOCOL_UDP ? SERVICE_UDP : isIcmpKey(key) ? SERVICE_ICMP : SERVICE_OTHER)
+    : protocol === PROTOCOL_UDP ? SERVICE_UDP : protocol === PROTOCOL_SCTP ? SERVICE_SCTP
+    : isIcmpKey(key) ? SERVICE_ICMP : SERVICE_OTHER)
   return conclude(plane, slot, direction, set === 0 ? NO_POLICY : matchRules(plane.tables, set, query))
 }
 

@@ -1,5 +1,6 @@
 // Policies as text for people.
 import { plural, printableLine } from '../../../base/text.ts'
+import { portName } from '../../../cluster/policy/pods.ts'
 import { type Direction, DIRECTIONS, type PolicyRule, type PolicySpec } from '../../../cluster/policy/spec.ts'
 import { ANY, peerText, portText, targetText } from '../../../cluster/policy/syntax.ts'
 import type { PolicyView } from '../../client.ts'
@@ -9,8 +10,9 @@ export const MODES = ['enforce', 'audit'] as const
 export const modeOf = ({ audit }: PolicySpec): string => audit ? 'audit' : 'enforce'
 export const targetsText = ({ targets }: PolicySpec): string => targets.map(targetText).join(' or ')
 
-function ruleText({ peers, ports }: PolicyRule): string {
-  return `${peers.map(peerText).join(' or ') || ANY}${ports.length === 0 ? '' : ` on ${ports.map(portText).join(',')}`}`
+function ruleText({ namedPorts = [], peers, ports }: PolicyRule): string {
+  const all = [...ports.map(portText), ...namedPorts.map(portName)]
+  return `${peers.map(peerText).join(' or ') || ANY}${all.length === 0 ? '' : ` on ${all.join(',')}`}`
 }
 
 /** Empty if the direction is not restricted. */

@@ -1,5 +1,6 @@
 // Changes of existing policies, and what the daemon reports about any change.
 import { ConflictError } from '../../../base/errors.ts'
+import { isNetworkPolicy, managedByKubernetes } from '../../../cluster/policy/pods.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import type { Client, PolicyChanged } from '../../client.ts'
@@ -16,6 +17,7 @@ export function report({ pending, policy }: PolicyChanged): void {
 export async function changePolicy(client: Client, which: string, change: (spec: PolicySpec) => PolicySpec,
 ): Promise<PolicyChanged> {
   for (let current = await client.policy(which), attempt = 1; ; attempt++) {
+    if (isNetworkPolicy(current.name)) throw managedByKubernetes(current.name)
     try {
       const changed = await client.replacePolicy(current.id, { ...change(current.spec), version: current.version })
       const stack = current.spec.labels[STACK_LABEL]

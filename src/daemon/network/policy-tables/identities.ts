@@ -9,6 +9,7 @@ import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import { type EndpointRow, INGRESS_TASK, isHostRow, namedTaskKey, ownerOf } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { presence, watchRows } from '../directory/sources.ts'
+import { type KubernetesObjects, podScopes } from './kubernetes.ts'
 import { ownLabels } from './labels.ts'
 
 type Labels = TaskIdentity['labels']
@@ -20,19 +21,26 @@ export type IdentityWatcher = Readonly<{ task(id: string): void; endpoint(key: s
 
 export class Identities {
   readonly #state: NodeState
+  readonly #kubernetes: KubernetesObjects
   /** By service ID. A removed service keeps them while it has a tombstone, which has no labels. */
   readonly #serviceLabels = new Map<string, Labels>()
-  /** IDs of local tasks, by service ID. */
+  /** IDs of local tasks, by service ID and by podScopes(). */
   readonly #localTasks = new MultiMap<string, string>()
   /** Keys of task rows, by service ID. */
   readonly #taskRows = new MultiMap<string, string>()
-  /** Keys of endpoint rows: by containerKey(), by namedTaskKey(), by network ID and by "NETWORK ADDRESS". */
+  /** Keys of endpoint rows: by containerKey(), namedTaskKey(), podScopes(), network ID and "NETWORK ADDRESS". */
   readonly #endpoints = new MultiMap<string, string>()
 
-  constructor(state: NodeState, watcher: IdentityWatcher) {
+  constructor(state: NodeState, kubernetes: KubernetesObjects, watcher: IdentityWatcher) {
     this.#state = state
+    this.#kubernetes = kubernetes
     const touchEndpoints = (key: string): void => this.#endpoints.get(key).forEach(one => watcher.endpoint(one))
-    state.tasks.watch(presence(({ service }, isPresent, id) => {
+    kubernetes.watch(scope => {
+      for (const task of this.#localTasks.get(scope)) watcher.task(task)
+      touchEndpoints(scope)
+    })
+    state.tasks.watch(presence(({ labels, service }, isPresent, id) => {
+      for (const scope of podScopes(labels)) this.#localTasks.toggle(scope, id, isPresent)
       if (service !== null) this.#localTasks.toggle(service.service, id, isPresent)
       watcher.task(id)
     }))
@@ -41,7 +49,8 @@ export class Identities {
       for (const { task } of state.endpointsIn(id).values()) watcher.task(task.id)
     })
     watchRows(state, ({ endpoints }) => endpoints, presence((row, isPresent, key) => {
-      for (const index of [containerKey(row), namedTaskKey(row), row.network, `${row.network} ${row.address}`]) {
+      for (const index of [containerKey(row), namedTaskKey(row), row.network, `${row.network} ${row.address}`,
+        ...podScopes(row.labels)]) {
         this.#endpoints.toggle(index, key, isPresent)
       }
       watcher.endpoint(key)
@@ -70,7 +79,7 @@ export class Identities {
 
   ofTask(task: LocalTask): TaskIdentity {
     const networks = networkNames(task.endpoints.map(({ network }) => this.#state.networks.get(network)?.name))
-    return task.service === null ? { service: null, labels: task.labels, networks }
+    return task.service === null ? this.#standalone(task.labels, networks)
       : this.#ofService(task.service.service, task.labels[SERVICE_NAME_LABEL], ownLabels(task), networks)
   }
 
@@ -82,7 +91,7 @@ export class Identities {
       .map(key => records.networks.get(records.endpoints.get(key)?.network ?? '')?.name))
     const task = records.tasks.get(namedTaskKey(row))
     if (task === undefined || !isContainerOf(task, row)) {
-      return { service: null, labels: row.labels ?? {}, networks }
+      return this.#standalone(row.labels ?? {}, networks)
     }
     const service = records.services.get(task.service) ?? records.services.get(tombstoneKey(task.service))
     return this.#ofService(task.service, service?.spec.name, { ...templateLabels(records, task), ...row.labels }, networks)
@@ -91,6 +100,11 @@ export class Identities {
   /** Keys of the endpoint rows in a network, or of those that claim one IPv4 address of it. */
   endpointsIn(network: string, address?: string): string[] {
     return this.#endpoints.get(address === undefined ? network : `${network} ${address}`)
+  }
+
+  #standalone(labels: Labels, networks: string[]): TaskIdentity {
+    const pod = this.#kubernetes.podOf(labels)
+    return { service: null, labels, networks, ...pod !== undefined && { pod } }
   }
 
   #ofService(id: string, name: string | undefined, own: Labels, networks: string[]): TaskIdentity {

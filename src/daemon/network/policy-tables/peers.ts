@@ -56,8 +56,8 @@ export class PeerRows {
 
   /** The group of a selector. Release it when the rule is gone. */
   take(selector: TaskSelector): Group {
-    const { labels = [], network, service, stack } = selector
-    const key = JSON.stringify([service, stack, network, labels.toSorted()])
+    const { labels = [], network, pods, service, stack } = selector
+    const key = JSON.stringify([service, stack, network, labels.toSorted(), pods])
     let group = this.#groups.get(key)
     if (group === undefined) {
       group = { key, number: ++this.#lastNumber, selector, users: 0 }

@@ -5,14 +5,16 @@ import { isDeepStrictEqual } from 'node:util'
 import type { IpAddress } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { ipv4Of } from '../../../cluster/networks/dual-stack.ts'
-import { defaultDenyPolicy, selects, type TaskIdentity } from '../../../cluster/policy/select.ts'
+import { defaultDenyPolicy, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import { type Direction, DIRECTIONS, type PolicySpec } from '../../../cluster/policy/spec.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import { drain, watchRows } from '../directory/sources.ts'
 import { Identities, type IdentityWatcher, type LocalTask } from './identities.ts'
+import { KubernetesObjects } from './kubernetes.ts'
 import { type KnownPeer, PeerNumbers } from './peer-numbers.ts'
+import { PodPolicies, restricts } from './pod-policies.ts'
 
 export type ActivePolicy = Readonly<{
   /** Identifies it in the packet path. Never 0, and the same after a restart. */
@@ -32,9 +34,11 @@ export class NodePolicies {
   /** The local tasks that are restricted in some direction, by ID. It is updated before each update of the tables. */
   readonly selected = new WatchedMap<Selection>()
   readonly peerNumbers = new PeerNumbers()
+  readonly kubernetes = new KubernetesObjects()
+  readonly #podPolicies = new PodPolicies<ActivePolicy>(() => ++this.#lastSerial)
   readonly #state: NodeState
   readonly #onChange: () => void
-  /** By the key of its row, or by "network:ID". */
+  /** By the key of its row, by "network:ID", or by "NAMESPACE/NAME". */
   readonly #policies = new Map<string, ActivePolicy>()
   readonly #byNumber = new Map<number, ActivePolicy>()
   readonly #staleTasks = new Set<string>()
@@ -52,10 +56,12 @@ export class NodePolicies {
     state.networks.watch((id, network) =>
       this.#set(`network:${id}`, network?.defaultDeny === true ? defaultDenyPolicy(network.name) : undefined))
     watchRows(state, ({ policies }) => policies, (key, row) => this.#set(key, row?.spec))
+    this.kubernetes.specs.watch((key, spec) => this.#set(key, spec))
+    this.kubernetes.watch(onChange)
   }
 
   get identities(): Identities {
-    return this.#identities ??= new Identities(this.#state, {
+    return this.#identities ??= new Identities(this.#state, this.kubernetes, {
       task: id => {
         for (const watcher of this.#watchers) watcher.task(id)
         if (this.#policies.size === 0 && !this.selected.has(id)) return
@@ -77,8 +83,8 @@ export class NodePolicies {
     const kept = this.#isRemoved(task) ? this.selected.get(task.id) : undefined
     if (this.#policies.size === 0) return kept ?? null
     const identity = this.identities.ofTask(task)
-    const policies = [...this.#policies.values()].filter(({ spec }) => selects(spec, identity))
-      .sort((a, b) => a.spec.name < b.spec.name ? -1 : 1)
+    const policies = [...this.#policies.values()].filter(({ spec }) => restricts(spec, identity))
+      .map(policy => this.#podPolicies.formFor(policy, identity)).sort((a, b) => a.spec.name < b.spec.name ? -1 : 1)
     const [ingress = null, egress = null] = DIRECTIONS.map(direction => {
       const restriction = restrictionOf(policies, direction)
       return restriction?.isAudit === false ? restriction : kept?.[direction] ?? restriction
@@ -91,7 +97,7 @@ export class NodePolicies {
     const row = [...this.#state.link?.records.endpoints.values() ?? []].find(one => one.taskId === taskId)
     const identity = this.selected.get(taskId)?.identity ?? (row && this.identities.ofEndpoint(row))
     if (identity == null) return []
-    const policies = [...this.#policies.values()].filter(({ spec }) => selects(spec, identity))
+    const policies = [...this.#policies.values()].filter(({ spec }) => restricts(spec, identity))
     return restrictionOf(policies, direction)?.policies.map(({ spec }) => spec.name).sort() ?? []
   }
 
@@ -128,7 +134,7 @@ export class NodePolicies {
       const { identities } = this // also without tasks: it reports those that start later
       for (const task of tasks.list()) {
         const identity = identities.ofTask(task)
-        if (changed.some(spec => selects(spec, identity))) this.#staleTasks.add(task.id)
+        if (changed.some(spec => restricts(spec, identity))) this.#staleTasks.add(task.id)
       }
     }
     for (const id of drain(this.#staleTasks)) {

@@ -2,10 +2,12 @@
 // select share a rule set.
 import { Prefix } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { isNetworkPolicy } from '../../../cluster/policy/pods.ts'
 import { isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
 import { type Direction, DIRECTIONS, type PeerSelector } from '../../../cluster/policy/spec.ts'
 import type { GuardRow, RulePeer } from '../../../path/policy/rows.ts'
 import { drain } from '../directory/sources.ts'
+import { NodeAddresses } from './node-addresses.ts'
 import { type Group, type PeerParts, PeerRows } from './peers.ts'
 import { type Restriction, taskNumber } from './policies.ts'
 import { TranslatingAddresses } from './translating.ts'
@@ -29,6 +31,7 @@ export class RuleSetRows {
   readonly #parts: PeerParts
   readonly #peers: PeerRows
   readonly #translating: TranslatingAddresses
+  readonly #nodes: NodeAddresses
   readonly #sets = new Map<string, RuleSet>()
   /** By task ID. */
   readonly #used = new Map<string, readonly (RuleSet | null)[]>()
@@ -40,9 +43,11 @@ export class RuleSetRows {
   constructor(parts: PeerParts) {
     this.#parts = parts
     this.#peers = new PeerRows(parts)
-    this.#translating = new TranslatingAddresses(parts.state, () => {
+    const touchAddresses = (): void => {
       for (const set of this.#sets.values()) if (set.namesAddress) this.#stale.add(set)
-    })
+    }
+    this.#translating = new TranslatingAddresses(parts.state, touchAddresses)
+    this.#nodes = new NodeAddresses(parts.state, touchAddresses)
     parts.networks.watch(() => { this.#areNetworksStale = true })
     parts.policies.selected.watch((id, selection) => {
       const before = this.#used.get(id) ?? []
@@ -89,17 +94,19 @@ export class RuleSetRows {
     const { isAudit, policies } = set.restriction
     const rules = policies.flatMap(({ number, spec }) => spec[set.direction]!.map(({ peers, ports }) => ({
       policy: number,
-      peers: peers.length === 0 ? [{ kind: 'any' } as const] : peers.flatMap(peer => this.#peersOf(peer, set)),
+      peers: peers.length === 0 ? [{ kind: 'any' } as const]
+        : peers.flatMap(peer => this.#peersOf(peer, set, spec.name)),
       ports,
     })))
     this.#parts.editor.setRuleSet(set.number, { isAudit, policy: policies[0]!.number, rules })
   }
 
-  #peersOf(peer: PeerSelector, set: RuleSet): RulePeer[] {
+  #peersOf(peer: PeerSelector, set: RuleSet, policy: string): RulePeer[] {
     if (isFqdnSelector(peer)) return [] // a name matches only on the egress interface
     if (isAddressSelector(peer)) {
       const prefixOf = (text: string): Prefix => Prefix.tryParse(text)!
       set.namesAddress = true
+      if (isNetworkPolicy(policy)) return this.#nodes.peersOf(peer, set.direction)
       return [{ kind: 'cidr', cidr: prefixOf(peer.cidr),
         except: [...(peer.except ?? []).map(prefixOf), ...this.#translating.exceptionsFor(peer)] }]
     }

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { compareText } from '../../../base/text.ts'
+import { managedByKubernetes } from '../../../cluster/policy/pods.ts'
 import {
   encodePolicy, POLICIES_BYTES_MAX, POLICIES_MAX, policyBytes, policyIdOf, type PolicyRow, TABLE_POLICY,
 } from '../../../cluster/policy/rows.ts'
@@ -11,10 +12,12 @@ import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
+import type { KubernetesObjects } from '../../network/policy-tables/kubernetes.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { Acknowledgements } from './acknowledgements.ts'
+import { networkPolicyViews } from './kubernetes.ts'
 import { ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
 import type { PolicyChanged, PolicyView } from './views.ts'
@@ -22,6 +25,7 @@ import type { PolicyChanged, PolicyView } from './views.ts'
 type Parts = Needs<'clock' | 'handlers' | 'log' | 'state'> & Readonly<{
   /** Resolves when this node enforces the policies that its records have now. */
   enforced: () => Promise<void>
+  kubernetes: KubernetesObjects
 }>
 
 type NamedPolicy = PolicyRow & Readonly<{ id: string; name: string }>
@@ -39,12 +43,14 @@ export class Policies {
 
   list(): PolicyView[] {
     const { records } = this.#link()
-    return namedPolicies(records).sort((a, b) => compareText(a.name, b.name)).map(policyViewer(records))
+    return [...namedPolicies(records).map(policyViewer(records)), ...networkPolicyViews(this.#parts.kubernetes, records)]
+      .sort((a, b) => compareText(a.name, b.name))
   }
 
   get(which: string): PolicyView {
     const { records } = this.#link()
-    return policyViewer(records)(findPolicy(records, which))
+    const policy = findPolicy(records, which, networkPolicyViews(this.#parts.kubernetes, records))
+    return 'tasks' in policy ? policy : policyViewer(records)(policy)
   }
 
   /** @throws ConflictError if the name is taken, on a worker, or outside a cluster; LimitError */
@@ -72,7 +78,7 @@ export class Policies {
   async replace(which: string, spec: PolicySpec, version?: number): Promise<PolicyChanged> {
     const link = this.#managing('update policies')
     const policy = await link.change(() => {
-      const before = findVersion(link.records, which, version)
+      const before = this.#findVersion(link.records, which, version)
       const { createdAt, id, name } = before
       if (spec.name !== name) {
         throw new UsageError(`policy "${name}" cannot be renamed; create "${spec.name}", then remove "${name}"`, { name })
@@ -90,7 +96,7 @@ export class Policies {
   async remove(which: string, version?: number): Promise<{ pending: string[] }> {
     const link = this.#managing('remove policies')
     const { id, name } = await link.change(() => {
-      const policy = findVersion(link.records, which, version)
+      const policy = this.#findVersion(link.records, which, version)
       return { writes: [{ table: TABLE_POLICY, key: policy.id, value: null }], result: () => policy }
     })
     this.#parts.log.info({ policy: name, id }, 'policy removed')
@@ -110,6 +116,14 @@ export class Policies {
     const unmarked = this.#marker.mark(link)
     await link.flush()
     return [...unmarked, ...await this.#acknowledgements.collect(link, id)]
+  }
+
+  #findVersion(records: ClusterRecords, which: string, version: number | undefined): NamedPolicy {
+    const policy = findPolicy(records, which, networkPolicyViews(this.#parts.kubernetes, records))
+    if ('tasks' in policy) throw managedByKubernetes(policy.name)
+    if (version === undefined || version === policy.version) return policy
+    throw new ConflictError(`update out of sequence: policy "${policy.name}" is at version ${policy.version}, not `
+      + `${version}; inspect it again and retry`, { name: policy.name, version: policy.version })
   }
 
   #link(): ClusterLink {
@@ -142,17 +156,10 @@ function namedPolicies({ policies }: ClusterRecords): NamedPolicy[] {
   return [...policies].map(([id, row]) => ({ ...row, id, name: row.spec.name }))
 }
 
-function findPolicy(records: ClusterRecords, which: string): NamedPolicy {
-  if (!which.startsWith(DEFAULT_DENY_PREFIX)) return findNamed('policy', namedPolicies(records), which)
+function findPolicy(records: ClusterRecords, which: string, others: readonly PolicyView[]): NamedPolicy | PolicyView {
+  if (!which.startsWith(DEFAULT_DENY_PREFIX)) return findNamed('policy', [...namedPolicies(records), ...others], which)
   throw new NotFoundError(`"${which}" is not a stored policy, but stands for a network that was created with `
     + '--default-deny; see `tapmesh network inspect`, and allow traffic with `tapmesh policy create`', { which })
-}
-
-function findVersion(records: ClusterRecords, which: string, version: number | undefined): NamedPolicy {
-  const policy = findPolicy(records, which)
-  if (version === undefined || version === policy.version) return policy
-  throw new ConflictError(`update out of sequence: policy "${policy.name}" is at version ${policy.version}, not `
-    + `${version}; inspect it again and retry`, { name: policy.name, version: policy.version })
 }
 
 /** @throws LimitError */

@@ -1,15 +1,15 @@
 // Network policies as the API shows them.
 import { z } from 'zod'
-import { policySpec } from '../../../cluster/policy/spec.ts'
+import { shownPolicySpec } from '../../../cluster/policy/spec.ts'
 import { count, time } from '../../common/view-parts.ts'
 
 export const policyShape = z.strictObject({
   id: z.string().describe('25 base-36 characters, derived from the name'),
-  name: z.string(),
+  name: z.string().describe('NAMESPACE/NAME for a Kubernetes NetworkPolicy, which only kubectl can change'),
   version: count.describe('Incremented from 1 with every change'),
   createdAt: time,
   updatedAt: time,
-  spec: policySpec,
+  spec: shownPolicySpec,
   services: z.array(z.string()).describe('Names of the services that it selects'),
   tasks: count.describe('Selected tasks on the nodes that are up, including those that are starting or stopping'),
   warnings: z.array(z.string())
