@@ -3,6 +3,7 @@ import { csvFields, csvRecord, INVALID_CSV } from '../../base/csv.ts'
 import { UsageError } from '../../base/errors.ts'
 import { IpAddress, ipv6Problem, Prefix } from '../../base/ip.ts'
 import { canonicalName, fqdnProblem } from './fqdn.ts'
+import { podSelectorText } from './pods.ts'
 import { isAddressSelector, isFqdnSelector } from './select.ts'
 import type { AddressSelector, FqdnSelector, PeerSelector, PolicyPort, TaskSelector } from './spec.ts'
 
@@ -134,6 +135,7 @@ export function parsePort(text: string): PolicyPort | null {
 
 export function peerText(peer: PeerSelector): string {
   if (isFqdnSelector(peer)) return `fqdn=${canonicalName(peer.fqdn)}`
+  if (!isAddressSelector(peer) && peer.pods !== undefined) return podSelectorText(peer.pods)
   const terms: (readonly [string, string | undefined])[] = isAddressSelector(peer)
     ? [['cidr', peer.cidr], ...(peer.except ?? []).map(cidr => ['except', cidr] as const)]
     : [['service', peer.service], ['stack', peer.stack], ['network', peer.network],

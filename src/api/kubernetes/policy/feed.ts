@@ -6,10 +6,8 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import {
-  KUBERNETES_LABELS_MAX, KUBERNETES_OBJECT_BYTES_MAX, kubernetesChange, type KubernetesChange, type KubernetesPod,
-  type KubernetesPolicy,
-} from '../../../cluster/policy/kubernetes.ts'
+import { KUBERNETES_LABELS_MAX, KUBERNETES_OBJECT_BYTES_MAX, kubernetesChange, type KubernetesChange,
+  type KubernetesPod, type KubernetesPolicy } from '../../../cluster/policy/kubernetes.ts'
 import { namespaceOf } from '../../../cluster/policy/pods.ts'
 import type { Client } from '../../client.ts'
 import { KubernetesError } from '../api.ts'
@@ -105,7 +103,8 @@ export class PolicyFeed {
     while (this.#held.size > 0) {
       const held = [...this.#held]
       const namespaces = [...new Set(held.map(([key]) => namespaceOf(key)))]
-      if ((await Promise.all(namespaces.map(name => this.#isCurrent(name)))).includes(false)) await this.#policies.refresh()
+      if ((await Promise.all(namespaces.map(name => this.#isCurrent(name)))).includes(false))
+        await this.#policies.refresh()
       for (const [key, uid] of held) if (this.#held.get(key) === uid && this.#held.delete(key)) this.#putPod(key)
     }
     this.#isReleasing = false
@@ -113,9 +112,11 @@ export class PolicyFeed {
 
   /** A failure counts as false. The refresh that follows reports it. */
   async #isCurrent(namespace: string): Promise<boolean> {
-    const listed = await this.#policies.list(`${NETWORKING}/namespaces/${namespace}/networkpolicies`, this.#parts.signal)
+    const listed = await this.#policies.list(`${NETWORKING}/namespaces/${namespace}/networkpolicies`,
+      this.#parts.signal)
       .catch(() => null)
-    return isDeepStrictEqual(listed?.values, new Map([...this.#policies.values].filter(([key]) => namespaceOf(key) === namespace)))
+    return isDeepStrictEqual(listed?.values,
+      new Map([...this.#policies.values].filter(([key]) => namespaceOf(key) === namespace)))
   }
 
   #putPod(key: string): void {
@@ -127,7 +128,8 @@ export class PolicyFeed {
     if (JSON.stringify(change).length <= KUBERNETES_OBJECT_BYTES_MAX && kubernetesChange.safeParse(change).success) {
       return this.#sender.put(change)
     }
-    this.#parts.log.warn({ [change.kind]: change.key, labelsMax: KUBERNETES_LABELS_MAX, bytesMax: KUBERNETES_OBJECT_BYTES_MAX },
+    this.#parts.log.warn({ [change.kind]: change.key, labelsMax: KUBERNETES_LABELS_MAX,
+      bytesMax: KUBERNETES_OBJECT_BYTES_MAX },
       'object is too large for network policy, so its pods cannot start and it matches no label; remove labels or ports')
     this.#sender.put({ ...change, value: null })
   }
@@ -139,7 +141,8 @@ export class PolicyFeed {
     for (const key of new Set([...this.#sentPolicies.keys(), ...policies.keys()])) {
       const value = policies.get(key) ?? null
       if (isDeepStrictEqual(value, this.#sentPolicies.get(key))) continue
-      for (const reason of value?.warnings ?? []) this.#parts.log.warn({ policy: key, reason }, 'cannot apply the rules of a NetworkPolicy')
+      for (const reason of value?.warnings ?? [])
+        this.#parts.log.warn({ policy: key, reason }, 'cannot apply the rules of a NetworkPolicy')
       this.#sender.put({ kind: 'policy', key, value })
     }
     this.#sentPolicies = policies
@@ -149,11 +152,13 @@ export class PolicyFeed {
     const { log, signal } = this.#parts
     if (signal.aborted) return
     if (error === null) {
-      if (this.#failures.delete(subject) && this.#failures.size === 0) log.info('updates of NetworkPolicy objects resumed')
+      if (this.#failures.delete(subject) && this.#failures.size === 0)
+        log.info('updates of NetworkPolicy objects resumed')
       return
     }
     const reason = messageOf(error)
-    if (this.#failures.get(subject) !== reason) log.warn({ reason }, 'cannot update NetworkPolicy objects; the last rules stay in force')
+    if (this.#failures.get(subject) !== reason)
+      log.warn({ reason }, 'cannot update NetworkPolicy objects; the last rules stay in force')
     this.#failures.set(subject, reason)
     this.#firstOutcome.resolve()
   }

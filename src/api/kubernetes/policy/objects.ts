@@ -20,8 +20,10 @@ type Container = Readonly<{
 }>
 
 export type Pod = ApiObject & Readonly<{
-  spec: Readonly<{ nodeName?: string; hostNetwork?: boolean; containers: readonly Container[];
-    initContainers?: readonly Container[] }>
+  spec: Readonly<
+    { nodeName?: string; hostNetwork?: boolean; containers: readonly Container[];
+      initContainers?: readonly Container[] }
+  >
   status?: Readonly<{ podIPs?: readonly Readonly<{ ip: string }>[] }>
 }>
 

@@ -13,7 +13,9 @@ const PAGE_OBJECTS = '500'
 const WATCH_SECONDS = '60'
 const GONE = 410
 
-type Page<T> = Readonly<{ items: readonly T[] | null; metadata: Readonly<{ resourceVersion: string; continue?: string }> }>
+type Page<T> = Readonly<
+  { items: readonly T[] | null; metadata: Readonly<{ resourceVersion: string; continue?: string }> }
+>
 type WatchEvent<T> =
   | Readonly<{ type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK'; object: T }>
   | Readonly<{ type: 'ERROR'; object: Readonly<{ code: number; message: string }> }>
@@ -106,7 +108,8 @@ export class Reflector<T extends ApiObject, Value> {
 
   /** Returns the last version that it has seen. */
   async #watch(resourceVersion: string, signal: AbortSignal): Promise<string> {
-    const query = { ...this.#filter, resourceVersion, watch: 'true', allowWatchBookmarks: 'true', timeoutSeconds: WATCH_SECONDS }
+    const query = { ...this.#filter, resourceVersion, watch: 'true', allowWatchBookmarks: 'true',
+      timeoutSeconds: WATCH_SECONDS }
     let version = resourceVersion
     for await (const { object, type } of this.#parts.get(this.#path, query, signal) as AsyncIterable<WatchEvent<T>>) {
       if (type === 'ERROR') {

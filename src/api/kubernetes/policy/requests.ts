@@ -19,15 +19,22 @@ export function makeGet({ account, host, port }: ApiServer): Get {
     try {
       response = await new Promise<IncomingMessage>((resolve, reject) => {
         const sent = request({
-          host, port, signal, path: `${path}?${new URLSearchParams(query)}`, ca: read('ca.crt'), agent: false,
-          headers: { authorization: `Bearer ${read('token')}` }, timeout: REQUEST_TIMEOUT_MS,
+          host,
+          port,
+          signal,
+          path: `${path}?${new URLSearchParams(query)}`,
+          ca: read('ca.crt'),
+          agent: false,
+          headers: { authorization: `Bearer ${read('token')}` },
+          timeout: REQUEST_TIMEOUT_MS,
         }, resolve)
         sent.on('timeout', () => sent.destroy(new Error('timed out'))).on('error', reject).end()
       })
       const { statusCode: status } = response
       if (status !== 200) {
         throw new KubernetesError(`Kubernetes API: GET ${path} failed with status ${status}`
-          + (status === 403 ? '; apply the manifest of this release, which has the ClusterRole for NetworkPolicy' : ''), status)
+          + (status === 403 ? '; apply the manifest of this release, which has the ClusterRole for NetworkPolicy' : ''),
+          status)
       }
       response.setTimeout(REQUEST_TIMEOUT_MS + 1000 * Number(query['timeoutSeconds'] ?? 0))
       yield* jsonLines(response.setEncoding('utf8'))

@@ -1,6 +1,7 @@
 // Passes Kubernetes objects to the daemon: all of them at first and after a failure, and otherwise only the changes.
 import { sleep } from '../../../base/clock.ts'
-import { KUBERNETES_CHANGES_MAX, KUBERNETES_OBJECT_BYTES_MAX, type KubernetesChange } from '../../../cluster/policy/kubernetes.ts'
+import { KUBERNETES_CHANGES_MAX, KUBERNETES_OBJECT_BYTES_MAX,
+  type KubernetesChange } from '../../../cluster/policy/kubernetes.ts'
 import type { Client } from '../../client.ts'
 import { type ReflectorParts, RETRY_MS_MAX, RETRY_MS_MIN } from './reflector.ts'
 
@@ -38,7 +39,9 @@ export class Sender {
     while (!signal.aborted) {
       prepare()
       if (this.#sequence > 0 && this.#unsent.size === 0) {
-        await new Promise<void>(resolve => { this.#wake = resolve })
+        await new Promise<void>(resolve => {
+          this.#wake = resolve
+        })
         continue
       }
       try {

@@ -1,18 +1,15 @@
 // Turns Kubernetes objects into what the daemon stores. Whatever cannot be represented allows nothing. Pure.
 import { isIp, Prefix } from '../../../base/ip.ts'
 import { compareText } from '../../../base/text.ts'
-import {
-  closingPolicy, KUBERNETES_OBJECT_BYTES_MAX, type KubernetesPod, type KubernetesPolicy, NETWORK_POLICIES_BYTES_MAX,
-  NETWORK_POLICIES_MAX,
-} from '../../../cluster/policy/kubernetes.ts'
+import { closingPolicy, KUBERNETES_OBJECT_BYTES_MAX, type KubernetesPod, type KubernetesPolicy,
+  NETWORK_POLICIES_BYTES_MAX, NETWORK_POLICIES_MAX } from '../../../cluster/policy/kubernetes.ts'
 import { NAMESPACE_NAME_LABEL, namespaceOf } from '../../../cluster/policy/pods.ts'
 import { policyBytes } from '../../../cluster/policy/rows.ts'
-import {
-  type LabelRequirement, type PeerSelector, type PodPort, POLICY_LIST_MAX, type PolicyRule, type PolicySpec,
-  shownPolicySpec,
-} from '../../../cluster/policy/spec.ts'
+import { type LabelRequirement, type PeerSelector, type PodPort, POLICY_LIST_MAX, type PolicyRule, type PolicySpec,
+  shownPolicySpec } from '../../../cluster/policy/spec.ts'
 import { PORT_MAX } from '../../../cluster/policy/syntax.ts'
-import { keyOf, type LabelSelector, type Metadata, type NetworkPolicy, type Peer, type Pod, type Port } from './objects.ts'
+import { keyOf, type LabelSelector, type Metadata, type NetworkPolicy, type Peer, type Pod,
+  type Port } from './objects.ts'
 
 /** On the API server's copy of a static pod: the UID that the kubelet uses. */
 const MIRROR_ANNOTATION = 'kubernetes.io/config.mirror'
@@ -22,10 +19,14 @@ export function translatePod({ metadata, spec, status }: Pod): KubernetesPod | n
   if (spec.hostNetwork === true) return null
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always')
   const ports = [...spec.containers, ...sidecars].flatMap(container => container.ports ?? [])
-    .flatMap(({ containerPort, name, protocol }) => name ? { name, protocol: protocolOf(protocol), port: containerPort } : [])
+    .flatMap(({ containerPort, name, protocol }) =>
+      name ? { name, protocol: protocolOf(protocol), port: containerPort } : []
+    )
   return {
-    uid: metadata.annotations?.[MIRROR_ANNOTATION] ?? metadata.uid, workload: workloadOf(metadata),
-    labels: metadata.labels ?? {}, ports,
+    uid: metadata.annotations?.[MIRROR_ANNOTATION] ?? metadata.uid,
+    workload: workloadOf(metadata),
+    labels: metadata.labels ?? {},
+    ports,
     addresses: ports.length === 0 ? [] : (status?.podIPs ?? []).map(({ ip }) => ip).filter(isIp),
   }
 }
@@ -43,19 +44,23 @@ export function translatePolicy(object: NetworkPolicy): KubernetesPolicy {
   const { creationTimestamp: createdAt, generation = 1, managedFields = [], namespace = '' } = object.metadata
   const { egress = [], ingress = [], podSelector, policyTypes } = object.spec
   const types = policyTypes?.length ? policyTypes : ['Ingress', ...egress.length > 0 ? ['Egress'] : []]
-  const targetsOf = (selector?: LabelSelector): PolicySpec['targets'] =>
-    [{ pods: { namespace, namespaceLabels: [], labels: requirementsOf(selector) } }]
+  const targetsOf = (
+    selector?: LabelSelector,
+  ): PolicySpec['targets'] => [{ pods: { namespace, namespaceLabels: [], labels: requirementsOf(selector) } }]
   const closed: PolicySpec = { name: keyOf(object), labels: {}, audit: false, targets: targetsOf(podSelector),
     ...types.includes('Ingress') && { ingress: [] }, ...types.includes('Egress') && { egress: [] } }
   const spec = { ...closed,
     ...closed.ingress && { ingress: ingress.flatMap(({ from, ports }) => rulesOf(namespace, from, ports)) },
     ...closed.egress && { egress: egress.flatMap(({ ports, to }) => rulesOf(namespace, to, ports)) } }
   const latest = [createdAt, ...managedFields.flatMap(({ time }) => time ?? [])].sort().at(-1)!
-  const about = { version: Math.max(1, generation), createdAt, updatedAt: /^\d{4}-.*Z$/.test(latest) ? latest : createdAt }
+  const about = { version: Math.max(1, generation), createdAt,
+    updatedAt: /^\d{4}-.*Z$/.test(latest) ? latest : createdAt }
   const problem = problemOf(spec)
   if (problem === null) return { ...about, spec, warnings: [] }
   return { ...about, spec: problemOf(closed) === null ? closed : { ...closed, targets: targetsOf() },
-    warnings: [`it isolates its pods but allows nothing, because ${problem}; correct it, or split it into several policies`] }
+    warnings: [
+      `it isolates its pods but allows nothing, because ${problem}; correct it, or split it into several policies`,
+    ] }
 }
 
 function problemOf(spec: PolicySpec): string | null {
@@ -65,13 +70,18 @@ function problemOf(spec: PolicySpec): string | null {
 }
 
 function rulesOf(namespace: string, given: readonly Peer[] = [], all: readonly Port[] = []): PolicyRule[] {
-  const namedPorts = all.flatMap(({ port, protocol }) => typeof port === 'string' ? { name: port, protocol: protocolOf(protocol) } : [])
-  const ports = all.flatMap(({ endPort, port, protocol }) => typeof port === 'string' ? []
-    : { protocol: protocolOf(protocol), first: port ?? 1, last: endPort ?? port ?? PORT_MAX })
+  const namedPorts = all.flatMap(({ port, protocol }) =>
+    typeof port === 'string' ? { name: port, protocol: protocolOf(protocol) } : []
+  )
+  const ports = all.flatMap(({ endPort, port, protocol }) =>
+    typeof port === 'string' ? []
+      : { protocol: protocolOf(protocol), first: port ?? 1, last: endPort ?? port ?? PORT_MAX }
+  )
   const peers = given.flatMap(peer => peerOf(namespace, peer) ?? [])
   // A rule whose peers are all unknown must not become one without peers, which matches everything.
-  return Array.from({ length: given.length === 0 ? 1 : Math.ceil(peers.length / POLICY_LIST_MAX) }, (_, n) =>
-    ({ peers: peers.slice(n * POLICY_LIST_MAX, (n + 1) * POLICY_LIST_MAX), ports, ...namedPorts.length > 0 && { namedPorts } }))
+  return Array.from({ length: given.length === 0 ? 1 : Math.ceil(peers.length / POLICY_LIST_MAX) },
+    (_, n) => ({ peers: peers.slice(n * POLICY_LIST_MAX, (n + 1) * POLICY_LIST_MAX), ports,
+      ...namedPorts.length > 0 && { namedPorts } }))
 }
 
 /** null: a kind of peer from a later Kubernetes release. */
@@ -99,13 +109,15 @@ function protocolOf(protocol = 'TCP'): PodPort['protocol'] {
 /** By name. The newest policies that exceed the limits are replaced by one that isolates their namespace. */
 export function withinLimits(policies: readonly KubernetesPolicy[]): Map<string, KubernetesPolicy> {
   let bytes = 0
-  return new Map(policies.toSorted((a, b) => compareText(a.createdAt, b.createdAt) || compareText(a.spec.name, b.spec.name))
-    .map((policy, n) => {
-      bytes += policyBytes(policy.spec)
-      const kept = n < NETWORK_POLICIES_MAX && bytes <= NETWORK_POLICIES_BYTES_MAX ? policy
-        : closingPolicy(namespaceOf(policy.spec.name), policy.createdAt,
-          `it isolates the namespace in place of policies such as ${policy.spec.name}, which exceed the limit of `
-          + `${NETWORK_POLICIES_MAX} policies or ${NETWORK_POLICIES_BYTES_MAX} bytes; delete some`)
-      return [kept.spec.name, kept]
-    }))
+  return new Map(
+    policies.toSorted((a, b) => compareText(a.createdAt, b.createdAt) || compareText(a.spec.name, b.spec.name))
+      .map((policy, n) => {
+        bytes += policyBytes(policy.spec)
+        const kept = n < NETWORK_POLICIES_MAX && bytes <= NETWORK_POLICIES_BYTES_MAX ? policy
+          : closingPolicy(namespaceOf(policy.spec.name), policy.createdAt,
+            `it isolates the namespace in place of policies such as ${policy.spec.name}, which exceed the limit of `
+              + `${NETWORK_POLICIES_MAX} policies or ${NETWORK_POLICIES_BYTES_MAX} bytes; delete some`)
+        return [kept.spec.name, kept]
+      }),
+  )
 }

@@ -15,7 +15,7 @@ import { isHostRow, ownerOf } from '../../store/records/shapes.ts'
 type Parts = Needs<'config' | 'state' | 'plane'>
 
 export type NamedTask = Readonly<{
-  /** "web.1", or the name that `tapmesh run` gave */
+  /** "web.1", "NAMESPACE/POD", or the name that `tapmesh run` gave */
   name: string
   /** With the id of a service's task: "web.1.<25 digits>". */
   fullName: string
@@ -98,9 +98,11 @@ export function namesOf(parts: Parts): Names {
     ...own, isWhole, onHost, ids,
     restricting: (taskId, direction) => parts.plane.publisher.policies.restricting(taskId, direction),
     tasks: [...endpoints.values()].filter(({ hidden }) => !hidden)
-      .map(({ address, key, network, task, taskId }) => {
+      .map(({ address, key, labels, network, task, taskId }) => {
+        const pod = labels && parts.plane.publisher.policies.kubernetes.podOf(labels)
         const node = nodeName(ownerOf(key))
         const named = taskId === HOST_TASK_ID ? { name: node, service: null }
+          : pod !== undefined ? { name: `${pod.namespace}/${pod.name}`, service: null }
           : { name: shortTaskName({ fullName: task, node }), service: parseTaskName(task)?.service ?? null }
         return { address, id: taskId, fullName: task, node, vni: vniOf(network), ...named }
       }),

@@ -3,9 +3,8 @@ import { join } from 'node:path'
 import { sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
-import {
-  closingPolicy, KUBERNETES_OBJECTS_MAX, type KubernetesChange, type KubernetesUpdate,
-} from '../../../cluster/policy/kubernetes.ts'
+import { closingPolicy, KUBERNETES_OBJECTS_MAX, type KubernetesChange,
+  type KubernetesUpdate } from '../../../cluster/policy/kubernetes.ts'
 import { POD_UID_LABEL } from '../../../cluster/policy/pods.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../parts.ts'
@@ -101,10 +100,11 @@ export class KubernetesSync {
         + 'match no label selector; delete some, then restart the tapmesh pod')
     }
     // A full disk must not keep a policy from taking effect.
-    await this.#journal.write(isComplete ? null : staged, () => objects.all()).then(() => this.#once.forget('write'), err => {
-      if (!this.#once.isNew('write')) return
-      log.error({ err, path: this.#journal.path },
-        'failed to store NetworkPolicy objects; after a restart, older rules apply until the API server responds')
-    })
+    await this.#journal.write(isComplete ? null : staged, () => objects.all()).then(() => this.#once.forget('write'),
+      err => {
+        if (!this.#once.isNew('write')) return
+        log.error({ err, path: this.#journal.path },
+          'failed to store NetworkPolicy objects; after a restart, older rules apply until the API server responds')
+      })
   }
 }

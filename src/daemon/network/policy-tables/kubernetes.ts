@@ -2,13 +2,11 @@
 // never by address, so a pod cannot inherit the permissions of one that had its address or its name before.
 import { isDeepStrictEqual } from 'node:util'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import {
-  KUBERNETES_OBJECTS_MAX, type KubernetesChange, type KubernetesPod, type KubernetesPolicy,
-} from '../../../cluster/policy/kubernetes.ts'
+import { KUBERNETES_OBJECTS_MAX, type KubernetesChange, type KubernetesPod,
+  type KubernetesPolicy } from '../../../cluster/policy/kubernetes.ts'
 import { hasNamedPorts, resolveEgress } from '../../../cluster/policy/named-ports.ts'
-import {
-  namespaceOf, POD_NAME_LABEL, POD_UID_LABEL, type PodIdentity, podKeyOf, portName,
-} from '../../../cluster/policy/pods.ts'
+import { namespaceOf, POD_NAME_LABEL, POD_UID_LABEL, type PodIdentity, podKeyOf,
+  portName } from '../../../cluster/policy/pods.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 
 type Labels = Readonly<Record<string, string>>
@@ -72,7 +70,8 @@ export class KubernetesObjects {
   /** The changes that create all objects. */
   all(): KubernetesChange[] {
     return Object.entries(this.#tables).flatMap(([kind, table]) =>
-      [...table].map(([key, value]) => ({ kind, key, value }) as KubernetesChange))
+      [...table].map(([key, value]) => ({ kind, key, value }) as KubernetesChange)
+    )
   }
 
   /**

@@ -29,7 +29,8 @@ export class PodPolicies<Policy extends Versioned> {
     const { egress, ingress } = policy.spec
     if (identity.pod === undefined) return policy
     if (!selects(policy.spec, identity)) return this.#form(policy, { ingress: ingress && [], egress: egress && [] })
-    return hasNamedPorts(ingress) ? this.#form(policy, { ingress: resolveIngress(ingress, identity.pod.ports) }) : policy
+    return hasNamedPorts(ingress) ? this.#form(policy, { ingress: resolveIngress(ingress, identity.pod.ports) })
+      : policy
   }
 
   #form(policy: Policy, rules: Pick<PolicySpec, 'ingress' | 'egress'>): Policy {

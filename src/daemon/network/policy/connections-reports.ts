@@ -1,6 +1,7 @@
 // Turns the packet workers' reports into observations.
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
+import { usesPorts } from '../../../path/policy/packet.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { type Observation, SEVERAL_ADDRESSES } from './connections-log.ts'
@@ -10,7 +11,7 @@ import type { KnownPeer } from '../policy-tables/peer-numbers.ts'
 import { type NodePolicies, type Selection, taskNumber } from '../policy-tables/policies.ts'
 
 export const READ_INTERVAL_MS = 250
-const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }
+const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp', 132: 'sctp' }
 
 export type ReportParts = Readonly<{
   clock: Clock
@@ -28,10 +29,11 @@ export type ReportParts = Readonly<{
 /** @param address kept only if no selector could name the task */
 export function partyOf(known: KnownPeer | null, address: string | null = null): PartyView {
   if (known === null) return { ...SEVERAL_ADDRESSES, address }
-  const { identity: { labels, service }, name } = known
+  const { identity: { labels, pod, service }, name } = known
   const stack = labels[STACK_LABEL] ?? null
   return service !== null ? { service, stack, task: null, labels: {}, address: null }
-    : { service, stack, task: name, labels, address: Object.keys(labels).length === 0 ? address : null }
+    : { service, stack, task: name, labels, address: Object.keys(labels).length === 0 ? address : null,
+      ...pod && { pod: { namespace: pod.namespace, name: pod.name, workload: pod.workload, labels: pod.labels } } }
 }
 
 export class ReportReader {
@@ -88,7 +90,7 @@ export class ReportReader {
     const protocol = PROTOCOLS[report.protocol] ?? String(report.protocol)
     record({
       ...scope, verdict, protocol, network: network.name,
-      port: protocol === 'tcp' || protocol === 'udp' ? report.port : null,
+      port: usesPorts(report.protocol) ? report.port : null,
       peer: partyOf(this.#peerOf(report, network.id), String(peer)),
       allowedBy: verdict === 'allowed' ? policies.policyAt(report.policy)?.spec.name ?? null : null,
     })

@@ -14,6 +14,12 @@ export const partyShape = z.object({
   stack: z.string().nullable(),
   task: z.string().nullable().describe('Name of a standalone task or container; otherwise null'),
   labels: labels.describe('Of a standalone task or container; otherwise empty'),
+  pod: z.object({
+    namespace: z.string(),
+    name: z.string(),
+    workload: z.string().describe('Name of its Deployment, CronJob or other controller; without one, its own'),
+    labels: labels.nullable().describe('null if Kubernetes had not reported the pod, or had deleted it'),
+  }).optional().describe('Only of a Kubernetes pod'),
   address: z.string().nullable().describe('IP address of a peer that is not a known task, or has neither service nor labels. '
     + 'A party with only nulls stands for several addresses, such as the clients of published ports'),
 }).meta({ id: 'ConnectionParty' })
@@ -25,8 +31,8 @@ export const connectionShape = z.object({
   isInternalAddress: z.boolean().optional().describe('The address of `peer` was in a subnet of tapmesh, so other tasks '
     + 'can get it; absent without an address, and from nodes of older releases'),
   network: z.string().nullable().describe('Network name; null for the egress interface'),
-  protocol: z.string().describe('"tcp", "udp", "icmp" (also ICMPv6), another IP protocol\'s number, or "non-ip"'),
-  port: z.int().nullable().describe('Destination port of TCP and UDP; otherwise null'),
+  protocol: z.string().describe('"tcp", "udp", "sctp", "icmp" (also ICMPv6), another IP protocol\'s number, or "non-ip"'),
+  port: z.int().nullable().describe('Destination port of TCP, UDP and SCTP; otherwise null'),
   verdict: z.enum(VERDICTS).describe('"audited": passed, but would be denied if the audit policies were enforced'),
   policies: z.array(z.string()).describe('The policies that selected `target` in this direction, when last seen'),
   allowedBy: z.string().nullable().describe('The policy that allowed the connection, if known'),

@@ -3,12 +3,13 @@ import { messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { type LoggedPacket, openPacketLog, type PacketLog } from '../../../kernel/firewall/nflog.ts'
 import { ipOfOctets } from '../../../kernel/ip-octets.ts'
+import { usesPorts } from '../../../path/policy/packet.ts'
 import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper } from '../../../wire/ipv6.ts'
 import type { Needs } from '../parts.ts'
 import { LOG_GROUPS, type LogLabel, parseLogLabel } from './gateway-rules.ts'
 
 const IPV4_HEADER_BYTES = 20
-const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }
+const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp', 132: 'sctp' }
 
 /** `task` and `peer` are addresses. */
 export type LoggedConnection = LogLabel & Readonly<{ task: string; peer: string; protocol: string; port: number | null }>
@@ -69,7 +70,7 @@ export function connectionOf({ packet, prefix }: LoggedPacket): LoggedConnection
     .map(at => ipOfOctets(packet.subarray(at, at + (isIpv6 ? 16 : 4)))) as [string, string]
   const protocol = PROTOCOLS[upper & 0xff] ?? String(upper & 0xff)
   const portAt = (upper >> 8) + 2
-  const port = (protocol === 'tcp' || protocol === 'udp') && portAt + 2 <= packet.length ? packet.readUInt16BE(portAt) : null
+  const port = usesPorts(upper & 0xff) && portAt + 2 <= packet.length ? packet.readUInt16BE(portAt) : null
   const [task, peer] = label.direction === 'egress' ? [source, destination] : [destination, source]
   return { ...label, task, peer, protocol, port }
 }

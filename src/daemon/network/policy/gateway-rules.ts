@@ -2,6 +2,7 @@
 //
 // Every packet is checked against the rules for the direction in which its connection began, so a connection ends, in
 // both directions, when its permission is removed. The hooks see a destination after DNAT and a source before SNAT.
+import { hash } from 'node:crypto'
 import { type Family, IpAddress, Prefix } from '../../../base/ip.ts'
 import { mergeRanges, type Range } from '../../../base/ranges.ts'
 import { isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
@@ -48,6 +49,11 @@ const IS_FROM_HOST = match('==', { fib: { result: 'type', flags: ['saddr'] } }, 
 const LINK_MESSAGES = ['nd-neighbor-solicit', 'nd-neighbor-advert', 'mld-listener-query', 'mld-listener-report',
   'mld-listener-done', 'mld2-listener-report']
 
+/** nftables limits comments and log prefixes to 127 bytes, and the name of a NetworkPolicy can be longer. */
+export function loggedName(name: string): string {
+  return name.length <= 100 ? name : `${name.slice(0, 90)}~${hash('sha256', name).slice(0, 9)}`
+}
+
 export function isEnforced(policies: readonly DevicePolicy[]): boolean {
   return policies.some(policy => !policy.audit && DIRECTIONS.some(direction => policy[direction] !== undefined))
 }
@@ -77,6 +83,7 @@ class Chains {
   readonly commands: NftCommand[] = []
   readonly #localPeers: LocalPeers
   readonly #names = new Map<string, string>()
+  readonly #keys = new Map<DevicePolicy, string>()
 
   constructor(localPeers: LocalPeers) {
     this.#localPeers = localPeers
@@ -87,7 +94,7 @@ class Chains {
     const { name, pod } = guarded
     const [begun, answered] = side === 'from' ? ['egress', 'ingress'] as const : ['ingress', 'egress'] as const
     const other = side === 'from' ? 'oifname' : 'iifname'
-    const checks = this.#chain([hook, side, pod?.network, guarded.policies.map(policy => policy.name)], () => [
+    const checks = this.#chain([hook, side, pod?.network, guarded.policies.map(policy => this.#keyOf(policy))], () => [
       ...hook === 'forward' ? []
         : [['allow neighbor discovery', match('==', field('type', 'icmpv6'), { set: LINK_MESSAGES }), ACCEPT] as const],
       ['allow related errors', match('in', { ct: { key: 'state' } }, 'related'), protocolIn(ICMP), ACCEPT],
@@ -112,8 +119,8 @@ class Chains {
       policy => policy.audit ? 'audit' : 'enforcing')
     const deciding = enforcing ?? (isReply ? [] : audit)
     const isDenied = enforcing !== undefined
-    return this.#chain([direction, isReply, pod?.network, deciding.map(({ name }) => name)], () => [
-      ...deciding.map(policy => [`policy ${policy.name}`,
+    return this.#chain([direction, isReply, pod?.network, deciding.map(policy => this.#keyOf(policy))], () => [
+      ...deciding.map(policy => [`policy ${loggedName(policy.name)}`,
         { jump: { target: this.#ofPolicy(policy, direction, isReply, pod?.network) } }] as const),
       isDenied ? [`deny ${direction}`, COUNTED, ...isReply ? [] : [log(`${direction} denied`, 'denied')], DROP]
         : deciding.length > 0 ? [`audit ${direction}`, IS_FIRST, COUNTED, log(`${direction} audited`, 'passed')]
@@ -122,13 +129,13 @@ class Chains {
   }
 
   #ofPolicy(policy: DevicePolicy, direction: Direction, isReply: boolean, network: string | undefined): string {
-    return this.#chain(['policy', policy.name, direction, isReply, network], () => {
+    return this.#chain(['policy', this.#keyOf(policy), direction, isReply, network], () => {
       const address = (direction === 'egress') === isReply ? 'saddr' : 'daddr'
       const tests = policy[direction]!.flatMap(rule => this.#peerTests(rule, address, network)
         .flatMap(peer => portTests(rule, isReply ? 'sport' : 'dport').map(port => [...peer, ...port])))
       const allow = (): NftCommand => isReply ? ACCEPT : goto(this.#chain(['allowed', policy.name, direction], () =>
-        [['report', IS_FIRST, log(`${direction} allowed ${policy.name}`, 'passed')], ['allow', ACCEPT]]))
-      return tests.map(test => [`policy ${policy.name}`, ...test, allow()])
+        [['report', IS_FIRST, log(`${direction} allowed ${loggedName(policy.name)}`, 'passed')], ['allow', ACCEPT]]))
+      return tests.map(test => [`policy ${loggedName(policy.name)}`, ...test, allow()])
     })
   }
 
@@ -142,6 +149,12 @@ class Chains {
         .map(range => element(range, value => String(new IpAddress(family, value))))
       return set.length === 0 ? [] : [[match('==', field(address, family === 4 ? 'ip' : 'ip6'), { set })]]
     })
+  }
+
+  /** A policy with named ports has other rules for each pod, under one name. */
+  #keyOf(policy: DevicePolicy): string {
+    if (!this.#keys.has(policy)) this.#keys.set(policy, hash('sha256', JSON.stringify(policy), 'base64'))
+    return this.#keys.get(policy)!
   }
 
   #chain(identity: readonly unknown[], rules: () => (readonly [comment: string, ...NftCommand[]])[]): string {
@@ -159,7 +172,7 @@ class Chains {
 function portTests({ ports }: PolicyRule, name: 'sport' | 'dport'): NftCommand[][] {
   if (ports.length === 0) return [[]]
   return [...ports.some(({ protocol }) => protocol === 'icmp') ? [[protocolIn(ICMP)]] : [],
-    ...(['tcp', 'udp'] as const).flatMap(protocol => {
+    ...(['tcp', 'udp', 'sctp'] as const).flatMap(protocol => {
       const set = mergeRanges(ports.flatMap(port => port.protocol !== 'icmp' && port.protocol === protocol
         ? { first: BigInt(port.first), last: BigInt(port.last) } : [])).map(range => element(range, Number))
       return set.length === 0 ? [] : [[match('==', field(name, protocol), { set })]]

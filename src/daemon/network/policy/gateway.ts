@@ -7,7 +7,6 @@ import { putLast } from '../../../base/lru.ts'
 import { plural } from '../../../base/text.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
-import type { TaskSelector } from '../../../cluster/policy/spec.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { address6Of } from '../networks/gateway-subnet.ts'
@@ -20,7 +19,7 @@ import { hostPrefix } from '../endpoints/destinations.ts'
 import type { Connections } from './connections.ts'
 import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
-import { gatewayRules, type GuardedDevice, isEnforced, POLICY_TABLE } from './gateway-rules.ts'
+import { gatewayRules, type GuardedDevice, isEnforced, type LocalPeers, loggedName, POLICY_TABLE } from './gateway-rules.ts'
 import type { NodePolicies, Selection } from '../policy-tables/policies.ts'
 
 export type GatewayParts = Needs<'log' | 'state' | 'host'> & Readonly<{
@@ -60,6 +59,10 @@ export class GatewayPolicy implements HostFeature {
     this.#log = new GatewayLog(parts, { record: (...args) => this.#record(...args), lose: n => connections.lose(n) })
     connections.addSource(() => this.#log.read())
     policies.selected.watch(() => this.#touch())
+    policies.watchIdentities({
+      task: id => { if (this.#devices.length > 0 && state.tasks.get(id)?.routed === true) this.#touch() },
+      endpoint() {},
+    })
     state.tasks.watch((id, task, before) => {
       if (policies.selected.has(id) || ((task ?? before)?.routed === true && this.#devices.length > 0)) this.#touch()
     })
@@ -133,7 +136,7 @@ export class GatewayPolicy implements HostFeature {
   plan(_: HostFacts, family: Family): HostPlan {
     if (family === 6 || !this.#isInCharge || !this.#isPrepared) return {}
     if (this.#devices.length === 0) return { obsolete: { tables: [POLICY_TABLE] } }
-    const commands = gatewayRules(this.#devices, (selector, network) => this.#localPeers(selector, network))
+    const commands = gatewayRules(this.#devices, this.#localPeers())
     const why = `enforces network policies on the veth pairs of ${plural(this.#devices.length, 'task')}`
     return { tables: [{ table: POLICY_TABLE, commands, why }] }
   }
@@ -169,15 +172,18 @@ export class GatewayPolicy implements HostFeature {
   }
 
   /** Other tasks reach a pod through its TAP. */
-  #localPeers(selector: TaskSelector, networkId: string): string[] {
+  #localPeers(): LocalPeers {
     const { policies, state } = this.#parts
-    const network = state.networks.get(networkId)
-    const { labels = [], service, stack } = selector
-    const isWhole = network !== undefined && selector.network === network.name
-      && service === undefined && stack === undefined && labels.length === 0
-    return [...isWhole ? [network.subnet, network.subnet6 ?? []].flat() : [], ...state.tasks.list()
-      .filter(task => task.routed === true && matchesTask(selector, policies.identities.ofTask(task)))
-      .flatMap(task => this.#addressesOf(task).map(hostPrefix))]
+    const pods = state.tasks.list().filter(({ routed }) => routed === true)
+      .map(task => ({ identity: policies.identities.ofTask(task), cidrs: this.#addressesOf(task).map(hostPrefix) }))
+    return (selector, networkId) => {
+      const network = state.networks.get(networkId)
+      const { labels = [], service, stack } = selector
+      const isWhole = network !== undefined && selector.network === network.name
+        && service === undefined && stack === undefined && labels.length === 0
+      return [...isWhole ? [network.subnet, network.subnet6 ?? []].flat() : [],
+        ...pods.filter(({ identity }) => matchesTask(selector, identity)).flatMap(({ cidrs }) => cidrs)]
+    }
   }
 
   #addressesOf({ endpoints, routed, wayOut }: TaskRecord): string[] {
@@ -199,6 +205,8 @@ export class GatewayPolicy implements HostFeature {
     const known = isInside ? policies.peerAt(own!.id, peerAddress) : null
     connections.record({
       ...connection, count, network: isInside ? own!.name : null,
+      allowedBy: specsOf(selection).find(({ name }) => loggedName(name) === connection.allowedBy)?.name
+        ?? connection.allowedBy,
       target: partyOf({ name: task.name, identity: selection.identity }),
       peer: partyOf(known, peer),
       policies: selection[connection.direction]?.policies.map(({ spec }) => spec.name) ?? [],
