@@ -1,5 +1,5 @@
-# tapmesh as the pod network of a Kubernetes cluster. Set the image, then apply this file.
-# See docs/how-to/kubernetes.md.
+# tapmesh as the pod network of a Kubernetes cluster. Use this directory as a Kustomize base, or set the image and
+# apply this file. See docs/how-to/kubernetes.md.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -7,7 +7,7 @@ metadata:
   labels:
     pod-security.kubernetes.io/enforce: privileged
 ---
-# The first node stores the join token and the nodes' addresses here. Applying this file again keeps them.
+# The first node stores the worker token and the managers' addresses here. Applying this file again keeps them.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -143,6 +143,9 @@ spec:
               value: 10.244.0.0/16
             - name: TAPMESH_ENCRYPTED
               value: "false"
+            # From 1 to 5. Only these nodes hold the CA key.
+            - name: TAPMESH_MANAGERS
+              value: "5"
             # Not declared under "ports": on the host network, that would keep a new pod from starting beside the old.
             - name: TAPMESH_METRICS_PORT
               value: "9464"
@@ -169,6 +172,15 @@ spec:
               command: [test, -e, /run/tapmesh-ready]
             periodSeconds: 5
             timeoutSeconds: 5
+          # The agent recreates this file as long as the daemon responds, also without the API server and the managers.
+          livenessProbe:
+            exec:
+              command: [rm, /dev/shm/tapmesh-alive]
+            initialDelaySeconds: 30
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 12
+            terminationGracePeriodSeconds: 5
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: state, mountPath: /var/lib/tapmesh}

@@ -1,6 +1,7 @@
 // User-visible limits: cluster.
 import { REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from '../../../src/api/kubernetes/api.ts'
-import { ABSENT_MS } from '../../../src/api/kubernetes/membership.ts'
+import { ABSENT_MS } from '../../../src/api/kubernetes/absence.ts'
+import { MANAGERS_MAX } from '../../../src/api/kubernetes/options.ts'
 import { CHANGE_TIMEOUT_MS, CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/agreement.ts'
 import { ENTRY_BYTES_MAX, VOTERS_MAX } from '../../../src/cluster/agreement/messages.ts'
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
@@ -74,6 +75,7 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Time for a manager to reach a joining node', duration(REACH_TIMEOUT_MS), 'Error that names the blocked direction.'],
   ['Wait of a join for a node name that is in use', duration(NAME_WAIT_MS), ERROR],
   ['Wait for a promotion or demotion', duration(ROLE_WAIT_MS), 'The command returns, and the node keeps trying.'],
+  ['Managers under Kubernetes (`TAPMESH_MANAGERS`)', count(MANAGERS_MAX), 'Further managers are demoted.'],
   ['Time that a Kubernetes node is down and has no tapmesh pod', duration(ABSENT_MS), 'The node is removed.'],
   ['Response of the Kubernetes API', `${duration(REQUEST_TIMEOUT_MS)}, ${bytes(RESPONSE_BYTES_MAX)}`,
     'Logged and retried.'],

@@ -10,8 +10,10 @@ import { exec } from '../../base/exec.ts'
 import type { Log } from '../../base/log.ts'
 import { type Client, makeClient } from '../client.ts'
 import { connectKubernetes, KubernetesError } from './api.ts'
+import { Managers } from './managers.ts'
 import { Membership, POD_NETWORK } from './membership.ts'
 import type { AgentOptions } from './options.ts'
+import { Probes } from './probes.ts'
 import { copyProgram } from './program.ts'
 import { takeTurns } from './turns.ts'
 
@@ -21,20 +23,21 @@ const STATE = '/var/lib/tapmesh'
 const CACHE = '/var/cache/tapmesh'
 const SOCKET = `${RUN}/tapmesh.sock`
 const CONFIG = `${RUN}/kubernetes.yaml`
-/** For the readiness probe. It is not on the host. */
-const READY = '/run/tapmesh-ready'
 
 const START_POLL_MS = 100
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 10_000
 const RECONCILE_MS = 30_000
+const MANAGERS_MS = 15_000
 const COMMAND_TIMEOUT_MS = 120_000
 
-type Parts = Readonly<{ options: AgentOptions; clock: Clock; log: Log; client: Client }>
+type Parts = Readonly<{ options: AgentOptions; clock: Clock; log: Log; client: Client; probes: Probes }>
 
 /** Returns after `stop` aborts. @throws if the daemon cannot start */
 export async function runAgent(options: AgentOptions, clock: Clock, log: Log, stop: AbortSignal): Promise<void> {
-  const parts = { options, clock, log, client: makeClient({ socketPath: SOCKET }) }
+  const parts = { options, clock, log, client: makeClient({ socketPath: SOCKET }), probes: new Probes() }
+  const ending = new AbortController()
+  void parts.probes.beat(clock, ending.signal)
   await takeTurns(RUN, clock, stop, async signal => {
     if (await responds(parts.client)) {
       throw new ConflictError('another tapmesh daemon is running on this node; run `systemctl disable --now tapmesh` '
@@ -44,14 +47,16 @@ export async function runAgent(options: AgentOptions, clock: Clock, log: Log, st
     writeFileSync(CONFIG, options.configText)
     if (options.uninstall) return uninstall(parts, signal)
     // SIGUSR2 makes the other nodes wait for this one, and keeps the forwarding state for the next daemon.
-    while (!signal.aborted) await withDaemon(parts, signal, 'SIGUSR2', running => maintain(parts, running))
+    while (!signal.aborted) {
+      await withDaemon(parts, signal, 'SIGUSR2', running => Promise.all([maintain(parts, running), manage(parts, running)]))
+    }
     if (!stop.aborted) log.info('daemon handed over to a newer pod')
-  })
+  }).finally(() => ending.abort())
 }
 
 /** Starts a daemon, runs `work` while it responds, and stops it. */
-async function withDaemon({ client, clock, log }: Parts, signal: AbortSignal, stopSignal: NodeJS.Signals,
-  work: (running: AbortSignal) => Promise<void>): Promise<void> {
+async function withDaemon({ client, clock, log, probes }: Parts, signal: AbortSignal, stopSignal: NodeJS.Signals,
+  work: (running: AbortSignal) => Promise<unknown>): Promise<void> {
   if (signal.aborted) return
   const daemon = spawn(process.execPath, [...ownArguments(), 'daemon', '--config', CONFIG],
     { stdio: ['ignore', 'inherit', 'inherit'] })
@@ -59,6 +64,7 @@ async function withDaemon({ client, clock, log }: Parts, signal: AbortSignal, st
   const exited = once(daemon, 'exit').finally(() => ending.abort())
   const running = AbortSignal.any([signal, ending.signal])
   running.addEventListener('abort', () => daemon.kill(stopSignal))
+  probes.daemonResponds = () => responds(client)
   let hasStarted = false
   try {
     while (!running.aborted && !(hasStarted = await responds(client))) await sleep(clock, START_POLL_MS, running)
@@ -67,26 +73,32 @@ async function withDaemon({ client, clock, log }: Parts, signal: AbortSignal, st
     const hasFailed = ending.signal.aborted && !signal.aborted
     ending.abort()
     const [code, killedBy] = await exited as [number | null, string | null]
+    probes.daemonResponds = null
     if (hasFailed) {
-      setReady(false)
+      probes.setReady(false)
       log.error({ code, signal: killedBy }, 'daemon exited')
     }
   }
   if (!hasStarted && !signal.aborted) throw new ConflictError('the daemon failed to start; see its messages above')
 }
 
-async function maintain({ client, clock, log, options }: Parts, signal: AbortSignal): Promise<void> {
+async function maintain({ client, clock, log, options, probes }: Parts, signal: AbortSignal): Promise<void> {
   const kubernetes = connectKubernetes(options.server, signal)
   const membership = new Membership({ client, clock, kubernetes, log }, options)
-  let isInstalled = false
+  /** The node's ID, which changes when it joins again. */
+  let installedFor: string | undefined
   let retryMs = RETRY_MS_MIN
   let reported = ''
   while (!signal.aborted) {
     try {
       if (await membership.reconcile() && !signal.aborted) {
-        if (!isInstalled) await install(options, log)
-        isInstalled = true
-        setReady(true)
+        const nodeId = (await client.cluster())?.nodeId
+        if (installedFor !== nodeId) {
+          await install(options, log)
+          installedFor = nodeId
+        }
+        probes.setReady(true)
+        await kubernetes.clearNetworkUnavailable(options.kubernetesName)
         reported = ''
         retryMs = RETRY_MS_MIN
         await sleep(clock, RECONCILE_MS, signal)
@@ -96,14 +108,36 @@ async function maintain({ client, clock, log, options }: Parts, signal: AbortSig
       if (signal.aborted) return
       // The pod network does not depend on the API server.
       if (!(error instanceof KubernetesError)) {
-        isInstalled = false
-        setReady(false)
+        installedFor = undefined
+        probes.setReady(false)
       }
       if (messageOf(error) !== reported) log.warn({ reason: messageOf(error) }, 'node setup failed; will retry')
       reported = messageOf(error)
     }
     await sleep(clock, retryMs, signal)
     retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)
+  }
+}
+
+/** Its failures do not affect this node's pods, nor therefore its readiness. */
+async function manage(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { clock, log, options } = parts
+  const managers = new Managers({ ...parts, kubernetes: connectKubernetes(options.server, signal) }, options)
+  let reported = ''
+  let isDone = true
+  for (;;) {
+    // Also before the first pass: a daemon that has just started does not know yet which nodes are up.
+    await sleep(clock, isDone ? MANAGERS_MS : RETRY_MS_MIN, signal)
+    if (signal.aborted) return
+    try {
+      isDone = await managers.reconcile()
+      reported = ''
+    } catch (error) {
+      isDone = true
+      const reason = messageOf(error)
+      if (reason !== reported && !signal.aborted) log.warn({ reason }, 'failed to update the managers; will retry')
+      reported = reason
+    }
   }
 }
 
@@ -130,7 +164,7 @@ async function uninstall(parts: Parts, signal: AbortSignal): Promise<void> {
     }
   }
   log.info('tapmesh is uninstalled from this node')
-  setReady(true)
+  parts.probes.setReady(true)
   while (!signal.aborted) await sleep(parts.clock, RECONCILE_MS, signal)
 }
 
@@ -144,8 +178,3 @@ async function tapmesh(log: Log, ...words: string[]): Promise<void> {
 const ownArguments = (): string[] => [...process.execArgv, process.argv[1]!]
 
 const responds = (client: Client): Promise<boolean> => client.cluster().then(() => true, () => false)
-
-function setReady(isReady: boolean): void {
-  if (isReady) writeFileSync(READY, '')
-  else rmSync(READY, { force: true })
-}

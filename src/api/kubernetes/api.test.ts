@@ -1,5 +1,5 @@
 import test from 'ava'
-import { KubernetesError, parseSecret } from './api.ts'
+import { KubernetesError, parseNodes, parseSecret } from './api.ts'
 
 const RECORD = { id: 'i', token: 'zzzzzz', members: [{ name: 'a', address: '192.0.2.1:7946' }] }
 const secretWith = (text: string): string =>
@@ -8,6 +8,16 @@ const secretWith = (text: string): string =>
 test('a Secret holds a cluster, or nothing', t => {
   t.deepEqual(parseSecret(secretWith(JSON.stringify(RECORD))), { record: RECORD, version: '7' })
   t.deepEqual(parseSecret('{"metadata":{"resourceVersion":"7"}}'), { record: null, version: '7' })
+})
+
+test('a node is in service unless it is cordoned, being deleted or silent', t => {
+  const node = (status: string, spec = {}, metadata = {}) => ({ spec, status: { conditions: [{ type: 'Ready', status }] },
+    metadata: { name: 'a', creationTimestamp: '1970-01-01T00:00:01Z', ...metadata } })
+  const labels = { 'node-role.kubernetes.io/control-plane': '', 'topology.kubernetes.io/zone': 'z' }
+  const nodes = parseNodes(JSON.stringify({ items: [node('True', {}, { labels }), node('False'), node('Unknown'),
+    node('True', { unschedulable: true }), node('True', {}, { deletionTimestamp: 'x' }), { ...node(''), status: {} }] }))
+  t.like(nodes[0], { createdMs: 1000, isControlPlane: true, zone: 'z' })
+  t.deepEqual(nodes.map(({ isInService }) => isInService), [true, true, false, false, false, false])
 })
 
 test('no damage to a Secret puts the token in an error', t => {

@@ -1,4 +1,4 @@
-// The requests that the agent makes to the Kubernetes API server, all within its own namespace.
+// The requests that the agent makes to the Kubernetes API server for its Secret and about nodes.
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { messageOf, TapmeshError } from '../../base/errors.ts'
@@ -12,14 +12,44 @@ const POD_SELECTOR = 'app.kubernetes.io/name=tapmesh'
 const CONFLICT = 409
 
 const memberShape = z.object({ name: z.string(), address: z.string() })
-const recordShape = z.object({ id: z.string(), token: z.string(), members: z.array(memberShape) })
+const recordShape = z.object({
+  id: z.string(),
+  /** The worker token. 0.1.0 stores the manager token. */
+  token: z.string(),
+  /** The managers, including those about to be promoted. */
+  members: z.array(memberShape),
+  /** The names of all members that are or were Kubernetes nodes. Absent in 0.1.0. */
+  nodes: z.array(z.string()).optional(),
+})
 const secretShape = z.object({
   metadata: z.object({ resourceVersion: z.string() }),
   data: z.object({ cluster: z.string().optional() }).nullish(),
 })
 const podsShape = z.object({ items: z.array(z.object({ spec: z.object({ nodeName: z.string().optional() }) })) })
+const nodeShape = z.object({
+  metadata: z.object({
+    name: z.string(), creationTimestamp: z.string(), deletionTimestamp: z.string().optional(),
+    labels: z.record(z.string(), z.string()).default({}),
+  }),
+  spec: z.object({ unschedulable: z.boolean().optional() }),
+  status: z.object({
+    addresses: z.array(z.object({ address: z.string() })).default([]),
+    conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
+  }),
+})
+const nodesShape = z.object({ items: z.array(nodeShape) })
 
-/** The tapmesh cluster that all nodes must be in, with its manager token. */
+export type KubernetesNode = Readonly<{
+  name: string
+  addresses: readonly string[]
+  createdMs: number
+  zone: string | undefined
+  isControlPlane: boolean
+  /** Not cordoned, not being deleted, and its kubelet reports. It need not be ready, which depends on tapmesh. */
+  isInService: boolean
+}>
+
+/** The tapmesh cluster that all nodes must be in. */
 export type ClusterRecord = z.output<typeof recordShape>
 
 export type Kubernetes = Readonly<{
@@ -29,6 +59,9 @@ export type Kubernetes = Readonly<{
   write(record: ClusterRecord | null, version: string): Promise<boolean>
   /** The nodes that have a pod of the DaemonSet, running or not. */
   nodeNames(): Promise<string[]>
+  nodes(): Promise<KubernetesNode[]>
+  /** Some cloud providers set this condition on new nodes, and no pods are scheduled there until it is cleared. */
+  clearNetworkUnavailable(name: string): Promise<void>
 }>
 
 export type ApiServer = Readonly<{
@@ -61,7 +94,29 @@ export function connectKubernetes(server: ApiServer, signal: AbortSignal): Kuber
       const text = await call(server, signal, `pods?labelSelector=${encodeURIComponent(POD_SELECTOR)}`)
       return parse(podsShape, text).items.flatMap(({ spec }) => spec.nodeName ?? [])
     },
+    nodes: async () => parseNodes(await call(server, signal, '/nodes')),
+    async clearNetworkUnavailable(name) {
+      const type = 'NetworkUnavailable'
+      const { conditions } = parse(nodeShape, await call(server, signal, `/nodes/${name}`)).status
+      if (!conditions.some(condition => condition.type === type && condition.status !== 'False')) return
+      const now = new Date().toISOString()
+      await call(server, signal, `/nodes/${name}/status`, { status: { conditions: [{ type, status: 'False',
+        reason: 'TapmeshIsUp', message: 'tapmesh is running on this node', lastHeartbeatTime: now,
+        lastTransitionTime: now }] } })
+    },
   }
+}
+
+export function parseNodes(response: string): KubernetesNode[] {
+  return parse(nodesShape, response).items.map(({ metadata, spec, status }) => ({
+    name: metadata.name,
+    addresses: status.addresses.map(({ address }) => address),
+    createdMs: Date.parse(metadata.creationTimestamp),
+    zone: metadata.labels['topology.kubernetes.io/zone'],
+    isControlPlane: 'node-role.kubernetes.io/control-plane' in metadata.labels,
+    isInService: spec.unschedulable !== true && metadata.deletionTimestamp === undefined
+      && status.conditions.some(condition => condition.type === 'Ready' && condition.status !== 'Unknown'),
+  }))
 }
 
 export function parseSecret(response: string): { record: ClusterRecord | null; version: string } {
@@ -82,7 +137,7 @@ function parse<T>(shape: z.ZodType<T>, text: string, what = 'the response',
   }
 }
 
-/** A GET, or a merge patch. */
+/** A GET, or a strategic merge patch. @param resource in the agent's namespace, unless it starts with a slash */
 async function call({ account, host, port }: ApiServer, signal: AbortSignal, resource: string, patch?: object,
 ): Promise<string> {
   // The kubelet replaces the token before it expires.
@@ -90,9 +145,10 @@ async function call({ account, host, port }: ApiServer, signal: AbortSignal, res
   const method = patch === undefined ? 'GET' : 'PATCH'
   const timeout = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
   const { status, text } = await new Promise<{ status: number; text: string }>((resolve, reject) => {
+    const scope = resource.startsWith('/') ? '' : `/namespaces/${read('namespace')}/`
     const sent = request({
-      host, port, method, path: `/api/v1/namespaces/${read('namespace')}/${resource}`, ca: read('ca.crt'), agent: false,
-      headers: { authorization: `Bearer ${read('token')}`, 'content-type': 'application/merge-patch+json' },
+      host, port, method, path: `/api/v1${scope}${resource}`, ca: read('ca.crt'), agent: false,
+      headers: { authorization: `Bearer ${read('token')}`, 'content-type': 'application/strategic-merge-patch+json' },
       signal: AbortSignal.any([signal, timeout]),
     }, response => {
       const parts: Buffer[] = []
@@ -110,6 +166,9 @@ async function call({ account, host, port }: ApiServer, signal: AbortSignal, res
       + 'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT in the DaemonSet')
   })
   if (status === 200) return text
+  if (status === 404 && resource.startsWith('/nodes/')) {
+    throw new KubernetesError('this node was deleted from Kubernetes; restart its kubelet to register it again', status)
+  }
   throw new KubernetesError(`Kubernetes API: ${method} ${resource} failed with status ${status}`
-    + (status === 403 || status === 404 ? '; apply the manifest again to restore its Role and Secret' : ''), status)
+    + (status === 403 || status === 404 ? '; apply the manifest again to restore its roles and Secret' : ''), status)
 }

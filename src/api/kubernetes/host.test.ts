@@ -1,13 +1,16 @@
-// The agent's options, its copy of the program, and its turns with other pods.
+// The agent's options, its probes, its copy of the program, and its turns with other pods.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { systemClock } from '../../base/clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
 import { parseConfig } from '../../daemon/common/config.ts'
 import { readOptions } from './options.ts'
+import { HEARTBEAT_MS, Probes } from './probes.ts'
 import { copyProgram } from './program.ts'
 import { takeTurns } from './turns.ts'
 
@@ -47,9 +50,24 @@ test('metrics are served on the node IP, unless the settings name an address', t
 test('an invalid option is named', t => {
   const cases = [['NODE_NAME', ''], ['TAPMESH_SUBNET', '10.244.0.1/16'], ['TAPMESH_ENCRYPTED', 'yes'],
     ['TAPMESH_SUBNET', 'fd00::/64'], ['TAPMESH_SUBNET', '10.244.0.0/16,fd00::/112'], ['TAPMESH_METRICS_PORT', '65536'],
+    ['TAPMESH_MANAGERS', '0'], ['TAPMESH_MANAGERS', '6'],
     ['TAPMESH_SETTINGS', '{'], ['TAPMESH_SETTINGS', 'plane: {workers: 0}'], ['TAPMESH_SETTINGS', 'paths: {run: /x}']]
   for (const [name, value] of cases) t.throws(() => configOf({ [name!]: value }), { message: new RegExp(`^${name}`) })
   t.throws(() => configOf({ NODE_IP: 'fd00::1' }), { message: /not an IPv4 address; set underlay.device/ })
+})
+
+test('a pod is alive unless it has a daemon that does not respond', async t => {
+  const [clock, alive] = [new FakeClock(), join(temporary(t), 'alive')]
+  const probes = new Probes({ alive, ready: '' })
+  void probes.beat(clock, new AbortController().signal)
+  await nextTurn()
+  for (const responds of [true, false, null, false, true]) {
+    probes.daemonResponds = responds === null ? null : async () => responds
+    rmSync(alive, { force: true })
+    clock.run(clock.nowMs() + HEARTBEAT_MS)
+    await nextTurn()
+    t.is(existsSync(alive), responds !== false)
+  }
 })
 
 test('a damaged copy of the program is repaired, and an upgrade keeps only the previous one', async t => {

@@ -1,34 +1,30 @@
 // Real daemons, and a Secret in memory.
+import { existsSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
 import { startNode } from '../server/daemon.test-kit.ts'
-import type { ClusterRecord } from './api.ts'
-import { ABSENT_MS, Membership } from './membership.ts'
+import { ABSENT_MS } from './absence.ts'
+import { fakeKubernetes } from './api.test-kit.ts'
+import { Managers } from './managers.ts'
+import { Membership } from './membership.ts'
 
 const OPTIONS = { subnet: '10.244.0.0/16', encrypted: false }
 
 function makeWorld(t: ExecutionContext) {
   const clock = new FakeClock()
-  const secret = { record: null as ClusterRecord | null, version: 0 }
-  const present = new Set<string>()
-  const kubernetes = {
-    read: async () => ({ record: secret.record, version: String(secret.version) }),
-    async write(record: ClusterRecord | null, version: string) {
-      if (version !== String(secret.version)) return false
-      Object.assign(secret, { record, version: secret.version + 1 })
-      return true
-    },
-    nodeNames: async () => [...present],
-  }
+  const { addNode, kubernetes, nodes: present, secret } = fakeKubernetes()
   async function add(nodeName: string) {
     const daemon = await startNode(t, nodeName)
-    present.add(nodeName)
+    addNode(nodeName, { addresses: [daemon.address] })
     const agent = (options = {}, parts = {}) =>
       new Membership({ ...daemon, kubernetes, clock, ...parts }, { nodeName, ...OPTIONS, ...options })
     const membership = agent()
     const settle = () => until(() => membership.reconcile().catch(() => false), `${nodeName} to be in the cluster`)
-    return { ...daemon, agent, membership, settle }
+    const manage = (managersMax: number) =>
+      new Managers({ ...daemon, kubernetes, clock }, { managersMax, usesNodeIp: true }).reconcile()
+    const hasKey = () => existsSync(`${daemon.config.paths.state}/identity/ca.key`)
+    return { ...daemon, agent, hasKey, manage, membership, settle }
   }
   return { add, kubernetes, present, secret, pass: (ms: number) => clock.run(clock.nowMs() + ms) }
 }
@@ -39,26 +35,28 @@ test.serial('nodes that start at once form one cluster, and no log has the token
   t.deepEqual((await Promise.all(nodes.map(node => node.membership.reconcile()))).sort(), [false, false, true])
   for (const node of nodes) {
     await node.settle()
-    t.like(await node.client.cluster(), { id: secret.record!.id, role: 'manager', onPartition: 'continue' })
+    t.like(await node.client.cluster(), { id: secret.record!.id, onPartition: 'continue' })
     t.is((await node.client.network('pods')).subnet, OPTIONS.subnet)
     t.false(node.logged.join('').includes(secret.record!.token))
   }
+  t.is(nodes.filter(node => node.hasKey()).length, 1, 'the token in the Secret admits only workers')
 })
 
 test.serial('an interrupted start continues, and an emptied Secret and a rotated token are published', async t => {
   const { add, kubernetes, secret } = makeWorld(t)
-  const { agent, client } = await add('a')
+  const { agent, client, manage } = await add('a')
   const failing = { ...kubernetes, write: () => Promise.reject(new Error('interrupted')) }
   await t.throwsAsync(agent({}, { kubernetes: failing }).reconcile(), { message: 'interrupted' })
   const { id } = (await client.cluster())!
   t.true(await agent().reconcile())
   secret.record = null
   t.true(await agent().reconcile())
-  const { token } = await client.rotateJoinToken('manager')
-  t.true(await agent().reconcile())
+  const { token } = await client.rotateJoinToken('worker')
+  t.true(await manage(5))
   t.like(secret.record, { id, token })
   await t.throwsAsync(agent({ encrypted: true }).reconcile(), { message: /exists with .*TAPMESH_ENCRYPTED=false/ })
   await t.throwsAsync(agent({ subnet: '10.9.0.0/16' }).reconcile(), { message: /TAPMESH_SUBNET=10.244.0.0\/16/ })
+  await t.throwsAsync(agent({ subnet6: 'fd00::/64' }).reconcile(), { message: /TAPMESH_SUBNET=10.244.0.0\/16 and/ })
 })
 
 test.serial('a new cluster starts only after all former nodes are deleted or reinstalled', async t => {
@@ -83,27 +81,49 @@ test.serial('a new cluster starts only after all former nodes are deleted or rei
   t.not(secret.record!.id, id)
 })
 
-test.serial('the leader removes reinstalled and deleted nodes, and keeps one that is only down', async t => {
-  const { add, pass, present } = makeWorld(t)
-  const { agent, client, settle } = await add('a')
-  await settle()
-  const self = await client.node('self')
-  const other = (id: string, name: string, status: string, role = 'manager') =>
-    ({ ...self, id, name, status, role, self: false, managerStatus: '' })
-  let nodes = [self, other('old', 'b', 'Down'), other('new', 'b', 'Ready'), other('off', 'c', 'Down'),
-    other('deleted', 'd', 'Down'), other('manual', 'e', 'Down', 'worker')]
-  present.add('b').add('c')
-  const membership = agent({}, { client: { ...client, nodes: async () => nodes,
-    removeNode: async (id: string) => { nodes = nodes.filter(node => node.id !== id) } } })
-  const after = async (ms: number) => {
-    pass(ms)
-    await membership.reconcile()
-    return nodes.slice(1).map(({ id }) => id)
+test.serial('after an upgrade, the old token is void, and the CA key is only on the current manager', async t => {
+  const { add, present, secret } = makeWorld(t)
+  const [a, b, c] = [await add('a'), await add('b'), await add('c')]
+  await a.settle()
+  const { token } = await a.client.joinToken('manager')
+  secret.record!.token = token
+  await b.settle()
+  t.true(b.hasKey())
+  const untilOnly = (holder: typeof a, other: typeof a) => until(async () => {
+    for (const node of [a, b]) await node.manage(1).catch(t.log)
+    return holder.hasKey() && !other.hasKey()
+  }, 'one holder of the key')
+  await untilOnly(a, b)
+  await t.throwsAsync(c.client.joinCluster({ token, seeds: [a.address] }), { message: /token/ })
+  present.delete('a')
+  await untilOnly(b, a)
+})
+
+test.serial('without managers, a worker keeps its pods, and a new cluster starts once they are gone', async t => {
+  const { add, pass, present, secret } = makeWorld(t)
+  const [a, b, c] = [await add('a'), await add('b'), await add('c')]
+  for (const node of [a, b]) await node.settle()
+  await until(async () => await a.manage(1) && secret.record!.nodes?.length === 2, 'b in the Secret')
+  await b.client.runTask({ name: 'pod', networks: [{ network: 'pods' }], labels: { 'tapmesh.container': 'c' } })
+  const record = secret.record!
+  await a.stop()
+  const worker = b.agent({}, { client: { ...b.client,
+    nodes: async () => (await b.client.nodes()).map(node => node.self ? node : { ...node, status: 'Down' }) } })
+  const later = async (membership: Membership) => {
+    await membership.reconcile().catch(() => {})
+    pass(ABSENT_MS)
+    return membership.reconcile()
   }
-  t.deepEqual(await after(0), ['new', 'off', 'deleted', 'manual'])
-  t.deepEqual(await after(ABSENT_MS - 1), ['new', 'off', 'deleted', 'manual'])
-  t.deepEqual(await after(1), ['new', 'off', 'manual'])
-  t.deepEqual(await after(ABSENT_MS), ['new', 'off', 'manual'])
+  for (secret.record of [null, record]) t.true(await later(worker), 'the manager may return')
+  present.delete('a')
+  await t.throwsAsync(later(worker), { message: /^all managers were deleted.*drain and reboot/ })
+  await t.throwsAsync(later(c.membership), { message: /left: b\)/ })
+  await b.client.removeTask('pod', true)
+  t.false(await later(worker))
+  t.false(await later(c.membership))
+  for (const node of [c, b]) await node.settle()
+  t.not(secret.record!.id, record.id)
+  t.like(await b.client.cluster(), { id: secret.record!.id })
 })
 
 test.serial('a node with pods does not leave its cluster for another one', async t => {

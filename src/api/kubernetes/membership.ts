@@ -2,34 +2,31 @@
 //
 // A node that finds the Secret empty creates a cluster and the pod network, and only then publishes them, by
 // compare-and-swap. A node that loses this race leaves its own cluster and joins the winner's. Every pass starts from
-// the Secret and the daemon's state, so it can be interrupted anywhere. All nodes are managers: each could read the
-// manager token anyway, and address leases then depend on no particular node.
-import { isDeepStrictEqual } from 'node:util'
-import type { Clock } from '../../base/clock.ts'
+// the Secret and the daemon's state, so it can be interrupted anywhere. Nodes join as workers; managers.ts promotes some.
 import { ConflictError, messageOf, NotFoundError } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
-import type { Client, NetworkView, NodeView } from '../client.ts'
+import type { NetworkView } from '../client.ts'
 import { tasksOfContainers } from '../engines/containers.ts'
-import type { ClusterRecord, Kubernetes } from './api.ts'
-import { type AgentOptions, toNodeName } from './options.ts'
+import { ABSENT_MS, makeDelay, presentNames } from './absence.ts'
+import type { ClusterRecord } from './api.ts'
+import { isManager } from './manager-choice.ts'
+import { type Parts, seedsOf } from './managers.ts'
+import type { AgentOptions } from './options.ts'
 
 export const POD_NETWORK = 'pods'
-/** A node that is down and has no DaemonSet pod for this long was deleted. A replaced pod is absent briefly. */
-export const ABSENT_MS = 120_000
+const NAMES_SHOWN_MAX = 5
 
-type Parts = Readonly<{ client: Client; kubernetes: Kubernetes; clock: Clock; log: Log }>
 type Options = Pick<AgentOptions, 'nodeName' | 'subnet' | 'subnet6' | 'encrypted'>
 
 export class Membership {
   readonly #parts: Parts
   readonly #options: Options
-  /** Since when each node, by ID, or the whole cluster has been absent. */
-  #absentSinceMs = new Map<string, number>()
+  readonly #longAbsent: ReturnType<typeof makeDelay>
   #joinAttempts = 0
 
   constructor(parts: Parts, options: Options) {
     this.#parts = parts
     this.#options = options
+    this.#longAbsent = makeDelay(parts.clock)
   }
 
   /**
@@ -39,17 +36,25 @@ export class Membership {
    */
   async reconcile(): Promise<boolean> {
     const { client, kubernetes } = this.#parts
-    const { record, version } = await kubernetes.read()
+    // First, so that an unresponsive daemon is noticed also without the API server.
     const own = await client.cluster()
-    if (record === null) {
+    const { record, version } = await kubernetes.read()
+    if (own !== null && record !== null && own.id !== record.id) {
+      return this.#leave(`this node has pods in tapmesh cluster ${own.id}, but the Secret names cluster ${record.id}; `
+        + 'drain and reboot this node to move it there')
+    } else if (own?.role === 'worker') {
+      if (this.#longAbsent(await this.#hasManagers(record) ? [] : [own.nodeId]).length > 0) {
+        return this.#leave('all managers were deleted, so no pod can get an address; drain and reboot every remaining '
+          + 'node, and they form a new cluster')
+      }
+    } else if (record === null) {
       // Kubernetes may replace most nodes at once, and new ones must still be able to join.
       if (own === null) await client.initCluster({ name: 'kubernetes', onPartition: 'continue' })
+      // The emptied Secret may have held it.
+      else await client.rotateJoinToken('manager')
       if (!await this.#publishFirst(version)) return false
-    } else if (own?.id === record.id) {
-      await this.#maintain(record, version)
-    } else {
-      if (own !== null) await this.#leave(own.id, record.id)
-      if (!await this.#join(record, version)) return false
+    } else if (own === null && !await this.#join(record, version)) {
+      return false
     }
     this.#checkNetwork(await this.#network())
     return true
@@ -61,26 +66,38 @@ export class Membership {
     if (await this.#network() === undefined) {
       await client.createNetwork({ name: POD_NETWORK, subnet, encrypted, ...subnet6 && { ipv6: true, subnet6 } })
     }
-    const record = await this.#record()
+    const record = { id: (await client.cluster())!.id, token: (await client.joinToken('worker')).token,
+      members: seedsOf((await client.nodes()).filter(isManager)) }
     const isFirst = await kubernetes.write(record, version)
     if (isFirst) log.info({ cluster: record.id }, 'cluster published in the Secret')
     return isFirst
   }
 
-  async #leave(ownId: string, wantedId: string): Promise<void> {
+  /** Including those that are down, but may return. */
+  async #hasManagers(record: ClusterRecord | null): Promise<boolean> {
+    const { client, kubernetes } = this.#parts
+    const members = await client.nodes()
+    const managers = members.filter(isManager)
+    if (managers.some(({ role, status }) => role === 'manager' && status !== 'Down')) return true
+    const present = await presentNames(kubernetes)
+    // The promotion of a node that is up and still a worker can no longer be completed.
+    const workers = members.filter(({ role, status }) => role === 'worker' && status === 'Ready')
+    return (record?.members ?? managers)
+      .some(({ name }) => present.has(name) && !workers.some(worker => worker.name === name))
+  }
+
+  /** @param refusal for a node with pods, whose addresses may be in use in another cluster */
+  async #leave(refusal: string): Promise<false> {
     const { client } = this.#parts
-    // Their addresses may be in use in the other cluster.
-    if ((await tasksOfContainers(client)).length > 0) {
-      throw new ConflictError(`this node has pods in tapmesh cluster ${ownId}, but the Secret names cluster `
-        + `${wantedId}; drain and reboot this node to move it there`)
-    }
+    if ((await tasksOfContainers(client)).length > 0) throw new ConflictError(refusal)
     await client.leaveCluster(true)
+    return false
   }
 
   async #join(record: ClusterRecord, version: string): Promise<boolean> {
     const { client, kubernetes, log } = this.#parts
     const others = record.members.filter(({ name }) => name !== this.#options.nodeName)
-    let failure = 'it has no other nodes'
+    let failure = 'it has no managers'
     if (others.length > 0) {
       const { address, name } = others[this.#joinAttempts++ % others.length]!
       try {
@@ -90,38 +107,23 @@ export class Membership {
         failure = `${name}: ${messageOf(error)}`
       }
     }
-    // This node has lost its state. If all nodes have, the list becomes empty.
-    if (others.length < record.members.length) {
-      await kubernetes.write({ ...record, members: others }, version)
+    // This node has lost its state. If all nodes have, the lists become empty.
+    const nodes = record.nodes?.filter(name => name !== this.#options.nodeName)
+    if (others.length < record.members.length || nodes?.length !== record.nodes?.length) {
+      await kubernetes.write({ ...record, members: others, nodes }, version)
       return false
     }
     // An unreachable node may return with its pods, so only the deletion of all nodes ends a cluster.
-    const present = await this.#presentNames()
-    if (this.#longAbsent(others.some(({ name }) => present.has(name)) ? [] : [record.id]).length === 0) {
-      throw new ConflictError(`cannot join the cluster: ${failure}. If its nodes are gone, delete them from `
-        + `Kubernetes; a new cluster then starts after ${ABSENT_MS / 1000} seconds`)
+    const present = await presentNames(kubernetes)
+    const left = [...new Set([...others.map(({ name }) => name), ...nodes ?? []])].filter(name => present.has(name))
+    if (this.#longAbsent(left.length > 0 ? [] : [record.id]).length === 0) {
+      const names = left.slice(0, NAMES_SHOWN_MAX).join(', ') + (left.length > NAMES_SHOWN_MAX ? ', …' : '')
+      throw new ConflictError(`cannot join the cluster: ${failure}. If its managers are gone, delete them from `
+        + `Kubernetes, and drain and reboot its other nodes (left: ${names || 'none'}); a new cluster then starts after `
+        + `${ABSENT_MS / 1000} seconds`)
     }
     if (await kubernetes.write(null, version)) log.warn({ cluster: record.id }, 'all nodes of the cluster are gone')
     return false
-  }
-
-  /** The leader removes deleted nodes, and keeps the Secret current: each removal rotates the token. */
-  async #maintain(record: ClusterRecord, version: string): Promise<void> {
-    const { client, kubernetes, log } = this.#parts
-    const nodes = await this.#managers()
-    if (!nodes.some(({ managerStatus, self }) => self && managerStatus === 'Leader')) return this.#absentSinceMs.clear()
-    const down = nodes.filter(({ status }) => status === 'Down')
-    const present = down.length === 0 ? new Set() : await this.#presentNames()
-    const deleted = this.#longAbsent(down.filter(({ name }) => !present.has(name)).map(({ id }) => id))
-    const ready = new Set(nodes.filter(({ status }) => status === 'Ready').map(({ name }) => name))
-    // One in each pass, because each removal also replaces the keys.
-    const gone = down.find(({ id, name }) => deleted.includes(id) || ready.has(name))
-    if (gone !== undefined) {
-      await client.removeNode(gone.id)
-      log.info({ member: gone.name, id: gone.id }, 'deleted or reinstalled node removed')
-    }
-    const current = await this.#record()
-    if (!isDeepStrictEqual(current, record)) await kubernetes.write(current, version)
   }
 
   #checkNetwork(network: NetworkView | undefined): void {
@@ -140,30 +142,5 @@ export class Membership {
 
   async #network(): Promise<NetworkView | undefined> {
     return (await this.#parts.client.networks()).find(({ name, scope }) => name === POD_NETWORK && scope === 'swarm')
-  }
-
-  /** Workers were joined by hand, and are left alone. */
-  async #managers(): Promise<NodeView[]> {
-    return (await this.#parts.client.nodes()).filter(({ role }) => role === 'manager')
-  }
-
-  async #record(): Promise<ClusterRecord> {
-    const { client } = this.#parts
-    const members = (await this.#managers())
-      .toSorted((a, b) => Number(a.status === 'Down') - Number(b.status === 'Down'))
-      .map(({ mesh, name }) => ({ name, address: mesh }))
-    const { token } = await client.joinToken('manager')
-    return { id: (await client.cluster())!.id, token, members }
-  }
-
-  async #presentNames(): Promise<Set<string>> {
-    return new Set((await this.#parts.kubernetes.nodeNames()).map(toNodeName))
-  }
-
-  /** Those of the IDs that have been passed to every call for ABSENT_MS. */
-  #longAbsent(ids: readonly string[]): string[] {
-    const nowMs = this.#parts.clock.nowMs()
-    this.#absentSinceMs = new Map(ids.map(id => [id, this.#absentSinceMs.get(id) ?? nowMs]))
-    return ids.filter(id => nowMs - this.#absentSinceMs.get(id)! >= ABSENT_MS)
   }
 }

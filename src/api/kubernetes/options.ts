@@ -8,6 +8,7 @@ import { checkSubnet6 } from '../../cluster/networks/subnets6.ts'
 import { parseConfig } from '../../daemon/common/config.ts'
 import type { ApiServer } from './api.ts'
 
+export const MANAGERS_MAX = 5
 const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 const NAME_LENGTH_MAX = 63
 const HASH_DIGITS = 8
@@ -23,6 +24,9 @@ export type AgentOptions = Readonly<{
   subnet: string
   subnet6?: string
   encrypted: boolean
+  managersMax: number
+  /** False if the settings choose the daemon's address. */
+  usesNodeIp: boolean
   uninstall: boolean
   /** The daemon's configuration file. */
   configText: string
@@ -59,7 +63,8 @@ export function readOptions(env: Environment): AgentOptions {
       account: ACCOUNT },
     kubernetesName, nodeName, ...checkedSubnets(required('TAPMESH_SUBNET')),
     encrypted: flag('TAPMESH_ENCRYPTED'), uninstall: flag('TAPMESH_UNINSTALL'),
-    configText: configText(env['TAPMESH_SETTINGS'] ?? '', nodeName, required('NODE_IP'),
+    managersMax: integer('TAPMESH_MANAGERS', MANAGERS_MAX) ?? MANAGERS_MAX,
+    ...daemonSettings(env['TAPMESH_SETTINGS'] ?? '', nodeName, required('NODE_IP'),
       integer('TAPMESH_METRICS_PORT', PORT_MAX)),
   }
 }
@@ -80,8 +85,9 @@ function checkedSubnets(text: string): Pick<AgentOptions, 'subnet' | 'subnet6'> 
   }
 }
 
-function configText(text: string, name: string, address: string, metricsPort: number | undefined): string {
-  const { underlay } = parseConfig(text, 'TAPMESH_SETTINGS')
+function daemonSettings(text: string, name: string, address: string, metricsPort: number | undefined,
+): Pick<AgentOptions, 'configText' | 'usesNodeIp'> {
+  const { mesh, underlay } = parseConfig(text, 'TAPMESH_SETTINGS')
   const settings = (parseYaml(text) ?? {}) as Record<string, object | null>
   if (settings['node'] || settings['paths'] || underlay.address !== undefined) {
     throw new ConfigError('TAPMESH_SETTINGS: the DaemonSet sets node, paths and underlay.address; remove them')
@@ -90,6 +96,8 @@ function configText(text: string, name: string, address: string, metricsPort: nu
     throw new ConfigError(`the node IP ${address} is not an IPv4 address; set underlay.device in TAPMESH_SETTINGS`)
   }
   const listen = metricsPort && `${isAddress(address) ? address : `[${address}]`}:${metricsPort}`
-  return JSON.stringify({ ...settings, node: { name }, metrics: { listen, ...settings['metrics'] },
+  const usesNodeIp = (underlay.device ?? mesh.listenAddress ?? mesh.advertiseAddress) === undefined
+  const configText = JSON.stringify({ ...settings, node: { name }, metrics: { listen, ...settings['metrics'] },
     underlay: { ...settings['underlay'], ...underlay.device === undefined && { address } } })
+  return { configText, usesNodeIp }
 }
