@@ -1,7 +1,8 @@
 // tapmesh policy suggest: prints the policies that allow the recorded connections, and how to enforce them.
 import { type Command, Option } from 'commander'
-import { NotFoundError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { lossNotes } from '../../../cluster/policy/loss-note.ts'
+import { isNetworkPolicy } from '../../../cluster/policy/pods.ts'
 import { serviceIdentity } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import { applies, type Observed, type ObservedTask, PUBLIC_ADDRESSES_MAX, suggest } from '../../../cluster/policy/suggest.ts'
@@ -15,6 +16,7 @@ import { addHelpSection } from '../help.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { addSinceOption } from './connections.ts'
+import { suggestNetworkPolicies } from './suggest-kubernetes.ts'
 import { asCommands, asStackFile } from './suggestion-text.ts'
 
 type Loss = NonNullable<ConnectionsView['nodes'][number]['losses']>[number]
@@ -23,7 +25,7 @@ type Options = {
   audit?: boolean
   denied?: boolean
   force?: boolean
-  format: 'commands' | 'yaml'
+  format: 'commands' | 'yaml' | 'kubernetes'
   since?: number
   stack?: string
 }
@@ -33,15 +35,16 @@ export function define(command: Command): void {
     .description('Print the policies that allow the connections recorded so far and nothing else, one for each service '
       + 'and direction. This changes nothing. Nodes record only the connections of tasks that a policy selects.')
     .argument('[policy...]', 'only for the tasks that these policies select (default: all)')
-    .addOption(new Option('--format <format>', 'print shell commands, or the x-tapmesh-policy section of a stack file')
-      .choices(['commands', 'yaml']).default('commands'))
+    .addOption(new Option('--format <format>',
+      'print shell commands, the x-tapmesh-policy section of a stack file, or NetworkPolicy objects for pods')
+      .choices(['commands', 'yaml', 'kubernetes']).default('commands'))
     .option('--stack <name>', 'only for the tasks of this stack; yaml needs it if there are several')
   addSinceOption(command)
   command
     .option('--denied', 'also allow the connections that enforced policies deny')
     .option('--audit', 'enforce nothing yet, to test the rules in audit mode')
     .addOption(new Option('--force', 'enforce even if records are missing or a connection gets no rule').conflicts('audit'))
-    .action((names: string[], options: Options) => run(command, names, options))
+    .action((names: string[], options: Options) => (options.format === 'kubernetes' ? runForPods : run)(command, names, options))
   addHelpSection(command, 'From audit to enforcement', `
 1. tapmesh policy create shop --to stack=shop --audit
    For outgoing connections, add a policy with --egress --from stack=shop.
@@ -57,6 +60,10 @@ the records are incomplete, nothing is enforced without --force.
 
 The YAML has all policies of the stack. Pass it to \`tapmesh stack deploy\` as a
 second -c file, or replace the section in the stack file with it.
+
+For Kubernetes, record a namespace with a policy that has
+--to label=io.kubernetes.pod.namespace=NAME --audit, and pass the output of
+--format kubernetes to \`kubectl apply\`, which enforces it at once.
 
 Standalone tasks are selected by their labels, and outside peers by address.
 A peer that has only an address in a subnet of tapmesh gets no rule, because
@@ -74,7 +81,11 @@ async function run(command: Command, names: readonly string[], options: Options)
   const policies = views.map(({ spec }) => spec)
   const chosen = names.length === 0 ? policies : named.map(({ spec }) => spec)
   const services = new Map(serviceViews.map(service => [service.name, identityOf(service)]))
-  const seen = recorded.connections.flatMap(connection => observedOf(connection, services) ?? [])
+  const ofTasks = recorded.connections.filter(({ policies: selecting }) => !selecting.some(isNetworkPolicy))
+  if (recorded.connections.some(({ target }) => target.pod !== undefined)) {
+    complain('for Kubernetes pods, use --format kubernetes')
+  }
+  const seen = ofTasks.flatMap(connection => observedOf(connection, services) ?? [])
     .filter(one => names.length === 0 || chosen.some(policy => applies(policy, one)))
   const stack = options.stack ?? (options.format === 'yaml' ? onlyStack(seen) : undefined)
   const isInStack = (task: ObservedTask | undefined): boolean => stack === undefined || task?.labels[STACK_LABEL] === stack
@@ -119,6 +130,29 @@ async function run(command: Command, names: readonly string[], options: Options)
   const socket = socketPathOf(command)
   const isImplied = socket === (process.env['TAPMESH_SOCKET'] || DEFAULT_SOCKET_PATH)
   print(asCommands({ ...suggestion, enforce }, ['tapmesh', ...isImplied ? [] : ['--socket', socket]]))
+}
+
+async function runForPods(command: Command, names: readonly string[], options: Options): Promise<void> {
+  if (options.audit === true || options.stack !== undefined) {
+    throw new UsageError('a NetworkPolicy has neither an audit mode nor a stack; omit --audit and --stack')
+  }
+  const client = clientOf(command)
+  const [views, named, recorded] = await Promise.all([client.policies(),
+    Promise.all(names.map(name => client.policy(name))), client.connections({ withinMs: options.since })])
+  const isChosen = ({ policies }: Pick<Loss, 'policies'>): boolean =>
+    names.length === 0 || policies === null || named.some(({ name }) => policies.includes(name))
+  const connections = recorded.connections.filter(one => one.target.pod !== undefined && isChosen(one))
+  const missing = missingRecords(recorded, isChosen)
+  const { problems, yaml } = suggestNetworkPolicies(connections, views.map(({ spec }) => spec), options)
+  for (const line of [...missing, ...problems]) complain(line)
+  if (connections.length === 0) {
+    complain('no connections of pods were recorded; run `tapmesh policy create NAME --audit '
+      + '--to label=io.kubernetes.pod.namespace=NAMESPACE`, then use the application')
+  } else if (missing.length > 0 && options.force !== true) {
+    throw new ConflictError('the records are incomplete, so the policies might deny needed connections; to print them '
+      + 'anyway, add --force')
+  } else if (yaml !== '') print(yaml)
+  else if (problems.length === 0) complain('no new rules are needed')
 }
 
 function identityOf({ name, networks, spec }: ServiceView): ObservedTask {

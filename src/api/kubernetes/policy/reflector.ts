@@ -62,7 +62,8 @@ export class Reflector<T extends ApiObject, Value> {
     let last: Page<T>['metadata'] | undefined
     do {
       const query: Query = { ...this.#filter, limit: PAGE_OBJECTS, ...last && { continue: last.continue! } }
-      const [page] = await Array.fromAsync(this.#parts.get(path, query, signal)) as (Page<T> | undefined)[]
+      let page: Page<T> | undefined
+      for await (const value of this.#parts.get(path, query, signal)) page = value as Page<T>
       if (!page?.metadata?.resourceVersion) throw new KubernetesError(`Kubernetes API: GET ${path} returned no list`)
       for (const object of page.items ?? []) {
         const value = this.#reduce(object)
