@@ -34,6 +34,7 @@ import { makeProbes, type Probes } from './probes-state.ts'
 import type { Sealing } from './sealing/associations.ts'
 import { makeTrace, makeTraceControl, makeTraceRing, type Trace } from './trace/memory.ts'
 import { makeTraffic, type Traffic } from './traffic.ts'
+import { makeWatch, type Watch, type WatchSpec } from './watch/state.ts'
 
 /** ICMP errors that are sent in a second at most, so that no sender makes us a source. */
 export const ICMP_PER_SECOND = 100
@@ -66,6 +67,8 @@ export type Plane = CacheState & {
   readonly fragments: Fragments
   readonly translation: Translation
   readonly policy: PolicyState
+  /** null: no client watches flows. */
+  watch: Watch | null
   readonly news: News
   readonly counters: Counters
   readonly traffic: Traffic
@@ -180,6 +183,7 @@ export function makePlane(parts: PlaneParts): Plane {
     fragments: makeFragments(),
     translation: makeTranslation(parts.ring, (flows?.mine ?? 0) * 0x10000 / workers),
     policy: makePolicyState(policy),
+    watch: null,
     news,
     traffic,
     trace,
@@ -252,6 +256,13 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
   followTables(plane.flows, tables, changes?.isWhole === true, changes?.hasLostBackends !== false)
   plane.news.generation[0] = tables.generation
   plane.counters[GAUGE_GENERATION] = tables.generation
+}
+
+/** Starts, updates or stops watching flows. Call it between two batches. */
+export function adoptWatch(plane: Plane, spec: WatchSpec | null): void {
+  if (spec !== null && plane.watch?.session === spec.session) plane.watch.listeners = spec.listeners
+  else plane.watch = spec === null ? null : makeWatch(spec, plane.nowSeconds)
+  clearCache(plane, plane.ring.words)
 }
 
 /** Replaces all private peers. Call it between two batches. */

@@ -10,7 +10,9 @@ import { ipv4OfIpv6 } from './fib/ipv6.ts'
 import { findStationByAddress, stationWord } from './fib/tables.ts'
 import type { Frame } from './frame.ts'
 import { drop, type Plane } from './plane.ts'
+import { EGRESS } from './policy/state.ts'
 import { toPlace } from './to-place.ts'
+import { observe } from './watch/observe.ts'
 
 /** The MAC of 0.0.0.0, which no endpoint has. */
 export const ROUTER_MAC = '02:42:00:00:00:00'
@@ -27,7 +29,10 @@ export function route(plane: Plane, slot: number, network: number): void {
   const address = frame.etherType === ETHERTYPE_IPV4 ? ipv4Destination(view, frame.l3At)
     : ipv4OfIpv6(tables, network, view, frame.l3At + IPV6_DESTINATION)
   const station = findStationByAddress(tables, network, address)
-  if (station < 0) return drop(plane, DROP_UNKNOWN_ADDRESS)
+  if (station < 0) {
+    if (plane.watch !== null) observe(plane, slot, EGRESS, 0)
+    return drop(plane, DROP_UNKNOWN_ADDRESS)
+  }
   frame.destinationHigh = stationWord(tables, station, STATION_KEY) & 0xffff
   frame.destinationLow = stationWord(tables, station, STATION_MAC_LOW)
   writeMac(view, frame.at, frame.destinationHigh, frame.destinationLow)

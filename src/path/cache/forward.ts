@@ -17,12 +17,14 @@ import { flowHash, parseFrame } from '../frame.ts'
 import { hash3 } from '../hash.ts'
 import { applyAnswer, findAnswer } from '../lb/reverse-nat.ts'
 import { countFrame, headerOf, type Plane, sendTo } from '../plane.ts'
+import { EGRESS, INGRESS } from '../policy/state.ts'
 import { toPlace } from '../to-place.ts'
 import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
+import { observe } from '../watch/observe.ts'
 import {
   AT_DESTINATION, AT_L4, AT_L4_IPV6, AT_SOURCE, findRow, findRow6, IS_FROM_BACKEND, IS_PLAIN, IS_SOURCE_LEARNED,
-  isIpv6At, MAY_BE_PARTIAL, protocol6At, protocolAt, ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS, ROW_TRAFFIC,
-  TCP, UDP,
+  IS_WATCHED, isIpv6At, MAY_BE_PARTIAL, protocol6At, protocolAt, ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS,
+  ROW_TRAFFIC, TCP, UDP,
 } from './rows.ts'
 import { TUNNEL_HIT } from './state.ts'
 
@@ -46,11 +48,13 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   if (row < 0 || (offload & GSO_TYPE | -(offload & NEEDS_CHECKSUM) & badChecksum) !== 0) return false
   const network = words[row + ROW_NETWORK]!
   const place = words[row + ROW_PLACE]!
-  if (words[row + ROW_FLAGS] !== IS_PLAIN || underlay.sendSingle === undefined) {
+  const flags = words[row + ROW_FLAGS]!
+  if ((flags & IS_PLAIN) === 0 || underlay.sendSingle === undefined) {
     parseFrame(view, at, length, plane.frame)
     toPlace(plane, slot, network, place)
     flushAll(plane)
   } else {
+    if (flags !== IS_PLAIN) observeCached(plane, slot, EGRESS, at, length)
     const flow = isIpv6 ? flowHash6(plane, at, length) : flowHash4(view, at)
     if ((offload & NEEDS_CHECKSUM) !== 0) {
       const sum = ~ring.sum(at + l4, length - l4) & 0xffff
@@ -65,6 +69,11 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   countFrame(counters, COUNT_TAP_IN, length)
   counters[COUNT_CACHE_HITS]! += 1
   return true
+}
+
+function observeCached(plane: Plane, slot: number, way: number, at: number, length: number): void {
+  parseFrame(plane.ring.view, at, length, plane.frame)
+  observe(plane, slot, way, 0)
 }
 
 function flowHash4(view: DataView, at: number): number {
@@ -96,6 +105,7 @@ export function forwardFromTunnel(plane: Plane, header: number, length: number):
     writeVirtioChecksum(view, at - VIRTIO_HEADER_OCTETS, isIpv6 ? AT_L4_IPV6 : AT_L4, field)
     plane.counters[COUNT_PARTIAL]! += 1
   }
+  if ((flags & IS_WATCHED) !== 0) observeCached(plane, words[row + ROW_PLACE]!, INGRESS, at, length)
   if ((flags & IS_FROM_BACKEND) !== 0 || ((flags & IS_SOURCE_LEARNED) === 0 && isHolding(plane.flows))) {
     parseFrame(view, at, length, plane.frame)
     if (findAnswer(plane, network)) applyAnswer(plane, plane.frame, field !== 0)

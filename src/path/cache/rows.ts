@@ -37,6 +37,7 @@ export const IS_PLAIN = 1
 export const IS_SOURCE_LEARNED = 2
 export const IS_FROM_BACKEND = 4
 export const MAY_BE_PARTIAL = 8
+export const IS_WATCHED = 16
 
 // Offsets of 32-bit words in a frame that has neither VLAN tags nor IP options.
 const AT_TYPE = 12
@@ -138,7 +139,7 @@ export function cacheFromPort(plane: Plane, slot: number, network: number, place
   if (row < 0 || place >= 0 || place <= NOWHERE || tos !== 0 || portWord(tables, slot, PORT_GUARDED) !== 0) return
   const member = ~place
   if ((memberWord(tables, member, MEMBER_SEALED) | memberWord(tables, member, MEMBER_REMOTE_CHECKSUM)) !== 0) return
-  words[row + ROW_FLAGS] = IS_PLAIN
+  words[row + ROW_FLAGS] = IS_PLAIN | (plane.watch === null ? 0 : IS_WATCHED)
   words[row + ROW_TRAFFIC] = memberWord(tables, member, MEMBER_TRAFFIC)
 }
 
@@ -154,7 +155,7 @@ export function cacheFromTunnel(plane: Plane, network: number, slot: number): vo
   const isFromBackend = sourceStation >= 0 && networkWord(tables, network, NETWORK_SERVICES) !== 0
     && isBalanced(tables, sourceStation)
   words[row + ROW_FLAGS] = (sourceStation < 0 ? IS_SOURCE_LEARNED : 0) | (isFromBackend ? IS_FROM_BACKEND : 0)
-    | (plane.mayBePartial ? MAY_BE_PARTIAL : 0)
+    | (plane.mayBePartial ? MAY_BE_PARTIAL : 0) | (plane.watch === null ? 0 : IS_WATCHED)
   words[row + ROW_TRAFFIC] = plane.sourceTraffic
   words[row + ROW_SEEN_SECONDS] = plane.nowSeconds
 }

@@ -24,6 +24,9 @@ import {
   backendWord, findPublished, findPublished6, findStationByAddress, networkWord, portWord, publishedWord, serviceWord,
 } from '../fib/tables.ts'
 import { drop, type Plane } from '../plane.ts'
+import { EGRESS } from '../policy/state.ts'
+import { observe } from '../watch/observe.ts'
+import { STATE_NO_BACKEND } from '../watch/state.ts'
 import { destinationKey, isIpv6, sourceKey, transportAt } from './packet.ts'
 import { followsFromFlow, pickBackend, takesFlows } from './scheduler.ts'
 import { answerReset, answerUnreachable } from './vip-replies.ts'
@@ -60,6 +63,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
     return NO_FLOW
   }
   if (!takesFlows(tables, service)) {
+    if (plane.watch !== null) observe(plane, slot, EGRESS, STATE_NO_BACKEND)
     answerUnreachable(plane, slot)
     drop(plane, DROP_VIP_NO_BACKEND)
     return NO_FLOW

@@ -26,6 +26,9 @@ import { flowHash, type Frame } from '../frame.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { mayPass } from '../policy/guard.ts'
+import { EGRESS } from '../policy/state.ts'
+import { observe, observeBalancedReply } from '../watch/observe.ts'
+import { IS_HAIRPIN } from '../watch/state.ts'
 import {
   addressKey, bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
   noteFirstFragment, portedProtocol, sourceKey, transportAt, upperProtocol,
@@ -48,6 +51,7 @@ export function findAnswerFromTunnel(plane: Plane, network: number): boolean {
 /** A frame for the gateway: a backend answers a flow that was begun in the gateway's name. */
 export function answerToGateway(plane: Plane, slot: number, network: number): void {
   const { frame } = plane
+  if (plane.watch !== null) observe(plane, slot, EGRESS, IS_HAIRPIN)
   if (!findAnswer(plane, network)) return drop(plane, DROP_VIP_NO_FLOW)
   applyAnswer(plane, frame, hasPartialChecksum(plane.ring.view, frame))
   sendToClient(plane, slot, network)
@@ -94,6 +98,7 @@ function setAnswer(plane: Plane, flow: number): void {
   plane.answerSource = flowWord(flows, flow, FLOW_VIRTUAL)
   plane.answerDestination = flowWord(flows, flow, FLOW_CLIENT)
   plane.answerPorts = swapPorts(flowWord(flows, flow, FLOW_PORTS))
+  if (plane.watch !== null) observeBalancedReply(plane, flow)
 }
 
 /** As findAnswer(), of what shows no ports: a later fragment, or an error, changed in part here. */

@@ -33,6 +33,9 @@ import { switchArp } from '../neighbour-suppression.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { mayPass } from '../policy/guard.ts'
+import { EGRESS, INGRESS } from '../policy/state.ts'
+import { observe } from '../watch/observe.ts'
+import { IS_HAIRPIN, STATE_ANSWERED, STATE_NO_BACKEND } from '../watch/state.ts'
 import { beginFlow } from './new-flow.ts'
 import {
   bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
@@ -114,6 +117,7 @@ export function partToService(plane: Plane, slot: number, network: number): void
 function forward(plane: Plane, slot: number, network: number, flow: number, backend: number, protocol: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
+  if (plane.watch !== null) plane.watch.flow = flow
   if (isIpv6(frame) && isTranslated(flows, flow)) {
     translateRequest(plane, flow)
     return sendToBackend(plane, slot, network, backend)
@@ -153,6 +157,7 @@ function sendToBackend(plane: Plane, slot: number, network: number, backend: num
   if (place === NOWHERE) return drop(plane, DROP_NO_VTEP)
   writeMac(view, frame.at, backendWord(tables, backend, BACKEND_MAC_HIGH),
     backendWord(tables, backend, BACKEND_MAC_LOW))
+  if (place === slot && plane.watch !== null) observe(plane, slot, INGRESS, IS_HAIRPIN)
   if (!mayPass(plane, slot, place)) return
   if (place >= 0) return deliver(plane, place, frame)
   tunnelAlone(plane, network, ~place, flowHash(view, frame), outerTos(plane, frame))
@@ -166,6 +171,9 @@ function icmpToVirtual(plane: Plane, slot: number, network: number, service: num
   const isLater = isLaterFragment(view, frame)
   if (!isLater && bytesFrom(frame, at) < ICMP_HEADER_OCTETS) return drop(plane, DROP_MALFORMED)
   if (isLater || icmpType(view, at) === (isIpv6(frame) ? ICMPV6_ECHO_REQUEST : ICMP_ECHO_REQUEST)) {
+    if (service >= 0 && plane.watch !== null) {
+      observe(plane, slot, EGRESS, takesFlows(tables, service) ? STATE_ANSWERED : STATE_NO_BACKEND)
+    }
     if (service < 0 || takesFlows(tables, service)) return answerEcho(plane, slot)
     answerUnreachable(plane, slot)
     return drop(plane, DROP_VIP_NO_BACKEND)

@@ -13,6 +13,11 @@ export const CONNECTIONS_MAX = 4_194_304
 const PRIVATE_CONNECTIONS = 1024
 
 export const NO_CONNECTION = -1
+/**
+ * A bit of a hash, and so of a tag: the row only serves to watch flows (watch/observe.ts). It replaces no row of the
+ * guard, for which its slot counts as free.
+ */
+export const GUEST = 1 << 31
 
 // The key of a connection, with which its row starts.
 export const KEY_TASK = 0
@@ -45,6 +50,9 @@ const LEASE_PROTECTED = 1
 /** While a row is written. */
 const CLAIM_SECONDS = 10
 const CLAIM_TRIES = 4
+/** Subtracted from leases, so that ended rows are replaced first, then guests, then the guard's own. */
+const YIELDED_RANK = 1 << 20
+const ENDED_RANK = 1 << 21
 
 export type ConnectionMemory = Readonly<{
   /** connectionBytes(capacity) bytes: zeros, or what earlier workers have left. */
@@ -93,7 +101,7 @@ export function hashKey(seed: number, key: Int32Array): number {
 }
 
 function firstSlot(t: Connections, hash: number, choice: number): number {
-  return (choice === 0 ? hash : hash3(t.seed, hash, 0, 0)) % t.buckets * BUCKET_SLOTS
+  return (choice === 0 ? hash & ~GUEST : hash3(t.seed, hash, 0, 0)) % t.buckets * BUCKET_SLOTS
 }
 
 /** The slot of the connection times two, plus its direction; or NO_CONNECTION. */
@@ -148,13 +156,18 @@ function claimSlot(t: Connections, hash: number, nowSeconds: number): number {
       const first = firstSlot(t, hash, choice)
       let oldest = -1
       let oldestLease = 0
+      let oldestRank = 0
       let score = 0
       for (let slot = first; slot < first + BUCKET_SLOTS; slot++) {
         const lease = slots[2 * slot + 1]!
-        const isFree = lease >> 1 <= nowSeconds
-        if (!isFree && (lease & LEASE_PROTECTED) !== 0) continue
-        score += isFree ? BUCKET_SLOTS + 1 : 1
-        if (oldest >= 0 && lease >= oldestLease) continue
+        const hasEnded = lease >> 1 <= nowSeconds
+        const isGuest = slots[2 * slot]! < 0
+        if (!hasEnded && ((lease & LEASE_PROTECTED) !== 0 || (hash < 0 && !isGuest))) continue
+        const isYielded = !hasEnded && isGuest && hash >= 0
+        score += hasEnded || isYielded ? BUCKET_SLOTS + 1 : 1
+        const rank = isYielded ? lease - YIELDED_RANK : hasEnded ? lease - ENDED_RANK : lease
+        if (oldest >= 0 && rank >= oldestRank) continue
+        oldestRank = rank
         oldest = slot
         oldestLease = lease
       }
@@ -183,6 +196,12 @@ export function renewConnection(t: Connections, connection: number, before: numb
   isProtected: boolean): void {
   const lease = endSeconds << 1 | (isProtected ? LEASE_PROTECTED : 0)
   if (lease !== before) Atomics.compareExchange(t.slots, connection | 1, before, lease)
+}
+
+/** As renewConnection(), unless the guard has taken the slot. */
+export function renewGuest(t: Connections, connection: number, endSeconds: number): void {
+  const lease = Atomics.load(t.slots, connection | 1)
+  if ((lease & LEASE_PROTECTED) === 0 && t.slots[connection & ~1]! < 0) renewConnection(t, connection, lease, endSeconds, false)
 }
 
 export function removeConnection(t: Connections, connection: number): void {

@@ -14,6 +14,8 @@ import { NETWORK_VNI, PORT_GUARDED, PORT_ID, PORT_NETWORK, PORT_TASK } from '../
 import { networkWord, portWord } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
 import { drop, type Plane } from '../plane.ts'
+import { observe } from '../watch/observe.ts'
+import { IS_AUDITED, STATE_DENIED } from '../watch/state.ts'
 import {
   addConnection, directionOf, findConnection, hashKey, KEY_FLAGS, KEY_KIND, KEY_REMOTE, KEY_TASK, NO_CONNECTION,
   removeConnection, ROW_PROGRESS, ROW_REPORTED, ROW_VERDICTS, rowOf,
@@ -43,12 +45,16 @@ const VERDICT_MASK = 3
 
 /** Whether the task in `slot` may send plane.frame, whose destination is final. If not, the drop is counted. */
 export function maySend(plane: Plane, slot: number): boolean {
-  return portWord(plane.tables, slot, PORT_GUARDED) === 0 || check(plane, slot, EGRESS)
+  if (portWord(plane.tables, slot, PORT_GUARDED) !== 0) return check(plane, slot, EGRESS)
+  if (plane.watch !== null) observe(plane, slot, EGRESS, 0)
+  return true
 }
 
 /** Whether the task in `slot` may get plane.frame, before reverse NAT. If not, the drop is counted. */
 export function mayReceive(plane: Plane, slot: number): boolean {
-  return portWord(plane.tables, slot, PORT_GUARDED) === 0 || check(plane, slot, INGRESS)
+  if (portWord(plane.tables, slot, PORT_GUARDED) !== 0) return check(plane, slot, INGRESS)
+  if (plane.watch !== null) observe(plane, slot, INGRESS, 0)
+  return true
 }
 
 /** Both checks, as far as they are up to this node. A task may always reach itself. @param place as STATION_PLACE */
@@ -71,6 +77,9 @@ function check(plane: Plane, slot: number, way: number): boolean {
     noteFragmentVerdict(state.fragments, hashKey(state.connections.seed, packet.fragmentKey), verdict, plane.nowSeconds)
   }
   if (state.isExplaining && kind !== PACKET_EXEMPT) explain(plane, slot, way, verdict)
+  if (plane.watch !== null) {
+    observe(plane, slot, way, verdict === VERDICT_DENIED ? STATE_DENIED : verdict === VERDICT_AUDITED ? IS_AUDITED : 0)
+  }
   if (verdict !== VERDICT_DENIED) return true
   drop(plane, state.fault >= 0 ? state.fault : state.direction === INGRESS ? DROP_POLICY_INGRESS : DROP_POLICY_EGRESS)
   return false
@@ -221,7 +230,9 @@ function report(plane: Plane, verdict: number, isAmbiguous: boolean): number {
   record[REPORT_DIRECTION] = state.direction
   record[REPORT_VERDICT] = verdict
   record[REPORT_POLICY] = state.policy
-  if (!writeReport(state.reports, state.connections.seed, verdict === VERDICT_DENIED)) counters[COUNT_POLICY_REPORTS_LOST]! += 1
+  if (!writeReport(state.reports, state.connections.seed, verdict === VERDICT_DENIED, plane.nowMicros[0]!)) {
+    counters[COUNT_POLICY_REPORTS_LOST]! += 1
+  }
   return verdict
 }
 

@@ -23,7 +23,9 @@ export const REPORT_POLICY = 11
 export const REPORT_KEY_WORDS = 12
 /** The reader sets it to 0 when it takes the record. */
 export const REPORT_COUNT = 12
-export const REPORT_WORDS = 13
+/** When the last of them was written, as plane.nowMicros. */
+export const REPORT_MICROS = 13
+export const REPORT_WORDS = 14
 
 export const REPORT_IS_IPV6 = 1
 export const REPORT_IS_ENDPOINT = 2
@@ -56,23 +58,25 @@ export function recordAt(number: number): number {
   return RING_HEAD_WORDS + (number & REPORTS_MAX - 1) * REPORT_WORDS
 }
 
-/** Returns false if the ring has no room. @param isDenied such records leave half of the ring to the others */
-export function writeReport(writer: ReportWriter, seed: number, isDenied: boolean): boolean {
+/** Returns false if the ring has no room. @param isMinor such records leave half of the ring to the others */
+export function writeReport(writer: ReportWriter, seed: number, isMinor: boolean, nowMicros: number): boolean {
   const { latest, record, ring } = writer
   const slot = hashKey(seed, record) & LATEST_SLOTS - 1
-  if (addToUnread(ring, recordAt(latest[slot]!), record)) return true
+  if (addToUnread(ring, recordAt(latest[slot]!), record, nowMicros)) return true
   const written = ring[RING_WRITTEN]!
-  if ((written - Atomics.load(ring, RING_READ) | 0) >= (isDenied ? REPORTS_MAX / 2 : REPORTS_MAX)) return false
+  if ((written - Atomics.load(ring, RING_READ) | 0) >= (isMinor ? REPORTS_MAX / 2 : REPORTS_MAX)) return false
   const at = recordAt(written)
   for (let n = 0; n < REPORT_KEY_WORDS; n++) ring[at + n] = record[n]!
   ring[at + REPORT_COUNT] = 1
+  ring[at + REPORT_MICROS] = nowMicros
   latest[slot] = written
   Atomics.store(ring, RING_WRITTEN, written + 1 | 0)
   return true
 }
 
-function addToUnread(ring: Int32Array, at: number, record: Int32Array): boolean {
+function addToUnread(ring: Int32Array, at: number, record: Int32Array, nowMicros: number): boolean {
   for (let n = 0; n < REPORT_KEY_WORDS; n++) if (ring[at + n] !== record[n]) return false
+  ring[at + REPORT_MICROS] = nowMicros
   const count = ring[at + REPORT_COUNT]!
   return count > 0 && Atomics.compareExchange(ring, at + REPORT_COUNT, count, count + 1 | 0) === count
 }

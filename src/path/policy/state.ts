@@ -41,7 +41,7 @@ export type Packet = {
   quotedRemoteAt: number
 }
 
-function makePacket(): Packet {
+export function makePacket(): Packet {
   return {
     key: new Int32Array(KEY_WORDS), quotedKey: new Int32Array(KEY_WORDS), fragmentKey: new Int32Array(KEY_WORDS),
     isFragment: false, tcpFlags: 0, remoteAt: 0, quotedRemoteAt: 0,

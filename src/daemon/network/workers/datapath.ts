@@ -17,6 +17,7 @@ import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
 import { vtepNumbers } from '../../../path/vtep-numbers.ts'
+import type { WatchSpec } from '../../../path/watch/state.ts'
 import { type FlowStore, openFlowStore } from './flow-store.ts'
 import { SealingStore } from './sealing-store.ts'
 import type { OnWarning } from './journal.ts'
@@ -131,6 +132,13 @@ export class Datapath {
   /** Packets are going to be followed: the first of them is not to meet cold code. */
   warmTrace(): void {
     for (const worker of this.#workers) worker.send({ type: 'warm-trace' })
+  }
+
+  /** @param specs one for each worker; null stops watching */
+  watchFlows(specs: readonly WatchSpec[] | null): void {
+    if (this.#stopped !== undefined) return
+    if (specs !== null) this.#policy.reserve()
+    this.#workers.forEach((worker, n) => worker.send({ type: 'watch', spec: specs?.[n] ?? null }))
   }
 
   /** Faults on purpose, all that there are from now on. */

@@ -33,7 +33,7 @@ import { NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
 import { findNetwork, makeTables, networkWord, portWord } from '../../../path/fib/tables.ts'
 import { errorFromHost } from '../../../path/lb/published-ports.ts'
 import { PROBE_ROOM_BYTES } from '../../../path/offload/tunnel-gso-probe.ts'
-import { adoptPrivatePeers, adoptTables, makePlane, makeWritesWait } from '../../../path/plane.ts'
+import { adoptPrivatePeers, adoptTables, adoptWatch, makePlane, makeWritesWait } from '../../../path/plane.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import { sendProbes } from '../../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../../path/probes-state.ts'
@@ -167,6 +167,7 @@ function takeMessages(): boolean {
     if (message.type === 'tables') adopt(message.update, message.taps, message.tunnels)
     else if (message.type === 'error') errorFromHost(plane, message.packet)
     else if (message.type === 'warm-trace') warmTrace(plane)
+    else if (message.type === 'watch') adoptWatch(plane, message.spec)
     else if (message.type === 'gso-tun') useGsoTun(message.tun)
     else if (message.type === 'faults') faults.set(message.rules)
     else if (message.type === 'private-peers') usePrivatePeers(message.peers)

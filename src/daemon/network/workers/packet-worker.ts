@@ -16,6 +16,7 @@ import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
+import type { WatchSpec } from '../../../path/watch/state.ts'
 
 export const ANSWER_TIMEOUT_MS = 5000
 /** For a sign of life, which a worker that is only slow gives, too. */
@@ -77,6 +78,7 @@ export type ToWorker =
   | ProbesToSend & { type: 'probes' }
   | { type: 'learned' | 'alive'; ask: number }
   | { type: 'gso-tun'; tun: GsoTun | null }
+  | { type: 'watch'; spec: WatchSpec | null }
   | { type: 'warm-trace' }
   | { type: 'stop' }
 
