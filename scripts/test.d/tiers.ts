@@ -207,6 +207,12 @@ const subjects: readonly Subject[] = [
       'services/logs'],
   },
   {
+    name: 'flows',
+    paths: ['src/daemon/diagnostics/flows/', ...under('src/path', 'watch/ policy/ lb/'), 'src/kernel/firewall/',
+      'src/api/cli/host/flows.ts'],
+    jobs: ['observability/flows'],
+  },
+  {
     name: 'diagnostics',
     paths: ['src/daemon/diagnostics/', 'src/path/trace/', 'src/cluster/packets/',
       ...under('src/api', 'cli/trace/ cli/top/ metrics/ ui/'), 'monitoring/'],

@@ -33,6 +33,7 @@ import { makeCall } from './http-client.ts'
 import { GRACE_MS_MAX, PING_COUNT, PULL_MS_MAX, SETUP_MS_MAX, VOLUME_COPY_MS_MAX } from './limits.ts'
 import { loggedOutput } from './log-frames.ts'
 import type { MountInput } from '../cluster/services/spec/mounts.ts'
+import type { ClusterFlowsQuery, ClusterFlowsView } from '../daemon/diagnostics/flows/views.ts'
 import type { FaultAdd } from './schema/fault.ts'
 import type { PolicyCreate, PolicyReplace } from './schema/policy.ts'
 import type {
@@ -139,6 +140,8 @@ export function makeClient(options: ClientOptions = {}) {
     /** What the tasks that network policies select have connected to and accepted; on a manager, on all nodes. */
     connections: (query: ConnectionsQuery = {}, signal?: AbortSignal): Promise<ConnectionsView> =>
       call('connections', query, { signal }),
+    clusterFlows: (query: ClusterFlowsQuery = {}, signal?: AbortSignal): Promise<ClusterFlowsView> =>
+      call('clusterFlows', query, { signal }),
     /** Packets from now on, until the signal fires; with `past` those that flight recorders have. */
     packets: (body: PacketsWatch = {}, signal?: AbortSignal): AsyncGenerator<PacketsView> =>
       call('packets', body, { signal }),

@@ -17,6 +17,7 @@ import type { Egress } from './network/egress/egress.ts'
 import type { Exposures } from './network/exposure/exposures.ts'
 import type { Faults } from './diagnostics/faults/faults.ts'
 import type { Obstacles } from './diagnostics/firewall/obstacles.ts'
+import type { Flows } from './diagnostics/flows/flows.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
 import type { Needs } from './network/parts.ts'
 import { Copies } from './runtime/copy/copies.ts'
@@ -86,6 +87,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   traffic: TrafficControl
   stats: TaskStats
   connections: Connections
+  flows: Flows
   /** Packets of all nodes. */
   records: ClusterRecordsParts
   /** What is in the secrets and configs of a task. */
@@ -169,6 +171,7 @@ export function makeControl(parts: Parts) {
     traffic: parts.traffic,
     stats: parts.stats,
     connections: parts.connections,
+    flows: parts.flows,
     ping: makeEcho({ ...parts, names: () => dns.names(undefined) }),
     packets: makePackets(parts, parts.records),
     doctor: makeDoctor({ ...parts, statusOf: () => statusOf(parts) }),

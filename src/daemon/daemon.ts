@@ -31,6 +31,7 @@ import { HostReconciler } from './network/host/reconciler.ts'
 import { openHostRecord } from './network/host/record.ts'
 import { routedPods } from './network/routed/feature.ts'
 import { Obstacles } from './diagnostics/firewall/obstacles.ts'
+import { Flows } from './diagnostics/flows/flows.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
 import { KubernetesSync } from './network/kubernetes/sync.ts'
@@ -194,6 +195,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const faults = new Faults(base)
   const records = makeClusterRecords(base)
   const traffic = makeTraffic(base)
+  const flows = new Flows({ ...base, connections, dnsNameOf: () => null })
 
   const recovery = {
     async start() {
@@ -243,6 +245,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     records.own,
     traffic,
     connections,
+    flows,
     faults,
     { stop: startMallocTrim() },
     resumption,
@@ -255,7 +258,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
-      connections, containers, kubernetes,
+      connections, containers, flows, kubernetes,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

@@ -144,6 +144,7 @@ const DIAGNOSTIC: readonly Row[] = [
   ['doctor', 'Check for problems and suggest fixes', () => import('./host/doctor.ts')],
   ['report', 'Collect diagnostics for a bug report', () => import('./host/report.ts')],
   ['ping', 'Test connectivity to a node, service, task or overlay address', () => import('./host/ping.ts')],
+  ['flows', 'List who connects to whom, and which connections fail', () => import('./host/flows.ts')],
   ['trace', 'Trace a packet across the nodes', () => import('./trace/trace.ts')],
   ['capture', 'Capture packets on the underlay or at each overlay hop', () => import('./host/capture.ts')],
   ['stats', 'Display the live resource usage of tasks', () => import('./task/stats.ts')],

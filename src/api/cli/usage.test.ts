@@ -99,6 +99,7 @@ test('each template that a help shows fits what the command prints', async t => 
   // The real ones would take seconds, or never end.
   const ping = await client.pingNode('node2', 1)
   handlers.pingNode = () => ping
+  handlers.clusterFlows = () => ({ flows: [], nodes: [], notes: [] })
   handlers.doctor = () => ({ nodes: ['node1'], notes: [], checks: [] })
   handlers.watchCluster = async function* () {
     yield { at: '2026-01-02T03:04:05.000Z', what: 'member', change: 'alive', name: 'node2', detail: null }

@@ -115,6 +115,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/stats', []],
   ['GET /v1/traffic', ['?node=all']],
   ['GET /v1/connections', ['?denied=true&policy=db&withinMs=1000']],
+  ['GET /v1/flows', ['?perTask=true&withinMs=1000']],
   ['POST /v1/packets', [], { nodes: 'all', network: 'mynet', hops: ['dropped'] }],
   ['GET /v1/metrics', []],
   ['GET /v1/ping', ['?to=one&count=1']],

@@ -5,6 +5,7 @@ import { acceptedShape, changedShape, problemShape } from '../../daemon/orchestr
 
 export * from '../../daemon/diagnostics/doctor/views.ts'
 export * from '../../daemon/diagnostics/faults/views.ts'
+export * from '../../daemon/diagnostics/flows/views.ts'
 export * from '../../daemon/diagnostics/packets/views.ts'
 export * from '../../daemon/diagnostics/ping/views.ts'
 export * from '../../daemon/diagnostics/status/views.ts'

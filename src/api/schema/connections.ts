@@ -1,4 +1,4 @@
-// Which of the observed connections of selected tasks to list.
+// Which of the observed connections and flows to list.
 import { z } from 'zod'
 import { NETWORK_POLICY_NAME_MAX } from '../../cluster/policy/spec.ts'
 import { flag } from './schema.ts'
@@ -12,4 +12,10 @@ export const connectionsOf = z.strictObject({
     .describe('Only connections last seen within this many milliseconds'),
   limit: z.string().regex(/^[1-9]\d{0,8}$/, 'must be a positive number').transform(Number).optional()
     .describe('Only this many, the most recently seen. Their counts may omit nodes that saw them earlier'),
+})
+
+/** GET /v1/flows */
+export const clusterFlowsOf = z.strictObject({
+  perTask: flag.optional().describe('One flow for each pair of tasks, instead of each pair of services'),
+  withinMs: connectionsOf.shape.withinMs,
 })

@@ -25,6 +25,7 @@ export function makeHandlers(control: Control): Handlers {
     traffic: ({ node }) => control.traffic.read(node),
     stats: () => control.stats.list(),
     connections: query => control.connections.read(query),
+    clusterFlows: query => control.flows.read(query),
     packets: (spec, { signal }) => control.packets.watch(spec, signal),
     metrics: async ({ response }) => send(response, 200, METRICS_TYPE, await metrics()),
     doctor: ({ signal }) => doctor.diagnose(signal),

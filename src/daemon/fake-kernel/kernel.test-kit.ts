@@ -56,10 +56,12 @@ const KERNEL: Record<string, object> = {
     probeUringReads: () => false },
   'device/ipv6-settings': { isIpv6Enabled: () => true, switchIpv6On: nothing },
   'device/sysctl': { readSysctl: (path: string[]) => Number(path[3] !== 'disable_ipv6'), writeSysctl: nothing,
-    switchIpv6Off: nothing, readConntrack: () => null, deviceNames: () => [] },
+    switchIpv6Off: nothing, readConntrack: () => null, areConntrackEventsOff: () => false, deviceNames: () => [] },
   'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
     endPersistence: nothing, openNetnsOfTap: () => null },
   'file-lock': { tryLockDirectory }, // real: it locks only the test's own state directory
+  'firewall/conntrack-watch': { watchConntrack: () => ({ read: () => ({ connections: [], lost: 0 }),
+    list: () => ({ connections: [], isComplete: true }), close: nothing }) },
   'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },
   'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,

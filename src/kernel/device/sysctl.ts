@@ -3,6 +3,7 @@
 // these work inside `withNetns`.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { KernelError, UsageError } from '../../base/errors.ts'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 
 /**
@@ -109,4 +110,8 @@ function refusal(error: unknown, file: string): unknown {
   const missing = nodeErrorCode(error) === 'ENOENT'
   const hint = missing ? 'no such device in this network namespace, or the kernel has no IPv6' : ''
   return kernelErrorOf(error, hint, file)
+}
+
+export function areConntrackEventsOff(): boolean {
+  return readOrEmpty('/proc/sys/net/netfilter/nf_conntrack_events').trim() === '0'
 }

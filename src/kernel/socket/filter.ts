@@ -14,6 +14,14 @@ const BPF_JMP_JGT_K = 0x25
 const BPF_LDX_B_MSH = 0xb1
 const BPF_LD_B_IND = 0x50
 const BPF_LD_H_IND = 0x48
+const BPF_LD_IMM = 0x00
+const BPF_LDX_IMM = 0x01
+const BPF_LD_W_ABS = 0x20
+const BPF_LD_W_IND = 0x40
+const BPF_JMP_JSET_K = 0x45
+const BPF_TAX = 0x07
+/** SKF_AD_OFF + SKF_AD_NLATTR */
+const FIND_NETLINK_ATTRIBUTE = 0xfffff00c
 
 /** struct sock_filter, linux/filter.h */
 type Instruction = readonly [code: number, ifTrue: number, ifFalse: number, value: number]
@@ -73,6 +81,21 @@ export function narrowPaths(): readonly Instruction[] {
 /** For a raw ICMPv6 socket: Packet Too Big. */
 export function narrowPaths6(): readonly Instruction[] {
   return [[BPF_LD_B_ABS, 0, 0, 0], [BPF_JMP_JEQ_K, 0, 1, 2], [BPF_RET_K, 0, 0, 0xffff], [BPF_RET_K, 0, 0, 0]]
+}
+
+/** For a netlink socket: the messages whose big-endian 32-bit attribute `type` is absent or lacks `flag`. */
+export function withoutNetlinkFlag(attributesAt: number, type: number, flag: number): readonly Instruction[] {
+  return [
+    [BPF_LD_IMM, 0, 0, attributesAt],
+    [BPF_LDX_IMM, 0, 0, type],
+    [BPF_LD_W_ABS, 0, 0, FIND_NETLINK_ATTRIBUTE], // its offset, or 0
+    [BPF_JMP_JEQ_K, 3, 0, 0],
+    [BPF_TAX, 0, 0, 0],
+    [BPF_LD_W_IND, 0, 0, 4], // its value
+    [BPF_JMP_JSET_K, 1, 0, flag],
+    [BPF_RET_K, 0, 0, 0xffff],
+    [BPF_RET_K, 0, 0, 0],
+  ]
 }
 
 export const DROP_ALL: readonly Instruction[] = [[BPF_RET_K, 0, 0, 0]]

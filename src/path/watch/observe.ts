@@ -12,13 +12,16 @@ import { NETWORK_VNI, PORT_NETWORK, PORT_ROLE, ROLE_HOST, ROLE_TASK } from '../f
 import { findStationByAddress, networkWord, portWord } from '../fib/tables.ts'
 import { isIpv6, transportAt } from '../lb/packet.ts'
 import type { Plane } from '../plane.ts'
-import { addConnection, directionOf, findConnection, GUEST, hashKey, leaseOf, NO_CONNECTION, renewConnection, renewGuest, ROW_PROGRESS, rowOf } from '../policy/connections.ts'
-import { PACKET_ECHO_REPLY, PACKET_ERROR, PACKET_TRACKED, protocolOfKey, readPacket, readQuote } from '../policy/packet.ts'
+import { addConnection, directionOf, findConnection, GUEST, hashKey, leaseOf, NO_CONNECTION, renewConnection,
+  renewGuest, ROW_PROGRESS, rowOf } from '../policy/connections.ts'
+import { PACKET_ECHO_REPLY, PACKET_ERROR, PACKET_TRACKED, protocolOfKey, readPacket,
+  readQuote } from '../policy/packet.ts'
 import { FIRST_EPHEMERAL_PORT } from '../policy/roles.ts'
 import { EGRESS, INGRESS } from '../policy/state.ts'
 import { destinationPort } from '../policy/verdict.ts'
 import { admit, fillReport, sendReport } from './report.ts'
-import { IS_ONGOING, listenerKey, MANY_PEERS, MANY_PORTS, STATE_ANSWERED, STATE_DENIED, STATE_MASK, STATE_PENDING, STATE_REFUSED, STATE_UNREPORTED, WAS_PENDING, type Watch } from './state.ts'
+import { IS_ONGOING, listenerKey, MANY_PEERS, MANY_PORTS, STATE_ANSWERED, STATE_DENIED, STATE_MASK, STATE_PENDING,
+  STATE_REFUSED, STATE_UNREPORTED, WAS_PENDING, type Watch } from './state.ts'
 
 // A row's word has a state, MANY_PORTS and MANY_PEERS, and these.
 const CLOSED = 1 << 5
@@ -37,6 +40,8 @@ const OPEN_TCP_SECONDS = 900
 /** Longer than the last pause between retransmitted SYNs. */
 const OTHER_SECONDS = 70
 const CLOSED_SECONDS = 10
+/** After so long without a reply, a datagram starts a new attempt. */
+const NO_REPLY_SECONDS = 30
 /** For so long, the first UDP packet of a flow may be the reply to an unseen request. */
 const STARTING_SECONDS = 30
 
@@ -50,7 +55,8 @@ export function observe(plane: Plane, slot: number, way: number, marks: number):
   const watch = plane.watch!
   const { packet } = watch
   const { view } = plane.ring
-  const kind = readPacket(packet, view, frame, watch.session, networkWord(tables, portWord(tables, slot, PORT_NETWORK), NETWORK_VNI), way === INGRESS)
+  const kind = readPacket(packet, view, frame, watch.session,
+    networkWord(tables, portWord(tables, slot, PORT_NETWORK), NETWORK_VNI), way === INGRESS)
   if (kind === PACKET_ERROR) return observeError(plane, slot, way, marks)
   if (kind !== PACKET_TRACKED && kind !== PACKET_ECHO_REPLY) return
   const { connections } = plane.policy
@@ -64,11 +70,14 @@ export function observe(plane: Plane, slot: number, way: number, marks: number):
     return open(plane, slot, way, marks, hash)
   }
   const isReply = way !== directionOf(connection)
-  const state = nextState(word, isReply, tcpFlags, marks)
-  // Only replies show that an answered connection still works.
-  const isDue = (word & TICK_BITS) !== tickOf(plane) && (isReply || state !== STATE_ANSWERED || tcpFlags === 0)
+  const state = !isReply && (marks & STATE_MASK) === 0 && protocolOfKey(key) !== PROTOCOL_TCP && isStale(plane, word)
+    ? STATE_PENDING : nextState(word, isReply, tcpFlags, marks)
+  // Only replies show that a connection is still answered or refused.
+  const isDue = (word & TICK_BITS) !== tickOf(plane)
+    && (isReply || (marks & STATE_MASK) !== 0 || state <= STATE_PENDING)
   if (state !== (word & STATE_MASK) || isDue) update(plane, slot, key, connection, word, state, marks)
-  else if ((tcpFlags & (TCP_FIN | TCP_RST)) !== 0 && (word & CLOSED) === 0) store(plane, key, connection, word, word | CLOSED)
+  else if ((tcpFlags & (TCP_FIN | TCP_RST)) !== 0 && (word & CLOSED) === 0)
+    store(plane, key, connection, word, word | CLOSED)
 }
 
 /** As observe(), for a backend's reply before reverse NAT. No guard sees those for the clients of published ports. */
@@ -81,6 +90,10 @@ export function observeBalancedReply(plane: Plane, flow: number): void {
   if (findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) >= 0) return
   plane.watch!.flow = flow
   observe(plane, tables.hostSlot, INGRESS, 0)
+}
+
+function isStale(plane: Plane, word: number): boolean {
+  return (tickOf(plane) - (word & TICK_BITS) & TICK_BITS) >> TICK_SHIFT > NO_REPLY_SECONDS / 2
 }
 
 function nextState(word: number, isReply: boolean, tcpFlags: number, marks: number): number {
@@ -98,7 +111,8 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   if ((tcpFlags & (TCP_FIN | TCP_RST)) !== 0 || isGroupMac(plane.ring.view, plane.frame.at)) return
   const decided = marks & STATE_MASK
   const isStart = isSyn(tcpFlags) || protocolOfKey(key) !== PROTOCOL_TCP
-  const direction = decided === STATE_DENIED ? plane.policy.direction : decided !== 0 || isSyn(tcpFlags) ? way : guessDirection(plane, watch, slot, way)
+  const direction = decided === STATE_DENIED ? plane.policy.direction
+    : decided !== 0 || isSyn(tcpFlags) ? way : guessDirection(plane, watch, slot, way)
   const connection = addConnection(connections, key, hash, direction, nowOf(plane))
   if (connection === NO_CONNECTION) {
     if (isStart) Atomics.add(watch.lost, 0, 1)
@@ -109,7 +123,8 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   fillReport(plane, slot, key, direction, marks)
   const omitted = admit(plane, slot, key, marks)
   if (state !== STATE_UNREPORTED && !sendReport(plane, state | omitted, second)) state = STATE_UNREPORTED
-  const word = IS_GUEST_WORD | (isSyn(tcpFlags) ? sequenceOf(plane) : 0) | tickOf(plane) | second << SECOND_SHIFT | omitted | state
+  const word = IS_GUEST_WORD | (isSyn(tcpFlags) ? sequenceOf(plane) : 0) | tickOf(plane) | second << SECOND_SHIFT
+    | omitted | state
   // The slot is still claimed.
   connections.rows[rowOf(connection) + ROW_PROGRESS] = word
   renewConnection(connections, connection, leaseOf(connections, connection), endOf(plane, key, word), false)
@@ -132,7 +147,8 @@ function guessDirection(plane: Plane, watch: Watch, slot: number, way: number): 
 
 /** Whether only the client would have an ephemeral port in a connection of this direction. */
 function portsSuggest(key: Int32Array, direction: number): boolean {
-  return destinationPort(key, direction) < FIRST_EPHEMERAL_PORT && destinationPort(key, direction ^ 1) >= FIRST_EPHEMERAL_PORT
+  return destinationPort(key, direction) < FIRST_EPHEMERAL_PORT
+    && destinationPort(key, direction ^ 1) >= FIRST_EPHEMERAL_PORT
 }
 
 /** "Destination unreachable" refuses the connection whose request it quotes. */
@@ -149,18 +165,21 @@ function observeError(plane: Plane, slot: number, way: number, marks: number): v
   const connection = findConnection(connections, key, hashKey(connections.seed, key) | GUEST, nowOf(plane))
   if (connection === NO_CONNECTION || way === directionOf(connection)) return
   const word = connections.rows[rowOf(connection) + ROW_PROGRESS]!
-  if ((word & STATE_MASK) !== STATE_REFUSED) update(plane, slot, key, connection, word, STATE_REFUSED, marks)
+  if ((word & STATE_MASK) !== STATE_REFUSED || (word & TICK_BITS) !== tickOf(plane))
+    update(plane, slot, key, connection, word, STATE_REFUSED, marks)
 }
 
 /** Reports a new state, or that the connection continues in its old one. */
-function update(plane: Plane, slot: number, key: Int32Array, connection: number, word: number, state: number, marks: number): void {
+function update(plane: Plane, slot: number, key: Int32Array, connection: number, word: number, state: number,
+  marks: number): void {
   const before = word & STATE_MASK
   const closed = (plane.watch!.packet.tcpFlags & (TCP_FIN | TCP_RST)) !== 0 ? CLOSED : 0
   if (!store(plane, key, connection, word, word & ~(STATE_MASK | TICK_BITS) | tickOf(plane) | closed | state)) return
   if (state === STATE_UNREPORTED || (state === before && closed !== 0)) return
   fillReport(plane, slot, key, directionOf(connection), marks)
   const change = state === before ? IS_ONGOING : before === STATE_PENDING ? WAS_PENDING : 0
-  sendReport(plane, state | change | word & (MANY_PORTS | MANY_PEERS), state === before ? 0 : word >> SECOND_SHIFT & SECOND_MASK)
+  sendReport(plane, state | change | word & (MANY_PORTS | MANY_PEERS),
+    state === before ? 0 : word >> SECOND_SHIFT & SECOND_MASK)
 }
 
 /** False if another worker has changed the row, or taken its slot. */

@@ -2,7 +2,8 @@
 //
 // Equal records are summed there, so only variety can fill it. Beyond a budget, the connections of a port scan are
 // therefore reported without their port, and those of a crowd of outside peers without the address.
-import { ADDRESS_CLIENT, ADDRESSES_SHIFT, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, KIND_IPV6_CLIENT, ROW_MASK, SHARD_SHIFT } from '../conntrack/memory.ts'
+import { ADDRESS_CLIENT, ADDRESSES_SHIFT, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, KIND_IPV6_CLIENT, ROW_MASK,
+  SHARD_SHIFT } from '../conntrack/memory.ts'
 import { flowWord } from '../conntrack/table.ts'
 import { hash3 } from '../hash.ts'
 import type { Plane } from '../plane.ts'
@@ -11,7 +12,9 @@ import { FLAG_IPV6 } from '../policy/packet.ts'
 import { writeReport } from '../policy/report-ring.ts'
 import { INGRESS } from '../policy/state.ts'
 import { ANY_MAC, destinationPort, identifyPeer } from '../policy/verdict.ts'
-import { ADMITTED_SLOTS, AT_DESTINATION, BUDGET_SLOTS, DESTINATION_IS_IPV6, FLOW_REPORT_DESTINATION, FLOW_REPORT_FLAGS, FLOW_REPORT_KIND, FLOW_REPORT_PORTS, FLOW_REPORT_SECOND, FLOW_REPORT_SOURCE, FROM_CLIENT, IS_HAIRPIN, IS_ONGOING, MANY_PEERS, MANY_PORTS, SOURCE_IS_IPV6, STATE_ANSWERED, STATE_MASK, STATE_NO_BACKEND, WAS_PENDING } from './state.ts'
+import { ADMITTED_SLOTS, AT_DESTINATION, BUDGET_SLOTS, DESTINATION_IS_IPV6, FLOW_REPORT_DESTINATION, FLOW_REPORT_FLAGS,
+  FLOW_REPORT_KIND, FLOW_REPORT_PORTS, FLOW_REPORT_SECOND, FLOW_REPORT_SOURCE, FROM_CLIENT, IS_HAIRPIN, IS_ONGOING,
+  MANY_PEERS, MANY_PORTS, SOURCE_IS_IPV6, STATE_ANSWERED, STATE_MASK, STATE_NO_BACKEND, WAS_PENDING } from './state.ts'
 
 /** New ports between two addresses, and new outside peers of one address. */
 export const ADMITTED_PER_SECOND = 16
@@ -57,7 +60,8 @@ export function admit(plane: Plane, slot: number, key: Int32Array, marks: number
   let hash = hashKey(seed, record)
   if (admitted[hash & ADMITTED_SLOTS - 1] === hash) return 0
   identifyPeer(plane, slot, key, packet.remoteAt, ANY_MAC)
-  const isOutside = slot === plane.tables.hostSlot || (!plane.policy.isEndpoint && (marks & STATE_MASK) !== STATE_NO_BACKEND)
+  const isOutside = slot === plane.tables.hostSlot
+    || (!plane.policy.isEndpoint && (marks & STATE_MASK) !== STATE_NO_BACKEND)
   let omitted = 0
   if (isOutside && !spend(plane, hash3(seed, slot, record[FLOW_REPORT_PORTS]! >>> 16, 0))) {
     omitted = MANY_PEERS
@@ -65,7 +69,8 @@ export function admit(plane: Plane, slot: number, key: Int32Array, marks: number
     hash = hashKey(seed, record)
     if (admitted[hash & ADMITTED_SLOTS - 1] === hash) return omitted
   }
-  const pair = hash3(seed, record[FLOW_REPORT_SOURCE]! ^ record[FLOW_REPORT_SOURCE + 3]!, record[FLOW_REPORT_DESTINATION]! ^ record[FLOW_REPORT_DESTINATION + 3]!, slot)
+  const pair = hash3(seed, record[FLOW_REPORT_SOURCE]! ^ record[FLOW_REPORT_SOURCE + 3]!,
+    record[FLOW_REPORT_DESTINATION]! ^ record[FLOW_REPORT_DESTINATION + 3]!, slot)
   if (!spend(plane, pair)) return omitted | MANY_PORTS
   admitted[hash & ADMITTED_SLOTS - 1] = hash
   return omitted
@@ -82,7 +87,8 @@ function spend(plane: Plane, hash: number): boolean {
 }
 
 function omitPeer(record: Int32Array): void {
-  const at = (record[FLOW_REPORT_FLAGS]! & (AT_DESTINATION | FROM_CLIENT)) !== 0 ? FLOW_REPORT_SOURCE : FLOW_REPORT_DESTINATION
+  const at = (record[FLOW_REPORT_FLAGS]! & (AT_DESTINATION | FROM_CLIENT)) !== 0 ? FLOW_REPORT_SOURCE
+    : FLOW_REPORT_DESTINATION
   for (let n = 0; n < 4; n++) record[at + n] = 0
 }
 

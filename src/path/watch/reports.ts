@@ -1,7 +1,9 @@
 // Reads what a packet worker has reported while a client watches flows.
 import { ipOfOctets } from '../../kernel/ip-octets.ts'
 import { recordAt, REPORT_COUNT, REPORT_MICROS, RING_READ, RING_WRITTEN } from '../policy/report-ring.ts'
-import { AT_DESTINATION, DESTINATION_IS_IPV6, FLOW_REPORT_DESTINATION, FLOW_REPORT_FLAGS, FLOW_REPORT_KIND, FLOW_REPORT_PORTS, FLOW_REPORT_SECOND, FLOW_REPORT_SOURCE, FROM_CLIENT, IS_AUDITED, IS_ONGOING, MANY_PEERS, MANY_PORTS, SOURCE_IS_IPV6, STATE_MASK, STATE_PENDING, WAS_PENDING } from './state.ts'
+import { AT_DESTINATION, DESTINATION_IS_IPV6, FLOW_REPORT_DESTINATION, FLOW_REPORT_FLAGS, FLOW_REPORT_KIND,
+  FLOW_REPORT_PORTS, FLOW_REPORT_SECOND, FLOW_REPORT_SOURCE, FROM_CLIENT, IS_AUDITED, IS_ONGOING, MANY_PEERS,
+  MANY_PORTS, SOURCE_IS_IPV6, STATE_MASK, STATE_PENDING, WAS_PENDING } from './state.ts'
 
 /** From STATE_PENDING on. */
 const STATES = ['pending', 'answered', 'refused', 'denied', 'no-backend'] as const
@@ -45,13 +47,23 @@ function takeReport(record: Int32Array, nowMs: number): FlowReport {
   const has = (bits: number): boolean => (flags & bits) !== 0
   const isPeerSource = has(AT_DESTINATION | FROM_CLIENT)
   const source = has(MANY_PEERS) && isPeerSource ? null : addressAt(record, FLOW_REPORT_SOURCE, has(SOURCE_IS_IPV6))
-  const destination = has(MANY_PEERS) && !isPeerSource ? null : addressAt(record, FLOW_REPORT_DESTINATION, has(DESTINATION_IS_IPV6))
+  const destination = has(MANY_PEERS) && !isPeerSource ? null
+    : addressAt(record, FLOW_REPORT_DESTINATION, has(DESTINATION_IS_IPV6))
   const state = STATES[(flags & STATE_MASK) - STATE_PENDING]!
   const isPaired = has(WAS_PENDING) || (state === 'pending' && !has(IS_ONGOING))
   return {
-    vni: kind & 0xffffff, source, destination, protocol: kind >>> 24, port: ports & 0xffff || null, publishedPort: ports >>> 16 || null, state,
-    isAtDestination: has(AT_DESTINATION), isAudited: has(IS_AUDITED), isOngoing: has(IS_ONGOING),
-    attempt: isPaired ? [kind, source, destination, has(MANY_PORTS) || ports, isPeerSource, record[FLOW_REPORT_SECOND]].join() : null,
+    vni: kind & 0xffffff,
+    source,
+    destination,
+    protocol: kind >>> 24,
+    port: ports & 0xffff || null,
+    publishedPort: ports >>> 16 || null,
+    state,
+    isAtDestination: has(AT_DESTINATION),
+    isAudited: has(IS_AUDITED),
+    isOngoing: has(IS_ONGOING),
+    attempt: isPaired
+      ? [kind, source, destination, has(MANY_PORTS) || ports, isPeerSource, record[FLOW_REPORT_SECOND]].join() : null,
     count: Atomics.exchange(record, REPORT_COUNT, 0) >>> 0,
     ageMs: Math.max(0, nowMs * 1000 - record[REPORT_MICROS]! | 0) / 1000,
   }

@@ -72,7 +72,14 @@ export function listenerKey(slot: number, port: number): number {
 
 export function makeWatch({ listeners, lost, reports, session }: WatchSpec, startSeconds: number): Watch {
   return {
-    session, startSeconds, reports: makeReportWriter(reports), lost, listeners, packet: makePacket(), flow: 0,
-    admitted: new Int32Array(ADMITTED_SLOTS), budgets: new Int32Array(BUDGET_SLOTS),
+    session,
+    startSeconds,
+    reports: makeReportWriter(reports),
+    lost,
+    listeners,
+    packet: makePacket(),
+    flow: 0,
+    admitted: new Int32Array(ADMITTED_SLOTS),
+    budgets: new Int32Array(BUDGET_SLOTS),
   }
 }

@@ -58,6 +58,11 @@ const vteps: Source = async client => (await client.vteps()).map(({ address }) =
 const anyOf = (...sources: Source[]): Source => async client =>
   (await Promise.all(sources.map(source => source(client).catch(() => [])))).flat()
 const destinations = anyOf(networkTasks, services, nodes)
+const prefixed = (key: string, source: Source): Source => async client => (await source(client)).map(name => `${key}=${name}`)
+const flowFilters = anyOf(...Object.entries<Source>({
+  from: destinations, to: destinations, stack: stacks, node: nodes, network: networks, policy: policies,
+  protocol: async () => ['tcp', 'udp', 'icmp'], verdict: async () => ['answered', 'refused', 'unanswered', 'denied'],
+}).map(([key, source]) => prefixed(key, source)))
 const tables: Source = async client => (await client.tables()).map(({ table }) => table)
 
 /** Arguments by their command or by their name; "name" is one of what its group of commands is about. */
@@ -65,7 +70,7 @@ const ARGUMENTS: Readonly<Record<string, Source | readonly string[]>> = {
   network: networks, task: tasks, node: nodes, service: services, table: tables, policy: policies,
   stack: stacks, source: destinations, destination: destinations, 'service|task': anyOf(services, serviceTasks),
   'ping target': destinations, 'why name': dnsNames, 'fault rm': faults, 'vtep rm': vteps,
-  role: ['worker', 'manager'], shell: ['bash', 'zsh', 'fish'],
+  'flows end': destinations, role: ['worker', 'manager'], shell: ['bash', 'zsh', 'fish'],
 }
 const GROUPS: Readonly<Record<string, Source>> = {
   network: networks, node: nodes, service: services, secret: secrets, config: configs, volume: volumes, image: images,
@@ -83,7 +88,7 @@ const OPTIONS: Readonly<Record<string, Source | readonly string[]>> = {
   '--restart-condition': ['any', 'on-failure', 'none'],
   'policy --to': selectors, 'policy --from': selectors, 'policy --stack': stacks,
   'trace --from': destinations, 'trace --to': destinations, 'ping --from': tasks, 'fault --to': anyOf(nodes, vteps),
-  '--task': tasks, '--service': services,
+  'flows --filter': flowFilters, '--task': tasks, '--service': services,
 }
 
 /** Where the cursor is, after all words but the one that is being written. */

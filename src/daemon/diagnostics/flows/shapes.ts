@@ -5,6 +5,7 @@ import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
 const count = z.int().min(0)
 const text = z.string().nullable()
 const time = z.iso.datetime()
+const wallMs = z.number().min(0).max(2 ** 46)
 
 export const flowEndShape = z.object({
   kind: z.enum(['service', 'task', 'pod', 'node', 'outside']).describe(
@@ -64,3 +65,25 @@ export const clusterFlowsShape = z.strictObject({
   nodes: z.array(collectorShape).describe('The nodes that responded'),
   notes: z.array(z.string()).describe('Why the list may be incomplete, such as missing nodes or lost connections'),
 }).meta({ id: 'ClusterFlows' })
+
+/** What one node has seen between two addresses. Times are by its own clock. */
+export const nodeFlowShape = z.object({
+  ...clusterFlowShape.omit({ id: true, firstSeen: true, lastSeen: true, latest: true }).shape,
+  /** Indexes of `ends`. */
+  source: count,
+  destination: count,
+  /** The node of the source reports the same connections, if there is one. */
+  isAtDestination: z.boolean(),
+  firstMs: wallMs,
+  /** When a connection last got this verdict, and when one last had traffic. */
+  verdictMs: wallMs,
+  lastMs: wallMs,
+})
+
+export const nodeFlowsShape = z.object({
+  ...collectorShape.shape,
+  nowMs: wallMs,
+  notes: z.array(z.string()),
+  ends: z.array(z.object({ view: flowEndShape, isGone: z.boolean() })),
+  flows: z.array(nodeFlowShape),
+}).refine(({ ends, flows }) => flows.every(({ destination, source }) => Math.max(source, destination) < ends.length))

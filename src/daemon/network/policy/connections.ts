@@ -12,6 +12,7 @@ import type { Needs } from '../parts.ts'
 import { ConnectionLog, keyOf, type Observation, type Total } from './connections-log.ts'
 import { ANY_TASK } from './connections-losses.ts'
 import { ReportReader } from './connections-reports.ts'
+import type { LoggedBatch } from './gateway-log.ts'
 import { OwnSubnets } from './own-subnets.ts'
 import type { ConnectionsQuery, ConnectionsView, ConnectionView, LossView, NodeConnectionsView } from './views.ts'
 
@@ -33,12 +34,14 @@ const iso = (ms: number): string => new Date(ms).toISOString()
 const sumOf = (all: readonly Readonly<{ count: number }>[]): number => all.reduce((sum, { count }) => sum + count, 0)
 
 export class Connections {
+  /** Also gets what the sources read. */
+  onLogged: ((batch: LoggedBatch) => void) | null = null
   readonly #parts: Parts
   readonly #log = new ConnectionLog()
   readonly #subnets: OwnSubnets
   #sinceMs: number
   readonly #reports: ReportReader
-  readonly #sources: (() => void)[] = []
+  readonly #sources: (() => LoggedBatch)[] = []
   readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT, loadShape)
 
   constructor(parts: Parts) {
@@ -47,7 +50,7 @@ export class Connections {
     this.#subnets = new OwnSubnets(parts.state)
     this.#reports = new ReportReader({
       clock: parts.clock, state: parts.state, policies: parts.plane.publisher.policies,
-      readOthers: () => this.#sources.forEach(read => read()),
+      readOthers: () => this.readSources(),
       takeReports: () => parts.plane.datapath.takePolicyReports(),
       takeUnreported: () => parts.plane.datapath.takeUnreportedConnections(),
       record: observation => this.record(observation), lose: loss => this.#log.losses.add(loss, parts.clock.wallMs()),
@@ -80,8 +83,12 @@ export class Connections {
   }
 
   /** `read` records what its source has seen so far. It runs periodically, before a query and when a selection changes. */
-  addSource(read: () => void): void {
+  addSource(read: () => LoggedBatch): void {
     this.#sources.push(read)
+  }
+
+  readSources(): void {
+    for (const batch of this.#sources.map(read => read())) this.onLogged?.(batch)
   }
 
   record(observation: Observation): void {

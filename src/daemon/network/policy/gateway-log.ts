@@ -14,6 +14,10 @@ const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: '
 /** `task` and `peer` are addresses. */
 export type LoggedConnection = LogLabel & Readonly<{ task: string; peer: string; protocol: string; port: number | null }>
 
+/** `sourcePort` tells a retransmission from another connection. For ICMP it is the identifier. */
+export type LoggedAttempt = LoggedConnection & Readonly<{ sourcePort: number }>
+export type LoggedBatch = { attempts: LoggedAttempt[]; lost: number }
+
 type Listener = Readonly<{ record(connection: LoggedConnection, count: number): void; lose(count: number): void }>
 
 export class GatewayLog {
@@ -45,21 +49,29 @@ export class GatewayLog {
     this.#logs.clear()
   }
 
-  /** Passes everything that has been logged so far to the listener. */
-  read(): void {
+  /** Passes everything that has been logged so far to the listener, and returns it. */
+  read(): LoggedBatch {
+    const batch: LoggedBatch = { attempts: [], lost: 0 }
     for (const log of this.#logs.values()) {
       const { lost, packets } = log.read()
       if (lost > 0) this.#listener.lose(lost)
-      const connections = packets.flatMap(packet => connectionOf(packet) ?? [])
+      const attempts = packets.flatMap(packet => connectionOf(packet) ?? [])
+      batch.attempts.push(...attempts)
+      batch.lost += lost
+      const connections = attempts.map(attempt => {
+        const { sourcePort: _, ...connection } = attempt
+        return connection
+      })
       for (const equal of Map.groupBy(connections, connection => JSON.stringify(connection)).values()) {
         this.#listener.record(equal[0]!, equal.length)
       }
     }
+    return batch
   }
 }
 
 /** null: the packet is too short, or another program logged it. Conntrack has reassembled fragments. */
-export function connectionOf({ packet, prefix }: LoggedPacket): LoggedConnection | null {
+export function connectionOf({ packet, prefix }: LoggedPacket): LoggedAttempt | null {
   const label = parseLogLabel(prefix)
   const isIpv6 = packet[0]! >> 4 === 6
   if (label === null || packet.length < (isIpv6 ? IPV6_HEADER_OCTETS : IPV4_HEADER_BYTES)) return null
@@ -72,5 +84,7 @@ export function connectionOf({ packet, prefix }: LoggedPacket): LoggedConnection
   const portAt = (upper >> 8) + 2
   const port = usesPorts(upper & 0xff) && portAt + 2 <= packet.length ? packet.readUInt16BE(portAt) : null
   const [task, peer] = label.direction === 'egress' ? [source, destination] : [destination, source]
-  return { ...label, task, peer, protocol, port }
+  const sourceAt = protocol === 'icmp' ? portAt + 2 : portAt - 2
+  const sourcePort = (port !== null || protocol === 'icmp') && sourceAt + 2 <= packet.length ? packet.readUInt16BE(sourceAt) : 0
+  return { ...label, task, peer, protocol, port, sourcePort }
 }

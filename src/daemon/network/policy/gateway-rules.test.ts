@@ -73,7 +73,8 @@ test('a logged packet names the task, the peer and the port', t => {
     const ends = { source: octetsOfIp(from), destination: octetsOfIp(to), ports: [5000, 443] as const }
     const packet = Buffer.from(ipPacket(ends, TCP, transport(ends, TCP, new Uint8Array(500)))).subarray(0, 128)
     t.deepEqual(connectionOf({ prefix: 'egress allowed web', packet }),
-      { direction: 'egress', verdict: 'allowed', allowedBy: 'web', task: from, peer: to, protocol: 'tcp', port: 443 })
+      { direction: 'egress', verdict: 'allowed', allowedBy: 'web', task: from, peer: to, protocol: 'tcp', port: 443,
+        sourcePort: 5000 })
     t.like(connectionOf({ prefix: 'ingress denied', packet }), { task: to, peer: from, allowedBy: null })
     t.is(connectionOf({ prefix: 'another program', packet }), null)
   }

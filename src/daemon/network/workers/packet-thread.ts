@@ -113,8 +113,10 @@ function run(): void {
 /** Packets that are already queued would be dropped without the tables. Returns false if told to stop instead. */
 function resume(): boolean {
   let message = awaitMessage() as ToWorker
-  for (; message.type === 'handles' || message.type === 'private-peers'; message = awaitMessage() as ToWorker) {
+  for (; message.type === 'handles' || message.type === 'private-peers' || message.type === 'watch';
+    message = awaitMessage() as ToWorker) {
     if (message.type === 'handles') for (const change of message.changes) vteps.apply(change)
+    else if (message.type === 'watch') adoptWatch(plane, message.spec)
     else usePrivatePeers(message.peers)
   }
   if (message.type !== 'tables') return stop()

@@ -1,0 +1,78 @@
+// One period in which this node collects flows. It owns everything that collecting costs.
+import { putLast } from '../../../base/lru.ts'
+import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { Connections } from '../../network/policy/connections.ts'
+import { AddressBook } from './address-book.ts'
+import { FlowLog } from './flow-log.ts'
+import { GatewaySource } from './gateway-source.ts'
+import { OverlaySource } from './overlay-source.ts'
+import type { SourceParts } from './source.ts'
+import type { NodeFlowsView } from './views.ts'
+
+/** Both directions of twice as many tasks as a node can have. */
+const RESTRICTIONS_MAX = 4096
+
+export type CollectionParts = Needs<'clock' | 'config' | 'plane' | 'state'> & Pick<SourceParts, 'dnsNameOf'> & Readonly<
+  { connections: Pick<Connections, 'onLogged' | 'readSources'> }
+>
+
+export class Collection {
+  readonly #parts: CollectionParts
+  readonly #sinceMs: number
+  readonly #flows = new FlowLog()
+  readonly #book: AddressBook
+  readonly #overlay: OverlaySource
+  readonly #gateway: GatewaySource
+  readonly #stopWatching: () => void
+
+  constructor(parts: CollectionParts) {
+    this.#parts = parts
+    this.#sinceMs = parts.clock.wallMs()
+    this.#book = new AddressBook(parts)
+    const restricting = new Map<string, string[]>()
+    this.#stopWatching = parts.plane.publisher.policies.selected.watch((id, selection) => {
+      for (const direction of DIRECTIONS) {
+        const names = selection?.[direction]?.policies.map(({ spec }) => spec.name)
+        if (names !== undefined) putLast(restricting, `${id} ${direction}`, names, RESTRICTIONS_MAX)
+      }
+    })
+    const shared: SourceParts = { ...parts, book: this.#book, flows: this.#flows,
+      policiesOf: ({ owner }, direction) =>
+        parts.plane.publisher.policies.selected.get(owner?.taskId ?? '')?.[direction]?.policies.map(({ spec }) =>
+          spec.name
+        ) ?? restricting.get(`${owner?.taskId} ${direction}`) ?? [] }
+    this.#overlay = new OverlaySource(shared)
+    this.#gateway = new GatewaySource(shared)
+    parts.connections.onLogged = ({ attempts, lost }) => {
+      this.#flows.lost += lost
+      for (const attempt of attempts) this.#gateway.noteLogged(attempt)
+    }
+  }
+
+  read(): void {
+    const nowMs = this.#parts.clock.wallMs()
+    this.#parts.connections.readSources()
+    this.#gateway.read()
+    this.#overlay.read()
+    this.#flows.age(nowMs)
+  }
+
+  view(): NodeFlowsView {
+    const { clock, config } = this.#parts
+    this.read()
+    const { problem } = this.#gateway
+    const nowMs = clock.wallMs()
+    return { node: config.node.name, since: new Date(this.#sinceMs).toISOString(), nowMs,
+      notes: problem === null ? [] : [`egress connections are missing on ${config.node.name}: ${problem}`],
+      ...this.#flows.list(nowMs, this.#sinceMs) }
+  }
+
+  close(): void {
+    this.#parts.connections.onLogged = null
+    this.#stopWatching()
+    this.#overlay.close()
+    this.#gateway.close()
+    this.#book.close()
+  }
+}

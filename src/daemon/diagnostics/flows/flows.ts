@@ -1,0 +1,72 @@
+// Serves the flows of the cluster. Each query starts or renews a lease, and a node collects only while it has one.
+import type { Cancel } from '../../../base/clock.ts'
+import { ConflictError } from '../../../base/errors.ts'
+import { plural } from '../../../base/text.ts'
+import { NodeQueries } from '../../network/node-queries.ts'
+import type { Needs } from '../../network/parts.ts'
+import { READ_INTERVAL_MS } from '../../network/policy/connections-reports.ts'
+import { Collection, type CollectionParts } from './collection.ts'
+import { LEASE_MS } from './limits.ts'
+import { mergeFlows } from './merge.ts'
+import type { ClusterFlowsQuery, ClusterFlowsView, NodeFlowsView } from './views.ts'
+
+type Parts = CollectionParts & Needs<'handlers'>
+
+const SUBJECT = 'flows'
+
+export class Flows {
+  readonly #parts: Parts
+  readonly #queries = new NodeQueries<NodeFlowsView>(SUBJECT, async () => (await import('./shapes.ts')).nodeFlowsShape)
+  #collection: Collection | null = null
+  #cancel: Cancel | undefined
+  #endMs = 0
+  #isStopped = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    parts.handlers.observe(SUBJECT, () => this.#own())
+    parts.state.watch('link', () => this.#end())
+  }
+
+  get isCollecting(): boolean {
+    return this.#collection !== null
+  }
+
+  /** Of all nodes on a manager; otherwise those with an end on this node. */
+  async read(query: ClusterFlowsQuery): Promise<ClusterFlowsView> {
+    const { clock, state } = this.#parts
+    const startMs = clock.wallMs()
+    const { nodes, notes } = await this.#queries.all(state.link, await this.#own())
+    return {
+      flows: mergeFlows(nodes, query, startMs, clock.wallMs()),
+      nodes: nodes.map(({ lost, node, since }) => ({ node, since, lost })),
+      notes: [...notes, ...nodes.flatMap(one => one.notes), ...nodes.filter(({ lost }) => lost > 0)
+        .map(({ lost, node }) => `${node} could not record ${plural(lost, 'connection')}, so flows may be missing`)],
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#end()
+    this.#queries.stop()
+  }
+
+  /** Every connection that starts after it resolves is seen. */
+  async #own(): Promise<NodeFlowsView> {
+    const { clock, plane } = this.#parts
+    if (this.#isStopped) throw new ConflictError('the daemon is stopping')
+    this.#endMs = clock.nowMs() + LEASE_MS
+    if (this.#collection !== null) return this.#collection.view()
+    const collection = this.#collection = new Collection(this.#parts)
+    this.#cancel = clock.every(READ_INTERVAL_MS, () => clock.nowMs() < this.#endMs ? collection.read() : this.#end())
+    const view = collection.view()
+    await plane.datapath.caughtUp()
+    return view
+  }
+
+  #end(): void {
+    this.#cancel?.()
+    this.#collection?.close()
+    this.#collection = null
+  }
+}

@@ -1,0 +1,222 @@
+// Records the connections that bypass the packet workers: on egress interfaces, and between routed pods and their host.
+//
+// Conntrack's events show new connections, and its table shows which old ones carry traffic. Denied packets leave no
+// entry there, so they come from the log of the policy rules.
+import { messageOf } from '../../../base/errors.ts'
+import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
+import { putLast } from '../../../base/lru.ts'
+import type { Direction } from '../../../cluster/policy/spec.ts'
+import { areConntrackEventsOff } from '../../../kernel/device/sysctl.ts'
+import { type ConntrackWatch, type TrackedConnection,
+  watchConntrack } from '../../../kernel/firewall/conntrack-watch.ts'
+import type { LoggedAttempt } from '../../network/policy/gateway-log.ts'
+import type { NetworkRecord } from '../../store/state.ts'
+import { type End, protocolName, type Sighting } from './ends.ts'
+import { NODE_FLOWS_MAX, UNANSWERED_MS } from './limits.ts'
+import type { SourceParts } from './source.ts'
+
+/** The pause between two listings of conntrack's table, and what each entry adds to it. */
+const LIST_PAUSE_MS = 2000
+const LIST_PAUSE_PER_ENTRY_MS = 0.25
+/** Timeouts are whole seconds. */
+const EXPIRY_JITTER_MS = 1500
+/** A reset removes an unanswered TCP entry at once. One that goes later than this has expired. */
+const RESET_MS = 20_000
+/** Denied packets from one source port are one connection, unless they pause for so long. */
+const RETRY_MS = 70_000
+
+type Edge = Readonly<
+  { source: string; destination: string; protocol: string; port: number | null; originalPort: number | null }
+>
+/** All entries of an edge. `uncounted`: those that are older than the collection, until one of them has traffic. */
+type Listed = { readonly edge: Edge; readonly hasReply: boolean; expiryMs: number; uncounted: number }
+
+export class GatewaySource {
+  /** Why connections are missing. */
+  problem: string | null = null
+  readonly #parts: SourceParts
+  #watch: ConntrackWatch | null = null
+  /** By conntrack's ID. */
+  readonly #unanswered = new Map<number, Readonly<{ sighting: Sighting; atMs: number }>>()
+  readonly #deniedMs = new Map<string, number>()
+  readonly #audited = new Map<string, Direction>()
+  #listed: Map<string, Listed> | null = null
+  #listing = new Map<string, Listed>()
+  #listedWallMs = 0
+  #entries = 0
+  #nextListMs = 0
+
+  constructor(parts: SourceParts) {
+    this.#parts = parts
+    try {
+      this.#watch = watchConntrack()
+      if (areConntrackEventsOff()) {
+        this.problem = 'conntrack events are off; set the sysctl net.netfilter.nf_conntrack_events to 1'
+      }
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  read(): void {
+    if (this.#watch === null) return
+    try {
+      this.#readEvents(this.#watch)
+      if (this.#parts.clock.nowMs() >= this.#nextListMs) this.#readTable(this.#watch)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /** Call it before read(), so that a new connection has its audit mark. */
+  noteLogged({ direction, peer, port, protocol, sourcePort, task, verdict }: LoggedAttempt): void {
+    const { clock, flows } = this.#parts
+    const [source, destination] = direction === 'egress' ? [task, peer] : [peer, task]
+    const edge = { source, destination, protocol, port, originalPort: port }
+    const key = keyOf(edge)
+    if (verdict === 'audited') putLast(this.#audited, key, direction, NODE_FLOWS_MAX)
+    else if (this.#audited.get(key) === direction) this.#audited.delete(key)
+    const sighting = verdict === 'denied' ? this.#sightingOf(edge, verdict, direction) : null
+    if (sighting === null) return
+    const nowMs = clock.wallMs()
+    if (nowMs - (this.#deniedMs.get(`${key} ${sourcePort}`) ?? -Infinity) < RETRY_MS) flows.touch(sighting, nowMs)
+    else flows.add(sighting, 1, nowMs)
+    putLast(this.#deniedMs, `${key} ${sourcePort}`, nowMs, NODE_FLOWS_MAX)
+  }
+
+  close(): void {
+    this.#watch?.close()
+    this.#watch = null
+  }
+
+  #fail(error: unknown): void {
+    this.close()
+    this.problem = `cannot read conntrack (${messageOf(error)}); load the kernel module nf_conntrack_netlink`
+  }
+
+  #readEvents(watch: ConntrackWatch): void {
+    const { clock, flows } = this.#parts
+    const { connections, lost } = watch.read()
+    const nowMs = clock.wallMs()
+    const sightings = new Map<string, Sighting | null>()
+    for (const connection of connections) {
+      const { change, hasReply, id } = connection
+      if (change === 'new') {
+        const edge = edgeOf(connection)
+        const key = `${keyOf(edge)} ${edge.originalPort}`
+        if (!sightings.has(key)) sightings.set(key, this.#sightingOf(edge, 'unanswered'))
+        const sighting = sightings.get(key)
+        if (sighting == null) continue
+        putLast(this.#unanswered, id, { sighting, atMs: nowMs }, NODE_FLOWS_MAX)
+        flows.attempt(String(id), sighting, 1, nowMs)
+      }
+      if (!hasReply && change !== 'destroyed') continue
+      const { atMs = 0, sighting } = this.#unanswered.get(id) ?? {}
+      this.#unanswered.delete(id)
+      if (sighting === undefined || !(hasReply || (sighting.protocol === 'tcp' && nowMs - atMs < RESET_MS))) continue
+      flows.attempt(String(id), sighting, -1, nowMs)
+      flows.add({ ...sighting, verdict: hasReply ? 'answered' : 'refused' }, 1, nowMs)
+    }
+    if (lost === 0) return
+    // A connection has two events. The replies of the waiting ones may be among the lost.
+    flows.lost += Math.ceil(lost / 2)
+    for (const [id, { atMs, sighting }] of this.#unanswered) {
+      if (nowMs - atMs < UNANSWERED_MS) flows.attempt(String(id), sighting, -1, nowMs)
+    }
+    this.#unanswered.clear()
+  }
+
+  /** Each packet postpones the expiry of its entry, so an edge whose last expiry moves has traffic. */
+  #readTable(watch: ConntrackWatch): void {
+    const { book, clock, flows } = this.#parts
+    const { connections, isComplete } = watch.list()
+    const nowMs = clock.nowMs()
+    this.#entries += connections.length
+    for (const connection of connections) {
+      const { destination, hasReply, source, timeoutSeconds } = connection
+      if ((book.localTask(source) ?? book.localTask(destination)) === undefined) continue
+      const edge = edgeOf(connection)
+      const key = `${keyOf(edge)} ${hasReply}`
+      const listed = this.#listing.get(key) ?? { edge, hasReply, expiryMs: 0, uncounted: 0 }
+      listed.expiryMs = Math.max(listed.expiryMs, nowMs + timeoutSeconds * 1000)
+      if (this.#listed === null && connection.isOpen) listed.uncounted += 1
+      if (this.#listing.size < (hasReply ? 2 : 1) * NODE_FLOWS_MAX) this.#listing.set(key, listed)
+    }
+    if (!isComplete) return
+    for (const [key, listed] of this.#listing) {
+      const before = this.#listed?.get(key)
+      if (before === undefined) continue
+      if (Math.abs(listed.expiryMs - before.expiryMs) < EXPIRY_JITTER_MS) {
+        this.#listing.set(key, before)
+        continue
+      }
+      const sighting = this.#sightingOf(listed.edge, listed.hasReply ? 'answered' : 'unanswered')
+      if (sighting === null) continue
+      // The traffic is only known to be later than the previous listing, and must not outdate a newer verdict.
+      if (before.uncounted > 0) flows.add(sighting, before.uncounted, this.#listedWallMs)
+      else flows.touch(sighting, this.#listedWallMs)
+    }
+    this.#listed = this.#listing
+    this.#listedWallMs = clock.wallMs()
+    this.#listing = new Map()
+    this.#nextListMs = nowMs + LIST_PAUSE_MS + this.#entries * LIST_PAUSE_PER_ENTRY_MS
+    this.#entries = 0
+  }
+
+  /** null: no local task takes part, or the packet workers see the connection too. */
+  #sightingOf(edge: Edge, verdict: Sighting['verdict'], denied?: Direction): Sighting | null {
+    const { book, config, plane, policiesOf } = this.#parts
+    const { originalPort, port, protocol } = edge
+    const [from, to] = [book.localTask(edge.source), book.localTask(edge.destination)]
+    const task = from ?? to
+    if (task === undefined) return null
+    const network = isInside(task.podNetwork, task === from ? edge.destination : edge.source) ? task.podNetwork! : null
+    const endAt = (address: string): End => network === null ? book.outside(address) : book.inNetwork(network, address)
+    const [source, destination] = [from ?? endAt(edge.source),
+      to ?? this.#named(endAt(edge.destination), task.owner.taskId)]
+    const isLocal = ({ view }: End): boolean => view.node === config.node.name
+    const isTunneled = network !== null
+      && [source, destination].some(end => end !== from && end !== to && !(end.view.kind === 'node' && isLocal(end)))
+    const isBalanced = to === undefined && isLocal(destination)
+      && book.published(protocol, edge.destination, port ?? 0) !== undefined
+    if (denied === undefined && (isTunneled || isBalanced)) return null
+    const direction = denied ?? this.#audited.get(keyOf(edge)) ?? 'egress'
+    const selected = direction === 'egress' ? source : destination
+    const isAudited = denied === undefined && this.#audited.has(keyOf(edge))
+      && plane.publisher.policies.selected.get(selected.owner?.taskId ?? '')?.[direction]?.isAudit === true
+    const isMarked = denied !== undefined || isAudited
+    return {
+      source,
+      destination,
+      network: network?.name ?? null,
+      protocol,
+      port,
+      verdict,
+      hasNoBackend: false,
+      isAudited,
+      isAtDestination: false,
+      publishedPort: to !== undefined && network === null && originalPort !== port ? originalPort : null,
+      direction: isMarked ? direction : null,
+      policies: isMarked ? policiesOf(selected, direction) : [],
+    }
+  }
+
+  #named(end: End, taskId: string): End {
+    const dnsName = end.view.kind === 'outside' ? this.#parts.dnsNameOf(taskId, end.view.address!) : null
+    return dnsName === null ? end : { view: { ...end.view, name: dnsName, dnsName } }
+  }
+}
+
+function isInside(network: NetworkRecord | undefined, address: string): boolean {
+  return [network?.subnet, network?.subnet6].some(subnet =>
+    subnet !== undefined && parseIpPrefix(subnet).contains(IpAddress.tryParse(address)!)
+  )
+}
+
+function edgeOf({ destination, originalPort, port, protocol, source }: TrackedConnection): Edge {
+  return { source, destination, protocol: protocolName(protocol), port, originalPort }
+}
+
+function keyOf({ destination, port, protocol, source }: Edge): string {
+  return `${source} ${destination} ${protocol} ${port}`
+}
