@@ -36,6 +36,22 @@ tests:
               summary: 'node1 is dropping 10 frames per second: tap_full.'
               description: See docs/reference/drop-reasons.md for the cause and the remedy.
 
+  - name: one node loses the majority, and later all do
+    interval: 1m
+    input_series:
+      - {series: 'tapmesh_manager_majority{job="tapmesh",instance="node1"}', values: '1 0x10'}
+      - {series: 'tapmesh_manager_majority{job="tapmesh",instance="node2"}', values: '1x5 0x5'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TapmeshMajorityLost
+      - eval_time: 10m
+        alertname: TapmeshMajorityLost
+        exp_alerts:
+          - exp_labels: {job: tapmesh, severity: critical}
+            exp_annotations:
+              summary: No node sees a majority of the managers.
+              description: Services, networks and policies cannot be changed. Run "tapmesh status" to see which managers are down, and start them.
+
   - name: a node is down for all managers, another for only one
     interval: 1m
     input_series:

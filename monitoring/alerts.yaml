@@ -18,6 +18,14 @@ groups:
           summary: All managers report node {{ $labels.node }} as down.
           description: Its replicated tasks are rescheduled on other nodes. Run "tapmesh node ls". If the node is permanently gone, run "tapmesh node rm {{ $labels.node }}".
 
+      - alert: TapmeshMajorityLost
+        expr: max by (job) (tapmesh_manager_majority) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: No node sees a majority of the managers.
+          description: Services, networks and policies cannot be changed. Run "tapmesh status" to see which managers are down, and start them.
+
       - alert: TapmeshTunnelClosed
         expr: min by (job, instance, peer, direction) (tapmesh_tunnel_open) == 0
         for: 1m

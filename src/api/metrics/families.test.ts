@@ -26,6 +26,13 @@ test('each name is there once, and as Prometheus wants it', t => {
   }
 })
 
+test('the majority is lost when half of the voters are down', t => {
+  const valuesOf = (voters?: string[], votersDown?: string[]) =>
+    familiesOf({ ...observed, status: { ...observed.status, cluster: { ...observed.status.cluster!, voters, votersDown } } })
+      .find(({ name }) => name === 'tapmesh_manager_majority')!.samples.map(([, value]) => value)
+  t.deepEqual([valuesOf(), valuesOf(['a', 'b', 'c'], ['b']), valuesOf(['a', 'b', 'c', 'd'], ['b', 'c'])], [[], [1], [0]])
+})
+
 test('help comes from the registry of counters and drop reasons', t => {
   const families = familiesOf({ ...observed, status: { ...observed.status, counters: { 'dns.cached': 1, 'a.b': 2 } } })
   const helpOf = (name: string) => families.find(family => family.name === name)!.help

@@ -6,6 +6,7 @@ import type { Total } from '../../daemon/network/policy/connections-log.ts'
 import type {
   FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskStatsView, TaskView,
 } from '../client.ts'
+import { hasLostMajority } from '../majority.ts'
 import { taskFamilies } from './task-families.ts'
 import { counterName, type Family, type Sample } from './text.ts'
 
@@ -81,6 +82,8 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
     gauge('tapmesh_build_info', 'Version of the running daemon, as a label.', [[{ version }, 1]]),
     gauge('tapmesh_node_info', 'Name, cluster and role of this node, as labels.',
       [[{ node, cluster: cluster?.name ?? '', role: cluster?.role ?? '' }, 1]]),
+    gauge('tapmesh_manager_majority', 'Whether this node sees a majority of the voting managers (1) or not (0); absent '
+      + 'if changes need no majority.', cluster?.voters === undefined ? [] : one(hasLostMajority(cluster) ? 0 : 1)),
     gauge('tapmesh_underlay_ready', 'Whether the underlay address of this node is available (1) or not (0).',
       one(underlay.fault === null ? 1 : 0)),
     gauge('tapmesh_packet_workers', 'Number of packet worker threads.', one(plane.workers)),
