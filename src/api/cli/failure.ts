@@ -4,6 +4,7 @@ import { CommanderError, type Command } from 'commander'
 import { TapmeshError, UsageError } from '../../base/errors.ts'
 import { printable } from '../../base/text.ts'
 import { absenceOf } from './docker-words.ts'
+import { columnsOf, wrapLine } from './wrap.ts'
 
 export const EXIT_FAILED = 1
 export const EXIT_USAGE = 2
@@ -39,7 +40,8 @@ export function reportFailure(error: unknown, command: Command): number {
 }
 
 export function complain(line: string): void {
-  process.stderr.write(`tapmesh: ${printable(line)}\n`)
+  const lines = `tapmesh: ${printable(line)}`.split('\n')
+  process.stderr.write(lines.map(one => `${wrapLine(one, columnsOf(process.stderr), '  ')}\n`).join(''))
 }
 
 /** One line for any error; the stack too when nobody foresaw it, for the report of the fault. */

@@ -14,6 +14,8 @@ import { HEADING_FUNCTIONS } from './template/functions.ts'
 import { compileTemplate } from './template/template.ts'
 import { cut } from './text.ts'
 import { collect } from './words.ts'
+import { columnsOf } from './wrap.ts'
+import { wrappedTableText } from './wrapped-table.ts'
 
 export type Shown = Readonly<{
   /** Ids and long texts are not cut. */
@@ -23,6 +25,8 @@ export type Shown = Readonly<{
   nowMs: number
   /** Columns of the terminal that is written to, Infinity for all that it takes; absent: it is none. */
   room?: number | undefined
+  /** The width at which the default table wraps its cells; absent: each row is one line. */
+  wrapColumns?: number
 }>
 
 type Column<T> = Readonly<{
@@ -122,7 +126,8 @@ export function printList<T>(listing: Listing<T>, things: readonly T[],
   options: ListOptions): void {
   const passing = filtered(listing, things, options.filter ?? [])
   const isWhole = options.trunc === false
-  const shown = { isWhole, isCell: false, nowMs: Date.now(), room: roomOf(process.stdout, isWhole) }
+  const shown = { isWhole, isCell: false, nowMs: Date.now(), room: roomOf(process.stdout, isWhole),
+    wrapColumns: columnsOf(process.stdout) }
   if (options.json === true) printJson(passing)
   else print(listText(listing, passing, options, shown))
 }
@@ -167,8 +172,8 @@ export function listText<T>(listing: Listing<T>, things: readonly T[],
       return things.map(thing => String(columns[listing.quiet!]!.of(thing, shown))).join('\n')
     }
     const cells = cellsThatFit(listing, things, shown)
-    return tableText([...cells.keys()].map(name => columns[name]!.heading),
-      things.map((_, n) => [...cells.values()].map(column => column[n]!)))
+    return wrappedTableText([...cells.keys()].map(name => columns[name]!.heading),
+      things.map((_, n) => [...cells.values()].map(column => column[n]!)), shown.wrapColumns ?? Infinity)
   }
   const rows = things.map(thing => fieldsOf(listing, thing, shown))
   if (format === 'json') return rows.map(row => jsonText(row)).join('\n')

@@ -15,7 +15,7 @@ const answers = {
   ],
   networks: [overlay('ingress', 4096), overlay('mynet', 4097), { ...overlay('tapmesh_gw', 0), driver: 'bridge' }],
   services: [{ name: 'web', networks: [{ id: 'n1', name: 'mynet' }], vips: [{ network: 'n1', address: '10.0.1.8/24' }],
-    running: 1, wanted: 2, completed: 0, spec: { mode: 'replicated', ports: [{ published: 8080, target: 80, protocol: 'tcp', mode: 'ingress', hostIp: '127.0.0.1' }] } }],
+    running: 1, wanted: 2, completed: 0, spec: { labels: {}, mode: 'replicated', ports: [{ published: 8080, target: 80, protocol: 'tcp', mode: 'ingress', hostIp: '127.0.0.1' }] } }],
   contents: new Map([
     ['ingress', [{ name: 'web', tasks: [at(`web.1.${TASK}`, '10.0.0.6', '192.168.56.12')] },
       { name: '', tasks: [at('ingress-endpoint', '10.0.0.2', '192.168.56.11')] }]],

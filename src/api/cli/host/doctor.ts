@@ -8,6 +8,7 @@ import { EXIT_FAILED, ExitError } from '../failure.ts'
 import { addViewOptions, print, type ViewOptions, viewPrinter } from '../output.ts'
 import { working } from '../working.ts'
 import { addExample } from '../words.ts'
+import { columnsOf, wrapAdvice, wrapLine } from '../wrap.ts'
 
 type Options = ViewOptions & Readonly<{ clean?: boolean; verbose?: boolean }>
 
@@ -22,7 +23,7 @@ export function define(command: Command): void {
     .action(async (options: Options) => {
       if (options.clean === true) return print((await clientOf(command).cleanUp()).join('\n'))
       const show = viewPrinter(options, (diagnosis: Diagnosis) =>
-        diagnosisText(diagnosis, options.verbose === true))
+        diagnosisText(diagnosis, options.verbose === true, columnsOf(process.stdout)))
       const client = clientOf(command)
       const received = await working('checking nodes', client.doctor()).catch(async error => {
         const { absenceDiagnosis, isAbsence } = await import('./absent-daemon.ts')
@@ -37,11 +38,13 @@ export function define(command: Command): void {
   addExample(command, 'tapmesh doctor', 'tapmesh doctor -v', 'tapmesh doctor --json')
 }
 
-export function diagnosisText({ checks, nodes, notes }: Diagnosis, isVerbose: boolean): string {
-  const findings = checks.flatMap(one => one.findings).map(findingText)
-  const verdict = summaryText({ checks })
-  return [verdict, ...findings, ...isVerbose ? [checks.map(one => lineOf(one, nodes.length)).join('\n')] : [], ...notes]
-    .join('\n\n')
+export function diagnosisText({ checks, nodes, notes }: Diagnosis, isVerbose: boolean, columns = Infinity): string {
+  const findings = checks.flatMap(one => one.findings).map(finding => findingText(finding).split('\n')
+    .map((line, n) => n === 0 ? wrapLine(line, columns) : wrapAdvice(line, columns)).join('\n'))
+  const list = checks.flatMap(one => lineOf(one, nodes.length).split('\n'))
+    .map(line => wrapLine(line, columns, ' '.repeat(7))).join('\n')
+  const advice = notes.map(note => note.split('\n').map(line => wrapAdvice(line, columns)).join('\n'))
+  return [summaryText({ checks }), ...findings, ...isVerbose ? [list] : [], ...advice].join('\n\n')
 }
 
 /** "ok     forwarding: IP forwarding is enabled" */

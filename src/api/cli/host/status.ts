@@ -4,11 +4,13 @@ import { plural } from '../../../base/text.ts'
 import { expectationOf, findDropReason } from '../../../daemon/diagnostics/counters/drops.ts'
 import { underStandardNames } from '../../../daemon/diagnostics/counters/names.ts'
 import type { StatusView } from '../../client.ts'
+import { hasLostMajority } from '../../majority.ts'
 import { clientOf } from '../connect.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
-import { tableText } from '../table.ts'
 import { elapsedText, shortId } from '../text.ts'
 import { addExample } from '../words.ts'
+import { columnsOf, wrapLine } from '../wrap.ts'
+import { wrappedTableText } from '../wrapped-table.ts'
 
 export function define(command: Command): void {
   addViewOptions(command, '{{.node}}')
@@ -17,21 +19,21 @@ export function define(command: Command): void {
       + 'settings that block traffic, and the nonzero counters (--json has all). '
       + 'Counters reset when the daemon starts.')
     .action(async (options: ViewOptions) => {
-      const show = viewPrinter(options, (status: StatusView) => statusText(status, Date.now()))
+      const show = viewPrinter(options, (status: StatusView) => statusText(status, Date.now(), columnsOf(process.stdout)))
       show(await clientOf(command).status())
     })
   addExample(command, 'tapmesh status', 'tapmesh status --json', "tapmesh status -f '{{.underlay.address}}'")
 }
 
-export function statusText(status: StatusView, nowMs: number): string {
+export function statusText(status: StatusView, nowMs: number, columns = Infinity): string {
   return [
-    factsText(status, nowMs), obstaclesText(status), networksText(status), endpointsText(status),
+    factsText(status, nowMs, columns), obstaclesText(status, columns), networksText(status), endpointsText(status),
     vtepsText(status),
-    countersText(status), dropsText(status),
+    countersText(status), dropsText(status, columns),
   ].filter(section => section !== '').join('\n\n')
 }
 
-function factsText(status: StatusView, nowMs: number): string {
+function factsText(status: StatusView, nowMs: number, columns: number): string {
   const { node, version, pid, startedAt, underlay, plane, cluster, dns, wayOut, unsaved = [] } = status
   const up = elapsedText(startedAt, nowMs)
   const rows: [name: string, value: string][] = [
@@ -54,7 +56,7 @@ function factsText(status: StatusView, nowMs: number): string {
     ...unsaved.map(({ error, since }): [string, string] =>
       ['Not saved', `${error}; retrying every second, failing for ${elapsedText(since, nowMs).toLowerCase()}`]),
   ]
-  return rows.map(([name, value]) => `${name.padEnd(11)}${value}`).join('\n')
+  return rows.map(([name, value]) => wrapLine(`${name.padEnd(11)}${value}`, columns, ' '.repeat(11))).join('\n')
 }
 
 function tunnelGsoRows({ tunnelGso }: StatusView['plane']): [string, string][] {
@@ -83,11 +85,13 @@ function faultRows({ faults = 0 }: StatusView): [string, string][] {
 }
 
 /** What of this host stands in the way, with each command that helps on a line of its own. */
-function obstaclesText({ obstacles }: Partial<StatusView>): string {
+function obstaclesText({ obstacles }: Partial<StatusView>, columns: number): string {
   // A daemon from before an upgrade does not tell of any.
   const byFix = Map.groupBy(obstacles ?? [], ({ help }) => help.map(one => `  ${one}`).join('\n'))
   return [...byFix].map(([commands, group]) => `${group.map(({ hinders, reason }) =>
-    `Blocked    ${hinders === 'way out' ? 'egress' : hinders}: ${reason}`).join('\n')}. To fix:\n${commands}`).join('\n')
+    `Blocked    ${hinders === 'way out' ? 'egress' : hinders}: ${reason}`)
+    .map((line, n) => wrapLine(n === group.length - 1 ? `${line}. To fix:` : line, columns, ' '.repeat(11)))
+    .join('\n')}\n${commands}`).join('\n')
 }
 
 function underlayText(underlay: StatusView['underlay']): string {
@@ -138,7 +142,7 @@ function partitionRows(cluster: StatusView['cluster']): [string, string][] {
   const isDown = (name: string, n: number): boolean =>
     n - voters.indexOf(name) < votersDown.filter(one => one === name).length
   const names = voters.map((name, n) => isDown(name, n) ? `${name} (down)` : name).join(', ')
-  const loss = votersDown.length * 2 >= voters.length ? '; no majority, so changes fail' : ''
+  const loss = hasLostMajority(cluster) ? '; no majority, so changes fail' : ''
   return [['Partition', `${onPartition}, voters ${names}${loss}`]]
 }
 
@@ -195,8 +199,9 @@ function countersText({ counters }: StatusView): string {
   return section(['COUNTER', 'COUNT'], nonzeroRows(underStandardNames(counters)))
 }
 
-function dropsText({ drops }: StatusView): string {
-  return section(['DROPPED', 'COUNT', 'REASON'], nonzeroRows(drops).map(([name, count]) => [name, count, dropText(name)]))
+function dropsText({ drops }: StatusView, columns: number): string {
+  return section(['DROPPED', 'COUNT', 'REASON'], nonzeroRows(drops).map(([name, count]) => [name, count, dropText(name)]),
+    columns)
 }
 
 /** Empty for a reason that only a newer daemon has. */
@@ -211,6 +216,6 @@ function nonzeroRows(counters: Record<string, number>): [name: string, count: st
   return Object.entries(counters).filter(([, count]) => count !== 0).map(([name, count]) => [name, String(count)])
 }
 
-function section(heading: string[], rows: string[][]): string {
-  return rows.length === 0 ? '' : tableText(heading, rows)
+function section(heading: string[], rows: string[][], columns = Infinity): string {
+  return rows.length === 0 ? '' : wrappedTableText(heading, rows, columns)
 }

@@ -1,7 +1,9 @@
 // tapmesh policy connections: what the nodes have recorded for the tasks that policies select.
 import type { Command } from 'commander'
+import { plural } from '../../../base/text.ts'
 import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
 import type { ConnectionView } from '../../client.ts'
+import { currentConnections } from '../../current-connections.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addListOptions, beginning, exactly, type Listing, type ListOptions, printList } from '../listing.ts'
@@ -49,13 +51,19 @@ export function define(command: Command): void {
       + 'the policy that allowed the connection, or else those that select the task. "*" is several addresses. On the '
       + 'ingress network, FROM is usually the node that a client connected to.')
     .argument('[policy]', 'only for the tasks that this policy selects')
+    .option('-a, --all', 'include rows superseded by a newer verdict or by the end of an audit (implied by --json '
+      + 'and --format)')
   addSinceOption(command)
   addListOptions(command, LISTING)
-  command.action(async (which: string | undefined, options: ListOptions & { since?: number }) => {
+  command.action(async (which: string | undefined, options: ListOptions & { all?: boolean; since?: number }) => {
     const client = clientOf(command)
     const policy = which === undefined ? undefined : (await client.policy(which)).name
     const { connections, notes } = await client.connections({ policy, withinMs: options.since })
-    printList(LISTING, connections, options)
+    const isAll = options.all === true || options.json === true || options.format !== undefined
+    const shown = isAll ? connections : currentConnections(connections, await client.policies())
+    printList(LISTING, shown, options)
+    const hidden = connections.length - shown.length
+    if (hidden > 0) complain(`${plural(hidden, 'superseded row')} not shown; add --all for the history`)
     for (const line of notes) complain(line)
   })
   addExample(command, 'tapmesh policy connections', 'tapmesh policy connections --filter verdict=denied --since 10m db')

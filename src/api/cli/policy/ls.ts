@@ -11,7 +11,9 @@ import { modeOf, MODES, rulesText, targetsText } from './text.ts'
 const CELL_LENGTH_MAX = 48
 const TABLE = ['ID', 'Name', 'Mode', 'Targets', 'Tasks', 'Ingress', 'Egress']
 
-const fitted = (text: string, { isCell, isWhole }: Shown): string => isCell && !isWhole ? cut(text, CELL_LENGTH_MAX) : text
+/** A terminal gets the whole text, wrapped. */
+const fitted = (text: string, { isCell, isWhole, room }: Shown): string =>
+  isCell && !isWhole && room === undefined ? cut(text, CELL_LENGTH_MAX) : text
 const rules = (direction: Direction) => ({ spec }: PolicyView, shown: Shown): string => fitted(rulesText(spec, direction), shown)
 
 const LISTING: Listing<PolicyView> = {
@@ -28,7 +30,7 @@ const LISTING: Listing<PolicyView> = {
     Labels: { heading: 'LABELS', of: ({ spec }) => labelsText(spec.labels) },
   },
   table: TABLE,
-  terminal: { columns: TABLE, spare: ['ID'], elastic: 'Ingress' },
+  terminal: { columns: TABLE, spare: ['ID'] },
   quiet: 'ID',
   filters: {
     id: beginning(({ id }) => id),

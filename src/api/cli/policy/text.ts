@@ -10,7 +10,7 @@ export const MODES = ['enforce', 'audit'] as const
 export const modeOf = ({ audit }: PolicySpec): string => audit ? 'audit' : 'enforce'
 export const targetsText = ({ targets }: PolicySpec): string => targets.map(targetText).join(' or ')
 
-function ruleText({ namedPorts = [], peers, ports }: PolicyRule): string {
+export function ruleText({ namedPorts = [], peers, ports }: PolicyRule): string {
   const all = [...ports.map(portText), ...namedPorts.map(portName)]
   return `${peers.map(peerText).join(' or ') || ANY}${all.length === 0 ? '' : ` on ${all.join(',')}`}`
 }

@@ -22,7 +22,8 @@ export const SERVICE_TASKS: Listing<TaskRow> = {
     DesiredState: { heading: 'DESIRED STATE', of: ({ desired }) => stateWord(desired) },
     CurrentState: { heading: 'CURRENT STATE',
       of: (task, { nowMs }) => `${stateText(task)} ${agoText(task.stateAt, nowMs)}` },
-    Error: { heading: 'ERROR', of: ({ error }, { isWhole }) => errorText(error, isWhole) },
+    Error: { heading: 'ERROR', of: ({ error }, { isCell, isWhole, room }) =>
+      errorText(error, isWhole || (isCell && room !== undefined)) },
     Ports: { heading: 'PORTS', of: ({ ports }) => portsText(ports) },
     Addresses: { heading: 'ADDRESSES', of: ({ addresses = [] }: Partial<TaskRow>) =>
       addresses.map(({ address }) => address).join(', ') },
@@ -30,7 +31,7 @@ export const SERVICE_TASKS: Listing<TaskRow> = {
       addresses.flatMap(({ address6 }) => address6 ?? []).join(', ') },
   },
   table: COLUMNS,
-  terminal: { columns: [...COLUMNS, 'Addresses', 'Addresses6'], spare: ['Addresses6', 'Addresses'], elastic: 'Name',
+  terminal: { columns: [...COLUMNS, 'Addresses', 'Addresses6'], spare: ['Addresses6', 'Addresses'],
     optional: ['Addresses6'] },
   quiet: 'ID',
   filters: {

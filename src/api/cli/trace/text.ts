@@ -2,6 +2,7 @@
 import { styleText } from 'node:util'
 import { microsText, printableLine } from '../../../base/text.ts'
 import type { TraceStepView, TraceView } from '../../client.ts'
+import { wrapAdvice, wrapLine } from '../wrap.ts'
 
 const TIME_COLUMNS = 9
 const GOOD: readonly TraceView['verdict'][] = ['answered', 'delivered', 'left']
@@ -11,12 +12,15 @@ export type TraceTextOptions = Readonly<{
   isVerbose: boolean
   /** For a terminal. */
   hasColour: boolean
+  /** The width at which lines wrap. */
+  columns?: number
 }>
 
 /** @param like packets that went the same way, this one among them; the times are of this one */
 export function traceText(view: TraceView, options: TraceTextOptions, like: readonly TraceView[] = [view],
 ): string {
   const { about, lookAt, outcome, steps, verdict } = view
+  const { columns = Infinity } = options
   const paint = (style: Parameters<typeof styleText>[0], text: string): string =>
     options.hasColour ? styleText(style, text, { validateStream: false }) : text
   const times = like.length === 1 ? '' : `${like.length} × `
@@ -28,15 +32,17 @@ export function traceText(view: TraceView, options: TraceTextOptions, like: read
     const time = !hasTimes ? '' : (step.micros === null ? '' : microsText(step.micros)).padStart(TIME_COLUMNS)
     const isBad = step.what === 'dropped' || step.what === 'missing'
     const text = isBad ? paint('red', printableLine(step.text)) : printableLine(step.text)
-    const line = `${time}  ${paint('dim', node)}${text}`
+    const indent = ' '.repeat(time.length + 2 + width)
+    const line = wrapLine(`${time}  ${paint('dim', node)}${text}`, columns, indent)
     return options.isVerbose
-      ? [line, paint('dim', `${' '.repeat(time.length + 2 + width)}  ${detailsText(step)}`)] : [line]
+      ? [line, paint('dim', wrapLine(`${indent}  ${detailsText(step)}`, columns, `${indent}  `))] : [line]
   })
   return [
-    `${times}${printableLine(about)}: ${paint(GOOD.includes(verdict) ? 'green' : 'red', printableLine(verdictText))}`,
+    wrapLine(`${times}${printableLine(about)}: ${
+      paint(GOOD.includes(verdict) ? 'green' : 'red', printableLine(verdictText))}`, columns),
     ...lines,
-    ...lookAt === null ? [] : [`Next step: ${printableLine(lookAt)}`],
-    ...clocksText(view),
+    ...lookAt === null ? [] : [wrapAdvice(`Next step: ${printableLine(lookAt)}`, columns)],
+    ...clocksText(view).map(line => wrapLine(line, columns)),
   ].join('\n')
 }
 

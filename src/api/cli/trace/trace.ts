@@ -8,6 +8,7 @@ import { clientOf } from '../connect.ts'
 import { complain, EXIT_FAILED, ExitError } from '../failure.ts'
 import { addHelpSection } from '../help.ts'
 import { addExample, duration, wholeNumber } from '../words.ts'
+import { columnsOf, wrapAdvice, wrapLine } from '../wrap.ts'
 import { grouped, middleOf, traceText } from './text.ts'
 
 type Options = Readonly<{
@@ -115,16 +116,17 @@ function tell(line: Exclude<TraceLineView, TraceView>, timeoutMs: number): void 
   if ('note' in line) return complain(line.note)
   if ('watching' in line) {
     const text = `waiting ${timeoutMs / 1000} s for ${line.watching}, on ${line.nodes.join(', ')}; press Ctrl-C to stop`
-    return void process.stderr.write(`${printableLine(text)}\n`)
+    return void process.stderr.write(`${wrapLine(printableLine(text), columnsOf(process.stderr))}\n`)
   }
   if (line.seen > 0) return
   complain(`no matching packets in ${timeoutMs / 1000} s`)
-  for (const hint of line.hints) process.stderr.write(`${printableLine(hint)}\n`)
+  for (const hint of line.hints) process.stderr.write(`${wrapAdvice(printableLine(hint), columnsOf(process.stderr))}\n`)
 }
 
 function show(view: TraceView, options: Options, like?: readonly TraceView[]): void {
   process.stdout.write(`${options.json === true ? jsonText(view) : traceText(view, {
     isVerbose: options.verbose === true, hasColour: process.stdout.isTTY && process.stdout.hasColors(),
+    columns: columnsOf(process.stdout),
   }, like)}\n`)
 }
 

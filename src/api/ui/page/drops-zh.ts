@@ -60,8 +60,8 @@ export const DROPS_ZH: DropTexts = {
   rogue_router: drop('发送方无权发送 IPv6 路由器通告或重定向', '如果该任务是路由器，请用 `--promiscuous` 运行。'),
   ipv6_mtu: drop('网络的 MTU 低于 IPv6 要求的 1,280 字节', '用 `tapmesh doctor` 找出最窄的路径并提高其 MTU，或改用 IPv4。'),
   client_not_allowed: drop('客户端不在发布端口的允许列表中', '如果该客户端需要访问，请在发布端口时把它的地址加入 `allow=`。'),
-  policy_ingress: drop('没有网络策略允许这个发往所选任务的连接', '用 `tapmesh policy connections` 查看这类连接，用 `tapmesh policy create` 允许所需的连接。'),
-  policy_egress: drop('没有网络策略允许所选任务发起这个连接', '用 `tapmesh policy connections` 查看这类连接，用 `tapmesh policy create --egress` 允许所需的连接。'),
+  policy_ingress: drop('没有网络策略允许目标任务接受此连接', '用 `tapmesh policy connections` 查看这类连接，用 `tapmesh policy create` 允许所需的连接。'),
+  policy_egress: drop('没有网络策略允许源任务发起此连接', '用 `tapmesh policy connections` 查看这类连接，用 `tapmesh policy create --egress` 允许所需的连接。'),
   policy_fragment: drop('IP 分片先于首个分片到达，而网络策略需要首个分片中的端口', '发送不超过 MTU 的数据报。'),
   policy_table_full: drop('网络策略的连接表已满', '调大 `plane.policyConnections`，或找出保持过多连接的任务。'),
 }

@@ -234,12 +234,12 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
     lookAt: ({ service: name }) => name === null ? 'tapmesh service ls' : `tapmesh service inspect --pretty ${name}`,
   },
   policy_ingress: {
-    description: 'no network policy allows this connection to the selected task',
+    description: 'no network policy allows the destination task to accept this connection',
     remedy: 'List such connections with `tapmesh policy connections`, and allow one with `tapmesh policy create`.',
     lookAt: policies,
   },
   policy_egress: {
-    description: 'no network policy allows this connection from the selected task',
+    description: 'no network policy allows the source task to open this connection',
     remedy: 'List such connections with `tapmesh policy connections`, and allow one with `tapmesh policy create --egress`.',
     lookAt: policies,
   },
