@@ -42,8 +42,8 @@ lab.test('the web UI shows a new service within two seconds, and Ctrl-C ends its
   const browser = await openBrowser(lab, 'node1')
   t.teardown(() => browser.close())
   const page = await browser.newPage({ locale: 'en-US' })
-  await page.goto(url)
-  await page.locator('.card', { hasText: 'node2' }).waitFor()
+  await page.goto(`${url}#/services`)
+  await page.getByRole('heading', { name: 'Services' }).waitFor()
   await lab.client('node1').createService({ name: 'web', networks: [{ network: 'mynet' }], replicas: 2,
     ports: [{ published: 8080, target: 80 }], command: WHOAMI })
   const shown = await durationMs(() => page.locator('.services', { hasText: 'web' }).waitFor())

@@ -4,8 +4,9 @@ import type { Page } from 'playwright-core'
 import t from 'tap'
 import { barriersOf, openBrowser } from './browser.ts'
 import { deployNetwork, untilBalanced, untilServing, WHOAMI } from '../harness/deploy.ts'
-import { ROOT, useLab } from '../harness/lab.ts'
+import { useLab } from '../harness/lab.ts'
 import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { typedAt } from '../harness/typed.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { DEADLINE_MS, until, within } from '../harness/wait.ts'
 
@@ -15,7 +16,7 @@ const TOKEN = 'a token that nobody guesses'.replaceAll(' ', '-')
 const IN_MYNET = [{ network: 'mynet' }]
 const MARKUP = '<img src=x onerror=document.title=1>'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['chromium', 'curl', 'ping', 'pgrep', 'ss'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['chromium', 'curl', 'ping', 'pgrep', 'script', 'ss'] } })
 let browser: Awaited<ReturnType<typeof openBrowser>>
 let page: Page
 /** What the browser complained of. */
@@ -34,6 +35,9 @@ async function openPage(url = URL, options: Parameters<typeof browser.newPage>[0
   return opened
 }
 
+const show = (view: string, on = page) => on.locator('.top nav').getByRole('link', { name: view }).click()
+const untilHealthy = () => page.locator('header').getByRole('link', { name: 'Healthy' }).waitFor()
+
 const answering = (running: { stdout: string; stderr: string }): Promise<string> =>
   until(`an address: ${running.stderr}`, () => /^http:\S+/m.exec(running.stdout)?.[0])
 
@@ -45,14 +49,19 @@ lab.test('it shows nodes and tasks, and a new service', async t => {
   t.equal(await answering(ui), URL)
   browser = await openBrowser(lab, NODE)
   page = await openPage()
+  await page.locator('nav [aria-current]', { hasText: 'Map' }).waitFor()
+  await show('Nodes')
+  await page.locator('.card', { hasText: NODE }).getByText('manager').waitFor()
   await page.locator('.card', { hasText: 'node2' }).getByRole('button', { name: /^b / }).waitFor()
   await lab.client(NODE).createService(
     { name: 'web', networks: IN_MYNET, replicas: 2, ports: [{ published: 8080, target: 80 }], command: WHOAMI })
+  await show('Services')
   await page.locator('.services', { hasText: 'web' }).waitFor()
   await page.locator('.services', { hasText: '2/2 running' }).waitFor()
 })
 
 lab.test('what flows between the nodes moves', async () => {
+  await show('Nodes')
   const traffic = lab.start(`${NODE}/a`, 'ping', '-q', '-i', '0.01', '-s', '1000', await addressOf('b'))
   await page.locator('.cables path.flow').first().waitFor({ state: 'attached' })
   await page.locator('.card', { hasText: NODE }).getByText(/out [1-9]\S* [kM]bit\/s/).waitFor()
@@ -70,6 +79,7 @@ lab.test('a packet of each of the three ways is sent and drawn', async t => {
     ['To a service', /tcp a → web:80 · answered in/, 4],
     ['To a published port', /tcp .*:8080 · answered in/, 4],
   ]
+  await show('Trace')
   for (const [title, verdict, steps] of ways) {
     await page.getByRole('button', { name: `Trace: ${title}` }).click()
     await page.locator('.way h3', { hasText: verdict }).waitFor()
@@ -78,12 +88,41 @@ lab.test('a packet of each of the three ways is sent and drawn', async t => {
   }
   await page.locator('.traced').getByText(ways[0]![1]).click()
   await page.locator('.way ol').getByText('through the tunnel to node2').waitFor()
-  if (process.env['DOCS'] === 'write') await writePicture()
+})
+
+lab.test('a denial is no alarm, and its row disappears once the connection is allowed', async t => {
+  const vip = await untilBalanced(lab, 'web', 'mynet', 2)
+  const connect = () => lab.run(`${NODE}/a`, 'curl', '-s', '--max-time', '2', `http://${vip}/`)
+  await show('Nodes')
+  await lab.tapmesh(NODE, 'policy', 'create', 'to-web', '--to', 'service=web', '--from', 'network=ingress', '--port', '80')
+  await until('the drop', () => connect().then(() => page.locator('.drops').getByText('no network policy').count()).then(Boolean))
+  t.equal(await page.locator('.card, .drops .bad').getByText('no network policy').count(), 0)
+  await untilHealthy()
+  await show('Policies')
+  await page.getByRole('row', { name: 'to-web' }).getByText('network=ingress on 80/tcp').waitFor()
+  const denied = page.getByRole('row', { name: 'denied a web 80/tcp' })
+  await denied.getByRole('button', { name: 'Trace' }).click()
+  await page.locator('.way').getByText('policy to-web').first().waitFor()
+  await page.goBack()
+  await denied.waitFor()
+  await lab.tapmesh(NODE, 'policy', 'create', 'inside', '--to', 'service=web', '--from', 'network=mynet', '--port', '80')
+  await until('the row to disappear', async () => (await connect()).code === 0 && await denied.count() === 0)
+})
+
+lab.test('search leads to a network, whose link can be shared', async t => {
+  const { subnet, vni } = await lab.client(NODE).network('mynet')
+  await page.getByRole('searchbox').pressSequentially(`vni ${vni}`)
+  await page.getByRole('heading', { name: '1 result' }).waitFor()
+  await page.keyboard.press('Enter')
+  await page.waitForURL(`${URL}#/networks/mynet`)
+  await page.reload()
+  t.match(await page.locator('.properties').innerText(), new RegExp(`${subnet}.*${vni}.*not encrypted`, 's'))
 })
 
 lab.test('a drop turns red, says why in words, and is no barrier: by axe-core, light and dark, in both languages', async t => {
   await lab.client(NODE).createService({ name: 'db', networks: IN_MYNET, replicas: 0, command: ['sleep', 'infinity'] })
   const vip = await untilBalanced(lab, 'db', 'mynet', 0)
+  await show('Nodes')
   const hurt = page.locator('.card.hurt', { hasText: NODE })
   for (const [colorScheme, language, words] of [
     ['light', '简体中文', /frames?: the service has no available backend/],
@@ -102,13 +141,14 @@ lab.test('a drop turns red, says why in words, and is no barrier: by axe-core, l
 
 lab.test('what others have written stays text', async t => {
   await lab.client(NODE).createService({ name: 'odd', networks: IN_MYNET, command: [MARKUP] })
-  const odd = page.locator('details', { hasText: 'odd' })
-  await odd.locator('summary').click()
-  await odd.getByText(MARKUP).first().waitFor()
+  await page.locator('header').getByRole('link', { name: 'odd: 0/1 running' }).click()
+  await page.getByRole('row', { name: 'odd.1' }).getByText(MARKUP).first().waitFor()
+  await page.getByText('only with tapmesh ui --token').waitFor()
   t.equal(await page.locator('img[onerror]').count(), 0)
   t.equal(await page.title(), 'tapmesh')
   await lab.client(NODE).removeService('odd')
-  await odd.waitFor({ state: 'detached' })
+  await page.getByText('It may have been removed').waitFor()
+  await untilHealthy()
 })
 
 lab.test('who is foreign is refused: another name, another page', async t => {
@@ -128,18 +168,65 @@ lab.test('beyond the host it wants a token; with it services are scaled', async 
   const ui = lab.start('node2', 'tapmesh', 'ui', '--listen', '192.168.56.12:4780', '--token-file', '/run/token')
   const url = await answering(ui)
   t.equal(url, 'http://192.168.56.12:4780/')
-  const other = await openPage(url)
+  const other = await openPage(`${url}#/services/web`)
   await other.getByLabel('Token').fill('a-wrong-one')
   await other.getByRole('button', { name: 'Open' }).click()
   await other.getByText('invalid token').waitFor()
   await other.getByLabel('Token').fill(TOKEN)
   await other.getByRole('button', { name: 'Open' }).click()
-  await other.locator('details', { hasText: 'web' }).locator('summary').click()
+  await show('Services')
   await other.getByRole('button', { name: 'Scale up web' }).click()
   await untilRunning(lab, NODE, 'web', 3)
   await page.locator('.services', { hasText: '3/3 running' }).waitFor()
   t.notOk((await lab.sh('node2', 'cat /proc/[0-9]*/cmdline 2>/dev/null || true')).includes(TOKEN))
+  await other.close()
   await ui.stop('SIGINT')
+})
+
+lab.test('a crash on another node leads to its logs, and the views fit a phone and are accessible', async t => {
+  await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'shop_report', '--network', 'mynet', '--label',
+    'com.docker.stack.namespace=shop', '--constraint', 'node.hostname==node3', '--restart-max-attempts', '1', '--',
+    'sh', '-c', `echo '${MARKUP}'; exit 3 # secret-word`)
+  await lab.run(`${NODE}/a`, 'curl', '-s', '--max-time', '2', `http://${await untilBalanced(lab, 'web', 'mynet', 3)}:81/`)
+  const ui = lab.start(NODE, 'tapmesh', 'ui', '--listen', '127.0.0.1:4781', '--token')
+  const other = await openPage(await answering(ui))
+  await other.locator('header').getByRole('link', { name: 'shop_report: 0/1 running' }).click()
+  await other.getByRole('row', { name: /failed.*node3.*exit \(3\)/ }).first().getByRole('link', { name: 'Logs' }).click()
+  await other.getByRole('link', { name: 'Show all tasks' }).waitFor()
+  await other.locator('.logs').getByText(MARKUP).waitFor()
+  t.equal(await other.locator('img[onerror]').count(), 0)
+  t.notMatch(other.url(), /token/)
+  t.notMatch(await other.content(), /secret-word/)
+  const views = { services: 'Stack shop|堆栈 shop', 'services/shop_report': 'onerror', networks: 'VNI', policies: 'service=web',
+    nodes: 'bit/s', health: 'tapmesh doctor' }
+  for (const [width, colorScheme, language] of [[1280, 'light', '简体中文'], [375, 'dark', 'English']] as const) {
+    await other.setViewportSize({ width, height: 720 })
+    await other.emulateMedia({ colorScheme })
+    for (const [view, text] of Object.entries(views)) {
+      await other.goto(`http://127.0.0.1:4781/#/${view}`)
+      await other.locator('main', { hasText: new RegExp(text) }).waitFor()
+      t.same(await barriersOf(other), [], `${view}, ${colorScheme}`)
+      t.equal(await other.evaluate(() => document.documentElement.scrollWidth), width, `${view} fits ${width} px`)
+      const directory = process.env['SCREENSHOTS']
+      if (directory) await other.screenshot({ path: join(directory, `ui-${width}-${view.replace('/', '-')}.png`) })
+    }
+    await other.getByRole('button', { name: language }).click()
+  }
+  await show('Networks', other)
+  await other.getByRole('heading', { name: 'Networks' }).waitFor()
+  await other.close()
+  await ui.stop('SIGINT')
+})
+
+lab.test('in a terminal, only commands are wider than the window', async t => {
+  for (const [command, columns, expected] of [['service ps shop_report', 100, /shop_report\.1/], ['policy ls', 60, /80\/tcp/],
+    ['doctor -v', 60, /^ +tapmesh service logs --tail 20 shop_report$/m]] as const) {
+    const lines = await typedAt(lab, NODE, `tapmesh ${command} 2>/dev/null; true`, columns)
+    t.match(lines.join('\n'), expected)
+    t.same(lines.filter(line => line.length > columns && !/^ {2}\S|^ *`?tapmesh /.test(line)), [], command)
+    console.error(lines.slice(0,30).join('\n'))
+  }
+  await lab.client(NODE).removeService('shop_report')
 })
 
 lab.test('Ctrl-C ends it, also while its page is open', async t => {
@@ -147,36 +234,28 @@ lab.test('Ctrl-C ends it, also while its page is open', async t => {
   const url = await answering(ui)
   t.match(url, /^http:\/\/127\.0\.0\.1:\d+\/#token=[\w-]{32}$/)
   const other = await openPage(url)
-  await other.locator('.card').first().waitFor()
+  await show('Nodes', other)
   t.notMatch(other.url(), /token/)
   const pid = (await lab.out(NODE, 'pgrep', '-f', 'ui --listen 127.0.0.1:0')).trim().split('\n')[0]!
   await lab.out(NODE, 'kill', '-INT', pid)
   t.equal(await within('its end', ui.ended), 0)
   await other.getByText('Cannot reach the web UI server').waitFor()
-  await browser.close()
+  await other.locator('header').getByText('Health unknown').waitFor()
+  await other.close()
 })
 
-/** For README and tour, with something to see. */
-async function writePicture(): Promise<void> {
-  await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'api', '--network', 'mynet', '--replicas', '3', '--',
-    'tapmesh', 'whoami')
-  await untilRunning(lab, NODE, 'api', 3)
-  const { vips } = await lab.api<{ vips: { address: string }[] }>(NODE, 'services/api')
-  const asks = `while curl -s http://${vips[0]!.address.split('/')[0]}/ >/dev/null; do :; done`
-  const traffic = [lab.start(`${NODE}/a`, 'ping', '-q', '-i', '0.002', '-s', '1400', await addressOf('b')),
-    lab.start('node2/b', 'sh', '-c', asks), lab.start(`${NODE}/a`, 'sh', '-c', asks)]
-  await until('the chart has a history, and drops are forgotten', async () =>
-    await page.locator('.drops').count() === 0
-      && (await page.locator('.chart polyline').first().getAttribute('points'))!.split(' ').length > 60, 150_000)
-  await page.setViewportSize({ width: 1200, height: 1000 })
-  await page.evaluate(() => scrollTo(0, 0))
-  const { height, y } = (await page.locator('.packet').boundingBox())!
-  await page.screenshot({ path: join(ROOT, 'docs/ui.png'), fullPage: true,
-    clip: { x: 0, y: 0, width: 1200, height: Math.ceil(y + height) + 14 } })
-  await page.setViewportSize({ width: 1440, height: 1000 })
-  await Promise.all(traffic.map(one => one.stop('SIGKILL')))
-  await lab.tapmesh(NODE, 'service', 'rm', 'api')
-}
+lab.test('the header reports down nodes and a lost majority', async t => {
+  const others = ['node2', 'node3']
+  t.match(await lab.client(NODE).metrics(), /^tapmesh_manager_majority 1$/m)
+  for (const node of others) await lab.daemon(node, 'kill')
+  await page.locator('header').getByRole('link', { name: 'No majority of managers: node2, node3 down' }).waitFor()
+  t.match(await lab.client(NODE).metrics(), /^tapmesh_manager_majority 0$/m)
+  await page.locator('header').getByRole('link', { name: 'node2 is down' }).click()
+  await page.getByRole('heading', { name: 'Nodes / node2' }).waitFor()
+  for (const node of others) await lab.daemon(node, 'start')
+  await page.locator('.properties').getByText('ready').waitFor()
+  await browser.close()
+})
 
 async function addressOf(task: string): Promise<string> {
   const { endpoints } = await lab.task('node2', task)

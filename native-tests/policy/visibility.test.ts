@@ -72,7 +72,7 @@ lab.test('the web UI shows policies and denials in both languages', async t => {
   browser = await openBrowser(lab, 'node1')
   const page = await browser.newPage({ viewport: { width: 1440, height: 1000 }, locale: 'en-US' })
   page.setDefaultTimeout(DEADLINE_MS)
-  await page.goto(address)
+  await page.goto(`${address}#/policies`)
   await page.getByRole('row', { name: 'denied client db 81/tcp seen db ingress' }).waitFor()
   await page.getByRole('row', { name: `would be denied client ${OUTSIDE} 81/tcp egress interface out` }).waitFor()
   t.same(await barriersOf(page), [])

@@ -29,6 +29,7 @@ export type Cluster = {
   isTrafficSilent: boolean
   /** What POST /v1/trace answers. */
   trace: TraceLineView[]
+  logs: object[]
   close(): void
 }
 
@@ -38,6 +39,7 @@ export async function serveMadeUp({ nodes, role = 'manager', services, tasksOfNo
   const cluster: Cluster = {
     socketPath: join(folder, 'socket'), asked: [], drops: { no_vtep: 3 }, isTrafficSilent: false, trace: [TRACED],
     services: Array.from({ length: services }, (_, n) => service(n, Math.round(nodes * tasksOfNode / services))),
+    logs: [],
     close: () => {
       server.closeAllConnections()
       server.close()
@@ -75,6 +77,7 @@ export async function serveMadeUp({ nodes, role = 'manager', services, tasksOfNo
     }
     if (/^\/v1\/services\/[^/]+\/tasks$/.test(path)) return void response.end('[]')
     if (path === '/v1/traffic' && cluster.isTrafficSilent) return
+    if (path.endsWith('/logs')) return void response.end(cluster.logs.map(line => `${JSON.stringify(line)}\n`).join(''))
     if (path === '/v1/ping') return void response.end('{}')
     if (/^\/v1\/services\/[^/]+\/update$/.test(path)) return void response.end(JSON.stringify({ pending: [] }))
     const answer = Object.hasOwn(answers, path) ? answers[path] : undefined
@@ -93,7 +96,8 @@ function node(n: number): Partial<NodeView> {
 function service(n: number, count: number): ServiceView {
   return { id: id(n), name: `service${n + 1}`, networks: [{ id: id(1), name: 'mynet' }],
     vips: [{ network: id(1), address: `10.9.0.${n}/8` }], running: Math.max(0, count - (n === 3 ? 6 : 0)), wanted: count, completed: 0,
-    createdAt: AT, spec: { labels: {}, mode: 'replicated', ports: n === 0 ? [{ published: 8080, target: 80, protocol: 'tcp' }] : [] },
+    createdAt: AT, updatedAt: AT, update: null,
+    spec: { labels: {}, mode: 'replicated', ports: n === 0 ? [{ published: 8080, target: 80, protocol: 'tcp' }] : [] },
   } as unknown as ServiceView
 }
 

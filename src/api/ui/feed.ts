@@ -2,11 +2,15 @@
 // is, is read when the cluster says that it has changed; traffic each second.
 import type { Clock } from '../../base/clock.ts'
 import { NotFoundError } from '../../base/errors.ts'
-import type { Client, StatusView } from '../client.ts'
+import type { Client, PolicyView, StatusView } from '../client.ts'
 import { changesBetween, type News } from './changes.ts'
+import type { Doctor } from './doctor.ts'
 import { type Answers, apart, layoutOf, overlays } from './layout.ts'
-import { type About, ALL_NODES, CARDS_MAX, emptyView, type Sample, SAMPLES_MAX, SELF, type View } from './model.ts'
-import { denialItems, DENIALS_MAX, DENIALS_WITHIN_MS, policyItems } from './policies.ts'
+import {
+  type About, ALL_NODES, CARDS_MAX, emptyView, type ProblemItem, type Sample, SAMPLES_MAX, SELF, type View,
+} from './model.ts'
+import { policyItems, readDenials } from './policies.ts'
+import { nodeProblems, problemItems, serviceProblems, statusProblems } from './problems.ts'
 import { TrafficMeter } from './traffic.ts'
 
 const LOOK_EVERY_MS = 1000
@@ -16,11 +20,12 @@ const REST_TIMES = 3
 const GATHER_MS = 150
 /** What there is, is read so often also without a change: counts, and what no row tells. */
 const LAYOUT_EVERY_MS = 10_000
+const DENIALS_EVERY_MS = 3000
 const WATCH_AGAIN_MS = 5000
 /** Services whose missing tasks are asked for their reasons. */
 const LACKING_MAX = 10
 
-type FeedParts = Readonly<{ client: Client; clock: Clock; mayChange: boolean }>
+type FeedParts = Readonly<{ client: Client; clock: Clock; doctor: Doctor; mayChange: boolean }>
 
 export class Feed {
   readonly #parts: FeedParts
@@ -30,6 +35,10 @@ export class Feed {
   #samples: Sample[] = []
   #running: AbortController | null = null
   #layoutAtMs = -Infinity
+  #denialsAtMs = -Infinity
+  /** Both are read with the layout. */
+  #policies: readonly PolicyView[] = []
+  #layoutProblems: readonly ProblemItem[] = []
   /** Other nodes are asked for it, and one that does not answer takes seconds: nothing else waits for that. */
   #isReadingTraffic = false
   /** Ends the pause between two looks. */
@@ -111,12 +120,21 @@ export class Feed {
         status.cluster === null ? [] : client.peers(),
       ])
       const about = aboutOf(status, { ...this.#about, mayChange, apart: apart(peers) })
-      this.#publish(signal, { ...layout, about: new Map([[SELF, about]]) })
+      this.#publish(signal, { ...layout, ...this.#health(status, about, signal), about: new Map([[SELF, about]]) })
     } catch (error) {
       this.#layoutAtMs = -Infinity
       this.#publish(signal, { about: new Map([[SELF, { ...this.#about, fault: (error as Error).message }]]) })
     }
     if (!signal.aborted) this.#first.resolve()
+  }
+
+  #health(status: StatusView, about: About, signal: AbortSignal): Pick<View, 'problems' | 'doctor'> {
+    const { doctor } = this.#parts
+    const live = [...statusProblems(status, about), ...this.#layoutProblems]
+    const ofNodes = live.filter(({ kind }) => kind === 'node' || kind === 'host')
+    if (!signal.aborted) doctor.refresh(ofNodes.map(({ subject }) => subject).join())
+    const { latest } = doctor
+    return { problems: problemItems(live, latest?.findings ?? []), doctor: new Map(latest && [[SELF, latest]]) }
   }
 
   async #lookAtTraffic(status: StatusView, signal: AbortSignal): Promise<void> {
@@ -151,25 +169,31 @@ export class Feed {
   }
 
   async #readLayout(status: StatusView) {
-    const { client } = this.#parts
+    const { client, clock } = this.#parts
     const isMember = status.cluster !== null
     const [nodes, networks, services, policies] = await Promise.all([isMember ? client.nodes() : [], client.networks(),
       isMember ? client.services() : [], isMember ? orNone(client.policies()) : []])
     const contents: Answers['contents'] = new Map(await Promise.all(overlays(networks)
       .map(async ({ name }) => [name, await orNone(client.networkServices(name))] as const)))
+    // A service that has just recovered may be about to crash again.
+    const troubled = services.filter(({ name }) => this.#layoutProblems.some(({ subject }) => subject === name))
     const lacking = services.filter(({ completed, running, wanted }) => running + completed < wanted)
-      .slice(0, LACKING_MAX)
-    const tasks = await Promise.all(lacking.map(async ({ name }) =>
-      [name, await orNone(client.serviceTasks(name))] as const))
-    return { ...layoutOf({ status, nodes, networks, services, contents, lacking: new Map(tasks) }),
+    const tasks = new Map(await Promise.all([...new Set([...lacking, ...troubled])].slice(0, LACKING_MAX)
+      .map(async ({ name }) => [name, await orNone(client.serviceTasks(name))] as const)))
+    this.#policies = policies
+    this.#layoutProblems = [...nodeProblems(nodes),
+      ...services.flatMap(service => serviceProblems(service, tasks.get(service.name) ?? [], clock.wallMs()))]
+    return { ...layoutOf({ status, nodes, networks, services, contents, lacking: tasks }),
       policies: policyItems(policies, networks) }
   }
 
   /** The notes of the traffic query name the same missing nodes. */
   async #readDenials(): Promise<View['denials']> {
     if (this.#view.policies.size === 0) return new Map()
-    const query = { denied: true, withinMs: DENIALS_WITHIN_MS, limit: DENIALS_MAX }
-    return denialItems((await this.#parts.client.connections(query)).connections)
+    const { client, clock } = this.#parts
+    if (clock.nowMs() - this.#denialsAtMs < DENIALS_EVERY_MS) return this.#view.denials
+    this.#denialsAtMs = clock.nowMs()
+    return readDenials(client, this.#policies)
   }
 
   /** Until the cluster changes; a node in none has nothing to watch, and is read now and then. */

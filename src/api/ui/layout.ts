@@ -4,7 +4,7 @@ import { STACK_LABEL } from '../../cluster/services/spec/stack-label.ts'
 import type {
   NetworkServiceView, NetworkView, NodeView, PeerView, ServiceTaskView, ServiceView, StatusView,
 } from '../client.ts'
-import type { NodeItem, Place, ServiceItem, TaskItem, View } from './model.ts'
+import type { NetworkItem, NodeItem, Place, ServiceItem, TaskItem, View } from './model.ts'
 
 export type Answers = Readonly<{
   status: StatusView
@@ -38,8 +38,7 @@ export function layoutOf(answers: Answers): Layout {
   }
   return {
     nodes,
-    networks: new Map(overlays(answers.networks).map(({ ingress, mtu, name, subnet, vni }) =>
-      [name, { subnet, vni, mtu, isIngress: ingress }])),
+    networks: new Map(overlays(answers.networks).map(network => [network.name, networkItem(network)])),
     services: new Map(answers.services.map(service =>
       [service.name, serviceItem(service, answers.lacking.get(service.name) ?? [], placeOf)])),
     tasks: tasksOf(answers, byAddress, byId, placeOf),
@@ -61,6 +60,14 @@ export function apart(peers: readonly PeerView[]): string[] {
 export function shortName(task: string, nodes: ReadonlyMap<string, string>): string {
   const [, service, slot] = OF_SERVICE.exec(task) ?? []
   return service === undefined ? task : `${service}.${nodes.get(slot!) ?? slot}`
+}
+
+function networkItem(network: NetworkView): NetworkItem {
+  const { attachable, defaultDeny, encrypted = false, ingress, internal, mtu, sealing, subnet, subnet6, vni } = network
+  const options = Object.entries({ ingress, attachable, internal, 'default-deny': defaultDeny })
+  return { subnet, ...subnet6 !== undefined && { subnet6 }, vni, mtu, isIngress: ingress, isEncrypted: encrypted,
+    options: options.filter(([, isSet]) => isSet).map(([name]) => name),
+    warnings: [...network.warnings ?? [], ...sealing?.faults.map(({ node, reason }) => `${node}: ${reason}`) ?? []] }
 }
 
 function nodesOf({ nodes, status }: Answers): Map<string, NodeItem> {
@@ -102,6 +109,7 @@ function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[], pl
   const names = new Map(service.networks.map(({ id, name }) => [id, name]))
   return {
     stack: service.spec.labels[STACK_LABEL] ?? null,
+    networks: [...names.values()], update: service.update?.message ?? '',
     vips: service.vips.map(({ address, network }) => placeOf(names.get(network) ?? 'ingress', address.split('/')[0]!)),
     ports: service.spec.ports.map(({ hostIp, protocol, published, target }) =>
       ({ published, target, protocol, ...hostIp === undefined ? {} : { hostIp } })),

@@ -1,5 +1,6 @@
 // What the page knows of the cluster: things by key, in sections. The server fills it, and the page is sent
 // what changed. Nothing here is more than the page shows: no commands, environments or labels.
+import type { Finding } from '../client.ts'
 
 export type About = Readonly<{
   /** Of the asked node. */
@@ -9,7 +10,7 @@ export type About = Readonly<{
   role: 'manager' | 'worker' | 'alone'
   /** Nodes whose tables differ from those of the asked one, or that do not answer it. */
   apart: readonly string[]
-  /** The page may change services. */
+  /** The page may change services and read their logs. */
   mayChange: boolean
   /** What the daemon knows to be wrong, and what mends it. */
   troubles: readonly string[]
@@ -30,12 +31,25 @@ export type NodeItem = Readonly<{
   version: string
 }>
 
-export type NetworkItem = Readonly<{ subnet: string; vni: number; mtu: number; isIngress: boolean }>
+export type NetworkItem = Readonly<{
+  subnet: string
+  subnet6?: string
+  vni: number
+  mtu: number
+  isIngress: boolean
+  isEncrypted: boolean
+  /** Named like the flags of `network create`. */
+  options: readonly string[]
+  warnings: readonly string[]
+}>
 
 export type Port = Readonly<{ published: number; target: number; protocol: string; hostIp?: string }>
 
 export type ServiceItem = Readonly<{
   stack: string | null
+  networks: readonly string[]
+  /** The message of the latest update; '' if there was none. */
+  update: string
   /** By network, without the prefix. */
   vips: readonly Place[]
   ports: readonly Port[]
@@ -76,6 +90,9 @@ export type PolicyItem = Readonly<{
   /** The number of rules; null: that direction is not restricted. */
   ingress: number | null
   egress: number | null
+  /** Targets and rules as the CLI prints them. */
+  targets: string
+  rules: Readonly<Record<'ingress' | 'egress', readonly string[] | null>>
   /** Of the default deny of a network, which has no list of services and no number of tasks. */
   network: string | null
   services: readonly string[]
@@ -96,6 +113,26 @@ export type DenialItem = Readonly<{
   policies: readonly string[]
   isAudited: boolean
   count: number
+  lastSeen: string
+}>
+
+export type ProblemItem = Readonly<{
+  kind: 'majority' | 'node' | 'host' | 'doctor' | 'replicas' | 'job' | 'restarts' | 'update' | 'rollback'
+  /** The service or node; for 'majority', the managers that are down. */
+  subject: string
+  severity: Finding['severity']
+  detail: string
+}>
+
+/** The latest run of doctor. The key is SELF. */
+export type DoctorItem = Readonly<{
+  atMs: number
+  /** Why it failed; '' if it ran. */
+  error: string
+  checks: number
+  nodes: number
+  findings: readonly Finding[]
+  notes: readonly string[]
 }>
 
 export type Items = {
@@ -109,11 +146,13 @@ export type Items = {
   drops: DropItem
   policies: PolicyItem
   denials: DenialItem
+  problems: ProblemItem
+  doctor: DoctorItem
 }
 export type View = { readonly [S in keyof Items]: ReadonlyMap<string, Items[S]> }
 
 export const SECTIONS = ['about', 'nodes', 'networks', 'services', 'tasks', 'links', 'flows', 'drops', 'policies',
-  'denials'] as const satisfies readonly (keyof Items)[]
+  'denials', 'problems', 'doctor'] as const satisfies readonly (keyof Items)[]
 /** The only key of `about`. */
 export const SELF = 'self'
 

@@ -7,6 +7,7 @@ import { type Changes, type News, withChanges } from './changes.ts'
 import { type MadeUp, serveMadeUp, TRACED } from './cluster.test-kit.ts'
 import { emptyView, SELF, type View } from './model.ts'
 import { startUi } from './server.ts'
+import { LOG_LINE_LENGTH_MAX, LOG_LINES_MAX, type Logs } from './service-details.ts'
 
 const DEADLINE_MS = 60_000
 // A request that a silent node leaves open must not time out and be repeated.
@@ -63,10 +64,11 @@ test('the page comes from here alone, and no other page may hold it', async t =>
 
 test('first all, then changes only', async t => {
   const { ask, cluster } = await serve(t)
-  const { heard, view } = await listen(await ask('/events'), ({ drops, links, nodes }) => {
+  const { heard, view } = await listen(await ask('/events'), ({ drops, links, nodes, problems }) => {
     if (nodes.size > 0) cluster.drops['vip_no_backend'] = 5
-    return drops.size > 0 && links.size > 0
+    return drops.size > 0 && links.size > 0 && problems.size > 0
   })
+  t.like([...view.problems.values()], [{ kind: 'doctor', subject: 'node1', detail: 'UDP port 4789 is blocked' }])
   t.deepEqual([...view.nodes.keys()], ['node1', 'node2', 'node3'])
   t.is(view.tasks.size, 6)
   t.deepEqual([...view.drops.values()], [{ node: 'node1', reason: 'vip_no_backend', frames: 5 }])
@@ -139,6 +141,21 @@ test('it changes nothing without a token, and with it the number of tasks', asyn
   t.is((await guarded.ask('/scale', json(body, { 'tapmesh-token': 'the right one' }))).status, 200)
   t.true(guarded.cluster.asked.includes('POST /v1/services/service1/update'))
   t.is((await guarded.ask('/scale', json({ ...body, replicas: -1 }, { 'tapmesh-token': 'the right one' }))).status, 400)
+})
+
+test('logs require the token, and are bounded plain text', async t => {
+  const open = await serve(t)
+  t.is((await open.ask('/logs', json({ service: 'service1' }))).status, 403)
+  t.deepEqual(open.cluster.asked, [])
+  const { ask, cluster } = await serve(t, { token: 'right' })
+  const read = (body: object) => ask('/logs', json({ service: 'service1', ...body }, { 'tapmesh-token': 'right' }))
+  t.is((await ask('/logs', json({ service: 'service1' }))).status, 401)
+  for (const body of [{ service: 1 }, { task: 1 }]) t.is((await read(body)).status, 400)
+  cluster.logs = [{ task: 'new', time: '3', line: 'x'.repeat(9000) }, { task: 'old', time: '1', line: '\u001b[31mred' },
+    ...Array.from({ length: 1000 }, () => ({ task: 'busy', time: '2', line: '' })), { note: 'node3 is down' }]
+  const { lines, notes } = await (await read({})).json() as Logs
+  t.deepEqual([lines.length, lines.at(-1)!.text.length, notes], [LOG_LINES_MAX, LOG_LINE_LENGTH_MAX + 1, ['node3 is down']])
+  t.like(await (await read({ task: 'old' })).json(), { lines: [{ text: 'red' }] })
 })
 
 test('a foreign name gets neither data nor page', async t => {

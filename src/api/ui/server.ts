@@ -7,14 +7,15 @@ import { systemClock } from '../../base/clock.ts'
 import { ConfigError, LimitError, NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { formatHostPort } from '../../base/ip.ts'
 import { readAtMost } from '../../base/read-stream.ts'
-import { withSeverities } from '../../daemon/diagnostics/doctor/findings.ts'
-import type { Client, Diagnosis } from '../client.ts'
+import type { Client } from '../client.ts'
 import { createServer } from '../node-http.ts'
 import { type Asset, readAssets } from './assets.ts'
 import type { News } from './changes.ts'
+import { Doctor } from './doctor.ts'
 import { Feed } from './feed.ts'
 import { Gate, type Refusal } from './gate.ts'
 import { sendOne } from './sender.ts'
+import { readLogs, readTaskStates } from './service-details.ts'
 
 /** Each open page holds one, and one more while it follows a packet. */
 export const CONNECTIONS_MAX = 128
@@ -53,20 +54,18 @@ export async function startUi(options: UiOptions): Promise<{ port: number; close
   const { client, host, port, proxies, token } = options
   const assets = await readAssets()
   const gate = new Gate({ hostname: hostname(), proxies, token })
-  const feed = new Feed({ client, clock: systemClock, mayChange: token !== null })
-  let diagnosis: Promise<Diagnosis> | null = null
-  /** One for all who ask meanwhile. */
-  const diagnose = (): Promise<Diagnosis> =>
-    diagnosis ??= client.doctor().finally(() => { diagnosis = null })
+  const doctor = new Doctor(client, systemClock)
+  const feed = new Feed({ client, clock: systemClock, doctor, mayChange: token !== null })
   const routes: Readonly<Record<string, Route>> = {
     'GET /events': (request, response) => sendEvents(feed, request, response),
     'POST /trace': (request, response) => sendTrace(client, feed, request, response),
     'POST /doctor': async (request, response) => {
       await readObject(request)
-      const found = await diagnose()
-      // A daemon that has not restarted since an upgrade reports no severities.
-      answerJson(response, 200, { ...found, checks: withSeverities(found.checks) })
+      answerJson(response, 200, await doctor.run())
     },
+    'POST /tasks': async (request, response) =>
+      answerJson(response, 200, await readTaskStates(client, await readObject(request))),
+    'POST /logs': (request, response) => sendLogs(client, token !== null, request, response),
     'POST /scale': (request, response) => scale(client, token !== null, request, response),
   }
   const server = createServer({ connectionsCheckingInterval: 5000 }, (request, response) => {
@@ -187,6 +186,15 @@ async function sendTrace(client: Client, feed: Feed, request: IncomingMessage, r
 }
 
 class ForbiddenError extends TapmeshError {}
+
+async function sendLogs(client: Client, hasToken: boolean, request: IncomingMessage, response: ServerResponse,
+): Promise<void> {
+  const body = await readObject(request)
+  if (!hasToken) throw new ForbiddenError('TM_READ_ONLY', 'logs require a token; run `tapmesh ui --token`')
+  const gone = new AbortController()
+  response.once('close', () => gone.abort())
+  answerJson(response, 200, await readLogs(client, body, gone.signal))
+}
 
 async function scale(client: Client, mayChange: boolean, request: IncomingMessage, response: ServerResponse,
 ): Promise<void> {

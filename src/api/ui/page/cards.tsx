@@ -4,9 +4,10 @@ import type { DropItem, NodeItem, TaskItem, View } from '../model.ts'
 import { addressesText, bitsText, byName, compareNames } from './format.ts'
 import { Chip, nodeColour } from './marks.tsx'
 import type { PacketState } from './following.ts'
+import { Link } from './parts.tsx'
 import { cablesHeight, cablesOf } from './places.ts'
 import { useSize } from './size.ts'
-import { isCommonDrop, type Words } from './words.ts'
+import { isAlarmingDrop, type Words } from './words.ts'
 
 /** More tasks of a node are shown when that is asked for. */
 const CHIPS_MAX = 12
@@ -38,7 +39,7 @@ export function tasksOn(tasks: View['tasks'], node: string): [key: string, task:
 export function Card({ name, node, packet, view, words }: Parts & { name: string; node: NodeItem }) {
   const [isWhole, setWhole] = useState(false)
   const flow = view.flows.get(name)
-  const drops = [...view.drops.values()].filter(drop => drop.node === name && !isCommonDrop(drop))
+  const drops = [...view.drops.values()].filter(drop => drop.node === name && isAlarmingDrop(drop))
   const chips = useMemo(() => {
     const tasks = tasksOn(view.tasks, name)
     return <>
@@ -50,9 +51,11 @@ export function Card({ name, node, packet, view, words }: Parts & { name: string
     </>
   }, [view.tasks, view.services, name, isWhole, words, packet.form])
   return <article class={`card ${node.isReady ? '' : 'gone'} ${drops.length > 0 ? 'hurt' : ''}`}>
-    <h3><i style={{ background: nodeColour(view.nodes, name) }} />{name} <small>{addressesText(node)}</small>
+    <h3><i style={{ background: nodeColour(view.nodes, name) }} /><Link to="nodes" name={name} />{' '}
+      <small>{addressesText(node)}</small>
+      {node.role !== '' && <span class="tag soft">{words.term(node.role)}</span>}
       {!node.isReady && <b class="tag bad">{words.down}</b>}
-      {node.availability !== 'Active' && <b class="tag">{node.availability}</b>}</h3>
+      {node.availability !== 'Active' && <b class="tag">{words.term(node.availability)}</b>}</h3>
     <div class="chips">{chips}</div>
     {flow !== undefined && <p class="rate"><span><i>{words.in}</i> {bitsText(flow.in)}</span> <span><i>{words.out}</i> {
       bitsText(flow.out)}</span></p>}

@@ -33,3 +33,10 @@ export function addressesText({ address, address6 }: Readonly<{ address: string;
 export function withPort(address: string, port: number): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
 }
+
+/** In the reader's time zone, with the date unless it is today. */
+export function timeText(time: string | number): string {
+  const date = new Date(time)
+  // Swedish formats follow ISO 8601.
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString('sv') : date.toLocaleString('sv')
+}

@@ -20,12 +20,13 @@ export function serviceColour(services: View['services'], name: string): string 
 /** A task that can be chosen as the one that sends, and then as the one that receives. */
 export function Chip({ packet, task, view, words }: { task: TaskItem; view: View; packet: PacketState; words: Words }) {
   const { form } = packet
-  const [place] = task.places
   const mark = form.from === task.label ? words.from : form.to === task.label ? words.to : ''
   return <button class="chip" aria-pressed={mark !== ''} style={{ '--c': serviceColour(view.services, task.service) }}
     onClick={() => packet.pick(task.label)}>
-    <span>{task.label}</span><small>{place?.address}</small>
-    {place?.address6 !== undefined && <small>{place.address6}</small>}{mark !== '' && <em>{mark}</em>}</button>
+    <span>{task.label}</span>
+    {task.places.flatMap(({ address, address6, network }) => [address, address6].map(one =>
+      one && <small key={`${network} ${one}`} title={network}>{one}</small>))}
+    {mark !== '' && <em>{mark}</em>}</button>
 }
 
 export function Command({ text, words }: { text: string; words: Words }) {

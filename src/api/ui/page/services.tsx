@@ -1,50 +1,125 @@
-// Services: their address and ports, how many of their tasks run and where, and why others do not.
+// The services view: all services by stack, or one service with its problems, tasks and logs.
 import { useState } from 'preact/hooks'
-import { SELF, type ServiceItem, type View } from '../model.ts'
-import { addressesText, byName, compareNames } from './format.ts'
-import { Command, serviceColour } from './marks.tsx'
-import type { PacketState } from './following.ts'
+import { SELF } from '../model.ts'
+import { byName, compareNames } from './format.ts'
+import { Problems, problemsOfService } from './health.tsx'
+import { Command } from './marks.tsx'
+import { Breadcrumb, Facts, Link, linksTo, Missing, Panel, placesList, type Row, Table } from './parts.tsx'
+import { hrefOf } from './route.ts'
+import { ServiceLogs, ServiceTasks } from './service-tasks.tsx'
 import { ask } from './stream.ts'
-import type { Words } from './words.ts'
+import type { ViewProps } from './view-props.ts'
+import { tcpPortOf } from './ways.ts'
 
-type Parts = { view: View; words: Words; token: string; packet: PacketState }
+const SCALE_TIMEOUT_MS = 30_000
 
-export function Services({ packet, token, view, words }: Parts) {
-  const lacks = ({ completed, running, wanted }: ServiceItem): boolean => running + completed < wanted
-  const services = byName(view.services).sort(([, a], [, b]) => Number(lacks(b)) - Number(lacks(a)))
-  return <section class="services" aria-labelledby="services">
-    <h2 id="services">{words.servicesTitle}</h2>
-    {services.length === 0 && <p>{words.noServices}{' '}
-      <Command words={words} text="tapmesh service create --name web --network mynet --replicas 3 -- tapmesh whoami" /></p>}
-    <ul>{services.map(([name, service]) => <li key={name}>
-      <Service name={name} service={service} isLacking={lacks(service)} {...{ packet, token, view, words }} /></li>)}</ul>
-  </section>
+export function Services(props: ViewProps) {
+  const { route, view, words } = props
+  if (route.name !== '') return <Service key={route.name} {...props} />
+  const { label } = words
+  const only = route.params['stack']
+  const stacks = [...Map.groupBy(byName(view.services), ([, { stack }]) => stack ?? '')]
+    .filter(([stack]) => only === undefined || stack === only)
+    .sort(([a], [b]) => Number(a === '') - Number(b === '') || compareNames(a, b))
+  if (stacks.length === 0) {
+    return only !== undefined ? <Missing to="services" name={only} words={words} />
+      : (
+        <Panel title={words.servicesTitle}>
+          <p>
+            {words.noServices}{' '}
+            <Command words={words}
+              text="tapmesh service create --name web --network mynet --replicas 3 -- tapmesh whoami"
+            />
+          </p>
+        </Panel>
+      )
+  }
+  return (
+    <div class="wide column services">
+      {stacks.map(([stack, services]) => (
+        <Panel key={stack} title={stack === '' ? stacks.length === 1 ? words.servicesTitle : words.withoutStack
+          : (
+            <>
+              {label.stack} {stack} <a class="aside" href={hrefOf('map', '', { stack })}>{words.showOnMap}</a>
+            </>
+          )}
+        >
+          <Table columns={[label.service, label.state, label.vips, label.ports]} words={words}
+            rows={services.map(([name, { ports, vips }]): Row => [name, <Link to="services" name={name} />,
+              <>
+                <Replicas name={name} {...props} />
+                {problemsOfService(view, name).map(({ detail, kind }) => <p key={kind} class="soft">{detail}</p>)}
+              </>,
+              placesList(vips), ports.map(words.port).join(', ')]
+            )}
+          />
+        </Panel>
+      ))}
+    </div>
+  )
 }
 
-function Service({ isLacking, name, packet, service, token, view, words }:
-  Parts & { name: string; service: ServiceItem; isLacking: boolean }) {
-  const { completed, faults, isScalable, ports, running, vips, wanted } = service
-  const [fault, setFault] = useState('')
-  const mayScale = isScalable && view.about.get(SELF)!.mayChange
-  const scale = (replicas: number): void => void ask('scale', token, AbortSignal.timeout(30_000),
-    { service: name, replicas }).then(() => setFault(''), (error: Error) => setFault(error.message))
-  const tasks = [...view.tasks.values()].filter(task => task.service === name)
-    .sort((a, b) => compareNames(a.label, b.label))
-  const vip = vips.find(({ network }) => view.networks.get(network)?.isIngress === false)
-  return <details>
-    <summary><i style={{ background: serviceColour(view.services, name) }} /><b>{name}</b>{' '}
-      {vip !== undefined && <span>{addressesText(vip)}</span>}{' '}
-      <span class={isLacking ? 'bad' : 'soft'}>{words.running(running, wanted)}{
-        completed > 0 && ` · ${words.completed(completed)}`}</span>{' '}
-      {ports.map(port => <span key={words.port(port)} class="soft">{words.port(port)}</span>)}</summary>
-    {faults.map(text => <p key={text} class="bad">{text}</p>)}
-    {fault !== '' && <p class="bad" role="alert">{fault}</p>}
-    {mayScale && <div class="scale"><button aria-label={words.oneLess(name)} disabled={wanted === 0}
-      onClick={() => scale(wanted - 1)}>−</button><output>{wanted}</output>
-    <button aria-label={words.oneMore(name)} onClick={() => scale(wanted + 1)}>+</button></div>}
-    {vip !== undefined && <button class="quiet"
-      onClick={() => packet.follow({ from: '', to: name, protocol: 'tcp', port: '' })}>{words.followTo(name)}</button>}
-    <ul>{tasks.map(({ label, node, places }) => <li key={label}>{label} <span class="soft">{words.on(node)} · {
-      places[0] && addressesText(places[0])}</span></li>)}</ul>
-  </details>
+function Replicas({ name, view, words }: ViewProps & { name: string }) {
+  const { completed, running, wanted } = view.services.get(name)!
+  const tone = problemsOfService(view, name)[0]?.severity ?? (wanted > 0 && running + completed >= wanted ? 'fine' : '')
+  const parts = [...completed > 0 && completed >= wanted ? [] : [words.running(running, wanted)],
+    ...completed > 0 ? [words.completed(completed)] : []]
+  return <span class={`pill ${tone}`}>{parts.join(' · ')}</span>
+}
+
+function Service(props: ViewProps) {
+  const { packet, route: { name }, token, view, words } = props
+  const [failure, setFailure] = useState('')
+  const service = view.services.get(name)
+  if (service === undefined) return <Missing to="services" name={name} words={words} />
+  const { isScalable, networks, ports, stack, update, vips, wanted } = service
+  const { label } = words
+  const { mayChange } = view.about.get(SELF)!
+  const scale = (replicas: number): void =>
+    void ask('scale', token, AbortSignal.timeout(SCALE_TIMEOUT_MS),
+      { service: name, replicas }).then(() => setFailure(''), (error: Error) => setFailure(error.message))
+  const policies = byName(view.policies)
+    .filter(([, { network, services }]) => services.includes(name) || networks.includes(network ?? ''))
+  return (
+    <>
+      <Panel title={<Breadcrumb to="services" name={name} words={words} />}>
+        <Problems problems={problemsOfService(view, name)} view={view} words={words} />
+        <Facts facts={[
+          [label.state, <Replicas name={name} {...props} />],
+          [label.stack, stack && <a href={hrefOf('services', '', { stack })}>{stack}</a>],
+          [label.vips, placesList(vips)], [label.ports, ports.map(words.port).join(', ')],
+          [words.views.policies, linksTo('policies', policies.map(([key]) => key))], [label.update, update],
+        ]} />
+        <div class="actions">
+          {isScalable && mayChange && (
+            <div class="scale">
+              <button aria-label={words.oneLess(name)} disabled={wanted === 0} onClick={() => scale(wanted - 1)}>
+                −
+              </button>
+              <output>{wanted}</output>
+              <button aria-label={words.oneMore(name)} onClick={() => scale(wanted + 1)}>+</button>
+            </div>
+          )}
+          {vips.some(({ network }) => view.networks.get(network)?.isIngress === false) && (
+            <button
+              onClick={() =>
+                packet.follow({ from: '', to: name, protocol: 'tcp', port: String(tcpPortOf(service) ?? '') })}
+            >
+              {words.followTo(name)}
+            </button>
+          )}
+          <a href={hrefOf('map', '', { service: name })}>{words.showOnMap}</a>
+        </div>
+        {failure !== '' && <p class="bad" role="alert">{failure}</p>}
+      </Panel>
+      <ServiceTasks {...props} />
+      {mayChange ? <ServiceLogs key={props.route.params['task']} {...props} /> : (
+        <Panel title={label.logs}>
+          <p>
+            {words.logsNeedToken} <Command text={`tapmesh service logs --tail 20 ${name}`} words={words} />
+          </p>
+        </Panel>
+      )}
+    </>
+  )
 }

@@ -1,5 +1,6 @@
 // The three ways of a packet, told with the reader's own tasks, services and nodes. Each can be followed at once.
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import type { View } from '../model.ts'
 import type { Form, PacketState } from './following.ts'
 import { withPort } from './format.ts'
@@ -31,11 +32,14 @@ function NoWay({ command, text, title, words }: { title: string; text: string; c
 
 type WayParts<K extends keyof Ways> = { way: NonNullable<Ways[K]>; words: Words; packet: PacketState }
 
-function WayCard({ children, form, packet, text, title, words }:
-  { title: string; text: string; form: Form; packet: PacketState; words: Words; children: ComponentChildren }) {
+function WayCard({ children, field, form, packet, text, title, words }:
+  { title: string; text: string; form: Form; packet: PacketState; words: Words; children: ComponentChildren
+    field?: ComponentChildren }) {
   return <article><h3>{title}</h3><p>{text}</p>
     <dl class="headers">{children}</dl>
-    <button onClick={() => packet.follow(form)} aria-label={`${words.follow}: ${title}`}>{words.follow}</button></article>
+    {field}
+    <button onClick={() => packet.follow(form)} disabled={form.protocol === 'tcp' && form.port === ''}
+      aria-label={`${words.follow}: ${title}`}>{words.follow}</button></article>
 }
 
 /** One line of headers, as they stand one in the other. */
@@ -54,11 +58,14 @@ function DirectWay({ nodes, packet, way: { from, to, vni }, words }: WayParts<'d
   </WayCard>
 }
 
-function ServiceWay({ packet, way: { backends, from, name, vip }, words }: WayParts<'service'>) {
+function ServiceWay({ packet, way: { backends, from, name, port, vip }, words }: WayParts<'service'>) {
   const [backend] = backends
+  const [entered, setEntered] = useState('')
   return <WayCard title={words.way2} packet={packet} words={words}
     text={words.way2Text(from.task.label, name, vip, from.task.node, backends.length)}
-    form={{ from: from.task.label, to: name, protocol: 'tcp', port: '' }}>
+    field={port === null && <label class="actions">{words.listeningPort(name)}<input type="number" min="1" max="65535"
+      value={entered} onInput={event => setEntered(event.currentTarget.value)} /></label>}
+    form={{ from: from.task.label, to: name, protocol: 'tcp', port: String(port ?? entered) }}>
     <Header name={words.asked} from={from.place.address} to={vip} />
     <Header name={words.chosen} from={from.place.address} to={`${backend!.place.address} (${backend!.task.label})`} />
   </WayCard>

@@ -16,8 +16,10 @@ test('two tasks of one network, on two nodes, started by hand if there are such'
   t.like(waysOf(layoutView({ tasks: near })).direct, { to: { task: { label: 'b' } } })
 })
 
-test('a service is asked by a task that is none of its own', t => {
-  t.like(waysOf(layoutView()).service, { from: { task: { label: 'service2.1' } }, name: 'service1', vip: '10.9.0.0' })
+test('a service that is known to listen is preferred, and the client is not one of its tasks', t => {
+  t.like(waysOf(layoutView()).service, { from: { task: { label: 'service1.1' } }, name: 'service2', port: 80 })
+  const services = new Map([...layoutView().services].slice(0, 1))
+  t.like(waysOf(layoutView({ services })).service, { name: 'service1', vip: '10.9.0.0', port: null })
   t.is(waysOf(layoutView({ tasks: new Map() })).service, null)
 })
 

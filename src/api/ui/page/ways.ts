@@ -1,5 +1,5 @@
 // The three ways that the tutorial teaches, found in what the reader has: names and addresses of his own.
-import { type Place, SELF, type TaskItem, type View } from '../model.ts'
+import { type Place, SELF, type ServiceItem, type TaskItem, type View } from '../model.ts'
 import { byName, compareNames } from './format.ts'
 
 type End = Readonly<{ task: TaskItem; place: Place }>
@@ -7,8 +7,8 @@ type End = Readonly<{ task: TaskItem; place: Place }>
 export type Ways = Readonly<{
   /** Two tasks of one network, on two nodes if there are such. */
   direct: Readonly<{ from: End; to: End; vni: number }> | null
-  /** A task, and a service in its network. */
-  service: Readonly<{ from: End; name: string; vip: string; backends: readonly End[] }> | null
+  /** A task, and a service in its network. `port` is null if the service is not known to listen. */
+  service: Readonly<{ from: End; name: string; vip: string; port: number | null; backends: readonly End[] }> | null
   /** A node that answers on a published port, without a task of the service if there is such a node. */
   published: Readonly<{ name: string; node: string; address: string; port: number; isAway: boolean; backend: End | null
     target: number }> | null
@@ -48,13 +48,20 @@ function directWay(ends: readonly End[], { networks }: View): Ways['direct'] {
   return near
 }
 
+/** A TCP port on which the tasks of a service are meant to listen. */
+export function tcpPortOf({ ports }: ServiceItem): number | null {
+  return ports.find(({ protocol }) => protocol === 'tcp')?.target ?? null
+}
+
+/** Prefers a service that is known to listen. */
 function serviceWay(ends: readonly End[], { services }: View): Ways['service'] {
-  for (const [name, { vips }] of byName(services)) {
+  const candidates = byName(services).map(([name, service]) => ({ name, vips: service.vips, port: tcpPortOf(service) }))
+  for (const { name, port, vips } of candidates.sort((a, b) => Number(a.port === null) - Number(b.port === null))) {
     for (const { address, network } of vips) {
       const here = ends.filter(({ place }) => place.network === network)
       const backends = here.filter(({ task }) => task.service === name)
       const from = here.find(({ task }) => task.service !== name) ?? backends[0]
-      if (from !== undefined && backends.length > 0) return { from, name, vip: address, backends }
+      if (from !== undefined && backends.length > 0) return { from, name, vip: address, port, backends }
     }
   }
   return null

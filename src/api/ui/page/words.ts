@@ -22,6 +22,15 @@ export function isCommonDrop({ frames, reason }: Pick<DropItem, 'frames' | 'reas
   return COMMON.has(reason) || (COMMON_IF_FEW.has(reason) && frames < FEW_FRAMES)
 }
 
+export function isDenial({ reason }: Pick<DropItem, 'reason'>): boolean {
+  return reason === 'policy_ingress' || reason === 'policy_egress'
+}
+
+/** A policy that denies a connection is doing its job. */
+export function isAlarmingDrop(drop: Pick<DropItem, 'frames' | 'reason'>): boolean {
+  return !isCommonDrop(drop) && !isDenial(drop)
+}
+
 /** A reason that only a newer release has is shown by name. */
 function dropIn(texts: DropTexts, reason: string): DropTexts[DropName] {
   return Object.hasOwn(texts, reason) ? texts[reason as DropName] : { description: reason, remedy: '' }
@@ -36,6 +45,53 @@ const en = {
   language: 'English',
   views: { map: 'Map', nodes: 'Nodes', services: 'Services', networks: 'Networks', policies: 'Policies', trace: 'Trace',
     health: 'Health', search: 'Search' },
+  label: {
+    name: 'Name', kind: 'Kind', stack: 'Stack', service: 'Service', task: 'Task',
+    tasks: 'Tasks', node: 'Node', network: 'Network', policy: 'Policy', state: 'State',
+    since: 'Since', role: 'Role', availability: 'Availability', version: 'Version', addresses: 'Addresses',
+    vips: 'Virtual IPs', ports: 'Published ports', update: 'Last update', details: 'Details', logs: 'Logs',
+    subnets: 'Subnets', encryption: 'Encryption', options: 'Options', mode: 'Mode', targets: 'Applies to',
+    ingress: 'Allows from', egress: 'Allows to', lastSeen: 'Last seen', actions: 'Actions',
+  },
+  /** A role, state or option, as the API names it. */
+  term: (term: string) => term,
+  healthy: 'Healthy',
+  healthUnknown: 'Health unknown',
+  problems: (count: number) => many(count, 'problem'),
+  problemsTitle: 'Current problems',
+  problem: {
+    majority: (names: string) => `No majority of managers: ${names} down`,
+    node: (name: string) => `${name} is down`,
+    host: (name: string) => `${name}: traffic is blocked`,
+    doctor: (name: string) => `${name}: a check failed`,
+    job: (name: string) => `${name}: job failed`,
+    restarts: (name: string) => `${name}: restarted after a failure`,
+    update: (name: string) => `${name}: update failed`,
+    rollback: (name: string) => `${name}: update rolled back`,
+  },
+  information: 'Info',
+  deniedAsConfigured: (count: number) => `Network policies recently denied ${many(count, 'kind')} of connection`,
+  checkedAt: (time: string) => `Last run: ${time}`,
+  searchHint: 'Search names, addresses, ports',
+  results: (count: number) => many(count, 'result'),
+  missing: (name: string) => `“${name}” was not found. It may have been removed.`,
+  none: 'None.',
+  ready: 'ready',
+  encrypted: 'encrypted',
+  notEncrypted: 'not encrypted',
+  noNetworks: 'No overlay networks yet. To create one, run:',
+  noPolicies: 'No network policies yet. To record the connections of a service without blocking any, run:',
+  enforced: 'enforced',
+  notRestricted: 'not restricted',
+  nothingAllowed: 'nothing',
+  withoutStack: 'Services without a stack',
+  showOnMap: 'Show on map',
+  exitCode: (code: number) => `exit code ${code}`,
+  logsNeedToken: 'Logs can contain secrets, so they appear only with tapmesh ui --token. In a terminal, run:',
+  noOutput: 'No output.',
+  allTasks: 'Show all tasks',
+  pause: 'Pause',
+  listeningPort: (service: string) => `TCP port on which ${service} listens`,
   asking: 'Connecting to the daemon…',
   nodes: (count: number) => many(count, 'node'),
   services: (count: number) => many(count, 'service'),
@@ -81,8 +137,6 @@ const en = {
   policiesTitle: 'Network policies',
   audit: 'audit',
   direction: { ingress: 'ingress', egress: 'egress' },
-  rules: (direction: Check['direction'], count: number) => `${direction}: ${count === 0 ? 'no rules' : many(count, 'rule')}`,
-  ofServices: (names: readonly string[]) => `${names.length === 1 ? 'service' : 'services'} ${names.join(', ')}`,
   wholeNetwork: (name: string) => `all tasks in network ${name}`,
   denialsTitle: 'Recently denied connections',
   noDenials: 'None in the last 10 minutes.',
@@ -139,7 +193,7 @@ const en = {
   way3None: 'Publish a service port to see this path:',
   doctor: 'Diagnostics',
   doctorAbout: 'Runs tapmesh doctor on all nodes to check tunnels, firewalls, MTU, clocks, tables and more. Takes '
-    + 'about 10 seconds.',
+    + 'about 10 seconds, and repeats every few minutes while the web UI is open.',
   doctorLook: 'Run checks',
   doctorLooks: 'Checking…',
   doctorFine: (checks: number, nodes: number) =>
@@ -148,6 +202,13 @@ const en = {
   notes: 'Incomplete data',
   worker: (node: string) =>
     `${node} is a worker and reports only its own traffic. Open the web UI on a manager to see the whole cluster.`,
+}
+
+const TERMS_ZH: Readonly<Record<string, string>> = {
+  manager: '管理节点', worker: '工作节点', Active: '可调度', Pause: '暂停调度', Drain: '排空',
+  ingress: '入口网络', attachable: '可接入', internal: '内部网络', 'default-deny': '默认拒绝',
+  pending: '等待中', assigned: '已分配', preparing: '准备中', starting: '启动中', running: '运行中',
+  draining: '排空中', complete: '已完成', shutdown: '已停止', failed: '失败', rejected: '被拒绝',
 }
 
 const DIRECTIONS_ZH = { ingress: '入站', egress: '出站' }
@@ -162,6 +223,52 @@ const zh: Words = {
   language: '简体中文',
   views: { map: '拓扑', nodes: '节点', services: '服务', networks: '网络', policies: '策略', trace: '跟踪',
     health: '健康', search: '搜索' },
+  label: {
+    name: '名称', kind: '类型', stack: '堆栈', service: '服务', task: '任务',
+    tasks: '任务', node: '节点', network: '网络', policy: '策略', state: '状态',
+    since: '起始时间', role: '角色', availability: '可用性', version: '版本', addresses: '地址',
+    vips: '虚拟 IP', ports: '发布端口', update: '最近更新', details: '详情', logs: '日志',
+    subnets: '子网', encryption: '加密', options: '选项', mode: '模式', targets: '作用对象',
+    ingress: '允许的来源', egress: '允许的目标', lastSeen: '最近出现', actions: '操作',
+  },
+  term: term => TERMS_ZH[term] ?? term,
+  healthy: '运行正常',
+  healthUnknown: '状态未知',
+  problems: count => `${count} 个问题`,
+  problemsTitle: '当前问题',
+  problem: {
+    majority: names => `管理节点未达多数：${names} 离线`,
+    node: name => `${name} 已离线`,
+    host: name => `${name}：流量受阻`,
+    doctor: name => `${name}：检查未通过`,
+    job: name => `${name}：作业失败`,
+    restarts: name => `${name}：失败后已重启`,
+    update: name => `${name}：更新失败`,
+    rollback: name => `${name}：更新已回滚`,
+  },
+  information: '信息',
+  deniedAsConfigured: count => `网络策略最近拒绝了 ${count} 类连接`,
+  checkedAt: time => `上次检查：${time}`,
+  searchHint: '搜索名称、地址、端口',
+  results: count => `${count} 个结果`,
+  missing: name => `未找到“${name}”，它可能已被删除。`,
+  none: '无。',
+  ready: '就绪',
+  encrypted: '已加密',
+  notEncrypted: '未加密',
+  noNetworks: '暂无覆盖网络。运行以下命令创建：',
+  noPolicies: '暂无网络策略。运行以下命令，可记录服务的连接而不拦截：',
+  enforced: '已生效',
+  notRestricted: '不限制',
+  nothingAllowed: '无',
+  withoutStack: '不属于堆栈的服务',
+  showOnMap: '在拓扑图中查看',
+  exitCode: code => `退出码 ${code}`,
+  logsNeedToken: '日志可能包含敏感信息，仅在使用 tapmesh ui --token 时显示。也可在终端运行：',
+  noOutput: '暂无输出。',
+  allTasks: '显示所有任务',
+  pause: '暂停',
+  listeningPort: service => `${service} 监听的 TCP 端口`,
   asking: '正在连接守护进程…',
   nodes: count => `${count} 个节点`,
   services: count => `${count} 个服务`,
@@ -207,8 +314,6 @@ const zh: Words = {
   policiesTitle: '网络策略',
   audit: '审计',
   direction: DIRECTIONS_ZH,
-  rules: (direction, count) => `${DIRECTIONS_ZH[direction]}：${count === 0 ? '无规则' : `${count} 条规则`}`,
-  ofServices: names => `服务 ${names.join('、')}`,
   wholeNetwork: name => `网络 ${name} 中的所有任务`,
   denialsTitle: '最近被拒绝的连接',
   noDenials: '最近 10 分钟内没有。',
@@ -277,7 +382,7 @@ const zh: Words = {
   way2None: '创建服务即可查看此路径：',
   way3None: '发布服务端口即可查看此路径：',
   doctor: '诊断',
-  doctorAbout: '在所有节点上运行 tapmesh doctor，检查隧道、防火墙、MTU、时钟、数据表等，约需 10 秒。',
+  doctorAbout: '在所有节点上运行 tapmesh doctor，检查隧道、防火墙、MTU、时钟、数据表等，约需 10 秒。Web UI 打开期间每隔几分钟自动运行。',
   doctorLook: '开始检查',
   doctorLooks: '正在检查…',
   doctorFine: (checks, nodes) => `✓ ${nodes} 个节点上的 ${checks} 项检查均未发现问题。`,
