@@ -157,7 +157,7 @@ lab.test('a VIP and published ports, without a backend, with one, and denied', a
   await untilBalanced(lab, 'door', 'dual', 1)
   for (const where of ['node1/client', door]) await connect(where, `tcp ${vip} 80`)
   const targets = FAMILIES.flatMap(({ ofNode }) => lab.nodes.map(ofNode)).flatMap(
-    host => [`tcp ${host} 8080`, `udp ${host} 8081`, `tcp ${host} 8082`]
+    host => [`tcp ${host} 8080`, `udp ${host} 8081`, `tcp ${host} 8082`],
   )
   const expected = (tcp: string,
     udp: string): string[] => ['client door 80 tcp answered 1', 'door door 80 tcp answered 1',

@@ -25,6 +25,7 @@ import { CONNECTIONS_MAX, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS } f
 import { REQUEST_TIMEOUT_MS } from '../../../src/api/server/streams.ts'
 import { WAITING_MAX } from '../../../src/api/ui/gate.ts'
 import { CONNECTIONS_MAX as UI_CONNECTIONS_MAX } from '../../../src/api/ui/server.ts'
+import { LOG_LINE_LENGTH_MAX, LOG_LINES_MAX as UI_LOG_LINES_MAX, TASK_STATES_MAX } from '../../../src/api/ui/service-details.ts'
 import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
 import { SAY_EVERY_MS, SOURCES_MAX } from '../../../src/base/rate-limited-log.ts'
 import { NESTING_MAX } from '../../../src/base/template/parse.ts'
@@ -98,6 +99,9 @@ export const API_LIMITS: readonly Limit[] = [
   ['Links, nodes, services and tasks in the metrics', `${count(NAMED_MAX)} each`,
     'The others are omitted, links with the least traffic first; metric `tapmesh_metrics_left_out`.'],
   ['Connections to the web UI', count(UI_CONNECTIONS_MAX), 'Refused.'],
+  ['Log lines of a service in the web UI', `${count(UI_LOG_LINES_MAX)}, of ${count(LOG_LINE_LENGTH_MAX)} characters`,
+    'The latest are shown, truncated; use `tapmesh service logs`.'],
+  ['Tasks of a service in the web UI', count(TASK_STATES_MAX), 'Failing slots come first; use `tapmesh service ps`.'],
   ['Pending web UI requests with an invalid token', `${count(WAITING_MAX)} per address`, 'Status 429.'],
   ['Connections to `tapmesh whoami`', count(WHOAMI_CONNECTIONS_MAX), 'Refused.'],
   ['Time for `tapmesh whoami` to finish requests after SIGTERM', duration(DRAIN_MS_MAX), 'Connections are closed.'],

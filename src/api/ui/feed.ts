@@ -193,7 +193,7 @@ export class Feed {
     const { client, clock } = this.#parts
     if (clock.nowMs() - this.#denialsAtMs < DENIALS_EVERY_MS) return this.#view.denials
     this.#denialsAtMs = clock.nowMs()
-    return readDenials(client, this.#policies)
+    return readDenials(client, this.#policies, this.#view.policies)
   }
 
   /** Until the cluster changes; a node in none has nothing to watch, and is read now and then. */

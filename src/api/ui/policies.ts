@@ -23,10 +23,13 @@ export function policyItems(policies: readonly PolicyView[], networks: readonly 
   ])
 }
 
-export async function readDenials(client: Client, policies: readonly PolicyView[]): Promise<View['denials']> {
+export async function readDenials(client: Client, policies: readonly PolicyView[], items: View['policies'],
+): Promise<View['denials']> {
   const query = { withinMs: DENIALS_WITHIN_MS, limit: RECORDS_MAX }
   // Two queries, so that allowed traffic cannot crowd out the denials.
   const denied = (await client.connections({ ...query, denied: true })).connections
+    // A task without a policy is no longer recorded, so no newer verdict would arrive.
+    .filter(one => one.policies.some(name => items.has(name)))
   if (denied.length === 0) return new Map()
   const allowed = (await client.connections(query)).connections.filter(({ verdict }) => verdict === 'allowed')
   const current = currentConnections([...denied, ...allowed], policies)

@@ -17,9 +17,9 @@ type Options = { listen: string; token?: boolean; tokenFile?: string; host: stri
 
 export function define(command: Command): void {
   command
-    .description('Serve the web UI until interrupted. It shows nodes, traffic, services, drops, packet traces and '
-      + 'doctor findings, in English or Chinese. On a worker it shows only that node\'s traffic. A trace sends one '
-      + 'ping or opens one connection from a local task where possible. Scaling services requires a token. '
+    .description('Serve the web UI until interrupted. It shows a service map, health, nodes, services, networks, '
+      + 'policies and packet traces, in English or Chinese. On a worker it shows only that node\'s traffic. A trace '
+      + 'sends one ping or opens one connection where possible. Reading logs and scaling services require a token. '
       + 'Cross-origin requests and unknown host names get status 403, and a wrong token gets 401.')
     .option('--listen <address:port>', 'address to listen on; a non-loopback address implies --token', LISTEN)
     .option('--token', 'generate an access token and print it once, in the URL')

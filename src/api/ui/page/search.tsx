@@ -45,7 +45,7 @@ export function SearchResults({ route: { params: { q = '' } }, view, words }: Vi
     n): Row => [String(n), <a href={href}>{name}</a>, label[kind], details.join(' · ')]
   )
   return (
-    <Panel title={<span role="status">{words.results(rows.length)}</span>}>
+    <Panel title={<span aria-live="polite">{words.results(rows.length)}</span>}>
       {rows.length > 0 && <Table columns={[label.name, label.kind, label.details]} rows={rows} words={words} />}
     </Panel>
   )

@@ -12,12 +12,13 @@ export const task = (label: string, address: string, node: string, network = 'my
 
 export function layoutView(more: Partial<View> = {}): View {
   const service = (address: string, ports: { published: number; target: number; protocol: string }[]) => ({ vips: [{ network: 'mynet', address }],
-    ports, running: 1, wanted: 1, completed: 0, isScalable: true, faults: [] })
+    ports, running: 1, wanted: 1, completed: 0, isScalable: true, faults: [], networks: ['mynet'], update: '', stack: null })
+  const plain = { mtu: 1450, isEncrypted: false, options: [], warnings: [] }
   return {
     ...emptyView(),
     nodes: new Map([['node1', node('10.8.0.0')], ['node2', node('10.8.0.1')]]),
-    networks: new Map([['mynet', { subnet: '10.0.0.0/8', vni: 4097, mtu: 1450, isIngress: false }],
-      ['ingress', { subnet: '172.16.0.0/24', vni: 4096, mtu: 1450, isIngress: true }]]),
+    networks: new Map([['mynet', { subnet: '10.0.0.0/8', vni: 4097, ...plain, isIngress: false }],
+      ['ingress', { subnet: '172.16.0.0/24', vni: 4096, ...plain, isIngress: true }]]),
     services: new Map([['service1', service('10.9.0.0', [])],
       ['service2', service('10.9.0.1', [{ published: 8080, target: 80, protocol: 'tcp' }])]]),
     tasks: new Map([task('service1.1', '10.10.0.0', 'node1'), task('service2.1', '10.10.0.1', 'node2')]),
