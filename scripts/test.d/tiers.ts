@@ -85,7 +85,7 @@ const subjects: readonly Subject[] = [
   {
     name: 'policy',
     paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/',
-      ...under('src/daemon/network', 'policy/ policy-tables/'),
+      ...under('src/daemon/network', 'kubernetes/ policy/ policy-tables/'),
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
     jobs: ['policy/exemptions', 'policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
       'policy/visibility', 'policy/suggest',
@@ -323,6 +323,12 @@ const subjects: readonly Subject[] = [
       ...under('src/daemon/network', 'exposure/ routed/'), 'packaging/kubernetes/', 'bin/tapmesh-plugin',
       ...under('docs/how-to', 'kubernetes nomad other-engines')],
     jobs: ['integrations/engines integrations/docker', 'orchestrators/nomad', 'orchestrators/kubernetes'],
+  },
+  {
+    name: 'NetworkPolicy',
+    isReleaseOnly: true,
+    paths: ['src/api/kubernetes/policy/', 'src/daemon/network/kubernetes/', 'docs/how-to/network-policy'],
+    jobs: ['orchestrators/network-policy'],
   },
   {
     name: 'kernel matrix',

@@ -7,6 +7,8 @@ import { YAML_DEPTH_MAX } from '../../../src/api/cli/stack/file/syntax.ts'
 import { EXPANDED_BYTES_MAX } from '../../../src/api/cli/stack/file/values.ts'
 import { FILLED_LENGTH_MAX, VARIABLE_DEPTH_MAX } from '../../../src/api/cli/stack/file/variables.ts'
 import { DURATION_MS_MAX } from '../../../src/api/limits.ts'
+import { KUBERNETES_LABELS_MAX, KUBERNETES_OBJECT_BYTES_MAX, KUBERNETES_OBJECTS_MAX, NETWORK_POLICIES_BYTES_MAX,
+  NETWORK_POLICIES_MAX } from '../../../src/cluster/policy/kubernetes.ts'
 import { POLICIES_BYTES_MAX, POLICIES_MAX, POLICY_BYTES_MAX } from '../../../src/cluster/policy/rows.ts'
 import { POLICY_LIST_MAX, POLICY_NAME_MAX } from '../../../src/cluster/policy/spec.ts'
 import {
@@ -28,6 +30,7 @@ import { NARROW_PER_SECOND } from '../../../src/daemon/network/ingress/errors.ts
 import { PORTS_TOLD_MAX } from '../../../src/daemon/store/records/shapes.ts'
 import { SURPLUS_MS } from '../../../src/daemon/runtime/secrets/keeper.ts'
 import { COPY_WAIT_MS } from '../../../src/daemon/runtime/secrets/secrets.ts'
+import { POD_WAIT_MS } from '../../../src/daemon/network/kubernetes/sync.ts'
 import { APPLY_WAIT_MS } from '../../../src/daemon/orchestrator/policies/acknowledgements.ts'
 import { LINE_BYTES_MAX } from '../../../src/daemon/orchestrator/services/log-lines.ts'
 import { LOG_ORDER_WAIT_MS } from '../../../src/daemon/orchestrator/services/logs.ts'
@@ -50,6 +53,13 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Targets or rules of a policy; peers or ports of a rule', count(POLICY_LIST_MAX), ERROR],
   ['Size of a policy', `${bytes(POLICY_BYTES_MAX)}; compressed, ${bytes(LARGE_VALUE_OCTETS_MAX)}, or `
     + `${bytes(VALUE_OCTETS_MAX)} below feature level 3`, ERROR],
+  ['Kubernetes NetworkPolicy objects', `${count(NETWORK_POLICIES_MAX)}, with ${bytes(NETWORK_POLICIES_BYTES_MAX)} in total`,
+    'Newer ones allow nothing, and isolate their whole namespace.'],
+  ['Size of a NetworkPolicy', `${bytes(KUBERNETES_OBJECT_BYTES_MAX)}; ${count(POLICY_LIST_MAX)} entries in a list, except peers`,
+    'It isolates its pods and allows nothing.'],
+  ['Kubernetes pods, and namespaces', `${count(KUBERNETES_OBJECTS_MAX)}, each with ${count(KUBERNETES_LABELS_MAX)} labels`,
+    'Others match no label selector, and their pods do not start.'],
+  ['Wait for a new pod to arrive from the API server', duration(POD_WAIT_MS), 'The kubelet tries again.'],
   ['Wait for a node to apply a policy', duration(APPLY_WAIT_MS), 'The command succeeds and names the node.'],
   ['Published ports of all services', count(PUBLISHED_MAX), OMITTED],
   ['Automatically assigned published ports', `${PORT_CHOSEN_MIN} to ${PORT_CHOSEN_MAX}`, 'Error; specify a port.'],

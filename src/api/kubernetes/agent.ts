@@ -14,6 +14,8 @@ import { Managers } from './managers.ts'
 import { Membership, POD_NETWORK } from './membership.ts'
 import type { AgentOptions } from './options.ts'
 import { Probes } from './probes.ts'
+import { PolicyFeed } from './policy/feed.ts'
+import { makeGet } from './policy/requests.ts'
 import { copyProgram } from './program.ts'
 import { takeTurns } from './turns.ts'
 
@@ -84,6 +86,7 @@ async function withDaemon({ client, clock, log, probes }: Parts, signal: AbortSi
 
 async function maintain({ client, clock, log, options, probes }: Parts, signal: AbortSignal): Promise<void> {
   const kubernetes = connectKubernetes(options.server, signal)
+  const feed = new PolicyFeed({ client, clock, log, signal, get: makeGet(options.server), node: options.kubernetesName })
   const membership = new Membership({ client, clock, kubernetes, log }, options)
   /** The node's ID, which changes when it joins again. */
   let installedFor: string | undefined
@@ -94,6 +97,7 @@ async function maintain({ client, clock, log, options, probes }: Parts, signal: 
       if (await membership.reconcile() && !signal.aborted) {
         const nodeId = (await client.cluster())?.nodeId
         if (installedFor !== nodeId) {
+          await feed.check() // no pod may start before the policies are known
           await install(options, log)
           installedFor = nodeId
         }

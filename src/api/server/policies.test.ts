@@ -3,6 +3,8 @@ import { createHash } from 'node:crypto'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
 import type { PolicyCreate } from '../client.ts'
+import { policyOf } from '../kubernetes/policy/objects.test-kit.ts'
+import { translatePolicy } from '../kubernetes/policy/translate.ts'
 import { addWorker, startTestDaemon } from './daemon.test-kit.ts'
 
 const DB: PolicyCreate = { name: 'db', targets: [{ service: 'db' }],
@@ -151,4 +153,15 @@ test('a policy with 1,000 rules reaches a worker, and a much larger one is refus
   t.deepEqual((await worker.policy('db')).spec.ingress, rules(3))
   await t.throwsAsync(manager.client.replacePolicy('db', { ...DB, ingress: rules(10) }),
     { code: 'TM_LIMIT', message: /too large.*split it/ })
+})
+
+test('a NetworkPolicy is listed and survives a restart, but only Kubernetes can change or create one', async t => {
+  const { client, restart } = await startManager(t)
+  const value = translatePolicy(policyOf('shop/closed'))
+  await client.updateKubernetes({ sequence: 0, more: false, changes: [{ kind: 'policy', key: 'shop/closed', value }] })
+  await restart()
+  const [listed] = await client.policies()
+  t.like(await client.policy(listed!.id), { name: 'shop/closed', spec: value.spec, tasks: 0 })
+  await t.throwsAsync(client.removePolicy('shop/closed'), { message: /with kubectl/ })
+  await t.throwsAsync(client.createPolicy({ ...value.spec, name: 'copy' }), { message: /require a Kubernetes/ })
 })

@@ -22,8 +22,8 @@ type Parts = Readonly<{
   clock: Clock
   log: Log
   get: Get
-  /** Whether a pod's `spec.nodeName` is this node. */
-  isOwnNode(name: string): boolean
+  /** As Kubernetes names it. */
+  node: string
   signal: AbortSignal
 }>
 
@@ -54,7 +54,7 @@ export class PolicyFeed {
     this.#sender = new Sender(shared)
     this.#pods = new Reflector(shared, '/api/v1/pods', (object: Pod) => {
       const pod = translatePod(object)
-      return pod === null ? undefined : { pod, isLocal: parts.isOwnNode(object.spec.nodeName ?? '') }
+      return pod === null ? undefined : { pod, isLocal: object.spec.nodeName === parts.node }
     }, RUNNING_PODS)
     this.#namespaces = new Reflector(shared, '/api/v1/namespaces', ({ metadata }) => metadata.labels ?? {})
     this.#policies = new Reflector(shared, `${NETWORKING}/networkpolicies`, translatePolicy)

@@ -39,7 +39,8 @@ type Side = 'from' | 'to'
 
 const HOOKS: readonly (readonly [Hook, Side])[] =
   [['input', 'from'], ['forward', 'from'], ['output', 'to'], ['forward', 'to']]
-const ICMP = ['icmp', 'ipv6-icmp']
+/** By number, because nft looks names up in /etc/protocols, which container images lack. */
+const ICMP = [1, 58]
 const IS_REPLY = match('==', { ct: { key: 'direction' } }, 'reply')
 const IS_NEW = match('in', { ct: { key: 'state' } }, 'new')
 /** Conntrack confirms a connection when its first packet has passed. */
@@ -194,7 +195,7 @@ function element({ first, last }: Range, format: (value: bigint) => unknown): un
   return first === last ? format(first) : { range: [format(first), format(last)] }
 }
 
-function protocolIn(set: readonly string[]): NftCommand {
+function protocolIn(set: readonly number[]): NftCommand {
   return match('==', meta('l4proto'), { set })
 }
 

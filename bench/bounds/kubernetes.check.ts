@@ -1,0 +1,112 @@
+// NetworkPolicy on a full node: 110 routed pods, of 1,000 in a dual-stack network, and 500 policies. This file takes the
+// place of the agent, so the times exclude the API server. PODS scales all three numbers down.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { useLab } from '../../native-tests/harness/lab.ts'
+import { untilEqual } from '../../native-tests/harness/cluster.ts'
+import { until } from '../../native-tests/harness/wait.ts'
+import { translatePolicy } from '../../src/api/kubernetes/policy/translate.ts'
+import { Turns } from '../../src/base/turns.ts'
+import { KUBERNETES_CHANGES_MAX, type KubernetesChange } from '../../src/cluster/policy/kubernetes.ts'
+import { POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from '../../src/cluster/policy/pods.ts'
+import { checkBound, durationMs, median } from './bound.ts'
+
+const PODS = Number(process.env['PODS'] ?? 1000)
+const LOCAL_PODS = Math.round(PODS * 0.11)
+/** Each has two pods and one policy, so no two local pods share their rules. */
+const APPS = PODS / 2
+const NAMESPACES = 10
+const CHANGES = 10
+
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping', 'nft'] } })
+const range = (length: number): number[] => Array.from({ length }, (_, n) => n)
+const namespaceOf = (n: number): string => `ns${n % NAMESPACES}`
+const nodeOf = (n: number): string => n < LOCAL_PODS ? 'node1' : 'node2'
+let sequence = 0
+
+const namespace = (n: number, labels = {}): KubernetesChange => ({ kind: 'namespace', key: namespaceOf(n),
+  value: labels })
+
+const pod = (n: number, labels = {}): KubernetesChange => ({ kind: 'pod', key: `${namespaceOf(n)}/p${n}`, value: {
+  uid: `u${n}`,
+  workload: `app${n % APPS}`,
+  labels: { app: `app${n % APPS}`, ...labels },
+  addresses: [],
+  ports: [{ name: 'http', protocol: 'tcp', port: 8080 }],
+} })
+
+function policy(n: number): KubernetesChange {
+  const app = (offset: number) => ({ namespaceSelector: {},
+    podSelector: { matchLabels: { app: `app${(n + offset) % APPS}` } } })
+  const trusted = { matchLabels: { trusted: 'yes' } }
+  const value = translatePolicy({
+    metadata: { name: `app${n}`, namespace: namespaceOf(n), uid: '', resourceVersion: '',
+      creationTimestamp: new Date().toISOString() },
+    spec: {
+      podSelector: app(0).podSelector,
+      ingress: [{ from: [app(2), app(7)], ports: [{ port: 'http' }] },
+        { from: [{ namespaceSelector: {}, podSelector: trusted }, { namespaceSelector: trusted }] }],
+      egress: [{ to: [app(APPS - 1)] }, { to: [app(APPS - 2), app(APPS - 7)], ports: [{ port: 'http' }] },
+        { to: [{ ipBlock: { cidr: '203.0.113.0/24' } }], ports: [{ port: 443 }] }],
+    },
+  })
+  return { kind: 'policy', key: value.spec.name, value }
+}
+
+/** Returns when the packet workers and nftables of node1 have the changes. */
+async function update(all: readonly KubernetesChange[]): Promise<void> {
+  for (let at = 0; at < all.length; at += KUBERNETES_CHANGES_MAX) {
+    const end = at + KUBERNETES_CHANGES_MAX
+    await lab.client('node1').updateKubernetes({ changes: all.slice(at, end), sequence: sequence++,
+      more: end < all.length })
+  }
+}
+
+/** The slowest of a series of trivial requests is an upper bound for the longest block of the main thread. */
+async function measure(changes: readonly KubernetesChange[]): Promise<{ tookMs: number; blockMs: number }> {
+  const client = lab.client('node1')
+  const result = { tookMs: -1, blockMs: 0 }
+  void durationMs(() => update(changes)).then(ms => {
+    result.tookMs = ms
+  })
+  while (result.tookMs < 0)
+    result.blockMs = Math.max(result.blockMs, await durationMs(() => sleep(2).then(() => client.faults())))
+  return result
+}
+
+lab.test(`${PODS} pods`, async () => {
+  await lab.tapmesh('node1', 'network', 'create', '--attachable', '--subnet', '10.244.0.0/16', '--ipv6', 'pods')
+  await lab.tapmesh('node1', 'network', 'expose', 'pods')
+  await until('node2 has the network', () => lab.client('node2').network('pods').catch(() => null))
+  await lab.sh('node1', `for n in $(seq 0 ${LOCAL_PODS - 1}); do ip netns add pod$n; done`)
+  const turns = new Turns(4)
+  await Promise.all(range(PODS).map(n => turns.run(() => lab.bareTask(nodeOf(n), `p${n}`, 'pods', {
+    labels: { [POD_NAME_LABEL]: `p${n}`, [POD_NAMESPACE_LABEL]: namespaceOf(n), [POD_UID_LABEL]: `u${n}` },
+    ...n < LOCAL_PODS && { routed: true, netns: `/run/netns/pod${n}` },
+  }))))
+  await untilEqual(lab)
+})
+
+lab.test(`${APPS} policies`, async t => {
+  const { blockMs, tookMs } = await measure([...range(NAMESPACES).map(n => namespace(n)),
+    ...range(PODS).map(n => pod(n)), ...range(APPS).map(policy)])
+  t.comment(`measured first load of all objects: ${Math.round(tookMs)} ms`)
+  checkBound(t, 'first load of all objects, longest block', blockMs, { max: 100, unit: 'ms' })
+})
+
+for (const [what, n, change] of [['remote pod', PODS - 1, pod], ['local pod', 1, pod], ['namespace', 1,
+  namespace]] as const) {
+  lab.test(`label of a ${what}`, async t => {
+    const { address } = (await lab.task('node1', 'p0')).endpoints[0]!
+    const results = []
+    for (const isTrusted of range(CHANGES).map(round => round % 2 === 0)) {
+      results.push(await measure([change(n, isTrusted ? { trusted: 'yes' } : {})]))
+      t.equal((await lab.run(`${nodeOf(n)}/p${n}`, 'ping', '-c1', '-W0.5', address)).code === 0, isTrusted,
+        'it has taken effect')
+    }
+    const times = results.map(({ tookMs }) => tookMs)
+    checkBound(t, `label of a ${what}, median`, median(times), { max: 500, unit: 'ms' })
+    checkBound(t, `label of a ${what}, slowest`, Math.max(...times), { max: 500, unit: 'ms' })
+    checkBound(t, `label of a ${what}, longest block`, Math.max(...results.map(({ blockMs }) => blockMs)), { max: 100,
+      unit: 'ms' })
+  })
+}
