@@ -44,7 +44,8 @@ async function untilShown(look: () => Promise<string[]>, ...lines: (RegExp | str
   }).catch(error => { throw new Error(`${error.message}, but is:\n${seen.join('\n')}`) })
 }
 
-const peersAt = (node: string) => (): Promise<string[]> => typedAt(lab, node, 'tapmesh peers')
+/** In a terminal so wide that no line wraps. */
+const peersAt = (node: string) => (): Promise<string[]> => typedAt(lab, node, 'tapmesh peers', 1000)
 
 /** What comes in at `node` by the underlay and fits this is dropped, in a table that is made anew. */
 const drop = (node: string, rule: string): Promise<string> => lab.sh(node, `nft -f - <<'NFT'

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import t from 'tap'
 import { barriersOf, openBrowser } from './browser.ts'
+import { DEATH_DEADLINE_MS } from '../harness/cluster.ts'
 import { deployNetwork, untilBalanced, untilServing, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
@@ -16,7 +17,8 @@ const TOKEN = 'a token that nobody guesses'.replaceAll(' ', '-')
 const IN_MYNET = [{ network: 'mynet' }]
 const MARKUP = '<img src=x onerror=document.title=1>'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['chromium', 'curl', 'ping', 'pgrep', 'script', 'ss'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 3 },
+  needs: { tools: ['chromium', 'curl', 'ping', 'pgrep', 'script', 'ss'] } })
 let browser: Awaited<ReturnType<typeof openBrowser>>
 let page: Page
 /** What the browser complained of. */
@@ -36,7 +38,8 @@ async function openPage(url = URL, options: Parameters<typeof browser.newPage>[0
 }
 
 const show = (view: string, on = page) => on.locator('.top nav').getByRole('link', { name: view }).click()
-const untilHealthy = () => page.locator('header').getByRole('link', { name: 'Healthy' }).waitFor()
+/** If doctor finds a transient error on a busy machine, it runs again only after a minute. */
+const untilHealthy = () => page.locator('header').getByRole('link', { name: 'Healthy' }).waitFor({ timeout: 3 * DEADLINE_MS })
 
 const answering = (running: { stdout: string; stderr: string }): Promise<string> =>
   until(`an address: ${running.stderr}`, () => /^http:\S+/m.exec(running.stdout)?.[0])
@@ -198,8 +201,9 @@ lab.test('a crash on another node leads to its logs, and the views fit a phone a
   t.notMatch(other.url(), /token/)
   t.notMatch(await other.content(), /secret-word/)
   const views = { services: 'Stack shop|堆栈 shop', 'services/shop_report': 'onerror', networks: 'VNI', policies: 'service=web',
-    nodes: 'bit/s', health: 'tapmesh doctor' }
-  for (const [width, colorScheme, language] of [[1280, 'light', '简体中文'], [375, 'dark', 'English']] as const) {
+    nodes: 'bit/s', trace: 'VXLAN', health: 'tapmesh doctor' }
+  for (const [width, colorScheme, language] of [[1280, 'dark', '简体中文'], [375, 'light', 'English']] as const) {
+    await other.getByRole('button', { name: language }).click()
     await other.setViewportSize({ width, height: 720 })
     await other.emulateMedia({ colorScheme })
     for (const [view, text] of Object.entries(views)) {
@@ -210,7 +214,6 @@ lab.test('a crash on another node leads to its logs, and the views fit a phone a
       const directory = process.env['SCREENSHOTS']
       if (directory) await other.screenshot({ path: join(directory, `ui-${width}-${view.replace('/', '-')}.png`) })
     }
-    await other.getByRole('button', { name: language }).click()
   }
   await show('Networks', other)
   await other.getByRole('heading', { name: 'Networks' }).waitFor()
@@ -224,9 +227,24 @@ lab.test('in a terminal, only commands are wider than the window', async t => {
     const lines = await typedAt(lab, NODE, `tapmesh ${command} 2>/dev/null; true`, columns)
     t.match(lines.join('\n'), expected)
     t.same(lines.filter(line => line.length > columns && !/^ {2}\S|^ *`?tapmesh /.test(line)), [], command)
-    console.error(lines.slice(0,30).join('\n'))
   }
   await lab.client(NODE).removeService('shop_report')
+})
+
+lab.test('a rollout raises no alarm, but a rollback does', async t => {
+  await untilHealthy()
+  const seen = await page.locator('.top .status').evaluateHandle(status => {
+    const texts: string[] = []
+    new MutationObserver(() => texts.push(status.textContent)).observe(status, { subtree: true, childList: true, characterData: true })
+    return texts
+  })
+  await page.goto(`${URL}#/services/web`)
+  await lab.tapmesh(NODE, 'service', 'update', '-d', '--env-add', 'A=1', '--update-parallelism', '0', '--update-monitor', '1s', 'web')
+  await page.getByText('update completed').waitFor()
+  t.notMatch((await seen.jsonValue()).join(), /web:/)
+  await lab.tapmesh(NODE, 'service', 'rollback', '-d', 'web')
+  await page.locator('header').getByRole('link', { name: 'web: update rolled back' }).waitFor()
+  await lab.client(NODE).removeService('web')
 })
 
 lab.test('Ctrl-C ends it, also while its page is open', async t => {
@@ -246,14 +264,15 @@ lab.test('Ctrl-C ends it, also while its page is open', async t => {
 
 lab.test('the header reports down nodes and a lost majority', async t => {
   const others = ['node2', 'node3']
-  t.match(await lab.client(NODE).metrics(), /^tapmesh_manager_majority 1$/m)
+  await until('a majority', async () => /^tapmesh_manager_majority 1$/m.test(await lab.client(NODE).metrics()))
   for (const node of others) await lab.daemon(node, 'kill')
-  await page.locator('header').getByRole('link', { name: 'No majority of managers: node2, node3 down' }).waitFor()
+  await page.locator('header').getByRole('link', { name: 'No majority of managers: node2, node3 down' })
+    .waitFor({ timeout: DEATH_DEADLINE_MS })
   t.match(await lab.client(NODE).metrics(), /^tapmesh_manager_majority 0$/m)
   await page.locator('header').getByRole('link', { name: 'node2 is down' }).click()
   await page.getByRole('heading', { name: 'Nodes / node2' }).waitFor()
   for (const node of others) await lab.daemon(node, 'start')
-  await page.locator('.properties').getByText('ready').waitFor()
+  await page.locator('.properties').getByText('ready').waitFor({ timeout: DEATH_DEADLINE_MS })
   await browser.close()
 })
 

@@ -101,7 +101,7 @@ const subjects: readonly Subject[] = [
       + 'networking/ingress-recovery',
       'networking/ingress-ipv6',
       'networking/ingress-translation',
-      'networking/vip-flows networking/ingress-under-load observability/faults observability/ui networking/ingress-mtu',
+      'networking/vip-flows networking/ingress-under-load observability/faults networking/ingress-mtu',
       'observability/fault-partition networking/ingress-node-failure',
     ],
   },
@@ -217,7 +217,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/diagnostics/', 'src/path/trace/', 'src/cluster/packets/',
       ...under('src/api', 'cli/trace/ cli/top/ metrics/ ui/'), 'monitoring/'],
     jobs: ['observability/doctor', 'observability/trace-cases observability/capture', 'observability/ipv6',
-      'observability/missing-addons'],
+      'observability/missing-addons', 'observability/ui'],
   },
   {
     name: 'host firewalls',

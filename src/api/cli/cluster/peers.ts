@@ -8,6 +8,7 @@ import {
 import { print } from '../output.ts'
 import { elapsedText } from '../text.ts'
 import { addExample } from '../words.ts'
+import { columnsOf, wrapLine } from '../wrap.ts'
 
 const LISTING: Listing<PeerView> = {
   columns: {
@@ -88,7 +89,8 @@ export function define(command: Command): void {
       ...sealed.flatMap(({ fault, network }) =>
         fault === null ? [] : [`${name} in encrypted network ${network}: ${fault}`])])
     const isForPeople = process.stdout.isTTY === true && options.json !== true && options.format === undefined
-    if (isForPeople && faults.length > 0) print(`\n${faults.join('\n')}`)
+    const lines = faults.map(fault => wrapLine(fault, columnsOf(process.stdout), '  '))
+    if (isForPeople && faults.length > 0) print(`\n${lines.join('\n')}`)
   })
   addExample(command, 'tapmesh peers', "tapmesh peers --format '{{.Name}} {{.RTT}}'")
 }

@@ -22,6 +22,7 @@ export function Nodes({ samples, ...props }: ViewProps & { samples: readonly Sam
       </div>
       <div class="column">
         <Chart samples={samples} view={view} words={words} />
+        <p class="note soft">{words.pickOnNodes}</p>
         {role !== 'alone' && (
           <p class={`note ${apart.length === 0 ? 'good' : 'warn'}`}>
             {apart.length === 0 ? `✓ ${words.agree}` : words.apart(apart.join(', '))}
