@@ -46,6 +46,7 @@ function denialItems(connections: readonly ConnectionView[]): View['denials'] {
   }))
 }
 
-function nameOf({ address, service, task }: PartyView): string {
+function nameOf({ address, pod, service, task }: PartyView): string {
+  if (pod !== undefined) return `${pod.namespace}/${pod.name}`
   return service ?? task ?? address ?? ''
 }

@@ -59,7 +59,7 @@ function Page() {
     addEventListener('hashchange', follow)
     follow()
   }, [])
-  useEffect(() => void scrollTo(0, 0), [route.view, route.name])
+  useLayoutEffect(() => void scrollTo(0, 0), [route.view, route.name])
   useEffect(() => {
     document.documentElement.lang = language === 'zh' ? 'zh-CN' : 'en'
     localStorage.setItem(LANGUAGE, language)
@@ -117,6 +117,10 @@ function Body({ told: { samples, state, view, why }, ...props }: Omit<ViewProps,
   useLayoutEffect(() => {
     if (packet.isWaiting) navigate(hrefOf('trace'))
   }, [packet.isWaiting, packet.form])
+  // On a phone, the examples would push the trace off the screen.
+  useEffect(() => {
+    if (packet.isWaiting || packet.traced.length > 0) document.querySelector('form.trace')?.scrollIntoView()
+  }, [route.view, packet.isWaiting, packet.traced])
   const Shown = VIEWS[route.view]
   return (
     <main>

@@ -19,8 +19,11 @@ export function chainTexts(commands: readonly NftCommand[]): ChainTexts {
  * Has the effect of `commands` on a table that is as `before` left it.
  * @param commands they start with table.flush(), so chains that are no longer used stay, without rules
  */
-export function changedChains(table: NftTable, commands: readonly NftCommand[], before: ChainTexts, after: ChainTexts): NftCommand[] {
-  const changed = new Set([...before.keys(), ...after.keys()].filter(name => name !== '' && before.get(name) !== after.get(name)))
+export function changedChains(table: NftTable, commands: readonly NftCommand[], before: ChainTexts,
+  after: ChainTexts): NftCommand[] {
+  const changed = new Set(
+    [...before.keys(), ...after.keys()].filter(name => name !== '' && before.get(name) !== after.get(name)),
+  )
   return commands.flatMap(command => {
     if (command['flush'] === undefined) return chainOf(command) === '' || changed.has(chainOf(command)) ? command : []
     return [...changed].filter(name => before.has(name))
