@@ -1,5 +1,6 @@
 // The guides to troubleshooting, policies, host access and encryption print what they show.
 import { testPages } from '../harness/pages.ts'
+import { DnsLab, INET } from '../networking/dns-lab.ts'
 import { guide } from './guide.ts'
 
 /** Addresses that tapmesh chooses in the guides' own subnets; the guides choose .20 themselves. */
@@ -8,7 +9,7 @@ const ADDRESS = [/\b10\.2\d\.0\.(?!20\b)\d+/g, '10.0.0.2'] as const
 testPages({ nodes: 3, peers: 'cluster',
   needs: { cap: true, libpcap: true, rawSocket: true, tools: ['curl', 'dig', 'tcpdump'] } }, [
   guide('troubleshoot', { varying: [ADDRESS, [/\([\d.]+ KiB\)/g, 'SIZE']] }),
-  guide('policy'),
+  guide('policy', { setUp: lab => new DnsLab(lab).startNameServer('inet', INET, 'example.com') }),
   guide('host-access', { varying: [ADDRESS] }),
   // It comes last because it leaves `ingress` encrypted.
   guide('encrypt', { varying: [

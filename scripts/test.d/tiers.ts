@@ -85,10 +85,10 @@ const subjects: readonly Subject[] = [
   {
     name: 'policy',
     paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/',
-      ...under('src/daemon/network', 'kubernetes/ policy/ policy-tables/'),
+      ...under('src/daemon/network', 'fqdn/ kubernetes/ policy/ policy-tables/'),
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
     jobs: ['policy/exemptions', 'policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
-      'policy/visibility', 'policy/suggest',
+      'policy/visibility', 'policy/suggest', 'policy/fqdn', 'src/api/cli/policy/fqdn.long',
       'src/api/server/policies.long', 'src/api/cli/stack/policies.long', 'src/api/cli/policy/advice.long'],
   },
   {

@@ -27,6 +27,7 @@ import { makeImageControl } from './runtime/images/control.ts'
 import { makeLb } from './network/lb/show.ts'
 import type { AddressClient } from './network/leases/client.ts'
 import type { KubernetesSync } from './network/kubernetes/sync.ts'
+import type { Lookups } from './network/fqdn/lookups.ts'
 import type { Connections } from './network/policy/connections.ts'
 import type { Cluster } from './orchestrator/membership/cluster.ts'
 import type { Attachments } from './runtime/tasks/attachments.ts'
@@ -88,6 +89,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   stats: TaskStats
   connections: Connections
   flows: Flows
+  lookups: Lookups
   /** Packets of all nodes. */
   records: ClusterRecordsParts
   /** What is in the secrets and configs of a task. */

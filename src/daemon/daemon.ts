@@ -32,6 +32,7 @@ import { openHostRecord } from './network/host/record.ts'
 import { routedPods } from './network/routed/feature.ts'
 import { Obstacles } from './diagnostics/firewall/obstacles.ts'
 import { Flows } from './diagnostics/flows/flows.ts'
+import { openLookups } from './network/fqdn/open.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
 import { KubernetesSync } from './network/kubernetes/sync.ts'
@@ -124,15 +125,16 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
 
   // network
   const networks = new Networks(base, host)
-  const dns = new DnsServers({ state, directory: plane.publisher.directory, policies: plane.publisher.policies }, clock,
-    componentLog(log, 'dns'), tunnel.held)
+  const lookups = openLookups(base)
+  const dns = new DnsServers({ state, lookups, directory: plane.publisher.directory, policies: plane.publisher.policies },
+    clock, componentLog(log, 'dns'), tunnel.held)
   const connections = new Connections(base)
   const record = openHostRecord(base)
   const reconciler = new HostReconciler({ ...base, record, kernel: openHostKernel(host) })
   /** For the features that configure the host. */
   const onHost = { ...base, host, changes, reconciler }
   const clusterPorts = new ClusterPorts(onHost)
-  const gatewayPolicy = new GatewayPolicy({ ...onHost, connections, publisher: plane.publisher,
+  const gatewayPolicy = new GatewayPolicy({ ...onHost, connections, lookups, publisher: plane.publisher,
     policies: plane.publisher.policies })
   const egress = new Egress({ ...onHost, policy: gatewayPolicy })
   const leases = new Leases(base, networks, changes)
@@ -195,7 +197,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const faults = new Faults(base)
   const records = makeClusterRecords(base)
   const traffic = makeTraffic(base)
-  const flows = new Flows({ ...base, connections, dnsNameOf: () => null })
+  const flows = new Flows({ ...base, connections, dnsNameOf: (task, address) => lookups.nameOf(task, address) })
+  lookups.isWatched = () => flows.isCollecting
 
   const recovery = {
     async start() {
@@ -258,7 +261,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
-      connections, containers, flows, kubernetes,
+      connections, containers, flows, kubernetes, lookups,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

@@ -1,4 +1,5 @@
 // User-visible limits: DNS.
+import { CNAME_CHAIN_MAX, RESPONSE_ADDRESSES_MAX } from '../../../src/cluster/dns/addresses.ts'
 import { DATAGRAM_OCTETS, QUERY_OCTETS_MAX } from '../../../src/cluster/dns/message.ts'
 import { SEARCH_MEMORY_MS, SEARCH_NAMES_MAX } from '../../../src/cluster/dns/search-domains.ts'
 import { TTL_MAX_SECONDS, TTL_NEGATIVE_MAX_SECONDS } from '../../../src/cluster/dns/upstream.ts'
@@ -10,6 +11,7 @@ import { DRAIN_MS } from '../../../src/daemon/network/dns/resolver.ts'
 import { STREAMS_MAX, STREAM_IDLE_MS } from '../../../src/daemon/network/dns/sockets.ts'
 import { QUERIES_PER_SECOND_MAX, TASK_FORWARDS_MAX } from '../../../src/daemon/network/dns/task.ts'
 import { RESEND_MS } from '../../../src/daemon/network/dns/upstream.ts'
+import { NODE_LOOKUPS_MAX, TASK_LOOKUPS_MAX } from '../../../src/daemon/network/fqdn/lookups.ts'
 import { bytes, count, duration, type Limit, seconds } from './limit.ts'
 
 export const DNS_LIMITS: readonly Limit[] = [
@@ -35,4 +37,10 @@ export const DNS_LIMITS: readonly Limit[] = [
   ['Cluster names remembered to detect search domain suffixes',
     `${count(SEARCH_NAMES_MAX)}, for ${duration(SEARCH_MEMORY_MS)}`,
     'A name with a search domain appended may be forwarded.'],
+  ['Resolved addresses, for `fqdn=` rules and the names of peers',
+    `${count(NODE_LOOKUPS_MAX)}; ${count(TASK_LOOKUPS_MAX)} per task`,
+    'The task with the most loses first those that no rule needs, and last those with open connections; counter '
+    + '`dns.fqdn_evicted`.'],
+  ['Addresses of one response that `fqdn=` allows',
+    `${count(RESPONSE_ADDRESSES_MAX)}, behind up to ${count(CNAME_CHAIN_MAX)} CNAME records`, 'The others are denied.'],
 ]

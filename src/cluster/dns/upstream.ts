@@ -120,7 +120,7 @@ function readTimes(octets: Buffer, end: number, rcode: number,
 }
 
 /** RFC 2181 section 8: a time with its highest bit set is none. */
-function lasting(seconds: number): number {
+export function lasting(seconds: number): number {
   return seconds > 0x7fffffff ? 0 : seconds
 }
 

@@ -2,6 +2,7 @@
 import { Prefix } from '../../base/ip.ts'
 import { labels, name } from '../../base/schemas.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
+import { fqdnProblem } from './fqdn.ts'
 import { isAddressSelector, isFqdnSelector } from './select.ts'
 import { DIRECTIONS, policySpec } from './spec.ts'
 import { FQDN_ONLY_IN_EGRESS } from './syntax.ts'
@@ -23,7 +24,9 @@ export const requestedPolicy = policySpec.extend({ name, labels: labels.default(
   })
   for (const direction of DIRECTIONS) {
     spec[direction]?.forEach(({ peers }, n) => {
-      if (direction === 'ingress' && peers.some(isFqdnSelector)) refuse(FQDN_ONLY_IN_EGRESS, direction, n)
+      const [problem] = peers.filter(isFqdnSelector)
+        .flatMap(({ fqdn }) => direction === 'ingress' ? FQDN_ONLY_IN_EGRESS : fqdnProblem(fqdn) ?? [])
+      if (problem !== undefined) refuse(problem, direction, n)
       for (const { cidr, except = [] } of peers.filter(isAddressSelector)) {
         const outside = except.find(part => isOutside(part, cidr))
         if (outside !== undefined) refuse(`the exception ${outside} is not within ${cidr}`, direction, n)

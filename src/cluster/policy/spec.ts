@@ -2,7 +2,6 @@
 // NetworkPolicy: a task that no policy selects in a direction is unrestricted in it, and policies only add permissions.
 import { z } from 'zod'
 import { Prefix } from '../../base/ip.ts'
-import { fqdnProblem } from './fqdn.ts'
 
 export const DIRECTIONS = ['ingress', 'egress'] as const
 export type Direction = typeof DIRECTIONS[number]
@@ -49,8 +48,7 @@ export const addressSelector = z.strictObject({
 }).describe('Matches the address of the peer as the selected task sees it, or that of the backend of a VIP')
 
 export const fqdnSelector = z.strictObject({
-  fqdn: z.string().refine(text => fqdnProblem(text) === null, { error: ({ input }) => fqdnProblem(String(input))! })
-    .describe('A domain name, or *.DOMAIN for all names below it'),
+  fqdn: z.string().describe('A domain name, or *.DOMAIN for all names below it'),
 }).describe('Only in egress rules: matches the outside addresses to which the selected task has resolved the name')
 
 export const peerSelector = z.union([addressSelector, fqdnSelector, taskSelector])

@@ -216,6 +216,8 @@ export const configSchema = z.strictObject({
     reconcileSeconds: z.number().min(0.5).max(3600).default(10)
       .describe('Interval at which the daemon repairs the interfaces and mounts of tasks, and changes to the host that the '
         + 'kernel does not report.'),
+    fqdnGraceSeconds: z.number().min(1).max(31_536_000).default(60).describe('Minimum time after the TTL for which an '
+      + 'fqdn= rule allows new connections to a resolved address. Raise it for clients that cache addresses longer.'),
     keyRotationGapSeconds: z.number().min(1).max(3600).default(ROTATE_GAP_MS / 1000)
       .describe('Minimum time between two key rotations. Every node must receive a new key within this time.'),
   }),

@@ -45,7 +45,8 @@ test('the settings of the release are still understood', t => {
 test('timers have defaults and limits, and a change needs a restart', t => {
   const defaults = parseConfig('', 'x.yaml')
   t.deepEqual(defaults.timers,
-    { failureDetectionMultiplier: 1, restartSeconds: 60, reconcileSeconds: 10, keyRotationGapSeconds: 30 })
+    { failureDetectionMultiplier: 1, restartSeconds: 60, reconcileSeconds: 10, fqdnGraceSeconds: 60,
+      keyRotationGapSeconds: 30 })
   const changed = parseConfig('timers: {reconcileSeconds: 0.5}', 'x.yaml')
   t.deepEqual(changed.timers, { ...defaults.timers, reconcileSeconds: 0.5 })
   t.deepEqual(needsRestart(defaults, changed), ['timers.reconcileSeconds'])

@@ -66,6 +66,7 @@ const KERNEL: Record<string, object> = {
   'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,
     nftGeneration: async () => 1 },
+  'firewall/nft-sets': { openNftSets: () => ({ names: async () => [], has: () => true, put: () => true, close: nothing }) },
   'firewall/nft-watch': { watchTables: () => nothing },
   'io/eventfd': { makeWake: () => -1, wake: nothing },
   'io/underlay': {

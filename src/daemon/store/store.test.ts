@@ -224,7 +224,7 @@ test('a log with a wrong octet anywhere gives a state that was committed before'
   }
 })
 
-test('the file has a format that older releases refuse exactly while it holds services of feature level 4', t => {
+test('the file has a format that older releases refuse exactly while it holds rows of feature level 4', t => {
   const directory = mkdtempSync(join(tmpdir(), 'tapmesh-store-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'cluster.db')
@@ -241,4 +241,12 @@ test('the file has a format that older releases refuse exactly while it holds se
   t.is(formatAfter({ rows: ['a', 'b', 'c'].map(key => service(key, NEW)) }), 2)
   t.is(formatAfter({ rows: [service('a', OLD), service('b', null)] }), 2)
   t.is(formatAfter({ removed: [{ table: 'service', key: 'c' }] }), 1)
+  const policy = (peer: object) => {
+    const spec = { name: 'p', targets: [{}], egress: [{ peers: [peer], ports: [] }] }
+    const { row } = stored('p', JSON.stringify({ spec, version: 1, createdAt: 1, updatedAt: 1 }))
+    return { row: { ...row, table: 'policy' }, bornRunMs: 0 }
+  }
+  t.is(formatAfter({ rows: [policy({ fqdn: 'example.com' })] }), 2)
+  t.is(formatAfter({ rows: [service('p', OLD)] }), 2)
+  t.is(formatAfter({ rows: [policy({ service: 'fqdn' })] }), 1)
 })

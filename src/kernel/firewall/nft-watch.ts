@@ -6,6 +6,8 @@ import { openNetlinkSocket } from '../netlink/netlink-socket.ts'
 const NFNLGRP_NFTABLES = 7
 /** Messages about a table, and about its chains, rules, sets and set elements, all name it in this attribute. */
 const NFTA_TABLE_NAME = 1
+/** NFT_MSG_NEWSETELEM and NFT_MSG_DELSETELEM. They are not reported, because DNS lookups cause them all the time. */
+const ELEMENT_MESSAGES = [10 << 8 | 12, 10 << 8 | 14]
 /** struct nfgenmsg: family, version, generation. */
 const NFGENMSG_BYTES = 4
 
@@ -40,8 +42,8 @@ export function watchTables(prefix: string, onChange: () => void): () => void {
 
 function namesTable(datagram: Buffer, prefix: string): boolean {
   try {
-    return netlink.parseMessages(datagram).some(({ data }) =>
-      textOf(parseAttributes(data.subarray(NFGENMSG_BYTES)), NFTA_TABLE_NAME)?.startsWith(prefix) === true)
+    return netlink.parseMessages(datagram).some(({ data, type }) => !ELEMENT_MESSAGES.includes(type)
+      && textOf(parseAttributes(data.subarray(NFGENMSG_BYTES)), NFTA_TABLE_NAME)?.startsWith(prefix) === true)
   } catch {
     return false
   }

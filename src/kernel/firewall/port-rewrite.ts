@@ -4,10 +4,13 @@
 // connections are not tracked for it, as NAT would.
 //
 // This speaks to nf_tables itself: it is done for each task, and nft(8) would be a process each time.
-import { KernelError } from '../../base/errors.ts'
-import { AF_INET, AF_NETLINK, EAGAIN, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW } from '../constants.ts'
+import { AF_INET, AF_NETLINK, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
+import {
+  ask, attribute, HEADER_OCTETS, message, nested, NFNL_MSG_BATCH_BEGIN, NFNL_MSG_BATCH_END, NFNL_SUBSYS_NFTABLES, text, u16,
+  u32,
+} from './nft-messages.ts'
 
 type PortRewrite = Readonly<{
   /** Name of the table: what was in it goes. */
@@ -22,15 +25,8 @@ type PortRewrite = Readonly<{
 
 // linux/netlink.h, linux/netfilter/nfnetlink.h
 const NETLINK_NETFILTER = 12
-const NLM_F_REQUEST = 1
 const NLM_F_CREATE = 0x400
 const NLM_F_APPEND = 0x800
-const NLMSG_ERROR = 2
-const NLA_F_NESTED = 0x8000
-const NFNL_MSG_BATCH_BEGIN = 0x10
-const NFNL_MSG_BATCH_END = 0x11
-const NFNL_SUBSYS_NFTABLES = 10
-const HEADER_OCTETS = 16
 
 // linux/netfilter/nf_tables.h
 const NFT_MSG_NEWTABLE = 0
@@ -72,8 +68,6 @@ const PROTOCOLS = [{ number: 17, checksum: 6 }, { number: 6, checksum: 16 }]
 
 /** NFT_REG_1: what an expression reads, the next one compares or writes. */
 const REGISTER = Buffer.of(0, 0, 0, 1)
-const REPLY_OCTETS = 8192
-const REPLIES_MAX = 64
 
 /**
  * A socket to the packet filter of the network namespace of the calling thread. To close one right after a change
@@ -183,61 +177,4 @@ function expression(name: string, ...data: Buffer[]): Buffer {
 
 function tableMessage(type: number, flags: number, ...attributes: Buffer[]): Buffer {
   return message(NFNL_SUBSYS_NFTABLES << 8 | type, flags, AF_INET, 0, ...attributes)
-}
-
-/** struct nlmsghdr in the machine's order, struct nfgenmsg, attributes. */
-function message(type: number, flags: number, family: number, resource: number,
-  ...attributes: Buffer[]): Buffer {
-  const header = Buffer.alloc(HEADER_OCTETS + 4)
-  const whole = Buffer.concat([header, ...attributes])
-  whole.writeUInt32LE(whole.length, 0)
-  whole.writeUInt16LE(type, 4)
-  whole.writeUInt16LE(flags | NLM_F_REQUEST, 6)
-  whole.writeUInt8(family, HEADER_OCTETS)
-  whole.writeUInt16BE(resource, HEADER_OCTETS + 2)
-  return whole
-}
-
-function nested(type: number, ...attributes: Buffer[]): Buffer {
-  return attribute(type | NLA_F_NESTED, Buffer.concat(attributes))
-}
-
-function attribute(type: number, value: Buffer): Buffer {
-  const whole = Buffer.alloc(4 + Math.ceil(value.length / 4) * 4)
-  whole.writeUInt16LE(4 + value.length, 0)
-  whole.writeUInt16LE(type, 2)
-  value.copy(whole, 4)
-  return whole
-}
-
-const text = (value: string): Buffer => Buffer.from(`${value}\0`)
-
-function u32(value: number): Buffer {
-  const octets = Buffer.alloc(4)
-  octets.writeUInt32BE(value >>> 0)
-  return octets
-}
-
-function u16(value: number): Buffer {
-  const octets = Buffer.alloc(2)
-  octets.writeUInt16BE(value)
-  return octets
-}
-
-/** The kernel does all of it before send(2) returns, and what it has to say waits then. */
-function ask(fd: number, messages: Buffer[]): Buffer[] {
-  checkResult('send', sys.send(fd, Buffer.concat(messages), 0), { protocol: 'netfilter' })
-  const replies: Buffer[] = []
-  while (replies.length < REPLIES_MAX) {
-    const memory = new Uint8Array(REPLY_OCTETS)
-    const length = sys.read(fd, sys.addressOf(memory), REPLY_OCTETS)
-    if (length === -EAGAIN) break
-    replies.push(Buffer.from(memory.buffer, 0, checkResult('read', length, {})))
-  }
-  // Only when all are read: none is to be taken for the answer to the next question.
-  for (const reply of replies) {
-    const result = reply.readUInt16LE(4) === NLMSG_ERROR ? reply.readInt32LE(HEADER_OCTETS) : 0
-    if (result < 0) throw new KernelError('nf_tables', -result, {})
-  }
-  return replies
 }

@@ -12,9 +12,9 @@ import { addExample, duration } from '../words.ts'
 
 const SINCE_MS_MAX = 365 * 24 * 3_600_000
 
-const partyText = ({ address, pod, service, task }: ConnectionView['peer']): string =>
+const partyText = ({ address, dnsName, pod, service, task }: ConnectionView['peer']): string =>
   pod !== undefined ? `${pod.namespace}/${pod.name}`
-  : service ?? (task !== null && address !== null ? `${task} (${address})` : task ?? address ?? '*')
+  : service ?? (task !== null && address !== null ? `${task} (${address})` : task ?? dnsName ?? address ?? '*')
 const sourceOf = ({ direction, peer, target }: ConnectionView): string => partyText(direction === 'ingress' ? peer : target)
 const destinationOf = ({ direction, peer, target }: ConnectionView): string => partyText(direction === 'ingress' ? target : peer)
 

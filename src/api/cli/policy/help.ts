@@ -24,6 +24,8 @@ network=NAME       tasks on a network; as a peer, also all other senders in it
 network=ingress    as a peer, the clients of ports in the routing mesh
 cidr=CIDR          as a peer, an address or subnet, whether of a task or not
 except=CIDR        after cidr=, a subnet to leave out
+fqdn=NAME          as an egress peer, the outside addresses that the task has
+                   resolved NAME to; 'fqdn=*.DOMAIN' is all names below DOMAIN
 any                every task; as a peer, everything
 
 Terms joined by commas must all hold: stack=shop,label=tier=web. Repeated
@@ -50,7 +52,7 @@ x-tapmesh-policy:
       - from: [service=api, label=backup]
         ports: [5432]          # without ports: every protocol
     egress:                    # without this key: egress is not restricted
-      - to: [cidr=192.0.2.0/24]
+      - to: [cidr=192.0.2.0/24, fqdn=api.example.com]
         ports: [443, 123/udp]
 
 See "tapmesh policy create --help" for selectors and ports. service= and

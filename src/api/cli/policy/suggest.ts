@@ -65,7 +65,8 @@ For Kubernetes, record a namespace with a policy that has
 --to label=io.kubernetes.pod.namespace=NAME --audit, and pass the output of
 --format kubernetes to \`kubectl apply\`, which enforces it at once.
 
-Standalone tasks are selected by their labels, and outside peers by address.
+Standalone tasks are selected by their labels, and outside peers by the name
+that the task resolved, or else by address.
 A peer that has only an address in a subnet of tapmesh gets no rule, because
 another task may get that address; it is reported instead.
 More than ${PUBLIC_ADDRESSES_MAX} public addresses on one port become "every public address".`)
@@ -178,7 +179,8 @@ function observedOf(connection: ConnectionView, services: ReadonlyMap<string, Ob
   const { direction, isInternalAddress, network, peer, port, protocol, verdict } = connection
   const target = taskOf(connection.target, network, services)
   return target && { direction, network, port, protocol, verdict, target,
-    peer: { task: taskOf(peer, network, services), address: peer.address, isInternal: isInternalAddress } }
+    peer: { task: taskOf(peer, network, services), address: peer.address, isInternal: isInternalAddress,
+      dnsName: peer.dnsName } }
 }
 
 function onlyStack(connections: readonly Observed[]): string {

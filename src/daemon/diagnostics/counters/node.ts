@@ -83,6 +83,9 @@ export const DNS_TEXTS: CounterTexts<(typeof DNS_COUNTS)[number]> = {
   internal: 'DNS queries for external names denied because the task has only internal networks.',
   truncated: 'DNS responses truncated to fit a UDP datagram.',
   socket_failed: 'DNS server sockets of tasks that could not be opened or that failed.',
+  fqdn_evicted: ['Addresses of fqdn= rules that were evicted before their TTL or their connections had ended.',
+    'Allow a task that resolves this many addresses by CIDR.'],
+  fqdn_failed: ['Failures to allow or save the addresses that a task resolved.', 'See the daemon log.'],
 }
 
 export const LOG_TEXTS: CounterTexts<'lines_lost'> = {

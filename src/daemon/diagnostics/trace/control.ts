@@ -1,4 +1,5 @@
 // What can be asked of traces: real packets that are followed, and one that is only thought through.
+import type { Lookups } from '../../network/fqdn/lookups.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterRecordsParts, watchCluster } from './cluster-records.ts'
 import { namesOf } from './names.ts'
@@ -7,6 +8,7 @@ import type { TraceSpec } from './views.ts'
 import { makeWhatIf } from './what-if.ts'
 
 type TraceParts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'> & Readonly<{
+  lookups: Lookups
   records: ClusterRecordsParts
 }>
 

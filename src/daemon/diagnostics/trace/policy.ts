@@ -1,7 +1,8 @@
 // Network policy in a trace: the words for its checks, and the verdict of the rules on an egress interface.
 import { z } from 'zod'
 import { type IpAddress, Prefix } from '../../../base/ip.ts'
-import { DEFAULT_DENY_PREFIX, isAddressSelector } from '../../../cluster/policy/select.ts'
+import { matchesName } from '../../../cluster/policy/fqdn.ts'
+import { DEFAULT_DENY_PREFIX, isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
 import { DIRECTIONS, type PolicyRule } from '../../../cluster/policy/spec.ts'
 import { VERDICT_NAMES } from '../../../path/policy/reports.ts'
 import type { PolicyCheck } from '../../../path/trace/reader.ts'
@@ -34,12 +35,16 @@ export function inspectCommand(policy: string, others: readonly string[] = []): 
     : `tapmesh network inspect ${policy.slice(DEFAULT_DENY_PREFIX.length)}`
 }
 
-/** What the nftables rules decide on a new connection to an address outside the overlay networks. */
+/**
+ * What the nftables rules decide on a new connection to an address outside the overlay networks.
+ * @param names that the sender has resolved to that address
+ */
 export function egressCheck({ isAudit, policies }: Restriction, to: IpAddress,
-  packet: Pick<ThoughtPacket, 'protocol' | 'toPort'>): PolicyCheck {
+  packet: Pick<ThoughtPacket, 'protocol' | 'toPort'>, names: readonly string[] = []): PolicyCheck {
   const contains = (cidr: string): boolean => Prefix.tryParse(cidr)!.contains(to)
   const allows = ({ peers, ports }: PolicyRule): boolean =>
-    (peers.length === 0 || peers.filter(isAddressSelector).some(one => contains(one.cidr) && !one.except?.some(contains)))
+    (peers.length === 0 || peers.filter(isAddressSelector).some(one => contains(one.cidr) && !one.except?.some(contains))
+      || peers.filter(isFqdnSelector).some(({ fqdn }) => names.some(name => matchesName(fqdn, name))))
     && (ports.length === 0 || ports.some(one => one.protocol === packet.protocol
       && (one.protocol === 'icmp' || (one.first <= packet.toPort && packet.toPort <= one.last))))
   const allowing = policies.find(({ spec }) => spec.egress!.some(allows))

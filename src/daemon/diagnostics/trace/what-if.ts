@@ -14,6 +14,7 @@ import { workerOf } from '../../../path/steering.ts'
 import { HOPS, type PacketRecord, type PolicyCheck } from '../../../path/trace/reader.ts'
 import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import { VXLAN_HEADER_OCTETS, vxlanVni } from '../../../wire/vxlan.ts'
+import type { Lookups } from '../../network/fqdn/lookups.ts'
 import type { Needs } from '../../network/parts.ts'
 import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/cluster-ports/rules.ts'
 import { clusterPortsPlan } from '../../network/cluster-ports/cluster-ports.ts'
@@ -28,7 +29,7 @@ import { tellStory } from './story.ts'
 import { type Thought, thoughtOf } from './thought.ts'
 import type { TraceStepView, TraceView } from './views.ts'
 
-type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'> & Readonly<{ lookups: Pick<Lookups, 'currentNames'> }>
 
 const SUBJECT = 'what-if'
 /** A packet goes from one node to one other; the way back is not thought through. */
@@ -172,7 +173,9 @@ function withEgressCheck(view: TraceView, node: string, check: PolicyCheck, poli
 function egressOf(parts: Parts, { packet, vni }: Exclude<Question, { datagram: string }>): PolicyCheck | undefined {
   const sender = new NameBook(namesOf(parts)).task(vni, packet.from)
   const restriction = parts.plane.publisher.policies.selected.get(sender?.id ?? '')?.egress
-  return restriction == null ? undefined : egressCheck(restriction, IpAddress.tryParse(packet.to)!, packet)
+  const to = IpAddress.tryParse(packet.to)!
+  return restriction == null ? undefined
+    : egressCheck(restriction, to, packet, parts.lookups.currentNames(sender!.id, String(to)))
 }
 
 async function answerHere(parts: Parts, asked: Question): Promise<Answer> {

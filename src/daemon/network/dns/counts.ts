@@ -14,6 +14,8 @@ export const DNS_COUNTS = [
   'truncated',
   /** Sockets that could not be opened, or failed. */
   'socket_failed',
+  /** Resolved addresses of fqdn= rules that were evicted, or could not be allowed or saved. */
+  'fqdn_evicted', 'fqdn_failed',
 ] as const
 
 export type DnsCounts = Record<typeof DNS_COUNTS[number], number>

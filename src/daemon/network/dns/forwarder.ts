@@ -241,8 +241,10 @@ export class Forwarder {
 }
 
 /** What makes two questions have the same answer. */
-function keyOf({ name, type, class: of, edns, isAuthenticWanted, isCheckingDisabled }: Query,
+function keyOf({ question, type, class: of, edns, isAuthenticWanted, isCheckingDisabled }: Query,
 ): string {
+  // From the bytes: as text, a label that contains a dot looks like two.
+  const name = question.toString('latin1').replace(/[A-Z]/g, letter => letter.toLowerCase())
   const signs = edns === null ? 'plain' : edns.isDnssecOk ? 'signed' : 'edns'
   return `${type} ${of} ${signs} ${isAuthenticWanted} ${isCheckingDisabled} ${name}`
 }

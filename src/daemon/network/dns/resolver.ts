@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { makeRandom, type Random32 } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Asker } from '../../../cluster/dns/answer.ts'
+import type { Lookups } from '../fqdn/lookups.ts'
 import { makeDnsCounts } from './counts.ts'
 import type { NamedTask } from './directory.ts'
 import { Forwarder, type ForwarderParts } from './forwarder.ts'
@@ -39,6 +40,7 @@ export class Resolver {
   readonly counts = makeDnsCounts()
   readonly host: HostResolver
   readonly #clock: Clock
+  readonly #lookups: Lookups | undefined
   readonly #random: Random32 = makeRandom(randomInt(2 ** 32))
   readonly #pending = { count: 0 }
   readonly #forwarder: Forwarder
@@ -46,7 +48,8 @@ export class Resolver {
   #addresses: readonly string[] = []
   #servers: readonly NameServer[] = []
 
-  constructor(source: NameSource, clock: Clock) {
+  constructor(source: NameSource, clock: Clock, lookups?: Lookups) {
+    this.#lookups = lookups
     this.source = source
     this.#clock = clock
     this.host = new HostResolver(clock)
@@ -84,7 +87,14 @@ export class Resolver {
     const sockets = DnsSockets.open(netns, {
       ...parts,
       address,
-      answer: (bytes, isTcp) => names.answer(bytes, isTcp),
+      answer: (bytes, isTcp) => {
+        const response = names.answer(bytes, isTcp)
+        // Only forwarded queries are answered later, even from the cache, and only they have outside addresses.
+        return !(response instanceof Promise) ? response : response.then(async forwarded => {
+          await this.#lookups?.learn(id, forwarded)
+          return forwarded
+        })
+      },
       onFull: () => {
         this.counts.streams_full += 1
       },
@@ -112,6 +122,7 @@ export class Resolver {
   close(): void {
     for (const id of this.#served.keys()) this.end(id)
     this.#forwarder.close()
+    this.#lookups?.close()
   }
 
   #ownForwarder(task: NamedTask): Forwarder | null {

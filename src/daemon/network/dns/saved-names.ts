@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { NameIndex, type NetworkNames, networkNames } from '../../../cluster/dns/names.ts'
 import type { Subnets } from '../../../cluster/networks/dual-stack.ts'
 import type { DirectoryService, DirectoryTask } from '../../../cluster/services/directory.ts'
+import { Lookups, type LookupSettings } from '../fqdn/lookups.ts'
 import type { NamedTask } from './directory.ts'
 import type { PassedSockets } from './passed-sockets.ts'
 import { type Client, HOST_ID, type NameSource, Resolver } from './resolver.ts'
@@ -23,7 +24,7 @@ type SavedClient =
   & Readonly<{ mayAskOutside: boolean; servers: readonly NameServer[]; denials: Record<'tcp' | 'udp', string | null> }>
 
 export type SavedNames = Readonly<
-  { version: number; networks: readonly SavedNetwork[]; clients: readonly SavedClient[] }
+  { version: number; networks: readonly SavedNetwork[]; clients: readonly SavedClient[]; lookups?: LookupSettings }
 >
 
 export function saveNames(source: NameSource, clients: readonly Client[]): SavedNames {
@@ -74,7 +75,7 @@ export function savedSource(saved: SavedNames): NameSource {
 export function serveSavedNames(passed: PassedSockets, clock: Clock): Resolver | null {
   const saved = JSON.parse(passed.readNames() ?? 'null') as SavedNames | null
   if (saved?.version !== VERSION) return null
-  const resolver = new Resolver(savedSource(saved), clock)
+  const resolver = new Resolver(savedSource(saved), clock, saved.lookups && new Lookups(saved.lookups, () => {}))
   try {
     for (const client of saved.clients) {
       const sockets = passed.copy(client.inode)

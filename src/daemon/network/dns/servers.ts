@@ -8,6 +8,7 @@ import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import { netnsInode } from '../../../kernel/namespace/netns.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
+import type { Lookups } from '../fqdn/lookups.ts'
 import type { NodePolicies, Restriction } from '../policy-tables/policies.ts'
 import { dnsCountsView } from './counts.ts'
 import { type DirectoryOwner, NameDirectory, type NamedTask } from './directory.ts'
@@ -19,7 +20,7 @@ import { savedSource, saveNames } from './saved-names.ts'
 import { DNS_PORT } from './sockets.ts'
 import type { TaskNames } from './task.ts'
 
-type Owner = DirectoryOwner & Readonly<{ policies: Pick<NodePolicies, 'selected'> }>
+type Owner = DirectoryOwner & Readonly<{ policies: Pick<NodePolicies, 'selected'>; lookups?: Lookups }>
 
 /** In place of a namespace's inode, for the host's sockets. */
 const HOST_INODE = 0
@@ -32,6 +33,7 @@ export class DnsServers {
   readonly #once = new LogOnce()
   readonly #state: DirectoryOwner['state']
   readonly #policies: Owner['policies']
+  readonly #lookups: Owner['lookups']
   /** By the egress policies of one task, which can be too long to search for every query. */
   readonly #denials = new WeakMap<Restriction, Record<'tcp' | 'udp', string | null>>()
   /** While the standby answers on the passed sockets: by ID, what takeOver() has to run. */
@@ -45,6 +47,7 @@ export class DnsServers {
     this.#log = log
     this.#state = owner.state
     this.#policies = owner.policies
+    this.#lookups = owner.lookups
     const directory = this.directory = new NameDirectory(owner)
     this.#resolver = new Resolver({
       askerOf: task => directory.askerOf(task),
@@ -52,7 +55,7 @@ export class DnsServers {
       // As in Docker, a task's own servers are queried from its namespace, so they can be on its networks.
       serversOf: task => task.dns?.map(address => ({ address, port: DNS_PORT, netns: netnsOf(task) })) ?? [],
       denial: (task, protocol) => this.#denial(task, protocol),
-    }, clock)
+    }, clock, owner.lookups)
   }
 
   /** The number of tasks that are served, and the host's name servers. */
@@ -66,7 +69,7 @@ export class DnsServers {
   }
 
   counts(): Record<string, number> {
-    return dnsCountsView(this.#resolver.counts)
+    return dnsCountsView({ ...this.#resolver.counts, ...this.#lookups?.counts })
   }
 
   /** Answers as it would for a task with these endpoints. */
@@ -156,7 +159,7 @@ export class DnsServers {
       if (served.length === 0) return
       const saved = saveNames(this.#resolver.source, served)
       this.#resolver.source = savedSource(saved)
-      this.#passed.giveNames(JSON.stringify(saved))
+      this.#passed.giveNames(JSON.stringify({ ...saved, lookups: this.#lookups?.settings }))
     } catch (error) {
       this.#log.warn({ err: error }, 'failed to pass DNS on to the standby; queries fail until the next start')
       this.close()

@@ -14,6 +14,8 @@ export type TablePlan = Explained & Readonly<{
   table: NftTable
   /** One transaction that replaces the table's rules. */
   commands: readonly NftCommand[]
+  /** Appended to that transaction, to delete what only the earlier rules used. It does not cause a write. */
+  cleanup?: readonly NftCommand[]
   /**
    * A `filter` must be in place before the host forwards anything in its family. An `entry` directs traffic to the
    * feature's devices, so it is written after them.

@@ -59,7 +59,7 @@ export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { s
 }
 
 export function writeTable({ kernel, written }: StepContext, owner: Owner, plan: TablePlan): Step {
-  const { commands, role, table, why } = plan
+  const { cleanup = [], commands, role, table, why } = plan
   const text = JSON.stringify(commands)
   return {
     ...tableFields(owner, table),
@@ -72,7 +72,7 @@ export function writeTable({ kernel, written }: StepContext, owner: Owner, plan:
       return last?.text === text && last.fingerprint === (await kernel.tables()).get(table.label)?.fingerprint
     },
     async run() {
-      await kernel.changeNft(commands)
+      await kernel.changeNft([...commands, ...cleanup])
       const state = (await kernel.tables()).get(table.label)
       // Another program may have flushed the table meanwhile.
       const isWhole = state?.rules === commands.filter(({ add }) => 'rule' in Object(add)).length

@@ -27,7 +27,7 @@ function groupOf({ direction, network, port, protocol, target, verdict }: Observ
 /** Equal for the observations that are summed. */
 export function keyOf(observation: Observation): string {
   const { isInternalAddress = false, peer } = observation
-  return groupOf(observation) + JSON.stringify([nameOf(peer), peer.address, isInternalAddress])
+  return groupOf(observation) + JSON.stringify([nameOf(peer), peer.dnsName ?? peer.address, isInternalAddress])
 }
 
 export class ConnectionLog {

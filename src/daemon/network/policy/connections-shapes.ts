@@ -22,6 +22,8 @@ export const partyShape = z.object({
   }).optional().describe('Only of a Kubernetes pod'),
   address: z.string().nullable().describe('IP address of a peer that is not a known task, or has neither service nor labels. '
     + 'A party with only nulls stands for several addresses, such as the clients of published ports'),
+  dnsName: z.string().optional().describe('The name that the selected task had resolved to this outside address. The '
+    + 'connections to one name are summed, and `address` is the latest'),
 }).meta({ id: 'ConnectionParty' })
 
 export const connectionShape = z.object({

@@ -10,12 +10,13 @@ import {
   type AddressSelector, type Direction, DIRECTIONS, type PolicyRule, type PolicySpec, type TaskSelector,
 } from '../../../cluster/policy/spec.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import { addSets, groupOf, nameTests, POLICY_TABLE_NAME } from '../fqdn/sets.ts'
 import {
   ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, PRIORITY_FILTER,
 } from '../host/nft-rules.ts'
 import type { Verdict } from './views.ts'
 
-export const POLICY_TABLE = new NftTable('inet', 'tapmesh_policy')
+export const POLICY_TABLE = new NftTable('inet', POLICY_TABLE_NAME)
 /** NFLOG groups. Denied packets have their own, so that a flood of them does not displace the others. */
 export const LOG_GROUPS = { passed: 0x746d, denied: 0x746e } as const
 
@@ -83,6 +84,7 @@ export function gatewayRules(devices: readonly GuardedDevice[], localPeers: Loca
 class Chains {
   readonly commands: NftCommand[] = []
   readonly #localPeers: LocalPeers
+  readonly #groups = new Set<string>()
   readonly #names = new Map<string, string>()
   readonly #keys = new Map<DevicePolicy, string>()
 
@@ -133,11 +135,21 @@ class Chains {
     return this.#chain(['policy', this.#keyOf(policy), direction, isReply, network], () => {
       const address = (direction === 'egress') === isReply ? 'saddr' : 'daddr'
       const tests = policy[direction]!.flatMap(rule => this.#peerTests(rule, address, network)
+        .concat(direction === 'egress' && network === undefined ? this.#nameTests(rule, isReply) : [])
         .flatMap(peer => portTests(rule, isReply ? 'sport' : 'dport').map(port => [...peer, ...port])))
       const allow = (): NftCommand => isReply ? ACCEPT : goto(this.#chain(['allowed', policy.name, direction], () =>
         [['report', IS_FIRST, log(`${direction} allowed ${loggedName(policy.name)}`, 'passed')], ['allow', ACCEPT]]))
       return tests.map(test => [`policy ${loggedName(policy.name)}`, ...test, allow()])
     })
+  }
+
+  /** The sets normally exist already, but the ruleset may be flushed at any time. */
+  #nameTests(rule: PolicyRule, isReply: boolean): NftCommand[][] {
+    const group = groupOf(rule)
+    if (group === null) return []
+    if (!this.#groups.has(group.id)) this.commands.push(...addSets(group.id))
+    this.#groups.add(group.id)
+    return nameTests(group.id, isReply)
   }
 
   /** Alternatives. No task is a peer on an egress interface, so there only addresses can match. */

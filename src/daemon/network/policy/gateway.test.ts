@@ -7,6 +7,7 @@ import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import type { LoggedPacket } from '../../../kernel/firewall/nflog.ts'
 import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 import { fakeTap, TestNode } from '../dataplane/node.test-kit.ts'
+import { Lookups } from '../fqdn/lookups.ts'
 import { memoryRecord, ModelKernel } from '../host/kernel.test-kit.ts'
 import { HostReconciler } from '../host/reconciler.ts'
 import { READ_INTERVAL_MS } from './connections-reports.ts'
@@ -67,7 +68,9 @@ async function setUp(t: ExecutionContext) {
   const kernel = new ModelKernel()
   kernel.beforeChange = () => duringWrite()
   const reconciler = new HostReconciler({ ...parts, kernel, record: memoryRecord() })
-  const gateway = new GatewayPolicy({ ...parts, connections, publisher, reconciler, policies: publisher.policies })
+  const lookups = new Lookups({ path: join(run, 'lookups'), graceMs: 1000 }, fail)
+  const gateway = new GatewayPolicy({ ...parts, lookups, connections, publisher, reconciler,
+    policies: publisher.policies })
   reconciler.add(gateway)
   t.teardown(async () => {
     duringWrite = nothing

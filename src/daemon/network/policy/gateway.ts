@@ -5,10 +5,14 @@ import { type Family, IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { putLast } from '../../../base/lru.ts'
 import { plural } from '../../../base/text.ts'
+import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
+import { clusterLevels } from '../../store/records/facts.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { SetKeeper } from '../fqdn/keeper.ts'
+import type { Lookups } from '../fqdn/lookups.ts'
 import { address6Of } from '../networks/gateway-subnet.ts'
 import type { HostFacts } from '../host/facts.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
@@ -20,11 +24,13 @@ import type { Connections } from './connections.ts'
 import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
 import { gatewayRules, type GuardedDevice, isEnforced, type LocalPeers, loggedName, POLICY_TABLE } from './gateway-rules.ts'
+import { ownSubnets } from './own-subnets.ts'
 import type { NodePolicies, Selection } from '../policy-tables/policies.ts'
 
 export type GatewayParts = Needs<'log' | 'state' | 'host'> & Readonly<{
   reconciler: HostReconciler
   policies: NodePolicies
+  lookups: Lookups
   /** While it holds the tables of the previous daemon, the policies may be incomplete. */
   publisher: Readonly<{ isHeld: boolean; released: Promise<void> }>
   connections: Pick<Connections, 'addSource' | 'record' | 'lose'>
@@ -34,11 +40,14 @@ type Selected = Readonly<{ task: TaskRecord; selection: Selection }>
 
 /** Two for each task that a node can have. */
 const EARLIER_ADDRESSES_MAX = 2048
+/** A logged connection is normally read within this time. */
+const READ_DELAY_MS = 2000
 
 export class GatewayPolicy implements HostFeature {
   readonly name = 'policy'
   readonly #parts: GatewayParts
   readonly #log: GatewayLog
+  readonly #sets: SetKeeper
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
   #taskAt = new Map<string, Selected>()
@@ -57,6 +66,7 @@ export class GatewayPolicy implements HostFeature {
   constructor(parts: GatewayParts) {
     const { connections, policies, state } = this.#parts = parts
     this.#log = new GatewayLog(parts, { record: (...args) => this.#record(...args), lose: n => connections.lose(n) })
+    this.#sets = new SetKeeper(parts.lookups)
     connections.addSource(() => this.#log.read())
     policies.selected.watch(() => this.#touch())
     policies.watchIdentities({
@@ -115,8 +125,8 @@ export class GatewayPolicy implements HostFeature {
       + problem, { task: task.name })
   }
 
-  async prepare(): Promise<void> {
-    const { policies, state } = this.#parts
+  async prepare(host: HostFacts): Promise<void> {
+    const { lookups, policies, state } = this.#parts
     if (!this.#isInCharge) return
     policies.update()
     const tasks = [...policies.selected.keys()].flatMap(id => state.tasks.get(id) ?? [])
@@ -129,7 +139,14 @@ export class GatewayPolicy implements HostFeature {
       this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
     this.#isPrepared = true
     this.#isStale = false
+    const restricted = tasks.flatMap(task => {
+      const rules = policies.selected.get(task.id)!.egress?.policies.flatMap(({ spec }) => spec.egress!)
+      return rules === undefined || task.routed === true ? []
+        : { id: task.id, device: deviceOf(task)!, addresses: this.#addressesOf(task), rules }
+    })
     if (this.#devices.length > 0) await this.#log.open()
+    lookups.prune(id => state.tasks.get(id)?.wayOut != null)
+    await this.#sets.prepare(restricted, [...ownSubnets(state), ...host.addresses.map(one => hostPrefix(one.address))])
   }
 
   /** One table serves both families. */
@@ -138,7 +155,7 @@ export class GatewayPolicy implements HostFeature {
     if (this.#devices.length === 0) return { obsolete: { tables: [POLICY_TABLE] } }
     const commands = gatewayRules(this.#devices, this.#localPeers())
     const why = `enforces network policies on the veth pairs of ${plural(this.#devices.length, 'task')}`
-    return { tables: [{ table: POLICY_TABLE, commands, why }] }
+    return { tables: [{ table: POLICY_TABLE, commands, cleanup: this.#sets.cleanup(), why }] }
   }
 
   async applied(): Promise<void> {
@@ -148,6 +165,7 @@ export class GatewayPolicy implements HostFeature {
     if (error === null) {
       this.#once.forget('write')
       if (this.#devices.length === 0) this.#log.close()
+      if (this.#isPrepared) await this.#sets.applied()
       return
     }
     // A pass that could not even read the host has left the rules as they were.
@@ -195,6 +213,13 @@ export class GatewayPolicy implements HostFeature {
     })
   }
 
+  /** `policy suggest` turns the name into an fqdn= peer, so there is none unless such a peer would have matched. */
+  #dnsNameOf(task: TaskRecord, address: string): string | null {
+    const { lookups, state: { link } } = this.#parts
+    const name = lookups.nameOf(task.id, address, READ_DELAY_MS)
+    return name !== null && link !== null && clusterLevel(clusterLevels(link.records)) >= FEATURES.fqdn ? name : null
+  }
+
   #record({ task: address, peer, ...connection }: LoggedConnection, count: number): void {
     const { connections, policies, state } = this.#parts
     const { selection, task } = this.#taskAt.get(address) ?? this.#earlierTaskAt.get(address) ?? {}
@@ -203,12 +228,13 @@ export class GatewayPolicy implements HostFeature {
     const own = task.routed === true ? state.networks.get(task.endpoints[0]?.network ?? '') : undefined
     const isInside = [own?.subnet, own?.subnet6].some(subnet => subnet && parseIpPrefix(subnet).contains(peerAddress))
     const known = isInside ? policies.peerAt(own!.id, peerAddress) : null
+    const dnsName = connection.direction === 'egress' ? this.#dnsNameOf(task, peer) : null
     connections.record({
       ...connection, count, network: isInside ? own!.name : null,
       allowedBy: specsOf(selection).find(({ name }) => loggedName(name) === connection.allowedBy)?.name
         ?? connection.allowedBy,
       target: partyOf({ name: task.name, identity: selection.identity }),
-      peer: partyOf(known, peer),
+      peer: { ...partyOf(known, peer), ...dnsName !== null && { dnsName } },
       policies: selection[connection.direction]?.policies.map(({ spec }) => spec.name) ?? [],
     })
   }

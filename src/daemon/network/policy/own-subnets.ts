@@ -3,6 +3,13 @@ import { IpAddress, parseIpPrefix, type Prefix } from '../../../base/ip.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { gateway6Of } from '../networks/gateway-subnet.ts'
 
+export function ownSubnets({ networks, wayOut }: NodeState): string[] {
+  return [
+    ...networks.list().flatMap(({ subnet, subnet6 }) => [subnet, subnet6 ?? []].flat()),
+    ...wayOut === null ? [] : [wayOut.subnet, gateway6Of(wayOut).subnet],
+  ]
+}
+
 export class OwnSubnets {
   readonly #state: NodeState
   #subnets: Prefix[] | null = null
@@ -18,12 +25,8 @@ export class OwnSubnets {
   }
 
   contains(text: string): boolean {
-    const { networks, wayOut } = this.#state
     const address = IpAddress.tryParse(text)!
-    this.#subnets ??= [
-      ...networks.list().flatMap(({ subnet, subnet6 }) => [subnet, subnet6 ?? []].flat()),
-      ...wayOut === null ? [] : [wayOut.subnet, gateway6Of(wayOut).subnet],
-    ].map(subnet => parseIpPrefix(subnet))
+    this.#subnets ??= ownSubnets(this.#state).map(subnet => parseIpPrefix(subnet))
     return this.#subnets.some(subnet => subnet.contains(address))
   }
 }
