@@ -12,19 +12,20 @@ const ROUNDS = Number(process.env['ROUNDS'] ?? 7)
 const WARM_UP_ROUNDS = 3
 const SECONDS = '1'
 const AT_ONCE = '64'
+export const SERVER = [PROGRAM, 'serve', PORT, '::']
 
 export async function createServer(lab: Lab): Promise<Service> {
   await compile('balancer/connect')
-  return createService(lab, Number(PORT), [PROGRAM, 'serve', PORT, '::'])
+  return createService(lab, Number(PORT), SERVER)
 }
 
 export const LOADS = [
-  { name: 'TCP throughput', unit: 'Gbit/s', async measure(lab: Lab, address: string): Promise<number> {
-    const { octets, seconds } = JSON.parse(await lab.out(CLIENT, PROGRAM, 'bulk', address, PORT, SECONDS))
+  { name: 'TCP throughput', unit: 'Gbit/s', async measure(lab: Lab, address: string, where = CLIENT): Promise<number> {
+    const { octets, seconds } = JSON.parse(await lab.out(where, PROGRAM, 'bulk', address, PORT, SECONDS))
     return octets * 8 / 1e9 / seconds
   } },
-  { name: 'new connections', unit: 'per second', async measure(lab: Lab, address: string): Promise<number> {
-    return JSON.parse(await lab.out(CLIENT, PROGRAM, 'many', address, PORT, AT_ONCE, SECONDS)).perSecond
+  { name: 'new connections', unit: 'per second', async measure(lab: Lab, address: string, where = CLIENT): Promise<number> {
+    return JSON.parse(await lab.out(where, PROGRAM, 'many', address, PORT, AT_ONCE, SECONDS)).perSecond
   } },
 ] as const
 

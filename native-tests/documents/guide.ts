@@ -18,7 +18,7 @@ const VARYING: Placeholders = [
  * Commands that are safe to repeat: clients, listings, and a removal that fails until every node's tasks have ended.
  */
 const RETRIED = new RegExp(
-  String.raw`^(?:dig|docker node ls|tapmesh (?:doctor|logs|top|run --rm|exec \S+ -- cat|network rm`
+  String.raw`^(?:dig|docker node ls|tapmesh (?:doctor|flows|logs|top|run --rm|exec \S+ -- cat|network rm`
     + String.raw`|stack services|policy (?:ls|connections|suggest))) ?`,
 )
 

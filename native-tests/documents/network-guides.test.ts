@@ -1,4 +1,4 @@
-// The guides to troubleshooting, policies, host access and encryption print what they show.
+// The guides to troubleshooting, flows, policies, host access and encryption print what they show.
 import { testPages } from '../harness/pages.ts'
 import { DnsLab, INET } from '../networking/dns-lab.ts'
 import { guide } from './guide.ts'
@@ -10,6 +10,7 @@ testPages({ nodes: 3, peers: 'cluster',
   needs: { cap: true, libpcap: true, rawSocket: true, tools: ['curl', 'dig', 'tcpdump'] } }, [
   guide('troubleshoot', { varying: [ADDRESS, [/\([\d.]+ KiB\)/g, 'SIZE']] }),
   guide('policy', { setUp: lab => new DnsLab(lab).startNameServer('inet', INET, 'example.com') }),
+  guide('flows', { varying: [[/\d+ +[\d.]+\/s .* ago/g, 'COUNT RATE AGE']] }),
   guide('host-access', { varying: [ADDRESS] }),
   // It comes last because it leaves `ingress` encrypted.
   guide('encrypt', { varying: [

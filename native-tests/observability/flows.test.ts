@@ -154,7 +154,7 @@ lab.test('a VIP and published ports, without a backend, with one, and denied', a
   await tapmesh('service scale -d door=1')
   const door = await placeOf(lab, (await untilConverged(lab, 'door', 1))[0])
   await untilListens(lab, door, 80)
-  await untilBalanced(lab, 'door', 'dual', 1)
+  for (const network of ['dual', 'ingress']) await untilBalanced(lab, 'door', network, 1)
   for (const where of ['node1/client', door]) await connect(where, `tcp ${vip} 80`)
   const targets = FAMILIES.flatMap(({ ofNode }) => lab.nodes.map(ofNode)).flatMap(
     host => [`tcp ${host} 8080`, `udp ${host} 8081`, `tcp ${host} 8082`],

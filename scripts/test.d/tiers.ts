@@ -261,7 +261,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'network guides',
-    paths: under('docs/how-to', 'troubleshoot.md policy.md host-access.md encrypt.md'),
+    paths: under('docs/how-to', 'troubleshoot.md flows.md policy.md host-access.md encrypt.md'),
     jobs: ['documents/network-guides'],
   },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },

@@ -50,7 +50,7 @@ export const ROUTES = {
     description: 'A manager collects from all nodes. Unreachable nodes and lost entries are listed in `notes`.' },
   clusterFlows: { method: 'GET', path: '/v1/flows', query: 'clusterFlowsOf', json: 'clusterFlowsShape',
     summary: 'List the connections of all tasks by source, destination, port and verdict',
-    description: 'Nodes collect for 30 seconds after each request, so the first response is empty: poll this route. A '
+    description: 'Nodes collect for `leaseSeconds` after each request, so the first response is empty: poll it. A '
       + 'manager collects from all nodes; a worker returns the flows with an end on it. `notes` lists what is missing.' },
 
   faults: { method: 'GET', path: '/v1/faults', list: 'faultShape', summary: 'List injected faults and their counters' },

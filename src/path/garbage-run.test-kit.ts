@@ -17,15 +17,16 @@ const ENGINE = ['--expose-gc', '--no-concurrent-recompilation', '--no-incrementa
   '--initial-old-space-size=256']
 
 export async function measure(traffic: Traffic, batch: number, frames = FRAMES,
-  engine: readonly string[] = [], family = 'IPv4'): Promise<GarbageReport> {
+  engine: readonly string[] = [], family = 'IPv4', mode = ''): Promise<GarbageReport> {
   const { stdout } = await promisify(execFile)(process.execPath,
-    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames), family])
+    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames), family, mode])
   return JSON.parse(stdout) as GarbageReport
 }
 
-export function testNoGarbage(name: string, traffic: Traffic, batch: number, family: 'IPv4' | 'IPv6' = 'IPv4'): void {
+export function testNoGarbage(name: string, traffic: Traffic, batch: number, family: 'IPv4' | 'IPv6' = 'IPv4',
+  mode?: 'watched'): void {
   test.serial(`no collection over 3 million ${family} frames: ${name}`, async t => {
-    const report = await measure(traffic, batch, FRAMES, [], family)
+    const report = await measure(traffic, batch, FRAMES, [], family, mode)
     t.true(report.forwarded >= FRAMES)
     t.is(report.drops, 0)
     t.is(report.cacheHits >= FRAMES, traffic.endsWith('-cached'))

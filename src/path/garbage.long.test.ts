@@ -44,6 +44,12 @@ for (const row of ROWS) if (ALSO_IPV6.includes(row[1])) testNoGarbage(...row, 'I
 testNoGarbage('translated bundles', 'in-train-host-vip', 64, 'IPv6')
 testNoGarbage('neighbor solicitations', 'out-solicitations-given', 64, 'IPv6')
 
+const ALSO_WATCHED: Traffic[] = ['in-cached', 'out-host-vip-begin', 'in-host-vip', 'out-guarded-begin']
+for (const [name, traffic, batch] of ROWS.filter(row => ALSO_WATCHED.includes(row[1]))) {
+  testNoGarbage(`${name}, while flows are watched`, traffic, batch, 'IPv4', 'watched')
+}
+testNoGarbage('new connections, while flows are watched', 'out-vip-begin', 64, 'IPv6', 'watched')
+
 // Which functions the engine draws into others depends on when it compiles them, and so on what
 // else the machine does: forwarding must make no garbage either way. Only the clock, once in 64
 // frames, gives a number that needs the heap; in a million frames these fill it once at most.

@@ -22,6 +22,7 @@ import { adoptPrivatePeers, adoptTables, makePlane, type Plane } from './plane.t
 import { allow, cidr, enforce, groupOf, port } from './policy/policy.test-kit.ts'
 import type { RuleSetRow } from './policy/rows.ts'
 import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
+import { watch } from './watch/watch.test-kit.ts'
 
 /**
  * From a TAP to the tunnel and back, as single frames and as many in one. `given` is in a strict
@@ -366,6 +367,7 @@ function makeTarget(traffic: string, batch: number): Plane {
     members: [{ network: 0, address: advertised, port: 4789 }],
     remotes: isGiven ? given() : [],
   }))
+  if (process.argv[6] === 'watched') watch(plane)
   // One batch begins the flows that are answered, and one teaches where THERE is.
   if (traffic.startsWith('in') && isVirtual) breathe(plane, new OneReady(TOKEN_FIRST_PORT), 0)
   if (!traffic.startsWith('out-host')) breathe(plane, new OneReady(TOKEN_UNDERLAY), 0)

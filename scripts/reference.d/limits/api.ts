@@ -33,6 +33,7 @@ import { ALIASES_BYTES_MAX, LINKS_MAX } from '../../../src/cluster/dns/endpoint-
 import { CHECK_MS_MAX } from '../../../src/daemon/diagnostics/doctor/check.ts'
 import { CRASH_LOOP_FAILURES, CRASH_LOOP_WINDOW_MS } from '../../../src/daemon/diagnostics/doctor/checks/services.ts'
 import { EVENT_HISTORY_MAX } from '../../../src/daemon/diagnostics/events/event-log.ts'
+import * as flows from '../../../src/daemon/diagnostics/flows/limits.ts'
 import { LISTEN_WAIT_MS } from '../../../src/daemon/diagnostics/trace/cluster-records.ts'
 import { GATHERED_MAX, GATHERED_PAST_MAX } from '../../../src/daemon/diagnostics/trace/gathering.ts'
 import { SILENCE_MS } from '../../../src/daemon/diagnostics/trace/joiner.ts'
@@ -51,6 +52,7 @@ import { COUNTER_FILES_MAX } from '../../../src/kernel/process/counter-files.ts'
 import { COMMAND_LINE_BYTES_MAX } from '../../../src/kernel/process/process-table.ts'
 import { FILE_LETTERS_MAX } from '../../../src/kernel/process/host-report.ts'
 import { KERNEL_BUFFER_OCTETS, WITNESS_SNAP_OCTETS } from '../../../src/kernel/socket/capture.ts'
+import { ADMITTED_PER_SECOND } from '../../../src/path/watch/report.ts'
 import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
 
 export const API_LIMITS: readonly Limit[] = [
@@ -105,6 +107,10 @@ export const API_LIMITS: readonly Limit[] = [
   ['Pending web UI requests with an invalid token', `${count(WAITING_MAX)} per address`, 'Status 429.'],
   ['Connections to `tapmesh whoami`', count(WHOAMI_CONNECTIONS_MAX), 'Refused.'],
   ['Time for `tapmesh whoami` to finish requests after SIGTERM', duration(DRAIN_MS_MAX), 'Connections are closed.'],
+  ['Collection of flows after a query', `${duration(flows.LEASE_SECONDS * 1000)}; with \`leaseSeconds\`, up to ${duration(flows.LEASE_SECONDS_MAX * 1000)}`, 'The node forgets its flows.'],
+  ['Flows on a node, by pair of tasks', `${count(flows.NODE_FLOWS_MAX)}, of which half may be failures`, 'New ones are counted as lost, with a note.'],
+  ['Ports of flows between two tasks', `${flows.ANSWERED_PORTS_MAX} answered, ${flows.FAILED_PORTS_MAX} for each other verdict; ${ADMITTED_PER_SECOND} new ones per second`, 'Listed as `*`.'],
+  ['Outside addresses in the flows of a service', `${flows.OUTSIDE_CLIENTS_MAX} clients, and ${flows.OUTSIDE_DESTINATIONS_MAX} destinations per node, for each verdict`, 'Listed as `*`.'],
   ['Duration of a doctor check', duration(CHECK_MS_MAX), 'The check counts as not tested.'],
   ['Failures of one replica', `${CRASH_LOOP_FAILURES} in ${duration(CRASH_LOOP_WINDOW_MS)}`, '`doctor` reports a crash loop until the task stays up.'],
   ['Files in `tapmesh report`',

@@ -18,4 +18,6 @@ export const connectionsOf = z.strictObject({
 export const clusterFlowsOf = z.strictObject({
   perTask: flag.optional().describe('One flow for each pair of tasks, instead of each pair of services'),
   withinMs: connectionsOf.shape.withinMs,
+  leaseSeconds: z.string().regex(/^\d{1,9}$/, 'must be a number').transform(Number).pipe(z.int().min(1).max(300)).optional()
+    .describe('How long the nodes keep collecting after this request, up to 300; default: 30'),
 })

@@ -17,14 +17,17 @@ import { echo, payloadOf, segmentOf, type Station, udp, viewOf, withChecksum } f
 import { FAMILIES, icmp6, text6 } from '../ipv6.test-kit.ts'
 import { Lab, type LabEndpoint, type LabHost, VNI } from '../lab.test-kit.ts'
 import { ACK, FIN, GATEWAY, RST, serviceRow, SYN, VIP } from '../lb/services.test-kit.ts'
+import { adoptWatch } from '../plane.ts'
 import { Sealing } from '../sealing/associations.ts'
 import { makeReplayWindows } from '../sealing/replay-window.ts'
 import { CONTROL_ON, ON_RECORDER } from '../trace/memory.ts'
 import { TraceFilters } from '../trace/reader.ts'
+import { watch } from '../watch/watch.test-kit.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const KINDS = ['learning', 'cluster', 'encrypted'] as const
 type Kind = typeof KINDS[number]
+const WATCH_STEPS = 500
 const MTU = 300
 const SOURCE_PORTS = 4
 const STEPS_PER_STATE_CHECK = 50
@@ -46,6 +49,7 @@ class Walk {
   readonly #talks: Talk[] = []
   readonly #datagrams: { host: LabHost; delivery: Delivery }[] = []
   #received: { end: number; frame: Uint8Array } | null = null
+  #steps = 0
   #undo: (() => void)[] = []
 
   constructor(kind: Kind, hasCache: boolean) {
@@ -74,6 +78,12 @@ class Walk {
   }
 
   step(): void {
+    // Only the lab with the cache has periods in which its flows are watched, which must make no difference either.
+    const period = this.#steps++ / WATCH_STEPS
+    for (const { plane } of Number.isInteger(period) ? this.lab.hosts : []) {
+      if (plane.hasCache && period % 2 === 1) watch(plane, [], period)
+      else adoptWatch(plane, null)
+    }
     const choice = this.#pick(1000)
     if (choice < 450) this.#talk()
     else if (choice < 700) this.#reply()

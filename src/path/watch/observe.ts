@@ -108,7 +108,7 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   const watch = plane.watch!
   const { connections } = plane.policy
   const { key, tcpFlags } = watch.packet
-  if ((tcpFlags & (TCP_FIN | TCP_RST)) !== 0 || isGroupMac(plane.ring.view, plane.frame.at)) return
+  if ((tcpFlags & TCP_RST) !== 0 || isGroupMac(plane.ring.view, plane.frame.at)) return
   const decided = marks & STATE_MASK
   const isStart = isSyn(tcpFlags) || protocolOfKey(key) !== PROTOCOL_TCP
   const direction = decided === STATE_DENIED ? plane.policy.direction
@@ -118,6 +118,8 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
     if (isStart) Atomics.add(watch.lost, 0, 1)
     return
   }
+  // The row keeps the last ACK from looking like an open connection.
+  if ((tcpFlags & TCP_FIN) !== 0) return initialize(plane, key, connection, IS_GUEST_WORD | CLOSED)
   let state = decided !== 0 ? decided : direction !== way ? STATE_ANSWERED : isStart ? STATE_PENDING : STATE_UNREPORTED
   const second = plane.nowSeconds & SECOND_MASK
   fillReport(plane, slot, key, direction, marks)
@@ -125,7 +127,12 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   if (state !== STATE_UNREPORTED && !sendReport(plane, state | omitted, second)) state = STATE_UNREPORTED
   const word = IS_GUEST_WORD | (isSyn(tcpFlags) ? sequenceOf(plane) : 0) | tickOf(plane) | second << SECOND_SHIFT
     | omitted | state
-  // The slot is still claimed.
+  initialize(plane, key, connection, word)
+}
+
+/** As store(), for a new row, whose slot is still claimed. */
+function initialize(plane: Plane, key: Int32Array, connection: number, word: number): void {
+  const { connections } = plane.policy
   connections.rows[rowOf(connection) + ROW_PROGRESS] = word
   renewConnection(connections, connection, leaseOf(connections, connection), endOf(plane, key, word), false)
 }

@@ -7,6 +7,8 @@ import { ANSWERED_PORTS_MAX, FAILED_PORTS_MAX, IDLE_FLOW_MS, NODE_FLOWS_MAX, OUT
   OUTSIDE_DESTINATIONS_MAX, RATE_MS, UNANSWERED_MS } from './limits.ts'
 import type { NodeFlowsView } from './views.ts'
 
+/** Longer than a flow is listed, so that a denial outlasts the unanswered attempt that it explains. */
+const KEPT_MS = IDLE_FLOW_MS + 10_000
 const ATTEMPTS_MAX = 32_768
 /** Of one source, with their ports. */
 const FAILURES_MAX = 256
@@ -74,6 +76,7 @@ export class FlowLog {
       if (count > 0) this.add(unanswered, count, atMs)
       else {
         const entry = this.#entries.get(keyOf(this.#fitted(unanswered)))
+          ?? this.#entries.get(keyOf({ ...unanswered, port: null }))
         if (entry !== undefined) entry.count += count
       }
     }
@@ -96,7 +99,7 @@ export class FlowLog {
     }
     for (const [key, entry] of this.#entries) {
       const { count, firstMs, lastMs, quotas, sighting, verdictMs } = entry
-      if (count <= 0 || nowMs - lastMs > IDLE_FLOW_MS) {
+      if (count <= 0 || nowMs - lastMs > KEPT_MS) {
         this.#entries.delete(key)
         this.#use(quotas, -1)
         continue

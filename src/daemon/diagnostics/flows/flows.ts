@@ -1,4 +1,5 @@
 // Serves the flows of the cluster. Each query starts or renews a lease, and a node collects only while it has one.
+import { z } from 'zod'
 import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import { plural } from '../../../base/text.ts'
@@ -6,13 +7,14 @@ import { NodeQueries } from '../../network/node-queries.ts'
 import type { Needs } from '../../network/parts.ts'
 import { READ_INTERVAL_MS } from '../../network/policy/connections-reports.ts'
 import { Collection, type CollectionParts } from './collection.ts'
-import { LEASE_MS } from './limits.ts'
+import { LEASE_SECONDS, LEASE_SECONDS_MAX } from './limits.ts'
 import { mergeFlows } from './merge.ts'
 import type { ClusterFlowsQuery, ClusterFlowsView, NodeFlowsView } from './views.ts'
 
 type Parts = CollectionParts & Needs<'handlers'>
 
 const SUBJECT = 'flows'
+const leaseShape = z.object({ leaseSeconds: z.int().min(1).max(LEASE_SECONDS_MAX) })
 
 export class Flows {
   readonly #parts: Parts
@@ -24,7 +26,7 @@ export class Flows {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    parts.handlers.observe(SUBJECT, () => this.#own())
+    parts.handlers.observe(SUBJECT, body => this.#own(leaseShape.safeParse(body).data?.leaseSeconds))
     parts.state.watch('link', () => this.#end())
   }
 
@@ -36,7 +38,7 @@ export class Flows {
   async read(query: ClusterFlowsQuery): Promise<ClusterFlowsView> {
     const { clock, state } = this.#parts
     const startMs = clock.wallMs()
-    const { nodes, notes } = await this.#queries.all(state.link, await this.#own())
+    const { nodes, notes } = await this.#queries.all(state.link, await this.#own(query.leaseSeconds), query)
     return {
       flows: mergeFlows(nodes, query, startMs, clock.wallMs()),
       nodes: nodes.map(({ lost, node, since }) => ({ node, since, lost })),
@@ -52,10 +54,10 @@ export class Flows {
   }
 
   /** Every connection that starts after it resolves is seen. */
-  async #own(): Promise<NodeFlowsView> {
+  async #own(leaseSeconds = LEASE_SECONDS): Promise<NodeFlowsView> {
     const { clock, plane } = this.#parts
     if (this.#isStopped) throw new ConflictError('the daemon is stopping')
-    this.#endMs = clock.nowMs() + LEASE_MS
+    this.#endMs = Math.max(this.#endMs, clock.nowMs() + leaseSeconds * 1000)
     if (this.#collection !== null) return this.#collection.view()
     const collection = this.#collection = new Collection(this.#parts)
     this.#cancel = clock.every(READ_INTERVAL_MS, () => clock.nowMs() < this.#endMs ? collection.read() : this.#end())

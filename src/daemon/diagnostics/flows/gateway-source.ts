@@ -40,6 +40,8 @@ export class GatewaySource {
   readonly #unanswered = new Map<number, Readonly<{ sighting: Sighting; atMs: number }>>()
   readonly #deniedMs = new Map<string, number>()
   readonly #audited = new Map<string, Direction>()
+  /** A connection may outlast its DNS record. */
+  readonly #dnsNames = new Map<string, string>()
   #listed: Map<string, Listed> | null = null
   #listing = new Map<string, Listed>()
   #listedWallMs = 0
@@ -202,8 +204,12 @@ export class GatewaySource {
   }
 
   #named(end: End, taskId: string): End {
-    const dnsName = end.view.kind === 'outside' ? this.#parts.dnsNameOf(taskId, end.view.address!) : null
-    return dnsName === null ? end : { view: { ...end.view, name: dnsName, dnsName } }
+    if (end.view.kind !== 'outside') return end
+    const key = `${taskId} ${end.view.address}`
+    const dnsName = this.#parts.dnsNameOf(taskId, end.view.address!) ?? this.#dnsNames.get(key)
+    if (dnsName === undefined) return end
+    putLast(this.#dnsNames, key, dnsName, NODE_FLOWS_MAX)
+    return { view: { ...end.view, name: dnsName, dnsName } }
   }
 }
 

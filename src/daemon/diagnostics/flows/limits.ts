@@ -1,7 +1,8 @@
 // The times and limits of flow collection.
 
-/** A node collects for so long after the last query. */
-export const LEASE_MS = 30_000
+/** A node collects for so long after a query, which may specify another time. */
+export const LEASE_SECONDS = 30
+export const LEASE_SECONDS_MAX = 300
 /** Longer than the first retransmission of a SYN takes. */
 export const UNANSWERED_MS = 2000
 export const IDLE_FLOW_MS = 300_000

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto'
 import { compareText } from '../../../base/text.ts'
 import { groupKey, MANY_ADDRESSES } from './ends.ts'
-import { OUTSIDE_CLIENTS_MAX } from './limits.ts'
+import { IDLE_FLOW_MS, OUTSIDE_CLIENTS_MAX } from './limits.ts'
 import { countedOnce, current, type Seen } from './verdicts.ts'
 import type { ClusterFlowsQuery, ClusterFlowView, FlowEndView, NodeFlowsView } from './views.ts'
 
@@ -14,7 +14,7 @@ export function mergeFlows(nodes: readonly NodeFlowsView[], { perTask = false, w
   startMs: number, nowMs: number): ClusterFlowView[] {
   const seen = nodes.flatMap(node => seenBy(node, Math.min(Math.max(node.nowMs, startMs), nowMs) - node.nowMs))
   const flows = current(countedOnce(seen, new Set(nodes.map(({ node }) => node)), nowMs), nowMs).filter(({ lastMs }) =>
-    nowMs - lastMs <= withinMs
+    nowMs - lastMs <= Math.min(withinMs, IDLE_FLOW_MS)
   )
   const endKey = (end: FlowEndView): string => perTask ? `${groupKey(end)} ${end.task} ${end.node}` : groupKey(end)
   const groups = Map.groupBy(foldScans(foldCrowds(flows)),

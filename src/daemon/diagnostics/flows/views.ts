@@ -16,4 +16,6 @@ export type ClusterFlowsQuery = Readonly<{
   perTask?: boolean | undefined
   /** Only those last seen within this many milliseconds. */
   withinMs?: number | undefined
+  /** How long the nodes keep collecting. */
+  leaseSeconds?: number | undefined
 }>
