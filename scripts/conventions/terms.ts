@@ -24,8 +24,8 @@ const TERMS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   // "who-has A tell B" is how tcpdump prints an ARP request.
   [/says?|said|saying|(?<!who-has \S+ )tells?|told|telling/, 'run, specify, report'],
   [/look(?:s|ed|ing)?(?![\s-]up| (?:it|them) up| like)/, 'check, poll'],
-  // "answered" is also a hop of `capture`, listed after "dropped" or before a counter, and a verdict of `trace`.
-  [/(?<!dns |dropped,? (?:or |and )?)(?:un)?answer(?:s|ed|ing)?(?! (?:section|record|in \d|arp\.)|\x20{2})/,
+  // "answered" is also a hop of `capture`, listed after "dropped" or before a counter, and a verdict of `trace` and `flows`.
+  [/(?<!dns |refused\||refused\|un|dropped,? (?:or |and )?)(?:un)?answer(?:s|ed|ing)?(?! (?:section|record|in \d|arp\.)|\x20{2})/,
     'response, respond, return'],
   [/stands?(?! for)|stood|standing/, 'be stored, appear'],
   [/begins?(?! with)|began|begun|anew/, 'start, restart'],

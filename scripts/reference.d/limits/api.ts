@@ -109,7 +109,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Time for `tapmesh whoami` to finish requests after SIGTERM', duration(DRAIN_MS_MAX), 'Connections are closed.'],
   ['Collection of flows after a query', `${duration(flows.LEASE_SECONDS * 1000)}; with \`leaseSeconds\`, up to ${duration(flows.LEASE_SECONDS_MAX * 1000)}`, 'The node forgets its flows.'],
   ['Flows on a node, by pair of tasks', `${count(flows.NODE_FLOWS_MAX)}, of which half may be failures`, 'New ones are counted as lost, with a note.'],
-  ['Ports of flows between two tasks', `${flows.ANSWERED_PORTS_MAX} answered, ${flows.FAILED_PORTS_MAX} for each other verdict; ${ADMITTED_PER_SECOND} new ones per second`, 'Listed as `*`.'],
+  ['Ports of flows between two tasks', `${flows.ANSWERED_PORTS_MAX} with replies, ${flows.FAILED_PORTS_MAX} for each other verdict; ${ADMITTED_PER_SECOND} new ones per second`, 'Listed as `*`.'],
   ['Outside addresses in the flows of a service', `${flows.OUTSIDE_CLIENTS_MAX} clients, and ${flows.OUTSIDE_DESTINATIONS_MAX} destinations per node, for each verdict`, 'Listed as `*`.'],
   ['Duration of a doctor check', duration(CHECK_MS_MAX), 'The check counts as not tested.'],
   ['Failures of one replica', `${CRASH_LOOP_FAILURES} in ${duration(CRASH_LOOP_WINDOW_MS)}`, '`doctor` reports a crash loop until the task stays up.'],

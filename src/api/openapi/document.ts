@@ -26,7 +26,8 @@ const PARAMS: Record<string, string> = {
 
 /** The groups of routes, each with the first path segments of its members. */
 export const TAGS: Readonly<Record<string, readonly string[]>> = {
-  daemon: ['status', 'ping', 'traffic', 'packets', 'metrics', 'doctor', 'report', 'disk', 'host'], trace: ['trace'],
+  daemon: ['status', 'ping', 'traffic', 'packets', 'metrics', 'doctor', 'report', 'disk', 'host'],
+  trace: ['trace', 'flows'],
   networks: ['networks', 'vteps', 'fdb'], tasks: ['tasks', 'stats'], faults: ['faults'], volumes: ['volumes'],
   images: ['images', 'registries'], cluster: ['cluster', 'nodes', 'peers'], services: ['services', 'service-batches'],
   policies: ['policies', 'connections'], secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],

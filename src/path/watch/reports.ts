@@ -1,5 +1,6 @@
 // Reads what a packet worker has reported while a client watches flows.
-import { ipOfOctets } from '../../kernel/ip-octets.ts'
+import { IpAddress } from '../../base/ip.ts'
+import { formatIpv4 } from '../../base/text.ts'
 import { recordAt, REPORT_COUNT, REPORT_MICROS, RING_READ, RING_WRITTEN } from '../policy/report-ring.ts'
 import { AT_DESTINATION, DESTINATION_IS_IPV6, FLOW_REPORT_DESTINATION, FLOW_REPORT_FLAGS, FLOW_REPORT_KIND,
   FLOW_REPORT_PORTS, FLOW_REPORT_SECOND, FLOW_REPORT_SOURCE, FROM_CLIENT, IS_AUDITED, IS_ONGOING, MANY_PEERS,
@@ -70,7 +71,8 @@ function takeReport(record: Int32Array, nowMs: number): FlowReport {
 }
 
 function addressAt(record: Int32Array, at: number, isIpv6: boolean): string {
-  const bytes = Buffer.allocUnsafe(isIpv6 ? 16 : 4)
-  for (let n = 0; n < bytes.length / 4; n++) bytes.writeInt32BE(record[at + n]!, 4 * n)
-  return ipOfOctets(bytes)
+  if (!isIpv6) return formatIpv4(record[at]! >>> 0)
+  return String(
+    new IpAddress(6, record.subarray(at, at + 4).reduce((value, word) => value << 32n | BigInt(word >>> 0), 0n)),
+  )
 }

@@ -31,7 +31,7 @@ function endText({ kind, name, task }: FlowEndView, isPerTask: boolean): string 
 }
 
 function portText({ port, protocol, publishedPort }: ClusterFlowView): string {
-  if (protocol !== 'tcp' && protocol !== 'udp') return protocol
+  if (!['tcp', 'udp', 'sctp'].includes(protocol)) return protocol
   return `${publishedPort === null ? '' : `${publishedPort}->`}${port ?? '*'}/${protocol}`
 }
 

@@ -1,4 +1,5 @@
 // The ends of flows, and what a node sees between two of them.
+import { PROTOCOLS } from '../../network/policy/gateway-log.ts'
 import type { FlowEndView, NodeFlowView } from './views.ts'
 
 /** Shared by all addresses of a task on one network, and kept after the task has ended. */
@@ -10,8 +11,6 @@ export type Sighting = Readonly<
     'network' | 'protocol' | 'port' | 'publishedPort' | 'verdict' | 'hasNoBackend' | 'isAudited' | 'direction'
       | 'policies' | 'isAtDestination'> & { source: End; destination: End }
 >
-
-const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }
 
 export function protocolName(protocol: number): string {
   return PROTOCOLS[protocol] ?? String(protocol)

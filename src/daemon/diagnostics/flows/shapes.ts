@@ -31,9 +31,9 @@ export const clusterFlowShape = z.object({
   source: flowEndShape,
   destination: flowEndShape,
   network: text.describe('Network name; null for the egress interface'),
-  protocol: z.string().describe('"tcp", "udp", "icmp" (also ICMPv6), or the number of another IP protocol'),
+  protocol: z.string().describe('"tcp", "udp", "sctp", "icmp" (also ICMPv6), or the number of another IP protocol'),
   port: z.int().nullable().describe(
-    'Destination port of TCP and UDP. null for other protocols, and for many ports, as in a port scan',
+    'Destination port of TCP, UDP and SCTP. null for other protocols, and for many ports, as in a port scan',
   ),
   publishedPort: z.int().nullable().describe('The published port that the client connected to'),
   verdict: z.enum(['answered', 'refused', 'unanswered', 'denied']).describe(

@@ -9,7 +9,7 @@ import type { Needs } from '../parts.ts'
 import { LOG_GROUPS, type LogLabel, parseLogLabel } from './gateway-rules.ts'
 
 const IPV4_HEADER_BYTES = 20
-const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp', 132: 'sctp' }
+export const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp', 132: 'sctp' }
 
 /** `task` and `peer` are addresses. */
 export type LoggedConnection = LogLabel & Readonly<{ task: string; peer: string; protocol: string; port: number | null }>
