@@ -19,6 +19,8 @@ const TYPES: Readonly<Record<string, string>> = {
 /** The program itself: what npm puts into .bin starts it by whichever Node is there. */
 const BUNDLER = fileURLToPath(
   new URL(`../../../node_modules/@esbuild/linux-${process.arch}/bin/esbuild`, import.meta.url))
+/** The script contains these, and starts with their licenses. */
+const LIBRARIES = ['preact', '@dagrejs/dagre', '@dagrejs/graphlib']
 const BUNDLER_TIMEOUT_MS = 30_000
 const SCRIPT_OCTETS_MAX = 8 << 20
 
@@ -43,10 +45,13 @@ export function bundlePage(): Promise<Buffer> {
 
 async function bundle(): Promise<Buffer> {
   try {
-    const licence = (await readFile(new URL('../../../node_modules/preact/LICENSE', import.meta.url), 'utf8')).trim()
+    const licenses = await Promise.all(LIBRARIES.map(async name => {
+      const text = await readFile(new URL(`../../../node_modules/${name}/LICENSE`, import.meta.url), 'utf8')
+      return `/* ${name}: ${text.trim()} */`
+    }))
     const { stdout } = await promisify(execFile)(BUNDLER, ['main.tsx', '--bundle', '--minify',
       '--format=esm', '--target=es2022', '--jsx=automatic', '--jsx-import-source=preact', '--charset=utf8',
-      `--banner:js=/* preact: ${licence} */`, '--log-level=warning'],
+      `--banner:js=${licenses.join('\n')}`, '--legal-comments=none', '--log-level=warning'],
     { cwd: fileURLToPath(FOLDER), encoding: 'buffer', maxBuffer: SCRIPT_OCTETS_MAX, timeout: BUNDLER_TIMEOUT_MS })
     return stdout
   } catch (error) {

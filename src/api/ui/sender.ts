@@ -15,7 +15,7 @@ export type Wanted = Readonly<{ from?: string; to?: string; protocol?: string; p
 
 /** @returns whether there was anybody here who could send it */
 export async function sendOne(client: Client, view: View, wanted: Wanted): Promise<boolean> {
-  const { from = '', port, protocol, to = '' } = wanted
+  const { from = '', port, protocol = 'icmp', to = '' } = wanted
   const sender = senderOf(view, from, to)
   const target = addressOf(view, to, sender)
   if (target === null || (from !== '' && (sender === null || target.isNode))) return false
@@ -51,7 +51,7 @@ function senderOf({ about, networks, services, tasks }: View, from: string, to: 
     ?? placesAt(tasks, to)
   const isFit = (task: TaskItem): boolean => task.node === node && (from === '' ? task.label !== to
     && task.places.some(({ network }) => isPlain(networks, network) && there.some(one => one.network === network))
-    : task.label === from)
+    : task.label === from || task.service === from)
   const found = [...tasks].filter(([, task]) => isFit(task))
     .sort(([, a], [, b]) => Number(a.service !== '') - Number(b.service !== ''))[0]
   if (found === undefined) return null

@@ -7,13 +7,15 @@ import { systemClock } from '../../base/clock.ts'
 import { ConfigError, LimitError, NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { formatHostPort } from '../../base/ip.ts'
 import { readAtMost } from '../../base/read-stream.ts'
-import type { Client } from '../client.ts'
+import type { Client, TraceWhatIf } from '../client.ts'
 import { createServer } from '../node-http.ts'
 import { type Asset, readAssets } from './assets.ts'
 import type { News } from './changes.ts'
 import { Doctor } from './doctor.ts'
 import { Feed } from './feed.ts'
 import { Gate, type Refusal } from './gate.ts'
+import { allowanceFor } from './map-allow.ts'
+import { makeFlowReader } from './map.ts'
 import { sendOne } from './sender.ts'
 import { readLogs, readTaskStates } from './service-details.ts'
 
@@ -56,9 +58,14 @@ export async function startUi(options: UiOptions): Promise<{ port: number; close
   const gate = new Gate({ hostname: hostname(), proxies, token })
   const doctor = new Doctor(client, systemClock)
   const feed = new Feed({ client, clock: systemClock, doctor, mayChange: token !== null })
+  const readFlows = makeFlowReader(client, systemClock)
   const routes: Readonly<Record<string, Route>> = {
     'GET /events': (request, response) => sendEvents(feed, request, response),
     'POST /trace': (request, response) => sendTrace(client, feed, request, response),
+    'POST /what-if': json(body => client.whatIf(body as TraceWhatIf)),
+    'POST /flows': json(readFlows),
+    'POST /allow': json(async ({ flow }) =>
+      allowanceFor(client, (await readFlows()).flows.find(({ id }) => id === flow), token !== null)),
     'POST /doctor': async (request, response) => {
       await readObject(request)
       answerJson(response, 200, await doctor.run())
@@ -83,6 +90,10 @@ export async function startUi(options: UiOptions): Promise<{ port: number; close
       server.closeAllConnections()
     },
   }
+}
+
+function json(respond: (body: Record<string, unknown>) => Promise<unknown>): Route {
+  return async (request, response) => answerJson(response, 200, await respond(await readObject(request)))
 }
 
 function listen(server: Server, host: string, port: number): Promise<void> {

@@ -1,93 +1,145 @@
-// The packet that the reader wants to follow: what the form says, and what has been heard since it was asked for.
-import { useRef, useState } from 'preact/hooks'
-import type { TraceView } from '../../client.ts'
+// Runs traces for the page, and simulates the packet while no real one has been seen.
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { TraceFollow, TraceView, TraceWhatIf } from '../../client.ts'
 import type { TraceLine } from '../trace.ts'
+import { withPort } from './format.ts'
 import { ask, linesOf } from './stream.ts'
 
 export type Form = Readonly<{
-  /** A task; '' : anybody */
+  /** A task or a service; '' for any source. */
   from: string
   /** A task, a service, a node or an address. */
   to: string
-  protocol: 'icmp' | 'tcp' | 'udp'
+  protocol: 'any' | 'icmp' | 'tcp' | 'udp'
   port: string
 }>
 
-export type PacketState = Readonly<{
-  form: Form
+export type Probe = Readonly<{
+  /** With `send`, the server sends such a packet if it can, and then nothing is simulated. */
+  trace: (TraceFollow & Readonly<{ send?: true }>) | null
+  whatIf: TraceWhatIf | null
+}>
+
+type Results = Readonly<{
   isWaiting: boolean
   /** What for, in the daemon's words. */
   waiting: string
+  /** The newest first. */
   traced: readonly TraceView[]
+  /** An index into `traced`; -1 until this trace has seen a packet. */
   shown: number
-  /** The page's server has sent one; null: it has not said so yet. */
+  simulated: TraceView | null
+  /** Whether the server has sent a packet; null if not known. */
   isSent: boolean | null
   hints: readonly string[]
   error: string
+}>
+
+export type TraceState = Results & Readonly<{ start(probe: Probe): void; stop(): void; show(index: number): void }>
+
+export type PacketState = TraceState & Readonly<{
+  form: Form
   change(change: Partial<Form>): void
   /** A task was clicked: the first one sends, the next one receives. */
   pick(name: string): void
   follow(form?: Form): void
-  stop(): void
-  show(index: number): void
 }>
 
-const EMPTY: Form = { from: '', to: '', protocol: 'icmp', port: '' }
+const EMPTY: Form = { from: '', to: '', protocol: 'any', port: '' }
+const NO_RESULTS: Results = { isWaiting: false, waiting: '', traced: [], shown: -1, simulated: null, isSent: null, hints: [], error: '' }
 /** The newest packets that can be looked at again. */
 const TRACED_MAX = 6
-const WAIT_SECONDS = 60
+const WAIT_MS = 60_000
+
+export const hasPort = (protocol: Form['protocol']): boolean => protocol === 'tcp' || protocol === 'udp'
+
+export function useTrace(token: string): TraceState {
+  const [results, setResults] = useState(NO_RESULTS)
+  const running = useRef<AbortController | null>(null)
+  useEffect(() => () => running.current?.abort(), [])
+  return {
+    ...results,
+    start: probe => {
+      running.current?.abort()
+      const { signal } = running.current = new AbortController()
+      setResults(({ traced }) => ({ ...NO_RESULTS, traced, isWaiting: probe.trace !== null }))
+      void run(probe, token, signal, change => signal.aborted || setResults(now => ({ ...now, ...change(now) })))
+    },
+    stop: () => {
+      running.current?.abort()
+      setResults(now => ({ ...now, isWaiting: false }))
+    },
+    show: shown => setResults(now => ({ ...now, shown })),
+  }
+}
+
+async function run({ trace, whatIf }: Probe, token: string, signal: AbortSignal,
+  update: (change: (now: Results) => Partial<Results>) => void): Promise<void> {
+  const simulate = async (): Promise<void> => {
+    if (whatIf === null) return
+    try {
+      const simulated = await (await ask('what-if', token, signal, whatIf)).json() as TraceView
+      update(() => ({ simulated }))
+    } catch (error) {
+      update(now => withLine(now, { note: (error as Error).message }))
+    }
+  }
+  if (trace?.send !== true) void simulate()
+  if (trace === null) return
+  try {
+    for await (const text of linesOf(await ask('trace', token, signal, { ...trace, timeoutMs: WAIT_MS }))) {
+      if (text === '') continue
+      const line = JSON.parse(text) as TraceLine
+      update(now => withLine(now, line))
+      if ('isSent' in line && !line.isSent) void simulate()
+    }
+    update(() => ({ isWaiting: false }))
+  } catch (error) {
+    update(() => ({ isWaiting: false, error: (error as Error).message }))
+  }
+}
+
+function withLine({ hints, shown, traced }: Results, line: TraceLine): Partial<Results> {
+  if ('verdict' in line) {
+    // A failure stays on the screen when later packets arrive.
+    const isKept = ['refused', 'dropped', 'lost'].includes(traced[shown]?.verdict ?? '') && shown + 1 < TRACED_MAX
+    return { traced: [line, ...traced].slice(0, TRACED_MAX), shown: isKept ? shown + 1 : 0 }
+  }
+  if ('isSent' in line) return { isSent: line.isSent }
+  if ('watching' in line) return { waiting: line.watching }
+  return { hints: [...hints, ...'ended' in line ? line.hints : [line.note]] }
+}
 
 export function usePacket(token: string): PacketState {
   const [form, setForm] = useState(EMPTY)
-  const [heard, setHeard] = useState<Pick<PacketState, 'isWaiting' | 'isSent' | 'waiting' | 'traced' | 'shown' | 'hints' | 'error'>>(
-    { isWaiting: false, isSent: null, waiting: '', traced: [], shown: 0, hints: [], error: '' })
-  const running = useRef<AbortController | null>(null)
-  const stop = (): void => {
-    running.current?.abort()
-    running.current = null
-    setHeard(now => ({ ...now, isWaiting: false }))
-  }
+  const trace = useTrace(token)
   const follow = (asked = form): void => {
-    stop()
-    const own = new AbortController()
-    running.current = own
     setForm(asked)
-    setHeard(now => ({ ...now, isWaiting: true, isSent: null, waiting: '', hints: [], error: '' }))
-    const hear = (line: TraceLine): void => setHeard(now => {
-      if ('verdict' in line) return { ...now, traced: [line, ...now.traced].slice(0, TRACED_MAX), shown: 0 }
-      if ('isSent' in line) return { ...now, isSent: line.isSent }
-      if ('watching' in line) return { ...now, waiting: line.watching }
-      return 'ended' in line ? { ...now, hints: line.hints } : { ...now, hints: [...now.hints, line.note] }
-    })
-    void listen(token, asked, own.signal, hear).catch((error: Error) => {
-      if (!own.signal.aborted) setHeard(now => ({ ...now, error: error.message }))
-    }).finally(() => {
-      if (running.current === own) stop()
-    })
+    trace.start(probeOf(asked))
   }
   return {
-    form, ...heard, follow, stop,
+    ...trace, form, follow,
     change: change => setForm(now => ({ ...now, ...change })),
     pick: name => {
       if (name === form.from) setForm({ ...form, from: '' })
-      else if (form.from === '') setForm({ ...form, from: name })
-      else follow({ ...form, to: name })
+      else if (form.from !== '' && form.to === '') follow({ ...form, to: name })
+      else {
+        trace.stop()
+        setForm({ ...EMPTY, from: name })
+      }
     },
-    show: shown => setHeard(now => ({ ...now, shown })),
   }
 }
 
-async function listen(token: string, form: Form, signal: AbortSignal, hear: (line: TraceLine) => void): Promise<void> {
-  const answer = await ask('trace', token, signal, bodyOf(form))
-  for await (const line of linesOf(answer)) if (line !== '') hear(JSON.parse(line) as TraceLine)
-}
-
-/** As POST /v1/trace wants it; and the page's server is to send such a packet, if it can. */
-export function bodyOf({ from, port, protocol, to }: Form): object {
+/** For any protocol, the test packet is a ping, and the trace goes on to catch the task's own connections. */
+export function probeOf({ protocol, ...form }: Form): Probe {
+  const [from, to] = [form.from.trim(), form.to.trim()]
+  const port = hasPort(protocol) && form.port !== '' ? Number(form.port) : null
+  const isComplete = from !== '' && to !== '' && (port !== null || !hasPort(protocol))
   return {
-    ...from.trim() === '' ? {} : { from: from.trim() }, ...to.trim() === '' ? {} : { to: to.trim() },
-    protocol, ...protocol === 'icmp' || port === '' ? {} : { port: Number(port) },
-    count: 1, timeoutMs: WAIT_SECONDS * 1000, send: true,
+    trace: { ...from !== '' && { from }, ...to !== '' && { to }, ...port !== null && { port }, send: true,
+      ...protocol === 'any' ? { count: TRACED_MAX } : { protocol, count: 1 } },
+    whatIf: isComplete ? { packet: port === null ? `icmp ${from} > ${to}` : `${protocol} ${from} > ${withPort(to, port)}` } : null,
   }
 }
 
@@ -99,7 +151,7 @@ export function bodyOf({ from, port, protocol, to }: Form): object {
 export function commandOf({ port, protocol, to }: Form, sender: string, address: string): string {
   const beside = sender === '' ? '' : `tapmesh exec ${sender} -- `
   const where = address === '' ? to : address
-  if (protocol === 'icmp') return `${beside}ping -c 1 ${where}`
+  if (!hasPort(protocol)) return `${beside}ping -c 1 ${where}`
   if (protocol === 'tcp') return `${beside}curl http://${where}${port === '' || port === '80' ? '' : `:${port}`}/`
   return `${beside}dig @${where}${port === '' ? '' : ` -p ${port}`}`
 }

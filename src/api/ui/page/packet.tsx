@@ -2,7 +2,7 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks'
 import type { View } from '../model.ts'
 import type { TraceView } from '../../client.ts'
-import { commandOf, type Form, type PacketState } from './following.ts'
+import { commandOf, type Form, hasPort, type PacketState, type TraceState } from './following.ts'
 import { compareNames, microsText } from './format.ts'
 import { Command, nodeColour } from './marks.tsx'
 import { stepPlaces } from './places.ts'
@@ -17,7 +17,6 @@ export function Packet({ packet, view, words }: Parts) {
   const names = useMemo(() => namesOf(view), [view.tasks, view.services, view.nodes, view.networks])
   const ways = useMemo(() => <WayCards view={view} words={words} packet={packet} />,
     [view.tasks, view.services, view.nodes, view.networks, view.about, words, packet.form])
-  const traced = packet.traced[packet.shown]
   const sender = names.taskOf(packet.form.from)
   const section = useRef<HTMLElement>(null)
   useEffect(() => {
@@ -27,18 +26,29 @@ export function Packet({ packet, view, words }: Parts) {
     <h2 id="packet">{words.packet}</h2>
     {ways}
     <TraceForm packet={packet} view={view} words={words} names={names} />
-    <div aria-live="polite">
-      {packet.error !== '' && <p class="bad" role="alert">{packet.error}</p>}
-      {packet.isWaiting && <p class="waits">{packet.isSent === true ? words.sentOne : words.waits(packet.waiting)}{' '}
-        {packet.isSent === false && <>{words.sendOne(sender.node)}{' '}<Command words={words}
-          text={commandOf(packet.form, sender.name, names.addressOf(packet.form.to, packet.form.from))} /></>}</p>}
-      {packet.hints.map(hint => <p key={hint} class="soft">{hint}</p>)}
-    </div>
-    {packet.traced.length > 1 && <div class="traced" role="group" aria-label={words.traced}>{packet.traced.map((one, n) =>
-      <button key={one.startedAt} aria-pressed={n === packet.shown} class={isBad(one) ? 'bad' : ''} onClick={() => packet.show(n)}>
-        {words.verdict(one, microsText(one.micros ?? 0))}</button>)}</div>}
-    {traced !== undefined && <Way traced={traced} view={view} words={words} names={names} />}
+    <TraceResult trace={packet} view={view} words={words}>
+      {packet.isSent === false && <>{words.sendOne(sender.node)}{' '}<Command words={words}
+        text={commandOf(packet.form, sender.name, names.addressOf(packet.form.to, packet.form.from))} /></>}
+    </TraceResult>
   </section>
+}
+
+/** @param children advice while the trace waits */
+export function TraceResult({ children, trace, view, words }:
+  { trace: TraceState; view: View; words: Words; children?: preact.ComponentChildren }) {
+  const names = useMemo(() => namesOf(view), [view.tasks, view.services, view.nodes, view.networks])
+  const traced = trace.traced[trace.shown] ?? trace.simulated
+  return <>
+    <div aria-live="polite">
+      {trace.error !== '' && <p class="bad" role="alert">{trace.error}</p>}
+      {trace.isWaiting && <p class="waits">{trace.isSent === true ? words.sentOne : words.waits(trace.waiting)} {children}</p>}
+      {trace.hints.map(hint => <p key={hint} class="soft">{hint}</p>)}
+    </div>
+    {trace.traced.length > 1 && <div class="traced" role="group" aria-label={words.traced}>{trace.traced.map((one, n) =>
+      <button key={one.startedAt} aria-pressed={n === trace.shown} class={isBad(one) ? 'bad' : ''} onClick={() => trace.show(n)}>
+        {words.verdict(one, microsText(one.micros ?? 0))}</button>)}</div>}
+    {traced !== null && <Way traced={traced} view={view} words={words} names={names} />}
+  </>
 }
 
 const isBad = ({ verdict }: TraceView): boolean => verdict === 'dropped' || verdict === 'lost'
@@ -65,8 +75,9 @@ function TraceForm({ names, packet, view, words }: Parts & { names: Names }) {
       onInput={event => change({ to: event.currentTarget.value })} /></label>
     <label>{words.protocol}<select value={form.protocol}
       onChange={event => change({ protocol: event.currentTarget.value as Form['protocol'] })}>
+      <option value="any">{words.fromAnybody}</option>
       <option value="icmp">{words.ping}</option><option value="tcp">TCP</option><option value="udp">UDP</option></select></label>
-    {form.protocol !== 'icmp' && <label>{words.destinationPort}<input class="port" inputmode="numeric" pattern="\d{1,5}"
+    {hasPort(form.protocol) && <label>{words.destinationPort}<input class="port" inputmode="numeric" pattern="\d{1,5}"
       value={form.port} onInput={event => change({ port: event.currentTarget.value })} /></label>}
     <button class="main">{isWaiting ? words.stop : words.follow}</button>
   </form>
@@ -80,7 +91,7 @@ const TEXT_APART = 52
 function Way({ names, traced, view, words }: { traced: TraceView; view: View; words: Words; names: Names }) {
   const { clocks, lookAt, micros, steps } = traced
   const nodes = [...new Set(steps.map(({ node }) => node))]
-  const times = steps.map((step, n) => step.micros ?? steps[n - 1]?.micros ?? 0)
+  const times = steps.map((step, n) => step.micros ?? steps[n - 1]?.micros ?? n)
   const [box, { width }] = useSize<HTMLDivElement>()
   const places = stepPlaces(times, width - LEFT - RIGHT, DOTS_APART).map(place => place + LEFT)
   const y = (node: string): number => TOP + LANE * nodes.indexOf(node)
@@ -88,7 +99,9 @@ function Way({ names, traced, view, words }: { traced: TraceView; view: View; wo
   const colour = (n: number): string => isStepBad(n) ? 'var(--bad)' : nodeColour(view.nodes, steps[n]!.node)
   const bound = Math.max(0, ...clocks.map(({ boundMicros }) => boundMicros ?? 0))
   let textEnd = -Infinity
-  return <div class="way">
+  const isSimulated = traced.startedAt === null
+  return <div class={isSimulated ? 'way simulated' : 'way'}>
+    {isSimulated && <p class="soft">{words.simulated}</p>}
     <h3 class={isBad(traced) ? 'bad' : ''}>{words.verdict(traced, microsText(micros ?? 0))}</h3>
     <div ref={box} aria-hidden="true">{width > 0 && <svg width={width} height={TOP + LANE * (nodes.length - 1) + 24}>
       {nodes.map(node => <g key={node}><line class="lane" x1={LEFT - 8} x2={width} y1={y(node)} y2={y(node)} />

@@ -1,6 +1,6 @@
 // The three ways are told with what there is: tasks on two nodes, a service, a port of a node without a task.
 import test from 'ava'
-import { bodyOf, commandOf } from './following.ts'
+import { commandOf, probeOf } from './following.ts'
 import { namesOf } from './names.ts'
 import { layoutView, task } from './view.test-kit.ts'
 import { waysOf } from './ways.ts'
@@ -48,6 +48,6 @@ test('what sends such a packet can be typed', t => {
 })
 
 test('the daemon is asked for what the form says, and for no more', t => {
-  t.like(bodyOf({ from: ' ', to: 'b', protocol: 'icmp', port: '80' }), { to: 'b', protocol: 'icmp', port: undefined, from: undefined })
-  t.like(bodyOf({ from: 'a', to: 'web', protocol: 'tcp', port: '80' }), { from: 'a', port: 80 })
+  t.like(probeOf({ from: ' ', to: 'b', protocol: 'icmp', port: '80' }).trace, { to: 'b', protocol: 'icmp', port: undefined, from: undefined })
+  t.like(probeOf({ from: 'a', to: 'web', protocol: 'tcp', port: '80' }).trace, { from: 'a', port: 80 })
 })

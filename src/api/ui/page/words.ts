@@ -158,6 +158,7 @@ const en = {
   follow: 'Trace',
   stop: 'Stop',
   waits: (what: string) => `Waiting for a matching packet${what === '' ? '' : `: ${what}`}.`,
+  simulated: 'Simulated with the current forwarding tables and policies. This cannot tell whether a process listens.',
   sentOne: 'Sent a test packet from this node.',
   sendOne: (node: string) => node === '' ? 'To send one, run:' : `To send one, run on ${node}:`,
   followTo: (name: string) => `Trace a packet to ${name}`,
@@ -362,6 +363,7 @@ const zh: Words = {
       default: return '未到达'
     }
   },
+  simulated: '以下是根据当前转发表和策略模拟的结果，无法判断是否有进程在监听。',
   clocks: micros => `各节点时钟的对齐误差在 ${micros} 以内。`,
   ways: '本集群中的三种数据包路径',
   way1: '任务到任务',

@@ -1,0 +1,159 @@
+// Turns a layout into pixels. Edges curve between ranks and cross a rank between its boxes, so they never touch a box.
+import { type Edge, type Graph, hasFailed } from './graph.ts'
+import { type Cell, contains, LABELED_EDGES_MAX, type Layout } from './layout.ts'
+
+export type Point = Readonly<{ x: number; y: number }>
+export type Rect = Point & Readonly<{ width: number; height: number }>
+/** `isCrowded`: the label covers another one. */
+export type Route = Readonly<{ path: string; arrow: string; label: Point; isCrowded: boolean }>
+
+export type Geometry = Readonly<{
+  bounds: Rect
+  boxes: ReadonlyMap<string, Rect>
+  frames: readonly (Rect & Readonly<{ group: string }>)[]
+  routes: ReadonlyMap<string, Route>
+}>
+
+export const LABEL_HEIGHT = 18
+/** Of the picture on a typical desktop. */
+const ASPECT_RATIO = 2.2
+const LABEL_WIDTH = 96, TITLE_HEIGHT = 32, PADDING = 10, ARROW = 8
+
+/** Along the ranks, and across them. */
+type Pair = readonly [along: number, across: number]
+type Metrics = Readonly<{ box: Pair; pitch: Pair }>
+type Curve = readonly [Pair, Pair, Pair, Pair]
+
+function metricsOf({ isDense, isVertical, tallness }: Layout): Metrics {
+  if (isVertical) return { box: [46, 144], pitch: [isDense ? 104 : 132, 172] }
+  const filling = (lane: number, least: number,
+    most: number): Pair => [Math.round(Math.min(most, Math.max(least, ASPECT_RATIO * tallness * lane))), lane]
+  return isDense ? { box: [156, 42], pitch: filling(56, 208, 244) } : { box: [144, 46], pitch: filling(66, 268, 380) }
+}
+
+export function geometryOf(layout: Layout, graph: Graph): Geometry {
+  const metrics = metricsOf(layout)
+  const { box, pitch } = metrics
+  const pointOf = ([along, across]: Pair): Point =>
+    layout.isVertical ? { x: across, y: along } : { x: along, y: across }
+  const rectOf = ({ lane, rank }: Cell, ranks = 1, lanes = 1): Rect => {
+    const { x: width, y: height } = pointOf([(ranks - 1) * pitch[0] + box[0], (lanes - 1) * pitch[1] + box[1]])
+    return { ...pointOf([rank * pitch[0] - box[0] / 2, lane * pitch[1] - box[1] / 2]), width, height }
+  }
+  const cells = new Map([...graph.boxes.keys()].map(id => [id, layout.cells.get(id)!]))
+  const frames = layout.frames.filter(frame => [...cells.values()].some(cell => contains(frame, cell))).map(frame => {
+    const { height, width, x, y } = rectOf(frame, frame.ranks, frame.lanes)
+    return { group: frame.group, x: x - PADDING, y: y - TITLE_HEIGHT, width: width + 2 * PADDING,
+      height: height + TITLE_HEIGHT + PADDING }
+  })
+  const text = (...pairs: Pair[]): string =>
+    pairs.map(pointOf).map(({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`).join(' ')
+  const curvesOf = makeRouter(cells, graph.edges, metrics)
+  const curves = new Map(graph.edges.map(edge => [edge, curvesOf(edge)]))
+  const labels: Point[] = frames.map(({ x, y }) => ({ x: x + LABEL_WIDTH / 2, y: y + TITLE_HEIGHT / 2 }))
+  const boxes = new Map([...cells].map(([id, cell]) => [id, rectOf(cell)]))
+  const obstacles = layout.isDense || graph.edges.length > LABELED_EDGES_MAX ? [] : [
+    ...[...boxes].map(([id, { height, width, x, y }]) => ({ id, x: x + width / 2, y: y + height / 2,
+      dx: (width + LABEL_WIDTH) / 2 + ARROW, dy: (height + LABEL_HEIGHT) / 2, cost: 100 })
+    ),
+    ...[...curves].flatMap(([{ id }, parts]) =>
+      parts.flatMap(curve =>
+        Array.from({ length: 13 },
+          (_, n) => ({ id, ...pointOf(pointOn(curve, n / 12)), dx: LABEL_WIDTH / 2, dy: LABEL_HEIGHT * 0.7, cost: 1 }))
+      )
+    ),
+  ]
+  const routes = new Map<string, Route>()
+  // Failures choose first, and then short edges, which have few places for a label.
+  const ordered = [...curves].sort(([a, one], [b, other]) =>
+    Number(hasFailed(b)) - Number(hasFailed(a)) || one.length - other.length
+  )
+  for (const [{ id }, parts] of ordered) {
+    const straights = layout.isVertical || layout.isDense ? []
+      : parts.slice(1).map(([start], n): Pair => [(start[0] + parts[n]![3][0]) / 2, start[1]])
+    const places = [...straights,
+      ...[0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].flatMap(t => parts.map(curve => pointOn(curve, t)))].map(pointOf)
+    // A label on several lines could belong to any of them.
+    const free = places.filter(place => !labels.some(other => isNear(place, other, LABEL_WIDTH, LABEL_HEIGHT)))
+      .map(place => ({ place,
+        cost: obstacles.filter(one => one.id !== id && isNear(place, one, one.dx, one.dy)).reduce(
+          (sum, one) => sum + one.cost * (one.dx - Math.abs(one.x - place.x)), 0,
+        ) })
+      )
+      .sort((a, b) => a.cost - b.cost)[0]?.place
+    if (free !== undefined) labels.push(free)
+    const [, , [before], [along, across]] = parts.at(-1)!
+    routes.set(id, {
+      path: parts.map(([start, ...rest], n) => `${n === 0 ? 'M' : 'L'}${text(start)}C${text(...rest)}`).join(''),
+      arrow: `M${text([along, across - 4], [along + Math.sign(along - before) * ARROW, across], [along, across + 4])}z`,
+      label: free ?? places[0]!,
+      isCrowded: free === undefined,
+    })
+  }
+  const labelRects = (layout.isDense ? [] : labels).map(({ x, y }) => ({ x: x - LABEL_WIDTH / 2,
+    y: y - LABEL_HEIGHT / 2, width: LABEL_WIDTH, height: LABEL_HEIGHT })
+  )
+  return { bounds: union([...frames, ...labelRects]), frames, routes, boxes }
+}
+
+/** @returns a function that gives the curves of an edge, which straight lines join */
+function makeRouter(cells: ReadonlyMap<string, Cell>, edges: readonly Edge[],
+  { box, pitch }: Metrics): (edge: Edge) => Curve[] {
+  const ranks = Map.groupBy(cells.values(), ({ rank }) => rank)
+  const ends = edges.flatMap(({ from, id, to }) => {
+    const [a, b] = [cells.get(from)!, cells.get(to)!]
+    return [{ key: `from ${id}`, cell: a, other: b }, { key: `to ${id}`, cell: b, other: a }]
+      .map(end => ({ ...end, side: end.other.rank < end.cell.rank ? -1 : 1 }))
+  })
+  // The edges on one side of a box are spread out in the order of their other ends.
+  const anchors = new Map<string, Pair>()
+  for (const same of Map.groupBy(ends, ({ cell, side }) => `${cell.rank} ${cell.lane} ${side}`).values()) {
+    const step = Math.min(box[1] / 2, box[1] * 0.7 / Math.max(1, same.length - 1))
+    for (const [n, { cell, key, side }] of same.sort((a, b) => a.other.lane - b.other.lane).entries()) {
+      anchors.set(key, [cell.rank * pitch[0] + side * (box[0] / 2 + (key.startsWith('to') ? ARROW : 0)),
+        cell.lane * pitch[1] + (n - (same.length - 1) / 2) * step])
+    }
+  }
+  const degrees = Map.groupBy(edges.flatMap(({ from, to }) => [from, to]), id => id)
+  const uses = new Map<string, number>()
+  const crossing = (rank: number, wish: number): number => {
+    const blocking = ranks.get(rank)?.find(({ lane }) => Math.abs(lane * pitch[1] - wish) < pitch[1] / 2)
+    const lane = blocking === undefined ? wish / pitch[1]
+      : blocking.lane + (wish < blocking.lane * pitch[1] ? -0.5 : 0.5)
+    const count = uses.get(`${rank} ${lane}`) ?? 0
+    uses.set(`${rank} ${lane}`, count + 1)
+    return lane * pitch[1] + [0, 1, -1, 2, -2][count % 5]! * (pitch[1] - box[1]) / 6
+  }
+  const bend = (a: Pair, b: Pair, along = (a[0] + b[0]) / 2): Curve => [a, [along, a[1]], [along, b[1]], b]
+  return ({ from, id, to }) => {
+    const [first, last] = [cells.get(from)!.rank, cells.get(to)!.rank]
+    const end = anchors.get(`to ${id}`)!
+    let at = anchors.get(`from ${id}`)!
+    if (first === last) return [bend(at, end, at[0] + (pitch[0] - box[0]) * 0.65)]
+    const step = Math.sign(last - first)
+    // A long edge runs straight at the level of its less busy end.
+    const level = degrees.get(from)!.length <= degrees.get(to)!.length ? at[1] : end[1]
+    const curves: Curve[] = []
+    for (let rank = first + step; rank !== last; rank += step) {
+      const across = crossing(rank, level)
+      curves.push(bend(at, [rank * pitch[0] - step * box[0] / 2, across]))
+      at = [rank * pitch[0] + step * box[0] / 2, across]
+    }
+    return [...curves, bend(at, end)]
+  }
+}
+
+const isNear = (a: Point, b: Point, dx: number, dy: number): boolean =>
+  Math.abs(a.x - b.x) < dx && Math.abs(a.y - b.y) < dy
+
+function pointOn([a, b, c, d]: Curve, t: number): Pair {
+  const at = (n: 0 | 1): number => (1 - t) ** 3 * a[n] + 3 * (1 - t) * t * ((1 - t) * b[n] + t * c[n]) + t ** 3 * d[n]
+  return [at(0), at(1)]
+}
+
+function union(rects: readonly Rect[]): Rect {
+  if (rects.length === 0) return { x: 0, y: 0, width: 1, height: 1 }
+  const [x, y] = [Math.min(...rects.map(one => one.x)), Math.min(...rects.map(one => one.y))]
+  return { x, y, width: Math.max(...rects.map(one => one.x + one.width)) - x,
+    height: Math.max(...rects.map(one => one.y + one.height)) - y }
+}

@@ -1,0 +1,95 @@
+// The service map's graph and layout: what is drawn, that nothing overlaps, and that nothing moves.
+import test from 'ava'
+import fc from '../../../../base/fast-check.test-kit.ts'
+import type { ClusterFlowView } from '../../../client.ts'
+import { makeFlow, makeLargeMap } from '../../map.test-kit.ts'
+import { emptyView } from '../../model.ts'
+import { geometryOf, type Rect } from './geometry.ts'
+import { ADDRESSES_MAX, focusOn, type Graph, graphOf, problemsOf } from './graph.ts'
+import { arrange, extend } from './layout.ts'
+import { probeOf } from './probe.ts'
+
+const graphWith = (...flows: ClusterFlowView[]): Graph => graphOf(emptyView(), flows)
+const overlap = (a: Rect, b: Rect): boolean =>
+  a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height
+const anyOverlap = (all: readonly Rect[]): boolean => all.some((a, n) => all.slice(0, n).some(b => overlap(a, b)))
+
+test('boxes are grouped by stack, namespace and kind', t => {
+  const { boxes } = graphWith(makeFlow('outside:*', 'shop_web', 80),
+    makeFlow('pod:prod/api', 'outside:example.com', 443), makeFlow('task:a', 'db', 1))
+  t.deepEqual([...boxes.values()].map(({ group, label }) => `${group} ${label}`),
+    ['clients *', 'outside example.com', 'namespace:prod api', 'services db', 'stack:shop web', 'tasks a'])
+})
+
+test('one failing replica marks the edge, and rates add up', t => {
+  const graph = graphWith(makeFlow('a', 'b', 80), makeFlow('a', 'b', 80, { verdict: 'refused' }),
+    makeFlow('b', 'c', 80))
+  t.like(graph.edges, [{ verdict: 'refused', ratePerSecond: 2 }, { verdict: 'answered' }])
+  t.deepEqual([...problemsOf(graph).boxes.keys()], ['service:a', 'service:b'])
+  t.deepEqual([...focusOn(graph, 'service:b').boxes.values()].map(({ group }) => group), ['sources', 'services',
+    'destinations'])
+})
+
+test('surplus outside addresses share a box, but a failing one keeps its own', t => {
+  const { boxes } = graphWith(
+    ...Array.from({ length: 50 },
+      (_, n) => makeFlow('a', `outside:192.0.2.${n}`, 80, n === 49 ? { verdict: 'unanswered' } : {})),
+  )
+  t.is(boxes.size, 1 + ADDRESSES_MAX + 1)
+  t.true(boxes.has('outside:192.0.2.49') && boxes.has('outside:*'))
+})
+
+test('tiers follow the direction of their connections', t => {
+  const { cells } = arrange(
+    graphWith(makeFlow('s_api', 's_db', 1), makeFlow('s_web', 's_api', 1), makeFlow('outside:*', 's_web', 1),
+      makeFlow('s_api', 'outside:x', 1)),
+    false,
+  )
+  t.deepEqual(
+    ['client:*', 'service:s_web', 'service:s_api', 'service:s_db', 'outside:x'].map(id => cells.get(id)!.rank),
+    [0, 1, 2, 3, 4],
+  )
+})
+
+test('as boxes and edges come and go, no box moves, overlaps another or leaves its group', t => {
+  const end = fc.tuple(fc.constantFrom('', 'a_', 'b_', 'task:', 'outside:'), fc.nat(6)).map(parts => parts.join(''))
+  const graphs = fc.array(fc.tuple(end, end), { maxLength: 20, size: 'max' }).map(pairs =>
+    graphWith(...pairs.map(([a, b]) => makeFlow(a, b, 80)))
+  )
+  fc.assert(fc.property(fc.array(graphs, { minLength: 2, maxLength: 4 }), fc.boolean(), (steps, isVertical) => {
+    let layout = arrange(steps[0]!, isVertical)
+    let before = geometryOf(layout, steps[0]!).boxes
+    for (const graph of steps) {
+      layout = extend(layout, graph)
+      const { boxes, frames, routes } = geometryOf(layout, graph)
+      t.false(anyOverlap([...boxes.values()]) || anyOverlap(frames))
+      t.notRegex([...routes.values()].map(({ path }) => path).join(), /NaN/)
+      for (const [id, rect] of boxes) {
+        t.deepEqual(rect, before.get(id) ?? rect)
+        t.is(frames.find(frame => overlap(frame, rect))?.group, graph.boxes.get(id)!.group)
+      }
+      before = boxes
+    }
+  }), { numRuns: 20 })
+})
+
+test('100 services without stacks still fit a screen', t => {
+  const graph = graphWith(
+    ...makeLargeMap().flows.map(flow => ({ ...flow, source: { ...flow.source, stack: null },
+      destination: { ...flow.destination, stack: null } })
+    ),
+  )
+  const { height, width } = geometryOf(arrange(graph, false), graph).bounds
+  t.true(width < 3000 && height < 1400, `${width} × ${height}`)
+})
+
+test('an edge is traced by its protocol and port, and only simulated on the egress interface', t => {
+  const probe = (...flow: Parameters<typeof makeFlow>) => probeOf(makeFlow(...flow), 'node9', 1)
+  t.deepEqual(probe('a', 'b', 53, { protocol: 'udp' }), { whatIf: { packet: 'udp a > b:53', network: 'mynet' },
+    trace: { from: 'a', to: 'b', protocol: 'udp', port: 53, network: 'mynet', count: 1 } })
+  t.deepEqual(probe('a', 'outside:x', 443, { network: null }), { trace: null,
+    whatIf: { packet: 'tcp a > 10.0.1.3:443' } })
+  t.like(probe('outside:*', 'b', 80, { publishedPort: 8080 }), { trace: { to: 'b', port: 8080 },
+    whatIf: { packet: 'tcp 192.0.2.1 > node1:8080' } })
+  t.is(probe('a', 'b', null), null)
+})

@@ -1,0 +1,34 @@
+// Which packet to trace for a flow, and which one to simulate until a real one is seen.
+import type { ClusterFlowView } from '../../../client.ts'
+import type { Probe } from '../following.ts'
+import { withPort } from '../format.ts'
+
+/** Stands for a client in a simulation (RFC 5737). */
+const ANY_CLIENT = '192.0.2.1'
+
+/**
+ * @param node where a client connects, if the flow does not tell
+ * @param count more than 1 if only some of the edge's connections fail
+ * @returns null for what traces cannot describe, such as other protocols or many ports
+ */
+export function probeOf(flow: ClusterFlowView, node: string, count: number): Probe | null {
+  const { destination, latest, network, protocol, publishedPort, source } = flow
+  const port = publishedPort ?? flow.port
+  if (protocol !== 'icmp' && (port === null || (protocol !== 'tcp' && protocol !== 'udp'))) return null
+  const [from, to] = (['source', 'destination'] as const).map(end =>
+    flow[end].service ?? latest[end].address ?? flow[end].task
+  )
+  if (to == null) return null
+  const at = (host: string): string => port === null ? host : withPort(host, port)
+  const trace = { protocol, to, count, ...port !== null && { port } } as const
+  if (publishedPort !== null) {
+    return { trace,
+      whatIf: { packet: `${protocol} ${source.address ?? ANY_CLIENT} > ${at(latest.source.node ?? node)}` } }
+  }
+  if (from == null) return null
+  const isIpv6 = latest.destination.address?.includes(':') === true
+  const packet = `${protocol}${isIpv6 ? '6' : ''} ${from} > ${at(count > 1 ? destination.address ?? to : to)}`
+  // The kernel forwards what uses the egress interface, so a trace would never see it.
+  return network === null ? { trace: null, whatIf: { packet } }
+    : { trace: { ...trace, from, network }, whatIf: { packet, network } }
+}
