@@ -139,5 +139,6 @@ function isMeant(records: readonly Seen[], { isDropped }: TraceSpec, { fits }: W
   const packet = packetOf(first.head, first.lengthOctets)
   // Kernels greet all the time groups that nobody is in.
   if (isDropped && packet.isGroup && !isNeighborDiscovery(packet)) return false
-  return fits(packet, first.vni)
+  return fits(packet, first.vni,
+    records.filter(({ isAnswer }) => !isAnswer).map(({ head, lengthOctets }) => packetOf(head, lengthOctets).to))
 }

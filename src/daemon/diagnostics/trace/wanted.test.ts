@@ -41,6 +41,15 @@ test('a service is meant by its published port as well', t => {
   t.false(fits(packetOf(other, other.length), INGRESS))
 })
 
+test('a task is also meant by a connection to its VIP, if the balancer picks it', t => {
+  const { filters, fits, isExact } = wanted({ to: 'web.2', network: 'mynet' })
+  t.deepEqual(filters.map(({ to }) => to), ['10.0.1.4', '10.0.1.100'])
+  t.false(isExact)
+  const frame = syn('10.0.1.2', '10.0.1.100', [4, 80])
+  t.true(fits(packetOf(frame, frame.length), MYNET, ['10.0.1.4']))
+  t.false(fits(packetOf(frame, frame.length), MYNET, ['10.0.1.3']))
+})
+
 test('a port also matches connections that are translated to it', t => {
   const frame = syn('192.168.56.1', '192.168.56.12', [4, 8080])
   const packet = packetOf(frame, frame.length)

@@ -24,8 +24,8 @@ export type Wanted = Readonly<{
   filters: readonly WantedFilter[]
   /** Whatever passes a filter is meant. */
   isExact: boolean
-  /** Whether a packet, as its sender wrote it, is meant. */
-  fits(packet: Packet, vni: number): boolean
+  /** Whether a packet, as its sender wrote it, is meant. @param translatedTo its destinations at later steps */
+  fits(packet: Packet, vni: number, translatedTo?: readonly string[]): boolean
   /** "tcp from a to web, port 80, network mynet" */
   text: string
 }>
@@ -65,19 +65,33 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
     && !source.addresses.some(one => target.addresses.some(other => familyOf(one) === familyOf(other)))) {
     throw new UsageError(`${from} and ${to} have no address family in common`)
   }
+  // A connection to a VIP is meant if the balancer picks the task, which a filter cannot know.
+  const vips = to === undefined ? [] : vipsBefore(nameOfId(names, to), names, vni)
+  const { filters, isExact } = filtersOf(rest, source, target && { ...target, addresses: [...target.addresses, ...vips] },
+    translated)
   const where = [...from === undefined ? [] : [`from ${from}`], ...to === undefined ? [] : [`to ${to}`]]
   return {
     ...isByName ? { isExact: false, filters: [vni === undefined ? {} : { vni }] }
-      : filtersOf(rest, source, target, translated),
-    fits: (packet, packetVni) => (vni === undefined || vni === packetVni)
+      : { filters, isExact: isExact && vips.length === 0 },
+    fits: (packet, packetVni, translatedTo = []) => (vni === undefined || vni === packetVni)
       && ((isByName && isNeighborDiscovery(packet))
         || ((protocol ?? packet.protocol) === packet.protocol && fitsPort(packet, packetVni)))
       && (source === undefined || source.addresses.includes(packet.from))
-      && (target === undefined || target.addresses.includes(packet.to) || isFor(target.published, packet, packetVni)),
+      && (target === undefined || target.addresses.includes(packet.to) || isFor(target.published, packet, packetVni)
+        || (vips.includes(packet.to) && translatedTo.some(address => target.addresses.includes(address)))),
     text: [isDropped ? `${protocol === undefined ? '' : `${protocol} `}drops` : BEGINNINGS[protocol ?? 'all'],
       ...where, ...port === undefined ? [] : [`for port ${port}`],
       network === undefined ? 'in all networks' : `in network ${network}`].join(' '),
   }
+}
+
+/** The VIPs that lead to the task with this name; none for any other word. */
+function vipsBefore(word: string, names: Names, vni: number | undefined): string[] {
+  return endpointsNamed(names, word).flatMap(task => {
+    const vip = names.services.find(({ name }) => name === task.service && name !== word)?.vips.get(task.vni)
+    return vip === undefined || task.vni === VNI_INGRESS || (vni ?? task.vni) !== task.vni ? []
+      : [vip, address6Of(names, task.vni, vip) ?? []].flat()
+  })
 }
 
 function isFor(ports: readonly HostPort[], { protocol, to, toPort }: Packet, vni: number): boolean {
