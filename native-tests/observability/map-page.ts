@@ -24,7 +24,7 @@ export function positionsOf(page: Page): Promise<Record<string, string>> {
   return page.locator('.map-box rect').evaluateAll(all =>
     Object.fromEntries(
       all.map(
-        rect => [rect.parentElement!.getAttribute('data-id'), `${rect.getAttribute('x')} ${rect.getAttribute('y')}`]
+        rect => [rect.parentElement!.getAttribute('data-id'), `${rect.getAttribute('x')} ${rect.getAttribute('y')}`],
       ),
     )
   )

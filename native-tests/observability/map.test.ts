@@ -23,7 +23,8 @@ const server = (port: number, node: string): object => ({ command: ['tapmesh', '
 /** The web UI runs on node1, and both failing connections start on node2. */
 const STACK = {
   services: { web: { ...server(80, 'node2'), ports: ['8080:80'] }, api: server(8000, 'node1'),
-    db: server(5432, 'node1'), mailer: { command: ['sh', '-c', 'exit 3'] } },
+    db: server(5432, 'node1'),
+    mailer: { command: ['sh', '-c', 'exit 3'], deploy: { restart_policy: { max_attempts: 2 } } } },
   networks: { default: { attachable: true } },
   'x-tapmesh-policy': { db: { targets: ['service=db'], ingress: [{ from: ['service=api'], ports: [5432] }] } },
 }
@@ -86,7 +87,7 @@ lab.test('one click shows a closed port, with a trace from the other node', asyn
   await traced(/tcp shop_web.1 → shop_api:9090 · refused/)
   t.match(await details.locator('.way li').first().innerText(), /node2/)
   if (process.env['DOCS'] === 'write') {
-    await page.setViewportSize({ width: 1600, height: 800 })
+    await page.setViewportSize({ width: 1500, height: 720 })
     await page.mouse.move(0, 0)
     await page.screenshot({ path: join(ROOT, 'docs/ui.png') })
   }
@@ -104,10 +105,10 @@ lab.test('in the node view, two clicks trace the TCP connections of a task on an
   await page.getByRole('button', { name: /^report / }).click()
   await page.getByRole('button', { name: /^shop_db.1 / }).click()
   await traced(/tcp report → shop_db:5432 · denied by policy shop_db/)
-  await page.evaluate(() => location.assign('#/map'))
 })
 
 lab.test('one click shows the denying policy, and a command that turns the edge to answered', async t => {
+  await page.evaluate(() => location.assign('#/map'))
   await labelOf(page, DENIED).click()
   await details.locator('a[href="#/policies/shop_db"]').waitFor()
   await traced(/tcp report → shop_db:5432 · denied by policy shop_db/)
@@ -129,6 +130,7 @@ lab.test('an edge without traffic is simulated, also when opened from a link', a
   await page.locator('.map-problems a', { hasText: 'shop_web → shop_db' }).click()
   await page.reload()
   await simulated(/tcp shop_web.1 → shop_db:5432 · .*denied by policy/)
+  t.equal((await edgesOf(page)).length, 7, 'traces and the checks of the web UI add no edge')
   t.same(errors, [])
   await browser.close()
 })

@@ -220,6 +220,11 @@ const subjects: readonly Subject[] = [
       'observability/missing-addons', 'observability/ui'],
   },
   {
+    name: 'service map',
+    paths: ['src/api/ui/', ...under('src/daemon/diagnostics', 'flows/ trace/')],
+    jobs: ['observability/map', 'observability/map-large'],
+  },
+  {
     name: 'host firewalls',
     paths: ['src/daemon/diagnostics/firewall/', 'src/daemon/network/host/', 'scripts/setup.d/firewalls',
       'docs/how-to/firewall-and-mtu.md'],

@@ -24,6 +24,8 @@ import { PARAM_LENGTH_MAX } from '../../../src/api/server/router.ts'
 import { CONNECTIONS_MAX, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS } from '../../../src/api/server/server.ts'
 import { REQUEST_TIMEOUT_MS } from '../../../src/api/server/streams.ts'
 import { WAITING_MAX } from '../../../src/api/ui/gate.ts'
+import { MAP_FLOWS_MAX } from '../../../src/api/ui/map.ts'
+import { ADDRESSES_MAX as MAP_ADDRESSES_MAX } from '../../../src/api/ui/page/map/graph.ts'
 import { CONNECTIONS_MAX as UI_CONNECTIONS_MAX } from '../../../src/api/ui/server.ts'
 import { LOG_LINE_LENGTH_MAX, LOG_LINES_MAX as UI_LOG_LINES_MAX, TASK_STATES_MAX } from '../../../src/api/ui/service-details.ts'
 import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
@@ -103,6 +105,8 @@ export const API_LIMITS: readonly Limit[] = [
   ['Connections to the web UI', count(UI_CONNECTIONS_MAX), 'Refused.'],
   ['Log lines of a service in the web UI', `${count(UI_LOG_LINES_MAX)}, of ${count(LOG_LINE_LENGTH_MAX)} characters`,
     'The latest are shown, truncated; use `tapmesh service logs`.'],
+  ['Flows on the service map', count(MAP_FLOWS_MAX), 'Failures come first; use `tapmesh flows`.'],
+  ['Clients, or outside destinations, on the service map', count(MAP_ADDRESSES_MAX), 'The others share one box.'],
   ['Tasks of a service in the web UI', count(TASK_STATES_MAX), 'Failing slots come first; use `tapmesh service ps`.'],
   ['Pending web UI requests with an invalid token', `${count(WAITING_MAX)} per address`, 'Status 429.'],
   ['Connections to `tapmesh whoami`', count(WHOAMI_CONNECTIONS_MAX), 'Refused.'],

@@ -55,7 +55,8 @@ async function bundle(): Promise<Buffer> {
     { cwd: fileURLToPath(FOLDER), encoding: 'buffer', maxBuffer: SCRIPT_OCTETS_MAX, timeout: BUNDLER_TIMEOUT_MS })
     return stdout
   } catch (error) {
-    throw new AbsentError(`cannot build the web UI: ${(error as Error).message.trim()}; run scripts/setup to install `
-      + `the build tools`, {}, error)
+    // The message of a failed command repeats its arguments, which hold the licenses.
+    const why = String((error as { stderr?: Buffer }).stderr ?? '').trim() || (error as Error).message.trim()
+    throw new AbsentError(`cannot build the web UI: ${why}; run scripts/setup to install the build tools`, {}, error)
   }
 }

@@ -161,8 +161,7 @@ function Policies({ flow, text, token, view, words }: Props & { flow: ClusterFlo
   return (
     <>
       <p>
-        {isDenied ? text.deniedBy : text.auditedBy}{' '}
-        {flow.policies.map((name, n) => (
+        {isDenied ? text.deniedBy : text.auditedBy} {flow.policies.map((name, n) => (
           <span key={name}>
             {n > 0 && ', '}
             {view.policies.has(name) ? <a href={hrefOf('policies', name)}>{name}</a> : <b>{name}</b>}

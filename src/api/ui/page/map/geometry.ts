@@ -28,7 +28,8 @@ function metricsOf({ isDense, isVertical, tallness }: Layout): Metrics {
   if (isVertical) return { box: [46, 144], pitch: [isDense ? 104 : 132, 172] }
   const filling = (lane: number, least: number,
     most: number): Pair => [Math.round(Math.min(most, Math.max(least, ASPECT_RATIO * tallness * lane))), lane]
-  return isDense ? { box: [156, 42], pitch: filling(56, 208, 244) } : { box: [144, 46], pitch: filling(66, 268, 380) }
+  return isDense ? { box: [156, 42], pitch: filling(56, 208, 244) }
+    : { box: [144, 46], pitch: filling(tallness < 1.2 ? 88 : 66, 268, 380) }
 }
 
 export function geometryOf(layout: Layout, graph: Graph): Geometry {
@@ -105,11 +106,13 @@ function makeRouter(cells: ReadonlyMap<string, Cell>, edges: readonly Edge[],
     return [{ key: `from ${id}`, cell: a, other: b }, { key: `to ${id}`, cell: b, other: a }]
       .map(end => ({ ...end, side: end.other.rank < end.cell.rank ? -1 : 1 }))
   })
-  // The edges on one side of a box are spread out in the order of their other ends.
+  // The edges on one side of a box are spread out in the order of their other ends; longer ones pass above.
   const anchors = new Map<string, Pair>()
   for (const same of Map.groupBy(ends, ({ cell, side }) => `${cell.rank} ${cell.lane} ${side}`).values()) {
     const step = Math.min(box[1] / 2, box[1] * 0.7 / Math.max(1, same.length - 1))
-    for (const [n, { cell, key, side }] of same.sort((a, b) => a.other.lane - b.other.lane).entries()) {
+    for (const [n, { cell, key, side }] of same.sort((a, b) =>
+      a.other.lane - b.other.lane || a.side * (b.other.rank - a.other.rank)
+    ).entries()) {
       anchors.set(key, [cell.rank * pitch[0] + side * (box[0] / 2 + (key.startsWith('to') ? ARROW : 0)),
         cell.lane * pitch[1] + (n - (same.length - 1) / 2) * step])
     }
@@ -119,7 +122,7 @@ function makeRouter(cells: ReadonlyMap<string, Cell>, edges: readonly Edge[],
   const crossing = (rank: number, wish: number): number => {
     const blocking = ranks.get(rank)?.find(({ lane }) => Math.abs(lane * pitch[1] - wish) < pitch[1] / 2)
     const lane = blocking === undefined ? wish / pitch[1]
-      : blocking.lane + (wish < blocking.lane * pitch[1] ? -0.5 : 0.5)
+      : blocking.lane + (wish <= blocking.lane * pitch[1] ? -0.5 : 0.5)
     const count = uses.get(`${rank} ${lane}`) ?? 0
     uses.set(`${rank} ${lane}`, count + 1)
     return lane * pitch[1] + [0, 1, -1, 2, -2][count % 5]! * (pitch[1] - box[1]) / 6

@@ -131,7 +131,7 @@ export function extend(layout: Layout, { boxes, edges }: Graph): Layout {
 
 /** In a frame of the group, which may grow by one rank or lane. */
 function freeCell(frames: readonly Frame[], taken: readonly Cell[], group: string, wish: Cell | undefined, gap: number):
-  | Readonly<{ cell: Cell; frame: Frame; index: number }>
+  | Readonly<{ cell: Cell; frame: Frame; index: number; cost: number }>
   | undefined {
   let best
   for (const [index, old] of frames.entries()) {
@@ -164,7 +164,9 @@ function layersOf(ids: readonly string[], all: readonly Link[]): { layers: strin
   for (const { from, to } of links.length > DAGRE_EDGES_MAX ? distinct(links, link => link.to) : links)
     graph.setEdge(from, to, {})
   if (links.length > 0) runDagre(graph)
-  const placed = graph.nodes().sort((a, b) => graph.node(a).y - graph.node(b).y || graph.node(a).x - graph.node(b).x)
+  const placed = ids.filter(id => graph.hasNode(id)).sort((a, b) =>
+    graph.node(a).y - graph.node(b).y || graph.node(a).x - graph.node(b).x
+  )
   return { layers: [...Map.groupBy(placed, id => graph.node(id).y).values()],
     idle: ids.filter(id => !graph.hasNode(id)) }
 }
@@ -199,13 +201,15 @@ function cellsOf({ columns, lanes, laneStep, shelf }: Block, at: Cell): [string,
     )]
 }
 
-/** One stage after the other, each centered. */
+/** One stage after the other, each centered on its connected boxes. */
 function inStages(stages: readonly Block[][], gap: number): Frame[] {
-  const widths = stages.map(stage => sum(stage.map(({ lanes }) => lanes + gap)))
+  const middles = stages.map(stage =>
+    (sum(stage.map(({ lanes }) => lanes + gap)) + Math.sign(stage[0]!.shelf.length) * stage[0]!.laneStep) / 2
+  )
   const frames: Frame[] = []
   for (const [n, stage] of stages.entries()) {
     const rank = sizeOf(frames).ranks
-    let lane = (Math.max(...widths) - widths[n]!) / 2
+    let lane = Math.max(...middles) - middles[n]!
     for (const { group, lanes, ranks } of stage) {
       frames.push({ group, rank, lane, ranks, lanes })
       lane += lanes + gap

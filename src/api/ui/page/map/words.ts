@@ -64,8 +64,8 @@ const en = {
     denied: direction === 'egress' ? `No egress rule of ${from} allows this connection.`
       : `No ingress rule of ${to} allows this connection.`,
   }[verdict]),
-  deniedBy: 'Denied by',
-  auditedBy: 'Would be denied by',
+  deniedBy: 'Deciding policies:',
+  auditedBy: 'Audit policies:',
   allow: 'To allow it, run on a manager:',
   byAddress: 'This rule selects a task by its address, which another task may get later. For a rule by label, '
     + 'label the task and open the web UI with --token.',
@@ -127,8 +127,8 @@ const zh: MapWords = {
     unanswered: `${to} 没有应答，可能已停止或被防火墙拦截${protocol === 'udp' ? '，也可能该协议本身没有应答' : ''}。`,
     denied: direction === 'egress' ? `${from} 没有允许此连接的出站规则。` : `${to} 没有允许此连接的入站规则。`,
   }[verdict]),
-  deniedBy: '拒绝它的策略：',
-  auditedBy: '生效后将拒绝它的策略：',
+  deniedBy: '生效的策略：',
+  auditedBy: '审计策略：',
   allow: '如需允许，请在管理节点上运行：',
   byAddress:
     '此规则按地址选择任务，该地址以后可能分配给其他任务。如需按标签选择，请为任务添加标签，并使用 --token 打开 Web UI。',
