@@ -125,6 +125,7 @@ lab.test('during the upgrade, the old and the new manager both take updates', as
   t.match(await lab.tapmesh('node1', 'cluster', 'feature-level'), /^Feature level: 3\n[^]*node1 +4\nnode2 +3/)
   await t.rejects(lab.client('node1').updateService('full', { devicesAdd: ['/dev/zero'] }),
     /"devices" in service "full" needs feature level 4, but the cluster has level 3; upgrade or remove node node2$/)
+  t.match((await lab.client('node1').clusterFlows()).notes.join(), /^no data from node2: /)
   await keepsTasks(t, 'a deploy on the new manager', () => redeploy('node1'))
   await keepsTasks(t, 'a deploy on the old manager', () => redeploy('node2'))
   await roll('node1', 'new')

@@ -147,8 +147,9 @@ lab.test('a VIP and published ports, without a backend, with one, and denied', a
     )
   await untilPublished()
   await connect('node1/client', `tcp ${vip} 80`)
+  await connect('node1/far', 'tcp door. 80')
   await connect('client', `tcp ${IPV4.ofNode('node1')} 8080`)
-  await expectFlows(t, 'door', ['client door 80 tcp refused 1 no-backend',
+  await expectFlows(t, 'door', ['far door dns refused 1 no-backend', 'client door 80 tcp refused 1 no-backend',
     `${IPV4.client} door 8080 80 tcp refused 1 no-backend`])
 
   await tapmesh('service scale -d door=1')

@@ -197,7 +197,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const faults = new Faults(base)
   const records = makeClusterRecords(base)
   const traffic = makeTraffic(base)
-  const flows = new Flows({ ...base, connections, dnsNameOf: (task, address) => lookups.nameOf(task, address) })
+  const flows = new Flows({ ...base, connections, dns, dnsNameOf: (task, address) => lookups.nameOf(task, address) })
   lookups.isWatched = () => flows.isCollecting
 
   const recovery = {

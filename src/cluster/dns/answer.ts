@@ -4,6 +4,7 @@
 import { isLinkLocal } from '../../base/ip.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
 import { ipv4Of } from '../networks/dual-stack.ts'
+import type { DirectoryService } from '../services/directory.ts'
 import { type EndpointNames, followLinks } from './endpoint-names.ts'
 import {
   type Additional, type NameRecord, TYPE_A, TYPE_AAAA, TYPE_ANY, TYPE_DNSKEY, TYPE_DS, TYPE_NS, TYPE_PTR, TYPE_SOA,
@@ -11,7 +12,7 @@ import {
 } from './message.ts'
 import {
   address6Of, addresses6Of, aliasesOf, type Found, hasIpv6, lookUp, nameOfTask, type NetworkNames, taskAt,
-  TASKS_PREFIX, tasksBehind,
+  servicesCalled, TASKS_PREFIX, tasksBehind,
 } from './names.ts'
 import { reversedPrefix } from './reverse.ts'
 
@@ -83,6 +84,11 @@ export function answerName(asker: Asker, question: Question, random: Random32,
   }
   return isOurs ? nobody('the name exists but has no address', note, true)
     : unknown(asker, question, note)
+}
+
+/** The first service that has this name on one of the asker's networks. */
+export function serviceNamed({ endpoints, networks }: Asker, name: string): DirectoryService | undefined {
+  return placesOf(networks, followLinks(name, endpoints)).flatMap(([network, part]) => servicesCalled(network, part))[0]
 }
 
 /** Where to look: the whole name in each network, then NAME.NET for each dot that it has. */

@@ -76,7 +76,7 @@ export class AddressBook {
     const service = [...plane.publisher.directory.services.values()].find(one =>
       one.vip === address4 && one.network === id
     )
-    const known = service === undefined ? this.#removed.get(`${id} ${address4}`) : this.#serviceEnd(service)
+    const known = service === undefined ? this.#removed.get(`${id} ${address4}`) : this.serviceEnd(service)
     return known === undefined ? this.outside(address) : withAddress(known, address)
   }
 
@@ -100,7 +100,7 @@ export class AddressBook {
   published(protocol: string, address: string, port: number): Readonly<{ end: End; port: number }> | undefined {
     for (const service of this.#parts.plane.publisher.directory.services.values()) {
       const found = service.ports.find(one => one.published === port && one.protocol === protocol && isAt(one, address))
-      if (found !== undefined) return { end: this.#serviceEnd(service), port: found.target }
+      if (found !== undefined) return { end: this.serviceEnd(service), port: found.target }
     }
     return undefined
   }
@@ -142,7 +142,7 @@ export class AddressBook {
       : endView('pod', `${namespace}/${pod}`, { ...known, pod, namespace })
   }
 
-  #serviceEnd({ id, name }: Readonly<{ id: string; name: string }>): End {
+  serviceEnd({ id, name }: Readonly<{ id: string; name: string }>): End {
     return { view: endView('service', name, { service: name, stack: this.#stackOf(id) }) }
   }
 

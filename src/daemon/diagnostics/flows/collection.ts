@@ -1,9 +1,13 @@
 // One period in which this node collects flows. It owns everything that collecting costs.
 import { putLast } from '../../../base/lru.ts'
+import { serviceNamed } from '../../../cluster/dns/answer.ts'
 import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
+import type { NamedTask } from '../../network/dns/directory.ts'
+import type { DnsServers } from '../../network/dns/servers.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { Connections } from '../../network/policy/connections.ts'
 import { AddressBook } from './address-book.ts'
+import { LOOKUP } from './ends.ts'
 import { FlowLog } from './flow-log.ts'
 import { GatewaySource } from './gateway-source.ts'
 import { OverlaySource } from './overlay-source.ts'
@@ -14,7 +18,7 @@ import type { NodeFlowsView } from './views.ts'
 const RESTRICTIONS_MAX = 4096
 
 export type CollectionParts = Needs<'clock' | 'config' | 'plane' | 'state'> & Pick<SourceParts, 'dnsNameOf'> & Readonly<
-  { connections: Pick<Connections, 'onLogged' | 'readSources'> }
+  { connections: Pick<Connections, 'onLogged' | 'readSources'>; dns: Pick<DnsServers, 'directory' | 'onNoAddress'> }
 >
 
 export class Collection {
@@ -44,6 +48,7 @@ export class Collection {
         ) ?? restricting.get(`${owner?.taskId} ${direction}`) ?? [] }
     this.#overlay = new OverlaySource(shared)
     this.#gateway = new GatewaySource(shared)
+    parts.dns.onNoAddress = (task, name) => this.#noteLookup(task, name)
     parts.connections.onLogged = ({ attempts, lost }) => {
       this.#flows.lost += lost
       for (const attempt of attempts) this.#gateway.noteLogged(attempt)
@@ -70,9 +75,32 @@ export class Collection {
 
   close(): void {
     this.#parts.connections.onLogged = null
+    this.#parts.dns.onNoAddress = null
     this.#stopWatching()
     this.#overlay.close()
     this.#gateway.close()
     this.#book.close()
+  }
+
+  #noteLookup(task: NamedTask, name: string): void {
+    const { clock, dns, state } = this.#parts
+    const service = serviceNamed(dns.directory.askerOf(task), name)
+    const network = service && state.networks.get(service.network)
+    const endpoint = state.tasks.get(task.id ?? '')?.endpoints.find(one => one.network === network?.id)
+    if (service === undefined || network === undefined || endpoint === undefined) return
+    this.#flows.add({
+      source: this.#book.inNetwork(network, endpoint.address),
+      destination: this.#book.serviceEnd(service),
+      network: network.name,
+      protocol: LOOKUP,
+      port: null,
+      publishedPort: null,
+      verdict: 'refused',
+      hasNoBackend: true,
+      isAudited: false,
+      direction: null,
+      policies: [],
+      isAtDestination: false,
+    }, 1, clock.wallMs())
   }
 }

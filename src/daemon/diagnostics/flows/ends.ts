@@ -12,6 +12,9 @@ export type Sighting = Readonly<
       | 'policies' | 'isAtDestination'> & { source: End; destination: End }
 >
 
+/** In place of a protocol: the lookup of a service that has no task, and so no address to connect to. */
+export const LOOKUP = 'dns'
+
 export function protocolName(protocol: number): string {
   return PROTOCOLS[protocol] ?? String(protocol)
 }

@@ -85,6 +85,16 @@ test('a bad replica stays visible among good ones until it is replaced', t => {
   t.deepEqual(linesAt(60_000), ['api db 5432 answered 2'])
 })
 
+test('failed lookups and connections supersede each other', t => {
+  const { linesAt, node1 } = cluster()
+  const destination = { view: endView('service', 'db') }
+  node1.add(seen(), 1, 0)
+  node1.add(seen({ destination, protocol: 'dns', port: null, verdict: 'refused', hasNoBackend: true }), 1, 10_000)
+  t.deepEqual(linesAt(10_000), ['api db null refused 1'])
+  node1.add(seen(), 1, 20_000)
+  t.deepEqual(linesAt(20_000), ['api db.1 5432 answered 2'])
+})
+
 test('the rate covers the last ten seconds, and traffic keeps a flow listed', t => {
   const { flowsAt, node1 } = cluster()
   for (let ms = 500; ms < 30_000; ms += 1000) node1.add(seen(), ms < 20_000 ? 100 : 4, ms)

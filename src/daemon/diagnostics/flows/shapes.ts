@@ -31,7 +31,8 @@ export const clusterFlowShape = z.object({
   source: flowEndShape,
   destination: flowEndShape,
   network: text.describe('Network name; null for the egress interface'),
-  protocol: z.string().describe('"tcp", "udp", "sctp", "icmp" (also ICMPv6), or the number of another IP protocol'),
+  protocol: z.string().describe('"tcp", "udp", "sctp", "icmp" (also ICMPv6), the number of another IP protocol, '
+    + 'or "dns" for failed lookups of a service without tasks'),
   port: z.int().nullable().describe(
     'Destination port of TCP, UDP and SCTP. null for other protocols, and for many ports, as in a port scan',
   ),
@@ -39,7 +40,7 @@ export const clusterFlowShape = z.object({
   verdict: z.enum(['answered', 'refused', 'unanswered', 'denied']).describe(
     '"refused": by a TCP reset or an ICMP error; "denied": by a network policy',
   ),
-  hasNoBackend: z.boolean().describe('The load balancer refused it because the service had no available task'),
+  hasNoBackend: z.boolean().describe('It was refused because the service had no available task'),
   isAudited: z.boolean().describe('It passed, but would be denied if the audit policies were enforced'),
   direction: z.enum(DIRECTIONS).nullable().describe(
     'If denied or audited: "egress" by the policies of the source, "ingress" by those of the destination',

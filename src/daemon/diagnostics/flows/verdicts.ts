@@ -1,6 +1,6 @@
 // Decides between the two ends that report a connection, and between old and new verdicts. Pure.
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { addressKey, groupKey } from './ends.ts'
+import { addressKey, groupKey, LOOKUP } from './ends.ts'
 import { UNANSWERED_MS } from './limits.ts'
 import type { FlowEndView, NodeFlowView } from './views.ts'
 
@@ -67,7 +67,7 @@ function mayEqual<T>(a: T | null, b: T | null): boolean {
 
 /** Without the flows whose verdict is out of date. */
 export function current(all: readonly Seen[], nowMs: number): Seen[] {
-  const edges = Map.groupBy(all,
+  const edges = Map.groupBy(reconciledWithLookups(all, nowMs),
     ({ destination, network, port, protocol, source }) =>
       [groupKey(source), groupKey(destination), network, protocol, port].join())
   return [...edges.values()].flatMap(edge => {
@@ -80,6 +80,18 @@ export function current(all: readonly Seen[], nowMs: number): Seen[] {
       kind.filter(flow =>
         !kinds.some(others => others !== kind && others.some(other => supersedes(other, flow, nowMs)))
       )
+    )
+  })
+}
+
+/** A failed lookup outdates its source's flows to every port, and any connection to a task outdates the lookup. */
+function reconciledWithLookups(all: readonly Seen[], nowMs: number): Seen[] {
+  return [...Map.groupBy(all, ({ destination }) => groupKey(destination)).values()].flatMap(flows => {
+    const lookups = flows.filter(({ protocol }) => protocol === LOOKUP)
+    return flows.filter(({ lastMs, protocol, source }) =>
+      nowMs - lastMs <= QUIET_MS || !(protocol === LOOKUP
+        ? flows.some(other => !other.hasNoBackend && other.verdictMs > lastMs)
+        : lookups.some(other => other.verdictMs > lastMs && groupKey(other.source) === groupKey(source)))
     )
   })
 }

@@ -28,6 +28,8 @@ export type NameSource = Readonly<{
   serversOf(task: NamedTask): readonly NameServer[]
   /** The reason, if a policy denies all of those servers. */
   denial(task: NamedTask, protocol: 'tcp' | 'udp'): string | null
+  /** See NameParts. */
+  onNoAddress?(task: NamedTask, name: string): void
 }>
 
 /** A task or the host, with the inode of its namespace and the address of its sockets. */
@@ -61,11 +63,12 @@ export class Resolver {
     return this.#served
   }
 
-  namesFor(task: NamedTask, own = this.#ownForwarder(task)): TaskNames {
+  namesFor(task: NamedTask, own = this.#ownForwarder(task), onNoAddress?: (name: string) => void): TaskNames {
     const { counts, host } = this
     return new TaskNames({
       clock: this.#clock,
       counts,
+      onNoAddress,
       random: this.#random,
       forwarder: own ?? this.#forwarder,
       directory: { askerOf: one => this.source.askerOf(one), mayAskOutside: one => this.source.mayAskOutside(one) },
@@ -83,7 +86,7 @@ export class Resolver {
     const id = task.id ?? HOST_ID
     this.end(id)
     const forwarder = this.#ownForwarder(task)
-    const names = this.namesFor(task, forwarder)
+    const names = this.namesFor(task, forwarder, name => this.source.onNoAddress?.(task, name))
     const sockets = DnsSockets.open(netns, {
       ...parts,
       address,

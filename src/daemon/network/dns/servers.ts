@@ -27,6 +27,8 @@ const HOST_INODE = 0
 
 export class DnsServers {
   readonly directory: NameDirectory
+  /** Gets the names of the cluster that a task looks up without finding an address. */
+  onNoAddress: ((task: NamedTask, name: string) => void) | null = null
   readonly #resolver: Resolver
   readonly #passed: PassedSockets
   readonly #log: Log
@@ -55,6 +57,7 @@ export class DnsServers {
       // As in Docker, a task's own servers are queried from its namespace, so they can be on its networks.
       serversOf: task => task.dns?.map(address => ({ address, port: DNS_PORT, netns: netnsOf(task) })) ?? [],
       denial: (task, protocol) => this.#denial(task, protocol),
+      onNoAddress: (task, name) => this.onNoAddress?.(task, name),
     }, clock, owner.lookups)
   }
 

@@ -5,7 +5,7 @@ import type { Random32 } from '../../../base/prng.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
 import { answerName, type Note, type Verdict } from '../../../cluster/dns/answer.ts'
 import {
-  CLASS_IN, datagramLimit, MESSAGE_OCTETS_MAX, type Query, readQuery, writeReply,
+  CLASS_IN, datagramLimit, MESSAGE_OCTETS_MAX, type Query, readQuery, TYPE_A, writeReply,
 } from '../../../cluster/dns/message.ts'
 import { SearchMemory } from '../../../cluster/dns/search-domains.ts'
 import type { DnsCounts } from './counts.ts'
@@ -25,6 +25,8 @@ export type NameParts = Readonly<{
   directory: Pick<NameDirectory, 'askerOf' | 'mayAskOutside'>
   forwarder: Forwarder
   host: Pick<HostResolver, 'search'>
+  /** A name of the cluster has no address. Only A queries count, because clients send AAAA queries with them. */
+  onNoAddress?: ((name: string) => void) | undefined
 }>
 
 export class TaskNames {
@@ -90,6 +92,7 @@ export class TaskNames {
     const verdict = answerName(directory.askerOf(this.#task), query, random, note)
     if (verdict.kind === 'ours' && verdict.isKnown && verdict.records.length === 0) {
       this.#memory.remember(query.name, nowMs)
+      if (query.type === TYPE_A) this.#parts.onNoAddress?.(query.name)
     }
     return verdict
   }
