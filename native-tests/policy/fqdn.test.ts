@@ -28,8 +28,9 @@ const nameFor = (address: string): string => `${address.replaceAll('.', '-')}.wi
 const dig = async (task: string, ...words: string[]): Promise<string> =>
   (await lab.out(`node1/${task}`, 'dig', '@127.0.0.11', '+short', ...PATIENT, ...words)).trim()
 
-async function runTask(name: string, label: string): Promise<void> {
-  await tapmesh(`run -d --name ${name} --label ${label} --network net --dns-search shop.test -- ${SLEEP.join(' ')}`)
+async function runTask(name: string, label: string, ...more: string[]): Promise<void> {
+  const run = `run -d --name ${name} --label ${label} --network net --dns-search shop.test`
+  await tapmesh([run, ...more, '--', ...SLEEP].join(' '))
   pids.set(name, (await lab.task('node1', name)).pid!)
 }
 
@@ -145,6 +146,12 @@ lab.test('a name opens neither the node nor a task', async t => {
   const inside = [IPV4.ofNode('node1'), (await lab.status('node1')).wayOut.gateway!, endpoints[0]!.address].map(nameFor)
   t.same(await reached('free', ...inside, ...UNRESOLVED), [...inside, ...UNRESOLVED], 'without a policy')
   t.same(await reached('app', ...inside), [])
+})
+
+lab.test('the responses of --dns servers count too', async t => {
+  await tapmesh(`policy create dns --egress --from label=dns --to cidr=${INET} --port 53/udp`)
+  await runTask('custom', 'app', '--label=dns', `--dns=${INET}`)
+  t.same(await reached('custom', 'api.shop.test', 'other.shop.test'), ['api.shop.test'])
 })
 
 lab.test('addresses and connections survive kill -9 and a flush of the firewall', async t => {

@@ -12,6 +12,7 @@ import { STREAMS_MAX, STREAM_IDLE_MS } from '../../../src/daemon/network/dns/soc
 import { QUERIES_PER_SECOND_MAX, TASK_FORWARDS_MAX } from '../../../src/daemon/network/dns/task.ts'
 import { RESEND_MS } from '../../../src/daemon/network/dns/upstream.ts'
 import { NODE_LOOKUPS_MAX, TASK_LOOKUPS_MAX } from '../../../src/daemon/network/fqdn/lookups.ts'
+import { CHANGE_INTERVAL_MS, CHANGES_BURST, CHANGES_PER_SECOND } from '../../../src/daemon/network/fqdn/pacer.ts'
 import { bytes, count, duration, type Limit, seconds } from './limit.ts'
 
 export const DNS_LIMITS: readonly Limit[] = [
@@ -41,6 +42,9 @@ export const DNS_LIMITS: readonly Limit[] = [
     `${count(NODE_LOOKUPS_MAX)}; ${count(TASK_LOOKUPS_MAX)} per task`,
     'The task with the most loses first those that no rule needs, and last those with open connections; counter '
     + '`dns.fqdn_evicted`.'],
+  ['Responses to a task that add or renew addresses of `fqdn=` rules',
+    `${count(CHANGES_PER_SECOND)} per second, after a burst of ${count(CHANGES_BURST)}`,
+    `More wait for up to ${duration(CHANGE_INTERVAL_MS)}, so that other programs can read the nftables ruleset.`],
   ['Addresses of one response that `fqdn=` allows',
     `${count(RESPONSE_ADDRESSES_MAX)}, behind up to ${count(CNAME_CHAIN_MAX)} CNAME records`, 'The others are denied.'],
 ]

@@ -252,3 +252,13 @@ test('nobody waits for longer than the time limit', async t => {
   t.like(await ask('example.com'), { rcode: SERVFAIL })
   t.is(counts.upstream_late, 1)
 })
+
+test('a label that contains a dot does not share the cached response of two labels', async t => {
+  const { ask, counts, forwarder } = await world(t, answersWith('192.0.2.1'))
+  await ask('a.b.example')
+  const dotted = queryFor('a.b.example')
+  dotted.question.write('\x03a.b')
+  forwarder.close() // only the cache can answer now
+  await forwarder.forward(dotted, null, UDP)
+  t.is(counts.cached, 0)
+})

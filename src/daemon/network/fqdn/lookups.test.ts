@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava'
 import dnsPacket from 'dns-packet'
 import { Journal } from './journal.ts'
 import { type Grants, Lookups, NODE_LOOKUPS_MAX, TASK_LOOKUPS_MAX } from './lookups.ts'
+import { CHANGE_INTERVAL_MS, CHANGES_BURST } from './pacer.ts'
 import { elementKey } from './sets.ts'
 
 const ADDRESS = '192.0.2.1'
@@ -25,6 +26,7 @@ function world(t: ExecutionContext) {
   const start = (): Lookups => {
     const lookups = new Lookups({ path, graceMs: 10_000 }, () => {}, {
       nowMs: () => kernel.nowMs,
+      pause: async ms => void (kernel.nowMs += ms),
       openDestinations: async () => new Map([['172.18.0.2', kernel.open]]),
       sets: { names: async () => [], has: () => true, close() {}, put(set, elements) {
         if (kernel.isFailing) throw new Error('no memory')
@@ -63,6 +65,17 @@ test('repeated lookups renew the address, but seldom write', async t => {
   const { kernel, lookups, passing } = world(t)
   for (let n = 0; n < 60; n++, kernel.nowMs += 1000) await lookups.learn('a', response('zero.test', 0))
   t.deepEqual([passing(), kernel.writes], ['new,open', 20])
+})
+
+test('after a burst, only the new addresses of that task wait', async t => {
+  const { kernel, lookups, passing } = world(t)
+  for (const address of block(0).slice(0, CHANGES_BURST)) await lookups.learn('a', response('x.test', 5, [address]))
+  await lookups.learn('a', response('x.test', 5, ['198.18.0.0']))
+  await lookups.learn('a', response('not.allowed', 5))
+  await lookups.learn('b', response('x.test', 5))
+  t.is(kernel.nowMs, 1)
+  await lookups.learn('a', response('x.test', 5))
+  t.deepEqual([kernel.nowMs, passing()], [CHANGE_INTERVAL_MS, 'new,open'])
 })
 
 test('no name stands for the node, its networks or a link-local address', async t => {

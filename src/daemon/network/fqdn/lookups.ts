@@ -1,5 +1,6 @@
 // Records the outside addresses that tasks resolve, and puts those that an fqdn= rule allows into its sets. The daemon
 // and the standby both run it, and share a journal, so it depends on neither the store nor the control plane.
+import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
 import { addressesIn, type Resolved } from '../../../cluster/dns/addresses.ts'
@@ -7,6 +8,7 @@ import { patternsMatching } from '../../../cluster/policy/fqdn.ts'
 import { openDestinations } from '../../../kernel/firewall/conntrack.ts'
 import { type NftSets, openNftSets } from '../../../kernel/firewall/nft-sets.ts'
 import { Journal } from './journal.ts'
+import { Pacer } from './pacer.ts'
 import { elementKey, POLICY_TABLE_NAME, setsOf } from './sets.ts'
 import { type Lookup, LookupTable } from './table.ts'
 
@@ -39,6 +41,7 @@ export type LookupKernel = Readonly<{
   openDestinations: typeof openDestinations
   /** Monotonic, and the same in every process. */
   nowMs(): number
+  pause(ms: number): Promise<void>
 }>
 
 /** Neighboring releases read each other's entries, and ignore unknown kinds. */
@@ -55,6 +58,7 @@ export class Lookups {
   readonly #onError: (error: unknown) => void
   readonly #journal: Journal<Entry>
   readonly #table = new LookupTable()
+  readonly #pacer = new Pacer()
   /** What this process has put into the sets. Another one may have been killed before it did. */
   readonly #written = new WeakSet<Lookup>()
   #grants: Grants = { tasks: {}, groups: {}, inside: [] }
@@ -84,6 +88,9 @@ export class Lookups {
     if (this.#grants.tasks[task] === undefined && !this.isWatched()) return
     const resolved = addressesIn(response)
     if (resolved.length === 0) return
+    const delayMs = resolved.some(one => this.#changesSets(task, one)) ? this.#pacer.delayMs(task, this.#kernel.nowMs())
+      : 0
+    if (delayMs > 0) await this.#kernel.pause(delayMs)
     this.#catchUp()
     for (let full = this.#fullTask(task); full !== null; full = this.#fullTask(task)) {
       if (this.#grants.tasks[full] !== undefined && this.#kernel.nowMs() - this.#open.atMs > OPEN_REUSE_MS) {
@@ -141,7 +148,10 @@ export class Lookups {
   prune(hasEgress: (task: string) => boolean): void {
     this.#catchUp()
     const tasks = this.#table.tasks().filter(task => this.#grants.tasks[task] === undefined && !hasEgress(task))
-    for (const task of tasks) this.#table.end(task)
+    for (const task of tasks) {
+      this.#table.end(task)
+      this.#pacer.end(task)
+    }
     this.#append(tasks.map(ended => ({ ended })))
   }
 
@@ -150,17 +160,26 @@ export class Lookups {
     this.sets.close()
   }
 
+  #changesSets(task: string, resolved: Resolved): boolean {
+    return this.#groupsOf(resolved.name).some(group => this.#grants.tasks[task]?.groups.includes(group))
+      && !this.#written.has(this.#lookupOf(task, resolved)) && this.#isOutside(resolved.address)
+  }
+
   /** null: the sets already allow the address for long enough. */
-  #renewal(task: string, { address, name, ttlSeconds }: Resolved): Lookup | null {
+  #renewal(task: string, resolved: Resolved): Lookup | null {
+    const lookup = this.#lookupOf(task, resolved)
+    this.#table.put(lookup)
+    return this.#written.has(lookup) ? null : lookup
+  }
+
+  #lookupOf(task: string, { address, name, ttlSeconds }: Resolved): Lookup {
     const { graceMs } = this.settings
     const key = { task, address: String(address), name }
     const known = this.#table.find(key)
     const neededMs = this.#kernel.nowMs() + ttlSeconds * 1000 + graceMs
     // With the extra time, most repeated lookups change nothing.
-    const lookup = known !== undefined && known.untilMs >= neededMs ? known
+    return known !== undefined && known.untilMs >= neededMs ? known
       : { ...key, untilMs: neededMs + graceMs / 2 }
-    this.#table.put(lookup)
-    return this.#written.has(lookup) ? null : lookup
   }
 
   #remove(task: string, lookups: readonly Lookup[]): void {
@@ -294,6 +313,6 @@ export class Lookups {
 }
 
 function systemKernel(): LookupKernel {
-  return { sets: openNftSets(POLICY_TABLE_NAME), openDestinations,
+  return { sets: openNftSets(POLICY_TABLE_NAME), openDestinations, pause,
     nowMs: () => Number(process.hrtime.bigint() / 1_000_000n) }
 }
