@@ -129,6 +129,21 @@ for (const mode of ['iptables', 'nftables'] as const) {
   })
 }
 
+cluster.test('flows name the pods and the policy, within a node and between nodes', async t => {
+  await setPolicies(egress({}), { ...app('web'), ...ingress() })
+  const probes = matrix((_, to) => to !== 'red/web').filter(({ name, port }) =>
+    name.endsWith('> red/web') && port === 83
+  )
+  for (const from of ['red/log', 'red/db']) {
+    const flow = await cluster.until(`the flow from ${from} is denied`, async () => {
+      await prober.mismatches(probes)
+      return (await lab.client('node1').clusterFlows()).flows
+        .find(({ policies, source }) => source.name === from && policies.join() === `red/${LONG_NAME}`)
+    })
+    t.match(flow, { verdict: 'denied', direction: 'ingress', port: 83, destination: { kind: 'pod', name: 'red/web' } })
+  }
+})
+
 cluster.test('label changes take effect', async t => {
   const marked = { matchLabels: { mark: 'on' } }
   await setPolicies({ podSelector: { matchLabels: { closed: 'on' } },

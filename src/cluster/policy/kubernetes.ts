@@ -44,7 +44,7 @@ export const kubernetesUpdate = z.strictObject({
   changes: z.array(kubernetesChange).max(KUBERNETES_CHANGES_MAX),
   sequence: z.int().min(0).describe('0 starts a complete set of objects, which replaces the stored one. Each further '
     + 'request has the next number; otherwise the response is 409'),
-  more: z.boolean().default(false).describe('The changes take effect together with those of the next request'),
+  more: z.boolean().default(false).describe('The changes wait for those of the next request'),
 })
 
 export type KubernetesPod = z.output<typeof pod>

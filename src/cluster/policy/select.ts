@@ -41,13 +41,12 @@ export function peerLabels({ labels, service }: Pick<TaskIdentity, 'labels' | 's
 
 /** Whether a peer of a rule matches the task. */
 export function matchesTask(selector: TaskSelector, task: TaskIdentity): boolean {
-  const usesLabels = selector.labels !== undefined || selector.stack !== undefined
-  return matches(selector, usesLabels ? { ...task, labels: peerLabels(task) } : task)
+  if (selector.pods !== undefined) return matchesPod(selector.pods, task.pod)
+  return matches(selector, { ...task, labels: peerLabels(task) })
 }
 
-function matches({ service, stack, labels = [], network, pods }: TaskSelector, task: TaskIdentity): boolean {
-  return (pods === undefined || matchesPod(pods, task.pod))
-    && (service === undefined || service === task.service)
+function matches({ service, stack, labels = [], network }: TaskSelector, task: TaskIdentity): boolean {
+  return (service === undefined || service === task.service)
     && (stack === undefined || stack === task.labels[STACK_LABEL])
     && (network === undefined || task.networks.includes(network))
     && labels.every(label => hasLabel(task.labels, label))
@@ -55,7 +54,7 @@ function matches({ service, stack, labels = [], network, pods }: TaskSelector, t
 
 /** Targets see all labels, so a standalone task with the label of a stack is restricted like the stack's tasks. */
 export function selects({ targets }: Pick<PolicySpec, 'targets'>, task: TaskIdentity): boolean {
-  return targets.some(target => matches(target, task))
+  return targets.some(target => target.pods === undefined ? matches(target, task) : matchesPod(target.pods, task.pod))
 }
 
 export const DEFAULT_DENY_PREFIX = 'default-deny:'

@@ -99,6 +99,18 @@ test('a new pod waits for an older policy that the watch has not delivered', asy
   await daemon.sync.admit(taskLabels('a/new'))
 })
 
+test('no pod is admitted in the middle of a large update', async t => {
+  const { daemon, policies, server, startFeed, wait } = setUp(t)
+  server.lists['networkpolicies'] = Array.from({ length: 100 }, (_, n) => policyOf(`ns${n}/p`))
+  const counts = new Set<number>()
+  daemon.objects.specs.watch(() =>
+    void daemon.sync.admit(taskLabels('a/old')).then(() => counts.add(policies().length))
+  )
+  await startFeed().check()
+  await wait(() => counts.size > 0)
+  t.deepEqual([...counts], [100])
+})
+
 test('an unknown pod is refused, unless it is static or the node has no agent', async t => {
   const { clock, daemon, startFeed } = setUp(t)
   await daemon.sync.admit(taskLabels('a/new'))

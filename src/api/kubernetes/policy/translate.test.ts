@@ -38,7 +38,9 @@ const policyChange = (policy: NetworkPolicy): KubernetesChange => ({ kind: 'poli
   value: translatePolicy(policy) })
 
 function apply(node: TestNode, changes: KubernetesChange[], isComplete = false): void {
-  node.publisher.policies.kubernetes.apply(changes.map(change => kubernetesChange.parse(change)), isComplete)
+  const { kubernetes } = node.publisher.policies
+  const parsed = changes.map(change => kubernetesChange.parse(change))
+  kubernetes.apply(isComplete ? kubernetes.replacement(parsed) : parsed)
   node.publisher.publish()
 }
 

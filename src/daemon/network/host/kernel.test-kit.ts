@@ -150,7 +150,10 @@ export class ModelKernel {
     const { family, name } = commands[0].add.table
     const label = `${family} ${name}`
     this.#change(`nft ${label}`, () => {
-      const rules = commands.flatMap(({ add }) => add?.rule ?? [])
+      const isRemoved = ({ chain }) =>
+        commands.some(one => one.delete?.table || one.flush?.table || one.flush?.chain?.name === chain)
+      const rules = [...this.nft.get(label)?.rules.filter(rule => !isRemoved(rule)) ?? [],
+        ...commands.flatMap(({ add }) => add?.rule ?? [])]
       if (commands.at(-1).delete !== undefined) this.nft.delete(label)
       else this.nft.set(label, { rules, fingerprint: String(++this.#serial) })
     })

@@ -3,16 +3,27 @@
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { NftTable } from './nft-rules.ts'
 
-/** The commands that create each chain and its rules, as JSON. Those for the table and its sets are under "". */
+/** The commands as JSON, by partOf(). */
 export type ChainTexts = ReadonlyMap<string, string>
 
-function chainOf({ add }: NftCommand): string {
-  const { chain, rule } = (add ?? {}) as { chain?: { name: string }; rule?: { chain: string } }
-  return chain?.name ?? rule?.chain ?? ''
+type Subject = Partial<Record<'chain' | 'set' | 'element', { name: string }> & { rule: { chain: string } }>
+
+const TABLE = '@'
+
+/** The name of a chain, "@" and the name of a set, or TABLE. */
+function partOf({ add, flush }: NftCommand): string {
+  const { chain, element, rule, set } = (add ?? flush ?? {}) as Subject
+  return rule?.chain ?? chain?.name ?? `@${(set ?? element)?.name ?? ''}`
 }
 
+const texts = new WeakMap<readonly NftCommand[], ChainTexts>()
+
 export function chainTexts(commands: readonly NftCommand[]): ChainTexts {
-  return new Map(Array.from(Map.groupBy(commands, chainOf), ([name, own]) => [name, JSON.stringify(own)]))
+  if (!texts.has(commands)) {
+    texts.set(commands,
+      new Map(Array.from(Map.groupBy(commands, partOf), ([name, own]) => [name, JSON.stringify(own)])))
+  }
+  return texts.get(commands)!
 }
 
 /**
@@ -21,12 +32,12 @@ export function chainTexts(commands: readonly NftCommand[]): ChainTexts {
  */
 export function changedChains(table: NftTable, commands: readonly NftCommand[], before: ChainTexts,
   after: ChainTexts): NftCommand[] {
-  const changed = new Set(
-    [...before.keys(), ...after.keys()].filter(name => name !== '' && before.get(name) !== after.get(name)),
-  )
-  return commands.flatMap(command => {
-    if (command['flush'] === undefined) return chainOf(command) === '' || changed.has(chainOf(command)) ? command : []
-    return [...changed].filter(name => before.has(name))
-      .map(name => ({ flush: { chain: { family: table.family, table: table.name, name } } }))
-  })
+  const changed = new Set([...before.keys(), ...after.keys()].filter(name => before.get(name) !== after.get(name)))
+  changed.delete(TABLE)
+  return [
+    commands[0]!,
+    ...[...changed].filter(name => before.has(name) && !name.startsWith('@'))
+      .map(name => ({ flush: { chain: { family: table.family, table: table.name, name } } })),
+    ...commands.filter(command => changed.has(partOf(command))),
+  ]
 }

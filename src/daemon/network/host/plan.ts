@@ -16,6 +16,8 @@ export type TablePlan = Explained & Readonly<{
   commands: readonly NftCommand[]
   /** Appended to that transaction, to delete what only the earlier rules used. It does not cause a write. */
   cleanup?: readonly NftCommand[]
+  /** `commands` start with table.flush(). While the table is intact, only the chains that differ are written. */
+  isIncremental?: true
   /**
    * A `filter` must be in place before the host forwards anything in its family. An `entry` directs traffic to the
    * feature's devices, so it is written after them.

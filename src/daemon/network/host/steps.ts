@@ -1,4 +1,5 @@
 // Turns the plan of a feature into steps.
+import { setImmediate } from 'node:timers/promises'
 import { NotFoundError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
 import { type DeviceKnob, sysctlName, type SysctlPath } from '../../../kernel/device/sysctl.ts'
@@ -7,6 +8,7 @@ import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
 import type { HostFacts, HostRoute } from './facts.ts'
 import type { HostKernel, LinkPlan } from './kernel.ts'
+import { type ChainTexts, chainTexts, changedChains } from './nft-changes.ts'
 import type { NftTable } from './nft-rules.ts'
 import type { DevicePlan, FeatureName, HostPlan, Obsolete, TablePlan } from './plan.ts'
 import type { Step } from './step.ts'
@@ -17,7 +19,7 @@ export type StepContext = Readonly<{
   /** As of the last change. */
   host(): Promise<HostFacts>
   /** By table: the transaction that this daemon wrote last, and the fingerprint that it left. */
-  written: Map<string, Readonly<{ text: string; fingerprint: string }>>
+  written: Map<string, Readonly<{ text: string; chains: ChainTexts; fingerprint: string }>>
 }>
 
 export type Owner = Readonly<{ feature: FeatureName; family: Family }>
@@ -60,23 +62,29 @@ export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { s
 
 export function writeTable({ kernel, written }: StepContext, owner: Owner, plan: TablePlan): Step {
   const { cleanup = [], commands, role, table, why } = plan
-  const text = JSON.stringify(commands)
+  const chains = chainTexts(commands)
+  const text = [...chains.values()].join()
+  /** The last write, unless another program has changed the table since. */
+  const intact = async () => {
+    const last = written.get(table.label)
+    return last && last.fingerprint === (await kernel.tables()).get(table.label)?.fingerprint ? last : undefined
+  }
   return {
     ...tableFields(owner, table),
     stage: role === 'entry' ? 'entries' : 'tables',
     why,
     contents: text,
     after: [],
-    async isDone() {
-      const last = written.get(table.label)
-      return last?.text === text && last.fingerprint === (await kernel.tables()).get(table.label)?.fingerprint
-    },
+    isDone: async () => written.get(table.label)?.text === text && await intact() !== undefined,
     async run() {
-      await kernel.changeNft([...commands, ...cleanup])
+      const writeAll = (): Promise<void> => kernel.changeNft([...commands, ...cleanup])
+      const last = plan.isIncremental === true ? await setImmediate().then(intact) : undefined
+      if (last === undefined) await writeAll()
+      else await kernel.changeNft([...changedChains(table, commands, last.chains, chains), ...cleanup]).catch(writeAll)
       const state = (await kernel.tables()).get(table.label)
       // Another program may have flushed the table meanwhile.
       const isWhole = state?.rules === commands.filter(({ add }) => 'rule' in Object(add)).length
-      if (isWhole) written.set(table.label, { text, fingerprint: state.fingerprint })
+      if (isWhole) written.set(table.label, { text, chains, fingerprint: state.fingerprint })
       else written.delete(table.label)
     },
   }

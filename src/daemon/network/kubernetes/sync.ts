@@ -1,11 +1,12 @@
 // Receives the Kubernetes objects from this node's agent, and holds new pods back until their rules are known.
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { closingPolicy, KUBERNETES_OBJECTS_MAX, type KubernetesChange,
   type KubernetesUpdate } from '../../../cluster/policy/kubernetes.ts'
-import { POD_UID_LABEL } from '../../../cluster/policy/pods.ts'
+import { namespaceOf, POD_UID_LABEL } from '../../../cluster/policy/pods.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../parts.ts'
 import type { KubernetesObjects } from '../policy-tables/kubernetes.ts'
@@ -20,6 +21,8 @@ type Parts = Needs<'clock' | 'config' | 'log'> & Readonly<{
 /** Less than the timeout of the CNI plugin's request. */
 export const POD_WAIT_MS = 15_000
 const POLL_MS = 20
+/** Applied without a pause, unless a namespace has more policies. */
+const SLICE_CHANGES = 32
 const STAGED_MAX = 8 * KUBERNETES_OBJECTS_MAX
 /** The kubelet derives it from the pod's file. Those of the API server have hyphens. */
 const STATIC_POD_UID = /^[0-9a-f]{32}$/
@@ -32,6 +35,7 @@ export class KubernetesSync {
   #staged: KubernetesChange[] = []
   #isComplete = false
   #nextSequence = 0
+  #isApplying = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -50,7 +54,7 @@ export class KubernetesSync {
         'cannot read the stored NetworkPolicy objects; pods are isolated until the agent reaches the API server')
       const value = closingPolicy(undefined, new Date(clock.wallMs()).toISOString(),
         `${path} is unreadable, so this node's pods are isolated until it reaches the API server`)
-      objects.apply([{ kind: 'policy', key: value.spec.name, value }], true)
+      objects.apply([{ kind: 'policy', key: value.spec.name, value }])
     }
   }
 
@@ -73,12 +77,34 @@ export class KubernetesSync {
     const { clock, objects } = this.#parts
     for (const endMs = clock.nowMs() + POD_WAIT_MS;; await sleep(clock, POLL_MS)) {
       const pod = objects.podOf(labels)
-      if (pod === undefined || (pod.labels !== null && pod.namespaceLabels !== null)) return
+      if (pod === undefined || (pod.labels !== null && pod.namespaceLabels !== null && !this.#isApplying)) return
       if (clock.nowMs() < endMs && !this.#updates.isClosed) continue
       if (STATIC_POD_UID.test(labels?.[POD_UID_LABEL] ?? '')) return
       throw new ConflictError(`the network policies of pod ${pod.namespace}/${pod.name} are unknown, because this node `
         + 'has not received the pod from the Kubernetes API server; check the log of its tapmesh pod')
     }
+  }
+
+  /** A pod's policies are all in its namespace, and change together. Returns the number of omitted objects. */
+  async #apply(changes: readonly KubernetesChange[]): Promise<number> {
+    const { objects } = this.#parts
+    const policies = Map.groupBy(changes.filter(({ kind }) => kind === 'policy'), ({ key }) => namespaceOf(key))
+    // The policy that isolates all namespaces goes last.
+    const groups = [...changes.filter(({ kind }) => kind !== 'policy').map(change => [change]),
+      ...[...policies].sort(([a], [b]) => Number(a === '*') - Number(b === '*')).map(([, group]) => group)]
+    const slice: KubernetesChange[] = []
+    let omitted = 0
+    this.#isApplying = true
+    for (const group of groups) {
+      if (slice.length > 0 && slice.length + group.length > SLICE_CHANGES) {
+        omitted += objects.apply(slice.splice(0))
+        await setImmediate()
+      }
+      for (const change of group) slice.push(change)
+    }
+    omitted += objects.apply(slice)
+    this.#isApplying = false
+    return omitted
   }
 
   async #take({ changes, more, sequence }: KubernetesUpdate): Promise<void> {
@@ -95,7 +121,8 @@ export class KubernetesSync {
     if (more) return
     const [staged, isComplete] = [this.#staged.splice(0), this.#isComplete]
     this.#isComplete = false
-    if (objects.apply(staged, isComplete) > 0 && this.#once.isNew('limit')) {
+    const omitted = await this.#apply(isComplete ? objects.replacement(staged) : staged)
+    if (omitted > 0 && this.#once.isNew('limit')) {
       log.error({ limit: KUBERNETES_OBJECTS_MAX }, 'too many pods or namespaces; further ones cannot start here and '
         + 'match no label selector; delete some, then restart the tapmesh pod')
     }

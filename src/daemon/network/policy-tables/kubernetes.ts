@@ -74,17 +74,17 @@ export class KubernetesObjects {
     )
   }
 
-  /**
-   * @param isComplete all other objects are removed
-   * @returns the number of pods and namespaces that stay unknown because there are too many
-   */
-  apply(changes: readonly KubernetesChange[], isComplete = false): number {
+  /** The changes that leave only these objects. */
+  replacement(objects: readonly KubernetesChange[]): KubernetesChange[] {
+    const kept = new Set(objects.map(({ key, kind }) => `${kind} ${key}`))
+    const removed = this.all().filter(({ key, kind }) => !kept.has(`${kind} ${key}`))
+    return [...removed.map(one => ({ ...one, value: null })), ...objects]
+  }
+
+  /** @returns the number of pods and namespaces that stay unknown because there are too many */
+  apply(changes: readonly KubernetesChange[]): number {
     if (!this.#isActive) this.#touch('')
     this.#isActive = true
-    if (isComplete) {
-      const kept = new Set(changes.map(({ key, kind }) => `${kind} ${key}`))
-      for (const { key, kind } of this.all()) if (!kept.has(`${kind} ${key}`)) this.#tables[kind].delete(key)
-    }
     let omitted = 0
     for (const { key, kind, value } of changes) {
       const table = this.#tables[kind] as WatchedMap<object>

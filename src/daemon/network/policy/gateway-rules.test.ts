@@ -1,11 +1,13 @@
 // The nftables rules for the veth pairs of selected tasks, and what is read from their log.
+import { isDeepStrictEqual } from 'node:util'
 import test from 'ava'
 import fc from '../../../base/fast-check.test-kit.ts'
 import { fromUint32, parseIp, Prefix } from '../../../base/ip.ts'
 import { ipPacket, TCP, transport } from '../../../wire/translate.test-kit.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
+import { chainTexts, changedChains } from '../host/nft-changes.ts'
 import { connectionOf } from './gateway-log.ts'
-import { type DevicePolicy, gatewayRules } from './gateway-rules.ts'
+import { type DevicePolicy, gatewayRules, POLICY_TABLE } from './gateway-rules.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const WEB: DevicePolicy = { name: 'web', audit: false, egress: [{ peers: [{ service: 'db' }], ports: [] }] }
@@ -52,6 +54,35 @@ test('the node is exempt only for pods, and not for what it forwards', t => {
 test('replicas share their chains', t => {
   const devices = Array.from({ length: 1000 }, (_, n) => ({ name: `tmg${n}`, policies: [WEB] }))
   t.is(gatewayRules(devices, () => []).length, rulesOf(WEB).length)
+})
+
+const podOf = (n: number) => ({ name: `tmr${n}`, pod: { ...POD, tap: `tmt${n}` },
+  policies: [{ ...WEB, name: `p${n}`, egress: [{ peers: [{ service: String(n) }], ports: [] }] }] })
+
+test('a new pod changes as many rules among 100 pods as among 2', t => {
+  const changesAmong = (length: number): number => {
+    const [pods, names] = [Array.from({ length }, (_, n) => podOf(n)), new Map()]
+    const [before, after] = [pods.slice(1), pods].map(some => gatewayRules(some, () => ['10.0.0.1/32'], names))
+    return changedChains(POLICY_TABLE, after, chainTexts(before), chainTexts(after)).length
+  }
+  t.is(changesAmong(100), changesAmong(2))
+})
+
+test('writing only the changed chains leaves the same rules as writing all, and reuses their names', t => {
+  const some = fc.shuffledSubarray([0, 1, 2, 3], { minLength: 1 })
+  const byChain = rules => Object.groupBy(rules, ({ chain }) => chain)
+  const [names, used] = [new Map(), new Set()]
+  let [kernel, before] = [[], chainTexts([])]
+  for (const [pods, withPeer] of fc.sample(fc.tuple(some, some), 30)) {
+    const all = gatewayRules(pods.map(podOf), ({ service }) => withPeer.includes(Number(service)) ? ['10.0.0.1/32'] : [], names)
+    for (const { add, flush } of changedChains(POLICY_TABLE, all, before, chainTexts(all))) {
+      kernel = kernel.filter(({ chain }) => chain !== flush?.chain.name).concat(add?.rule ?? [])
+    }
+    before = chainTexts(all)
+    t.true(isDeepStrictEqual(byChain(kernel), byChain(all.flatMap(({ add }) => add?.rule ?? []))))
+    for (const name of names.values()) used.add(name)
+  }
+  t.true(used.size <= 26, 'the chains of four pods')
 })
 
 test('the address set of a rule is its CIDRs without their exceptions, in disjoint ranges', t => {

@@ -3,7 +3,7 @@
 // Every packet is checked against the rules for the direction in which its connection began, so a connection ends, in
 // both directions, when its permission is removed. The hooks see a destination after DNAT and a source before SNAT.
 import { hash } from 'node:crypto'
-import { type Family, IpAddress, Prefix } from '../../../base/ip.ts'
+import { type Family, familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
 import { mergeRanges, type Range } from '../../../base/ranges.ts'
 import { isAddressSelector, isFqdnSelector } from '../../../cluster/policy/select.ts'
 import {
@@ -12,7 +12,7 @@ import {
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { addSets, groupOf, nameTests, POLICY_TABLE_NAME } from '../fqdn/sets.ts'
 import {
-  ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, PRIORITY_FILTER,
+  ACCEPT, COUNTED, DROP, field, goto, match, meta, NftTable, PRIORITY_FILTER,
 } from '../host/nft-rules.ts'
 import type { Verdict } from './views.ts'
 
@@ -38,6 +38,7 @@ export type LogLabel = Readonly<{ direction: Direction; verdict: Verdict; allowe
 type Hook = 'input' | 'forward' | 'output'
 type Side = 'from' | 'to'
 
+const FAMILIES = [4, 6] as const
 const HOOKS: readonly (readonly [Hook, Side])[] =
   [['input', 'from'], ['forward', 'from'], ['output', 'to'], ['forward', 'to']]
 /** By number, because nft looks names up in /etc/protocols, which container images lack. */
@@ -65,19 +66,30 @@ export function parseLogLabel(prefix: string): LogLabel | null {
   return direction === undefined ? null : { direction: direction as Direction, verdict: verdict as Verdict, allowedBy }
 }
 
-/** Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor. */
-export function gatewayRules(devices: readonly GuardedDevice[], localPeers: LocalPeers): NftCommand[] {
+/**
+ * Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor.
+ * @param names is updated. Pass it to the next call, so that chains keep their names and only few of them change.
+ */
+export function gatewayRules(devices: readonly GuardedDevice[], localPeers: LocalPeers, names = new Map<string, string>(),
+): NftCommand[] {
   const table = POLICY_TABLE
-  const chains = new Chains(localPeers)
+  const chains = new Chains(localPeers, names)
+  const kinds = Map.groupBy(devices, ({ pod, policies }) => [pod !== undefined, isEnforced(policies)].join())
   const hooks = HOOKS.flatMap(([hook, side]) => {
-    const targets = devices.map(one => [one.name, goto(chains.ofDevice(one, hook, side))])
+    const targets = [...kinds.values()].flatMap(some => {
+      const target = goto(chains.ofKind(some, hook, side))
+      return some.map(({ name }) => [name, target] as const)
+    })
     return [
       table.chain(hook, 'filter', PRIORITY_FILTER, `${hook}-${side}-tasks`),
-      table.rule(`${hook}-${side}-tasks`, 'selected tasks',
-        { vmap: { key: meta(side === 'from' ? 'iifname' : 'oifname'), data: { set: targets } } }),
+      table.rule(`${hook}-${side}-tasks`, 'selected tasks', byDevice(side, targets)),
     ]
   })
   return [...table.flush(), ...chains.commands, ...hooks]
+}
+
+function byDevice(side: Side, targets: readonly (readonly [device: string, verdict: NftCommand])[]): NftCommand {
+  return { vmap: { key: meta(side === 'from' ? 'iifname' : 'oifname'), data: { set: targets } } }
 }
 
 /** Equal chains are created once, so the replicas of a service share theirs. */
@@ -85,34 +97,46 @@ class Chains {
   readonly commands: NftCommand[] = []
   readonly #localPeers: LocalPeers
   readonly #groups = new Set<string>()
-  readonly #names = new Map<string, string>()
-  readonly #keys = new Map<DevicePolicy, string>()
+  /** Both by the identity of the chain or set. */
+  readonly #names: Map<string, string>
+  readonly #earlierNames: ReadonlyMap<string, string>
+  readonly #reserved: ReadonlySet<string>
+  #nextNumber = 0
 
-  constructor(localPeers: LocalPeers) {
+  constructor(localPeers: LocalPeers, names: Map<string, string>) {
     this.#localPeers = localPeers
+    this.#earlierNames = new Map(names)
+    this.#reserved = new Set(names.values())
+    this.#names = names
+    names.clear()
   }
 
-  /** As in Kubernetes, a pod accepts the connections that its own node opens, such as the kubelet's probes. */
-  ofDevice(guarded: GuardedDevice, hook: Hook, side: Side): string {
-    const { name, pod } = guarded
+  /**
+   * As in Kubernetes, a pod accepts the connections that its own node opens, such as the kubelet's probes.
+   * @param devices all or none of them are pods, and all or none have an enforced policy
+   */
+  ofKind(devices: readonly GuardedDevice[], hook: Hook, side: Side): string {
+    const [isPod, isStrict] = [devices[0]!.pod !== undefined, isEnforced(devices[0]!.policies)]
     const [begun, answered] = side === 'from' ? ['egress', 'ingress'] as const : ['ingress', 'egress'] as const
-    const other = side === 'from' ? 'oifname' : 'iifname'
-    const checks = this.#chain([hook, side, pod?.network, guarded.policies.map(policy => this.#keyOf(policy))], () => [
+    const check = (direction: Direction, isReply: boolean): NftCommand =>
+      byDevice(side, devices.map(one => [one.name, goto(this.#ofDirection(one, direction, isReply))]))
+    const isExchangedWith = (other: (one: GuardedDevice) => string): NftCommand =>
+      match('==', { concat: [meta('iifname'), meta('oifname')] },
+        { set: devices.map(one => ({ concat: side === 'from' ? [one.name, other(one)] : [other(one), one.name] })) })
+    return this.#chain([hook, side, isPod, isStrict], () => [
+      ...isPod && hook === 'forward' ? [
+        ['checked by the data plane', isExchangedWith(({ pod }) => pod!.tap), ACCEPT] as const,
+        ['allow a pod to reach itself', isExchangedWith(({ name }) => name), ACCEPT] as const,
+      ] : [],
       ...hook === 'forward' ? []
         : [['allow neighbor discovery', match('==', field('type', 'icmpv6'), { set: LINK_MESSAGES }), ACCEPT] as const],
       ['allow related errors', match('in', { ct: { key: 'state' } }, 'related'), protocolIn(ICMP), ACCEPT],
-      ['replies', IS_REPLY,
-        pod !== undefined && hook === 'input' ? ACCEPT : goto(this.#ofDirection(guarded, answered, true))],
+      ['replies', IS_REPLY, isPod && hook === 'input' ? ACCEPT : check(answered, true)],
       // Once conntrack has forgotten a revoked connection, it would take it for one in the opposite direction.
-      ...isEnforced(guarded.policies) ? [['drop TCP segments without a connection', IS_NEW,
+      ...isStrict ? [['drop TCP segments without a connection', IS_NEW,
         match('!=', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn'), COUNTED, DROP] as const] : [],
-      ...pod !== undefined && hook === 'output' ? [['allow the node of a pod', IS_FROM_HOST, ACCEPT] as const] : [],
-      ['requests', goto(this.#ofDirection(guarded, begun, false))],
-    ])
-    return pod === undefined || hook !== 'forward' ? checks : this.#chain([side, name], () => [
-      ['checked by the data plane', device(other, pod.tap), ACCEPT],
-      ['allow a pod to reach itself', device(other, name), ACCEPT],
-      ['other traffic', goto(checks)],
+      ...isPod && hook === 'output' ? [['allow the node of a pod', IS_FROM_HOST, ACCEPT] as const] : [],
+      ['requests', check(begun, false)],
     ])
   }
 
@@ -122,7 +146,7 @@ class Chains {
       policy => policy.audit ? 'audit' : 'enforcing')
     const deciding = enforcing ?? (isReply ? [] : audit)
     const isDenied = enforcing !== undefined
-    return this.#chain([direction, isReply, pod?.network, deciding.map(policy => this.#keyOf(policy))], () => [
+    return this.#chain([direction, isReply, pod?.network, deciding.map(keyOf)], () => [
       ...deciding.map(policy => [`policy ${loggedName(policy.name)}`,
         { jump: { target: this.#ofPolicy(policy, direction, isReply, pod?.network) } }] as const),
       isDenied ? [`deny ${direction}`, COUNTED, ...isReply ? [] : [log(`${direction} denied`, 'denied')], DROP]
@@ -132,11 +156,11 @@ class Chains {
   }
 
   #ofPolicy(policy: DevicePolicy, direction: Direction, isReply: boolean, network: string | undefined): string {
-    return this.#chain(['policy', this.#keyOf(policy), direction, isReply, network], () => {
+    return this.#chain(['policy', keyOf(policy), direction, isReply, network], () => {
       const address = (direction === 'egress') === isReply ? 'saddr' : 'daddr'
       const tests = policy[direction]!.flatMap(rule => this.#peerTests(rule, address, network)
         .concat(direction === 'egress' && network === undefined ? this.#nameTests(rule, isReply) : [])
-        .flatMap(peer => portTests(rule, isReply ? 'sport' : 'dport').map(port => [...peer, ...port])))
+        .flatMap(peer => partsOf(rule)[isReply ? 'sport' : 'dport'].map(port => [...peer, ...port])))
       const allow = (): NftCommand => isReply ? ACCEPT : goto(this.#chain(['allowed', policy.name, direction], () =>
         [['report', IS_FIRST, log(`${direction} allowed ${loggedName(policy.name)}`, 'passed')], ['allow', ACCEPT]]))
       return tests.map(test => [`policy ${loggedName(policy.name)}`, ...test, allow()])
@@ -153,32 +177,71 @@ class Chains {
   }
 
   /** Alternatives. No task is a peer on an egress interface, so there only addresses can match. */
-  #peerTests({ peers }: PolicyRule, address: 'saddr' | 'daddr', network: string | undefined): NftCommand[][] {
-    if (peers.length === 0) return [[]]
-    const selectors = peers.flatMap(peer => isAddressSelector(peer) ? peer
-      : network === undefined || isFqdnSelector(peer) ? [] : this.#localPeers(peer, network).map(cidr => ({ cidr })))
-    return ([4, 6] as const).flatMap(family => {
-      const set = mergeRanges(selectors.flatMap(selector => rangesOf(selector, family)))
-        .map(range => element(range, value => String(new IpAddress(family, value))))
-      return set.length === 0 ? [] : [[match('==', field(address, family === 4 ? 'ip' : 'ip6'), { set })]]
-    })
+  #peerTests(rule: PolicyRule, address: 'saddr' | 'daddr', network: string | undefined): NftCommand[][] {
+    if (rule.peers.length === 0) return [[]]
+    const { addresses, pods, podsKey, tasks } = partsOf(rule)
+    const sets = [...addresses]
+    if (network !== undefined && tasks.length > 0) {
+      sets.push(...addressSets(tasks.flatMap(peer => this.#localPeers(peer, network)).map(cidr => ({ cidr }))))
+    }
+    if (network !== undefined && pods.length > 0) {
+      const name = this.#named(podsKey + network, own => this.#addPodSets(own, pods, network))
+      for (const family of FAMILIES) sets.push({ family, set: `@${name}-pods${family}` })
+    }
+    return sets.map(({ family, set }) => [match('==', field(address, family === 4 ? 'ip' : 'ip6'), set)])
   }
 
-  /** A policy with named ports has other rules for each pod, under one name. */
-  #keyOf(policy: DevicePolicy): string {
-    if (!this.#keys.has(policy)) this.#keys.set(policy, hash('sha256', JSON.stringify(policy), 'base64'))
-    return this.#keys.get(policy)!
+  /** Pods come and go, and their labels change. With named sets, that changes no rule of other pods. */
+  #addPodSets(name: string, selectors: readonly TaskSelector[], network: string): void {
+    const addresses = new Set(selectors.flatMap(peer => this.#localPeers(peer, network)).map(cidr => cidr.split('/')[0]!))
+    for (const family of FAMILIES) {
+      const set = { family: POLICY_TABLE.family, table: POLICY_TABLE.name, name: `${name}-pods${family}` }
+      const elem = [...addresses].filter(address => familyOf(address) === family)
+      this.commands.push({ add: { set: { ...set, type: `ipv${family}_addr` } } }, { flush: { set } })
+      if (elem.length > 0) this.commands.push({ add: { element: { ...set, elem } } })
+    }
   }
 
   #chain(identity: readonly unknown[], rules: () => (readonly [comment: string, ...NftCommand[]])[]): string {
-    const key = JSON.stringify(identity)
-    if (this.#names.has(key)) return this.#names.get(key)!
-    const name = `check-${this.#names.size}`
+    return this.#named(identity.join(' '), name => {
+      this.commands.push(POLICY_TABLE.regularChain(name))
+      for (const rule of rules()) this.commands.push(POLICY_TABLE.rule(name, ...rule))
+    })
+  }
+
+  #named(key: string, create: (name: string) => void): string {
+    let name = this.#names.get(key)
+    if (name !== undefined) return name
+    while (this.#reserved.has(`check-${this.#nextNumber}`)) this.#nextNumber += 1
+    name = this.#earlierNames.get(key) ?? `check-${this.#nextNumber++}`
     this.#names.set(key, name)
-    this.commands.push(POLICY_TABLE.regularChain(name))
-    for (const [comment, ...expr] of rules()) this.commands.push(POLICY_TABLE.rule(name, comment, ...expr))
+    create(name)
     return name
   }
+}
+
+/** The table is planned in every pass of the reconciler, and policies are immutable. */
+function memoized<K extends object, V>(compute: (key: K) => V): (key: K) => V {
+  const values = new WeakMap<K, V>()
+  return key => values.get(key) ?? values.set(key, compute(key)).get(key)!
+}
+
+/** A policy with named ports has other rules for each pod, under one name. */
+const keyOf = memoized((policy: DevicePolicy) => hash('sha256', JSON.stringify(policy), 'base64'))
+
+const partsOf = memoized((rule: PolicyRule) => {
+  const selectors = rule.peers.flatMap(peer => isAddressSelector(peer) || isFqdnSelector(peer) ? [] : peer)
+  const { pods = [], tasks = [] } = Object.groupBy(selectors, peer => peer.pods === undefined ? 'tasks' : 'pods')
+  return { addresses: addressSets(rule.peers.filter(isAddressSelector)), tasks, pods, podsKey: JSON.stringify(pods),
+    sport: portTests(rule, 'sport'), dport: portTests(rule, 'dport') }
+})
+
+function addressSets(selectors: readonly AddressSelector[]): Readonly<{ family: Family; set: unknown }>[] {
+  return FAMILIES.flatMap(family => {
+    const set = mergeRanges(selectors.flatMap(selector => rangesOf(selector, family)))
+      .map(range => element(range, value => String(new IpAddress(family, value))))
+    return set.length === 0 ? [] : { family, set: { set } }
+  })
 }
 
 /** Alternatives. */
@@ -193,8 +256,8 @@ function portTests({ ports }: PolicyRule, name: 'sport' | 'dport'): NftCommand[]
 }
 
 function rangesOf({ cidr, except = [] }: AddressSelector, family: Family): Range[] {
-  const ofFamily = (cidrs: readonly string[]): Range[] => cidrs.map(text => Prefix.tryParse(text)!)
-    .filter(({ first }) => first.family === family).map(({ first, last }) => ({ first: first.value, last: last.value }))
+  const ofFamily = (cidrs: readonly string[]): Range[] => cidrs.filter(text => familyOf(text) === family)
+    .map(text => Prefix.tryParse(text)!).map(({ first, last }) => ({ first: first.value, last: last.value }))
   return ofFamily([cidr]).flatMap(({ first, last }) => {
     const holes = mergeRanges(ofFamily(except)).filter(hole => hole.first <= last && hole.last >= first)
     return [first, ...holes.map(hole => hole.last + 1n)]

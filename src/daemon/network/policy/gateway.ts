@@ -1,5 +1,6 @@
 // Enforces network policies where traffic bypasses the data plane: on the egress interfaces of tasks, and between routed
 // pods and their host. The rules stay in the kernel while no daemon runs.
+import { setImmediate } from 'node:timers/promises'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { type Family, IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
@@ -8,6 +9,7 @@ import { plural } from '../../../base/text.ts'
 import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import { clusterLevels } from '../../store/records/facts.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -48,6 +50,7 @@ export class GatewayPolicy implements HostFeature {
   readonly #parts: GatewayParts
   readonly #log: GatewayLog
   readonly #sets: SetKeeper
+  readonly #chainNames = new Map<string, string>()
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
   #taskAt = new Map<string, Selected>()
@@ -55,6 +58,7 @@ export class GatewayPolicy implements HostFeature {
   readonly #earlierTaskAt = new Map<string, Selected>()
   /** Of the current pass. */
   #devices: readonly GuardedDevice[] = []
+  #commands: readonly NftCommand[] = []
   /** The rules of the previous daemon stay until this one runs, or a task needs new ones. */
   #isInCharge = false
   /** It may take charge in the middle of a pass. */
@@ -73,6 +77,7 @@ export class GatewayPolicy implements HostFeature {
       task: id => { if (this.#devices.length > 0 && state.tasks.get(id)?.routed === true) this.#touch() },
       endpoint() {},
     })
+    state.networks.watch(() => { if (this.#devices.some(({ pod }) => pod !== undefined)) this.#touch() })
     state.tasks.watch((id, task, before) => {
       if (policies.selected.has(id) || ((task ?? before)?.routed === true && this.#devices.length > 0)) this.#touch()
     })
@@ -127,6 +132,8 @@ export class GatewayPolicy implements HostFeature {
 
   async prepare(host: HostFacts): Promise<void> {
     const { lookups, policies, state } = this.#parts
+    // With many tasks, planning the rules takes long enough to need its own turn of the event loop.
+    if (policies.selected.size > 0) await setImmediate()
     if (!this.#isInCharge) return
     policies.update()
     const tasks = [...policies.selected.keys()].flatMap(id => state.tasks.get(id) ?? [])
@@ -137,6 +144,7 @@ export class GatewayPolicy implements HostFeature {
     for (const [address, one] of this.#taskAt) putLast(this.#earlierTaskAt, address, one, EARLIER_ADDRESSES_MAX)
     this.#taskAt = new Map(tasks.flatMap(task =>
       this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
+    if (this.#isStale) this.#commands = gatewayRules(this.#devices, this.#localPeers(), this.#chainNames)
     this.#isPrepared = true
     this.#isStale = false
     const restricted = tasks.flatMap(task => {
@@ -144,7 +152,7 @@ export class GatewayPolicy implements HostFeature {
       return rules === undefined || task.routed === true ? []
         : { id: task.id, device: deviceOf(task)!, addresses: this.#addressesOf(task), rules }
     })
-    if (this.#devices.length > 0) await this.#log.open()
+    if (this.#devices.length > 0) await Promise.all([this.#log.open(), setImmediate()])
     lookups.prune(id => state.tasks.get(id)?.wayOut != null)
     await this.#sets.prepare(restricted, [...ownSubnets(state), ...host.addresses.map(one => hostPrefix(one.address))])
   }
@@ -153,9 +161,9 @@ export class GatewayPolicy implements HostFeature {
   plan(_: HostFacts, family: Family): HostPlan {
     if (family === 6 || !this.#isInCharge || !this.#isPrepared) return {}
     if (this.#devices.length === 0) return { obsolete: { tables: [POLICY_TABLE] } }
-    const commands = gatewayRules(this.#devices, this.#localPeers())
+    const commands = this.#commands
     const why = `enforces network policies on the veth pairs of ${plural(this.#devices.length, 'task')}`
-    return { tables: [{ table: POLICY_TABLE, commands, cleanup: this.#sets.cleanup(), why }] }
+    return { tables: [{ table: POLICY_TABLE, commands, isIncremental: true, cleanup: this.#sets.cleanup(), why }] }
   }
 
   async applied(): Promise<void> {
