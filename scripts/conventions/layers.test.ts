@@ -9,7 +9,8 @@ const ROOT = join(import.meta.dirname, '../..')
 const LAYERS = ['common', 'store', 'network', 'runtime', 'orchestrator', 'diagnostics', '.']
 /** Inside network/. The directories of one layer do not import each other. */
 const NETWORK_LAYERS = ['directory host workers', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
-  'cluster-ports dns egress ingress policy routed sealing', 'attachment lb restart', 'leases underlay', 'exposure']
+  'cluster-ports dns egress ingress kubernetes policy routed sealing', 'attachment lb restart', 'leases underlay',
+  'exposure']
 
 const isInNetwork = (directory: string): boolean => directory.split('/')[0] === 'network'
 

@@ -332,7 +332,7 @@ const subjects: readonly Subject[] = [
   {
     name: 'NetworkPolicy',
     isReleaseOnly: true,
-    paths: ['src/api/kubernetes/policy/', 'src/daemon/network/kubernetes/', 'docs/how-to/network-policy'],
+    paths: ['src/api/kubernetes/policy/', 'src/daemon/network/kubernetes/', 'docs/how-to/network-policy.md'],
     jobs: ['orchestrators/network-policy'],
   },
   {

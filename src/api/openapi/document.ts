@@ -30,7 +30,7 @@ export const TAGS: Readonly<Record<string, readonly string[]>> = {
   trace: ['trace', 'flows'],
   networks: ['networks', 'vteps', 'fdb'], tasks: ['tasks', 'stats'], faults: ['faults'], volumes: ['volumes'],
   images: ['images', 'registries'], cluster: ['cluster', 'nodes', 'peers'], services: ['services', 'service-batches'],
-  policies: ['policies', 'connections'], secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],
+  policies: ['policies', 'connections', 'kubernetes'], secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],
 }
 
 export function tagOf({ path }: Route): string {
