@@ -34,7 +34,13 @@ await t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), ti
     await page.mouse.move(100, 400, { steps: 3 })
     await page.mouse.up()
   }
-  for (const move of [drag, () => page.mouse.wheel(0, -100), () => page.keyboard.press('ArrowLeft'),
+  const pinch = async (): Promise<void> => {
+    const session = await page.context().newCDPSession(page)
+    for (const [type, xs] of [['touchStart', [600, 700]], ['touchMove', [550, 750]], ['touchEnd', []]] as const) {
+      await session.send('Input.dispatchTouchEvent', { type, touchPoints: xs.map((x, id) => ({ id, x, y: 500 })) })
+    }
+  }
+  for (const move of [drag, pinch, () => page.mouse.wheel(0, -100), () => page.keyboard.press('ArrowLeft'),
     () => page.keyboard.press('+')]) {
     await move()
     await untilCamera('the map moves', now => now !== fitted)
@@ -52,6 +58,7 @@ await t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), ti
   await page.getByRole('button', { name: 'Problems only' }).click()
   await untilEdges(3)
   await page.goBack()
+  await untilEdges(300)
   await page.locator('[data-id="stack:shop"]').click()
   await untilEdges(
     state.flows.filter(({ destination, source }) => [source.stack, destination.stack].includes('shop')).length,
