@@ -19,7 +19,7 @@ const ACTIONS: readonly Readonly<{ name: string; maxMs: number; key?: string; qu
 
 const median = (all: readonly number[]): number => all.toSorted((a, b) => a - b)[all.length >> 1]!
 
-await t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), timeout: 600_000 }, async t => {
+void t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), timeout: 600_000 }, async t => {
   const { browser, close, url } = await serveMap(makeLargeMap())
   t.teardown(close)
   const page = await openMap(browser, url, [])

@@ -8,7 +8,7 @@ import { boxOf, DESKTOP, edgesOf, labelOf, openMap, PHONE, positionsOf, serveMap
 
 const MARKUP = '<img src=x onerror=alert(1)>'
 
-await t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), timeout: 600_000 }, async t => {
+void t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), timeout: 600_000 }, async t => {
   const { browser, close, state, url } = await serveMap(makeLargeMap())
   t.teardown(close)
   const errors: string[] = []

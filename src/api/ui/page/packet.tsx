@@ -100,7 +100,7 @@ function Way({ names, traced, view, words }: { traced: TraceView; view: View; wo
   const bound = Math.max(0, ...clocks.map(({ boundMicros }) => boundMicros ?? 0))
   let textEnd = -Infinity
   const isSimulated = traced.startedAt === null
-  return <div class={isSimulated ? 'way simulated' : 'way'}>
+  return <div class="way" data-simulated={isSimulated}>
     {isSimulated && <p class="soft">{words.simulated}</p>}
     <h3 class={isBad(traced) ? 'bad' : ''}>{words.verdict(traced, microsText(micros ?? 0))}</h3>
     <div ref={box} aria-hidden="true">{width > 0 && <svg width={width} height={TOP + LANE * (nodes.length - 1) + 24}>

@@ -158,7 +158,7 @@ const en = {
   follow: 'Trace',
   stop: 'Stop',
   waits: (what: string) => `Waiting for a matching packet${what === '' ? '' : `: ${what}`}.`,
-  simulated: 'Simulated with the current forwarding tables and policies. This cannot tell whether a process listens.',
+  simulated: 'Simulated with the current forwarding tables and policies. This does not check whether a process listens.',
   sentOne: 'Sent a test packet from this node.',
   sendOne: (node: string) => node === '' ? 'To send one, run:' : `To send one, run on ${node}:`,
   followTo: (name: string) => `Trace a packet to ${name}`,

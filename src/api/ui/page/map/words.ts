@@ -53,7 +53,7 @@ const en = {
   idle: 'No connections seen',
   openService: 'Tasks and logs',
   cause: ({ direction, hasNoBackend, port, protocol, verdict }: ClusterFlowView, from: string, to: string): string => ({
-    answered: `${to} answers.`,
+    answered: `${to} responds.`,
     refused: hasNoBackend ? `${to} has no available task, so the load balancer refuses the connection.`
       : `${to} refuses the connection. Check that a process listens on ${
         port === null ? 'these ports' : `port ${port}/${protocol}`
