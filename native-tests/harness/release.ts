@@ -34,7 +34,7 @@ export function useRelease(isThere: boolean, failureDetectionMultiplier = 1, com
   if (!isThere) return tree
   t.before(async () => {
     const { code, stderr } = await exec(['bash', '-euo', 'pipefail', '-c',
-      'git -C "$0" archive "$1" bin scripts src package.json | tar -xC "$2"', ROOT, commit, tree])
+      'git -C "$0" archive "$1" bin scripts src package.json package-lock.json | tar -xC "$2"', ROOT, commit, tree])
     if (code !== 0) throw new Error(`commit ${commit} cannot be unpacked: ${stderr}`)
     symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
     if (commit === PREVIOUS_RELEASE) return

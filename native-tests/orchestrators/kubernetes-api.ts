@@ -32,8 +32,9 @@ export class KubernetesApi {
   }
 
   /** One request. The status is 0 if there is no connection. */
-  send(method: string, path: string, body?: object): Promise<Response> {
-    const headers = { 'authorization': `Bearer ${this.#token}`, 'content-type': 'application/json' }
+  send(method: string, path: string, body?: object, token = this.#token): Promise<Response> {
+    const type = method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json'
+    const headers = { 'authorization': `Bearer ${token}`, 'content-type': type }
     return new Promise<Response>((resolve, reject) => {
       request({ agent: this.#agent, method, path, headers }, response => {
         resolve(text(response).then(received => ({ status: response.statusCode!, body: received })))

@@ -10,8 +10,8 @@ import { API_ADDRESS, API_PORT, API_SERVICE, type ProxyMode } from './kubernetes
 import { CLUSTER_IPS, CLUSTER_IPS6, HOST_PORT, NODE_PORT, NODE_PORT6, PAGE, pod, WORKLOAD } from './kubernetes-pods.ts'
 import { address6Of, addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
 import {
-  buildImage, checkInstallation, checkPodReplacement, checkRollingUpdate, checkUninstallation, installManifest,
-  withDaemonDown,
+  buildImage, checkAdmission, checkInstallation, checkPodReplacement, checkRollingUpdate, checkUninstallation,
+  installManifest, withDaemonDown,
 } from './manifest.ts'
 
 const SECONDS = String(DEADLINE_MS / 1000)
@@ -52,28 +52,28 @@ async function untilProbed(type: 'Liveness' | 'Readiness', times: number): Promi
   })
 }
 
-/** A test that the later ones depend on: if it throws, they fail at once. */
-function setUp(name: string, body: (t: Test) => Promise<void>): void {
-  cluster.test(name, t => body(t).catch(error => {
-    lab.failSetUp(error)
-    throw error
-  }))
-}
-
-setUp('the manifest installs the network on both nodes, which makes them ready', async t => {
+cluster.setUp('the manifest installs the network on both nodes, which makes them ready', async t => {
   const [image] = await Promise.all([buildImage(), cluster.up()])
   t.same((await cluster.api.list<{ status: Status }>('/api/v1/nodes')).map(isReady), [false, false])
+  // As a cloud provider does.
+  await cluster.api.call('PATCH', '/api/v1/nodes/node2/status',
+    { status: { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] } })
   await installManifest(t, cluster, image)
+  await cluster.until('NetworkUnavailable is cleared', async () =>
+    (await cluster.api.call<{ status: Status }>('GET', '/api/v1/nodes/node2')).status.conditions!
+      .some(({ status, type }) => type === 'NetworkUnavailable' && status === 'False'))
   await untilWhole(lab)
   await checkInstallation(t, cluster)
 })
+
+cluster.test('a tapmesh pod can update neither other nodes nor its labels', t => checkAdmission(t, cluster))
 
 cluster.test('the pods of the guide reach each other', async t => {
   await cluster.followGuide(t, { from: 'Check the result', until: 'Upgrade' })
   await untilTasks(0)
 })
 
-setUp('pods start, and tapmesh lists them by name', async t => {
+cluster.setUp('pods start, and tapmesh lists them by name', async t => {
   for (const resource of WORKLOAD) await cluster.api.create(resource)
   await cluster.until('the pods are ready', async () => (await cluster.api.list<Pod>(PODS)).every(isReady))
   const pods = await podsByName()

@@ -60,6 +60,14 @@ export class Kubernetes {
     })
   }
 
+  /** A test that the later ones depend on: if it throws, they fail at once. */
+  setUp(name: string, body: (t: Test) => Promise<void>): void {
+    this.test(name, t => body(t).catch(error => {
+      this.lab.failSetUp(error)
+      throw error
+    }))
+  }
+
   /** Afterwards the nodes are registered but not ready, and kube-proxy runs in iptables mode. */
   async up(): Promise<void> {
     const { lab } = this
@@ -138,6 +146,17 @@ export class Kubernetes {
     this.#programs.delete(`${node}/${name}`)
     await this.lab.sh(node, `kill -KILL "$(cat ${HOME}/${name}.pid)"`)
     await running.exited()
+  }
+
+  /** Kills the kubelet and all containers of a node, then deletes it. The control plane on node1 keeps running. */
+  async deleteNode(node: string): Promise<void> {
+    await this.stop(node, 'kube-proxy')
+    this.#programs.delete(`${node}/kubelet`)
+    await this.lab.sh(node, `group=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/self/mounts)/k8s
+      while grep -q 'populated 1' "$group/cgroup.events"; do
+        find "$group" -name cgroup.procs -exec cat {} + | xargs -r kill -KILL || true
+      done`)
+    await this.api.call('DELETE', `/api/v1/nodes/${node}`)
   }
 
   /** Replaces a running kube-proxy and its rules. Returns when each node has rules for the API server's Service. */

@@ -1,8 +1,8 @@
 #!/bin/bash
-# manifest-image.sh DIRECTORY NODE MACHINE: what packaging/kubernetes/Containerfile installs, from this machine's files.
-# MACHINE is x64 or arm64.
+# manifest-image.sh DIRECTORY NODE MACHINE TREE: what packaging/kubernetes/Containerfile installs, from this machine's
+# files. MACHINE is x64 or arm64.
 set -euo pipefail
-root=$1 node=$2 tree=$(readlink -f "${0%/*}/../..")
+root=$1 node=$2 tree=$4
 program=$root/usr/lib/tapmesh
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 

@@ -1,5 +1,5 @@
 // Installs packaging/kubernetes/tapmesh.yaml on a cluster whose nodes run no daemon, and checks its life cycle.
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
@@ -10,40 +10,58 @@ import { DEADLINE_MS } from '../harness/wait.ts'
 import { isReady, type Pod, type Status } from './kubernetes-api.ts'
 import type { Kubernetes } from './kubernetes.ts'
 
-const MANIFEST = 'packaging/kubernetes/tapmesh.yaml'
+export const MANIFEST = 'packaging/kubernetes/tapmesh.yaml'
 /** As the guide installs and upgrades them. The nodes have both, so they pull nothing. */
-const [IMAGE, NEW_IMAGE] = ['registry.example.com/tapmesh:VERSION', 'registry.example.com/tapmesh:NEW']
+export const [IMAGE, NEW_IMAGE] = ['registry.example.com/tapmesh:VERSION', 'registry.example.com/tapmesh:NEW']
 const AGENTS = '/api/v1/namespaces/tapmesh/pods'
 const SETTINGS = '{timers: {failureDetectionMultiplier: 20, restartSeconds: 600}}'
 
 type Agent = Pod & { spec: { containers: { image: string }[] } }
 
-/** Builds the image's files in a temporary directory, which installManifest removes. It needs no cluster. */
-export async function buildImage(): Promise<string> {
+/** Builds the image's files in a temporary directory, which loadImage removes. It needs no cluster. */
+export async function buildImage(tree = ROOT): Promise<string> {
   const root = mkdtempSync(join(tmpdir(), 'tapmesh-image-'))
   process.once('exit', () => rmSync(root, { recursive: true, force: true }))
   const { code, stderr } = await exec(['env', '-u', 'NODE_OPTIONS', join(import.meta.dirname, 'manifest-image.sh'),
-    root, process.execPath, process.arch], 5 * DEADLINE_MS)
+    root, process.execPath, process.arch, tree], 5 * DEADLINE_MS)
   if (code !== 0) throw new Error(`cannot build the image: ${stderr}`)
   return root
 }
 
+/** @param image from buildImage() */
+export async function loadImage(k8s: Kubernetes, image: string, name: string): Promise<void> {
+  await Promise.all(k8s.lab.nodes.map(node =>
+    k8s.importImage(node, name, image, { Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] })))
+  rmSync(image, { recursive: true })
+}
+
+export const withTestTimers = (manifest: string): string =>
+  manifest.replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`)
+
 /** Returns when all nodes are ready. @param image from buildImage() */
 export async function installManifest(t: Test, k8s: Kubernetes, image: string): Promise<void> {
   const { lab } = k8s
-  await Promise.all(lab.nodes.map(async node => {
-    await k8s.importImage(node, IMAGE, image, { Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] })
-    await k8s.tagImage(node, IMAGE, NEW_IMAGE)
-  }))
-  rmSync(image, { recursive: true })
+  await loadImage(k8s, image, IMAGE)
+  for (const node of lab.nodes) await k8s.tagImage(node, IMAGE, NEW_IMAGE)
   const copy = lab.path('node1', `${EXAMPLE_DIRECTORY}/${MANIFEST}`)
   cpSync(dirname(join(ROOT, MANIFEST)), dirname(copy), { recursive: true })
-  writeFileSync(copy,
-    readFileSync(join(ROOT, MANIFEST), 'utf8').replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`))
+  writeFileSync(copy, withTestTimers(readFileSync(copy, 'utf8')))
   await k8s.followGuide(t, { until: 'Check the result' })
   await untilAgents(k8s, () => true)
   await k8s.until('all nodes are ready', async () =>
     (await k8s.api.list<{ status: Status }>('/api/v1/nodes')).every(isReady))
+  await untilManagers(k8s, lab.nodes, lab.nodes.length)
+}
+
+/** Waits until `count` of the nodes have the CA key, and all agree that these are the managers. @returns them */
+export function untilManagers(k8s: Kubernetes, nodes: readonly string[], count: number): Promise<string[]> {
+  return k8s.until(`${count} nodes are managers`, async () => {
+    const holders = nodes.filter(node => existsSync(k8s.lab.path(node, '/var/lib/tapmesh/identity/ca.key')))
+    if (holders.length !== count) return false
+    const views = await Promise.all(nodes.map(node => k8s.lab.client(node).nodes()))
+    return views.every(view => view.every(({ name, pendingRole, role }) =>
+      holders.includes(name) ? role === 'manager' && pendingRole === undefined : role === 'worker')) && holders
+  })
 }
 
 /** Runs `body` while the daemon of `node` is down. Its agent, which would restart it at once, is paused meanwhile. */
@@ -65,13 +83,35 @@ export async function withDaemonDown(k8s: Kubernetes, node: string, signal: 'TER
 
 export async function checkInstallation(t: Test, k8s: Kubernetes): Promise<void> {
   const { lab } = k8s
-  const { token } = await lab.client('node1').joinToken('manager')
+  const { token } = await lab.client('node1').joinToken('worker')
   const { id } = (await lab.client('node1').cluster())!
   for (const node of lab.nodes) {
     t.match(await lab.client(node).cluster(), { id, role: 'manager' }, `${node} is a manager of the one cluster`)
     t.equal((await lab.client(node).network('pods')).subnet, '10.244.0.0/16')
     const log = await agentLog(k8s, node)
     t.ok(log.includes('API ready') && !log.includes(token), 'its log has no join token')
+  }
+  const targets = await k8s.until('the metrics Service lists all nodes', async () => {
+    const slices = await k8s.api.list<{ endpoints: { addresses: string[] }[] | null; ports: { port: number }[] }>(
+      '/apis/discovery.k8s.io/v1/namespaces/tapmesh/endpointslices')
+    const found = slices.flatMap(({ endpoints, ports }) =>
+      endpoints?.map(({ addresses }) => `${addresses[0]}:${ports[0]!.port}`) ?? [])
+    return found.length === lab.nodes.length && found
+  })
+  for (const target of targets) t.match(await lab.out('client', 'curl', '-sS', `http://${target}/metrics`), /^tapmesh_/m)
+}
+
+export async function checkAdmission(t: Test, k8s: Kubernetes): Promise<void> {
+  const { name } = (await agentOn(k8s, 'node2')).metadata
+  const token = (await k8s.kubectl('-n', 'tapmesh', 'create', 'token', 'tapmesh', '--bound-object-kind=Pod',
+    `--bound-object-name=${name}`)).trim()
+  const patch = (node: string, body: object) =>
+    k8s.api.send('PATCH', `/api/v1/nodes/${node}/status?dryRun=All`, body, token)
+  const status = { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] }
+  await k8s.until('another node is refused', async () => (await patch('node1', { status })).body.includes('its own node'))
+  t.match(await patch('node2', { status }), { status: 200 })
+  for (const body of [{ metadata: { labels: { a: 'b' } } }, { status: { addresses: null } }]) {
+    t.match((await patch('node2', body)).body, 'may not change the metadata or addresses')
   }
 }
 
@@ -111,14 +151,14 @@ export async function checkUninstallation(t: Test, k8s: Kubernetes): Promise<voi
   }
 }
 
-async function untilAgents(k8s: Kubernetes, isWanted: (agent: Agent) => boolean): Promise<void> {
+export async function untilAgents(k8s: Kubernetes, isWanted: (agent: Agent) => boolean): Promise<void> {
   await k8s.until('each node has one ready tapmesh pod', async () => {
     const agents = await k8s.api.list<Agent>(AGENTS)
     return agents.length === k8s.lab.nodes.length && agents.every(agent => isWanted(agent) && isReady(agent))
   })
 }
 
-async function agentOn(k8s: Kubernetes, node: string): Promise<Agent> {
+export async function agentOn(k8s: Kubernetes, node: string): Promise<Agent> {
   return (await k8s.api.list<Agent>(AGENTS)).find(({ spec }) => spec.nodeName === node)!
 }
 
@@ -126,7 +166,7 @@ async function agentLog(k8s: Kubernetes, node: string): Promise<string> {
   return k8s.lab.sh(node, `cat /var/log/pods/tapmesh_${(await agentOn(k8s, node)).metadata.name}_*/tapmesh/*.log`)
 }
 
-async function otherContainers(k8s: Kubernetes): Promise<unknown[]> {
+export async function otherContainers(k8s: Kubernetes): Promise<unknown[]> {
   return (await k8s.api.list<Pod>('/api/v1/pods')).filter(({ metadata }) => metadata.namespace !== 'tapmesh')
     .map(({ status }) => [status.podIP, status.containerStatuses?.map(one => [one.containerID, one.restartCount])])
 }

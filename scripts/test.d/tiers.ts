@@ -139,6 +139,11 @@ const subjects: readonly Subject[] = [
     ],
   },
   {
+    name: 'Kubernetes membership',
+    paths: ['src/api/kubernetes/'],
+    jobs: ['src/api/kubernetes/membership.long'],
+  },
+  {
     name: 'concurrent changes',
     paths: ['src/daemon/orchestrator/conflicts/', 'src/cluster/secrets/pins', 'src/daemon/runtime/secrets/keeper'],
     jobs: ['cluster/conflicts', 'src/api/server/conflicts.long', 'src/daemon/orchestrator/conflicts/resolver.long'],
@@ -327,7 +332,8 @@ const subjects: readonly Subject[] = [
     paths: [...under('src/api', 'engines/ kubernetes/ cli/cni/'), 'src/daemon/runtime/engines/',
       ...under('src/daemon/network', 'exposure/ routed/'), 'packaging/kubernetes/', 'bin/tapmesh-plugin',
       ...under('docs/how-to', 'kubernetes nomad other-engines')],
-    jobs: ['integrations/engines integrations/docker', 'orchestrators/nomad', 'orchestrators/kubernetes'],
+    jobs: ['integrations/engines integrations/docker', 'orchestrators/nomad', 'orchestrators/kubernetes',
+      'orchestrators/kubernetes-failures'],
   },
   {
     name: 'NetworkPolicy',

@@ -1,4 +1,4 @@
-// The agents of many nodes, over a model of their daemons. membership.test.ts has real ones.
+// The agents of many nodes, over a model of their daemons. membership.long.test.ts has real ones.
 import test from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { ABSENT_MS } from './absence.ts'
