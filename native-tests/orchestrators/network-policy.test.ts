@@ -3,7 +3,7 @@ import tap, { type Test } from 'tap'
 import { untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { runPage, withEnvironment } from '../harness/pages.ts'
-import { HOME, KUBECONFIG } from './kubernetes-config.ts'
+import { FLAGS, HOME, KUBECONFIG } from './kubernetes-config.ts'
 import { pod } from './kubernetes-pods.ts'
 import { address6Of, addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
 import { buildImage, installManifest } from './manifest.ts'
@@ -193,7 +193,9 @@ cluster.test('the rules outlast the API server and the daemon, and change again 
   await check(t, 'without the API server', probes)
   t.same(leaks, [], 'nothing passed during the restart')
   t.match(await lab.client('node1').policies(), [{ name: 'red/p0' }])
-  cluster.startComponent('kube-apiserver')
+  // It exits if its start takes a minute, which can happen on a busy machine while all its clients reconnect.
+  lab.start('node1', 'sh', '-c', 'until "$0" "$@" >>/var/log/kube-apiserver.log 2>&1; do sleep 1; done',
+    `${BIN}/kube-apiserver`, ...FLAGS['kube-apiserver'])
   await cluster.until('the API server is ready', async () => (await cluster.api.send('GET', '/readyz')).status === 200)
   await setPolicies(egress())
   await check(t, 'after its restart', matrix(from => !isRed(from)))
