@@ -129,9 +129,9 @@ lab.test('the containers of a node, as wide as the terminal is', async t => {
 
 lab.test('behind the ports: marks with their names, and the gateway network by its old name', async t => {
   const rules = (await typed('node1', 'tapmesh lb rules')).join('\n')
-  const [, mark] = /^published +ingress +\* +tcp +8000 +(\d+) +front$/m.exec(rules)!
+  const [, mark] = /^published +ingress +\* +tcp +8000 +(0x[\da-f]+) +front$/m.exec(rules)!
   const list = (await typed('node1', 'tapmesh lb ls')).join('\n')
-  t.match(list, new RegExp(`^FWM  ${mark} rr +front: published 8000/tcp(\\n  -> .*){3}$`, 'm'))
+  t.match(list, new RegExp(`^FWM  ${Number(mark)} rr +front: published 8000/tcp(\\n  -> .*){3}$`, 'm'))
   t.match(list, /^FWM {2}\d+ rr +front: 10\.0\.1\.\d+ in shop$/m)
   const [bridge] = JSON.parse(await lab.tapmesh('node1', 'network', 'inspect', 'docker_gwbridge')) as
     { IPAM: { Config: object[] } }[]
