@@ -15,6 +15,11 @@ test('the newest verdict of a connection wins', t => {
   t.deepEqual(verdicts(false, seen('allowed', 1), seen('denied', 2)), ['denied'])
 })
 
+test('an outside peer is identified by its DNS name', t => {
+  const at = (address: string) => ({ peer: { ...party(null), address, dnsName: 'example.org' } })
+  t.deepEqual(verdicts(false, seen('denied', 1, at('192.0.2.1')), seen('allowed', 2, at('192.0.2.2'))), ['allowed'])
+})
+
 test('other connections do not supersede it', t => {
   for (const more of [{ port: 22 }, { peer: party('web') }, { direction: 'egress' }, { network: null }]) {
     t.deepEqual(verdicts(false, seen('denied', 1), seen('allowed', 2, more)), ['denied', 'allowed'])

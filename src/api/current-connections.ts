@@ -20,6 +20,6 @@ function keyOf({ direction, network, peer, port, protocol, target }: ConnectionV
   return JSON.stringify([direction, network, protocol, port, identityOf(target), identityOf(peer)])
 }
 
-function identityOf({ address, labels, service, task }: PartyView): unknown[] {
-  return [service, task, address, Object.keys(labels).sort().map(key => [key, labels[key]])]
+function identityOf({ address, dnsName, labels, service, task }: PartyView): unknown[] {
+  return [service, task, dnsName ?? address, Object.keys(labels).sort().map(key => [key, labels[key]])]
 }

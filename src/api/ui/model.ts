@@ -105,6 +105,8 @@ export type DenialItem = Readonly<{
   /** A service, task or address; '': several addresses. */
   from: string
   to: string
+  /** The name that the source had resolved to the address `to`. */
+  dnsName?: string | undefined
   /** "5432/tcp", "icmp" */
   port: string
   /** null: the egress interface. */

@@ -41,7 +41,7 @@ function denialItems(connections: readonly ConnectionView[]): View['denials'] {
     const { count, direction, lastSeen, network, peer, policies, port, protocol, target, verdict } = connection
     const [from, to] = (direction === 'ingress' ? [peer, target] : [target, peer]).map(nameOf) as [string, string]
     const item: DenialItem = { from, to, network, direction, policies, count, lastSeen, isAudited: verdict === 'audited',
-      port: port === null ? protocol : `${port}/${protocol}` }
+      dnsName: peer.dnsName, port: port === null ? protocol : `${port}/${protocol}` }
     return [JSON.stringify([from, to, item.port, network, direction, verdict]), item]
   }))
 }

@@ -95,14 +95,14 @@ function Denials(props: ViewProps) {
 }
 
 function denialCells(denial: DenialItem, { packet, view, words }: ViewProps) {
-  const { count, direction, from, isAudited, lastSeen, network, policies, port, to } = denial
+  const { count, direction, dnsName, from, isAudited, lastSeen, network, policies, port, to } = denial
   const [protocol, number = ''] = port.split('/').reverse()
   const sender = [...view.tasks.values()].find(({ label, service }) =>
     label === from || (from !== '' && service === from)
   )
   return [
     <span class="pill">{isAudited ? words.audited : words.denied}</span>,
-    ...[from, to].map(name =>
+    ...[from, dnsName === undefined ? to : `${dnsName} (${to})`].map(name =>
       view.services.has(name) ? <Link to="services" name={name} /> : name || words.severalAddresses
     ),
     port,
