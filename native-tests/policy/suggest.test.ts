@@ -2,6 +2,7 @@
 import { untilBalanced, untilServing } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { placeOf, untilSteered } from '../harness/services.ts'
+import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true, needs: { tools: ['curl'] } })
@@ -63,6 +64,13 @@ lab.test('the suggested commands keep the application working and deny everythin
     return missing.length === 0
   })
   t.notMatch(await lab.tapmesh('node1', 'policy', 'suggest'), /^tapmesh/m, 'the denied connections are not suggested')
+})
+
+lab.test('a terminal shows the rows of the ended audit only with --all', async t => {
+  const current = (await typedAt(lab, 'node1', 'tapmesh policy connections')).join('\n')
+  t.notMatch(current, /audited/)
+  t.match(current, /superseded rows not shown; add --all/)
+  t.match((await typedAt(lab, 'node1', 'tapmesh policy connections --all')).join('\n'), /audited/)
 })
 
 lab.test('the stack and the suggested policies are removed', async t => {

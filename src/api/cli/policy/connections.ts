@@ -51,15 +51,15 @@ export function define(command: Command): void {
       + 'the policy that allowed the connection, or else those that select the task. "*" is several addresses. On the '
       + 'ingress network, FROM is usually the node that a client connected to.')
     .argument('[policy]', 'only for the tasks that this policy selects')
-    .option('-a, --all', 'include rows superseded by a newer verdict or by the end of an audit (implied by --json '
-      + 'and --format)')
+    .option('-a, --all', 'include rows superseded by a newer verdict or by the end of an audit (implied by --json, '
+      + '--format and output that is not a terminal)')
   addSinceOption(command)
   addListOptions(command, LISTING)
   command.action(async (which: string | undefined, options: ListOptions & { all?: boolean; since?: number }) => {
     const client = clientOf(command)
     const policy = which === undefined ? undefined : (await client.policy(which)).name
     const { connections, notes } = await client.connections({ policy, withinMs: options.since })
-    const isAll = options.all === true || options.json === true || options.format !== undefined
+    const isAll = options.all === true || options.json === true || options.format !== undefined || !process.stdout.isTTY
     const shown = isAll ? connections : currentConnections(connections, await client.policies())
     printList(LISTING, shown, options)
     const hidden = connections.length - shown.length

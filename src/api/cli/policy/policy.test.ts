@@ -131,10 +131,7 @@ test('the commands of suggest lead from audit to enforcement, and can run twice'
   }
   t.like(await policy('suggest'), { code: 0, stdout: '', stderr: 'tapmesh: no new rules are needed\n' })
   t.is((await policy('connections -f to=s_db --format "{{.From}} {{.Port}}"')).stdout, 's_api 5432/tcp\njob 22/tcp\n')
-  const current = await policy('connections')
-  t.notRegex(current.stdout, /audited/)
-  t.regex(current.stderr, /superseded rows not shown; add --all/)
-  t.regex((await policy('connections --all')).stdout, /audited/)
+  t.regex((await policy('connections')).stdout, /audited/, 'a script still gets superseded rows')
 })
 
 test('suggest reports a peer that has only an address of a network, and enforces nothing', async t => {
