@@ -61,7 +61,7 @@ const KERNEL: Record<string, object> = {
     endPersistence: nothing, openNetnsOfTap: () => null },
   'file-lock': { tryLockDirectory }, // real: it locks only the test's own state directory
   'firewall/conntrack-watch': { watchConntrack: () => ({ read: () => ({ connections: [], lost: 0 }),
-    list: () => ({ connections: [], isComplete: true }), close: nothing }) },
+    list: () => ({ connections: [], isComplete: true }), include: nothing, close: nothing }) },
   'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },
   'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,

@@ -3,11 +3,11 @@
 import netlink from 'netlink'
 import { AF_NETLINK, ENOBUFS, SO_RCVBUFFORCE, SOL_SOCKET } from '../constants.ts'
 import { receiveQueueDrops } from '../io/underlay.ts'
-import { ipOfOctets } from '../ip-octets.ts'
+import { ipOfOctets, octetsOfIp } from '../ip-octets.ts'
 import { u32 } from '../netlink/message.ts'
 import { openRequestSocket, type RequestSocket } from '../netlink/rtnetlink.ts'
 import { checkResult } from '../node-error.ts'
-import { attachFilter, withoutNetlinkFlag } from '../socket/filter.ts'
+import { attachFilter, conntrackEvents } from '../socket/filter.ts'
 import * as sys from '../syscalls.ts'
 
 const IPCTNL_MSG_CT_GET = 1 << 8 | 1
@@ -37,6 +37,9 @@ const IPS_ASSURED = 4
 /** struct nlmsghdr, and with struct nfgenmsg. */
 const HEADER_BYTES = 16
 const ATTRIBUTES_AT = 20
+/** As conntrackEvents() reads them. */
+const TUPLE_SOURCE_AT = 8
+const PREFIX_BYTES = 3
 
 const BUFFER_BYTES = 2 << 20
 const EVENTS_PER_READ_MAX = 4096
@@ -62,6 +65,8 @@ export type TrackedConnection = Readonly<{
 }>
 
 export type ConntrackWatch = Readonly<{
+  /** Adds the connections of this address, and of its neighbors. Other traffic of the host costs little. */
+  include(address: string): void
   /** The events since the last call, except those after a completed handshake. */
   read(): Readonly<{ connections: TrackedConnection[]; lost: number }>
   /** The next part of the table. After the last part it starts again. @throws KernelError */
@@ -75,23 +80,28 @@ export function watchConntrack(): ConntrackWatch {
   let table: RequestSocket
   try {
     sys.setsockopt(events.fd, SOL_SOCKET, SO_RCVBUFFORCE, u32(BUFFER_BYTES)) // the default size works too
-    attachFilter(events.fd, withoutNetlinkFlag(ATTRIBUTES_AT, CTA_STATUS, IPS_ASSURED))
+    attachFilter(events.fd, conntrackEvents([]))
     checkResult('bind', sys.bind(events.fd, Buffer.concat([u32(AF_NETLINK), u32(0), u32(GROUPS)])), {})
     table = openRequestSocket(netlink.Protocol.NETFILTER)
   } catch (error) {
     events.close()
     throw error
   }
+  const prefixes = new Set<number>()
   let drops = 0
   let isListing = false
   return {
+    include(address) {
+      const prefix = octetsOfIp(address).readUIntBE(0, PREFIX_BYTES)
+      if (!prefixes.has(prefix)) attachFilter(events.fd, conntrackEvents([...prefixes.add(prefix)]))
+    },
     read() {
       const connections: TrackedConnection[] = []
       for (let n = 0; n < EVENTS_PER_READ_MAX; n++) {
         const datagram = events.receive()
         if (datagram === -ENOBUFS) continue
         if (typeof datagram === 'number') break
-        parseInto(connections, datagram)
+        parseInto(connections, datagram, prefixes)
       }
       const before = drops
       drops = receiveQueueDrops(events.fd)
@@ -105,7 +115,7 @@ export function watchConntrack(): ConntrackWatch {
       const connections: TrackedConnection[] = []
       for (let n = 0; n < DUMP_DATAGRAMS_PER_READ_MAX && isListing; n++) {
         const datagram = table.receive()
-        isListing = typeof datagram !== 'number' && parseInto(connections, datagram)
+        isListing = typeof datagram !== 'number' && parseInto(connections, datagram, prefixes)
       }
       return { connections, isComplete: !isListing }
     },
@@ -117,7 +127,7 @@ export function watchConntrack(): ConntrackWatch {
 }
 
 /** False at the end of a dump. It reads in place, because a busy host has thousands of events in a second. */
-function parseInto(connections: TrackedConnection[], datagram: Buffer): boolean {
+function parseInto(connections: TrackedConnection[], datagram: Buffer, prefixes: ReadonlySet<number>): boolean {
   for (let at = 0; at < datagram.length; at += datagram.readUInt32LE(at) + 3 & ~3) {
     const type = datagram.readUInt16LE(at + 4)
     if (type < netlink.MIN_TYPE) {
@@ -125,6 +135,9 @@ function parseInto(connections: TrackedConnection[], datagram: Buffer): boolean 
       return false
     }
     const top = valuesIn(datagram, at + ATTRIBUTES_AT, at + datagram.readUInt32LE(at))
+    const isIncluded = (tuple: number): boolean =>
+      prefixes.has(datagram.readUIntBE(top[tuple]! + TUPLE_SOURCE_AT, PREFIX_BYTES))
+    if (!isIncluded(CTA_TUPLE_ORIG) && !isIncluded(CTA_TUPLE_REPLY)) continue
     const number = (which: number): number => top[which] === undefined ? 0 : datagram.readUInt32BE(top[which])
     const [original, reply] = [tupleAt(datagram, top[CTA_TUPLE_ORIG]!), tupleAt(datagram, top[CTA_TUPLE_REPLY]!)]
     const tcpAt = top[CTA_PROTOINFO] && valuesIn(datagram, top[CTA_PROTOINFO])[CTA_PROTOINFO_TCP]

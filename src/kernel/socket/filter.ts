@@ -19,6 +19,7 @@ const BPF_LDX_IMM = 0x01
 const BPF_LD_W_ABS = 0x20
 const BPF_LD_W_IND = 0x40
 const BPF_JMP_JSET_K = 0x45
+const BPF_RSH_K = 0x74
 const BPF_TAX = 0x07
 /** SKF_AD_OFF + SKF_AD_NLATTR */
 const FIND_NETLINK_ATTRIBUTE = 0xfffff00c
@@ -83,16 +84,30 @@ export function narrowPaths6(): readonly Instruction[] {
   return [[BPF_LD_B_ABS, 0, 0, 0], [BPF_JMP_JEQ_K, 0, 1, 2], [BPF_RET_K, 0, 0, 0xffff], [BPF_RET_K, 0, 0, 0]]
 }
 
-/** For a netlink socket: the messages whose big-endian 32-bit attribute `type` is absent or lacks `flag`. */
-export function withoutNetlinkFlag(attributesAt: number, type: number, flag: number): readonly Instruction[] {
-  return [
-    [BPF_LD_IMM, 0, 0, attributesAt],
+/** So that every jump of conntrackEvents() fits into a byte. */
+const PREFIXES_MAX = 100
+
+/**
+ * For conntrack's netlink events: those of entries that are not yet assured, and in which the source address of either
+ * direction starts with one of these 24-bit prefixes. With too many prefixes, any address passes.
+ */
+export function conntrackEvents(prefixes: readonly number[]): readonly Instruction[] {
+  /** Loads the word at `offset` of an attribute. Every event has these. */
+  const load = (type: number, offset: number): Instruction[] => [
+    [BPF_LD_IMM, 0, 0, 20], // after struct nlmsghdr and struct nfgenmsg
     [BPF_LDX_IMM, 0, 0, type],
-    [BPF_LD_W_ABS, 0, 0, FIND_NETLINK_ATTRIBUTE], // its offset, or 0
-    [BPF_JMP_JEQ_K, 3, 0, 0],
+    [BPF_LD_W_ABS, 0, 0, FIND_NETLINK_ATTRIBUTE],
     [BPF_TAX, 0, 0, 0],
-    [BPF_LD_W_IND, 0, 0, 4], // its value
-    [BPF_JMP_JSET_K, 1, 0, flag],
+    [BPF_LD_W_IND, 0, 0, offset],
+  ]
+  // CTA_TUPLE_ORIG and CTA_TUPLE_REPLY start with CTA_TUPLE_IP, and that with the source.
+  const tests = [1, 2].flatMap((tuple): Instruction[] => [...load(tuple, 12), [BPF_RSH_K, 0, 0, 8],
+    ...prefixes.map((prefix): Instruction => [BPF_JMP_JEQ_K, 0, 0, prefix])])
+    .map(([code, , , value], n, { length }): Instruction => [code, code === BPF_JMP_JEQ_K ? length - n : 0, 0, value])
+  return [
+    ...prefixes.length > PREFIXES_MAX ? [] : [...tests, ...DROP_ALL],
+    ...load(3, 4), // CTA_STATUS
+    [BPF_JMP_JSET_K, 1, 0, 4], // IPS_ASSURED?
     [BPF_RET_K, 0, 0, 0xffff],
     [BPF_RET_K, 0, 0, 0],
   ]

@@ -120,16 +120,21 @@ export class AddressBook {
     }
   }
 
-  #keysOf(task: TaskRecord | undefined): string[] {
-    if (task === undefined) return []
+  /** Those on the task's veth pair. */
+  hostAddressesOf(task: TaskRecord): string[] {
     const { networks, wayOut } = this.#parts.state
-    const onHost = task.routed === true
-      ? task.endpoints.flatMap((
-        { address, network },
-      ) => [address, networks.get(network) && ipv6Of(networks.get(network)!, address)])
-      : task.wayOut && wayOut ? [task.wayOut.address, address6Of(wayOut, task.wayOut.address)] : []
-    return [...task.endpoints.map(({ address, network }) => `${network} ${address}`),
-      ...onHost.flatMap(address => address == null ? [] : `${HOST} ${address}`)]
+    if (task.routed !== true)
+      return task.wayOut && wayOut ? [task.wayOut.address, address6Of(wayOut, task.wayOut.address)] : []
+    return task.endpoints.flatMap(({ address, network: id }) => {
+      const network = networks.get(id)
+      return [address, (network && ipv6Of(network, address)) ?? []].flat()
+    })
+  }
+
+  #keysOf(task: TaskRecord | undefined): string[] {
+    return task === undefined ? []
+      : [...task.endpoints.map(({ address, network }) => `${network} ${address}`),
+        ...this.hostAddressesOf(task).map(address => `${HOST} ${address}`)]
   }
 
   #taskView(fullName: string, node: string, labels: Labels, serviceId = ''): FlowEndView {

@@ -15,9 +15,9 @@ import { type End, protocolName, type Sighting } from './ends.ts'
 import { NODE_FLOWS_MAX, UNANSWERED_MS } from './limits.ts'
 import type { SourceParts } from './source.ts'
 
-/** The pause between two listings of conntrack's table, and what each entry adds to it. */
+/** The pause between two listings of conntrack's table, and what each further part adds to it. */
 const LIST_PAUSE_MS = 2000
-const LIST_PAUSE_PER_ENTRY_MS = 0.25
+const LIST_PAUSE_PER_PART_MS = 1000
 /** Timeouts are whole seconds. */
 const EXPIRY_JITTER_MS = 1500
 /** A reset removes an unanswered TCP entry at once. One that goes later than this has expired. */
@@ -35,6 +35,7 @@ export class GatewaySource {
   /** Why connections are missing. */
   problem: string | null = null
   readonly #parts: SourceParts
+  #stopWatching = (): void => {}
   #watch: ConntrackWatch | null = null
   /** By conntrack's ID. */
   readonly #unanswered = new Map<number, Readonly<{ sighting: Sighting; atMs: number }>>()
@@ -45,7 +46,7 @@ export class GatewaySource {
   #listed: Map<string, Listed> | null = null
   #listing = new Map<string, Listed>()
   #listedWallMs = 0
-  #entries = 0
+  #pauseMs = LIST_PAUSE_MS
   #nextListMs = 0
 
   constructor(parts: SourceParts) {
@@ -58,6 +59,13 @@ export class GatewaySource {
     } catch (error) {
       this.#fail(error)
     }
+    this.#stopWatching = parts.state.tasks.watch((_, task) => {
+      try {
+        for (const address of task === undefined ? [] : parts.book.hostAddressesOf(task)) this.#watch?.include(address)
+      } catch (error) {
+        this.#fail(error)
+      }
+    })
   }
 
   read(): void {
@@ -87,6 +95,7 @@ export class GatewaySource {
   }
 
   close(): void {
+    this.#stopWatching()
     this.#watch?.close()
     this.#watch = null
   }
@@ -133,7 +142,6 @@ export class GatewaySource {
     const { book, clock, flows } = this.#parts
     const { connections, isComplete } = watch.list()
     const nowMs = clock.nowMs()
-    this.#entries += connections.length
     for (const connection of connections) {
       const { destination, hasReply, source, timeoutSeconds } = connection
       if ((book.localTask(source) ?? book.localTask(destination)) === undefined) continue
@@ -144,7 +152,10 @@ export class GatewaySource {
       if (this.#listed === null && connection.isOpen) listed.uncounted += 1
       if (this.#listing.size < (hasReply ? 2 : 1) * NODE_FLOWS_MAX) this.#listing.set(key, listed)
     }
-    if (!isComplete) return
+    if (!isComplete) {
+      this.#pauseMs += LIST_PAUSE_PER_PART_MS
+      return
+    }
     for (const [key, listed] of this.#listing) {
       const before = this.#listed?.get(key)
       if (before === undefined) continue
@@ -161,8 +172,8 @@ export class GatewaySource {
     this.#listed = this.#listing
     this.#listedWallMs = clock.wallMs()
     this.#listing = new Map()
-    this.#nextListMs = nowMs + LIST_PAUSE_MS + this.#entries * LIST_PAUSE_PER_ENTRY_MS
-    this.#entries = 0
+    this.#nextListMs = nowMs + this.#pauseMs
+    this.#pauseMs = LIST_PAUSE_MS
   }
 
   /** null: no local task takes part, or the packet workers see the connection too. */
