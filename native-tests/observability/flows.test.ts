@@ -12,7 +12,8 @@ import { untilListens } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', ipv6: true, needs: { tools: ['ip', 'nft', 'ping', 'python3', 'ss'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', ipv6: true,
+  needs: { tools: ['dig', 'ip', 'nft', 'ping', 'python3', 'ss'] } })
 const [IPV4, IPV6] = FAMILIES
 /** Above every client's port, so that only its listener shows who opened a connection. */
 const HIGH_PORT = 65_000
@@ -147,7 +148,7 @@ lab.test('a VIP and published ports, without a backend, with one, and denied', a
     )
   await untilPublished()
   await connect('node1/client', `tcp ${vip} 80`)
-  await connect('node1/far', 'tcp door. 80')
+  await lab.out('node1/far', 'dig', '+time=50', '@127.0.0.11', 'door')
   await connect('client', `tcp ${IPV4.ofNode('node1')} 8080`)
   await expectFlows(t, 'door', ['far door dns refused 1 no-backend', 'client door 80 tcp refused 1 no-backend',
     `${IPV4.client} door 8080 80 tcp refused 1 no-backend`])

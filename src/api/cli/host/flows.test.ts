@@ -52,6 +52,7 @@ test('filters select by either end, port and verdict', async t => {
     '-f from=192.0.2.0/24': refused.replace('web', 'web.2'),
     '-f policy=db --tasks': denied.replace('web', 'web.2'),
   })) t.is((await flows(line)).stdout, expected, line)
+  t.regex((await flows('wbe')).stderr, /no flows match "wbe"/)
   t.is(JSON.parse((await flows('--json db')).stdout)[0].verdict, 'denied')
   for (const line of ['--follow -f verdict=lost', '--follow --wait 1s']) t.is((await flows(line)).code, 2, line)
   t.is((await cli(['__complete', '--', 'flows', '--filter', 'verdict=d'])).stdout.trim(), 'verdict=denied')

@@ -120,13 +120,14 @@ export function define(command: Command): void {
           end === undefined || isNamed(source, end) || isNamed(destination, end)
         ) }
     }
-    await (options.follow === true ? follow : list)(read, listing, options)
+    await (options.follow === true ? follow : list)(read, listing, options, [end ?? [], filter].flat().join(' '))
   })
   addExample(command, 'tapmesh flows', 'tapmesh flows --tasks --filter verdict=refused web',
     'tapmesh flows --filter verdict=denied --since 1m')
 }
 
-async function list(read: Read, listing: Listing<ClusterFlowView>, options: Options): Promise<void> {
+/** @param selection the argument and the filters, for a message */
+async function list(read: Read, listing: Listing<ClusterFlowView>, options: Options, selection: string): Promise<void> {
   let view = await read()
   const waitMs = options.wait
     ?? Math.min(WAIT_MS, Math.max(...view.nodes.map(({ since }) => Date.parse(since))) + WAIT_MS - Date.now())
@@ -135,10 +136,16 @@ async function list(read: Read, listing: Listing<ClusterFlowView>, options: Opti
     await sleep(Math.max(1, Math.min(WAIT_MS, endMs - performance.now())))
   }
   printList(listing, view.flows, options)
+  if (view.flows.length === 0) {
+    complain(selection === '' ? 'no connections were seen; use --wait to collect for longer'
+      : `no flows match "${selection}"; check the names in \`tapmesh flows\`, or use --wait to collect for longer`)
+  }
   for (const note of view.notes) complain(note)
 }
 
-async function follow(read: Read, listing: Listing<ClusterFlowView>, options: Options): Promise<never> {
+async function follow(read: Read, listing: Listing<ClusterFlowView>, options: Options,
+  selection: string): Promise<never> {
+  if (process.stderr.isTTY) complain(`waiting for connections${selection && ` that match "${selection}"`}`)
   let counts = new Map<string, number>()
   let noted = new Set<string>()
   const kindOf = (note: string): string => note.replace(/ \d+ connections?/, '')
