@@ -39,8 +39,10 @@ t.teardown(() => browser?.close())
 const connect = (from: string, to: string) =>
   lab.start(from, 'sh', '-c', `while :; do curl -s -o /dev/null --connect-timeout 2 http://${to}/; sleep 1; done`)
 const untilEdge = (edge: string): Promise<boolean> => until(edge, async () => (await edgesOf(page)).includes(edge))
-const traced = (title: RegExp): Promise<void> => page.locator('.way[data-simulated=false] h3', { hasText: title }).waitFor()
-const simulated = (title: RegExp): Promise<void> => page.locator('.way[data-simulated=true] h3', { hasText: title }).waitFor()
+const traced = (title: RegExp): Promise<void> =>
+  page.locator('.way[data-simulated=false] h3', { hasText: title }).waitFor()
+const simulated = (title: RegExp): Promise<void> =>
+  page.locator('.way[data-simulated=true] h3', { hasText: title }).waitFor()
 
 lab.test('the edges equal the traffic', async t => {
   await lab.sh('node1', `echo '${JSON.stringify(STACK)}' >/run/shop.yml`)

@@ -108,3 +108,15 @@ test('unknown words are refused at once, and so is one trace too many', async t 
   await Promise.all(running.map(one => one.return(undefined)))
   t.notThrows(() => made.follow(SPEC, signal()))
 })
+
+test('a packet that another trace marked before its source node watched is skipped', async t => {
+  const dropped: Seen[] = [...PINGED.slice(0, 3), { ...PINGED[3]!, hop: 'dropped', reason: 'policy_ingress' }]
+  const made = new Traces({ clock: new FakeClock(1000), names: () => NAMES, watch: async function* watch() {
+    const nothing = { records: [], missed: 0, notes: [], awaited: [], clocks: CLOCKS, observedMs: 0 }
+    yield { ...nothing, records: dropped.slice(2), awaited: ['node1'] }
+    yield { ...nothing, records: dropped.map(one => ({ ...one, traceId: 78, wallMs: one.wallMs + 1000 })) }
+  } })
+  const starts: string[] = []
+  for await (const line of made.follow(SPEC, signal())) if ('steps' in line) starts.push(line.steps[0]!.what)
+  t.deepEqual(starts, ['from-task'])
+})

@@ -72,6 +72,8 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
   let endMs = clock.nowMs() + LISTEN_WAIT_MS + spec.timeoutMs
   const observed = watch(filtersOf(spec, wanted), either)[Symbol.asyncIterator]()
   const told = new Set<string>()
+  /** IDs of packets seen before all nodes watched. Another trace may have marked them, so their start may be missing. */
+  const early = new Set<number>()
   let clocks: Observed['clocks'] = []
   let seen = 0
   let missed = 0
@@ -99,6 +101,7 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
           if (!told.has(note)) yield { note }
           told.add(note)
         }
+        if (!isWatching && !spec.isDropped) for (const { traceId } of part.value.records) early.add(traceId)
         if (!isWatching && part.value.awaited.length === 0) {
           isWatching = true
           endMs = Math.min(endMs, nowMs + spec.timeoutMs)
@@ -108,7 +111,8 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
       }
       isOver ||= nowMs >= endMs + SILENCE_MS || (nowMs >= endMs && join.size === 0)
       for (const records of join.take(observedMs, isOver)) {
-        if (!isMeant(records, spec, wanted)) continue
+        const isPartial = early.delete(records[0]!.traceId) && !records.some(({ hop }) => hop === 'from-task')
+        if (isPartial || !isMeant(records, spec, wanted)) continue
         seen += 1
         yield tellStory(records, { book, watched, clocks })
         if (seen >= spec.count) return yield { ended: 'count', seen, hints: [] }
