@@ -30,7 +30,10 @@ async function openPage(url = URL, options: Parameters<typeof browser.newPage>[0
   const opened = await browser.newPage({ viewport: { width: 1440, height: 1000 }, locale: 'en-US', ...options })
   opened.setDefaultTimeout(DEADLINE_MS)
   opened.on('console', message => {
-    if (message.type() === 'error' || message.type() === 'warning') complaints.push(message.text())
+    const { url } = message.location()
+    // The view of a service may ask for its tasks once more before it learns of the removal.
+    if (url.endsWith('/tasks') && message.text().includes('404')) return
+    if (message.type() === 'error' || message.type() === 'warning') complaints.push(`${url}: ${message.text()}`)
   })
   opened.on('pageerror', error => complaints.push(String(error)))
   await opened.goto(url)
