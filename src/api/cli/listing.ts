@@ -41,6 +41,8 @@ type Filter<T> = Readonly<{
   all?: boolean
   /** The only values that there are. */
   values?: readonly string[]
+  /** For values that cannot be listed. */
+  syntax?: Readonly<{ pattern: RegExp; text: string }>
 }>
 
 export type Listing<T> = Readonly<{
@@ -157,7 +159,8 @@ function filterOf<T>(filters: NonNullable<Listing<T>['filters']>, word: string,
     throw new UsageError(`--filter "${word}": unknown filter "${key}"; valid filters: `
       + Object.keys(filters).join(', '))
   }
-  const { values } = filters[key]!
+  const { syntax, values } = filters[key]!
+  if (syntax?.pattern.test(value) === false) throw new UsageError(`--filter "${word}": ${key} must be ${syntax.text}`)
   if (values !== undefined && !values.includes(value)) {
     throw new UsageError(`--filter "${word}": ${key} must be one of: ${values.join(', ')}`)
   }

@@ -3,7 +3,8 @@ import { until } from '../../../base/until.test-kit.ts'
 import { endView } from '../../../daemon/diagnostics/flows/ends.ts'
 import type { ClusterFlowView } from '../../client.ts'
 import { addWorker, startTestDaemon } from '../../server/daemon.test-kit.ts'
-import { cli } from '../cli.test-kit.ts'
+import { startServer } from '../../server/server.ts'
+import { cli, start, stubLab } from '../cli.test-kit.ts'
 
 const WEB = endView('service', 'web', { service: 'web', stack: 'shop', task: 'web.2', node: 'node2' })
 const REFUSED = {
@@ -56,4 +57,32 @@ test('filters select by either end, port and verdict', async t => {
   t.is(JSON.parse((await flows('--json db')).stdout)[0].verdict, 'denied')
   for (const line of ['--follow -f verdict=lost', '--follow --wait 1s']) t.is((await flows(line)).code, 2, line)
   t.is((await cli(['__complete', '--', 'flows', '--filter', 'verdict=d'])).stdout.trim(), 'verdict=denied')
+})
+
+test('DNS names match as in a policy, and values that nothing can match are rejected', async t => {
+  const destination = endView('outside', 'api.example.com', { dnsName: 'api.example.com' })
+  const { run } = await stubLab(t, {
+    clusterFlows: () => ({ flows: [REFUSED, { ...DENIED, destination }] as ClusterFlowView[], nodes: [], notes: [] }),
+  })
+  for (const name of ['*.example.com', 'API.Example.com.'])
+    t.is((await run('flows', '--format', '{{.To}}', name)).stdout, 'api.example.com\n', name)
+  for (const filter of ['protocol=tpc', 'protocol=TCP', 'port=http', 'port=80,443'])
+    t.is((await run('flows', '-f', filter)).code, 2, filter)
+  for (const filter of ['protocol=47', 'protocol=dns', 'port=53/udp'])
+    t.is((await run('flows', '-f', filter)).code, 0, filter)
+})
+
+test('--follow continues after a restart of the daemon, but does not start without one', async t => {
+  const { handlers, log, run, server, socketPath } = await stubLab(t, {
+    clusterFlows: () => ({ flows: [REFUSED] as ClusterFlowView[], nodes: [], notes: [] }),
+  })
+  const { seen } = start(t, ['flows', '--follow', '--socket', socketPath, '--format', '{{.To}}'])
+  await until(() => seen.stdout === 'web\n', 'the flow is printed')
+  await server.close()
+  await until(() => seen.stderr.endsWith('\n'), 'the outage is reported')
+  t.regex(seen.stderr, /reconnecting/)
+  t.not((await run('flows', '--follow')).code, 0)
+  const restarted = await startServer({ socketPath, handlers, log })
+  t.teardown(() => restarted.close())
+  await until(() => seen.stdout === 'web\nweb\n', 'the new daemon has counted from zero')
 })

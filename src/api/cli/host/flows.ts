@@ -2,9 +2,10 @@
 import type { Command } from 'commander'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { UsageError } from '../../../base/errors.ts'
+import { ApiError, ConflictError, UsageError } from '../../../base/errors.ts'
 import { IpAddress, Prefix } from '../../../base/ip.ts'
 import { jsonText, printableLine } from '../../../base/text.ts'
+import { matchesName } from '../../../cluster/policy/fqdn.ts'
 import type { ClusterFlowsView, ClusterFlowView, FlowEndView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
@@ -20,9 +21,9 @@ const DURATION_MS_MAX = 24 * 3_600_000
 type Options = ListOptions & Readonly<{ follow?: boolean; tasks?: boolean; since?: number; wait?: number }>
 type Read = () => Promise<ClusterFlowsView>
 
-/** Whether `word` is one of its names, its address, or a CIDR that contains the address. */
-function isNamed({ address, name, pod, task }: FlowEndView, word: string): boolean {
-  return [name, task, pod, address].includes(word)
+/** Whether `word` is one of its names, its address, or a wildcard or CIDR that contains one. */
+function isNamed({ address, dnsName, name, pod, task }: FlowEndView, word: string): boolean {
+  return [name, task, pod, address].includes(word) || (dnsName !== null && matchesName(word, dnsName))
     || (address !== null && Prefix.tryParse(word)?.contains(IpAddress.tryParse(address)!) === true)
 }
 
@@ -69,8 +70,13 @@ function listingOf(isPerTask: boolean): Listing<ClusterFlowView> {
       namespace: atEitherEnd('namespace'),
       node: atEitherEnd('node'),
       network: exactly(({ network }) => network ?? ''),
-      protocol: exactly(({ protocol }) => protocol),
+      protocol: {
+        syntax: { pattern: /^(tcp|udp|sctp|icmp|dns|\d+)$/,
+          text: 'tcp, udp, sctp, icmp, dns or the number of another protocol' },
+        passes: ({ protocol }, value) => protocol === value,
+      },
       port: {
+        syntax: { pattern: /^\d+(\/(tcp|udp|sctp))?$/, text: 'one port, such as 80 or 53/udp' },
         passes: ({ port, protocol, publishedPort }, value) =>
           [port, publishedPort].some(one => value === `${one}` || value === `${one}/${protocol}`),
       },
@@ -149,8 +155,8 @@ async function follow(read: Read, listing: Listing<ClusterFlowView>, options: Op
   let counts = new Map<string, number>()
   let noted = new Set<string>()
   const kindOf = (note: string): string => note.replace(/ \d+ connections?/, '')
-  for (;; await sleep(POLL_MS)) {
-    const { flows, notes } = await read()
+  for (let view = await read();; view = await sleep(POLL_MS).then(read).catch(outage)) {
+    const { flows, notes } = view
     print(linesOf(listing, flows.filter(({ count, id }) => count > (counts.get(id) ?? 0)), options))
     for (const note of notes) if (!noted.has(kindOf(note))) complain(note)
     counts = new Map(flows.map(({ count, id }) => [id, count]))
@@ -158,6 +164,13 @@ async function follow(read: Read, listing: Listing<ClusterFlowView>, options: Op
     // A reader that has stopped ends the polling, and so the lease.
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain')
   }
+}
+
+/** A daemon that is stopping or absent is a gap in the data, like a node that is down. */
+function outage(error: unknown): ClusterFlowsView {
+  if (!(error instanceof ConflictError || (error instanceof ApiError && error.facts['errno'] !== undefined)))
+    throw error
+  return { flows: [], nodes: [], notes: ['no data from the daemon; reconnecting every second'] }
 }
 
 function linesOf(listing: Listing<ClusterFlowView>, flows: readonly ClusterFlowView[], options: Options): string {
