@@ -114,7 +114,7 @@ function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[], pl
     ports: service.spec.ports.map(({ hostIp, protocol, published, target }) =>
       ({ published, target, protocol, ...hostIp === undefined ? {} : { hostIp } })),
     running: service.running, wanted: service.wanted, completed: service.completed,
-    isScalable: service.spec.mode === 'replicated',
+    isScalable: service.spec.mode === 'replicated', isGlobal: service.spec.mode.startsWith('global'),
     faults: faultsOf(service.job === undefined ? tasks : unfinished(tasks, service.job.iteration)),
   }
 }

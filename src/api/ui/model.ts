@@ -58,6 +58,7 @@ export type ServiceItem = Readonly<{
   completed: number
   /** Another number of tasks can be asked for. */
   isScalable: boolean
+  isGlobal: boolean
   /** Why tasks do not run: "web.2: no such program". */
   faults: readonly string[]
 }>

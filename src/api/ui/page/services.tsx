@@ -60,9 +60,9 @@ export function Services(props: ViewProps) {
 }
 
 function Replicas({ name, view, words }: ViewProps & { name: string }) {
-  const { completed, running, wanted } = view.services.get(name)!
+  const { completed, isGlobal, running, wanted } = view.services.get(name)!
   const tone = problemsOfService(view, name)[0]?.severity ?? (wanted > 0 && running + completed >= wanted ? 'fine' : '')
-  const parts = [...completed > 0 && completed >= wanted ? [] : [words.running(running, wanted)],
+  const parts = [...completed > 0 && completed >= wanted ? [] : [words.running(running, wanted, isGlobal)],
     ...completed > 0 ? [words.completed(completed)] : []]
   return <span class={`pill ${tone}`}>{parts.join(' · ')}</span>
 }

@@ -123,7 +123,8 @@ const en = {
   allNodes: 'all nodes',
   servicesTitle: 'Services',
   noServices: 'No services yet. To create one, run:',
-  running: (running: number, wanted: number) => wanted === 0 ? 'scaled to 0' : `${running}/${wanted} running`,
+  running: (running: number, wanted: number, isGlobal = false) =>
+    wanted > 0 ? `${running}/${wanted} running` : isGlobal ? 'no eligible node' : 'scaled to 0',
   completed: (count: number) => `${count} completed`,
   port: (port: Port) => `port ${mappingOf(port)}`,
   oneMore: (name: string) => `Scale up ${name}`,
@@ -302,7 +303,8 @@ const zh: Words = {
   allNodes: '所有节点',
   servicesTitle: '服务',
   noServices: '暂无服务。运行以下命令创建：',
-  running: (running, wanted) => wanted === 0 ? '已缩容至 0' : `${running}/${wanted} 运行中`,
+  running: (running, wanted, isGlobal) =>
+    wanted > 0 ? `${running}/${wanted} 运行中` : isGlobal ? '无符合条件的节点' : '已缩容至 0',
   completed: count => `${count} 个已完成`,
   port: port => `端口 ${mappingOf(port)}`,
   oneMore: name => `扩容 ${name}`,

@@ -74,7 +74,10 @@ export function graphOf(view: View, flows: readonly ClusterFlowView[]): Graph {
     if (listed[side].size < ADDRESSES_MAX) listed[side].add(name)
     return listed[side].has(name) ? add(side, name, null, address) : add(side, SEVERAL, null, null)
   }
+  const isRemoved = ({ kind, name }: FlowEndView): boolean => kind === 'service' && !services.has(name)
   const rows = flows
+    // The flows of a new service can arrive before the service does.
+    .filter(({ destination, ratePerSecond, source }) => ratePerSecond > 0 || ![source, destination].some(isRemoved))
     .toSorted((a, b) =>
       VERDICTS.indexOf(a.verdict) - VERDICTS.indexOf(b.verdict)
       || Date.parse(a.firstSeen) - Date.parse(b.firstSeen)

@@ -3,11 +3,13 @@ import test from 'ava'
 import fc from '../../../../base/fast-check.test-kit.ts'
 import type { ClusterFlowView } from '../../../client.ts'
 import { makeFlow, makeLargeMap } from '../../map.test-kit.ts'
-import { emptyView } from '../../model.ts'
+import { emptyView, type ServiceItem } from '../../model.ts'
+import { WORDS } from '../words.ts'
 import { geometryOf, type Rect } from './geometry.ts'
 import { ADDRESSES_MAX, focusOn, type Graph, graphOf, problemsOf } from './graph.ts'
 import { arrange, extend } from './layout.ts'
 import { probeOf } from './probe.ts'
+import { MAP_WORDS } from './words.ts'
 
 const graphWith = (...flows: ClusterFlowView[]): Graph => graphOf(emptyView(), flows)
 const overlap = (a: Rect, b: Rect): boolean =>
@@ -28,6 +30,21 @@ test('one failing replica marks the edge, and rates add up', t => {
   t.deepEqual([...problemsOf(graph).boxes.keys()], ['service:a', 'service:b'])
   t.deepEqual([...focusOn(graph, 'service:b').boxes.values()].map(({ group }) => group), ['sources', 'services',
     'destinations'])
+})
+
+test('a removed service leaves the map once its connections stop', t => {
+  const view = { ...emptyView(), services: new Map([['db', { stack: null } as ServiceItem]]) }
+  const idle = { verdict: 'refused', ratePerSecond: 0 } as const
+  const { boxes, edges } = graphOf(view, [makeFlow('old', 'db', 1, idle), makeFlow('db', 'old', 1, idle),
+    makeFlow('task:a', 'db', 1, idle), makeFlow('new', 'db', 1)])
+  t.deepEqual([...boxes.keys()], ['service:db', 'service:new', 'task:a'])
+  t.is(edges.length, 2)
+})
+
+test('the texts blame neither scaling for a global service nor the load balancer for a lookup', t => {
+  t.is(WORDS.en.running(0, 0, true), 'no eligible node')
+  const lookup = makeFlow('a', 'b', null, { protocol: 'dns', verdict: 'refused', hasNoBackend: true })
+  t.regex(MAP_WORDS.en.cause(lookup, 'a', 'b'), /does not resolve/)
 })
 
 test('surplus outside addresses share a box, but a failing one keeps its own', t => {

@@ -20,7 +20,7 @@ export function statusOf({ address, kind, name, problems, service }: Box,
   const problem = problems[0]?.kind
   if (problem === 'job' || problem === 'restarts' || problem === 'update') return text.failures[problem]
   return service.completed > 0 && service.running === 0 ? words.completed(service.completed)
-    : words.running(service.running, service.wanted)
+    : words.running(service.running, service.wanted, service.isGlobal)
 }
 
 export function Verdict({ of, text }: { of: Pick<Edge, 'isAudited' | 'verdict'>; text: MapWords }) {

@@ -54,7 +54,10 @@ const en = {
   openService: 'Tasks and logs',
   cause: ({ direction, hasNoBackend, port, protocol, verdict }: ClusterFlowView, from: string, to: string): string => ({
     answered: `${to} responds.`,
-    refused: hasNoBackend ? `${to} has no available task, so the load balancer refuses the connection.`
+    refused: hasNoBackend
+      ? `${to} has no available task, so ${
+        protocol === 'dns' ? 'its name does not resolve' : 'the load balancer refuses the connection'
+      }.`
       : `${to} refuses the connection. Check that a process listens on ${
         port === null ? 'these ports' : `port ${port}/${protocol}`
       }, and not only on localhost.`,
@@ -120,7 +123,7 @@ const zh: MapWords = {
   openService: '任务和日志',
   cause: ({ direction, hasNoBackend, port, protocol, verdict }, from, to) => ({
     answered: `${to} 正常应答。`,
-    refused: hasNoBackend ? `${to} 没有可用的任务，负载均衡器拒绝了连接。`
+    refused: hasNoBackend ? `${to} 没有可用的任务，${protocol === 'dns' ? '其名称无法解析' : '负载均衡器拒绝了连接'}。`
       : `${to} 拒绝了连接。请检查是否有进程监听${
         port === null ? '这些端口' : `端口 ${port}/${protocol}`
       }，且不是只监听 localhost。`,
