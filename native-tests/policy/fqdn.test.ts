@@ -99,6 +99,11 @@ lab.test('an open connection outlasts its address, which another lookup renews',
   const later = await dig('twin', 'later.wild.test')
   await until('the address expires', async () => (await reached('twin', later)).length === 0)
   t.same(await reached('app', ...addresses), [])
+  const whatIf = async (port: number): Promise<string> =>
+    (await lab.run('node1', 'tapmesh', 'trace', '--what-if', `tcp app > ${addresses[0]}:${port}`)).stdout
+  await until('a simulation names the cause',
+    async () => /lookup of held.wild.test has expired/.test(await whatIf(7001)))
+  t.notMatch(await whatIf(7002), /expired/, 'unless another lookup would not help')
   t.same(await reached('twin', renewed), [renewed])
   t.same(await use(held), ['echo', 'echo'])
 })

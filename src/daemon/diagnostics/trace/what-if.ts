@@ -29,7 +29,7 @@ import { tellStory } from './story.ts'
 import { type Thought, thoughtOf } from './thought.ts'
 import type { TraceStepView, TraceView } from './views.ts'
 
-type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'> & Readonly<{ lookups: Pick<Lookups, 'currentNames'> }>
+type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'> & Readonly<{ lookups: Pick<Lookups, 'currentNames' | 'nameOf'> }>
 
 const SUBJECT = 'what-if'
 /** A packet goes from one node to one other; the way back is not thought through. */
@@ -68,6 +68,8 @@ const answer = z.object({
   })).max(1000),
   onward: z.array(z.object({ vtep: ip, datagram: z.base64() })).max(10_000),
   egress: checkShape.optional(),
+  /** A rule would allow the connection if the sender resolved this name again. */
+  expiredName: z.string().optional(),
 })
 type Answer = z.output<typeof answer>
 
@@ -139,7 +141,7 @@ async function endOutside(parts: Parts, { isFromHost, isOutside, node, packet, v
   if (blocked !== null) return withBlockedPort(view, node, blocked)
   const given = isOutside ? await answerOf(parts, node, { isFromHost, isOutside, packet, vni }, true) : undefined
   if (given?.egress !== undefined) {
-    return withEgressCheck(view, node, given.egress, book.restricting(vni, packet.from, 'egress'))
+    return withEgressCheck(view, node, given.egress, book.restricting(vni, packet.from, 'egress'), given.expiredName)
   }
   const isUnchecked = given === null && (parts.state.link?.records.policies.size ?? 0) > 0
   const outcome = isOutside
@@ -157,12 +159,16 @@ function withBlockedPort(view: TraceView, node: string, port: string): TraceView
     steps: [sent, { ...sent, what: 'dropped', text: `DROPPED by the nftables table ${table}` }] }
 }
 
-function withEgressCheck(view: TraceView, node: string, check: PolicyCheck, policies: readonly string[]): TraceView {
+function withEgressCheck(view: TraceView, node: string, check: PolicyCheck, policies: readonly string[],
+  expiredName: string | undefined): TraceView {
   const isDenied = check.verdict === 'denied'
   const outcome = isDenied ? `denied by policy ${check.policy}`
     : `would leave through egress on ${node}, bypassing the tunnel`
   const [sent] = view.steps as [TraceStepView]
-  const text = (before: string): string => `${before}; ${checkText(check)}`
+  const expiry = expiredName === undefined ? ''
+    : `; the task's lookup of ${expiredName} has expired, so new connections need another one; if the client caches `
+      + 'addresses, raise timers.fqdnGraceSeconds'
+  const text = (before: string): string => `${before}; ${checkText(check)}${expiry}`
   const steps: TraceStepView[] = !isDenied ? [{ ...sent, checks: [check], text: text(sent.text) }]
     : [sent, { ...sent, what: 'dropped', reason: 'policy_egress', checks: [check],
       text: text(`DROPPED on the egress interface: ${dropReason('policy_egress').text}`) }]
@@ -170,16 +176,20 @@ function withEgressCheck(view: TraceView, node: string, check: PolicyCheck, poli
     lookAt: check.verdict === 'allowed' ? 'tapmesh status' : inspectCommand(check.policy, policies) }
 }
 
-function egressOf(parts: Parts, { packet, vni }: Exclude<Question, { datagram: string }>): PolicyCheck | undefined {
+function egressOf(parts: Parts, { packet, vni }: Exclude<Question, { datagram: string }>,
+): Pick<Answer, 'egress' | 'expiredName'> {
   const sender = new NameBook(namesOf(parts)).task(vni, packet.from)
   const restriction = parts.plane.publisher.policies.selected.get(sender?.id ?? '')?.egress
   const to = IpAddress.tryParse(packet.to)!
-  return restriction == null ? undefined
-    : egressCheck(restriction, to, packet, parts.lookups.currentNames(sender!.id, String(to)))
+  if (restriction == null) return {}
+  const egress = egressCheck(restriction, to, packet, parts.lookups.currentNames(sender!.id, String(to)))
+  const name = egress.verdict === 'allowed' ? null : parts.lookups.nameOf(sender!.id, String(to))
+  return name !== null && egressCheck(restriction, to, packet, [name]).verdict === 'allowed'
+    ? { egress, expiredName: name } : { egress }
 }
 
 async function answerHere(parts: Parts, asked: Question): Promise<Answer> {
-  if (!('datagram' in asked) && asked.isOutside) return { records: [], onward: [], egress: egressOf(parts, asked) }
+  if (!('datagram' in asked) && asked.isOutside) return { records: [], onward: [], ...egressOf(parts, asked) }
   const rehearsed = 'datagram' in asked
     ? await fromTunnel(parts, vtepNumber(asked.vtep), Buffer.from(asked.datagram, 'base64'))
     : await fromPort(parts, asked)
