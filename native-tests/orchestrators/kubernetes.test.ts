@@ -58,7 +58,10 @@ cluster.setUp('the manifest installs the network on both nodes, which makes them
   // As a cloud provider does.
   await cluster.api.call('PATCH', '/api/v1/nodes/node2/status',
     { status: { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] } })
+  const exporter = lab.start('node2', 'busybox', 'httpd', '-f', '-p', '9464', '-h', '/opt/cni')
   await installManifest(t, cluster, image)
+  t.equal((await lab.client('node2').status()).metrics?.fault, 'address already in use', 'a taken port stops nothing')
+  await exporter.stop()
   await cluster.until('NetworkUnavailable is cleared', async () =>
     (await cluster.api.call<{ status: Status }>('GET', '/api/v1/nodes/node2')).status.conditions!
       .some(({ status, type }) => type === 'NetworkUnavailable' && status === 'False'))

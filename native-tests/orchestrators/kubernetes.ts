@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { exec } from '../../src/base/exec.ts'
 import type { Hosts } from '../harness/examples.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { type Lab, ROOT } from '../harness/lab.ts'
@@ -119,7 +120,9 @@ export class Kubernetes {
 
   /** Imports a file in the format of `docker save` into the containerd of a node. */
   async importArchive(node: string, path: string): Promise<void> {
-    await this.lab.out(node, ...ENVIRONMENT, 'ctr', '--connect-timeout=2m', '-n', 'k8s.io', 'images', 'import', path)
+    const command = [...ENVIRONMENT, 'ctr', '--connect-timeout=2m', '-n', 'k8s.io', 'images', 'import', path]
+    const { code, stderr } = await exec(this.lab.words(node, command), 5 * DEADLINE_MS)
+    if (code !== 0) throw new Error(`cannot import ${path} on ${node}: ${stderr}`)
   }
 
   /** Imports the directory `root` of a node into its containerd. @param settings as in an image: Cmd, Env… */

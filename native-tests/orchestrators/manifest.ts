@@ -23,7 +23,7 @@ export async function buildImage(tree = ROOT): Promise<string> {
   const root = mkdtempSync(join(tmpdir(), 'tapmesh-image-'))
   process.once('exit', () => rmSync(root, { recursive: true, force: true }))
   const { code, stderr } = await exec(['env', '-u', 'NODE_OPTIONS', join(import.meta.dirname, 'manifest-image.sh'),
-    root, process.execPath, process.arch, tree], 5 * DEADLINE_MS)
+    root, process.execPath, process.arch, tree], 10 * DEADLINE_MS)
   if (code !== 0) throw new Error(`cannot build the image: ${stderr}`)
   return root
 }
@@ -98,7 +98,10 @@ export async function checkInstallation(t: Test, k8s: Kubernetes): Promise<void>
       endpoints?.map(({ addresses }) => `${addresses[0]}:${ports[0]!.port}`) ?? [])
     return found.length === lab.nodes.length && found
   })
-  for (const target of targets) t.match(await lab.out('client', 'curl', '-sS', `http://${target}/metrics`), /^tapmesh_/m)
+  for (const target of targets) {
+    await k8s.until(`${target} serves metrics`, async () =>
+      /^tapmesh_/m.test((await lab.run('client', 'curl', '-sS', `http://${target}/metrics`)).stdout))
+  }
 }
 
 export async function checkAdmission(t: Test, k8s: Kubernetes): Promise<void> {
