@@ -120,6 +120,11 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
 /** A field that is refused unless it is empty, or that is valid only in combinations. */
 export const NO_VALID_ENTRY = Symbol('no valid entry')
 const RULE = { peers: [], ports: [] }
+const REQUIREMENT = { key: 'a#', operator: 'In', values: [] }
+const TIME = '2026-01-01T00:00:00Z'
+const POD_CHANGE = { kind: 'pod', key: 'a/p#', value: { uid: '', workload: '', labels: {}, ports: [], addresses: [] } }
+const POLICY_CHANGE = { kind: 'policy', key: 'a/p#',
+  value: { spec: POLICY, version: 1, createdAt: TIME, updatedAt: TIME, warnings: [] } }
 
 /** By the end of the path, without "Add". An entry of a map is an object with one key. Defaults: "a#", { "a#": "" }. */
 const ENTRIES: Readonly<Record<string, unknown>> = {
@@ -168,6 +173,12 @@ const ENTRIES: Readonly<Record<string, unknown>> = {
   'checkServices.secrets': 'a#',
   'egress.ports': { protocol: 'icmp' },
   'ingress.ports': { protocol: 'icmp' },
+  namedPorts: { name: 'a#', protocol: 'tcp' },
+  'pods.labels': REQUIREMENT,
+  'pods.namespaceLabels': REQUIREMENT,
+  'updateKubernetes.changes': { kind: 'namespace', key: 'n#', value: {} },
+  'value.addresses': '10.0.0.1',
+  'value.ports': { name: 'a#', protocol: 'tcp', port: 1 },
 
   Aliases: 'a#',
   AuxiliaryAddresses: NO_VALID_ENTRY,
@@ -215,7 +226,9 @@ export function validEntry(route: string, path: Path, isMap = false): unknown {
     ?? (isMap ? { 'a#': '' } : 'a#')
 }
 
-/** The entry of the list at `path` that gets the field `name`. */
-export function entryWith(route: string, path: Path, name: string | 0 | undefined): unknown {
+/** The entry of the list at `path` that gets the field `name`, and `inner` within that. */
+export function entryWith(route: string, path: Path, [name, inner]: Path): unknown {
+  if (name === 'pods') return { pods: { namespaceLabels: [], labels: [] } }
+  if (path.at(-1) === 'changes' && inner !== undefined) return inner in POD_CHANGE.value ? POD_CHANGE : POLICY_CHANGE
   return name === 'except' ? { cidr: '10.0.0.0/8' } : validEntry(route, path)
 }

@@ -163,5 +163,7 @@ test('a NetworkPolicy is listed and survives a restart, but only Kubernetes can 
   const [listed] = await client.policies()
   t.like(await client.policy(listed!.id), { name: 'shop/closed', spec: value.spec, tasks: 0 })
   await t.throwsAsync(client.removePolicy('shop/closed'), { message: /with kubectl/ })
-  await t.throwsAsync(client.createPolicy({ ...value.spec, name: 'copy' }), { message: /require a Kubernetes/ })
+  await t.throwsAsync(client.createPolicy({ ...value.spec, name: 'copy' }), { message: /pods/ })
+  const ingress = [{ peers: [], ports: [{ protocol: 'sctp', first: 1, last: 1 } as const] }]
+  await t.throwsAsync(client.createPolicy({ ...DB, ingress }), { message: /require a Kubernetes/ })
 })

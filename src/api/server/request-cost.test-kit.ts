@@ -96,7 +96,7 @@ function withHole(key: string, { kind, path }: Collection, value: unknown, depth
   const step = path[depth]
   if (step === undefined) return kind === 'object' || kind === 'map' ? { ...value as object, [HOLE]: 0 } : [HOLE]
   const inner = (part: unknown) => withHole(key, { kind, path }, part, depth + 1)
-  if (step === 0) return [inner(entryWith(key, path.slice(0, depth), path[depth + 1]))]
+  if (step === 0) return [inner(entryWith(key, path.slice(0, depth), path.slice(depth + 1)))]
   return { ...value as object, [step]: inner((value as Record<string, unknown> | undefined)?.[step]) }
 }
 
