@@ -1,5 +1,5 @@
 // What to try when nothing was seen.
-import { endpointsNamed, type NameBook, networksWith } from './names.ts'
+import { commandFor, endpointsNamed, isPodName, type NameBook, networksWith } from './names.ts'
 import type { TraceSpec } from './views.ts'
 import { literalOf } from './wanted.ts'
 
@@ -19,12 +19,16 @@ export function hintsOf(spec: TraceSpec, book: NameBook): string[] {
     return [`${to} is outside the overlay networks: tasks reach it through egress, which is not traced; `
       + 'run `tapmesh status` to check egress']
   }
-  const task = endpointsNamed(names, from ?? '')[0]?.name ?? 'TASK'
-  const target = to ?? 'NAME'
+  const [source] = endpointsNamed(names, from ?? '')
+  const pod = endpointsNamed(names, to ?? '').find(({ name }) => isPodName(name))
+  if (source !== undefined && isPodName(source.name) && source.node === pod?.node) {
+    return [`${from} and ${to} are both on ${source.node}, and traffic between pods of one node is not traced; `
+      + `use --what-if, or run \`tapmesh flows ${source.name}\``]
+  }
+  const program = protocol === undefined || protocol === 'icmp' ? 'ping -c 1' : 'curl'
   return [
     'only the first packet of a connection is traced; open a new connection, for example: '
-      + `${protocol === undefined || protocol === 'icmp' ? `tapmesh exec ${task} ping -c 1 ${target}`
-        : `tapmesh exec ${task} curl ${target}`}`,
+      + `${commandFor('exec', source?.name ?? 'TASK')} ${program} ${pod?.address ?? to ?? 'NAME'}`,
     'run `tapmesh trace --dropped` to see packets that are dropped as they leave the task',
   ]
 }

@@ -163,6 +163,15 @@ export function endpointsNamed({ tasks }: Names, word: string): NamedTask[] {
   return tasks.filter(task => task.name === word || named.has(task))
 }
 
+export const isPodName = (name: string): boolean => name.includes('/')
+
+/** The command that acts on a task or a pod. */
+export function commandFor(word: 'exec' | 'inspect', name: string): string {
+  if (!isPodName(name)) return `tapmesh ${word} ${name}`
+  const [namespace, pod] = name.split('/')
+  return `kubectl -n ${namespace} ${word === 'exec' ? `exec ${pod} --` : `describe pod ${pod}`}`
+}
+
 /** Looks addresses up, for one story or many. */
 export class NameBook {
   readonly names: Names
@@ -212,7 +221,7 @@ export class NameBook {
     const task = this.task(vni, address)
     if (task === undefined || isHostRow({ taskId: task.id })) return null
     const { name, node } = task
-    return `tapmesh ${word} ${name}${more}` + (node === this.names.node ? '' : `, on ${node}`)
+    return commandFor(word, name) + more + (node === this.names.node || isPodName(name) ? '' : `, on ${node}`)
   }
 
   /** The policies that decide for the task with this address. */
