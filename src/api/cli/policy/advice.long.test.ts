@@ -2,8 +2,9 @@
 import { writeFileSync } from 'node:fs'
 import test from 'ava'
 import { until } from '../../../base/until.test-kit.ts'
-import { addWorker } from '../../server/daemon.test-kit.ts'
-import { clusterLab } from '../cli.test-kit.ts'
+import type { ConnectionView } from '../../client.ts'
+import { addWorker, startTestDaemon } from '../../server/daemon.test-kit.ts'
+import { cli, clusterLab } from '../cli.test-kit.ts'
 
 test('a selector without the prefix of its stack gets a suggestion, and stack rm lists what remains', async t => {
   const { folder, run } = await clusterLab(t)
@@ -42,4 +43,13 @@ test('a denied trace names every policy that restricts the task', async t => {
     await until(async () => (await traced()).outcome === 'denied by policy all', `the denial at ${name}`)
     t.is((await traced()).lookAt, `tapmesh policy inspect all to-${name}`)
   }
+})
+
+test('suggest names only the format to use if all recorded connections are of pods', async t => {
+  const { client, handlers, socketPath } = await startTestDaemon(t)
+  await client.initCluster({})
+  const connection = { policies: ['shop/closed'], target: { pod: { namespace: 'shop', name: 'db' } } }
+  handlers.connections = () => ({ connections: [connection as unknown as ConnectionView], nodes: [], notes: [] })
+  t.is((await cli(['policy', 'suggest', '--socket', socketPath])).stderr,
+    'tapmesh: for Kubernetes pods, use --format kubernetes\n')
 })

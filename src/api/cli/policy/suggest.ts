@@ -83,9 +83,8 @@ async function run(command: Command, names: readonly string[], options: Options)
   const chosen = names.length === 0 ? policies : named.map(({ spec }) => spec)
   const services = new Map(serviceViews.map(service => [service.name, identityOf(service)]))
   const ofTasks = recorded.connections.filter(({ policies: selecting }) => !selecting.some(isNetworkPolicy))
-  if (recorded.connections.some(({ target }) => target.pod !== undefined)) {
-    complain('for Kubernetes pods, use --format kubernetes')
-  }
+  const hasPods = recorded.connections.some(({ target }) => target.pod !== undefined)
+  if (hasPods) complain('for Kubernetes pods, use --format kubernetes')
   const seen = ofTasks.flatMap(connection => observedOf(connection, services) ?? [])
     .filter(one => names.length === 0 || chosen.some(policy => applies(policy, one)))
   const stack = options.stack ?? (options.format === 'yaml' ? onlyStack(seen) : undefined)
@@ -118,10 +117,12 @@ async function run(command: Command, names: readonly string[], options: Options)
   const enforce = isHeld || options.audit === true ? [] : suggestion.enforce
   for (const line of problems) complain(line)
   if (isHeld) complain('the rules may be incomplete, so the output enforces nothing; to enforce them anyway, add --force')
-  if (connections.length === 0) {
+  if (connections.length === 0 && !hasPods) {
     complain('no connections were recorded; select the tasks with `tapmesh policy create NAME --to SELECTOR --audit`, '
       + 'then use the application')
-  } else if (suggestion.policies.length + problems.length === 0) complain('no new rules are needed')
+  } else if (connections.length > 0 && suggestion.policies.length + problems.length === 0) {
+    complain('no new rules are needed')
+  }
   if (options.format === 'yaml') {
     const owned = { stack: stack!, service: new Set(members.map(({ name }) => name)),
       network: new Set(networks.filter(({ labels }) => labels[STACK_LABEL] === stack).map(({ name }) => name)) }
