@@ -73,6 +73,7 @@ void t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), tim
 
   await labelOf(page, 'pod:prod/web>pod:prod/db>5432/tcp').press('Enter')
   await details.getByText('Kubernetes NetworkPolicy prod/closed').waitFor()
+  t.match(await details.innerText(), 'suggest --format kubernetes --denied prod/closed')
   await page.locator('.map-problems a', { hasText: MARKUP }).click()
   await details.getByRole('heading', { name: MARKUP }).waitFor()
   t.equal(await page.locator('img[onerror]').count(), 0, 'markup stays text')

@@ -15,6 +15,8 @@ export function probeOf(flow: ClusterFlowView, node: string, count: number): Pro
   const { destination, latest, network, protocol, publishedPort, source } = flow
   const port = publishedPort ?? flow.port
   if (protocol !== 'icmp' && (port === null || (protocol !== 'tcp' && protocol !== 'udp'))) return null
+  // A NodePort or hostPort, which tapmesh does not forward.
+  if (destination.kind === 'pod' && network === null) return null
   const [from, to] = (['source', 'destination'] as const).map(end =>
     flow[end].service ?? latest[end].address ?? flow[end].task
   )
@@ -28,7 +30,8 @@ export function probeOf(flow: ClusterFlowView, node: string, count: number): Pro
   if (from == null) return null
   const isIpv6 = latest.destination.address?.includes(':') === true
   const packet = `${protocol}${isIpv6 ? '6' : ''} ${from} > ${at(count > 1 ? destination.address ?? to : to)}`
-  // The kernel forwards what uses the egress interface, so a trace would never see it.
-  return network === null ? { trace: null, whatIf: { packet } }
+  const isLocalPod = destination.kind === 'pod' && latest.source.node === latest.destination.node
+  // The kernel forwards what uses the egress interface or stays on a pod's node, so a trace would never see it.
+  return network === null || isLocalPod ? { trace: null, whatIf: { packet } }
     : { trace: { ...trace, from, network }, whatIf: { packet, network } }
 }
