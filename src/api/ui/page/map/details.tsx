@@ -169,7 +169,8 @@ function Policies({ flow, text, token, view, words }: Props & { flow: ClusterFlo
         ))}
       </p>
       {object !== undefined
-        ? advice(text.editObject(object), `tapmesh policy suggest --format kubernetes${isDenied ? ' --denied' : ''} ${object}`)
+        ? advice(text.editObject(object),
+          `tapmesh policy suggest --format kubernetes${isDenied ? ' --denied' : ''} ${object}`)
         : !isDenied ? advice(text.suggest, 'tapmesh policy suggest')
         : allowance instanceof Error ? <p class="soft">{allowance.message}</p>
         : allowance !== null && (

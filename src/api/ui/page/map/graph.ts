@@ -65,7 +65,9 @@ export function graphOf(view: View, flows: readonly ClusterFlowView[]): Graph {
     return id
   }
   for (const [name, { stack }] of services) add('service', name, stack, null)
-  for (const { label, places, service } of tasks.values()) {
+  for (const { label, node, places, service } of tasks.values()) {
+    // A node's own endpoint, as exposures.ts names it. Its flows belong to the box of the node.
+    if (label === `${node.slice(0, 58)}-host`) continue
     if (service === '' && !POD_TASK.test(label)) add('task', label, null, places[0]?.address ?? null)
   }
   const listed = { client: new Set<string>(), outside: new Set<string>() }
