@@ -7,6 +7,8 @@ import test from 'ava'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
+import { policyOf } from '../kubernetes/policy/objects.test-kit.ts'
+import { translatePolicy } from '../kubernetes/policy/translate.ts'
 import { ROUTES } from '../routes.ts'
 import { addWorker, startNode, startTestDaemon, untilKeysMayRotate } from '../server/daemon.test-kit.ts'
 import { BODY_OCTETS_MAX } from '../server/http.ts'
@@ -165,6 +167,8 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/services/:service/replace', ['web'], { command: ['app'] }],
   ['POST /v1/services/:service/rollback', ['web'], {}],
   ['POST /v1/policies', [], POLICY],
+  ['POST /v1/kubernetes', [], { sequence: 0, changes: [{ kind: 'policy', key: 'shop/web',
+    value: translatePolicy(policyOf('shop/web', { ingress: [{ ports: [{ port: 'http' }] }] })) }] }],
   ['GET /v1/policies', []],
   ['GET /v1/policies/:policy', ['web']],
   ['POST /v1/policies/:policy/replace', ['web'], { ...POLICY, audit: true, version: 1 }],

@@ -31,7 +31,7 @@ const podSelector = z.strictObject({
   namespaceLabels: requirements,
   labels: requirements,
   port: podPort.optional().describe('The pod declares this port'),
-}).describe('Only in a Kubernetes NetworkPolicy, and alone: matches the pods that meet every field').meta({ id: 'PodSelector' })
+}).describe('Only in a Kubernetes NetworkPolicy, and alone: matches the pods that meet every field')
 
 export const taskSelector = z.strictObject({
   pods: podSelector.optional(),
