@@ -90,11 +90,9 @@ export class FlowLog {
     const fits = (value: object): boolean =>
       (bytes += Buffer.byteLength(JSON.stringify(value)) + 1) <= RESPONSE_BYTES_MAX
     const indexOf = (end: End): number => {
-      const key = endKey(end)
-      if (!indexes.has(key)) {
-        const one = { view: end.view, isGone: end.owner?.isGone ?? false }
-        indexes.set(key, fits(one) ? listed.ends.push(one) - 1 : -1)
-      }
+      const one = { view: end.view, isGone: end.owner?.isGone ?? false }
+      const key = `${endKey(end)} ${one.isGone}` // a replacement can have the same name and address
+      if (!indexes.has(key)) indexes.set(key, fits(one) ? listed.ends.push(one) - 1 : -1)
       return indexes.get(key)!
     }
     for (const [key, entry] of this.#entries) {

@@ -85,6 +85,21 @@ test('a bad replica stays visible among good ones until it is replaced', t => {
   t.deepEqual(linesAt(60_000), ['api db 5432 answered 2'])
 })
 
+test('a wrong port disappears once the replacement of its client uses another', t => {
+  const { linesAt, node1 } = cluster()
+  const source = taskEnd('api', 2, 'node1')
+  const isListed = (): boolean => linesAt(60_000).includes('api db.1 5433 refused 1')
+  // The tasks of a slot have the same address.
+  node1.add(seen({ source: { ...source, owner: { taskId: 'earlier', isGone: true } } }), 1, 0)
+  node1.add(seen({ source, port: 5433, verdict: 'refused' }), 1, 1000)
+  source.owner!.isGone = true
+  t.true(isListed(), 'the client may have crashed because of it')
+  node1.add(seen(), 1, 60_000)
+  t.false(isListed())
+  source.owner!.isGone = false
+  t.true(isListed(), 'a running client may try again')
+})
+
 test('failed lookups and connections supersede each other', t => {
   const { linesAt, node1 } = cluster()
   const destination = { view: endView('service', 'db') }

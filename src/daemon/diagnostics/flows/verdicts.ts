@@ -67,7 +67,7 @@ function mayEqual<T>(a: T | null, b: T | null): boolean {
 
 /** Without the flows whose verdict is out of date. */
 export function current(all: readonly Seen[], nowMs: number): Seen[] {
-  const edges = Map.groupBy(reconciledWithLookups(all, nowMs),
+  const edges = Map.groupBy(withoutCorrectedPorts(reconciledWithLookups(all, nowMs)),
     ({ destination, network, port, protocol, source }) =>
       [groupKey(source), groupKey(destination), network, protocol, port].join())
   return [...edges.values()].flatMap(edge => {
@@ -92,6 +92,18 @@ function reconciledWithLookups(all: readonly Seen[], nowMs: number): Seen[] {
       nowMs - lastMs <= QUIET_MS || !(protocol === LOOKUP
         ? flows.some(other => !other.hasNoBackend && other.verdictMs > lastMs)
         : lookups.some(other => other.verdictMs > lastMs && groupKey(other.source) === groupKey(source)))
+    )
+  })
+}
+
+/** A refusal is out of date once its task has ended, and a running task of its service has since used another port. */
+function withoutCorrectedPorts(all: readonly Seen[]): Seen[] {
+  const pairs = Map.groupBy(all,
+    ({ destination, protocol, source }) => [groupKey(source), groupKey(destination), protocol].join())
+  return [...pairs.values()].flatMap(flows => {
+    const working = flows.filter(({ isSourceGone, verdict }) => verdict === 'answered' && !isSourceGone)
+    return flows.filter(({ isSourceGone, lastMs, port, verdict }) =>
+      !(isSourceGone && verdict === 'refused' && working.some(other => other.port !== port && other.verdictMs > lastMs))
     )
   })
 }
