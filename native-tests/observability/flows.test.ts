@@ -133,6 +133,22 @@ lab.test('a denial is listed once with its policy, until a newer verdict superse
   await tapmesh('policy rm in out')
 })
 
+lab.test('an open egress connection that a policy revokes is only denied', async t => {
+  const sender = lab.start(await newTask('cut'), 'bash', '-c',
+    `while echo; do sleep 0.2; done >/dev/udp/${IPV4.client}/80`)
+  await expectFlows(t, 'cut', [`cut ${IPV4.client} 80 udp answered 1`])
+  await tapmesh('policy create cut --egress --from label=cut')
+  // Conntrack also refreshes an entry for packets that are then dropped. Its table is read every few seconds.
+  await until('the denial has lasted',
+    async () =>
+      (await flowsOf('cut')).some(({ firstSeen, lastSeen, verdict }) =>
+        verdict === 'denied' && Date.parse(lastSeen) - Date.parse(firstSeen) > 6000
+      ))
+  await expectFlows(t, 'cut', [`cut ${IPV4.client} 80 udp denied 1 egress cut`])
+  await sender.stop()
+  await tapmesh('policy rm cut')
+})
+
 lab.test('a VIP and published ports, without a backend, with one, and denied', async t => {
   await tapmesh(
     'service create -d --name door --network dual --replicas 0 --constraint node.hostname==node2 -p 8080:80 -p 8081:81/udp -p published=8082,target=65000,source=preserve --',

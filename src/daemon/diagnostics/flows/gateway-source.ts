@@ -39,6 +39,7 @@ export class GatewaySource {
   #watch: ConntrackWatch | null = null
   /** By conntrack's ID. */
   readonly #unanswered = new Map<number, Readonly<{ sighting: Sighting; atMs: number }>>()
+  /** By edge, and by edge and source port. */
   readonly #deniedMs = new Map<string, number>()
   readonly #audited = new Map<string, Direction>()
   /** A connection may outlast its DNS record. */
@@ -91,7 +92,7 @@ export class GatewaySource {
     const nowMs = clock.wallMs()
     if (nowMs - (this.#deniedMs.get(`${key} ${sourcePort}`) ?? -Infinity) < RETRY_MS) flows.touch(sighting, nowMs)
     else flows.add(sighting, 1, nowMs)
-    putLast(this.#deniedMs, `${key} ${sourcePort}`, nowMs, NODE_FLOWS_MAX)
+    for (const one of [key, `${key} ${sourcePort}`]) putLast(this.#deniedMs, one, nowMs, NODE_FLOWS_MAX)
   }
 
   close(): void {
@@ -163,6 +164,8 @@ export class GatewaySource {
         this.#listing.set(key, before)
         continue
       }
+      // Denied packets postpone it too.
+      if ((this.#deniedMs.get(keyOf(listed.edge)) ?? -Infinity) >= this.#listedWallMs) continue
       const sighting = this.#sightingOf(listed.edge, listed.hasReply ? 'answered' : 'unanswered')
       if (sighting === null) continue
       // The traffic is only known to be later than the previous listing, and must not outdate a newer verdict.
