@@ -144,6 +144,13 @@ cluster.test('flows name the pods and the policy, within a node and between node
   }
 })
 
+cluster.test('trace and doctor take Kubernetes into account', async t => {
+  const client = lab.client('node1')
+  t.match((await client.whatIf({ packet: `tcp red/web > ${pods['red/db']!.clusterIps[0]}:80` })).outcome,
+    /unless this is a Kubernetes Service/)
+  t.notMatch((await client.doctor()).notes.join(), /--on-partition/)
+})
+
 cluster.test('label changes take effect', async t => {
   const marked = { matchLabels: { mark: 'on' } }
   await setPolicies({ podSelector: { matchLabels: { closed: 'on' } },

@@ -53,9 +53,10 @@ function others({ cluster, state }: Parts): NodeView[] {
   return state.link?.isManager === true ? cluster.nodes().filter(({ self, status }) => !self && status === 'Ready') : []
 }
 
-function notesOf({ cluster, state }: Parts): string[] {
+function notesOf({ cluster, plane, state }: Parts): string[] {
   if (state.link === null || cluster.nodes().length === 1) return []
-  if (state.link.isManager) return partitionAdvice(state.link.records)
+  // Kubernetes may replace most managers at once, so its cluster must not require a majority.
+  if (state.link.isManager) return plane.publisher.policies.kubernetes.isActive ? [] : partitionAdvice(state.link.records)
   return ['only this worker node was checked; run `tapmesh doctor` on a manager to check all nodes']
 }
 

@@ -20,7 +20,7 @@ import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/cluster-ports/ru
 import { clusterPortsPlan } from '../../network/cluster-ports/cluster-ports.ts'
 import { dropReason } from './drop-reasons.ts'
 import { makeFrame, makeQuestion, type Mac } from './made-frame.ts'
-import { isAt, listedAddress, NameBook, type Names, namesOf, nodeAddresses } from './names.ts'
+import { isAt, isPodName, listedAddress, NameBook, type Names, namesOf, nodeAddresses } from './names.ts'
 import type { Seen } from './order.ts'
 import { packetOf } from './packet.ts'
 import { checkShape, checkText, egressCheck, inspectCommand } from './policy.ts'
@@ -89,8 +89,8 @@ async function whatIf(parts: Parts, text: string, network: string | undefined): 
   const book = new NameBook(namesOf(parts))
   const thought = thoughtOf(text, book, network)
   const end = await endOutside(parts, thought, book)
-  if (end !== null) return end
   const { isFromHost, packet, vni } = thought
+  if (end !== null) return isPodName(book.task(vni, packet.from)?.name ?? '') ? unlessService(end) : end
   const seen: Seen[] = []
   let node: string | undefined = thought.node
   let asked: Question = { isFromHost, packet, vni }
@@ -149,6 +149,12 @@ async function endOutside(parts: Parts, { isFromHost, isOutside, node, packet, v
     : `would be handled by the host ${node}: no service publishes this port${familyOf(to) === 6 ? ' for IPv6' : ''}`
   return { ...view, title: `${view.about}: ${outcome}`, outcome,
     lookAt: isOutside ? 'tapmesh status' : 'tapmesh lb rules' }
+}
+
+/** kube-proxy translates the addresses of Services before any policy applies, and tapmesh does not know them. */
+function unlessService(view: TraceView): TraceView {
+  const outcome = `${view.outcome}, unless this is a Kubernetes Service; in that case, specify one of its pods`
+  return { ...view, title: `${view.about}: ${outcome}`, outcome }
 }
 
 function withBlockedPort(view: TraceView, node: string, port: string): TraceView {
