@@ -1,10 +1,11 @@
 // The part of a transaction that differs from the previous one. The cost of nft grows faster than the number of rules,
 // so a large table cannot be rewritten for every change. Pure.
+import { hash } from 'node:crypto'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { NftTable } from './nft-rules.ts'
 
-/** The commands as JSON, by partOf(). */
-export type ChainTexts = ReadonlyMap<string, string>
+/** Of the commands, by partOf(). */
+export type ChainDigests = ReadonlyMap<string, string>
 
 type Subject = Partial<Record<'chain' | 'set' | 'element', { name: string }> & { rule: { chain: string } }>
 
@@ -16,22 +17,28 @@ function partOf({ add, flush }: NftCommand): string {
   return rule?.chain ?? chain?.name ?? `@${(set ?? element)?.name ?? ''}`
 }
 
-const texts = new WeakMap<readonly NftCommand[], ChainTexts>()
+/** By its first command. Most parts of a transaction are the same objects as in the previous one. */
+const hashed = new WeakMap<NftCommand, Readonly<{ commands: readonly NftCommand[]; digest: string }>>()
 
-export function chainTexts(commands: readonly NftCommand[]): ChainTexts {
-  if (!texts.has(commands)) {
-    texts.set(commands,
-      new Map(Array.from(Map.groupBy(commands, partOf), ([name, own]) => [name, JSON.stringify(own)])))
-  }
-  return texts.get(commands)!
+function digestOf(commands: readonly NftCommand[]): string {
+  const known = hashed.get(commands[0]!)
+  if (known?.commands.length === commands.length && known.commands.every((one, n) => one === commands[n]))
+    return known.digest
+  const digest = hash('sha256', JSON.stringify(commands), 'base64')
+  hashed.set(commands[0]!, { commands, digest })
+  return digest
+}
+
+export function chainDigests(commands: readonly NftCommand[]): ChainDigests {
+  return new Map(Array.from(Map.groupBy(commands, partOf), ([name, own]) => [name, digestOf(own)]))
 }
 
 /**
  * Has the effect of `commands` on a table that is as `before` left it.
  * @param commands they start with table.flush(), so chains that are no longer used stay, without rules
  */
-export function changedChains(table: NftTable, commands: readonly NftCommand[], before: ChainTexts,
-  after: ChainTexts): NftCommand[] {
+export function changedChains(table: NftTable, commands: readonly NftCommand[], before: ChainDigests,
+  after: ChainDigests): NftCommand[] {
   const changed = new Set([...before.keys(), ...after.keys()].filter(name => before.get(name) !== after.get(name)))
   changed.delete(TABLE)
   return [

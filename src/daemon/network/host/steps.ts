@@ -1,14 +1,14 @@
 // Turns the plan of a feature into steps.
-import { setImmediate } from 'node:timers/promises'
 import { NotFoundError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { type DeviceKnob, sysctlName, type SysctlPath } from '../../../kernel/device/sysctl.ts'
 import type { Link } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
 import type { HostFacts, HostRoute } from './facts.ts'
 import type { HostKernel, LinkPlan } from './kernel.ts'
-import { type ChainTexts, chainTexts, changedChains } from './nft-changes.ts'
+import { type ChainDigests, chainDigests, changedChains } from './nft-changes.ts'
 import type { NftTable } from './nft-rules.ts'
 import type { DevicePlan, FeatureName, HostPlan, Obsolete, TablePlan } from './plan.ts'
 import type { Step } from './step.ts'
@@ -19,7 +19,7 @@ export type StepContext = Readonly<{
   /** As of the last change. */
   host(): Promise<HostFacts>
   /** By table: the transaction that this daemon wrote last, and the fingerprint that it left. */
-  written: Map<string, Readonly<{ text: string; chains: ChainTexts; fingerprint: string }>>
+  written: Map<string, Readonly<{ text: string; chains: ChainDigests; fingerprint: string }>>
 }>
 
 export type Owner = Readonly<{ feature: FeatureName; family: Family }>
@@ -62,7 +62,7 @@ export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { s
 
 export function writeTable({ kernel, written }: StepContext, owner: Owner, plan: TablePlan): Step {
   const { cleanup = [], commands, role, table, why } = plan
-  const chains = chainTexts(commands)
+  const chains = chainDigests(commands)
   const text = [...chains.values()].join()
   /** The last write, unless another program has changed the table since. */
   const intact = async () => {
@@ -78,7 +78,7 @@ export function writeTable({ kernel, written }: StepContext, owner: Owner, plan:
     isDone: async () => written.get(table.label)?.text === text && await intact() !== undefined,
     async run() {
       const writeAll = (): Promise<void> => kernel.changeNft([...commands, ...cleanup])
-      const last = plan.isIncremental === true ? await setImmediate().then(intact) : undefined
+      const last = plan.isIncremental === true ? await nextTurn().then(intact) : undefined
       if (last === undefined) await writeAll()
       else await kernel.changeNft([...changedChains(table, commands, last.chains, chains), ...cleanup]).catch(writeAll)
       const state = (await kernel.tables()).get(table.label)

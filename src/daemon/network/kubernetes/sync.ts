@@ -1,9 +1,9 @@
 // Receives the Kubernetes objects from this node's agent, and holds new pods back until their rules are known.
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
 import { sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { closingPolicy, KUBERNETES_OBJECTS_MAX, type KubernetesChange,
   type KubernetesUpdate } from '../../../cluster/policy/kubernetes.ts'
 import { namespaceOf, POD_UID_LABEL } from '../../../cluster/policy/pods.ts'
@@ -98,7 +98,7 @@ export class KubernetesSync {
     for (const group of groups) {
       if (slice.length > 0 && slice.length + group.length > SLICE_CHANGES) {
         omitted += objects.apply(slice.splice(0))
-        await setImmediate()
+        await nextTurn()
       }
       for (const change of group) slice.push(change)
     }

@@ -5,9 +5,9 @@ import fc from '../../../base/fast-check.test-kit.ts'
 import { fromUint32, parseIp, Prefix } from '../../../base/ip.ts'
 import { ipPacket, TCP, transport } from '../../../wire/translate.test-kit.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
-import { chainTexts, changedChains } from '../host/nft-changes.ts'
+import { chainDigests, changedChains } from '../host/nft-changes.ts'
 import { connectionOf } from './gateway-log.ts'
-import { type DevicePolicy, gatewayRules, POLICY_TABLE } from './gateway-rules.ts'
+import { Chains, type DevicePolicy, gatewayRules, POLICY_TABLE } from './gateway-rules.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const WEB: DevicePolicy = { name: 'web', audit: false, egress: [{ peers: [{ service: 'db' }], ports: [] }] }
@@ -61,9 +61,9 @@ const podOf = (n: number) => ({ name: `tmr${n}`, pod: { ...POD, tap: `tmt${n}` }
 
 test('a new pod changes as many rules among 100 pods as among 2', t => {
   const changesAmong = (length: number): number => {
-    const [pods, names] = [Array.from({ length }, (_, n) => podOf(n)), new Map()]
-    const [before, after] = [pods.slice(1), pods].map(some => gatewayRules(some, () => ['10.0.0.1/32'], names))
-    return changedChains(POLICY_TABLE, after, chainTexts(before), chainTexts(after)).length
+    const [pods, chains] = [Array.from({ length }, (_, n) => podOf(n)), new Chains()]
+    const [before, after] = [pods.slice(1), pods].map(some => gatewayRules(some, () => ['10.0.0.1/32'], chains))
+    return changedChains(POLICY_TABLE, after, chainDigests(before), chainDigests(after)).length
   }
   t.is(changesAmong(100), changesAmong(2))
 })
@@ -71,18 +71,35 @@ test('a new pod changes as many rules among 100 pods as among 2', t => {
 test('writing only the changed chains leaves the same rules as writing all, and reuses their names', t => {
   const some = fc.shuffledSubarray([0, 1, 2, 3], { minLength: 1 })
   const byChain = rules => Object.groupBy(rules, ({ chain }) => chain)
-  const [names, used] = [new Map(), new Set()]
-  let [kernel, before] = [[], chainTexts([])]
+  const [chains, used] = [new Chains(), new Set()]
+  let [kernel, before] = [[], chainDigests([])]
   for (const [pods, withPeer] of fc.sample(fc.tuple(some, some), 30)) {
-    const all = gatewayRules(pods.map(podOf), ({ service }) => withPeer.includes(Number(service)) ? ['10.0.0.1/32'] : [], names)
-    for (const { add, flush } of changedChains(POLICY_TABLE, all, before, chainTexts(all))) {
+    const all = gatewayRules(pods.map(podOf), ({ service }) => withPeer.includes(Number(service)) ? ['10.0.0.1/32'] : [], chains)
+    for (const { add, flush } of changedChains(POLICY_TABLE, all, before, chainDigests(all))) {
       kernel = kernel.filter(({ chain }) => chain !== flush?.chain.name).concat(add?.rule ?? [])
     }
-    before = chainTexts(all)
+    before = chainDigests(all)
     t.true(isDeepStrictEqual(byChain(kernel), byChain(all.flatMap(({ add }) => add?.rule ?? []))))
-    for (const name of names.values()) used.add(name)
+    for (const { add } of all) if (add?.chain?.name.startsWith('check-')) used.add(add.chain.name)
   }
   t.true(used.size <= 26, 'the chains of four pods')
+})
+
+test('a plan that reuses earlier chains equals a fresh one, apart from their names', t => {
+  const pods = (namespace: string) => ({ pods: { namespace, namespaceLabels: [], labels: [] } })
+  const peer = fc.constantFrom({ service: 'a' }, pods('a'), pods('b'), { fqdn: 'example.com' }, { cidr: '192.0.2.0/24' })
+  const rules = fc.option(fc.array(peer.map(one => ({ peers: [one], ports: [] })), { maxLength: 2 }), { nil: undefined })
+  const policy = fc.record({ name: fc.constantFrom('p', 'q'), audit: fc.boolean(), ingress: rules, egress: rules })
+  const device = fc.record({ pod: fc.constantFrom(POD, undefined), policies: fc.subarray(fc.sample(policy, 5)) })
+  const renumbered = (commands: object[], names = new Map()) => JSON.stringify(commands)
+    .replaceAll(/check-\d+/g, name => names.get(name) ?? names.set(name, names.size).get(name))
+  const chains = new Chains()
+  for (const [round, some] of fc.sample(fc.array(device, { maxLength: 4 }), 60).entries()) {
+    const devices = some.map((one, n) => ({ ...one, name: `tm${n}` }))
+    const localPeers = () => round % 3 === 0 ? [] : [`10.0.0.${round}/32`]
+    chains.add(devices.slice(0, 1), localPeers)
+    t.is(renumbered(gatewayRules(devices, localPeers, chains)), renumbered(gatewayRules(devices, localPeers)))
+  }
 })
 
 test('the address set of a rule is its CIDRs without their exceptions, in disjoint ranges', t => {

@@ -14,6 +14,7 @@ import { addSets, groupOf, nameTests, POLICY_TABLE_NAME } from '../fqdn/sets.ts'
 import {
   ACCEPT, COUNTED, DROP, field, goto, match, meta, NftTable, PRIORITY_FILTER,
 } from '../host/nft-rules.ts'
+import { RuleParts } from './rule-parts.ts'
 import type { Verdict } from './views.ts'
 
 export const POLICY_TABLE = new NftTable('inet', POLICY_TABLE_NAME)
@@ -68,12 +69,12 @@ export function parseLogLabel(prefix: string): LogLabel | null {
 
 /**
  * Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor.
- * @param names is updated. Pass it to the next call, so that chains keep their names and only few of them change.
+ * @param chains pass the same to the next call, so that only few of them change
  */
-export function gatewayRules(devices: readonly GuardedDevice[], localPeers: LocalPeers, names = new Map<string, string>(),
+export function gatewayRules(devices: readonly GuardedDevice[], localPeers: LocalPeers, chains = new Chains(),
 ): NftCommand[] {
   const table = POLICY_TABLE
-  const chains = new Chains(localPeers, names)
+  chains.add(devices, localPeers)
   const kinds = Map.groupBy(devices, ({ pod, policies }) => [pod !== undefined, isEnforced(policies)].join())
   const hooks = HOOKS.flatMap(([hook, side]) => {
     const targets = [...kinds.values()].flatMap(some => {
@@ -85,7 +86,7 @@ export function gatewayRules(devices: readonly GuardedDevice[], localPeers: Loca
       table.rule(`${hook}-${side}-tasks`, 'selected tasks', byDevice(side, targets)),
     ]
   })
-  return [...table.flush(), ...chains.commands, ...hooks]
+  return [...table.flush(), ...chains.parts.finish(), ...hooks]
 }
 
 function byDevice(side: Side, targets: readonly (readonly [device: string, verdict: NftCommand])[]): NftCommand {
@@ -93,22 +94,16 @@ function byDevice(side: Side, targets: readonly (readonly [device: string, verdi
 }
 
 /** Equal chains are created once, so the replicas of a service share theirs. */
-class Chains {
-  readonly commands: NftCommand[] = []
-  readonly #localPeers: LocalPeers
-  readonly #groups = new Set<string>()
-  /** Both by the identity of the chain or set. */
-  readonly #names: Map<string, string>
-  readonly #earlierNames: ReadonlyMap<string, string>
-  readonly #reserved: ReadonlySet<string>
-  #nextNumber = 0
+export class Chains {
+  readonly parts = new RuleParts()
+  #localPeers: LocalPeers = () => []
 
-  constructor(localPeers: LocalPeers, names: Map<string, string>) {
+  /** Does most of the work of the next gatewayRules() for some of its devices. */
+  add(devices: readonly GuardedDevice[], localPeers: LocalPeers): void {
     this.#localPeers = localPeers
-    this.#earlierNames = new Map(names)
-    this.#reserved = new Set(names.values())
-    this.#names = names
-    names.clear()
+    for (const device of devices) {
+      for (const direction of DIRECTIONS) for (const isReply of [true, false]) this.#ofDirection(device, direction, isReply)
+    }
   }
 
   /**
@@ -118,8 +113,10 @@ class Chains {
   ofKind(devices: readonly GuardedDevice[], hook: Hook, side: Side): string {
     const [isPod, isStrict] = [devices[0]!.pod !== undefined, isEnforced(devices[0]!.policies)]
     const [begun, answered] = side === 'from' ? ['egress', 'ingress'] as const : ['ingress', 'egress'] as const
-    const check = (direction: Direction, isReply: boolean): NftCommand =>
-      byDevice(side, devices.map(one => [one.name, goto(this.#ofDirection(one, direction, isReply))]))
+    const check = (direction: Direction, isReply: boolean): NftCommand => {
+      this.parts.markVolatile()
+      return byDevice(side, devices.map(one => [one.name, goto(this.#ofDirection(one, direction, isReply))]))
+    }
     const isExchangedWith = (other: (one: GuardedDevice) => string): NftCommand =>
       match('==', { concat: [meta('iifname'), meta('oifname')] },
         { set: devices.map(one => ({ concat: side === 'from' ? [one.name, other(one)] : [other(one), one.name] })) })
@@ -171,8 +168,7 @@ class Chains {
   #nameTests(rule: PolicyRule, isReply: boolean): NftCommand[][] {
     const group = groupOf(rule)
     if (group === null) return []
-    if (!this.#groups.has(group.id)) this.commands.push(...addSets(group.id))
-    this.#groups.add(group.id)
+    this.parts.use(`names ${group.id}`, () => addSets(group.id))
     return nameTests(group.id, isReply)
   }
 
@@ -182,41 +178,31 @@ class Chains {
     const { addresses, pods, podsKey, tasks } = partsOf(rule)
     const sets = [...addresses]
     if (network !== undefined && tasks.length > 0) {
+      this.parts.markVolatile()
       sets.push(...addressSets(tasks.flatMap(peer => this.#localPeers(peer, network)).map(cidr => ({ cidr }))))
     }
     if (network !== undefined && pods.length > 0) {
-      const name = this.#named(podsKey + network, own => this.#addPodSets(own, pods, network))
+      const name = this.parts.use(podsKey + network, own => this.#podSets(own, pods, network))
       for (const family of FAMILIES) sets.push({ family, set: `@${name}-pods${family}` })
     }
     return sets.map(({ family, set }) => [match('==', field(address, family === 4 ? 'ip' : 'ip6'), set)])
   }
 
   /** Pods come and go, and their labels change. With named sets, that changes no rule of other pods. */
-  #addPodSets(name: string, selectors: readonly TaskSelector[], network: string): void {
+  #podSets(name: string, selectors: readonly TaskSelector[], network: string): NftCommand[] {
+    this.parts.markVolatile()
     const addresses = new Set(selectors.flatMap(peer => this.#localPeers(peer, network)).map(cidr => cidr.split('/')[0]!))
-    for (const family of FAMILIES) {
+    return FAMILIES.flatMap(family => {
       const set = { family: POLICY_TABLE.family, table: POLICY_TABLE.name, name: `${name}-pods${family}` }
       const elem = [...addresses].filter(address => familyOf(address) === family)
-      this.commands.push({ add: { set: { ...set, type: `ipv${family}_addr` } } }, { flush: { set } })
-      if (elem.length > 0) this.commands.push({ add: { element: { ...set, elem } } })
-    }
-  }
-
-  #chain(identity: readonly unknown[], rules: () => (readonly [comment: string, ...NftCommand[]])[]): string {
-    return this.#named(identity.join(' '), name => {
-      this.commands.push(POLICY_TABLE.regularChain(name))
-      for (const rule of rules()) this.commands.push(POLICY_TABLE.rule(name, ...rule))
+      return [{ add: { set: { ...set, type: `ipv${family}_addr` } } }, { flush: { set } },
+        ...elem.length > 0 ? [{ add: { element: { ...set, elem } } }] : []]
     })
   }
 
-  #named(key: string, create: (name: string) => void): string {
-    let name = this.#names.get(key)
-    if (name !== undefined) return name
-    while (this.#reserved.has(`check-${this.#nextNumber}`)) this.#nextNumber += 1
-    name = this.#earlierNames.get(key) ?? `check-${this.#nextNumber++}`
-    this.#names.set(key, name)
-    create(name)
-    return name
+  #chain(identity: readonly unknown[], rules: () => (readonly [comment: string, ...NftCommand[]])[]): string {
+    return this.parts.use(identity.join(' '),
+      name => [POLICY_TABLE.regularChain(name), ...rules().map(rule => POLICY_TABLE.rule(name, ...rule))])
   }
 }
 

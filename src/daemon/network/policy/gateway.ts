@@ -1,10 +1,10 @@
 // Enforces network policies where traffic bypasses the data plane: on the egress interfaces of tasks, and between routed
 // pods and their host. The rules stay in the kernel while no daemon runs.
-import { setImmediate } from 'node:timers/promises'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { type Family, IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { putLast } from '../../../base/lru.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { plural } from '../../../base/text.ts'
 import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
@@ -25,7 +25,7 @@ import { hostPrefix } from '../endpoints/destinations.ts'
 import type { Connections } from './connections.ts'
 import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
-import { gatewayRules, type GuardedDevice, isEnforced, type LocalPeers, loggedName, POLICY_TABLE } from './gateway-rules.ts'
+import { Chains, gatewayRules, type GuardedDevice, isEnforced, type LocalPeers, loggedName, POLICY_TABLE } from './gateway-rules.ts'
 import { ownSubnets } from './own-subnets.ts'
 import type { NodePolicies, Selection } from '../policy-tables/policies.ts'
 
@@ -44,13 +44,14 @@ type Selected = Readonly<{ task: TaskRecord; selection: Selection }>
 const EARLIER_ADDRESSES_MAX = 2048
 /** A logged connection is normally read within this time. */
 const READ_DELAY_MS = 2000
+const DEVICES_PER_TURN = 32
 
 export class GatewayPolicy implements HostFeature {
   readonly name = 'policy'
   readonly #parts: GatewayParts
   readonly #log: GatewayLog
   readonly #sets: SetKeeper
-  readonly #chainNames = new Map<string, string>()
+  readonly #chains = new Chains()
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
   #taskAt = new Map<string, Selected>()
@@ -133,7 +134,7 @@ export class GatewayPolicy implements HostFeature {
   async prepare(host: HostFacts): Promise<void> {
     const { lookups, policies, state } = this.#parts
     // With many tasks, planning the rules takes long enough to need its own turn of the event loop.
-    if (policies.selected.size > 0) await setImmediate()
+    if (policies.selected.size > 0) await nextTurn()
     if (!this.#isInCharge) return
     policies.update()
     const tasks = [...policies.selected.keys()].flatMap(id => state.tasks.get(id) ?? [])
@@ -144,15 +145,14 @@ export class GatewayPolicy implements HostFeature {
     for (const [address, one] of this.#taskAt) putLast(this.#earlierTaskAt, address, one, EARLIER_ADDRESSES_MAX)
     this.#taskAt = new Map(tasks.flatMap(task =>
       this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
-    if (this.#isStale) this.#commands = gatewayRules(this.#devices, this.#localPeers(), this.#chainNames)
-    this.#isPrepared = true
-    this.#isStale = false
     const restricted = tasks.flatMap(task => {
       const rules = policies.selected.get(task.id)!.egress?.policies.flatMap(({ spec }) => spec.egress!)
       return rules === undefined || task.routed === true ? []
         : { id: task.id, device: deviceOf(task)!, addresses: this.#addressesOf(task), rules }
     })
-    if (this.#devices.length > 0) await Promise.all([this.#log.open(), setImmediate()])
+    if (this.#isStale) await this.#planRules()
+    this.#isPrepared = true
+    if (this.#devices.length > 0) await Promise.all([this.#log.open(), nextTurn()])
     lookups.prune(id => state.tasks.get(id)?.wayOut != null)
     await this.#sets.prepare(restricted, [...ownSubnets(state), ...host.addresses.map(one => hostPrefix(one.address))])
   }
@@ -174,6 +174,7 @@ export class GatewayPolicy implements HostFeature {
       this.#once.forget('write')
       if (this.#devices.length === 0) this.#log.close()
       if (this.#isPrepared) await this.#sets.applied()
+      if (this.#devices.length > DEVICES_PER_TURN) await nextTurn() // the next pass may follow at once
       return
     }
     // A pass that could not even read the host has left the rules as they were.
@@ -184,6 +185,17 @@ export class GatewayPolicy implements HostFeature {
         + 'interfaces between selected tasks and the host stay down until a retry succeeds')
     }
     for (const { name } of closed) if (await linkByName(host, name) !== null) await setLink(host, name, { up: false })
+  }
+
+  /** For the state at the time of the call. A change during it requests another pass. */
+  async #planRules(): Promise<void> {
+    const [devices, localPeers] = [this.#devices, this.#localPeers()]
+    this.#isStale = false
+    for (let at = 0; at < devices.length; at += DEVICES_PER_TURN) {
+      await nextTurn()
+      this.#chains.add(devices.slice(at, at + DEVICES_PER_TURN), localPeers)
+    }
+    this.#commands = gatewayRules(devices, localPeers, this.#chains)
   }
 
   #takeCharge(): void {
