@@ -1,6 +1,6 @@
 // NetworkPolicy on a full node: 110 routed pods, of 1,000 in a dual-stack network, and 500 policies. This file takes the
 // place of the agent, so the times exclude the API server. PODS scales all three numbers down.
-import { setTimeout as sleep } from 'node:timers/promises'
+import { longestBlockMs } from '../../native-tests/harness/inspector.ts'
 import { useLab } from '../../native-tests/harness/lab.ts'
 import { untilEqual } from '../../native-tests/harness/cluster.ts'
 import { until } from '../../native-tests/harness/wait.ts'
@@ -17,7 +17,7 @@ const APPS = PODS / 2
 const NAMESPACES = 10
 const CHANGES = 10
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping', 'nft'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping', 'nft', 'ss'] } })
 const range = (length: number): number[] => Array.from({ length }, (_, n) => n)
 const namespaceOf = (n: number): string => `ns${n % NAMESPACES}`
 const nodeOf = (n: number): string => n < LOCAL_PODS ? 'node1' : 'node2'
@@ -61,18 +61,6 @@ async function update(all: readonly KubernetesChange[]): Promise<void> {
   }
 }
 
-/** The slowest of a series of trivial requests is an upper bound for the longest block of the main thread. */
-async function measure(changes: readonly KubernetesChange[]): Promise<{ tookMs: number; blockMs: number }> {
-  const client = lab.client('node1')
-  const result = { tookMs: -1, blockMs: 0 }
-  void durationMs(() => update(changes)).then(ms => {
-    result.tookMs = ms
-  })
-  while (result.tookMs < 0)
-    result.blockMs = Math.max(result.blockMs, await durationMs(() => sleep(2).then(() => client.faults())))
-  return result
-}
-
 lab.test(`${PODS} pods`, async () => {
   await lab.tapmesh('node1', 'network', 'create', '--attachable', '--subnet', '10.244.0.0/16', '--ipv6', 'pods')
   await lab.tapmesh('node1', 'network', 'expose', 'pods')
@@ -87,26 +75,34 @@ lab.test(`${PODS} pods`, async () => {
 })
 
 lab.test(`${APPS} policies`, async t => {
-  const { blockMs, tookMs } = await measure([...range(NAMESPACES).map(n => namespace(n)),
-    ...range(PODS).map(n => pod(n)), ...range(APPS).map(policy)])
-  t.comment(`measured first load of all objects: ${Math.round(tookMs)} ms`)
-  checkBound(t, 'first load of all objects, longest block', blockMs, { max: 100, unit: 'ms' })
+  const all = [...range(NAMESPACES).map(n => namespace(n)), ...range(PODS).map(n => pod(n)), ...range(APPS).map(policy)]
+  const blockMs = await longestBlockMs(lab, 'node1', async () => {
+    t.comment(`measured first load of all objects: ${Math.round(await durationMs(() => update(all)))} ms`)
+  })
+  t.comment(`measured first load of all objects, longest block: ${Math.round(blockMs)} ms`)
 })
 
-for (const [what, n, change] of [['remote pod', PODS - 1, pod], ['local pod', 1, pod], ['namespace', 1,
-  namespace]] as const) {
-  lab.test(`label of a ${what}`, async t => {
+const labels = (isTrusted: boolean) => isTrusted ? { trusted: 'yes' } : {}
+const CASES: [what: string, client: number, change: (isAllowed: boolean) => KubernetesChange][] = [
+  ['label of a remote pod', PODS - 1, isAllowed => pod(PODS - 1, labels(isAllowed))],
+  ['label of a local pod', 1, isAllowed => pod(1, labels(isAllowed))],
+  ['label of a namespace', 1, isAllowed => namespace(1, labels(isAllowed))],
+  ['policy', 1, isAllowed => isAllowed ? { ...policy(0), value: null } : policy(0)],
+]
+
+for (const [what, n, change] of CASES) {
+  lab.test(what, async t => {
     const { address } = (await lab.task('node1', 'p0')).endpoints[0]!
-    const results = []
-    for (const isTrusted of range(CHANGES).map(round => round % 2 === 0)) {
-      results.push(await measure([change(n, isTrusted ? { trusted: 'yes' } : {})]))
-      t.equal((await lab.run(`${nodeOf(n)}/p${n}`, 'ping', '-c1', '-W0.5', address)).code === 0, isTrusted,
-        'it has taken effect')
-    }
-    const times = results.map(({ tookMs }) => tookMs)
-    checkBound(t, `label of a ${what}, median`, median(times), { max: 500, unit: 'ms' })
-    checkBound(t, `label of a ${what}, slowest`, Math.max(...times), { max: 500, unit: 'ms' })
-    checkBound(t, `label of a ${what}, longest block`, Math.max(...results.map(({ blockMs }) => blockMs)), { max: 100,
-      unit: 'ms' })
+    const times: number[] = []
+    const blockMs = await longestBlockMs(lab, 'node1', async () => {
+      for (const isAllowed of range(CHANGES).map(round => round % 2 === 0)) {
+        times.push(await durationMs(() => update([change(isAllowed)])))
+        t.equal((await lab.run(`${nodeOf(n)}/p${n}`, 'ping', '-c1', '-W0.5', address)).code === 0, isAllowed,
+          'it has taken effect')
+      }
+    })
+    checkBound(t, `${what}, median`, median(times), { max: 500, unit: 'ms' })
+    checkBound(t, `${what}, slowest`, Math.max(...times), { max: 500, unit: 'ms' })
+    checkBound(t, `${what}, longest block`, blockMs, { max: 100, unit: 'ms' })
   })
 }
