@@ -9,8 +9,8 @@ import { isReady, type Pod, PODS } from './kubernetes-api.ts'
 import { HOME } from './kubernetes-config.ts'
 import { PAGE, server } from './kubernetes-pods.ts'
 import { addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
-import { agentOn, buildImage, IMAGE, loadImage, MANIFEST, NEW_IMAGE, otherContainers, untilAgents, untilManagers,
-  withTestTimers } from './manifest.ts'
+import { agentLog, agentOn, buildImage, IMAGE, loadImage, MANIFEST, NEW_IMAGE, otherContainers, untilAgents,
+  untilManagers, withTestTimers } from './manifest.ts'
 
 const POLICIES = '/apis/networking.k8s.io/v1/namespaces/default/networkpolicies'
 
@@ -75,6 +75,7 @@ cluster.setUp('the upgrade restarts no pod, and leaves the CA key on three nodes
   await untilReaches('old-node3', 'guarded') // the previous release ignores it
   await apply(manifest, NEW_IMAGE)
   await untilAgents(cluster, ({ spec }) => spec.containers[0]!.image === NEW_IMAGE)
+  for (const node of lab.nodes) t.match(await agentLog(cluster, node), /"from":"standby".*forwarding resumed/, node)
   await untilOnly('guarded', 'old-node2', 'old-node3')
   managers = await untilManagers(cluster, lab.nodes, 3)
   worker = lab.nodes.find(node => !managers.includes(node))!

@@ -165,7 +165,7 @@ export async function agentOn(k8s: Kubernetes, node: string): Promise<Agent> {
   return (await k8s.api.list<Agent>(AGENTS)).find(({ spec }) => spec.nodeName === node)!
 }
 
-async function agentLog(k8s: Kubernetes, node: string): Promise<string> {
+export async function agentLog(k8s: Kubernetes, node: string): Promise<string> {
   return k8s.lab.sh(node, `cat /var/log/pods/tapmesh_${(await agentOn(k8s, node)).metadata.name}_*/tapmesh/*.log`)
 }
 

@@ -3,10 +3,10 @@
 import type { Prefix } from '../../base/ip.ts'
 import { powerOfTwoAbove } from '../fib/row-table.ts'
 import {
-  KEY_ANY, KEY_GROUP, KEY_IPV4, KEY_IPV6, KEY_NETWORK, SERVICE_END, SERVICE_ICMP, SERVICE_SCTP, SERVICE_TCP,
+  KEY_ANY, KEY_GROUP, KEY_IPV4, KEY_IPV6, KEY_NETWORK, SERVICE_END, SERVICE_ICMP, SERVICE_TCP,
   SERVICE_UDP, SET_AT_PREFIX_KEYS, SET_BUCKETS, SET_IS_AUDIT, SET_MASK, SET_POLICY, SET_PREFIX_KEYS,
 } from './layout.ts'
-import { hashEntry } from './match.ts'
+import { hashEntry, SERVICE_SCTP } from './match.ts'
 import type { RulePeer, RulePort, RuleRow, RuleSetRow } from './rows.ts'
 
 /** ENTRY_KEY and ENTRY_VALUE. */

@@ -40,9 +40,7 @@ export const KEY_IPV4 = 0x400
 export const KEY_IPV6 = 0x500
 export const KEY_LENGTH_MASK = 0xff
 
-// A service is one of these numbers, plus the destination port for TCP, UDP and SCTP.
-/** The lowest, so that the resumed tables of a release without SCTP ports treat it like SERVICE_OTHER. */
-export const SERVICE_SCTP = -0x10000
+/** A service is one of these numbers or SERVICE_SCTP of match.ts, plus the destination port for TCP, UDP and SCTP. */
 export const SERVICE_OTHER = 0
 export const SERVICE_ICMP = 1
 export const SERVICE_TCP = 0x10000

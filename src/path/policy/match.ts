@@ -10,6 +10,11 @@ import {
 
 export const NO_POLICY = 0
 export const NO_PEER = 0
+/**
+ * The lowest service, so that the resumed tables of a release without SCTP ports treat it like SERVICE_OTHER. In
+ * layout.ts it would change the version of the snapshot, and an upgrade could not resume those tables.
+ */
+export const SERVICE_SCTP = -0x10000
 
 /** What rules are matched against. */
 export type Query = {

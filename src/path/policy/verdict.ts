@@ -10,9 +10,9 @@ import { findStation, findStationByAddress, portWord, stationWord, type Tables }
 import type { Plane } from '../plane.ts'
 import { KEY_FLAGS, KEY_PORTS, KEY_REMOTE } from './connections.ts'
 import {
-  KEY_IPV4, KEY_IPV6, SERVICE_ICMP, SERVICE_OTHER, SERVICE_SCTP, SERVICE_TCP, SERVICE_UDP, SET_IS_AUDIT, SET_POLICY,
+  KEY_IPV4, KEY_IPV6, SERVICE_ICMP, SERVICE_OTHER, SERVICE_TCP, SERVICE_UDP, SET_IS_AUDIT, SET_POLICY,
 } from './layout.ts'
-import { findPeer, findRuleSet, matchEverything, matchRules, NO_PEER, NO_POLICY } from './match.ts'
+import { findPeer, findRuleSet, matchEverything, matchRules, NO_PEER, NO_POLICY, SERVICE_SCTP } from './match.ts'
 import { FLAG_IPV6, isIcmpKey, protocolOfKey, usesPorts } from './packet.ts'
 import { INGRESS, VERDICT_ALLOWED, VERDICT_AUDITED, VERDICT_DENIED } from './state.ts'
 

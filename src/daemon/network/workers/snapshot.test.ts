@@ -43,6 +43,10 @@ test('it holds the tables, ports and node of the last update, and only root may 
   t.deepEqual([node, origin.seed, statSync(path).mode & 0o777], ['me', 7, 0o600])
 })
 
+test('its version is that of 0.1.0, so that forwarding continues during an upgrade', t => {
+  t.is(journalOf(t).file().readUInt32LE(4), 1_137_983_981)
+})
+
 test('it holds the handles of IPv6 VTEPs, which are written only when they change', t => {
   const { directory, file, save } = journalOf(t)
   const handle = vtepNumber('fd00::1')
