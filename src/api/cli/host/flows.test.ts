@@ -3,7 +3,7 @@ import { until } from '../../../base/until.test-kit.ts'
 import { endView } from '../../../daemon/diagnostics/flows/ends.ts'
 import type { ClusterFlowView } from '../../client.ts'
 import { addWorker, startTestDaemon } from '../../server/daemon.test-kit.ts'
-import { startServer } from '../../server/server.ts'
+import { StoppingError } from '../../server/http.ts'
 import { cli, start, stubLab } from '../cli.test-kit.ts'
 
 const WEB = endView('service', 'web', { service: 'web', stack: 'shop', task: 'web.2', node: 'node2' })
@@ -73,16 +73,18 @@ test('DNS names match as in a policy, and values that nothing can match are reje
 })
 
 test('--follow continues after a restart of the daemon, but does not start without one', async t => {
-  const { handlers, log, run, server, socketPath } = await stubLab(t, {
-    clusterFlows: () => ({ flows: [REFUSED] as ClusterFlowView[], nodes: [], notes: [] }),
+  let requests = 0
+  const { run, server, socketPath } = await stubLab(t, {
+    clusterFlows(_, { response }) {
+      requests += 1
+      if (requests === 2) throw new StoppingError()
+      if (requests === 3) response.destroy()
+      return { flows: [REFUSED] as ClusterFlowView[], nodes: [], notes: [] }
+    },
   })
   const { seen } = start(t, ['flows', '--follow', '--socket', socketPath, '--format', '{{.To}}'])
-  await until(() => seen.stdout === 'web\n', 'the flow is printed')
+  await until(() => seen.stdout === 'web\nweb\n', 'the flow is printed before and after the outage')
+  await until(() => seen.stderr.includes('reconnecting'), 'the outage is reported')
   await server.close()
-  await until(() => seen.stderr.endsWith('\n'), 'the outage is reported')
-  t.regex(seen.stderr, /reconnecting/)
   t.not((await run('flows', '--follow')).code, 0)
-  const restarted = await startServer({ socketPath, handlers, log })
-  t.teardown(() => restarted.close())
-  await until(() => seen.stdout === 'web\nweb\n', 'the new daemon has counted from zero')
 })

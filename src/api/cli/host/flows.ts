@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ApiError, ConflictError, UsageError } from '../../../base/errors.ts'
+import { ApiError, ConflictError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { IpAddress, Prefix } from '../../../base/ip.ts'
 import { jsonText, printableLine } from '../../../base/text.ts'
 import { matchesName } from '../../../cluster/policy/fqdn.ts'
@@ -168,8 +168,8 @@ async function follow(read: Read, listing: Listing<ClusterFlowView>, options: Op
 
 /** A daemon that is stopping or absent is a gap in the data, like a node that is down. */
 function outage(error: unknown): ClusterFlowsView {
-  if (!(error instanceof ConflictError || (error instanceof ApiError && error.facts['errno'] !== undefined)))
-    throw error
+  const isStopping = error instanceof ConflictError || (error instanceof TapmeshError && error.code === 'TM_STOPPING')
+  if (!isStopping && !(error instanceof ApiError && error.facts['errno'] !== undefined)) throw error
   return { flows: [], nodes: [], notes: ['no data from the daemon; reconnecting every second'] }
 }
 
