@@ -3,13 +3,15 @@ import test, { type ExecutionContext } from 'ava'
 import { emptyView, SELF, type View } from './model.ts'
 import { makeClient } from '../client.ts'
 import { serveMadeUp } from './cluster.test-kit.ts'
+import { Doctor } from './doctor.ts'
 import { Feed } from './feed.ts'
 import { sendOne, type Wanted } from './sender.ts'
 
 async function makeView(t: ExecutionContext) {
   const cluster = await serveMadeUp({ nodes: 2, tasksOfNode: 2, services: 2 })
   const client = makeClient({ socketPath: cluster.socketPath })
-  const feed = new Feed({ client, clock: { nowMs: () => performance.now(), wallMs: () => 0 }, mayChange: false })
+  const clock = { nowMs: () => performance.now(), wallMs: () => 0 }
+  const feed = new Feed({ client, clock, doctor: new Doctor(client, clock), mayChange: false })
   const end = await feed.subscribe(() => {})
   t.teardown(() => {
     end()
