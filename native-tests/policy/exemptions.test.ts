@@ -81,10 +81,10 @@ lab.test('deleted rules and chains return without a periodic check, and are then
   const count = async (): Promise<number> => (await list()).split(' comment ').length
   const complete = await count()
   const firstRule = async (): Promise<string> =>
-    /comment .* # (handle \d+)/.exec(await nft(`list chain ${TABLE} check-0`))![1]!
+    /chain (check-\d+) .*\n.*comment .* # (handle \d+)/.exec(await list())!.slice(1).join(' ')
   for (const damage of [
     async () => `flush table ${TABLE}`,
-    async () => `delete rule ${TABLE} check-0 ${await firstRule()}`,
+    async () => `delete rule ${TABLE} ${await firstRule()}`,
     async () => `delete chain ${TABLE} forward-from-tasks`,
     async () => `insert rule ${TABLE} forward-from-tasks accept comment "inserted"`,
   ]) {

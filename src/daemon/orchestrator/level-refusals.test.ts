@@ -2,6 +2,7 @@
 import test from 'ava'
 import { policySpec } from '../../cluster/policy/spec.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
+import { KubernetesObjects } from '../network/policy-tables/kubernetes.ts'
 import { Networks } from '../network/networks/networks.ts'
 import { Secrets } from '../runtime/secrets/secrets.ts'
 import { memoryState } from '../store/node-state.test-kit.ts'
@@ -20,6 +21,7 @@ function setUp() {
     state: memoryState({ link }),
     clock: { ...all.parts.clock, after: () => () => {} },
     handlers: { observe: () => {} },
+    kubernetes: new KubernetesObjects(),
     enforced: async () => {},
   }
   return {
