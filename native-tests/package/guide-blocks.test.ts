@@ -126,7 +126,7 @@ t.test('ssh forwards the web UI', { skip }, async t => {
     mkdir -p ~/.ssh; cd ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f id_ed25519; cp id_ed25519.pub authorized_keys
     echo node1 "$(cat /etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts; systemctl start ssh`)
   const desk = ['ip', 'netns', 'exec', 'desk']
-  const ssh = host.start(...desk, 'sh', '-c', `exec ${blockOf('monitor', 'Share the web UI', 'sh')}`)
+  const ssh = host.start(...desk, 'sh', '-c', `exec ${blockOf('web-ui', 'Start the UI', 'sh')}`)
   t.teardown(() => ssh.stop())
   t.match(await untilSucceeds(...desk, 'curl', '-fsS', 'http://127.0.0.1:4780/'), /<title>tapmesh/)
 })

@@ -359,7 +359,8 @@ const subjects: readonly Subject[] = [
   {
     name: 'builds and settings in the guides',
     isReleaseOnly: true,
-    paths: ['packaging/kubernetes/Containerfile', ...under('docs/how-to', 'install kubernetes host-access monitor')],
+    paths: ['packaging/kubernetes/Containerfile',
+      ...under('docs/how-to', 'install kubernetes host-access monitor web-ui')],
     jobs: ['package/guide-blocks'],
   },
   {
