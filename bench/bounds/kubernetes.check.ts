@@ -79,7 +79,7 @@ lab.test(`${APPS} policies`, async t => {
   const blockMs = await longestBlockMs(lab, 'node1', async () => {
     t.comment(`measured first load of all objects: ${Math.round(await durationMs(() => update(all)))} ms`)
   })
-  t.comment(`measured first load of all objects, longest block: ${Math.round(blockMs)} ms`)
+  checkBound(t, 'first load of all objects, longest block', blockMs, { max: 100, unit: 'ms' })
 })
 
 const labels = (isTrusted: boolean) => isTrusted ? { trusted: 'yes' } : {}
