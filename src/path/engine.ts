@@ -1,8 +1,8 @@
 // hot: one breath of the packet worker: wait, then serve each port that has something, one batch.
 // The tunnel comes first; what local ports send goes there together, at the end.
 import type { Waiter } from '../kernel/io/port.ts'
-import { ageFlows, sweepFlows } from './conntrack/ageing.ts'
-import { COUNT_BREATHS } from './counters.ts'
+import { ageFlows, hasFlowTimers, sweepFlows } from './conntrack/ageing.ts'
+import { COUNT_BREATHS, GAUGE_LEARNED } from './counters.ts'
 import { hear } from './fdb/apply-updates.ts'
 import { age } from './fdb/fdb.ts'
 import { flushAll } from './flush.ts'
@@ -19,6 +19,16 @@ export const TOKEN_FIRST_PORT = 3
 
 /** Entries that may age out in one breath, so that it stays short. */
 const AGED_PER_BREATH = 256
+
+const AGING_WAIT_MS = 1000
+const IDLE_WAIT_MS = 60_000
+
+/** How long the worker may sleep. It needs a tick only while something can expire, or to read other workers' updates. */
+export function longestWaitMs(plane: Plane): number {
+  const needsTick = hasFlowTimers(plane.flows) || plane.counters[GAUGE_LEARNED] !== 0 || plane.news.others.length > 0
+    || (plane.sealing !== null && plane.sealing.reassembly.isWaiting)
+  return needsTick ? AGING_WAIT_MS : IDLE_WAIT_MS
+}
 
 /** Answers true when the wake token was among the ready ones. */
 export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolean {

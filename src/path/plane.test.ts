@@ -3,9 +3,10 @@
 import test from 'ava'
 import { MemoryQueue } from '../kernel/io/memory-wire.ts'
 import type { DropName } from './counters.ts'
-import { breathe, TOKEN_WAKE } from './engine.ts'
+import { breathe, longestWaitMs, TOKEN_WAKE } from './engine.ts'
 import { payloadOf, station, udpFrame } from './frames.test-kit.ts'
 import { Lab } from './lab.test-kit.ts'
+import { connect, serviceLab } from './lb/services.test-kit.ts'
 
 const PAYLOAD = payloadOf(20)
 
@@ -132,4 +133,25 @@ test('a new image is in use at once: VNI, members and MTU', t => {
   a.send(udpFrame(a, b, PAYLOAD))
   lab.run()
   t.deepEqual(one!.drops(), { too_large: 1, no_vtep: 1 })
+})
+
+test('a worker ticks each second only while it has learned MACs', t => {
+  const lab = new Lab()
+  const [a, b] = [lab.host(0).addEndpoint('10.0.1.2'), lab.host(1).addEndpoint('10.0.1.3')]
+  const { plane } = lab.host(1)
+  t.is(longestWaitMs(plane), 60_000)
+  a.send(udpFrame(a, b, PAYLOAD))
+  lab.run()
+  t.is(longestWaitMs(plane), 1000)
+  lab.advance(3_600_000)
+  t.is(longestWaitMs(plane), 60_000)
+})
+
+test('a worker ticks each second only while it has flows', t => {
+  const { client, lab, one, there } = serviceLab()
+  t.is(longestWaitMs(one.plane), 60_000)
+  connect(lab, client, [there], 5000)
+  t.is(longestWaitMs(one.plane), 1000)
+  lab.advance(7 * 86_400_000)
+  t.is(longestWaitMs(one.plane), 60_000)
 })

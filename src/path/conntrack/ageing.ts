@@ -3,7 +3,7 @@ import { COUNT_FLOWS_AGED, COUNT_FLOWS_UNSERVED } from '../counters.ts'
 import { findBackendOf, findNetwork, servesStill, type Tables } from '../fib/tables.ts'
 import {
   BACKEND_ID_SHIFT, FLOW_BACKEND, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE,
-  ORPHAN_SECONDS, PHASES, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS, STATE_ORPHAN,
+  ORPHAN_SECONDS, PHASES, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS, SHARD_USED, STATE_ORPHAN,
 } from './memory.ts'
 import {
   type Flows, isOwnFlow, NO_FLOW, oldestOf, phaseSeconds, rebindFlow, removeFlow, renewFlow, ROW_MASK, SHARD_SHIFT,
@@ -46,6 +46,11 @@ export function ageFlows(t: Flows, nowSeconds: number, most: number): boolean {
     if (left === 0) hasMore = true
   }
   return hasMore
+}
+
+/** Whether ageFlows() will have work to do even if no packet arrives. */
+export function hasFlowTimers(t: Flows): boolean {
+  return (t.own.head[SHARD_USED]! | t.own.head[SHARD_HOLD_SECONDS]!) !== 0
 }
 
 /** Another worker notes when it heard of a flow, and cannot move it behind those it comes after. */

@@ -134,6 +134,7 @@ export function learnTold(t: Learned, vni: number, networkMax: number, high: num
  * Answers true when `most` was reached, so that there may be more.
  */
 export function age(t: Learned, nowSeconds: number, most: number): boolean {
+  if (t.counters[GAUGE_LEARNED] === 0) return false
   let left = most
   for (let list = 0; list < NETWORKS_MAX && left > 0; list++) {
     for (;;) {

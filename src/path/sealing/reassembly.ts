@@ -37,6 +37,12 @@ export class Reassembly {
     for (let slot = 0; slot < REASSEMBLED_MAX; slot++) makeAddressed(ring, this.recordAt(slot))
   }
 
+  /** Whether a record is incomplete. */
+  get isWaiting(): boolean {
+    for (let slot = 0; slot < REASSEMBLED_MAX; slot++) if (this.#count[slot] !== 0) return true
+    return false
+  }
+
   recordAt(slot: number): number {
     return this.#records + slot * SLOT_OCTETS
   }

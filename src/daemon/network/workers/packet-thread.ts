@@ -22,7 +22,9 @@ import { makeSenderAddress, makeUdpArea, makeUdpArea6, UdpPort } from '../../../
 import { Uring, URING_ENTRIES } from '../../../kernel/io/uring.ts'
 import { openUringQueues } from '../../../kernel/io/uring-queues.ts'
 import { AesOcb } from '../../../kernel/libcrypto.ts'
-import { breathe, TOKEN_FIRST_PORT, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../../path/engine.ts'
+import {
+  breathe, longestWaitMs, TOKEN_FIRST_PORT, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE,
+} from '../../../path/engine.ts'
 import { PlaneFaults } from '../../../path/faults/plane-faults.ts'
 import { forget } from '../../../path/fdb/fdb.ts'
 import { makeLearnedRows } from '../../../path/fdb/rows.ts'
@@ -41,9 +43,6 @@ import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.t
 import { makeTrace } from '../../../path/trace/memory.ts'
 import { warmTrace } from '../../../path/trace/warm.ts'
 import type { FromWorker, GsoTun, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
-
-/** An idle worker looks at its clock this often, to let learned entries age. */
-const IDLE_MS = 1000
 
 assert(parentPort !== null, 'packet-thread.ts is started as a worker')
 const control = parentPort
@@ -102,7 +101,7 @@ function openPorts(): Underlay {
 
 function run(): void {
   for (;;) {
-    const woken = breathe(plane, epoll, faults.waitMs(IDLE_MS))
+    const woken = breathe(plane, epoll, faults.waitMs(longestWaitMs(plane)))
     faults.letGo()
     if (plane.deadSlot >= 0) buryPort(plane.deadSlot, plane.deadErrno)
     if (plane.probes.count > 0) tellProbes()
