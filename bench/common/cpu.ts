@@ -89,7 +89,7 @@ function usedTicks(
   return sum
 }
 
-function descends(snapshot: Snapshot, pid: number, isRoot: (pid: number) => boolean): boolean {
+export function descends(snapshot: Snapshot, pid: number, isRoot: (pid: number) => boolean): boolean {
   for (let at = pid; at > 0; at = snapshot.processes.get(at)?.parent ?? 0) {
     if (isRoot(at)) return true
   }
@@ -103,7 +103,7 @@ export function residentOctets(pid: number): number {
 }
 
 /** A process may end between its listing and its reading. */
-function readOrEmpty(path: string): string {
+export function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {

@@ -1,4 +1,4 @@
-// Two hosts in miniature: each has a network, mount, UTS and PID namespace of its own, a private
+// Two hosts in miniature: each has a network, mount, UTS, IPC and PID namespace of its own, a private
 // /run, and one end of a veth pair (eth1, MTU 1500). Process 1 of a host reads a pipe that this
 // process holds, so a host ends with all that runs in it even when this process is killed with -9.
 import { spawn, type ChildProcess } from 'node:child_process'
@@ -92,13 +92,13 @@ const HOST_SCRIPT = 'mount -t tmpfs -o mode=755 tmpfs /run && mkdir /run/netns '
 
 async function openHost(index: 1 | 2, holders: ChildProcess[]): Promise<Host> {
   const name = `h${index}`
-  const holder = spawn('unshare', ['--mount', '--net', '--uts', '--pid', '--fork', '--kill-child',
+  const holder = spawn('unshare', ['--mount', '--net', '--uts', '--ipc', '--pid', '--fork', '--kill-child',
     '--mount-proc', '--propagation', 'private', 'sh', '-c', HOST_SCRIPT, name])
   holders.push(holder)
   const watched = watch(holder, index)
   await watched.until(/^ready$/m, `host ${name}`)
   const pid = childOf(holder.pid)
-  const enter = (netns: Netns) => ['nsenter', '-t', String(pid), '-m', '-u', '-p',
+  const enter = (netns: Netns) => ['nsenter', '-t', String(pid), '-m', '-u', '-i', '-p',
     netns === null ? '--net' : `--net=/proc/${pid}/root/run/netns/${netns}`]
   return {
     index, name, pid, address: `192.168.56.1${index}`,

@@ -1,6 +1,7 @@
 // The result pages of bench/, generated from the reports that --write stored in bench/results.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { type AppsReport, appsTextOf } from '../applications/report.ts'
 import { direct, haproxy, nftables } from '../balancer/balancers.ts'
 import { type BalanceReport, balanceTextOf } from '../balancer/report.ts'
 import { tapmeshBalancer } from '../balancer/tapmesh.ts'
@@ -21,6 +22,10 @@ export function pages(): Record<string, string> {
     'results.svg': chartOf(tunnel),
     'BALANCE.md': headOf('Load balancer benchmark', 'bench/balance', 'balance-latest.json')
       + balanceTextOf(balance, balancers),
+    ...existsSync(join(BENCH, 'results', 'apps-latest.json')) && {
+      'APPS.md': headOf('Application benchmark', 'bench/apps', 'apps-latest.json')
+        + appsTextOf(withoutBefore(stored<AppsReport>('apps-latest.json'))),
+    },
   }
 }
 
@@ -33,7 +38,7 @@ function stored<T>(file: string): T {
 }
 
 /** The pages show current figures only, also if the run compared two trees. */
-function withoutBefore(report: Report): Report {
+function withoutBefore<T extends Pick<Report, 'versions' | 'subjects' | 'byRound'>>(report: T): T {
   const { before: _, ...versions } = report.versions
   const isCurrent = (subject: string): boolean => !subject.endsWith('before')
   return { ...report, versions, subjects: report.subjects.filter(isCurrent),

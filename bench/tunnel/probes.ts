@@ -1,7 +1,8 @@
 // The measurements: each probe drives one kind of traffic over a data path and reads some rows.
 import type { Snapshot } from '../common/cpu.ts'
-import { machineSeconds, residentOctets, takeSnapshot, treeSeconds } from '../common/cpu.ts'
+import { machineSeconds, takeSnapshot, treeSeconds } from '../common/cpu.ts'
 import { BenchError, waitUntil } from '../common/hosts.ts'
+import { memoryBytes, processesOf } from '../common/memory.ts'
 import { askForAnswers, sendDatagrams, startEchoes } from './load.ts'
 import type { RowKey } from './rows.ts'
 import type { DataPath } from './subjects.ts'
@@ -165,11 +166,8 @@ function quantile(sorted: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? NaN
 }
 
-/** Of the host whose processes are larger. */
-export async function memory(path: DataPath): Promise<Readings> {
-  const hosts = new Map<number, number>()
-  for (const daemon of path.daemons) {
-    hosts.set(daemon.host, (hosts.get(daemon.host) ?? 0) + residentOctets(daemon.pid()))
-  }
-  return hosts.size === 0 ? {} : { rss: Math.max(...hosts.values()) / 1e6 }
+/** All of the tunnel's processes, on the host where they are larger. */
+export async function memory({ daemons, ends }: DataPath): Promise<Readings> {
+  if (daemons.length === 0) return {}
+  return { rss: Math.max(...ends.map(({ host }) => memoryBytes(processesOf(host, daemons)))) / 1e6 }
 }

@@ -27,14 +27,24 @@ export function roundRatiosOf(samples: readonly Sample[]): RoundRatio[] {
   }))
   return [...COMPARISONS, ...changes.values()].flatMap(comparison => {
     const ofRow = samples.filter(({ setting, row }) => setting === comparison.setting && row === comparison.row)
-    const ratios = ofRow.filter(({ subject }) => subject === comparison.subject).flatMap(ours => {
-      const theirs = ofRow.find(({ subject, round }) => subject === comparison.reference && round === ours.round)
-      return theirs === undefined || theirs.value <= 0 ? [] : [ours.value / theirs.value]
-    }).sort((a, b) => a - b)
-    if (ratios.length === 0) return []
-    const quartiles = [quantile(ratios, 0.25), quantile(ratios, 0.5), quantile(ratios, 0.75)] as const
-    return [{ ...comparison, rounds: ratios.length, quartiles }]
+    const ratios = pairedRatios(ofRow, comparison.subject, comparison.reference)
+    return ratios.length === 0 ? [] : [{ ...comparison, rounds: ratios.length, quartiles: quartilesOf(ratios) }]
   })
+}
+
+/** One ratio for each round in which both subjects have a sample. */
+export function pairedRatios(
+  samples: readonly Pick<Sample, 'subject' | 'round' | 'value'>[], subject: string, reference: string,
+): number[] {
+  return samples.filter(sample => sample.subject === subject).flatMap(ours => {
+    const theirs = samples.find(sample => sample.subject === reference && sample.round === ours.round)
+    return theirs === undefined || theirs.value <= 0 ? [] : [ours.value / theirs.value]
+  })
+}
+
+export function quartilesOf(values: readonly number[]): RoundRatio['quartiles'] {
+  const sorted = values.toSorted((a, b) => a - b)
+  return [quantile(sorted, 0.25), quantile(sorted, 0.5), quantile(sorted, 0.75)]
 }
 
 /** Interpolates between the two nearest values. */

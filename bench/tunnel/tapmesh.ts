@@ -8,10 +8,11 @@ import { BenchError, fileIn, lastWords, waitUntil } from '../common/hosts.ts'
 import type { DataPath, End, Subject } from './subjects.ts'
 import { onBoth, TUNNEL_MTU, tunnelAddress, VNI } from './subjects.ts'
 
-const ROOT = join(import.meta.dirname, '..', '..')
-const commandOf = (tree: string): string => join(tree, 'bin', 'tapmesh')
+export const ROOT = join(import.meta.dirname, '..', '..')
+export const commandOf = (tree: string): string => join(tree, 'bin', 'tapmesh')
 export const TAPMESH = commandOf(ROOT)
 const START_TIMEOUT_MS = 15_000
+const VIP_TIMEOUT_MS = 15_000
 const STATUS_TIMEOUT_MS = 5_000
 /** Until some 12 s after a start V8 compiles, and collects what the start has left, on up to a sixth of a processor. */
 const WARM_UP_SECONDS = 8
@@ -54,6 +55,29 @@ async function raiseSealed(hosts: Hosts['pair'], tree: string): Promise<DataPath
   await two.run([TAPMESH, 'join', '--token', token.trim(), one.address])
   return { mtu: TUNNEL_MTU - SEALED_OVERHEAD_OCTETS, ends: await onBoth(hosts, addTask), daemons,
     warmUpSeconds: WARM_UP_SECONDS }
+}
+
+/** Host 1 is the manager and host 2 a worker. Returns their daemons. */
+export async function startCluster(hosts: Hosts['pair'], tree = ROOT): Promise<readonly Running[]> {
+  const [one, two] = hosts
+  const daemons = await onBoth(hosts, host => startDaemon(host, 1, tree))
+  await one.run([commandOf(tree), 'init'])
+  const token = await one.run([commandOf(tree), 'join-token', '-q', 'worker'])
+  await two.run([commandOf(tree), 'join', '--token', token.trim(), one.address])
+  return daemons
+}
+
+/** The address is a lease, which comes a moment after the service. */
+export async function virtualAddress(manager: Host, service: string): Promise<string> {
+  let address = ''
+  await waitUntil(async () => {
+    const said = await manager.run([TAPMESH, 'service', 'inspect', '--format',
+      '{{json .Endpoint.VirtualIPs}}', service])
+    const [vip] = JSON.parse(said) as { Addr: string }[]
+    address = vip?.Addr.split('/')[0] ?? ''
+    return address !== ''
+  }, VIP_TIMEOUT_MS, 'the service VIP')
+  return address
 }
 
 /** One that answers. */
