@@ -11,8 +11,9 @@ export type Family = 4 | 6
 const BITS = { 4: 32, 6: 128 } as const
 const ADDRESS_COUNT = { 4: 1n << 32n, 6: 1n << 128n } as const
 
+let loaded: typeof ipaddr | undefined
 /** Only IPv6 text needs the library, so most commands never load it. */
-const library = (): typeof ipaddr => createRequire(import.meta.url)('ipaddr.js') as typeof ipaddr
+const library = (): typeof ipaddr => loaded ??= createRequire(import.meta.url)('ipaddr.js') as typeof ipaddr
 
 export class IpAddress {
   readonly family: Family
