@@ -42,7 +42,7 @@ export function peerLabels({ labels, service }: Pick<TaskIdentity, 'labels' | 's
 /** Whether a peer of a rule matches the task. */
 export function matchesTask(selector: TaskSelector, task: TaskIdentity): boolean {
   if (selector.pods !== undefined) return matchesPod(selector.pods, task.pod)
-  return matches(selector, { ...task, labels: peerLabels(task) })
+  return matches(selector, task) && (task.service !== null || matches(selector, { ...task, labels: peerLabels(task) }))
 }
 
 function matches({ service, stack, labels = [], network }: TaskSelector, task: TaskIdentity): boolean {

@@ -5,12 +5,14 @@ import { specRequiringPolicy } from '../legacy/template.ts'
 import type { ServiceRow, ServiceSpec } from '../services/rows.ts'
 import { selects, serviceIdentity } from './select.ts'
 import { DIRECTIONS, type PolicySpec } from './spec.ts'
+import type { TargetIndex } from './target-index.ts'
 
 type Stamps = ReadonlyMap<string, bigint>
 type Awaited = NonNullable<ServiceRow['awaitedPolicies']>
+type Policy = Readonly<{ key: string; spec: PolicySpec; stamp: bigint }>
 
 export type PolicyTables = Readonly<{
-  policies: ReadonlyMap<string, Readonly<{ spec: PolicySpec; stamp: bigint }>>
+  policyTargets: Pick<TargetIndex<Policy>, 'candidates'>
   policyStamps: Stamps
   networks: ReadonlyMap<string, Readonly<{ name: string; defaultDeny?: boolean | undefined }>>
 }>
@@ -36,9 +38,9 @@ export function withPolicyMarks(row: ServiceRow, tables: PolicyTables, renew = f
   for (const direction of DIRECTIONS) {
     const all = selecting.filter(({ spec }) => spec[direction] !== undefined)
     const strictest = all.some(({ spec }) => !spec.audit) ? all.filter(({ spec }) => !spec.audit) : all
-    const kept = renew ? undefined : strictest.find(({ id }) => id in before)
-    if (kept !== undefined) awaited[kept.id] = before[kept.id]!
-    else if (strictest[0] !== undefined) awaited[strictest[0].id] ??= String(strictest[0].stamp)
+    const kept = renew ? undefined : strictest.find(({ key }) => key in before)
+    if (kept !== undefined) awaited[kept.key] = before[kept.key]!
+    else if (strictest[0] !== undefined) awaited[strictest[0].key] ??= String(strictest[0].stamp)
   }
   const isAwaiting = Object.keys(awaited).length > 0
   const spec = specRequiringPolicy(row.spec, isAwaiting || networks.some(({ id }) => tables.networks.get(id)!.defaultDeny))
@@ -47,9 +49,9 @@ export function withPolicyMarks(row: ServiceRow, tables: PolicyTables, renew = f
 }
 
 /** The latest first. No policy applies on the host network. */
-function policiesSelecting(service: ServiceSpec, { networks, policies }: PolicyTables) {
-  if (service.task.hostNetwork === true || policies.size === 0) return []
+export function policiesSelecting(service: ServiceSpec, { networks, policyTargets }: PolicyTables): Policy[] {
+  if (service.task.hostNetwork === true) return []
   const identity = serviceIdentity(service, networks)
-  return [...policies].filter(([, { spec }]) => selects(spec, identity))
-    .map(([id, { spec, stamp }]) => ({ id, spec, stamp })).sort((a, b) => Number(b.stamp - a.stamp))
+  return policyTargets.candidates(identity).filter(({ spec }) => selects(spec, identity))
+    .sort((a, b) => Number(b.stamp - a.stamp))
 }

@@ -7,7 +7,7 @@ import { requiresPolicy } from '../../../cluster/legacy/template.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { bench, input, NOW, WEB } from '../services/services.test-kit.ts'
-import { markWrites } from './marker.ts'
+import { affectedServices, markWrites, ServiceMarker } from './marker.ts'
 
 function setUp() {
   const all = bench(true, 3)
@@ -107,4 +107,34 @@ test('no rollback loses the marks', async t => {
   const automatic = reversal(row(), WEB, first, NOW, '').row
   t.true(requiresPolicy(automatic.spec.task))
   t.deepEqual(automatic.awaitedPolicies, row().awaitedPolicies)
+})
+
+test('a change of a policy affects the services that it selects, and those that awaited it', async t => {
+  const { mark, records, services, setPolicy } = setUp()
+  await services.create(input())
+  const other = { ingress: [], targets: [{ service: 'db' }] }
+  for (const [spec, expected] of [[other, []], [{ ingress: [] }, [WEB]], [other, [WEB]], [null, []],
+    [{ egress: [] }, [WEB]], [null, [WEB]]]) {
+    setPolicy('a', spec)
+    t.deepEqual([affectedServices(records, new Set(idsOf('a'))), mark()], [expected, expected.length])
+  }
+})
+
+test('many services are marked in small writes, which are not each waited for once one was not stored', async t => {
+  const { parts, records, services, setPolicy } = setUp()
+  for (let n = 0; n < 40; n++) await services.create(input({ name: `s${n}`, replicas: 0 }))
+  setPolicy('a', { ingress: [], targets: [{}] })
+  const { link } = parts.state
+  const [ids, write, waiting] = [affectedServices(records, new Set(idsOf('a'))), link.write, []]
+  link.write = writes => waiting.push(...writes)
+  for (const [hasMajority, expected] of [[false, [8, 32]], [true, [8, 8, 8, 8, 8, 0]]]) {
+    const sizes = []
+    link.flush = async () => {
+      const writes = waiting.splice(0)
+      sizes.push(writes.length)
+      if (hasMajority) write(writes)
+    }
+    t.deepEqual([await new ServiceMarker(parts).mark(link, ids), sizes], [[], expected])
+  }
+  t.deepEqual(ids.flatMap(id => markWrites(records, id)), [])
 })

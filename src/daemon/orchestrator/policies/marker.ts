@@ -1,7 +1,10 @@
 // Keeps the rows of services in line with the policies: see cluster/policy/service-marks.ts. Commands do that at once.
 // One manager repairs what they cannot see: concurrent commands, automatic rollbacks and writes of managers below level 3.
 import { messageOf } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { Throttle } from '../../../base/throttle.ts'
+import type { Watched } from '../../../base/watched-map.ts'
+import { selects, serviceIdentity } from '../../../cluster/policy/select.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import { supports } from '../../../cluster/features/level.ts'
 import { serviceOfKey } from '../../../cluster/services/removals.ts'
@@ -16,12 +19,16 @@ type Parts = Needs<'clock' | 'log' | 'state'>
 
 /** By then, the rows that a command wrote together have normally all arrived. */
 export const REPAIR_DELAY_MS = 1000
+/** Every node verifies and applies the rows of one write without a pause. */
+const SERVICES_PER_TURN = 8
 
 export class ServiceMarker {
   readonly #parts: Parts
   readonly #repairs: Throttle
   /** IDs of the services to check. */
   readonly #due = new Set<string>()
+  /** IDs of the policies whose services to check. */
+  readonly #duePolicies = new Set<string>()
   #areAllDue = false
   #unwatch: (() => void)[] = []
 
@@ -39,44 +46,79 @@ export class ServiceMarker {
     this.#repairs.close()
   }
 
-  /** Returns a message for each service that could not be written. */
-  mark(link: ClusterLink, ids: Iterable<string> = link.records.facts.services.keys()): string[] {
-    return [...ids].flatMap(id => {
-      try {
-        const writes = markWrites(link.records, id)
-        if (writes.length > 0) link.write(writes)
-        return []
-      } catch (err) {
-        const service = link.records.facts.services.get(id)?.spec.name
-        this.#parts.log.error({ service, err }, 'failed to record the policies of a service')
-        return [`service ${service} can still run on nodes that do not enforce its policies: ${messageOf(err)}`]
-      }
-    })
+  /** Resolves as link.flush(), with a message for each service that could not be written. */
+  async mark(link: ClusterLink, ids: readonly string[]): Promise<string[]> {
+    const messages: string[] = []
+    let areStored = true
+    for (let at = 0; at < ids.length; at += SERVICES_PER_TURN) {
+      await nextTurn()
+      if (this.#parts.state.link !== link) return messages
+      const { rows } = link.records.facts
+      const written = ids.slice(at, at + SERVICES_PER_TURN).map(id => ({ id, before: rows.get(id) }))
+        .filter(({ id }) => this.#markOne(link, id, messages))
+      if (written.length === 0 || !areStored) continue
+      await link.flush()
+      // Without a majority, every further wait would last as long.
+      areStored = written.some(({ before, id }) => rows.get(id) !== before)
+    }
+    await link.flush()
+    return messages
+  }
+
+  /** Returns whether it has written the row. */
+  #markOne(link: ClusterLink, id: string, messages: string[]): boolean {
+    try {
+      const writes = markWrites(link.records, id)
+      if (writes.length > 0) link.write(writes)
+      return writes.length > 0
+    } catch (err) {
+      const service = link.records.facts.services.get(id)?.spec.name
+      this.#parts.log.error({ service, err }, 'failed to record the policies of a service')
+      messages.push(`service ${service} can still run on nodes that do not enforce its policies: ${messageOf(err)}`)
+      return false
+    }
   }
 
   #follow(): void {
     for (const unwatch of this.#unwatch) unwatch()
     const records = this.#parts.state.link?.records
-    const schedule = (key?: string): void => {
-      if (key === undefined) this.#areAllDue = true
-      else this.#due.add(serviceOfKey(key))
+    const watch = (table: Watched<unknown>, note: (key: string) => void): () => void => table.watch(key => {
+      note(key)
       this.#repairs.callIn(REPAIR_DELAY_MS)
-    }
-    this.#unwatch = records === undefined ? [] : [records.services.watch(key => schedule(key)),
-      ...[records.policyStamps, records.networks, records.facts.nodes].map(table => table.watch(() => schedule()))]
+    })
+    this.#unwatch = records === undefined ? [] : [
+      watch(records.services, key => this.#due.add(serviceOfKey(key))),
+      watch(records.policyStamps, id => this.#duePolicies.add(id)),
+      ...[records.networks, records.facts.nodes].map(table => watch(table, () => { this.#areAllDue = true })),
+    ]
   }
 
   #repair(): void {
     const { link } = this.#parts.state
     if (link !== null && isResponsible(link)) {
-      if (!link.isCaughtUp && link.records.facts.nodes.size - link.records.facts.awayCount > 1) {
+      const { records } = link
+      if (!link.isCaughtUp && records.facts.nodes.size - records.facts.awayCount > 1) {
         return this.#repairs.callIn(REPAIR_DELAY_MS)
       }
-      this.mark(link, this.#areAllDue ? undefined : this.#due)
+      const ids = this.#areAllDue ? [...records.facts.services.keys()]
+        : [...this.#due, ...affectedServices(records, this.#duePolicies)]
+      this.mark(link, ids).catch(err => this.#parts.log.error({ err }, 'failed to record the policies of services'))
     }
     this.#due.clear()
+    this.#duePolicies.clear()
     this.#areAllDue = false
   }
+}
+
+/** The IDs of the services whose marks may be wrong after a change of the policies with these IDs. */
+export function affectedServices({ facts, networks, policies }: ClusterRecords, changed: ReadonlySet<string>): string[] {
+  if (changed.size === 0) return []
+  const specs = [...changed].flatMap(id => policies.get(id)?.spec ?? [])
+  return [...facts.services.keys()].filter(id => {
+    const { awaitedPolicies = {}, spec } = facts.rows.get(id)!
+    const identity = serviceIdentity(spec, networks)
+    return Object.keys(awaitedPolicies).some(one => changed.has(one)) || specs.some(one => selects(one, identity))
+  })
 }
 
 function isResponsible({ isManager, nodeId, records: { facts } }: ClusterLink): boolean {

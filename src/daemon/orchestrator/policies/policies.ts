@@ -18,7 +18,7 @@ import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 import { networkPolicyViews } from './kubernetes.ts'
-import { ServiceMarker } from './marker.ts'
+import { affectedServices, ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
 import type { PolicyChanged, PolicyView } from './views.ts'
 
@@ -49,7 +49,7 @@ export class Policies {
 
   get(which: string): PolicyView {
     const { records } = this.#link()
-    const policy = findPolicy(records, which, networkPolicyViews(this.#parts.kubernetes, records))
+    const policy = findPolicy(records, which, this.#parts.kubernetes)
     return 'tasks' in policy ? policy : policyViewer(records)(policy)
   }
 
@@ -113,13 +113,12 @@ export class Policies {
   }
 
   async #settle(link: ClusterLink, id: string): Promise<string[]> {
-    const unmarked = this.#marker.mark(link)
-    await link.flush()
+    const unmarked = await this.#marker.mark(link, affectedServices(link.records, new Set([id])))
     return [...unmarked, ...await this.#acknowledgements.collect(link, id)]
   }
 
   #findVersion(records: ClusterRecords, which: string, version: number | undefined): NamedPolicy {
-    const policy = findPolicy(records, which, networkPolicyViews(this.#parts.kubernetes, records))
+    const policy = findPolicy(records, which, this.#parts.kubernetes)
     if ('tasks' in policy) throw managedByKubernetes(policy.name)
     if (version === undefined || version === policy.version) return policy
     throw new ConflictError(`update out of sequence: policy "${policy.name}" is at version ${policy.version}, not `
@@ -156,8 +155,12 @@ function namedPolicies({ policies }: ClusterRecords): NamedPolicy[] {
   return [...policies].map(([id, row]) => ({ ...row, id, name: row.spec.name }))
 }
 
-function findPolicy(records: ClusterRecords, which: string, others: readonly PolicyView[]): NamedPolicy | PolicyView {
-  if (!which.startsWith(DEFAULT_DENY_PREFIX)) return findNamed('policy', [...namedPolicies(records), ...others], which)
+function findPolicy(records: ClusterRecords, which: string, kubernetes: KubernetesObjects): NamedPolicy | PolicyView {
+  const row = records.policies.get(policyIdOf(which)) ?? records.policies.get(which)
+  if (row !== undefined) return { ...row, id: row.key, name: row.spec.name }
+  if (!which.startsWith(DEFAULT_DENY_PREFIX)) {
+    return findNamed('policy', [...namedPolicies(records), ...networkPolicyViews(kubernetes, records)], which)
+  }
   throw new NotFoundError(`"${which}" is not a stored policy, but stands for a network that was created with `
     + '--default-deny; see `tapmesh network inspect`, and allow traffic with `tapmesh policy create`', { which })
 }

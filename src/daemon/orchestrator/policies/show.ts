@@ -4,9 +4,10 @@ import type { PolicyRow } from '../../../cluster/policy/rows.ts'
 import {
   defaultDenyPolicy, isAddressSelector, isFqdnSelector, matchesTask, selects, serviceIdentity, type TaskIdentity,
 } from '../../../cluster/policy/select.ts'
+import { policiesSelecting } from '../../../cluster/policy/service-marks.ts'
 import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster/policy/spec.ts'
 import { targetText } from '../../../cluster/policy/syntax.ts'
-import type { PublishedPort, ServiceSpec } from '../../../cluster/services/rows.ts'
+import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { INGRESS_TASK, isHostRow, namedTaskKey } from '../../store/records/shapes.ts'
 import { closedPortWarning } from './closed-ports.ts'
@@ -16,9 +17,7 @@ const UNMATCHED_SHOWN_MAX = 10
 const SIMILAR_MAX = 3
 
 /** A service, or a task without one. */
-type Workload = Readonly<{
-  identity: TaskIdentity; tasks: number; isOnHost: boolean; ports: readonly PublishedPort[]; spec?: ServiceSpec
-}>
+type Workload = Readonly<{ identity: TaskIdentity; tasks: number; isOnHost: boolean; spec?: ServiceSpec }>
 
 /** The result is valid until the records change. */
 export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Readonly<{ id: string }>) => PolicyView {
@@ -35,14 +34,13 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
     spellings(service, services).flatMap(one => spellings(network, [...networks])
       .map(other => ({ ...rest, ...one !== undefined && { service: one }, ...other !== undefined && { network: other } })))
       .filter(isKnownPeer)
-  const enforcing = [...records.policies.values()].map(({ spec }) => spec).filter(enforcesIngress)
   const closedPorts = new Map<Workload, string | null>()
   const closedPortsOf = (workload: Workload): string | null => {
-    const { identity, ports } = workload
-    if (identity.service === null || ports.length === 0) return null
+    const { spec } = workload
+    if (spec === undefined || spec.ports.length === 0) return null
     if (!closedPorts.has(workload)) {
-      const rules = enforcing.filter(spec => selects(spec, identity)).flatMap(({ ingress = [] }) => ingress)
-      closedPorts.set(workload, closedPortWarning(identity.service, ports, rules))
+      const rules = specsSelecting(records, spec).filter(enforcesIngress).flatMap(({ ingress = [] }) => ingress)
+      closedPorts.set(workload, closedPortWarning(spec.name, spec.ports, rules))
     }
     return closedPorts.get(workload) ?? null
   }
@@ -71,11 +69,11 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
 }
 
 /** A warning if the policies or default-deny networks of a service shut out the clients of its published ports. */
-export function closedPortWarnings({ networks, policies }: ClusterRecords, spec: ServiceSpec): string[] {
+export function closedPortWarnings(records: ClusterRecords, spec: ServiceSpec): string[] {
   if (spec.ports.length === 0 || spec.task.hostNetwork === true) return []
-  const identity = serviceIdentity(spec, networks)
-  const all = [...networks.values()]
-  const enforcing = [...Array.from(policies.values(), row => row.spec),
+  const identity = serviceIdentity(spec, records.networks)
+  const all = [...records.networks.values()]
+  const enforcing = [...specsSelecting(records, spec),
     ...all.filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => defaultDenyPolicy(name)),
   ].filter(policy => enforcesIngress(policy) && selects(policy, identity))
   const warning = enforcing.length === 0 ? null : closedPortWarning(spec.name, spec.ports,
@@ -84,16 +82,18 @@ export function closedPortWarnings({ networks, policies }: ClusterRecords, spec:
 }
 
 /** A warning if the egress policies of a service deny some of its own name servers. */
-export function nameServerWarnings({ networks, policies }: ClusterRecords, spec: ServiceSpec): string[] {
-  const { dns = [], hostNetwork } = spec.task
-  if (dns.length === 0 || hostNetwork === true) return []
-  const identity = serviceIdentity(spec, networks)
-  const enforcing = Array.from(policies.values(), row => row.spec)
-    .filter(policy => enforcesEgress(policy) && selects(policy, identity))
+export function nameServerWarnings(records: ClusterRecords, spec: ServiceSpec): string[] {
+  const { dns = [] } = spec.task
+  if (dns.length === 0) return []
+  const enforcing = specsSelecting(records, spec).filter(enforcesEgress)
   if (enforcing.length === 0) return []
   const denied = deniedNameServers(dns, 'udp', enforcing.flatMap(({ egress = [] }) => egress),
-    spec.task.networks.flatMap(({ id }) => networks.get(id) ?? []))
+    spec.task.networks.flatMap(({ id }) => records.networks.get(id) ?? []))
   return denied.length === 0 ? [] : [deniedNameServersText(`service ${spec.name}`, denied)]
+}
+
+function specsSelecting(records: ClusterRecords, service: ServiceSpec): PolicySpec[] {
+  return policiesSelecting(service, records).map(({ spec }) => spec)
 }
 
 function enforcesEgress({ audit, egress }: PolicySpec): boolean {
@@ -106,13 +106,13 @@ function enforcesIngress({ audit, ingress }: PolicySpec): boolean {
 
 function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[] {
   const services = [...facts.services.values()].map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
-    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true, ports: spec.ports, spec }))
+    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true, spec }))
   const standalone = [...endpoints.values()]
     .filter(row => !row.hidden && !isHostRow(row) && row.taskId !== INGRESS_TASK && !facts.tasks.has(namedTaskKey(row)))
   return [...services, ...Array.from(Map.groupBy(standalone, ({ taskId }) => taskId).values(), rows => ({
     identity: { service: null, labels: rows[0]!.labels ?? {},
       networks: rows.flatMap(({ network }) => networks.get(network)?.name ?? []) },
-    tasks: 1, isOnHost: false, ports: [],
+    tasks: 1, isOnHost: false,
   }))]
 }
 

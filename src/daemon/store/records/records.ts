@@ -9,6 +9,7 @@ import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../clus
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
 import { type PolicyRow, policyRow, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
+import { TargetIndex } from '../../../cluster/policy/target-index.ts'
 import { type SealingRow, sealingRow, TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { CONTENT_KINDS, type ContentKind } from '../../../cluster/secrets/limits.ts'
 import { contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
@@ -98,6 +99,7 @@ export class ClusterRecords {
   readonly requests = new WatchedMap<Known<RequestRow>>()
   /** By policy id. */
   readonly policies = new WatchedMap<Known<PolicyRow>>()
+  readonly policyTargets = new TargetIndex<Known<PolicyRow>>()
   /** Secrets and configs by id, without their content. */
   readonly contents: Readonly<Record<ContentKind, WatchedMap<Known<ContentRow>>>> = {
     secret: new WatchedMap(), config: new WatchedMap(),
@@ -122,6 +124,7 @@ export class ClusterRecords {
     for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
       table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
     }
+    this.policies.watch((_, after, before) => this.policyTargets.replace(before, after))
     this.settings.watch((key, row) => facts.settings.put(key, row))
     this.rollouts.watch((id, row) => facts.rollouts.put(id, row && plainRow(row)))
     this.tasks.watch((key, row) => facts.tasks.put(key, row && { ...plainRow(row),
