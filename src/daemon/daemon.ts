@@ -170,6 +170,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const enforced = async (): Promise<void> => {
     await setImmediate() // the followers of the rows run first
     if (plane.publisher.isHeld) await plane.publisher.released
+    await plane.publisher.policies.settled()
     await Promise.all([plane.datapath.caughtUp(), gatewayPolicy.apply()])
   }
   const policies = new Policies({ ...base, enforced, kubernetes: plane.publisher.policies.kubernetes })

@@ -3,6 +3,7 @@
 import { randomInt } from 'node:crypto'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { TableEditor } from '../../../path/fib/editor.ts'
 import {
   HEAD_GENERATION, HEAD_SEED, MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS,
@@ -60,6 +61,7 @@ export class Publisher {
   #areKeysStale = true
   #arePeersUnsaved = false
   #isDue = false
+  #isWorkingOff = false
 
   constructor(parts: PublisherParts) {
     const { remoteChecksum, state, tunnel: { resumed, traffic } } = parts
@@ -122,6 +124,7 @@ export class Publisher {
 
   /** Replaces the resumed tables. */
   release(): void {
+    this.policies.update(Infinity) // a task in the backlog would lose the rules that it has in those tables
     this.#isReleased = true
     this.#released.resolve()
     this.publish()
@@ -129,6 +132,10 @@ export class Publisher {
 
   /** The daemon is stopping. The workers and the snapshot keep their tables, whatever its components undo. */
   freeze(): void {
+    if (this.policies.hasBacklog) {
+      this.policies.update(Infinity)
+      this.publish()
+    }
     this.#isFrozen = true
     this.policies.freeze()
     this.#released.resolve()
@@ -178,8 +185,8 @@ export class Publisher {
     else if (this.#once.isNew('refused')) {
       this.#parts.log.warn({ err: refusal }, 'failed to announce local endpoints to the cluster; will retry')
     }
-    this.policies.update()
-    this.#ruleSets.update()
+    this.#ruleSets.update(!this.#isWorkingOff)
+    if (this.#ruleSets.hasBacklog) void this.#workOffBacklog()
     const taps = this.isHeld || this.#isFrozen ? null : this.#ports.update(datapath, areNew)
     this.remotes.update()
     this.directory.update()
@@ -212,6 +219,14 @@ export class Publisher {
   #publishSoon(): void {
     if (!this.#isDue) queueMicrotask(() => { if (this.#isDue) this.publish() })
     this.#isDue = true
+  }
+
+  async #workOffBacklog(): Promise<void> {
+    if (this.#isWorkingOff) return
+    this.#isWorkingOff = true
+    await nextTurn()
+    this.#isWorkingOff = false
+    if (!this.#isFrozen) this.publish()
   }
 
   #vtepsInUse(): string[] {

@@ -1,5 +1,5 @@
 // The peer rows of the forwarding tables: for each endpoint, the groups that it is in. A group stands for a task
-// selector that a rule on this node uses. Without a selected task there are no rows.
+// selector that a rule on this node uses. Without a policy there are no rows.
 import { MultiMap } from '../../../base/multi-map.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { matchesTask, type TaskIdentity } from '../../../cluster/policy/select.ts'
@@ -28,6 +28,9 @@ type Source = number | string
 type Endpoint = Readonly<{ rank: string; network: number; address: number; peer: KnownPeer | null }>
 /** The endpoints with equal identities share one. */
 type Kind = { readonly key: string; readonly identity: TaskIdentity | null; groups: Group[] }
+type Written = Omit<Endpoint, 'peer'> & Readonly<{ kind: Kind; number: number }>
+
+const ROWS_PER_TURN = 64
 
 export class PeerRows {
   readonly #parts: PeerParts
@@ -37,7 +40,7 @@ export class PeerRows {
   readonly #unused = new Set<Group>()
   readonly #kinds = new Map<string, Kind>()
   readonly #ofKind = new MultiMap<Kind, Source>()
-  readonly #written = new Map<Source, Readonly<{ rank: string; kind: Kind; number: number }>>()
+  readonly #written = new Map<Source, Written>()
   readonly #stale = new Set<Source>()
   #lastNumber = 0
   #isActive = false
@@ -73,26 +76,52 @@ export class PeerRows {
     if (group.users === 0) this.#unused.add(group)
   }
 
+  /** Some rows are still to be written, or to be removed after the last policy. */
+  get hasBacklog(): boolean {
+    return this.#stale.size > 0
+  }
+
+  /**
+   * The first policy needs a row for every endpoint. No rule reads them until a task is selected, so each call writes
+   * only some. Returns whether tasks can now be selected without writing all the others at once.
+   */
+  prepare(): boolean {
+    this.#followUse()
+    this.#writeStale(this.#parts.policies.selected.size > 0 ? Infinity : ROWS_PER_TURN)
+    return !this.hasBacklog
+  }
+
   update(): void {
     const removed = drain(this.#unused).filter(({ users }) => users === 0)
     for (const { key } of removed) this.#groups.delete(key)
     const added = drain(this.#added).filter(({ users }) => users > 0)
     if (added.length + removed.length > 0) this.#regroup(added)
-    if (this.#isActive !== this.#parts.policies.selected.size > 0) {
-      this.#isActive = !this.#isActive
-      for (const source of this.#written.keys()) this.#stale.add(source)
-      if (this.#isActive) for (const id of this.#parts.networks.keys()) this.#touchNetwork(id)
+    if (this.#isActive !== this.#parts.policies.isInUse) this.prepare()
+    if (this.#parts.policies.selected.size > 0) this.#writeStale(Infinity)
+  }
+
+  #followUse(): void {
+    if (this.#isActive === this.#parts.policies.isInUse) return
+    this.#isActive = !this.#isActive
+    for (const source of this.#written.keys()) this.#stale.add(source)
+    if (this.#isActive) for (const id of this.#parts.networks.keys()) this.#touchNetwork(id)
+  }
+
+  #writeStale(count: number): void {
+    let left = count
+    for (const source of this.#stale) {
+      if (left-- === 0) break
+      this.#stale.delete(source)
+      this.#write(source, this.#isActive ? this.#endpointOf(source) : null)
     }
-    for (const source of drain(this.#stale)) this.#write(source, this.#isActive ? this.#endpointOf(source) : null)
   }
 
   #regroup(added: readonly Group[]): void {
     for (const kind of this.#kinds.values()) {
-      const kept = kind.groups.filter(({ users }) => users > 0)
       const more = groupsOf(kind.identity, added)
-      if (more.length === 0 && kept.length === kind.groups.length) continue
-      kind.groups = [...kept, ...more]
-      for (const source of this.#ofKind.get(kind)) this.#stale.add(source)
+      if (more.length === 0 && kind.groups.every(({ users }) => users > 0)) continue
+      kind.groups = [...kind.groups.filter(({ users }) => users > 0), ...more]
+      for (const source of this.#ofKind.get(kind)) this.#setRow(this.#written.get(source)!)
     }
   }
 
@@ -136,9 +165,14 @@ export class PeerRows {
     const { address, network, peer, rank } = endpoint
     const number = before?.number ?? peerNumbers.take()
     peerNumbers.set(number, peer)
-    this.#written.set(source, { rank, kind, number })
+    const written = { rank, network, address, kind, number }
+    this.#written.set(source, written)
     this.#ofKind.toggle(kind, source, true)
-    editor.setPeer(rank, { network, address, number, groups: kind.groups.map(group => group.number) })
+    this.#setRow(written)
+  }
+
+  #setRow({ address, kind, network, number, rank }: Written): void {
+    this.#parts.editor.setPeer(rank, { network, address, number, groups: kind.groups.map(group => group.number) })
   }
 
   #kindOf(identity: TaskIdentity | null): Kind {

@@ -1,12 +1,17 @@
 // The policies in force on this node, and the local tasks that they select. Watchers only note what is out of date;
 // update() recomputes that. Nothing is tracked until there is a policy.
+//
+// One change of a policy or a label can affect every task. Running tasks therefore wait in a backlog, under their earlier
+// rules, and get the new ones a few at a time. A task that is new, or gets a port, never waits.
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { IpAddress } from '../../../base/ip.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { ipv4Of } from '../../../cluster/networks/dual-stack.ts'
 import { defaultDenyPolicy, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import { type Direction, DIRECTIONS, type PolicySpec } from '../../../cluster/policy/spec.ts'
+import { TargetIndex } from '../../../cluster/policy/target-index.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
@@ -30,6 +35,9 @@ export type Restriction = Readonly<{ isAudit: boolean; policies: readonly Active
 /** null: that direction is not restricted. */
 export type Selection = Readonly<{ identity: TaskIdentity } & Record<Direction, Restriction | null>>
 
+/** The first selection of a task lists its open connections, and takes as long as this many later ones. */
+const FIRST_SELECTION_COST = 4
+
 export class NodePolicies {
   /** The local tasks that are restricted in some direction, by ID. It is updated before each update of the tables. */
   readonly selected = new WatchedMap<Selection>()
@@ -41,7 +49,10 @@ export class NodePolicies {
   /** By the key of its row, by "network:ID", or by "NAMESPACE/NAME". */
   readonly #policies = new Map<string, ActivePolicy>()
   readonly #byNumber = new Map<number, ActivePolicy>()
-  readonly #staleTasks = new Set<string>()
+  readonly #targets = new TargetIndex<ActivePolicy>()
+  /** Task IDs. */
+  readonly #urgent = new Set<string>()
+  readonly #backlog = new Set<string>()
   /** Policies since the last update, in both their old and their new form. */
   readonly #changed = new Set<PolicySpec>()
   readonly #watchers = new Set<IdentityWatcher>()
@@ -58,6 +69,29 @@ export class NodePolicies {
     watchRows(state, ({ policies }) => policies, (key, row) => this.#set(key, row?.spec))
     this.kubernetes.specs.watch((key, spec) => this.#set(key, spec))
     this.kubernetes.watch(onChange)
+    state.tasks.watch((id, task) => {
+      if (task !== undefined || this.selected.has(id)) this.#urgent.add(id)
+      else this.#urgent.delete(id)
+    })
+    state.taps.watch(portId => {
+      const task = state.endpoints.get(portId)?.task
+      if (task !== undefined) this.#urgent.add(task.id)
+    })
+  }
+
+  /** There is a policy, or a task that a removed one still restricts. */
+  get isInUse(): boolean {
+    return this.#policies.size + this.selected.size > 0
+  }
+
+  /** Some running tasks may not have their current policies yet. */
+  get hasBacklog(): boolean {
+    return !this.#isFrozen && this.#backlog.size + this.#changed.size > 0
+  }
+
+  /** Resolves when the publisher has worked off the backlog. */
+  async settled(): Promise<void> {
+    while (this.hasBacklog) await nextTurn()
   }
 
   get identities(): Identities {
@@ -65,7 +99,7 @@ export class NodePolicies {
       task: id => {
         for (const watcher of this.#watchers) watcher.task(id)
         if (this.#policies.size === 0 && !this.selected.has(id)) return
-        this.#staleTasks.add(id)
+        this.#backlog.add(id)
         this.#onChange()
       },
       endpoint: key => this.#watchers.forEach(watcher => watcher.endpoint(key)),
@@ -83,7 +117,7 @@ export class NodePolicies {
     const kept = this.#isRemoved(task) ? this.selected.get(task.id) : undefined
     if (this.#policies.size === 0) return kept ?? null
     const identity = this.identities.ofTask(task)
-    const policies = [...this.#policies.values()].filter(({ spec }) => restricts(spec, identity))
+    const policies = this.#targets.candidates(identity).filter(({ spec }) => restricts(spec, identity))
       .map(policy => this.#podPolicies.formFor(policy, identity)).sort((a, b) => a.spec.name < b.spec.name ? -1 : 1)
     const [ingress = null, egress = null] = DIRECTIONS.map(direction => {
       const restriction = restrictionOf(policies, direction)
@@ -97,7 +131,7 @@ export class NodePolicies {
     const row = [...this.#state.link?.records.endpoints.values() ?? []].find(one => one.taskId === taskId)
     const identity = this.selected.get(taskId)?.identity ?? (row && this.identities.ofEndpoint(row))
     if (identity == null) return []
-    const policies = [...this.#policies.values()].filter(({ spec }) => restricts(spec, identity))
+    const policies = this.#targets.candidates(identity).filter(({ spec }) => restricts(spec, identity))
     return restrictionOf(policies, direction)?.policies.map(({ spec }) => spec.name).sort() ?? []
   }
 
@@ -126,7 +160,8 @@ export class NodePolicies {
     this.#isFrozen = true
   }
 
-  update(): void {
+  /** @param budget how many tasks to take from the backlog, at most */
+  update(budget = 0): void {
     if (this.#isFrozen) return
     const { tasks } = this.#state
     const changed = drain(this.#changed)
@@ -134,14 +169,24 @@ export class NodePolicies {
       const { identities } = this // also without tasks: it reports those that start later
       for (const task of tasks.list()) {
         const identity = identities.ofTask(task)
-        if (changed.some(spec => restricts(spec, identity))) this.#staleTasks.add(task.id)
+        if (changed.some(spec => restricts(spec, identity))) this.#backlog.add(task.id)
       }
     }
-    for (const id of drain(this.#staleTasks)) {
-      const task = tasks.get(id)
-      const selection = (task && this.selectionOf(task)) ?? undefined
-      if (!isDeepStrictEqual(selection, this.selected.get(id))) this.selected.put(id, selection)
+    for (const id of drain(this.#urgent)) this.#reselect(id)
+    let left = budget
+    for (const id of this.#backlog) {
+      if (left <= 0) break
+      const before = this.selected.size
+      this.#reselect(id)
+      left -= this.selected.size > before ? FIRST_SELECTION_COST : 1
     }
+  }
+
+  #reselect(id: string): void {
+    const task = this.#state.tasks.get(id)
+    const selection = (task && this.selectionOf(task)) ?? undefined
+    this.#backlog.delete(id)
+    if (!isDeepStrictEqual(selection, this.selected.get(id))) this.selected.put(id, selection)
   }
 
   /** Its service has been removed, or this node has left the cluster. */
@@ -166,6 +211,7 @@ export class NodePolicies {
       this.#byNumber.set(number, policy)
       this.#changed.add(spec)
     }
+    this.#targets.replace(before, this.#policies.get(key))
     this.#onChange()
   }
 }

@@ -1,4 +1,5 @@
 // What the packet path finds in its tables for the cluster's policies and endpoints.
+import { setImmediate } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import test from 'ava'
 import { parseIp } from '../../../base/ip.ts'
@@ -190,6 +191,46 @@ test('with 1,000 policies and endpoints, a new endpoint changes few words', t =>
   t.is(verdict(node, 1, '10.1.3.232'), 'allowed by p1000')
   t.true(before.filter((word, at) => word !== node.tunnel.datapath.tables.words[at]).length < 100)
 })
+
+/** 40 local tasks and 300 remote ones run, and then the first policy arrives. It allows the last remote task. */
+function withBacklog(node = member()) {
+  const slots = Array.from({ length: 40 }, (_, n) => n + 1)
+  for (const slot of slots) runLocal(node, slot, 'db')
+  for (let n = 1; n < 300; n++) node.endpoint(`n2/${n}`, 'red', `10.1.${n >> 8}.${n & 255}`)
+  node.endpoint('n2/300', 'red', PEER, { labels: { trusted: '' } })
+  node.publisher.publish()
+  setPolicy(node, 'db', allowing({ service: 'db' }, { labels: ['trusted'] }))
+  node.publisher.publish()
+  return { node, verdicts: () => new Set(slots.map(slot => verdict(node, slot))) }
+}
+
+test('running tasks get a policy a few at a time, and never before the peers that it allows are known', async t => {
+  const { node, verdicts } = withBacklog()
+  const { policies } = node.publisher
+  for (let before = 0; policies.hasBacklog; await setImmediate()) {
+    t.false(verdicts().has('denied'))
+    t.true(policies.selected.size - before <= 4)
+    before = policies.selected.size
+  }
+  t.deepEqual(verdicts(), new Set(['allowed by db']))
+})
+
+test('a new task, and one that gets its port again, do not wait behind the running ones', async t => {
+  const { node, verdicts } = withBacklog()
+  runLocal(node, 41, 'db')
+  node.state.taps.set(40, fakeTap())
+  t.deepEqual([39, 40, 41].map(slot => verdict(node, slot)), ['open', 'allowed by db', 'allowed by db'])
+  await node.publisher.policies.settled()
+  t.deepEqual(verdicts(), new Set(['allowed by db']))
+})
+
+for (const step of ['release', 'freeze']) {
+  test(`no task is left waiting for a policy in the tables of ${step}()`, t => {
+    const { node, verdicts } = withBacklog()
+    node.publisher[step]()
+    t.deepEqual(verdicts(), new Set(['allowed by db']))
+  })
+}
 
 test('after every step of a random history, the verdicts are those of the policies', t => {
   const random = makeRandom(SEED)

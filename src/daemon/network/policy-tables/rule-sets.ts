@@ -25,6 +25,8 @@ type RuleSet = {
   namesAddress: boolean
 }
 
+const TASKS_PER_TURN = 16
+
 export class RuleSetRows {
   /** By task ID. An entry is set only when it differs. */
   readonly guards = new WatchedMap<GuardRow>()
@@ -60,8 +62,14 @@ export class RuleSetRows {
     })
   }
 
-  /** Call it after the policies and the networks have been updated. */
-  update(): void {
+  /** update() has left work for later calls. */
+  get hasBacklog(): boolean {
+    return this.#parts.policies.hasBacklog || this.#peers.hasBacklog
+  }
+
+  /** Call it after the networks have been updated. @param takesBacklog also do some of the work that can wait */
+  update(takesBacklog: boolean): void {
+    this.#parts.policies.update(takesBacklog && this.#peers.prepare() ? TASKS_PER_TURN : 0)
     if (this.#areNetworksStale) for (const set of this.#sets.values()) if (set.namesNetwork) this.#stale.add(set)
     this.#areNetworksStale = false
     for (const set of drain(this.#stale)) {

@@ -7,7 +7,7 @@ import { ipPacket, TCP, transport } from '../../../wire/translate.test-kit.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import { chainDigests, changedChains } from '../host/nft-changes.ts'
 import { connectionOf } from './gateway-log.ts'
-import { Chains, type DevicePolicy, gatewayRules, POLICY_TABLE } from './gateway-rules.ts'
+import { Chains, type DevicePolicy, gatewayRules, hasSameRules, POLICY_TABLE } from './gateway-rules.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const WEB: DevicePolicy = { name: 'web', audit: false, egress: [{ peers: [{ service: 'db' }], ports: [] }] }
@@ -54,6 +54,23 @@ test('the node is exempt only for pods, and not for what it forwards', t => {
 test('replicas share their chains', t => {
   const devices = Array.from({ length: 1000 }, (_, n) => ({ name: `tmg${n}`, policies: [WEB] }))
   t.is(gatewayRules(devices, () => []).length, rulesOf(WEB).length)
+})
+
+test('tasks whose policies allow only other tasks share their chains', t => {
+  const devices = Array.from({ length: 100 }, (_, n) => ({ name: `tmg${n}`, policies: [{ ...WEB, name: `p${n}` }] }))
+  t.is(gatewayRules(devices, () => []).length, rulesOf(WEB).length)
+})
+
+test('devices with the same rules give the same table', t => {
+  const rules = fc.constantFrom(undefined, ...[[], [{ service: 'a' }], [{ fqdn: 'example.com' }], [{ cidr: '192.0.2.0/24' }]]
+    .map(peers => [{ peers, ports: [] }]), [])
+  const policy = fc.record({ name: fc.constantFrom('p', 'q'), audit: fc.boolean(), ingress: rules, egress: rules })
+  const devices = fc.sample(fc.record({ name: fc.constant('tm0'), pod: fc.constantFrom(POD, undefined),
+    policies: fc.array(policy, { minLength: 1, maxLength: 2 }) }), 200)
+  const tables = devices.map(one => JSON.stringify(gatewayRules([one], () => ['10.0.0.1/32'])))
+  const firstLike = devices.map(one => devices.findIndex(other => hasSameRules(one, other)))
+  t.true(firstLike.every((first, n) => tables[first] === tables[n]))
+  t.true(firstLike.some((first, n) => !isDeepStrictEqual(devices[first], devices[n])))
 })
 
 const podOf = (n: number) => ({ name: `tmr${n}`, pod: { ...POD, tap: `tmt${n}` },

@@ -36,6 +36,8 @@ export type LocalPeers = (selector: TaskSelector, network: string) => readonly s
 
 export type LogLabel = Readonly<{ direction: Direction; verdict: Verdict; allowedBy: string | null }>
 
+/** The chain for the requests or the replies of one direction. `key` identifies its rules. */
+type Check = Readonly<{ key: string; allowing: readonly DevicePolicy[]; isDenied: boolean; isAudited: boolean }>
 type Hook = 'input' | 'forward' | 'output'
 type Side = 'from' | 'to'
 
@@ -60,6 +62,12 @@ export function loggedName(name: string): string {
 
 export function isEnforced(policies: readonly DevicePolicy[]): boolean {
   return policies.some(policy => !policy.audit && DIRECTIONS.some(direction => policy[direction] !== undefined))
+}
+
+/** Whether replacing one by the other leaves the table as it is. */
+export function hasSameRules(a: GuardedDevice, b: GuardedDevice): boolean {
+  return a.name === b.name && a.pod?.tap === b.pod?.tap
+    && DIRECTIONS.every(direction => checksOf(a)[direction].every(({ key }, n) => key === checksOf(b)[direction][n]!.key))
 }
 
 export function parseLogLabel(prefix: string): LogLabel | null {
@@ -137,17 +145,13 @@ export class Chains {
     ])
   }
 
-  /** Audit policies matter only without an enforcing one: what that allows, all of them together allow too. */
-  #ofDirection({ pod, policies }: GuardedDevice, direction: Direction, isReply: boolean): string {
-    const { audit = [], enforcing } = Object.groupBy(policies.filter(policy => policy[direction] !== undefined),
-      policy => policy.audit ? 'audit' : 'enforcing')
-    const deciding = enforcing ?? (isReply ? [] : audit)
-    const isDenied = enforcing !== undefined
-    return this.#chain([direction, isReply, pod?.network, deciding.map(keyOf)], () => [
-      ...deciding.map(policy => [`policy ${loggedName(policy.name)}`,
-        { jump: { target: this.#ofPolicy(policy, direction, isReply, pod?.network) } }] as const),
+  #ofDirection(device: GuardedDevice, direction: Direction, isReply: boolean): string {
+    const { allowing, isAudited, isDenied, key } = checksOf(device)[direction][+isReply]!
+    return this.#chain([key], () => [
+      ...allowing.map(policy => [`policy ${loggedName(policy.name)}`,
+        { jump: { target: this.#ofPolicy(policy, direction, isReply, device.pod?.network) } }] as const),
       isDenied ? [`deny ${direction}`, COUNTED, ...isReply ? [] : [log(`${direction} denied`, 'denied')], DROP]
-        : deciding.length > 0 ? [`audit ${direction}`, IS_FIRST, COUNTED, log(`${direction} audited`, 'passed')]
+        : isAudited ? [`audit ${direction}`, IS_FIRST, COUNTED, log(`${direction} audited`, 'passed')]
           : ['not restricted', ACCEPT],
     ])
   }
@@ -206,6 +210,23 @@ export class Chains {
   }
 }
 
+/** Audit policies matter only without an enforcing one: what that allows, all of them together allow too. */
+function checkOf({ pod, policies }: GuardedDevice, direction: Direction, isReply: boolean): Check {
+  const { audit = [], enforcing } = Object.groupBy(policies.filter(policy => policy[direction] !== undefined),
+    policy => policy.audit ? 'audit' : 'enforcing')
+  const deciding = enforcing ?? (isReply ? [] : audit)
+  const isDenied = enforcing !== undefined
+  const isAudited = !isDenied && deciding.length > 0
+  // Tasks whose policies differ only in the tasks that they allow share a chain.
+  const allowing = pod !== undefined ? deciding : deciding.filter(policy => policy[direction]!.some(hasOutsidePeer))
+  const key = [direction, isReply, pod?.network, isDenied, isAudited, allowing.map(keyOf)].join(' ')
+  return { key, allowing, isDenied, isAudited }
+}
+
+function hasOutsidePeer({ peers }: PolicyRule): boolean {
+  return peers.length === 0 || peers.some(peer => isAddressSelector(peer) || isFqdnSelector(peer))
+}
+
 /** The table is planned in every pass of the reconciler, and policies are immutable. */
 function memoized<K extends object, V>(compute: (key: K) => V): (key: K) => V {
   const values = new WeakMap<K, V>()
@@ -214,6 +235,12 @@ function memoized<K extends object, V>(compute: (key: K) => V): (key: K) => V {
 
 /** A policy with named ports has other rules for each pod, under one name. */
 const keyOf = memoized((policy: DevicePolicy) => hash('sha256', JSON.stringify(policy), 'base64'))
+
+/** For requests and for replies. */
+const checksOf = memoized((device: GuardedDevice): Record<Direction, Check[]> => {
+  const both = (direction: Direction): Check[] => [false, true].map(isReply => checkOf(device, direction, isReply))
+  return { ingress: both('ingress'), egress: both('egress') }
+})
 
 const partsOf = memoized((rule: PolicyRule) => {
   const selectors = rule.peers.flatMap(peer => isAddressSelector(peer) || isFqdnSelector(peer) ? [] : peer)

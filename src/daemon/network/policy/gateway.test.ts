@@ -156,7 +156,7 @@ test.serial('a pass that cannot read the host closes no interface while the rule
   await reconciler.apply()
   t.deepEqual(errors, [])
   node.put('policy', 'out', null)
-  node.publisher.policies.update()
+  node.publisher.publish()
   await reconciler.settled()
   t.regex(errors.join(), /stay down/)
 })

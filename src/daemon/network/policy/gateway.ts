@@ -7,7 +7,6 @@ import { putLast } from '../../../base/lru.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
 import { plural } from '../../../base/text.ts'
 import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
-import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
@@ -15,19 +14,18 @@ import { clusterLevels } from '../../store/records/facts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { SetKeeper } from '../fqdn/keeper.ts'
 import type { Lookups } from '../fqdn/lookups.ts'
-import { address6Of } from '../networks/gateway-subnet.ts'
 import type { HostFacts } from '../host/facts.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import type { Needs } from '../parts.ts'
-import { tapOf, vethOf } from '../host/names.ts'
 import { hostPrefix } from '../endpoints/destinations.ts'
 import type { Connections } from './connections.ts'
 import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
 import { Chains, gatewayRules, type GuardedDevice, isEnforced, type LocalPeers, loggedName, POLICY_TABLE } from './gateway-rules.ts'
+import { addressesOf, deviceOf, followGatewayTasks, type GatewayTask, specsOf } from './gateway-tasks.ts'
 import { ownSubnets } from './own-subnets.ts'
-import type { NodePolicies, Selection } from '../policy-tables/policies.ts'
+import type { NodePolicies } from '../policy-tables/policies.ts'
 
 export type GatewayParts = Needs<'log' | 'state' | 'host'> & Readonly<{
   reconciler: HostReconciler
@@ -37,8 +35,6 @@ export type GatewayParts = Needs<'log' | 'state' | 'host'> & Readonly<{
   publisher: Readonly<{ isHeld: boolean; released: Promise<void> }>
   connections: Pick<Connections, 'addSource' | 'record' | 'lose'>
 }>
-
-type Selected = Readonly<{ task: TaskRecord; selection: Selection }>
 
 /** Two for each task that a node can have. */
 const EARLIER_ADDRESSES_MAX = 2048
@@ -52,11 +48,12 @@ export class GatewayPolicy implements HostFeature {
   readonly #log: GatewayLog
   readonly #sets: SetKeeper
   readonly #chains = new Chains()
+  readonly #tasks: ReadonlyMap<string, GatewayTask>
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
-  #taskAt = new Map<string, Selected>()
+  #taskAt = new Map<string, GatewayTask>()
   /** The same for earlier writes, whose rules log until the next write is complete. */
-  readonly #earlierTaskAt = new Map<string, Selected>()
+  readonly #earlierTaskAt = new Map<string, GatewayTask>()
   /** Of the current pass. */
   #devices: readonly GuardedDevice[] = []
   #commands: readonly NftCommand[] = []
@@ -73,14 +70,14 @@ export class GatewayPolicy implements HostFeature {
     this.#log = new GatewayLog(parts, { record: (...args) => this.#record(...args), lose: n => connections.lose(n) })
     this.#sets = new SetKeeper(parts.lookups)
     connections.addSource(() => this.#log.read())
-    policies.selected.watch(() => this.#touch())
+    this.#tasks = followGatewayTasks(state, policies, affectsRules => this.#touch(affectsRules))
     policies.watchIdentities({
       task: id => { if (this.#devices.length > 0 && state.tasks.get(id)?.routed === true) this.#touch() },
       endpoint() {},
     })
     state.networks.watch(() => { if (this.#devices.some(({ pod }) => pod !== undefined)) this.#touch() })
-    state.tasks.watch((id, task, before) => {
-      if (policies.selected.has(id) || ((task ?? before)?.routed === true && this.#devices.length > 0)) this.#touch()
+    state.tasks.watch((_, task, before) => {
+      if ((task ?? before)?.routed === true && this.#devices.length > 0) this.#touch()
     })
   }
 
@@ -106,6 +103,7 @@ export class GatewayPolicy implements HostFeature {
   /** Resolves when the kernel has the current policies. @throws as changeNft() */
   async apply(): Promise<void> {
     const { policies, reconciler } = this.#parts
+    await policies.settled()
     policies.update()
     this.#takeCharge()
     await reconciler.settled()
@@ -135,21 +133,17 @@ export class GatewayPolicy implements HostFeature {
     const { lookups, policies, state } = this.#parts
     // With many tasks, planning the rules takes long enough to need its own turn of the event loop.
     if (policies.selected.size > 0) await nextTurn()
+    await policies.settled()
     if (!this.#isInCharge) return
     policies.update()
-    const tasks = [...policies.selected.keys()].flatMap(id => state.tasks.get(id) ?? [])
-      .filter(task => deviceOf(task) !== null)
-    this.#devices = tasks.map((task): GuardedDevice => ({ name: deviceOf(task)!,
-      policies: specsOf(policies.selected.get(task.id)!),
-      pod: task.routed === true ? { tap: tapOf(task), network: task.endpoints[0]!.network } : undefined }))
-    for (const [address, one] of this.#taskAt) putLast(this.#earlierTaskAt, address, one, EARLIER_ADDRESSES_MAX)
-    this.#taskAt = new Map(tasks.flatMap(task =>
-      this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
-    const restricted = tasks.flatMap(task => {
-      const rules = policies.selected.get(task.id)!.egress?.policies.flatMap(({ spec }) => spec.egress!)
-      return rules === undefined || task.routed === true ? []
-        : { id: task.id, device: deviceOf(task)!, addresses: this.#addressesOf(task), rules }
-    })
+    const tasks = [...this.#tasks.values()]
+    this.#devices = tasks.map(({ device }) => device)
+    const taskAt = new Map(tasks.flatMap(one => one.addresses.map(address => [address, one])))
+    for (const [address, one] of this.#taskAt) {
+      if (!taskAt.has(address)) putLast(this.#earlierTaskAt, address, one, EARLIER_ADDRESSES_MAX)
+    }
+    this.#taskAt = taskAt
+    const restricted = tasks.flatMap(one => one.restricted ?? [])
     if (this.#isStale) await this.#planRules()
     this.#isPrepared = true
     if (this.#devices.length > 0) await Promise.all([this.#log.open(), nextTurn()])
@@ -195,6 +189,7 @@ export class GatewayPolicy implements HostFeature {
       await nextTurn()
       this.#chains.add(devices.slice(at, at + DEVICES_PER_TURN), localPeers)
     }
+    if (devices.length > DEVICES_PER_TURN) await nextTurn()
     this.#commands = gatewayRules(devices, localPeers, this.#chains)
   }
 
@@ -204,8 +199,8 @@ export class GatewayPolicy implements HostFeature {
     this.#touch()
   }
 
-  #touch(): void {
-    this.#isStale = true
+  #touch(affectsRules = true): void {
+    this.#isStale ||= affectsRules
     if (this.#isInCharge) this.#parts.reconciler.request()
   }
 
@@ -213,7 +208,8 @@ export class GatewayPolicy implements HostFeature {
   #localPeers(): LocalPeers {
     const { policies, state } = this.#parts
     const pods = state.tasks.list().filter(({ routed }) => routed === true)
-      .map(task => ({ identity: policies.identities.ofTask(task), cidrs: this.#addressesOf(task).map(hostPrefix) }))
+      .map(task => ({ identity: policies.identities.ofTask(task),
+        cidrs: (this.#tasks.get(task.id)?.addresses ?? addressesOf(state, task)).map(hostPrefix) }))
     return (selector, networkId) => {
       const network = state.networks.get(networkId)
       const { labels = [], service, stack } = selector
@@ -222,15 +218,6 @@ export class GatewayPolicy implements HostFeature {
       return [...isWhole ? [network.subnet, network.subnet6 ?? []].flat() : [],
         ...pods.filter(({ identity }) => matchesTask(selector, identity)).flatMap(({ cidrs }) => cidrs)]
     }
-  }
-
-  #addressesOf({ endpoints, routed, wayOut }: TaskRecord): string[] {
-    const { state } = this.#parts
-    if (routed !== true) return wayOut && state.wayOut ? [wayOut.address, address6Of(state.wayOut, wayOut.address)] : []
-    return endpoints.flatMap(({ address, network: id }) => {
-      const network = state.networks.get(id)
-      return [address, (network && ipv6Of(network, address)) ?? []].flat()
-    })
   }
 
   /** `policy suggest` turns the name into an fqdn= peer, so there is none unless such a peer would have matched. */
@@ -258,13 +245,4 @@ export class GatewayPolicy implements HostFeature {
       policies: selection[connection.direction]?.policies.map(({ spec }) => spec.name) ?? [],
     })
   }
-}
-
-/** The host's end of the task's veth pair. */
-function deviceOf(task: TaskRecord): string | null {
-  return task.routed === true && task.endpoints.length > 0 ? vethOf(task) : task.wayOut?.device ?? null
-}
-
-function specsOf({ egress, ingress }: Selection): GuardedDevice['policies'] {
-  return [...new Set([...ingress?.policies ?? [], ...egress?.policies ?? []].map(({ spec }) => spec))]
 }
