@@ -36,7 +36,7 @@ async function inLab(tree: string, work: (lab: Lab) => Promise<Figures>, registr
   }
 }
 
-function procOf(lab: Lab, node: string): string {
+export function procOf(lab: Lab, node: string): string {
   return lab.path(node, `/proc/${readFileSync(lab.path(node, '/run/tapmesh/tapmesh.pid'), 'utf8').trim()}`)
 }
 
