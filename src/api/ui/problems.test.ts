@@ -15,7 +15,8 @@ const update = (state: string, seconds?: number) => ({
 })
 
 const cases: [name: string, service: object, tasks: object[], problems: string][] = [
-  ['scaled to 0', { wanted: 0 }, [], ''],
+  ['scaled to 0', { wanted: 0, spec: { mode: 'replicated' } }, [], ''],
+  ['global without a node', { wanted: 0, spec: { mode: 'global', task: { constraints: [] } } }, [], 'replicas warning'],
   ['a completed job', { completed: 1, job: { failed: 0 } }, [task('complete')], ''],
   ['a job that starts its next task', { job: { failed: 0 } }, [task('starting')], ''],
   ['a failed job', { job: { failed: 1 } }, [task('failed')], 'job error'],

@@ -34,6 +34,9 @@ function replicaProblem(service: ServiceView, tasks: Tasks, wallMs: number): Pro
     detail: task?.error ? `${task.name}: ${task.error}` : '',
   })
   if (job !== undefined && job.failed > 0) return problem('job', true, tasks.find(hasFailed))
+  if (wanted === 0 && service.spec.mode === 'global') {
+    return { kind: 'replicas', subject, severity: 'warning', detail: service.spec.task.constraints.join(', ') }
+  }
   if (running + completed >= wanted) {
     // A crashing task runs for a moment after each restart.
     const restarted = slots.filter(([newest]) => newest!.state === 'running' && ageMs(newest!.stateAt) < STARTING_MS)

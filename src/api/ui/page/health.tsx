@@ -34,8 +34,8 @@ export function causeHref({ kind, subject }: ProblemItem): string {
 
 export function problemTitle({ kind, subject }: ProblemItem, { services }: View, words: Words): string {
   if (kind !== 'replicas') return words.problem[kind](subject)
-  const { running = 0, wanted = 0 } = services.get(subject) ?? {}
-  return `${subject}: ${words.running(running, wanted)}`
+  const { isGlobal = false, running = 0, wanted = 0 } = services.get(subject) ?? {}
+  return `${subject}: ${words.running(running, wanted, isGlobal)}`
 }
 
 export function Problems({ problems, view, words }: { problems: readonly ProblemItem[]; view: View; words: Words }) {
