@@ -3,7 +3,7 @@
 // moves the later of them.
 import { isDeepStrictEqual } from 'node:util'
 import { Agenda } from '../../base/agenda.ts'
-import { TapmeshError } from '../../base/errors.ts'
+import { type LimitError, TapmeshError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, parsePrefix } from '../../base/ip.ts'
 import { REST_MS } from '../networks/ipam.ts'
 import type { LeaseRow } from '../services/rows.ts'
@@ -35,7 +35,7 @@ export type LeaseStep = Readonly<{
   writes: readonly LeaseWrite[]
   /** Holders that had the address of an earlier one, and have another now. */
   moved: readonly LeaseMove[]
-  /** Holders that are to have an address and have none: by key, each with the reason. */
+  /** The holders that the step could not give an address: by key, each with the reason. */
   lacks: ReadonlyMap<string, string>
   /** Since when nobody wants a lease, by key. */
   unwanted: ReadonlyMap<string, number>
@@ -72,7 +72,12 @@ export class NetworkLeases {
   #due: Agenda | null = null
   /** Keys that had to wait because of the limit of a step, the first to be served first. */
   readonly #backlog = new Set<string>()
-  #lacks = new Map<string, string>()
+  /** Keys that got no address, and that every step tries again. */
+  readonly #refused = new Set<string>()
+  /** Keys of services that found the subnet full. They are not tried again while `#full` holds. */
+  readonly #starved = new Set<string>()
+  /** The subnet has no free address until that time, unless its rows change. */
+  #full: Readonly<{ error: LimitError; restMs: number; untilMs: number }> | null = null
 
   constructor(unwanted: Iterable<[string, number]> = []) {
     this.#unwanted = new Map(unwanted)
@@ -89,6 +94,7 @@ export class NetworkLeases {
 
   setNetwork(network: LeaseFacts['network']): boolean {
     this.#network = network
+    this.#full = null
     this.#due = null
     return true
   }
@@ -105,6 +111,7 @@ export class NetworkLeases {
     const before = this.#leases.byKey.get(key)
     const newest = this.#newest
     this.#leases.set(key, lease)
+    this.#full = null
     // Which of them holds an address that several have may change.
     const rivals = [before, lease].flatMap(one => one === undefined ? [] : this.#leases.at(one.address))
     for (const one of [{ key }, ...rivals]) this.#due?.mark(one.key)
@@ -117,7 +124,8 @@ export class NetworkLeases {
 
   setInUse(key: string, user: AddressInUse | undefined): boolean {
     this.#inUse.set(key, user)
-    return this.#lacks.size > 0
+    this.#full = null
+    return this.#refused.size + this.#starved.size > 0
   }
 
   /** Another node allocates now. If this one does again, it begins by looking at everything. */
@@ -125,7 +133,8 @@ export class NetworkLeases {
     this.#due = null
     this.#unwanted.clear()
     this.#backlog.clear()
-    this.#lacks = new Map()
+    this.#refused.clear()
+    this.#starved.clear()
   }
 
   /**
@@ -135,8 +144,9 @@ export class NetworkLeases {
    */
   step({ refusalOf, share }: Permissions, nowMs: number, restMs: number, limit = Infinity): LeaseStep {
     const network = this.#network
+    if (share !== null || this.#full?.restMs !== restMs || nowMs >= this.#full.untilMs) this.#full = null
     const keys = new Set(this.#due === null ? [...this.#wants.keys(), ...this.#leases.byKey.keys()]
-      : [...this.#due.take(nowMs), ...this.#lacks.keys()])
+      : [...this.#due.take(nowMs), ...this.#refused, ...this.#full === null ? this.#starved : []])
     const due = this.#due ??= new Agenda()
     let room = limit
     for (const key of this.#backlog) {
@@ -145,12 +155,13 @@ export class NetworkLeases {
     }
     const writes: LeaseWrite[] = []
     const moved: LeaseMove[] = []
-    const lacks = this.#lacks = new Map<string, string>()
+    const lacks = new Map<string, string>()
+    for (const key of keys) this.#starved.delete(key)
     const deferred = new Set<string>()
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
       gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share,
-      nowMs, restMs })
+      nowMs, restMs, full: this.#full?.error ?? null })
     for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {
       const { key } = want
       const lease = this.#leases.byKey.get(key)
@@ -171,7 +182,13 @@ export class NetworkLeases {
       } catch (error) {
         if (!(error instanceof TapmeshError)) throw error
         lacks.set(key, error.message)
+        if (error === space!.full && want.node === null) this.#starved.add(key)
       }
+    }
+    this.#refused.clear()
+    for (const key of lacks.keys()) if (!this.#starved.has(key)) this.#refused.add(key)
+    if (space?.full != null && share === null && writes.length === 0) {
+      this.#full ??= { error: space.full, restMs, untilMs: this.#nextReuseMs(nowMs, restMs) }
     }
     for (const key of keys) {
       const write = this.#free(key, nowMs, restMs)
@@ -183,6 +200,12 @@ export class NetworkLeases {
     for (const key of deferred) this.#backlog.add(key)
     for (const { key } of writes) due.mark(key)
     return { writes, moved, lacks, unwanted: this.#unwanted, nextMs: this.#backlog.size > 0 ? nowMs : due.nextMs }
+  }
+
+  /** When the next reuse delay ends. */
+  #nextReuseMs(nowMs: number, restMs: number): number {
+    return [...this.#leases.byKey.values()].filter(({ freed }) => freed).map(lease => restsUntilMs(lease, restMs))
+      .reduce((firstMs, untilMs) => untilMs > nowMs ? Math.min(firstMs, untilMs) : firstMs, Infinity)
   }
 
   #free(key: string, nowMs: number, restMs: number): LeaseWrite | null {

@@ -51,6 +51,8 @@ type LeaseSpaceParts = Readonly<{
   share: ((address: IpAddress) => boolean) | null
   nowMs: number
   restMs: number
+  /** The error of an earlier step that found no free address, if that still holds. */
+  full: LimitError | null
 }>
 
 /** The rows, and what one step has given since. */
@@ -60,11 +62,17 @@ export class LeaseSpace {
   readonly #given = new Map<string, string>()
   #last: IpAddress | null = null
   #turn: number
-  #full: LimitError | null = null
+  #full: LimitError | null
 
   constructor(parts: LeaseSpaceParts) {
     this.#parts = parts
     this.#turn = parts.newest?.turn ?? 0
+    this.#full = parts.full
+  }
+
+  /** Why there is no next address; null unless a search has failed. */
+  get full(): LimitError | null {
+    return this.#full
   }
 
   /** Of several the one whose lease was written first; undefined also where no host can be. */
