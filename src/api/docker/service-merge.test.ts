@@ -1,5 +1,6 @@
 // The round trip of a spec through a Docker client, for services made with tapmesh's API and with Docker's.
 import test from 'ava'
+import { ServiceIndex } from '../../cluster/services/service-index.ts'
 import fc from '../../base/fast-check.test-kit.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
 import { hasSameTasks } from '../../cluster/services/spec/effect.ts'
@@ -15,7 +16,7 @@ import { canonicalSpec } from './service-view.ts'
 const RUNS = { numRuns: Number(process.env['FUZZ_INPUTS'] ?? 100) }
 const DIGEST = `sha256:${'a'.repeat(64)}`
 const named = (idOf: (name: string) => string, ...names: string[]) => names.map(name => ({ id: idOf(name), name }))
-const FACTS = { services: [], reserved: [], networks: named(networkIdOf, 'ingress', 'front', 'back'),
+const FACTS = { services: new ServiceIndex(), reserved: [], networks: named(networkIdOf, 'ingress', 'front', 'back'),
   contents: { secret: named(name => contentId('secret', name), 'key', 'cert'),
     config: named(name => contentId('config', name), 'site') } }
 

@@ -6,6 +6,7 @@ import type { HostResources } from './spec/resources.ts'
 import {
   ENDED_STATES, type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceTaskRow,
 } from './rows.ts'
+import { ServiceIndex } from './service-index.ts'
 import type { VolumeFact } from './volume-rows.ts'
 
 export type NodeFact = Readonly<{
@@ -70,23 +71,19 @@ export class ClusterFacts {
   /** By service id: the tasks that have not ended, on nodes that are here. */
   readonly liveTasksOf = this.tasks.index(({ isHidden, service, state }) =>
     isHidden || ENDED_STATES.includes(state) ? null : service)
-  readonly #servicesBy = this.services.index(({ spec }) => spec.ports.length > 0 ? 'publishing' : null)
+  readonly serviceIndex = new ServiceIndex()
   readonly #nodesBy = this.nodes.index(node =>
     node.isRestarting === true ? 'restarting' : node.isAlive ? node.role : 'away')
 
   constructor({ leases, networks }: Pick<ClusterFacts, 'leases' | 'networks'>) {
     this.leases = leases
     this.networks = networks
+    this.services.watch((_, after, before) => this.serviceIndex.update(after, before))
   }
 
   /** Ids of the managers whose daemons run. */
   get managers(): string[] {
     return [...this.#nodesBy('manager').keys()]
-  }
-
-  /** The services that publish ports. */
-  get publishing(): ServiceFact[] {
-    return [...this.#servicesBy('publishing').values()]
   }
 
   /** The nodes that are waited for. They forward by the tables that they had when they stopped. */

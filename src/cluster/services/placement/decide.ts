@@ -3,6 +3,7 @@
 // shows services; all of them get the same answer from the same rows.
 import { compareText } from '../../../base/text.ts'
 import { supports } from '../../features/level.ts'
+import { BlockedServices } from './blocked.ts'
 import { type Circumstances, compareAge, homeOf, settleSlot, type SlotState } from './claims.ts'
 import type { NodeFact, PartitionRule, ServiceFact, TaskFact } from '../facts.ts'
 import { JobSlots } from './job-slots.ts'
@@ -53,12 +54,14 @@ export function decide(facts: OrchestrationFacts): ReadonlyMap<string, readonly 
 /**
  * Keeps the plans up to date as the facts change. Who has a slot depends only on its service and its tasks, so only
  * the slots that a change touches are settled again. Where a task goes depends on the load of all nodes and on the
- * tasks placed before it, so the slots that wait for a node are all placed again, in the same order on every node.
+ * tasks placed before it, so slots that have a node but no task yet are placed again, in the same order on every node.
+ * A service for which no node was found is skipped until the result can differ: see blocked.ts.
  */
 export class Decider {
   readonly #nodes = new Map<string, NodeFact>()
-  readonly placement: Placement = new Placement(this.#nodes, node => this.volumeMap.volumesOn(node))
-  readonly volumeMap: VolumeMap = new VolumeMap(this.#nodes, this.placement)
+  readonly #blocked = new BlockedServices()
+  readonly placement: Placement = new Placement(this.#nodes, node => this.volumeMap.volumesOn(node), this.#blocked)
+  readonly volumeMap: VolumeMap = new VolumeMap(this.#nodes, this.placement, this.#blocked)
   readonly #drained = new Set<string>()
   /** Nodes that are here and do not know standby tasks. */
   readonly #older = new Set<string>()
@@ -69,8 +72,13 @@ export class Decider {
   #dirty = new Set<Slot>()
   /** Jobs whose admitted slots may have changed. */
   readonly #jobs = new Set<ServiceSlots>()
-  /** Slots that wait for a node. */
-  readonly #pending = new Set<Slot>()
+  /** The services that have pending slots. */
+  readonly #waiting = new Set<ServiceSlots>()
+  /** Ids of those that are not blocked. */
+  readonly #unblocked = new Set<string>()
+  #haveNodesChanged = false
+  /** minorityReason() at the last placement. */
+  #lack: string | null = null
   #isPlaced = true
   #onPartition: PartitionRule | undefined
 
@@ -113,6 +121,7 @@ export class Decider {
     if (node === undefined) this.#nodes.delete(id)
     else this.#nodes.set(id, node)
     this.placement.nodesChanged()
+    this.#haveNodesChanged = true
     this.#isPlaced = false
   }
 
@@ -124,6 +133,7 @@ export class Decider {
       ?? [...group.slots.keys(), ...service === undefined ? [] : wantedSlots(service, this.#nodes.values())])
     group.service = service
     group.job = job
+    this.#unblock(group)
     if (scaled === null) this.placement.setService(id, service)
     include(this.#globals, group, service?.spec.mode === 'global')
     this.#dropIfEmpty(group)
@@ -140,12 +150,13 @@ export class Decider {
       this.#touchAll(group, group.job.setRollout(rollout))
       this.#jobs.add(group)
     }
+    if (group !== undefined) this.#unblock(group)
     if (rollout === undefined) this.#rollouts.delete(id)
     else this.#rollouts.set(id, rollout)
   }
 
   setVolume(key: string, volume: VolumeFact | undefined): void {
-    this.volumeMap.volumes.put(key, volume)
+    for (const id of this.volumeMap.setVolume(key, volume)) this.#unblock(this.#groups.get(id)!)
     this.#isPlaced = false
   }
 
@@ -167,7 +178,7 @@ export class Decider {
     for (const group of this.#jobs) this.#touchAll(group, group.job?.admit() ?? [])
     for (const slot of this.#settleDirty()) changed.add(slot)
     this.#jobs.clear()
-    if (changed.size > 0 || !this.#isPlaced) this.placement.tentatively(() => this.#place(changed))
+    if (!this.#isPlaced && this.#waiting.size > 0) this.placement.tentatively(() => this.#place(changed))
     this.#isPlaced = true
     return changed
   }
@@ -226,32 +237,65 @@ export class Decider {
       if (slot.isWanted && isVacant(slot)) Object.assign(slot, { isVacant: true }, restartAfter(service!, slot.ended[0]))
     }
     this.#count(slot, 1)
-    include(this.#pending, slot, slot.isVacant && slot.delayMs !== null)
+    include(group.pending, slot, slot.isVacant && slot.delayMs !== null)
+    this.#unblock(group)
     include(group.old, slot, slot.holder !== null && !isCurrent(slot.holder, service!))
     if (slot.isWanted || tasks.length > 0) return
     group.delete(name)
     this.#dropIfEmpty(group)
   }
 
+  #unblock(group: ServiceSlots): void {
+    const { id, pending } = group
+    this.#isPlaced = false
+    include(this.#waiting, group, pending.size > 0)
+    this.#blocked.delete(id)
+    include(this.#unblocked, id, pending.size > 0)
+  }
+
   #place(changed: Set<Slot>): void {
-    const pending = [...this.#pending].sort((a, b) =>
-      compareText(a.group.id, b.group.id) || compareSlots(a.slot, b.slot))
-    const { volumesOn } = this.volumeMap
-    const lack = pending.length > 0 && needsMajority(this.#onPartition, this.#nodes)
-      ? minorityReason(this.#nodes, volumesOn) : null
-    for (const [service, slots] of Map.groupBy(pending, slot => slot.service)) {
-      const circumstances = this.#circumstances(service)
-      // Those that stay where they were come first: new ones are spread around them.
-      const staying = slots.map(slot => waitForLostTask(slot, this.#nodes, volumesOn)
-        ?? (lack === null ? nextPlace(this, circumstances, slot) : minorityPlace(this, slot, lack)))
-      let full: Place | undefined
-      slots.forEach((slot, n) => {
-        const place = staying[n] ?? full ?? spread(this.placement, service, slot)
-        if (staying[n] === null && place.node === null && service.spec.mode === 'replicated') full = place
-        if (slot.node !== place.node || slot.others !== place.others) changed.add(slot)
-        Object.assign(slot, place)
-      })
+    const blocked = this.#blocked
+    const lack = needsMajority(this.#onPartition, this.#nodes)
+      ? minorityReason(this.#nodes, this.volumeMap.volumesOn) : null
+    if (this.#haveNodesChanged || lack !== this.#lack) for (const group of this.#waiting) this.#unblock(group)
+    this.#haveNodesChanged = false
+    this.#lack = lack
+    const queued = new Set<string>()
+    /** The next service is last. */
+    const queue: string[] = []
+    const enqueue = (ids: readonly string[]): void => {
+      const { length } = queue
+      for (const id of ids) {
+        if (!queued.has(id)) queue.push(id)
+        queued.add(id)
+      }
+      if (queue.length > length) queue.sort((a, b) => compareText(b, a))
     }
+    enqueue([...this.#unblocked, ...blocked.takeSuspects()])
+    while (queue.length > 0) {
+      const id = queue.pop()!
+      if (blocked.isBlocked(id)) continue
+      const isBlocked = blocked.attempt(id, () => this.#placeService(this.#groups.get(id)!, changed))
+      include(this.#unblocked, id, !isBlocked)
+      // What it has taken or freed matters only to the services after it.
+      if (!isBlocked) enqueue(blocked.takeSuspects().filter(other => compareText(other, id) > 0))
+    }
+  }
+
+  #placeService(group: ServiceSlots, changed: Set<Slot>): void {
+    const service = group.service!
+    const slots = [...group.pending].sort((a, b) => compareSlots(a.slot, b.slot))
+    const circumstances = this.#circumstances(service)
+    // Those that stay where they were come first: new ones are spread around them.
+    const staying = slots.map(slot => waitForLostTask(slot, this.#nodes, this.volumeMap.volumesOn)
+      ?? (this.#lack === null ? nextPlace(this, circumstances, slot) : minorityPlace(this, slot, this.#lack)))
+    let full: Place | undefined
+    slots.forEach((slot, n) => {
+      const place = staying[n] ?? full ?? spread(this.placement, service, slot)
+      if (staying[n] === null && place.node === null && service.spec.mode === 'replicated') full = place
+      if (slot.node !== place.node || slot.others !== place.others) changed.add(slot)
+      Object.assign(slot, place)
+    })
   }
 
   #circumstances(service: ServiceFact): Circumstances {

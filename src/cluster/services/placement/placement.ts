@@ -3,6 +3,7 @@
 // there are the fewest at all, then by a hash that all nodes compute alike. One with volumes waits. What a
 // service reserves for its tasks must be left there.
 import { plural } from '../../../base/text.ts'
+import type { BlockedServices } from './blocked.ts'
 import { fits, lackOf, meetsAll } from '../spec/constraints.ts'
 import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
 import { nodeArgument, removalWarning, type VolumesOn } from './node-removal.ts'
@@ -32,6 +33,7 @@ const shellQuoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}
 export class Placement {
   readonly #nodes: ReadonlyMap<string, NodeFact>
   readonly #volumesOn: VolumesOn
+  readonly #blocked: BlockedServices
   /** By the constraints that they meet. */
   readonly #candidates = new Map<string, Candidates>()
   /** Of the services that reserve resources or have ports of mode "host". */
@@ -44,11 +46,14 @@ export class Placement {
   readonly #failures = new Map<string, Counts>()
   /** By node, then by service: tasks that hold ports of mode "host". */
   readonly #portHolders = new Map<string, Counts>()
+  /** By service, then by node: the reservations that tentatively() has added or freed, in tasks. */
+  readonly #tentative = new Map<string, Counts>()
   /** During tentatively(): how to undo what was counted. */
   #undo: (() => void)[] | null = null
 
   /** @param nodes call nodesChanged() after each change */
-  constructor(nodes: ReadonlyMap<string, NodeFact>, volumesOn: VolumesOn) {
+  constructor(nodes: ReadonlyMap<string, NodeFact>, volumesOn: VolumesOn, blocked: BlockedServices) {
+    this.#blocked = blocked
     this.#nodes = nodes
     this.#volumesOn = volumesOn
   }
@@ -83,7 +88,7 @@ export class Placement {
     try {
       return plan()
     } finally {
-      this.#undo = null
+      this.#undo = [] // what the steps add to it is discarded
       for (const step of undo) step()
       this.#undo = outer
     }
@@ -253,17 +258,33 @@ export class Placement {
   /** Whether no task of another service has a port of mode "host" there that this one takes. */
   #hasPorts(service: string, node: string): boolean {
     const ports = this.#needs.get(service)?.ports ?? []
-    return ports.length === 0 || [...this.#portHolders.get(node)?.keys() ?? []].every(other =>
-      other === service || ports.every(port => this.#needs.get(other)!.claims.overlapping(port).length === 0))
+    if (ports.length === 0) return true
+    const self = this.#portHolders.get(node)?.has(service) === true ? service : null
+    const check = (): boolean => [...this.#portHolders.get(node)?.keys() ?? []].every(other =>
+      other === self || ports.every(port => this.#needs.get(other)!.claims.overlapping(port).length === 0))
+    const result = check()
+    if (this.#blocked.isRecording) this.#blocked.recordCheck(node, self ?? JSON.stringify(ports), result, check)
+    return result
   }
 
-  /** A node of an older release does not report its resources, so a service that reserves any never goes there. */
   #hasRoom(service: string, node: string): boolean {
     const needs = this.#needs.get(service)
     if (needs === undefined || needs.memoryOctets + needs.nanoCpus === 0) return true
+    const result = this.#hasLeft(node, needs.memoryOctets, needs.nanoCpus)
+    if (this.#blocked.isRecording) {
+      // The check is repeated outside the attempt, where a task that is being replaced still has its reservation.
+      const tasks = 1 + (this.#tentative.get(service)?.get(node) ?? 0)
+      const [bytes, nanoCpus] = [tasks * needs.memoryOctets, tasks * needs.nanoCpus]
+      this.#blocked.recordCheck(node, `${bytes} ${nanoCpus}`, result, () => this.#hasLeft(node, bytes, nanoCpus))
+    }
+    return result
+  }
+
+  /** A node of an older release does not report its resources, so a service that reserves any never goes there. */
+  #hasLeft(node: string, memoryBytes: number, nanoCpus: number): boolean {
     const total = this.#nodes.get(node)?.resources
-    return total !== undefined && total.memoryOctets - (this.#reservedMemory.get(node) ?? 0) >= needs.memoryOctets
-      && total.nanoCpus - (this.#reservedCpus.get(node) ?? 0) >= needs.nanoCpus
+    return total !== undefined && total.memoryOctets - (this.#reservedMemory.get(node) ?? 0) >= memoryBytes
+      && total.nanoCpus - (this.#reservedCpus.get(node) ?? 0) >= nanoCpus
   }
 
   isTired(service: string, node: string): boolean {
@@ -271,6 +292,7 @@ export class Placement {
   }
 
   #count(service: string, node: string, tasks = 1): void {
+    this.#blocked.recordChoice()
     this.#reserve(service, node, tasks)
     if (this.#needs.get(service)?.ports.length) addIn(this.#portHolders, node, service, tasks)
     this.#tally(service, node, tasks)
@@ -280,6 +302,8 @@ export class Placement {
   #reserve(service: string, node: string, tasks: number): void {
     const needs = this.#needs.get(service)
     if (needs === undefined) return
+    this.#blocked.loadChanged(node)
+    if (this.#undo !== null) addIn(this.#tentative, service, node, tasks)
     addTo(this.#reservedMemory, node, tasks * needs.memoryOctets)
     addTo(this.#reservedCpus, node, tasks * needs.nanoCpus)
   }

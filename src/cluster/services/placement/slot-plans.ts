@@ -65,6 +65,8 @@ export class ServiceSlots {
   readonly slots = new Map<string, Slot>()
   /** The slots whose holder has an earlier template. */
   readonly old = new Set<Slot>()
+  /** The slots that wait for a node. */
+  readonly pending = new Set<Slot>()
   #ordered: Slot[] | null = null
   /** One task of each kind that `listens` distinguishes, and how many there are. */
   readonly #listeners = new Map<string, { task: TaskFact; count: number }>()

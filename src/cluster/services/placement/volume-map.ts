@@ -6,23 +6,44 @@ import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import { isLive } from '../slots.ts'
 import { fits } from '../spec/constraints.ts'
 import type { VolumeFact } from '../volume-rows.ts'
+import type { BlockedServices } from './blocked.ts'
+import type { VolumesOn } from './node-removal.ts'
 import type { Placement } from './placement.ts'
 import { slotKey } from './vacancies.ts'
 import { isSharedName, volumeNamesOf } from './volume-names.ts'
 
 type Choice = { node: string | null; reason: string }
 
+const nameTopic = (name: string): string => `volumes named ${name}`
+const nodeTopic = (node: string): string => `volumes on ${node}`
+
 export class VolumeMap {
   /** By volumeKey(). */
-  readonly volumes = new WatchedMap<VolumeFact>()
-  readonly volumesOn = this.volumes.index(({ node }) => node)
-  readonly #named = this.volumes.index(({ name }) => name)
+  readonly #volumes = new WatchedMap<VolumeFact>()
+  readonly #byNode = this.#volumes.index(({ node }) => node)
+  readonly #named = this.#volumes.index(({ name }) => name)
   readonly #nodes: ReadonlyMap<string, NodeFact>
   readonly #placement: Placement
+  readonly #blocked: BlockedServices
 
-  constructor(nodes: ReadonlyMap<string, NodeFact>, placement: Placement) {
+  constructor(nodes: ReadonlyMap<string, NodeFact>, placement: Placement, blocked: BlockedServices) {
     this.#nodes = nodes
     this.#placement = placement
+    this.#blocked = blocked
+  }
+
+  readonly volumesOn: VolumesOn = node => {
+    this.#blocked.recordRead(nodeTopic(node))
+    return this.#byNode(node)
+  }
+
+  /** Returns the ids of the blocked services that depend on the volume. */
+  setVolume(key: string, volume: VolumeFact | undefined): string[] {
+    const versions = [this.#volumes.get(key), volume].filter(one => one !== undefined)
+    this.#volumes.put(key, volume)
+    return versions
+      .flatMap(({ name, node }) => [nameTopic(name), nodeTopic(node)])
+      .flatMap(topic => this.#blocked.readersOf(topic))
   }
 
   /**
@@ -54,6 +75,7 @@ export class VolumeMap {
    * a node rejects can leave a blank volume there.
    */
   #copiesOf({ id, spec }: ServiceFact, name: string): VolumeFact[] {
+    this.#blocked.recordRead(nameTopic(name))
     return [...this.#named(name).values()]
       .filter(({ node }) => !this.#nodes.has(node) || fits(spec.task, this.#nodes.get(node)!))
       .filter(({ isBlank, node }) => isBlank !== true || !this.#placement.isTired(id, node))

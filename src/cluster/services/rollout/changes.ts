@@ -32,7 +32,8 @@ const INDEPENDENT = ['labels', 'replicas', 'rollback', 'scheduler', 'update', 'w
 /** These depend on each other, and on the networks. */
 const ENDPOINT = ['endpointMode', 'ports'] as const
 
-export function creation({ rows }: ServiceTables, id: string, spec: ServiceSpec, wallMs: number): RowChange {
+export function creation({ rows }: Pick<ServiceTables, 'rows'>, id: string, spec: ServiceSpec, wallMs: number,
+): RowChange {
   const createdAt = rows.get(tombstoneKey(id))?.createdAt === wallMs ? wallMs + 1 : wallMs
   const row = firstVersion(withNextIteration(spec, undefined, createdAt), createdAt)
   // A service of this name that was removed during a partition may have left rows behind.

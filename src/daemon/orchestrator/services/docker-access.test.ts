@@ -1,5 +1,6 @@
 // The Docker API access that is stored for a service.
 import test from 'ava'
+import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { capabilitiesOf } from '../../../cluster/legacy/template.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
@@ -7,7 +8,8 @@ import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 import { changeService, type PlanFacts, planService } from './plan.ts'
 
 const SOCKET = { type: 'bind', source: '/var/run/docker.sock', target: '/s' } as const
-const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [], maxLevel: 3 }
+const FACTS: PlanFacts = { networks: [], services: new ServiceIndex(), contents: { secret: [], config: [] },
+  reserved: [], maxLevel: 3 }
 
 const create = (fields: object, before?: ServiceSpec) =>
   planService('web', serviceInput.parse({ command: ['true'], ...fields }) as never, FACTS, before)

@@ -4,6 +4,7 @@ import { TapmeshError } from '../../../base/errors.ts'
 import { checkImageName, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
 import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
+import { PlannedServices } from '../../../cluster/services/service-index.ts'
 import { hasSameEffect } from '../../../cluster/services/spec/effect.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { type PlanFacts, planService } from './plan.ts'
@@ -20,25 +21,25 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
   checkOnNodes: (spec: ServiceSpec, before: ServiceSpec | undefined) => Promise<string[]>,
   accept: (service: AcceptedService) => void): Promise<ServiceProblem[]> {
   const facts = withCreated(present, check)
-  const services = new Map(present.services.map(service => [service.spec.name, service]))
-  for (const name of check.remove) services.delete(name)
+  const services = new PlannedServices(present.services)
+  for (const name of check.remove) services.put(serviceIdOf(name), undefined)
   const problems: ServiceProblem[] = []
   for (const input of check.services) {
     // A large stack takes seconds, in which gossip and other clients must be served.
     await nextTurn()
     const { name, image } = input
-    const before = services.get(name)?.spec
+    const before = services.named(name).find(({ spec }) => spec.name === name)?.spec
     try {
       if (image !== undefined) checkImageName(image)
       const pinned = image === undefined ? undefined
         : { name: withTag(image), reference: image.includes('@') ? image : image + ANY_DIGEST }
-      const now = { ...facts, services: [...services.values()] }
+      const now = { ...facts, services }
       const spec = planService(name, { ...input, image: pinned }, now, before)
       const recorded = pinned && pinned.name === before?.task.imageName && !image!.includes('@')
         ? { ...pinned, reference: before.task.image! } : pinned
       const isChanged = before === undefined || isJob({ spec })
         || !hasSameEffect(planService(name, { ...input, image: recorded }, now, before), before)
-      services.set(name, { id: serviceIdOf(name), spec })
+      services.put(serviceIdOf(name), spec)
       accept({ service: name, isChanged, warnings: await checkOnNodes(spec, before) })
     } catch (error) {
       if (!(error instanceof TapmeshError)) throw error

@@ -13,6 +13,7 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import { settingsWrite } from '../membership/settings.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
 import { outerNeeds, type PlanFacts } from './plan.ts'
+import { namedServices } from './show.ts'
 
 export function featureLevelView({ records }: ClusterLink, warnings: string[] = []): FeatureLevelView {
   const cluster = clusterLevels(records)
@@ -52,7 +53,8 @@ function conversion(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null,
     checkLength(row.spec.name, value)
     return { table: TABLE_SERVICE, key, value }
   })
-  const warnings = facts.services.filter(({ id }) => rows.some(([key, row]) => row === null && key === previousKey(id)))
+  const warnings = namedServices(records)
+    .filter(({ id }) => rows.some(([key, row]) => row === null && key === previousKey(id)))
     .map(({ spec }) =>
       `service ${spec.name} can no longer be rolled back: its previous specification needs a higher level`
     )

@@ -1,6 +1,7 @@
 // Services at each feature level, against the rows and hashes of release 77db80c0.
 import { readFileSync } from 'node:fs'
 import test from 'ava'
+import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { LEGACY_OPTIONS } from '../../../cluster/legacy/capabilities.ts'
 import { withNextIteration } from '../../../cluster/services/identity.ts'
 import { type ServiceSpec } from '../../../cluster/services/rows.ts'
@@ -18,7 +19,8 @@ const { facts, services } = JSON.parse(
   readFileSync(new URL('../../../cluster/legacy/vectors/level-3.json', import.meta.url), 'utf8'),
 )
 const [, FULL] = services
-const at = (...levels: number[]) => ({ ...facts, nodes: levels.map((level, n) => nodeOf(`node${n + 1}`, { level })) })
+const at = (...levels: number[]) => ({ ...facts, services: new ServiceIndex(),
+  nodes: levels.map((level, n) => nodeOf(`node${n + 1}`, { level })) })
 const plan = (input, level: number, before?: ServiceSpec, name = 'full') =>
   planService(name, {
     ...serviceInput.parse(input),

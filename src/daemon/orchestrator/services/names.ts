@@ -17,7 +17,7 @@ const TRIES_MAX = 64
 const DIGITS = 10_000
 
 /** A name that is not among `taken`. */
-export function makeServiceName(taken: ReadonlySet<string>): string {
+export function makeServiceName(taken: Pick<ReadonlySet<string>, 'has'>): string {
   for (let n = 0; n < 2 * TRIES_MAX; n++) {
     const words = `${FIRST[randomInt(FIRST.length)]}_${SECOND[randomInt(SECOND.length)]}`
     const name = n < TRIES_MAX ? words : `${words}${randomInt(DIGITS)}`

@@ -1,4 +1,5 @@
 import test from 'ava'
+import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { downgradedRows } from '../../../cluster/legacy/downgrade.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 import { hasSameEffect } from '../../../cluster/services/spec/effect.ts'
@@ -7,7 +8,8 @@ import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { firstVersion } from '../../../cluster/services/versions.ts'
 import { changeService, type PlanFacts, planService } from './plan.ts'
 
-const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+const FACTS: PlanFacts = { networks: [], services: new ServiceIndex(), contents: { secret: [], config: [] },
+  reserved: [] }
 const WAIT = { onNodeLoss: 'wait' }
 
 const create = (fields: object, maxLevel?: number) =>

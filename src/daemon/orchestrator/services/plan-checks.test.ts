@@ -1,5 +1,6 @@
 // What a manager accepts and refuses in a service, when it is created, updated or checked for a stack.
 import test from 'ava'
+import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { legacySpec, legacySpecOf } from '../../../cluster/legacy/service-layout.ts'
 import { capabilitiesOf } from '../../../cluster/legacy/template.ts'
 import { changeService, planService } from './plan.ts'
@@ -38,7 +39,8 @@ test('constraints are created, added and removed in any spelling that Docker acc
 })
 
 test('volume options and new templates require new nodes, and outlast an update by an older manager', t => {
-  const facts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [], maxLevel: 3 }
+  const facts = { networks: [], services: new ServiceIndex(), contents: { secret: [], config: [] },
+  reserved: [], maxLevel: 3 }
   const mount = { type: 'volume', source: 'v', target: '/v' } as const
   const driverOptions = { type: 'nfs', device: ':/a b', o: 'addr=nas' }
   const spec = planService('web', input({ mounts: [{ ...mount, driverOptions }], hostname: '{{.Node.Platform.OS}}' }), facts)
@@ -61,10 +63,10 @@ test('a service name that differs from another only in case is refused, also wit
 })
 
 test('existing services whose names differ only in case stay updatable', t => {
-  const empty = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+  const empty = { networks: [], services: new ServiceIndex(), contents: { secret: [], config: [] }, reserved: [] }
   const services = ['web', 'WEB'].map(id => ({ id, spec: planService(id, input(), empty) }))
   for (const { spec } of services) {
-    t.is(changeService(spec, { replicas: 5 }, { ...empty, services }).replicas, 5)
-    t.is(planService(spec.name, input({ replicas: 6 }), { ...empty, services }, spec).replicas, 6)
+    t.is(changeService(spec, { replicas: 5 }, { ...empty, services: new ServiceIndex(services) }).replicas, 5)
+    t.is(planService(spec.name, input({ replicas: 6 }), { ...empty, services: new ServiceIndex(services) }, spec).replicas, 6)
   }
 })

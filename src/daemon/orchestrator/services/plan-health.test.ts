@@ -1,12 +1,14 @@
 // Health options without a command: they change the check of an image, and are refused without one.
 import test from 'ava'
+import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { HEALTH_DEFAULTS, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import { changeService, type PlanFacts, planService } from './plan.ts'
 
 type Input = Parameters<typeof planService>[1]
 
-const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [], maxLevel: 3 }
+const FACTS: PlanFacts = { networks: [], services: new ServiceIndex(), contents: { secret: [], config: [] },
+  reserved: [], maxLevel: 3 }
 const IMAGE = { name: 'app:1', reference: 'registry.example/app:1' }
 
 function plan(parts: Partial<Input>, before?: ServiceSpec) {

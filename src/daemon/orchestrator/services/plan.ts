@@ -32,6 +32,7 @@ import {
   serviceIdOf, type ServiceSpec, type ServiceTemplate, storedTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import { checkLength, decodedSpec } from '../../../cluster/services/service-codec.ts'
+import type { ServiceLookup } from '../../../cluster/services/service-index.ts'
 import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceOptions } from '../../../cluster/services/spec/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/spec/task-template.ts'
@@ -59,7 +60,7 @@ export type PlanFacts = Readonly<{
   }>[]
   /** Networks that `network ls` shows, but that only this node has. */
   localNetworks?: readonly Readonly<{ id: string; name: string }>[]
-  services: readonly Readonly<{ id: string; spec: ServiceSpec }>[]
+  services: ServiceLookup
   contents: KnownContents
   /** Ports of every node that belong to the cluster itself: "7946/tcp". */
   reserved: readonly string[]
@@ -86,11 +87,12 @@ type WithImage<T> = Omit<T, 'image' | 'orImage'> & { image?: ServiceImage | unde
 export function planService(name: string, input: WithImage<ForcibleInput>, facts: PlanFacts, before?: ServiceSpec,
 ): ServiceSpec {
   checkName(name)
-  if (before === undefined && facts.services.some(({ spec }) => spec.name === name)) {
+  const similar = before === undefined ? facts.services.named(name).map(({ spec }) => spec.name) : []
+  if (similar.includes(name)) {
     throw new ConflictError(`service "${name}" already exists; choose another --name, or `
       + `run \`tapmesh service update ${name}\``, { name })
   }
-  if (before === undefined) checkNameCase('service', name, facts.services.map(({ spec }) => spec.name))
+  checkNameCase('service', name, similar)
   const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health,
     maxConcurrent, describe, ...task } = input
   if (before !== undefined && mode !== shownMode(before)) {
@@ -422,6 +424,7 @@ export const PORT_CHOSEN_MIN = 30_000
 export const PORT_CHOSEN_MAX = 32_767
 
 const SPAN = PORT_CHOSEN_MAX - PORT_CHOSEN_MIN + 1
+const PORT_MODES = ['ingress', 'host'] as const
 
 /**
  * The ports of a service, none of which overlaps that of another service.
@@ -436,14 +439,17 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
   }
   // A port that another service has lost to this one must not block updates of this one.
   const won = new Set(portConflicts.filter(({ holder }) => holder === name).map(({ port }) => port))
-  const named = new Set(wanted.map(({ published }) => published))
-  const taken = new PortClaims<PublishedPort & { owner: string }>()
+  const others = (port: HostPort, modes: readonly PublishedPort['mode'][]) =>
+    modes.flatMap(mode => services.publishing(port, mode)).filter(({ id }) => id !== self)
+  const rivals = new Set(wanted.filter(hasNumber)
+    .flatMap(port => others(port, PORT_MODES.filter(mode => !canCoexist({ mode }, port)))))
+  const taken = new PortClaims([...rivals].flatMap(({ spec }) =>
+    spec.ports.filter(port => !won.has(port)).map(port => ({ ...port, owner: spec.name }))))
   const numbers = new Set<number>()
-  for (const { spec } of services.filter(({ id }) => id !== self)) {
-    for (const port of spec.ports.filter(one => !won.has(one))) {
-      numbers.add(numberOf(port))
-      if (named.has(port.published)) taken.add({ ...port, owner: spec.name })
-    }
+  const isFree = (port: HostPort): boolean => {
+    // Remembered, because the search for each chosen port may pass the same numbers.
+    if (!numbers.has(numberOf(port)) && others(port, PORT_MODES).length > 0) numbers.add(numberOf(port))
+    return !numbers.has(numberOf(port))
   }
   const own = new PortClaims()
   for (const port of wanted.filter(hasNumber)) {
@@ -461,7 +467,7 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     numbers.add(numberOf(port))
   }
   return wanted.map(port => {
-    const published = port.published ?? choose(name, port, numbers)
+    const published = port.published ?? choose(name, port, isFree)
     numbers.add(numberOf({ ...port, published }))
     const { allow, family, hostIp, protocol, mode, target, source = 'node' } = port
     return { protocol, mode, published, target, source, ...present({ hostIp, family, allow }) }
@@ -479,12 +485,12 @@ function portTaken(port: HostPort, { hostIp, owner }: HostPort & { owner: string
 }
 
 /** The search begins where the name says, so that managers who choose at once seldom meet. */
-function choose(name: string, { protocol, target }: PortInput, numbers: ReadonlySet<number>): number {
+function choose(name: string, { protocol, target }: PortInput, isFree: (port: HostPort) => boolean): number {
   const digest = createHash('sha256').update(`port ${name} ${target} ${protocol}`).digest()
   const first = digest.readUInt32BE(0) % SPAN
   for (let n = 0; n < SPAN; n++) {
     const published = PORT_CHOSEN_MIN + (first + n) % SPAN
-    if (!numbers.has(numberOf({ protocol, published }))) return published
+    if (isFree({ protocol, published })) return published
   }
   throw new LimitError(`no free ${protocol} port in the range ${PORT_CHOSEN_MIN}-${PORT_CHOSEN_MAX}; `
     + 'specify a published port')

@@ -1,5 +1,6 @@
 // The address families of published ports, through every way in which a service changes.
 import test from 'ava'
+import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { hostLabel } from '../../../cluster/services/spec/port-claims.ts'
 import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
@@ -7,7 +8,7 @@ import { legacySpecOf } from '../../../cluster/legacy/service-layout.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { changeService, planService, restoreService } from './plan.ts'
 
-const FACTS = { services: [], reserved: [], networks: [{ id: networkIdOf('ingress'), name: 'ingress' }],
+const FACTS = { services: new ServiceIndex(), reserved: [], networks: [{ id: networkIdOf('ingress'), name: 'ingress' }],
   contents: { secret: [], config: [] } }
 const WEB = { published: 8080, target: 80 }
 
@@ -48,7 +49,7 @@ test('an update changes or removes one family of a port', t => {
 })
 
 test('two services can share a port number in different families', t => {
-  const facts = { ...FACTS, services: [{ id: 'old', spec: { ...older, name: 'old' } }] }
+  const facts = { ...FACTS, services: new ServiceIndex([{ id: 'old', spec: { ...older, name: 'old' } }]) }
   t.deepEqual(hostsOf(plan([{ ...WEB, family: 'ipv6' }], undefined, facts)), ['[::]'])
   t.throws(() => plan([WEB], undefined, facts), { message: /already published by service "old"/ })
 })

@@ -18,6 +18,7 @@ import {
 import { tasksNamed } from '../../../cluster/services/task-names.ts'
 import { firstVersion } from '../../../cluster/services/versions.ts'
 import { checkLength, encodeService, serviceRow } from '../../../cluster/services/service-codec.ts'
+import { PlannedServices } from '../../../cluster/services/service-index.ts'
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -139,12 +140,12 @@ export class Services {
     for (const { input, known } of requests) prepared.push(await this.#prepareCreation(input, known))
     return link.change(() => {
       const facts = this.#facts(this.#managing('create services'))
-      const services = [...facts.services]
+      const services = new PlannedServices(facts.services)
       const planned = prepared.map(creation => {
         const id = serviceIdOf(creation.name)
         const spec = planService(creation.name, creation.input, { ...facts, services })
-        services.push({ id, spec })
-        const change = changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs())
+        services.put(id, spec)
+        const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs())
         return { ...creation, id, spec, writes: this.#writesOf(link, change) }
       })
       return { writes: planned.flatMap(({ writes }) => writes), result: () => planned.map(creation => {
@@ -158,7 +159,7 @@ export class Services {
 
   async #prepareCreation(input: ForcibleInput, known: PinnedImage | undefined): Promise<Creation> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
-    const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name.toLowerCase())))
+    const name = input.name ?? makeServiceName({ has: one => facts().services.named(one).length > 0 })
     this.#managing('create services').checkDisk()
     const said = await this.#imageIn(name, input)
     // All else is looked at before an image is pulled, which may take long.
@@ -219,7 +220,7 @@ export class Services {
     if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
     const { image, notes, pinned } = await this.#prepare(first, { name, known }, base.spec)
     return link.change(() => {
-      const service = namedServices(link.records).find(({ id }) => id === base.id)
+      const service = link.records.facts.services.has(base.id) ? findService(link.records, base.name) : undefined
       if (service?.createdAt !== base.createdAt) {
         throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update was pending`,
           { service: base.name })
@@ -436,7 +437,7 @@ export class Services {
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
     const networks = [...records.networks].map(([id, { encrypted, name, subnet6 }]) => ({ id, name, encrypted, subnet6 }))
     const localNetworks = this.#parts.state.networks.list().filter(({ scope }) => scope === 'local')
-    return { networks, localNetworks, services: namedServices(records), reserved, ...clusterLevels(records),
+    return { networks, localNetworks, services: records.facts.serviceIndex, reserved, ...clusterLevels(records),
       contents: contentFacts(records, service), portConflicts: portConflictsOf(records) }
   }
 

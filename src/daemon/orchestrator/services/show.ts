@@ -4,7 +4,8 @@ import { compareText } from '../../../base/text.ts'
 import { ipv6CidrOf, type Subnets } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { withDigest } from '../../../cluster/services/spec/image-names.ts'
-import { decide, deciderOf } from '../../../cluster/services/placement/decide.ts'
+import { currentPlans } from '../../../cluster/services/placement/current-plans.ts'
+import { deciderOf } from '../../../cluster/services/placement/decide.ts'
 import type { ClusterFacts, TaskFact } from '../../../cluster/services/facts.ts'
 import { isJob, iterationOf, type Outcomes } from '../../../cluster/services/jobs.ts'
 import { existingServices } from '../../../cluster/services/removals.ts'
@@ -15,7 +16,7 @@ import { basicTaskOf, shownSpec } from '../../../cluster/services/shown-spec.ts'
 import type { ServiceSlots, SlotPlan } from '../../../cluster/services/placement/slot-plans.ts'
 import { compareSlots, isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
-import { nodeFacts, taskFacts } from '../../store/records/facts.ts'
+import { nodeFacts } from '../../store/records/facts.ts'
 import { lacksMajority, NEEDS_MAJORITY } from '../../store/records/majority.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { lostKey } from '../../store/records/shapes.ts'
@@ -62,15 +63,11 @@ function lostChangeOf(records: ClusterRecords, { createdAt, id }: NamedService):
   return { lostChange: { at: moment(at), fields, node, version, winner } }
 }
 
-/**
- * Its tasks by slot, the newest of each first; a slot without a task waits.
- * @param allPlans to share one result of clusterPlans() among many services
- */
-export function serviceTaskViews(records: ClusterRecords, service: NamedService,
-  allPlans = () => clusterPlans(records)): ServiceTaskView[] {
+/** Its tasks by slot, the newest of each first; a slot without a task waits. */
+export function serviceTaskViews(records: ClusterRecords, service: NamedService): ServiceTaskView[] {
   const needsNode = (plan: SlotPlan): boolean => plan.isVacant && plan.delayMs !== null
   const alone = slotsAlone(records.facts, service.id).ordered
-  const plans = alone.some(needsNode) ? allPlans().get(service.id)! : alone
+  const plans = alone.some(needsNode) ? currentPlans(records.facts, service.id) : alone
   const waiting = plans.filter(needsNode).map(plan => waitingView(service, plan))
     .map(task => task.error.includes('`tapmesh ') && lacksMajority(records)
       ? { ...task, error: `${task.error}; ${NEEDS_MAJORITY}` } : task)
@@ -131,17 +128,9 @@ function jobStatus(facts: ClusterFacts, id: string): Pick<ServiceView, 'complete
 
 /** The plans of a service as if it were the only one. Other services matter only to a slot that needs a node. */
 function slotsAlone({ nodes, rollouts, services, tasksOf }: ClusterFacts, id: string): ServiceSlots {
-  return deciderOf({ nodes: [...nodes.values()], rollouts, services: [services.get(id)!],
-    tasks: [...tasksOf(id).values()] }).slotsOf(id)!
-}
-
-/** By service id. */
-export type Plans = ReturnType<typeof decide>
-
-export function clusterPlans(records: ClusterRecords): Plans {
-  const { onPartition, rollouts, services, volumes } = records.facts
-  return decide({ nodes: nodeFacts(records), rollouts, services: [...services.values()], tasks: taskFacts(records),
-    volumes, onPartition })
+  const rollout = rollouts.get(id)
+  return deciderOf({ nodes: [...nodes.values()], rollouts: new Map(rollout && [[id, rollout]]),
+    services: [services.get(id)!], tasks: [...tasksOf(id).values()] }).slotsOf(id)!
 }
 
 function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {

@@ -6,7 +6,7 @@ import { shownSpec } from '../../../cluster/services/shown-spec.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { NetworkRow } from '../../store/records/shapes.ts'
-import { clusterPlans, type NamedService, namedServices, type Plans, serviceTaskViews } from './show.ts'
+import { type NamedService, namedServices, serviceTaskViews } from './show.ts'
 import type { ServiceTaskView, ShownSpec } from './views.ts'
 
 export type ListedTask = ServiceTaskView & Readonly<{
@@ -22,7 +22,6 @@ export type ListedTask = ServiceTaskView & Readonly<{
 export function listTasks(records: ClusterRecords, names?: readonly string[]): ListedTask[] {
   const services = names === undefined ? namedServices(records)
     : [...new Map(names.map(name => findService(records, name)).map(one => [one.id, one])).values()]
-  let plans: Plans | undefined
   return services.flatMap(service => {
     const facts = new Map([...records.facts.tasksOf(service.id).values()].map(task => [task.id, task]))
     const previous = records.services.get(previousKey(service.id))
@@ -32,7 +31,7 @@ export function listTasks(records: ClusterRecords, names?: readonly string[]): L
       const row = records.networks.get(id)
       return row === undefined ? [] : [{ ...row, id }]
     })
-    return serviceTaskViews(records, service, () => plans ??= clusterPlans(records)).map(task => {
+    return serviceTaskViews(records, service).map(task => {
       const fact = facts.get(task.id)
       const isUpToDate = fact === undefined || isCurrent(fact, service)
       return { ...task, isUpToDate, spec: !isUpToDate && previous && isCurrent(fact, previous) ? previousSpec! : spec,

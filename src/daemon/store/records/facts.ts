@@ -79,7 +79,8 @@ export function taskFacts(records: ClusterRecords): TaskFact[] {
 
 /** Published ports that are not served because concurrent changes gave them to two services. */
 export function portConflictsOf({ facts }: ClusterRecords): PortConflict[] {
-  return portConflicts(facts.publishing.map(({ id, spec }) => ({ id, spec, createdAt: facts.rows.get(id)!.createdAt })))
+  return portConflicts(facts.serviceIndex.contenders
+    .map(({ id, spec }) => ({ id, spec, createdAt: facts.rows.get(id)!.createdAt })))
 }
 
 /** The services with their addresses by network id, and without the ports that they have lost to another. */
