@@ -103,6 +103,7 @@ export class NetworkLeases {
     if (isDeepStrictEqual(this.#wants.get(key), want)) return false
     if (want === undefined) this.#wants.delete(key)
     else this.#wants.set(key, want)
+    this.#starved.delete(key)
     this.#due?.mark(key)
     return true
   }
@@ -156,7 +157,6 @@ export class NetworkLeases {
     const writes: LeaseWrite[] = []
     const moved: LeaseMove[] = []
     const lacks = new Map<string, string>()
-    for (const key of keys) this.#starved.delete(key)
     const deferred = new Set<string>()
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
@@ -165,6 +165,8 @@ export class NetworkLeases {
     for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {
       const { key } = want
       const lease = this.#leases.byKey.get(key)
+      if (lease === undefined && space!.full !== null && this.#starved.has(key)) continue
+      this.#starved.delete(key)
       if (isHeld(lease) ? space!.holderOf(lease.address) === key : want.isAway) continue
       const refusal = isHeld(lease) ? null : refusalOf?.(want)
       if (refusal != null) {
