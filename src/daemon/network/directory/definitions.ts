@@ -19,6 +19,11 @@ export type Definition = Readonly<{
 
 type Change = Readonly<{ id: string; before: Definition | undefined; after: Definition | undefined }>
 
+/** Any number of existing services can have the same port in host mode. */
+function contendingPorts({ isRemoved, spec }: Definition): PublishedPort[] {
+  return spec.ports.filter(({ mode }) => isRemoved || mode === 'ingress')
+}
+
 export class ServiceDefinitions {
   readonly #definitions = new Map<string, Definition>()
   /** Keys of task rows, by service ID. */
@@ -26,6 +31,8 @@ export class ServiceDefinitions {
   /** Service IDs, by network ID and by published port number. */
   readonly #byNetwork = new MultiMap<string, string>()
   readonly #byPort = new MultiMap<number, string>()
+  /** The part of `#byPort` that can gain or lose the port because of another service's port in host mode. */
+  readonly #contenders = new MultiMap<number, string>()
   readonly #stale = new Set<string>()
 
   constructor(state: NodeState) {
@@ -72,13 +79,16 @@ export class ServiceDefinitions {
     else this.#definitions.delete(id)
     for (const network of spec.task.networks) this.#byNetwork.toggle(network.id, id, isPresent)
     for (const { published } of spec.ports) this.#byPort.toggle(published, id, isPresent)
+    for (const { published } of contendingPorts(definition)) this.#contenders.toggle(published, id, isPresent)
   }
 
-  /** The services that publish any of the port numbers of these. Only they can be in conflict with them. */
+  /** Those of these services that publish ports, and the services that can be in conflict with them. */
   #sharingPorts(services: readonly Definition[]): Definition[] {
-    const numbers = new Set(services.flatMap(({ spec }) => spec.ports.map(({ published }) => published)))
-    const ids = new Set([...numbers].flatMap(number => this.#byPort.get(number)))
-    return [...ids].map(id => this.#definitions.get(id)!)
+    const publishing = services.filter(({ spec }) => spec.ports.length > 0)
+    const numbers = new Set(publishing.flatMap(service => [...contendingPorts(service),
+      ...service.spec.ports.filter(({ published }) => this.#contenders.has(published))]).map(port => port.published))
+    const ids = new Set([...publishing.map(({ id }) => id), ...[...numbers].flatMap(number => this.#byPort.get(number))])
+    return [...ids].flatMap(id => this.#definitions.get(id) ?? [])
   }
 
   /** A removed service keeps a port until an existing one needs it. */

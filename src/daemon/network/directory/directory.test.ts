@@ -95,3 +95,20 @@ test('a removed service keeps its names and backends, but yields aliases and por
   addTask(node, '3', 'shutdown')
   t.is(node.resolve('net', 'web'), undefined)
 })
+
+test('services that share a port in host mode affect each other only through a port of the routing mesh', t => {
+  const node = cluster()
+  node.network('ingress', 4096)
+  const publish = (name: string, mode: string) => node.service(name, { networks: [{ id: 'ingress', aliases: [] }] },
+    { ports: [{ protocol: 'tcp', mode, published: 80, target: 80, source: 'node' }] })
+  const portCounts = () => ['a', 'b', 'c'].map(name => servicesOf(node).get(`ingress/${name}`)!.ports.length)
+  publish('a', 'host')
+  publish('b', 'host')
+  const before = servicesOf(node).get('ingress/b')
+  publish('c', 'host')
+  t.is(servicesOf(node).get('ingress/b'), before)
+  publish('a', 'ingress')
+  t.deepEqual(portCounts(), [1, 0, 0])
+  publish('a', 'host')
+  t.deepEqual(portCounts(), [1, 1, 1])
+})
