@@ -16,8 +16,10 @@ import { type Figures, type Measurement, median } from './measurement.ts'
 import { packagedPause, pause } from './pause.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
+import { waiting } from './waiting.ts'
 
-const MEASUREMENTS = [tasks, deploy, writes, nodeLoss, idle, start, restart, pause, packagedPause, change, spread]
+const MEASUREMENTS = [tasks, deploy, writes, nodeLoss, idle, start, restart, pause, packagedPause, change, spread,
+  waiting]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 
