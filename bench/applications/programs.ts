@@ -6,7 +6,6 @@ import { AbsentError } from '../../src/base/errors.ts'
 import { fileIn, type Host, type Netns } from '../common/hosts.ts'
 import { firstMatch } from '../common/machine.ts'
 import type { Subject } from '../tunnel/subjects.ts'
-import { ROOT } from '../tunnel/tapmesh.ts'
 import { type Load, parsePgbench, parseRedis, parseWrk } from './parsers.ts'
 
 /** Where a client runs, and the address that it connects to. */
@@ -85,37 +84,33 @@ export function redisGet(connections: number): Client {
   }
 }
 
-/** A PostgreSQL program, installed on the machine or unpacked by `scripts/setup --full`. */
-function postgresCommand(program: string): string[] {
-  for (const root of ['/', join(ROOT, 'node_modules', '.databases')]) {
-    const server = globSync(join(root, 'usr/lib/postgresql/*/bin/postgres')).sort().at(-1)
-    if (server === undefined) continue
-    const libraries = globSync(join(root, 'usr/lib/*-linux-gnu')).join(':')
-    return ['env', `LD_LIBRARY_PATH=${libraries}`, join(dirname(server), program)]
-  }
-  throw new AbsentError('missing: postgres; run apt-get install postgresql')
+/** Debian keeps these programs outside PATH. */
+function postgresProgram(name: string): string {
+  const server = globSync('/usr/lib/postgresql/*/bin/postgres').sort().at(-1)
+  if (server === undefined) throw new AbsentError('missing: postgres; run apt-get install postgresql')
+  return join(dirname(server), name)
 }
 
 export const postgres: Server = {
   name: 'postgres',
   needs: { setpriv: 'util-linux' },
-  version: () => firstMatch([...postgresCommand('postgres'), '--version'], /\) (\S+)/),
+  version: () => firstMatch([postgresProgram('postgres'), '--version'], /\) (\S+)/),
   async install(host, directory) {
     await host.run(['chown', String(NOBODY), directory])
-    await host.run([...UNPRIVILEGED, ...postgresCommand('initdb'), '--no-sync', '--no-locale', '-U', 'postgres',
+    await host.run([...UNPRIVILEGED, postgresProgram('initdb'), '--no-sync', '--no-locale', '-U', 'postgres',
       directory],
       null, CLIENT_MARGIN_MS)
     writeFileSync(fileIn(host, `${directory}/pg_hba.conf`), 'host all all all trust\n')
     // With mmap, a killed server leaves nothing in the machine's /dev/shm.
     const settings = ['--listen_addresses=*', '--unix_socket_directories=', '--autovacuum=off',
       '--dynamic_shared_memory_type=mmap']
-    return [...UNPRIVILEGED, ...postgresCommand('postgres'), '-D', directory, ...settings]
+    return [...UNPRIVILEGED, postgresProgram('postgres'), '-D', directory, ...settings]
   },
   prepare: target => run(target, pgbenchCommand(target, ['--initialize', '--quiet'])),
 }
 
 function pgbenchCommand({ address }: Target, options: readonly string[]): string[] {
-  return [...postgresCommand('pgbench'), '-h', address, '-U', 'postgres', ...options, 'postgres']
+  return [postgresProgram('pgbench'), '-h', address, '-U', 'postgres', ...options, 'postgres']
 }
 
 /** Read-only transactions, because writes would measure the disk and row locks. */

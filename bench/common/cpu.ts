@@ -96,12 +96,6 @@ export function descends(snapshot: Snapshot, pid: number, isRoot: (pid: number) 
   return false
 }
 
-/** Resident octets of one process; 0 when it is gone. */
-export function residentOctets(pid: number): number {
-  const found = /^VmRSS:\s+(\d+) kB$/m.exec(readOrEmpty(`/proc/${pid}/status`))
-  return Number(found?.[1] ?? 0) * 1024
-}
-
 /** A process may end between its listing and its reading. */
 export function readOrEmpty(path: string): string {
   try {

@@ -41,7 +41,7 @@ Usage: bench/run [options]
                          (default A, or A,B,C with --quick)
   -n, --rounds N         number of rounds (default 5)
   -p, --subjects LIST    any of ${knownSubjects().map(({ name }) => name).join(', ')}
-  -m, --metrics LIST     only these, in every round: ${Object.keys(PROBES).join(', ')}
+  -m, --metrics LIST     measure "all" or only these in every round: ${Object.keys(PROBES).join(', ')}
       --peers            also measure other userspace tunnels; needs tinc, quicktun, nebula,
                          wireguard-go and openvswitch-switch
       --tree TREE        measure the daemon of this working tree or unpacked package
@@ -95,7 +95,8 @@ function readOptions(words: readonly string[]): Options | null {
   const named = names.map(word => pick('subject', word, known, subject => subject.name))
   const before = values.before === undefined ? [] : [plainSubject('before', resolve(values.before)),
     ...names.includes('sealed') ? [encryptedSubject('sealed-before', resolve(values.before))] : []]
-  const only = values.metrics?.split(',').map(word => pick('metric', word, Object.entries(PROBES), ([name]) => name)[1])
+  const metrics = values.metrics === 'all' ? Object.keys(PROBES) : values.metrics?.split(',')
+  const only = metrics?.map(word => pick('metric', word, Object.entries(PROBES), ([name]) => name)[1])
   const subjects = [...new Set([...named, ...before, ...values.peers ? [...PEERS, ...ENCRYPTING_PEERS] : []])]
   const roundsMin = values.rounds === undefined ? plan.roundsMin : rounds
   return {

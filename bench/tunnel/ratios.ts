@@ -7,6 +7,14 @@ type Comparison = Readonly<{ setting: Setting; row: RowKey; subject: string; ref
 
 export type RoundRatio = Comparison & Readonly<{ rounds: number; quartiles: readonly [number, number, number] }>
 
+/** The rows of the README's table. */
+export const DOCKER_COMPARISONS: readonly Comparison[] = [
+  { setting: 'A', row: 'rr', subject: 'tapmesh', reference: 'kvxlan-br' },
+  { setting: 'A', row: 'ping', subject: 'tapmesh', reference: 'kvxlan-br' },
+  { setting: 'A', row: 'tcp1', subject: 'tapmesh', reference: 'kvxlan-br' },
+  { setting: 'C', row: 'tcp1', subject: 'tapmesh', reference: 'kvxlan-br' },
+]
+
 const COMPARISONS: readonly Comparison[] = [
   { setting: 'A', row: 'tcp1', subject: 'tapmesh', reference: 'limit', target: 0.8 },
   { setting: 'B', row: 'tcp1', subject: 'tapmesh', reference: 'kvxlan', target: 0.7 },
@@ -14,6 +22,7 @@ const COMPARISONS: readonly Comparison[] = [
   { setting: 'A', row: 'rr', subject: 'tapmesh', reference: 'limit', target: 0.75 },
   { setting: 'A', row: 'ping', subject: 'tapmesh', reference: 'limit', target: 1.4 },
   { setting: 'A', row: 'tcp1', subject: 'sealed', reference: 'wireguard-go' },
+  ...DOCKER_COMPARISONS,
 ]
 
 const EARLIER: Readonly<Record<string, string>> = { tapmesh: 'before', sealed: 'sealed-before' }
