@@ -11,9 +11,9 @@ import { onBoth, TUNNEL_MTU, tunnelAddress, VNI } from './subjects.ts'
 export const ROOT = join(import.meta.dirname, '..', '..')
 export const commandOf = (tree: string): string => join(tree, 'bin', 'tapmesh')
 export const TAPMESH = commandOf(ROOT)
-const START_TIMEOUT_MS = 15_000
+const START_TIMEOUT_MS = 60_000
 const VIP_TIMEOUT_MS = 15_000
-const STATUS_TIMEOUT_MS = 5_000
+const STATUS_TIMEOUT_MS = 20_000
 /** Until some 12 s after a start V8 compiles, and collects what the start has left, on up to a sixth of a processor. */
 const WARM_UP_SECONDS = 8
 
