@@ -53,9 +53,9 @@ function isInPath(command: string): boolean {
 }
 
 export async function machineNow(loadBefore: number): Promise<Machine> {
-  const [processor] = cpus()
+  const model = cpus()[0]?.model.replaceAll(/\((?:R|TM)\)| Processor/g, '').trim()
   return {
-    kernel: release(), processor: processor?.model.trim() ?? 'unknown', cores: cpus().length,
+    kernel: release(), processor: model ?? 'unknown', cores: cpus().length,
     memoryGb: Math.round(totalmem() / 1e9), loadBefore, loadAfter: loadNow(),
     systemCallNs: systemCallNs(), wakeMicros: await wakeMicros(),
   }
