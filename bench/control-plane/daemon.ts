@@ -11,6 +11,7 @@ import { takeLock } from '../common/lock.ts'
 import { quantile } from '../tunnel/ratios.ts'
 import { change } from './change.ts'
 import { deploy, idle, restart, tasks } from './daemon-costs.ts'
+import { footprint } from './footprint.ts'
 import { nodeLoss, writes } from './majority.ts'
 import { type Figures, type Measurement, median } from './measurement.ts'
 import { packagedPause, pause } from './pause.ts'
@@ -19,7 +20,7 @@ import { start } from './start.ts'
 import { waiting } from './waiting.ts'
 
 const MEASUREMENTS = [tasks, deploy, writes, nodeLoss, idle, start, restart, pause, packagedPause, change, spread,
-  waiting]
+  waiting, footprint]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 
@@ -56,8 +57,10 @@ function printSummaries(own: readonly Figures[], other: readonly Figures[] | und
 async function measure(measurement: Measurement, trees: readonly string[], rounds: number, scale: number) {
   const runs = trees.map(tree => ({ tree, rounds: [] as Figures[] }))
   for (let round = 0; round < (measurement.isDeterministic === true ? 1 : rounds); round += 1) {
-    for (const run of round % 2 === 0 ? runs : runs.toReversed()) {
-      const figures = await measurement.run(run.tree, size => Math.ceil(size * scale))
+    const ordered = round % 2 === 0 ? runs : runs.toReversed()
+    const together = await measurement.runTogether?.(ordered.map(({ tree }) => tree))
+    for (const [n, run] of ordered.entries()) {
+      const figures = together?.[n] ?? await measurement.run(run.tree, size => Math.ceil(size * scale))
       run.rounds.push(figures)
       const text = Object.entries(figures).map(([name, value]) => `${name}=${rounded(value)}`).join(' ')
       console.log(`${measurement.name}, round ${round + 1}, ${run.tree}: ${text}`)

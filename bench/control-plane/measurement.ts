@@ -10,6 +10,8 @@ export type Measurement = Readonly<{
   isDeterministic?: true
   /** @param scaled applies --scale to a size */
   run: (tree: string, scaled: (size: number) => number) => Promise<Figures>
+  /** Measures all trees of a round at once, instead of `run`. */
+  runTogether?: (trees: readonly string[]) => Promise<Figures[]>
   /** Given the medians of this tree and, with --against, of the other one. */
   targets: (own: Figures, other: Figures | undefined) => Readonly<{ what: string; value: number; max: number }>[]
 }>

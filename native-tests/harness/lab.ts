@@ -55,6 +55,8 @@ export type LabOptions = Readonly<{
    * production unless this overrides it. false: no such setting, as for another `tree`.
    */
   timers?: Timers | false
+  /** A letter or digit for the name, which lets a process have several labs at once. */
+  suffix?: string
 }>
 
 /** The lab of the previous file in this process. */
@@ -93,7 +95,7 @@ const scriptOf = (tree: string): string[] => [...PLAINLY, join(tree, 'scripts', 
 
 /** All of a process are one lab: another `tree` finds the same hosts. */
 export class Lab {
-  readonly name = `t${process.pid.toString(36)}`
+  readonly name: string
   readonly lacks: string | false
   readonly nodes: readonly string[]
   readonly #tree: string
@@ -109,8 +111,9 @@ export class Lab {
   /** Without a word about peers, each node is told the VTEPs of the others. */
   constructor({
     nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, ipv6, tree = OWN_TREE,
-    timers = [ROOT, OWN_TREE].includes(tree) && {},
+    timers = [ROOT, OWN_TREE].includes(tree) && {}, suffix = '',
   }: LabOptions) {
+    this.name = `t${process.pid.toString(36)}${suffix}`
     this.#tree = tree
     this.#script = scriptOf(tree)
     this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : [], ...nat ? ['--nat', nat] : [],
