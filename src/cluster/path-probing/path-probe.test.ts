@@ -1,6 +1,6 @@
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
-import { PATH_PROBE_DEFAULTS, PATHS_MAX, PROBE_BURST } from './path-probe.ts'
+import { PATH_PROBE_DEFAULTS, PathProbe, PATHS_MAX, PROBE_BURST } from './path-probe.ts'
 import { type FakePath, fakePath, World } from './path-probe.test-kit.ts'
 import { SMALL_PROBE_OCTETS } from './probed-path.ts'
 
@@ -242,4 +242,16 @@ test('simulated: in the end every path is known, whatever happened before', t =>
 test('the same seed gives the same run', t => {
   const [one, two] = [live(SEED), live(SEED)]
   t.deepEqual(one.world.sent, two.world.sent)
+})
+
+test('a path whose MTU is known and that loses nothing gets only the probes that verify it', t => {
+  const probe = new PathProbe({ ...PATH_PROBE_DEFAULTS, random: makeRandom(SEED), deviceMtuOctets: 1500 })
+  const sent = probe.step(0, { type: 'members', members: [{ name: 'a', address: '192.0.2.1' }] })
+  for (let n = 0, nowMs = 0; nowMs < MINUTE_MS;) {
+    const sequence = sent[n]?.sequence
+    if (sequence === undefined) sent.push(...probe.step(nowMs = probe.nextMs(), { type: 'tick' }))
+    else sent.push(...probe.step(nowMs, { type: 'answer', answer: { type: 'reply', sequence, rttMs: ++n } }))
+  }
+  t.is(sent.filter(({ sizeOctets }) => sizeOctets === SMALL_PROBE_OCTETS).length, 1)
+  t.true(sent.length >= 12)
 })

@@ -20,7 +20,7 @@ export type PathProbeOptions = Readonly<{
   deviceMtuOctets: number
   /** Of all members together. When there are too many, each is probed less often. */
   probesPerSecondMax: number
-  /** How often a member is asked for its round trip, milliseconds. */
+  /** How often a member is asked for its round trip, during a search or after a loss. */
   roundTripEveryMs: number
   /** How often it is seen whether the path still carries what was found. */
   verifyEveryMs: number

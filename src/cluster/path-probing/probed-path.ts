@@ -70,6 +70,8 @@ export class ProbedPath {
   #witness: 'unsent' | 'sent' | 'answered' = 'unsent'
   /** The last small probe was answered. */
   #isReplying = false
+  /** The last large probe was answered, and no search is under way. */
+  #isVerified = false
 
   constructor(name: string, address: string, times: PathTimes, nowMs: number) {
     this.name = name
@@ -90,7 +92,7 @@ export class ProbedPath {
 
   /** When the next probe is due. */
   get sendMs(): number {
-    return Math.min(this.#small === null ? this.#smallMs : NEVER,
+    return Math.min(this.#smallDueMs,
       this.#large === null ? this.#largeMs : NEVER)
   }
 
@@ -101,8 +103,7 @@ export class ProbedPath {
 
   /** Note that the probe that is due is sent. @returns its size, octets */
   send(sequence: number, nowMs: number): number {
-    return this.#small === null && this.#smallMs <= nowMs
-      ? this.#sendSmall(sequence, nowMs) : this.#sendLarge(sequence, nowMs)
+    return this.#smallDueMs <= nowMs ? this.#sendSmall(sequence, nowMs) : this.#sendLarge(sequence, nowMs)
   }
 
   /** Numbers of probes that need not be remembered; each is told once. */
@@ -122,8 +123,11 @@ export class ProbedPath {
     if (isLate) this.#late = this.#late.filter(one => one !== answer.sequence)
     else if (answer.sequence === this.#large?.sequence) this.#large = null
     else return
+    this.#isVerified = false
     if (answer.type === 'reply') {
+      if (!this.#search.isSearching) this.#trips.add(answer.rttMs)
       this.#search.passed()
+      this.#isVerified = !this.#search.isSearching
       return this.#settled(nowMs)
     }
     if (answer.type === 'too-large' || answer.type === 'too-large-here') {
@@ -151,6 +155,12 @@ export class ProbedPath {
   riseNow(nowMs: number): void {
     this.#riseMs = nowMs
     if (this.#phase === 'trying' && !this.#search.isSearching) this.#largeMs = nowMs
+  }
+
+  /** While a path carries its MTU without loss, the large probes that verify it show that it works. */
+  get #smallDueMs(): number {
+    const isSteady = this.#isVerified && this.#isReplying && !this.#trips.hasLoss
+    return this.#small !== null || isSteady ? NEVER : this.#smallMs
   }
 
   #sendSmall(sequence: number, nowMs: number): number {
@@ -194,6 +204,7 @@ export class ProbedPath {
   }
 
   #largeLost(nowMs: number): void {
+    this.#isVerified = false
     if (this.#search.tries < TRIES_MAX) {
       this.#largeMs = nowMs
       return
