@@ -7,7 +7,7 @@ import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
 import { CodeCache } from './code-cache.ts'
 import { type ChunkFunction, type Extent, type Index, INDEX_OFFSET } from './format.ts'
-import { readAt } from './read.ts'
+import { freeReadBuffer, readAt } from './read.ts'
 import { findLine } from './source-lines.ts'
 
 /** Defined by build.ts: dist/ relative to this file, the cache relative to dist/, and the prefix of its files. */
@@ -50,6 +50,7 @@ function load(name: string): Promise<unknown> {
 }
 
 function save(isFinal: boolean): void {
+  if (isFinal) freeReadBuffer()
   // Files of root in another user's package would keep that user from removing it.
   if (unsaved.size === 0 || fstatSync(fd).uid !== process.geteuid!()) return
   for (const [name, { isCached, script }] of unsaved) {
