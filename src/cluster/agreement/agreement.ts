@@ -68,6 +68,11 @@ export class Agreement {
     return !isDeepStrictEqual(this.#nextVoters(head, []), head.voters) || !isDeepStrictEqual(this.voters, head.voters)
   }
 
+  /** After maintain(): whether it has nothing to do until a request, a vote or a row changes something. */
+  get isIdle(): boolean {
+    return this.#waiting === 0 && this.#acceptor.known.accepted === null
+  }
+
   handle(from: string, request: Request): Promise<Reply> {
     return this.#acceptor.handle(from, request)
   }
@@ -95,7 +100,7 @@ export class Agreement {
     }
   }
 
-  /** Call it every second. It also completes an entry whose proposer has failed. @throws NoMajorityError */
+  /** Call it every second, unless `isIdle`. It also completes an entry whose proposer has failed. @throws NoMajorityError */
   async maintain(): Promise<void> {
     const openId = this.#acceptor.votes.accepted?.entry.id
     const isStuck = openId !== undefined && openId === this.#openId

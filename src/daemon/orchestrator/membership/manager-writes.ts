@@ -1,6 +1,5 @@
 // Connects the agreement of the managers to this node's tables, disk and connections.
 import { randomInt } from 'node:crypto'
-import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { Throttle } from '../../../base/throttle.ts'
@@ -20,6 +19,8 @@ import type { ClusterNode } from './node.ts'
 import type { ClusterTrust } from './trust.ts'
 
 const MAINTAIN_MS = 1000
+/** While the agreement is idle, in case a change is not reported. */
+const IDLE_MAINTAIN_MS = 10_000
 
 type Membership =
   & Pick<ClusterLink, 'checkManager' | 'isManager' | 'nodeId' | 'records' | 'rpc'>
@@ -34,7 +35,7 @@ export class ManagerWrites {
   readonly #closing = new AbortController()
   readonly #once = new LogOnce()
   readonly #soon: Throttle
-  #cancel: Cancel | undefined
+  #isIdle = false
 
   constructor(host: ClusterHost, cluster: Membership, store: VoteStore, handlers: RpcHandlers) {
     const { clock, log } = host
@@ -45,7 +46,7 @@ export class ManagerWrites {
     this.#store = store
     this.#soon = new Throttle(clock, () => void this.#maintain())
     const calls = new AgreementCalls({ nodeId, rpc, closing,
-      handle: (from, request) => this.agreement.handle(from, request) })
+      handle: (from, request) => this.agreement.handle(from, request).finally(() => this.#wake()) })
     handlers.register('agreement', calls.serve)
     const rows = new AgreedRows({
       tables: node.tables,
@@ -60,8 +61,14 @@ export class ManagerWrites {
       rows,
       votes: store.votes,
       wasVoter: store.wasVoter,
-      save: votes => store.save(votes),
-      call: calls.call,
+      save: votes => {
+        this.#wake()
+        store.save(votes)
+      },
+      call: (...request) => {
+        this.#wake()
+        return calls.call(...request)
+      },
       copy: async (from, what) => {
         if (from !== nodeId)
           await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from, false))
@@ -89,8 +96,9 @@ export class ManagerWrites {
   }
 
   start(): void {
-    const { nodes, roles, settings } = this.#cluster.records
-    this.#cancel = this.#host.clock.every(MAINTAIN_MS, () => void this.#maintain())
+    const { nodes, removed, roles, settings, voters } = this.#cluster.records
+    this.#soon.callIn(MAINTAIN_MS)
+    for (const table of [removed, voters]) table.watch(() => this.#wake())
     for (const table of [nodes, roles, settings]) table.watch(() => this.#soon.callIn(0))
   }
 
@@ -108,7 +116,6 @@ export class ManagerWrites {
 
   /** Call it before the tables close. */
   close(): void {
-    this.#cancel?.()
     this.#soon.close()
     this.#closing.abort()
     this.agreement.close()
@@ -119,11 +126,22 @@ export class ManagerWrites {
     }
   }
 
+  /** The delay is random, so that the managers do not all complete the same entry at once. */
+  #wake(): void {
+    if (this.#isIdle) this.#soon.callIn(randomInt(MAINTAIN_MS))
+    this.#isIdle = false
+  }
+
   async #maintain(): Promise<void> {
-    if (!this.#cluster.isManager || this.#cluster.node.tables.hasLeft) return
+    const isActive = this.#cluster.isManager && !this.#cluster.node.tables.hasLeft
+    this.#isIdle = false
+    const maintained = isActive ? this.agreement.maintain() : undefined
+    this.#isIdle = isActive && this.agreement.isIdle
+    this.#soon.callIn(this.#isIdle ? IDLE_MAINTAIN_MS : MAINTAIN_MS)
     try {
-      await this.agreement.maintain()
+      await maintained
     } catch (err) {
+      this.#wake()
       if (this.#closing.signal.aborted || !this.#once.isNew('voters', messageOf(err))) return
       this.#host.log.warn({ reason: messageOf(err) }, 'failed to agree with the other managers; retrying')
     }
