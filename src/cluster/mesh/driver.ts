@@ -12,6 +12,8 @@ type MeshDriverOptions = Readonly<{
   clock: Clock
   alarm?: Alarm
   onNews: (news: MeshNews) => void
+  /** Keepalives are about to be sent, and messages that are sent now share their datagrams. */
+  onRound?: () => void
 }>
 
 export class MeshDriver {
@@ -20,17 +22,19 @@ export class MeshDriver {
   readonly #clock: Clock
   readonly #alarm: Alarm
   readonly #onNews: (news: MeshNews) => void
+  readonly #onRound: (() => void) | undefined
   readonly #waiting: MeshEvent[] = []
   #isBusy = false
   #isClosed = false
   #alarmMs = Infinity
 
-  constructor({ alarm, clock, mesh, onNews, transport }: MeshDriverOptions) {
+  constructor({ alarm, clock, mesh, onNews, onRound, transport }: MeshDriverOptions) {
     this.mesh = mesh
     this.#transport = transport
     this.#clock = clock
     this.#alarm = alarm ?? makeAlarm(clock)
     this.#onNews = onNews
+    this.#onRound = onRound
   }
 
   /** What the transport has to call. */
@@ -57,7 +61,10 @@ export class MeshDriver {
     this.#isBusy = true
     try {
       for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-        for (const effect of this.mesh.step(this.#clock.nowMs(), next)) this.#do(effect)
+        const { lastRoundMs } = this.mesh.keepAlive
+        for (const effect of this.mesh.step(this.#clock.nowMs(), next, true)) this.#do(effect)
+        if (this.mesh.keepAlive.lastRoundMs !== lastRoundMs) this.#onRound?.()
+        if (this.#waiting[0]?.type !== 'send') for (const effect of this.mesh.flush()) this.#do(effect)
       }
     } finally {
       this.#isBusy = false

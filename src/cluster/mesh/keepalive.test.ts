@@ -284,3 +284,29 @@ test('any octets are a message or none, and nothing is thrown', t => {
     }), { seed: 20_260_902, numRuns: 2000 })
   t.pass()
 })
+
+test('rounds fall into step, without more messages or much longer intervals', t => {
+  const wires = new Wires(['b'])
+  for (const name of ['a', 'c']) {
+    wires.runFor(130)
+    wires.members.set(name, new KeepAlive({ name, epoch: 100, nowMs: wires.nowMs }))
+  }
+  wires.meet()
+  const agesMs = () => [...wires.members.values()].map(member => wires.nowMs - member.lastRoundMs)
+  let longestMs = 0
+  while (wires.nowMs < 15_000) {
+    wires.runFor(1)
+    longestMs = Math.max(longestMs, ...agesMs())
+  }
+  t.true(longestMs <= 305)
+  t.true(Math.max(...agesMs()) - Math.min(...agesMs()) <= 1)
+  t.true(wires.recorded.length <= 6 * 50)
+})
+
+test('a member that is not heard learns so within a second', t => {
+  const wires = new Wires(['a', 'b'])
+  wires.runFor(3010)
+  wires.passes = from => from !== 'a'
+  wires.runFor(1000)
+  t.is(wires.members.get('a')!.stateOf(wires.nowMs, 'b')?.doubt, 'deaf')
+})

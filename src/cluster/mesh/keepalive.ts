@@ -5,6 +5,9 @@
 //
 // In a large cluster everybody exchanges them only with its neighbours in the order of
 // names, and tells all others whom it doubts; two such words count like own silence.
+//
+// Waking an idle process costs much more than handling a message. So members bring their rounds into step, and each
+// then sends and receives all keepalives of an interval in one burst.
 import { zeroCounters } from '../swim/context.ts'
 import {
   decodeKeepAlive, encodeBeat, encodeDoubts, type Beat, type Doubts,
@@ -53,6 +56,8 @@ const SENT_KEPT = 32
 const PAUSE_TIMES = 2
 /** Doubts that last are said again after so many rounds. */
 const ROUNDS_PER_WORD = 3
+/** How far a round may move toward that of the pacer. Three such intervals are still too short for a doubt. */
+const SLEW_MS = 5
 
 export class KeepAlive {
   readonly counters: KeepAliveCounters = zeroCounters(KEEP_ALIVE_COUNTERS)
@@ -64,7 +69,10 @@ export class KeepAlive {
   /** The last of our messages, and of our words on others. */
   #counter = 0
   #word = 0
+  #lastRoundMs = -Infinity
   #nextRoundMs: number
+  /** The peer whose rounds this member follows. It has a lower name, so there are no cycles. */
+  #pacer: string | undefined
   #effects: KeepAliveEffect[] = []
 
   constructor({ epoch, name, nowMs, timings }: KeepAliveOptions) {
@@ -80,6 +88,7 @@ export class KeepAlive {
       const known = new Set(names)
       for (const peer of this.#peers.values()) if (!known.has(peer.name)) this.#drop(nowMs, peer)
       const { sentTo, listenedTo } = neighbours(this.#name, names, this.#timings.peersMax)
+      this.#pacer = [...listenedTo].filter(name => name < this.#name).sort()[0]
       for (const name of names) {
         const peer = this.#peers.get(name) ?? makeKeepAlivePeer(name)
         this.#peers.set(name, peer)
@@ -113,13 +122,22 @@ export class KeepAlive {
     return this.#do(() => {
       this.#noticeStall(nowMs)
       const isRound = nowMs >= this.#nextRoundMs
-      if (isRound) this.#round(nowMs)
+      if (isRound) {
+        this.#lastRoundMs = nowMs
+        this.#nextRoundMs = nowMs + this.#timings.intervalMs
+      }
       let isNew = false
       for (const peer of this.#peers.values()) {
         if (this.#judge(nowMs, peer) && peer.doubt === 'silent') isNew = true
       }
+      // A peer that still hears this member learns at once that it is not heard.
+      if (isRound || isNew) this.#round(nowMs)
       if (isNew || (isRound && this.#counter % ROUNDS_PER_WORD === 0)) this.#tellDoubts(isNew)
     })
+  }
+
+  get lastRoundMs(): number {
+    return this.#lastRoundMs
   }
 
   /** When the next tick is due. */
@@ -155,7 +173,6 @@ export class KeepAlive {
 
   #round(nowMs: number): void {
     this.#counter += 1
-    this.#nextRoundMs = nowMs + this.#timings.intervalMs
     this.#sentMs[this.#counter % SENT_KEPT] = nowMs
     for (const peer of this.#peers.values()) {
       if (peer.isSentTo || peer.isEnding) this.#beat(nowMs, peer)
@@ -184,6 +201,15 @@ export class KeepAlive {
     }
     this.#effects.push({ type: 'heard', name: peer.name })
     this.#judge(nowMs, peer)
+    if (peer.name === this.#pacer) this.#keepStep(nowMs)
+  }
+
+  #keepStep(nowMs: number): void {
+    if (nowMs >= this.#nextRoundMs) return
+    const { intervalMs } = this.#timings
+    const sinceMs = nowMs - this.#lastRoundMs
+    const dueMs = this.#lastRoundMs + intervalMs
+    this.#nextRoundMs = sinceMs < intervalMs / 2 ? dueMs + Math.min(sinceMs, SLEW_MS) : Math.max(nowMs, dueMs - SLEW_MS)
   }
 
   #takeWord(nowMs: number, peer: KeepAlivePeer, { names }: Doubts): void {

@@ -10,7 +10,7 @@ import { alive, at } from '../swim/swim.test-kit.ts'
 import type { MeshEffect, MeshKeys } from './events.ts'
 import { KEEP_ALIVE } from './keepalive-message.ts'
 import { DELIVERIES_MAX, Mesh, type MeshOptions, USER_OCTETS_MAX } from './mesh.ts'
-import { sealPacket } from './packet.ts'
+import { openPacket, sealPacket } from './packet.ts'
 
 const keyOf = (name: string) => createHash('sha256').update(name).digest()
 const CLEAR: MeshKeys = { primary: null, all: [] }
@@ -192,3 +192,21 @@ function anyNode(random: Random32): PushedNode {
     NUMBERS[pick(random, NUMBERS.length)]!)
   return { ...claim, state: (['alive', 'suspect', 'dead', 'left'] as const)[pick(random, 4)]! }
 }
+
+test('a probe and small messages share the datagram of a keepalive, and a large one does not', t => {
+  const mesh = makeMeshWithPeer()
+  const shapes = new Set<string>()
+  for (let nowMs = mesh.nextMs(); nowMs < 5000; nowMs = mesh.nextMs()) {
+    const effects = [...mesh.step(nowMs, { type: 'tick' }, true), ...[100, USER_OCTETS_MAX].flatMap(length =>
+      mesh.step(nowMs, { type: 'send', to: 'a', octets: new Uint8Array(length) }, true)), ...mesh.flush()]
+    for (const { octets } of effects.filter(effect => effect.type === 'datagram')) {
+      const { messages } = openPacket(octets, { label: '', keys: [] })
+      shapes.add(messages.map(one => one.type === 'user' ? one.octets.length : one.type).join())
+      for (const { sequenceNumber } of messages.filter(one => one.type === 'ping')) {
+        const ack = encodeMessage({ type: 'ack', sequenceNumber, payload: null })
+        mesh.step(nowMs, { type: 'datagram', from: at(2), octets: ack })
+      }
+    }
+  }
+  t.true(shapes.has('ping,21,100') && shapes.has(`${USER_OCTETS_MAX}`), [...shapes].join(' '))
+})

@@ -6,8 +6,8 @@ import type { Random32 } from '../../base/prng.ts'
 import { RateLimit, type Said } from '../../base/rate-limited-log.ts'
 import { encodeMessage } from '../../wire/memberlist/encode.ts'
 import { MEMBERLIST_FAULTS, type MemberlistFault } from '../../wire/memberlist/faults.ts'
-import type {
-  PacketMessage, ProtocolVersions, StreamMessage,
+import {
+  type PacketMessage, type ProtocolVersions, type StreamMessage, TYPE,
 } from '../../wire/memberlist/messages.ts'
 import type { BootOf } from '../swim/contests.ts'
 import { zeroCounters } from '../swim/context.ts'
@@ -23,7 +23,7 @@ import { KEEP_ALIVE } from './keepalive-message.ts'
 import { LocalPaths, type NatAddress } from './local-paths.ts'
 import { openPacket, packetOverheadOctets, sealPacket, type SealTerms } from './packet.ts'
 import { PATH_MESSAGE } from './path-message.ts'
-import type { RandomOctets } from './seal.ts'
+import type { Gcm, RandomOctets } from './seal.ts'
 import { sealStream, StreamReader } from './stream.ts'
 import type { ReadMessage, StreamReading } from './transport.ts'
 import type { KeepAliveTimings } from './keepalive-peer.ts'
@@ -34,6 +34,9 @@ export const USER_OCTETS_MAX = 1200
 export const DELIVERIES_MAX = 64
 /** Octets of a datagram, sealing and all: memberlist's UDPBufferSize. */
 const DATAGRAM_OCTETS_MAX = 1400
+/** Messages share the datagram of a keepalive up to this size, which passes wherever the tables' own datagrams do. */
+const SHARED_BYTES_MAX = 1000
+const SHARED_PARTS_MAX = 8
 /** Since this protocol a checksum is understood. */
 const CHECKSUM_PROTOCOL = 5
 
@@ -48,6 +51,8 @@ export type MeshOptions = Readonly<{
   random: Random32
   /** For nonces: not to be foretold. */
   randomOctets: RandomOctets
+  /** For datagrams; default: that of node:crypto. */
+  gcm?: Gcm
   name: string
   /** As advertised. */
   address: MeshAddress
@@ -93,12 +98,14 @@ export class Mesh {
   #deliveries = 0
   #nowMs: number
   #effects: MeshEffect[] = []
+  /** The datagrams of a round of keepalives, until flush(). */
+  #held: { to: MeshAddress; parts: readonly Uint8Array[]; checksum: boolean }[] | null = null
 
   constructor(options: MeshOptions) {
     const { epoch, keys, label, name, nowMs, randomOctets } = options
     this.#options = options
     this.#nowMs = nowMs
-    this.#envelope = new Envelope(label, keys, randomOctets)
+    this.#envelope = new Envelope(label, keys, randomOctets, options.gcm)
     const packetOctetsMax = this.#envelope.roomOctets
     this.swim = new Swim({ ...options, incarnation: epoch, packetOctetsMax,
       memberAddressOf: seed => this.#senderOf(seed) })
@@ -110,15 +117,26 @@ export class Mesh {
     })
   }
 
-  /** What has to be done because of `event`. Nothing that comes from outside makes it throw. */
-  step(nowMs: number, event: MeshEvent): MeshEffect[] {
+  /**
+   * What has to be done because of `event`. Nothing that comes from outside makes it throw.
+   * @param holds keepalives wait for flush(), so that further messages can share their datagrams
+   */
+  step(nowMs: number, event: MeshEvent, holds = false): MeshEffect[] {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     this.#effects = []
     this.#handle(event)
     if (this.#nowMs >= this.swim.nextMs()) this.#swim({ type: 'tick' })
-    if (this.#nowMs >= this.keepAlive.nextMs()) this.#kept(this.keepAlive.tick(this.#nowMs))
+    if (this.#nowMs >= this.keepAlive.nextMs()) this.#tickKeepAlive(holds)
     this.paths.tick(this.#nowMs)
     for (const refusal of this.#refusals.due(this.#nowMs)) this.#tellRefusal(refusal)
+    return this.#effects
+  }
+
+  flush(): MeshEffect[] {
+    const held = this.#held ?? []
+    this.#held = null
+    this.#effects = []
+    for (const { checksum, parts, to } of held) this.#datagram(to, parts, checksum)
     return this.#effects
   }
 
@@ -320,6 +338,14 @@ export class Mesh {
     this.#dualStack.learn(address.host, this.#options.host6Of?.(meta), isAlive)
   }
 
+  #tickKeepAlive(holds: boolean): void {
+    if (holds) this.#held ??= []
+    const { keepAlive } = this
+    const sent = keepAlive.counters.beatsOut
+    this.#kept(keepAlive.tick(this.#nowMs))
+    if (keepAlive.counters.beatsOut > sent) this.#swim({ type: 'awake', nextInMs: keepAlive.nextMs() - this.#nowMs })
+  }
+
   #kept(effects: readonly KeepAliveEffect[]): void {
     for (const effect of effects) {
       if (effect.type === 'heard') {
@@ -375,6 +401,15 @@ export class Mesh {
   }
 
   #datagram(to: MeshAddress, parts: readonly Uint8Array[], checksum: boolean): void {
+    if (this.#held !== null) {
+      const last = this.#held.findLast(one => sameAddress(one.to, to))
+      // A receiver learns the sender only from a ping that comes first.
+      const all = parts[0]![0] === TYPE.ping ? [...parts, ...last?.parts ?? []] : [...last?.parts ?? [], ...parts]
+      const fits = all.length <= SHARED_PARTS_MAX && all.reduce((sum, part) => sum + part.length, 0) <= SHARED_BYTES_MAX
+      if (last !== undefined && fits) last.parts = all
+      else this.#held.push({ to, parts, checksum })
+      return
+    }
     const octets = this.#envelope.packet(parts, checksum)
     this.#effects.push({ type: 'datagram', to: this.route(to), octets })
   }
@@ -411,8 +446,10 @@ class Envelope {
   readonly refused: Record<MemberlistFault, number> = zeroCounters(MEMBERLIST_FAULTS)
   readonly #label: string
   readonly #random: RandomOctets
+  readonly #gcm: Gcm | undefined
 
-  constructor(label: string, keys: MeshKeys, random: RandomOctets) {
+  constructor(label: string, keys: MeshKeys, random: RandomOctets, gcm: Gcm | undefined) {
+    this.#gcm = gcm
     this.#label = label
     this.keys = keys
     this.#random = random
@@ -425,8 +462,9 @@ class Envelope {
 
   /** @param checksum the receiver understands it; what is sealed does not need it */
   packet(parts: readonly Uint8Array[], checksum: boolean): Uint8Array {
-    const isClear = this.keys.primary === null
-    return sealPacket(parts, { ...this.#terms(), checksum: checksum && isClear })
+    const key = this.keys.primary
+    return sealPacket(parts,
+      { label: this.#label, key, compress: false, random: this.#random, gcm: this.#gcm, checksum: checksum && key === null })
   }
 
   stream(message: StreamMessage, side: 'caller' | 'answerer'): Uint8Array {
@@ -435,7 +473,7 @@ class Envelope {
 
   /** The good messages; `refuse` is told about the others. */
   open(octets: Uint8Array, refuse: (fault: MemberlistFault) => void): readonly PacketMessage[] {
-    const { faults, messages } = openPacket(octets, { label: this.#label, keys: this.keys.all })
+    const { faults, messages } = openPacket(octets, { label: this.#label, keys: this.keys.all, gcm: this.#gcm })
     for (const fault of faults) {
       this.refused[fault] += 1
       refuse(fault)

@@ -9,8 +9,7 @@ import {
   openEnvelopes, PACKET_OCTETS_MAX, withChecksum,
 } from '../../wire/memberlist/frames.ts'
 import { TYPE } from '../../wire/memberlist/messages.ts'
-import { joinOctets } from '../../wire/memberlist/msgpack.ts'
-import type { RandomOctets, SealVersion } from './seal.ts'
+import type { Gcm, RandomOctets, SealVersion } from './seal.ts'
 import { seal, SEAL_OVERHEAD_OCTETS, sealedOctets, unseal } from './seal.ts'
 
 /** What a packet or stream must be to come from our mesh. */
@@ -19,6 +18,7 @@ export type OpenTerms = Readonly<{
   label: string
   /** Tried in this order; none means that everything is in the clear. */
   keys: readonly Uint8Array[]
+  gcm?: Gcm | undefined
 }>
 
 /** How to seal a packet or stream. */
@@ -37,22 +37,30 @@ export type SealTerms = Readonly<{
 export type PacketTerms = SealTerms & Readonly<{
   /** For a member that understands protocol 5. */
   checksum: boolean
+  gcm?: Gcm | undefined
 }>
 
 const utf8 = new TextEncoder()
+let lastLabel = { text: '', bytes: new Uint8Array() }
+
+/** A node uses one label for every packet. */
+function bytesOf(text: string): Uint8Array {
+  if (text !== lastLabel.text) lastLabel = { text, bytes: utf8.encode(text) }
+  return lastLabel.bytes
+}
 
 /**
  * The packet of these messages, each as encodeMessage makes it: at least one, MESSAGES_MAX at most.
  */
 export function sealPacket(messages: readonly Uint8Array[], terms: PacketTerms): Uint8Array {
-  const label = utf8.encode(terms.label)
+  const label = bytesOf(terms.label)
   const plain = encodeCompound(messages)
   const packed = terms.compress ? encodeCompressed(plain) : plain
   const shorter = packed.length < plain.length ? packed : plain
   const checked = terms.checksum ? withChecksum(shorter) : shorter
   const sealed = terms.key === null
-    ? checked : seal(checked, terms.key, label, terms.sealVersion ?? 1, terms.random)
-  return label.length === 0 ? sealed : joinOctets([labelHeader(label), sealed])
+    ? checked : seal(checked, terms.key, label, terms.sealVersion ?? 1, terms.random, terms.gcm)
+  return label.length === 0 ? sealed : Buffer.concat([labelHeader(label), sealed])
 }
 
 /** Octets that sealPacket adds at most to a message, or to a compound of several. */
@@ -64,15 +72,15 @@ export function packetOverheadOctets(terms: PacketTerms): number {
 }
 
 /** The good messages of a packet, and why others are missing. Never throws. */
-export function openPacket(packet: Uint8Array, { label, keys }: OpenTerms): Opened {
+export function openPacket(packet: Uint8Array, { gcm, label, keys }: OpenTerms): Opened {
   if (packet.length === 0) return refused('empty')
   if (packet.length > PACKET_OCTETS_MAX) return refused('too-large')
-  const labelName = utf8.encode(label)
+  const labelName = bytesOf(label)
   const from = labelOctets(packet, labelName)
   if (typeof from !== 'number') return refused(from)
   const inside = packet.subarray(from)
   if (keys.length === 0) return openClear(inside)
-  const unsealed = unseal(inside, keys, labelName)
+  const unsealed = unseal(inside, keys, labelName, gcm)
   if ('octets' in unsealed) return openEnvelopes(unsealed.octets)
   return refused(isInClear(inside) ? 'not-sealed' : unsealed.fault)
 }

@@ -2,12 +2,13 @@
 // the version, a random nonce, the sealed octets, a tag. It stands here and not beside the codec in
 // wire, because that room knows no cryptography. What is authenticated besides (`bound`): of a
 // packet the label, of a stream also the header that says how long it is.
-import { createCipheriv, createDecipheriv } from 'node:crypto'
+import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 
 /** AES-128, -192 or -256. */
 const KEY_OCTETS: readonly number[] = [16, 24, 32]
 const NONCE_OCTETS = 12
+const NONCE_POOL_BYTES = 256 * NONCE_OCTETS
 const TAG_OCTETS = 16
 const BLOCK_OCTETS = 16
 const VERSION_OCTETS = 1
@@ -19,9 +20,25 @@ export type SealVersion = 0 | 1
 /** Octets that nobody can foretell; a nonce must never come twice with one key. */
 export type RandomOctets = (octets: number) => Uint8Array
 
+/** `sealed` is the ciphertext followed by the tag. decrypt() returns undefined unless it is authentic. */
+export type Gcm = Readonly<{
+  encrypt(key: Uint8Array, nonce: Uint8Array, bound: Uint8Array, plain: Uint8Array): Uint8Array
+  decrypt(key: Uint8Array, nonce: Uint8Array, bound: Uint8Array, sealed: Uint8Array): Uint8Array | undefined
+}>
+
 type Unsealed = Readonly<
   { octets: Uint8Array } | { fault: 'cut' | 'unknown-seal' | 'no-key-fits' | 'bad-padding' }
 >
+
+/** Draws random bytes in batches, because a call to the generator costs about the same for any small length. */
+export function makeNonces(): RandomOctets {
+  let pool = Buffer.alloc(0)
+  let used = 0
+  return length => {
+    if (used + length > pool.length) [pool, used] = [randomBytes(Math.max(length, NONCE_POOL_BYTES)), 0]
+    return pool.subarray(used, used += length)
+  }
+}
 
 /** Octets that `octets` octets have when they are sealed. */
 export function sealedOctets(octets: number, version: SealVersion): number {
@@ -32,28 +49,26 @@ export function sealedOctets(octets: number, version: SealVersion): number {
 /** `key` has one of KEY_OCTETS. */
 export function seal(
   octets: Uint8Array, key: Uint8Array, bound: Uint8Array, version: SealVersion,
-  random: RandomOctets,
+  random: RandomOctets, gcm = NODE_GCM,
 ): Uint8Array {
   const nonce = random(NONCE_OCTETS)
   assert(nonce.length === NONCE_OCTETS, 'a nonce has 12 bytes')
-  const cipher = createCipheriv(cipherOf(key), key, nonce, { authTagLength: TAG_OCTETS })
-  cipher.setAAD(bound)
-  const text = cipher.update(version === 0 ? padded(octets) : octets)
-  cipher.final()
-  return Buffer.concat([Uint8Array.of(version), nonce, text, cipher.getAuthTag()])
+  const sealed = gcm.encrypt(key, nonce, bound, version === 0 ? padded(octets) : octets)
+  return Buffer.concat([Uint8Array.of(version), nonce, sealed])
 }
 
 /** Tries every key in order. Never throws. */
 export function unseal(
-  sealed: Uint8Array, keys: readonly Uint8Array[], bound: Uint8Array,
+  sealed: Uint8Array, keys: readonly Uint8Array[], bound: Uint8Array, gcm = NODE_GCM,
 ): Unsealed {
   const version = sealed[0]
   if (version === undefined) return { fault: 'cut' }
   if (version > 1) return { fault: 'unknown-seal' }
   const shortest = version === 0 ? sealedOctets(0, 0) : SEAL_OVERHEAD_OCTETS
   if (sealed.length < shortest) return { fault: 'cut' }
+  const textFrom = VERSION_OCTETS + NONCE_OCTETS
   for (const key of keys) {
-    const octets = opened(sealed, key, bound)
+    const octets = gcm.decrypt(key, sealed.subarray(VERSION_OCTETS, textFrom), bound, sealed.subarray(textFrom))
     if (octets === undefined) continue
     return version === 1 ? { octets } : unpadded(octets)
   }
@@ -66,22 +81,21 @@ function cipherOf(key: Uint8Array): 'aes-128-gcm' | 'aes-192-gcm' | 'aes-256-gcm
   return key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm'
 }
 
-function opened(
-  sealed: Uint8Array, key: Uint8Array, bound: Uint8Array,
-): Uint8Array | undefined {
-  const textFrom = VERSION_OCTETS + NONCE_OCTETS
-  const tagFrom = sealed.length - TAG_OCTETS
-  const nonce = sealed.subarray(VERSION_OCTETS, textFrom)
-  const decipher = createDecipheriv(cipherOf(key), key, nonce, { authTagLength: TAG_OCTETS })
-  decipher.setAAD(bound)
-  decipher.setAuthTag(sealed.subarray(tagFrom))
-  const octets = decipher.update(sealed.subarray(textFrom, tagFrom))
-  try {
-    decipher.final()
-    return octets
-  } catch {
-    return undefined // another key, or not what was sealed
-  }
+const NODE_GCM: Gcm = {
+  encrypt(key, nonce, bound, plain) {
+    const cipher = createCipheriv(cipherOf(key), key, nonce, { authTagLength: TAG_OCTETS }).setAAD(bound)
+    return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()])
+  },
+  decrypt(key, nonce, bound, sealed) {
+    const decipher = createDecipheriv(cipherOf(key), key, nonce, { authTagLength: TAG_OCTETS })
+    const plain = decipher.setAAD(bound).setAuthTag(sealed.subarray(-TAG_OCTETS)).update(sealed.subarray(0, -TAG_OCTETS))
+    try {
+      decipher.final()
+      return plain
+    } catch {
+      return undefined // another key, or not what was sealed
+    }
+  },
 }
 
 /** PKCS #7 (RFC 5652 section 6.3): as many octets as are missing, each saying how many. */

@@ -20,6 +20,8 @@ export type SwimEvent =
   /** All datagrams are read that had come when the effect `read-all` of this `id` asked for it. */
   | Readonly<{ type: 'all-read'; id: number }>
   | Readonly<{ type: 'tick' }>
+  /** The node is awake for its keepalives, so a probe that is due before the next ones starts now. */
+  | Readonly<{ type: 'awake'; nextInMs: number }>
   /** Become a member through these; they replace the seeds that were given before. */
   | Readonly<{ type: 'join'; seeds: readonly MeshAddress[] }>
   | Readonly<{ type: 'leave' }>

@@ -66,6 +66,12 @@ export class Prober {
     if (member !== undefined) this.#start(member)
   }
 
+  /** Starts the next regular probe now, if it is due within this time. */
+  advance(withinMs: number): void {
+    const { nowMs, timers } = this.#context
+    if (this.#probe === undefined && timers.atMs('probe') <= nowMs + withinMs) this.#next()
+  }
+
   /** Pings every member at once. A missing answer has no consequence. */
   callAll(): void {
     const { members, self, timings } = this.#context

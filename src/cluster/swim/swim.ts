@@ -153,6 +153,7 @@ export class Swim {
       case 'call': return this.#prober.callAll()
       case 'all-read': return this.#backlog.read(event.id)
       case 'tick': return
+      case 'awake': return this.#prober.advance(event.nextInMs)
       case 'join': return this.#join(event.seeds)
       case 'leave': return this.#own.leave()
       case 'forget': return this.#forget(event.name)

@@ -8,6 +8,8 @@ import type { Root } from './item-codec.ts'
 import type { Parts } from './parts.ts'
 
 export const DIGEST_MS = 1_000
+/** From then on, a digest may go with other messages: a little less than three rounds of keepalives. */
+const DIGEST_EARLY_MS = 850
 /** News has been told to most by then, and who missed it need not wait for a second. */
 export const DIGEST_NEWS_MS = 300
 /** After somebody came, or a difference was found: so many rounds are this near each other. */
@@ -30,6 +32,7 @@ export class Digests {
   readonly #equal = new Map<string, boolean>()
   /** rounds that follow each other quickly */
   #hotRounds = 0
+  #lastMs = Infinity
   #floodUntilMs = -Infinity
   #bulkFrom = ''
   #bulkUntilMs = -1
@@ -51,8 +54,18 @@ export class Digests {
     if (this.#bulkFrom === peer) this.#bulkUntilMs = -1
   }
 
+  isNear(nowMs: number): boolean {
+    return nowMs - this.#lastMs >= DIGEST_EARLY_MS
+  }
+
+  advance(): void {
+    const { nowMs, timers } = this.#parts
+    if (this.isNear(nowMs)) timers.soon('digest', nowMs)
+  }
+
   tick(): void {
     const { nowMs, random, timers } = this.#parts
+    this.#lastMs = nowMs
     const isHot = this.#hotRounds > 0 && !this.#isFlooded
     for (const peer of this.#gossiper.choose(isHot ? HOT_PEERS : 1, null)) this.begin(peer)
     if (isHot) this.#hotRounds -= 1

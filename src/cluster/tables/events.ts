@@ -39,6 +39,8 @@ export type TablesEvent =
   /** Everybody but this node; who is missing here is taken for failed. */
   | Readonly<{ type: 'peers'; peers: readonly Peer[] }>
   | Readonly<{ type: 'tick' }>
+  /** The node is awake for its keepalives, so a digest that is nearly due is sent now. */
+  | Readonly<{ type: 'awake' }>
   /** This node leaves for good: all its rows go. Nothing is written afterwards. */
   | Readonly<{ type: 'leave' }>
   /** Another node is taken out for good, up to its boot epoch `epoch`; `check` must allow it. */

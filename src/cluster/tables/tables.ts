@@ -121,6 +121,11 @@ export class Tables {
     return this.#parts.timers.nextMs()
   }
 
+  /** Whether the event `awake` would send a digest. */
+  isDigestNear(nowMs: number): boolean {
+    return this.#digests.isNear(nowMs)
+  }
+
   /** This node's boot epoch. */
   get epoch(): number {
     return this.#parts.epoch
@@ -246,6 +251,7 @@ export class Tables {
       case 'agreed': return this.#adopt(event.rows, event.isNews)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
+      case 'awake': return this.#digests.advance()
       case 'tick': return
       case 'leave': return this.#own.leave()
       case 'remove': return this.#own.remove(event.node, event.epoch)

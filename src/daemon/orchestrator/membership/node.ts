@@ -1,6 +1,6 @@
 // This node in its cluster: the mesh brings messages and says who lives, the tables keep what all
 // nodes know, and each feeds the other. Nothing is decided here of networks or tasks.
-import { randomBytes, randomInt } from 'node:crypto'
+import { randomInt } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { z } from 'zod'
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
@@ -15,6 +15,7 @@ import type { MeshKeys, MeshNews } from '../../../cluster/mesh/events.ts'
 import { failureDetectionTimings } from '../../../cluster/mesh/failure-detection.ts'
 import type { NatAddress } from '../../../cluster/mesh/local-paths.ts'
 import { Mesh } from '../../../cluster/mesh/mesh.ts'
+import { makeNonces } from '../../../cluster/mesh/seal.ts'
 import { STREAMS_MAX } from '../../../cluster/mesh/transport.ts'
 import { NodeTransport } from '../../../cluster/mesh/transport.node.ts'
 import { ipv6 } from '../../../cluster/rpc/protocol.ts'
@@ -28,6 +29,7 @@ import type {
 } from '../../../cluster/tables/events.ts'
 import type { Row } from '../../../cluster/tables/rows.ts'
 import { Tables } from '../../../cluster/tables/tables.ts'
+import { reusedGcm } from '../../../kernel/aes-gcm.ts'
 import type { Needs } from '../../network/parts.ts'
 import { SHARED_TABLES } from '../../store/records/shapes.ts'
 import type { Store } from '../../store/store.ts'
@@ -119,7 +121,7 @@ export class ClusterNode {
     this.#epoch = epoch
     const random = makeRandom(randomInt(2 ** 32))
     this.mesh = new Mesh({
-      nowMs: clock.nowMs(), random, randomOctets: octets => randomBytes(octets), name, address,
+      nowMs: clock.nowMs(), random, randomOctets: makeNonces(), gcm: reusedGcm, name, address,
       epoch, meta: this.#meta(address.host, localHost), label, keys,
       localHost, localHostOf: meta => decodeMeta(meta)?.local, host6Of: meta => decodeMeta(meta)?.ip6,
       bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
@@ -135,6 +137,7 @@ export class ClusterNode {
       onCrowd: source => this.#crowded.warn(source, { limit: STREAMS_MAX }) })
     this.#driver = new MeshDriver({
       mesh: this.mesh, transport: this.transport, clock, onNews: news => this.#heard(news),
+      onRound: () => { if (this.tables.isDigestNear(clock.nowMs())) this.#step({ type: 'awake' }) },
     })
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
@@ -434,8 +437,12 @@ function encodeMeta({ id, epoch, ip6, local }: NodeMeta): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true, local, ip6 }))
 }
 
+/** Metadata is replaced, never changed, so each is parsed once. */
+const decoded = new WeakMap<Uint8Array, NodeMeta | null>()
+
 /** null: this member is no node of ours, but another program that speaks the same gossip. */
 function decodeMeta(octets: Uint8Array): NodeMeta | null {
   if (octets.length === 0 || octets.length > META_OCTETS_MAX) return null
-  return parseJson(Buffer.from(octets).toString('utf8'), shape)
+  if (!decoded.has(octets)) decoded.set(octets, parseJson(Buffer.from(octets).toString('utf8'), shape))
+  return decoded.get(octets)!
 }
