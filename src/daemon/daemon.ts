@@ -10,6 +10,7 @@ import { type Component, Components } from './common/components.ts'
 import { type Config, needsRestart } from './common/config.ts'
 import { type Control, makeControl } from './control.ts'
 import type { Forwarding } from './network/restart/forwarding.ts'
+import { Drift } from './network/attachment/drift.ts'
 import { DataPlane } from './network/dataplane/plane.ts'
 import { type Machine, openMachine } from './machine.ts'
 import { Vteps } from './network/underlay/vteps.ts'
@@ -148,7 +149,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
 
   // runtime
   const cgroups = new TaskCgroups(log)
-  const tasks = new Tasks({ ...base, networks, changes, dns, egress, reconciler, policy: gatewayPolicy }, cgroups)
+  const drift = new Drift()
+  const tasks = new Tasks({ ...base, networks, changes, dns, drift, egress, reconciler, policy: gatewayPolicy }, cgroups)
   const attachments = new Attachments(base, networks, tasks, egress)
   const containerPorts = new ContainerPorts(base)
   const containers = new Containers({ ...base, networks, tasks, egress, changes, addresses: leases.client,
@@ -215,6 +217,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     reconciler,
     { stop: () => egress.stop() },
     containerPorts,
+    drift,
     { stop: () => tasks.streams.close() },
     { stop: () => changes.close(async () => {}) },
     // A member joins first: with hundreds of tasks it would be declared dead before they are adopted.

@@ -111,7 +111,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ["Directories searched in a task's `PATH`", count(SEARCHED_DIRECTORIES_MAX), 'The command is not found.'],
   ['`passwd` and `group` of a root file system', bytes(FILE_OCTETS_MAX), 'The file is treated as empty.'],
   ['Healthy tasks checked per `timers.reconcileSeconds`', count(ROUND_TASKS_MAX),
-    'Tasks are checked in turn. A deleted TAP device is detected immediately.'],
+    'Tasks are checked in turn. A deleted TAP device is detected immediately. Interface settings whose changes the '
+    + 'kernel does not report, such as `accept_ra`, are restored about every 30th check.'],
   ['Request to the Docker network driver', bytes(PLUGIN_BODY_OCTETS_MAX), ERROR],
   ['Time for Docker to start a container after creating its endpoint', duration(HANDOVER_MS_MAX),
     'The endpoint is removed.'],

@@ -1,6 +1,6 @@
 // Which device carries the underlay, asked in the ways in which people name it.
 import { addresses } from './address.ts'
-import { linkByIndex, links } from './link.ts'
+import { type Link, linkByIndex } from './link.ts'
 import { routes } from './route.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
@@ -21,12 +21,15 @@ export type AddressedDevice = Readonly<{
  * so the primary IPv4 address of a device comes first.
  */
 export async function addressedDevices(rt: Rtnetlink): Promise<AddressedDevice[]> {
-  const present = new Map((await links(rt)).map(link => [link.index, link]))
-  return (await addresses(rt)).flatMap(({ address, index, isTransient, prefix }) => {
-    const link = present.get(index)
-    if (link === undefined || isTransient || LOCAL_IPV6.test(address)) return []
-    return [Object.freeze({ device: link.name, address, prefix, mtu: link.mtu, isUp: link.up })]
-  })
+  const present = new Map<number, Link | null>()
+  const found: AddressedDevice[] = []
+  for (const { address, index, isTransient, prefix } of await addresses(rt)) {
+    if (isTransient || LOCAL_IPV6.test(address)) continue
+    const link = present.get(index) ?? await linkByIndex(rt, index)
+    present.set(index, link)
+    if (link !== null) found.push(Object.freeze({ device: link.name, address, prefix, mtu: link.mtu, isUp: link.up }))
+  }
+  return found
 }
 
 /** The device that has this address, null when none has. Of several, one that is up. */

@@ -40,6 +40,7 @@ export class History {
   readonly #samples: Sample[] = []
   /** By name, since when the tables of a peer were never found equal with ours. */
   readonly #apart = new Map<string, number>()
+  readonly #helpers = new Set<string>()
   #staleSinceMs: number | null = null
   #cancel: Cancel | undefined
 
@@ -99,7 +100,7 @@ export class History {
     return {
       atMs: this.#parts.clock.nowMs(), counters: datapath.counts(),
       drops: { ...datapath.drops(), tap_queue_full: queueDrops.total },
-      strayed: strayedOf(readOrEmpty('/proc/net/netstat')), workersMs: workersOf('/proc/self/task'),
+      strayed: strayedOf(readOrEmpty('/proc/net/netstat')), workersMs: workersOf('/proc/self/task', this.#helpers),
     }
   }
 }
@@ -122,10 +123,14 @@ export function strayedOf(netstat: string): number {
   return Number(numbers[names.indexOf('IPReversePathFilter')] ?? 0)
 }
 
-/** Threads that Node made for workers; the packet workers are by far the busiest of them. */
-function workersOf(directory: string): Map<string, number> {
-  return new Map(listOrEmpty(directory).flatMap(thread => {
+/**
+ * Threads that Node made for workers; the packet workers are by far the busiest of them.
+ * @param helpers collects Node's own threads, which last as long as the process and need not be read again
+ */
+function workersOf(directory: string, helpers: Set<string>): Map<string, number> {
+  return new Map(listOrEmpty(directory).filter(thread => !helpers.has(thread)).flatMap(thread => {
     const [, name = '', rest = ''] = /^\d+ \((.*)\) (.*)/.exec(readOrEmpty(`${directory}/${thread}/stat`)) ?? []
+    if (/^(?:V8Worker|libuv-worker|DelayedTask|SignalInspector)/.test(name)) helpers.add(thread)
     if (name !== 'WorkerThread') return []
     const fields = rest.split(' ')
     return [[thread, (Number(fields[11]) + Number(fields[12])) * TICK_MS] as const]

@@ -16,6 +16,7 @@ import { NO_CHANGES } from '../host/record.ts'
 
 const { attachmentOf } = await importCopy<typeof import('./kinds.ts')>('daemon/network/attachment/kinds.ts')
 const load = (path: string) => importCopy<any>(`daemon/network/${path}.ts`)
+const { Drift } = await load('attachment/drift')
 const { Egress } = await load('egress/egress')
 const { openHostKernel } = await load('host/kernel')
 const { HostReconciler } = await load('host/reconciler')
@@ -104,6 +105,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind) {
   const [addresses, served] = [new Set<string>(), new Set<string>()]
   const parts = {
     ...base,
+    drift: new Drift(),
     egress,
     reconciler,
     plane: { inUse, networksInUse: () => NETWORKS.map(inUse), tapKind: { count: 1, offload: {} },

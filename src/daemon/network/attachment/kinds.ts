@@ -49,7 +49,7 @@ const OWN_STEPS: Steps = {
 const OWN: AttachmentKind = {
   netns: 'own',
   isVolatile: false,
-  ...attachAndRepair(OWN_STEPS),
+  ...attachAndRepair(OWN_STEPS, true),
   async detach(parts, task, cleanUp) {
     if (task.complete) restoreFromTaps(parts, task) // leftover processes are found by the name
     await release(parts, task, cleanUp)

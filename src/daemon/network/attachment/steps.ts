@@ -1,19 +1,23 @@
 // The steps that all tasks with a named network namespace share, in the order that they must have. Each is idempotent.
 import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
-import { deleteNetns } from '../../../kernel/namespace/netns.ts'
+import { deleteNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
+import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import type { DnsServers } from '../dns/servers.ts'
 import type { Egress } from '../egress/egress.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { answerDatagrams, netnsOf, setLoopbackUp, type TaskPort } from '../endpoints/endpoints.ts'
+import { datagramPorts } from '../endpoints/ingress-routes.ts'
 import { routeMulticast } from '../endpoints/multicast.ts'
 import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
 import type { Needs } from '../parts.ts'
+import type { Drift } from './drift.ts'
 import { setNetworkSysctls } from './sysctls.ts'
 
 export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
   networks: { find(which: string): NetworkRecord; releaseAddress(network: string, address: string): void }
   dns: DnsServers
+  drift: Drift
   egress: Egress
   policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
   reconciler: HostReconciler
@@ -27,9 +31,14 @@ export type Steps = Readonly<{
   configure(parts: AttachmentParts, port: TaskPort): Promise<void>
 }>
 
-export function attachAndRepair(steps: Steps) {
+/** @param isWatched repairs are skipped while nothing changes: see drift.ts */
+export function attachAndRepair(steps: Steps, isWatched = false) {
   const setUp = async (parts: AttachmentParts, task: TaskRecord, isRepair: boolean): Promise<void> => {
     const isNew = await steps.prepare(parts, task) === true
+    const run = () => configure(parts, task, isRepair, isNew)
+    await (isRepair && isWatched ? repairIfNeeded(parts, task, run) : run())
+  }
+  const configure = async (parts: AttachmentParts, task: TaskRecord, isRepair: boolean, isNew: boolean) => {
     await setLoopbackUp(netnsOf(task))
     try {
       if (isRepair) await configureHeld(steps, parts, task) // before the routes, which need their interface up
@@ -42,6 +51,23 @@ export function attachAndRepair(steps: Steps) {
     attach: (parts: AttachmentParts, task: TaskRecord) => setUp(parts, task, false),
     repair: (parts: AttachmentParts, task: TaskRecord) => setUp(parts, task, true),
   }
+}
+
+async function repairIfNeeded(parts: AttachmentParts, task: TaskRecord, repair: () => Promise<void>): Promise<void> {
+  const { dns, drift, egress, plane, state } = parts
+  const netns = netnsOf(task)
+  const ports = task.endpoints.map(endpoint => {
+    const network = state.networks.get(endpoint.network)
+    return [endpoint, state.taps.has(endpoint.portId), network && plane.inUse(network)]
+  })
+  const wanted = [ports, datagramPorts(state, task), egress.inputsOf(task)]
+  const hasRun = await drift.repairIfNeeded(netns, netnsInode(`${NETNS_DIRECTORY}/${netns}`), wanted, async () => {
+    await repair()
+    return egress.isSettled(task)
+  })
+  if (hasRun) return
+  plane.queueDrops.look(task, task.endpoints)
+  dns.look(task)
 }
 
 async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRecord): Promise<void> {
@@ -97,6 +123,7 @@ export async function release(parts: AttachmentParts, task: TaskRecord, cleanUp:
   const { endpoints } = task
   state.tasks.update(task, { endpoints: [] }) // first, or the reconciler would replace the TAPs
   plane.queueDrops.end(task, endpoints)
+  parts.drift.forget(netnsOf(task))
   dns.end(task)
   await egress.detach(task)
   for (const endpoint of endpoints) {

@@ -189,6 +189,17 @@ export class Egress implements HostFeature {
     }
   }
 
+  /** What attach() depends on, apart from the task's networks and the kernel. */
+  inputsOf(task: TaskRecord): unknown {
+    const { reconciler, state } = this.#parts
+    return [task.wayOut, state.wayOut, this.isPublic, this.#hasIpv6, this.#isUsed, reconciler.failures.length]
+  }
+
+  /** Whether attach() can wait until its inputs or the devices change. The kernel does not report route_localnet. */
+  isSettled(task: TaskRecord): boolean {
+    return task.boundPorts === undefined && this.problem(4) === null && this.problem(6) === null
+  }
+
   async detach(task: TaskRecord): Promise<void> {
     const { host, state } = this.#parts
     const plug = task.wayOut

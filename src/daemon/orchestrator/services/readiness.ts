@@ -20,6 +20,8 @@ const LOOKS_PER_AGE = 10
 /** For each other task whose ports are not known: before the first look, and between two. */
 const STAGGER_MS = 10
 const CROWD_MS = 200
+/** More tasks than this are not checked together, which would block the daemon. */
+const BATCH_MAX = 32
 const PORTS_NAMED_MAX = 3
 
 export type Awaited = Readonly<{
@@ -95,9 +97,16 @@ export async function listeningPorts(openPorts: OpenPorts, clock: Clock, signal?
       await sleep(clock, SETTLED_MS, signal)
       return openPorts()?.size ?? null
     }
-    await sleep(clock, Math.max(lookMs(ageMs), Math.min(ageMs, others() * CROWD_MS)), signal)
+    const waitMs = Math.max(lookMs(ageMs), Math.min(ageMs, others() * CROWD_MS))
+    await sleep(clock, others() < BATCH_MAX ? alignedMs(clock.nowMs(), waitMs) : waitMs, signal)
   }
   return null
+}
+
+/** Rounds the end of a wait to a grid that its length determines, so that tasks of similar age share a wake-up. */
+function alignedMs(nowMs: number, waitMs: number): number {
+  const gridMs = 2 ** Math.floor(Math.log2(waitMs))
+  return Math.round((nowMs + waitMs) / gridMs) * gridMs - nowMs
 }
 
 function lookMs(ageMs: number): number {

@@ -43,17 +43,31 @@ export const TASK_FILES = {
 export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
   const directory = taskDirectory(parts, task)
   makeDirectory(directory, 0o700)
+  writeGenerated(directory, { ...nameFiles(parts, task), ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory) })
+  refreshed.delete(task)
+}
+
+/** What the files of each task were last refreshed from. */
+const refreshed = new WeakMap<TaskRecord, string>()
+
+/** As writeTaskFiles(), for a running task: its directory is not read unless one of the texts that it sees changes. */
+export function refreshTaskFiles(parts: Parts, task: TaskRecord): void {
+  const sources = JSON.stringify([nameFiles(parts, task), task.runtime === 'crun' || readOrEmpty(HOST_NSSWITCH)])
+  if (refreshed.get(task) !== sources) writeTaskFiles(parts, task)
+  refreshed.set(task, sources)
+}
+
+function nameFiles(parts: Parts, task: TaskRecord): Record<keyof typeof TASK_FILES, string> {
   const hostname = hostnameOf(task)
   const resolvConf = readOrEmpty(HOST_RESOLV_CONF)
   const hosts = resolveHosts(parts, task)
-  writeGenerated(directory, {
+  return {
     'resolv.conf': task.hostNetwork === true ? hostResolvConf(resolvConf, task)
       : renderResolvConf(resolvConf, task.dnsSearch, task.dnsOptions),
     'hosts': task.hostNetwork === true ? hostHosts(hosts)
       : renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), hosts),
     'hostname': `${hostname}\n`,
-    ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory),
-  })
+  }
 }
 
 function plainFiles(parts: Parts, task: TaskRecord, directory: string): Record<string, string> {

@@ -20,7 +20,7 @@ function bench(t: ExecutionContext, complete: boolean) {
     command: [], endpoints: [], mounts: [], wayOut: null, givenNetns: null } as unknown as TaskRecord
   const parts = { config: { paths: { state: directory, run: directory } }, state: memoryState({ tasks: [task] }),
     log: pino({ level: 'silent' }),
-    plane: { networksInUse: () => [], queueDrops: { end() {} } }, dns: { end() {} } }
+    plane: { networksInUse: () => [], queueDrops: { end() {} } }, dns: { end() {} }, drift: { forget() {} } }
   const changes = new Exclusive()
   const tasks = new Tasks({ ...parts, changes, clock: new FakeClock(0) } as unknown as TaskParts,
     { pathOf: () => null, limitingOf: () => [] } as unknown as TaskCgroups)

@@ -31,7 +31,7 @@ import type { TaskCgroups } from './cgroups.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import { ExitWatcher } from './exits.ts'
-import { prepareContainer, taskDirectory, writeTaskFiles } from './files.ts'
+import { prepareContainer, refreshTaskFiles, taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
 import { withMounts } from './mount-sources.ts'
 import { ownMounts } from './own-mounts.ts'
@@ -265,7 +265,7 @@ export class Tasks {
   }
 
   async repair(task: TaskRecord): Promise<void> {
-    this.writeFiles(task)
+    if (attachmentOf(task).netns !== 'none') refreshTaskFiles(this.#parts, task)
     await attachmentOf(task).repair(this.#parts, task)
   }
 
