@@ -12,7 +12,7 @@ const FEW = 20
 const MANY = 2000
 const WARM_UP_SERVICES = 100
 const BATCH_SERVICES = 50
-const SAMPLES = { pending: 5, running: 3 }
+const SAMPLES = { pending: 7, running: 3 }
 /** Creations in one sample: of services that cannot be placed, and of services whose task starts. */
 const CREATIONS = { pending: 9, running: 3 }
 /** A daemon is idle when it uses less than IDLE_LOAD of a CPU during this time. */
@@ -125,11 +125,11 @@ async function compare(few: Cluster, many: Cluster, others: 'Replicas' | 'Servic
 async function measure(lab: Lab, slots: number, warmUp: number): Promise<Figures> {
   const [few, many] = [new Cluster(lab, 'node1'), new Cluster(lab, 'node2')]
   await Promise.all([few.start('192.168.56.11', warmUp), many.start('192.168.56.12', warmUp)])
-  // A service has at most 1,024 replicas, so there is one for each obstacle.
+  // A service has at most 1,024 replicas, so there is one for each obstacle. They stay to the end, because their
+  // addresses would be freed during later samples.
   const wide = waitingServices('wide', OBSTACLES.length, Math.ceil(slots / OBSTACLES.length))
   await many.fill(wide)
   const amongReplicas = await compare(few, many, 'Replicas')
-  await many.remove(wide)
   // Filling one daemon optimizes its code further, so the other one serves more requests meanwhile. These have no
   // ports, which would fill its ingress subnet.
   const more = waitingServices('more', 5 * warmUp).filter(({ ports }) => ports === undefined)
