@@ -34,8 +34,8 @@ function cpuMsOf(processes: readonly string[]): number {
 /** The PSS that the processes would have on a machine of their own, in megabytes. */
 function memoryOf(processes: readonly string[]): Record<'anonymous' | 'file', number> {
   const smaps = processes.map(path => readOrEmpty(`${path}/smaps`))
-  const anonymous = smaps.join('').matchAll(/^Anonymous: +(\d+)/gm).reduce((sum, [, kib]) => sum + Number(kib) * 1024,
-    0)
+  const lines = [...smaps.join('').matchAll(/^Anonymous: +(\d+)/gm)]
+  const anonymous = lines.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0)
   return { anonymous: anonymous / 1e6, file: (proportionalBytes(smaps) - anonymous) / 1e6 }
 }
 
