@@ -281,6 +281,11 @@ export function aimAt(plane: Plane, member: number): void {
   plane.underlay.setDestination(member, destinationOf(plane, member), memberWord(plane.tables, member, MEMBER_PORT))
 }
 
+/** The time in the connection table, whose clock continues across restarts. */
+export function connectionSeconds(plane: Plane): number {
+  return plane.nowSeconds + plane.policy.connections.clockBase
+}
+
 export function drop(plane: Plane, reason: number): void {
   plane.counters[reason]! += 1
 }

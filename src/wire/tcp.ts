@@ -86,3 +86,8 @@ export function writeTcpHeader(
   dv.setUint16(at + TCP_CHECKSUM_FIELD, checksum)
   dv.setUint16(at + URGENT, 0)
 }
+
+/** Whether these flags open a connection: SYN without ACK. */
+export function isInitialSyn(flags: number): boolean {
+  return (flags & (TCP_SYN | TCP_ACK)) === TCP_SYN
+}

@@ -15,7 +15,7 @@ import { ICMP_HEADER_OCTETS } from '../../wire/icmp.ts'
 import { ipv4FragmentOffset, ipv4Protocol, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
-import { TCP_ACK, tcpAcknowledgment, tcpFlags, tcpSequence, TCP_SYN } from '../../wire/tcp.ts'
+import { isInitialSyn, tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
 import { ICMP_ERROR_BYTES_MAX } from '../../wire/translate-icmp.ts'
 import { storeAddresses } from '../conntrack/addresses.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
@@ -252,6 +252,6 @@ export function noteClient(plane: Plane, network: number): void {
   rows[at + FLOW_REPLY_PORTS] = swapPorts(ports)
   rows[at + FLOW_MARK] = backendWord(tables, backend, BACKEND_MARK)
   const state = protocol === PROTOCOL_UDP ? PHASE_DATAGRAMS
-    : (flags & (TCP_SYN | TCP_ACK)) === TCP_SYN ? PHASE_OPENING : STATE_IN_MIDDLE
+    : isInitialSyn(flags) ? PHASE_OPENING : STATE_IN_MIDDLE
   enterFlow(flows, row, state, backend, plane.nowSeconds)
 }

@@ -5,7 +5,7 @@
 // revoked connection stays in the table while either side sends, so it cannot return as one in the other direction.
 import { ETHER_SOURCE } from '../../wire/ether.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
-import { TCP_ACK, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
+import { isInitialSyn, TCP_RST } from '../../wire/tcp.ts'
 import {
   COUNT_POLICY_ALLOWED, COUNT_POLICY_AUDITED, COUNT_POLICY_REPORTS_LOST, COUNT_POLICY_UNTRACKED, DROP_POLICY_EGRESS,
   DROP_POLICY_FRAGMENT, DROP_POLICY_INGRESS, DROP_POLICY_TABLE_FULL,
@@ -13,7 +13,7 @@ import {
 import { NETWORK_VNI, PORT_GUARDED, PORT_ID, PORT_NETWORK, PORT_TASK } from '../fib/image.ts'
 import { networkWord, portWord } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
-import { drop, type Plane } from '../plane.ts'
+import { connectionSeconds, drop, type Plane } from '../plane.ts'
 import { observe } from '../watch/observe.ts'
 import { IS_AUDITED, STATE_DENIED } from '../watch/state.ts'
 import {
@@ -88,11 +88,11 @@ function check(plane: Plane, slot: number, way: number): boolean {
 function checkTracked(plane: Plane, slot: number, way: number, kind: number): number {
   const { connections, packet } = plane.policy
   const hash = hashKey(connections.seed, packet.key)
-  const connection = findConnection(connections, packet.key, hash, nowOf(plane))
+  const connection = findConnection(connections, packet.key, hash, connectionSeconds(plane))
   if (connection === NO_CONNECTION) {
     return kind === PACKET_TRACKED ? open(plane, slot, way, hash, connection) : checkUntracked(plane, slot, way)
   }
-  if (isSyn(packet.tcpFlags) && !isRepeatedSyn(connections, connection, way)) return open(plane, slot, way, hash, connection)
+  if (isInitialSyn(packet.tcpFlags) && !isRepeatedSyn(connections, connection, way)) return open(plane, slot, way, hash, connection)
   const stamp = stampOf(plane, way, hash, connection)
   const saved = connections.rows[rowOf(connection) + ROW_VERDICTS + way]!
   let verdict = saved & VERDICT_MASK
@@ -102,7 +102,7 @@ function checkTracked(plane: Plane, slot: number, way: number, kind: number): nu
     save(plane, way, connection, stamp, verdict)
   }
   if (verdict !== VERDICT_DENIED) noteProgress(connections, connection, way, packet.tcpFlags)
-  extendLifetime(connections, connection, protocolOfKey(packet.key), nowOf(plane))
+  extendLifetime(connections, connection, protocolOfKey(packet.key), connectionSeconds(plane))
   return verdict
 }
 
@@ -111,11 +111,11 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   const { policy: state, tables } = plane
   const { connections, packet } = state
   const { key } = packet
-  const isMidStream = protocolOfKey(key) === PROTOCOL_TCP && !isSyn(packet.tcpFlags)
+  const isMidStream = protocolOfKey(key) === PROTOCOL_TCP && !isInitialSyn(packet.tcpFlags)
   // A server's port is usually below the ephemeral range, and its client's in it.
   const local = destinationPort(key, INGRESS)
   const remote = destinationPort(key, EGRESS)
-  const hint = isMidStream ? findHint(connections, key, nowOf(plane)) : NO_HINT
+  const hint = isMidStream ? findHint(connections, key, connectionSeconds(plane)) : NO_HINT
   let direction = !isMidStream ? way : hint !== NO_HINT ? hint : local <= remote ? INGRESS : EGRESS
   const isAmbiguous = isMidStream && hint === NO_HINT && local < FIRST_EPHEMERAL_PORT === remote < FIRST_EPHEMERAL_PORT
   identifyPeer(plane, slot, key, packet.remoteAt, peerMacAt(plane, way))
@@ -127,7 +127,7 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
     verdict = judge(plane, slot, key, direction)
   }
   if (earlier !== NO_CONNECTION) removeConnection(connections, earlier)
-  const connection = addConnection(connections, key, hash, direction, nowOf(plane))
+  const connection = addConnection(connections, key, hash, direction, connectionSeconds(plane))
   if (connection === NO_CONNECTION) {
     state.fault = DROP_POLICY_TABLE_FULL
     if (isEnforced(tables, slot, INGRESS) || isEnforced(tables, slot, EGRESS)) return VERDICT_DENIED
@@ -140,7 +140,7 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   connections.rows[rowOf(connection) + ROW_VERDICTS + (way ^ 1)] = stamp | verdict
   save(plane, way, connection, stamp, verdict)
   noteProgress(connections, connection, way, packet.tcpFlags)
-  extendLifetime(connections, connection, protocolOfKey(key), nowOf(plane))
+  extendLifetime(connections, connection, protocolOfKey(key), connectionSeconds(plane))
   return verdict
 }
 
@@ -174,7 +174,7 @@ function checkError(plane: Plane, slot: number, way: number): number {
   const { connections, packet } = plane.policy
   const key = packet.quotedKey
   const connection = !readQuote(packet, plane.ring.view, plane.frame, way === INGRESS) ? NO_CONNECTION
-    : findConnection(connections, key, hashKey(connections.seed, key), nowOf(plane))
+    : findConnection(connections, key, hashKey(connections.seed, key), connectionSeconds(plane))
   if (connection === NO_CONNECTION) return checkUntracked(plane, slot, way)
   identifyPeer(plane, slot, key, packet.quotedRemoteAt, way === INGRESS ? ANY_MAC : peerMacAt(plane, way))
   return judgeConnection(plane, slot, key, connection)
@@ -245,14 +245,6 @@ function explain(plane: Plane, slot: number, way: number, verdict: number): void
   outcomes[at + OUTCOME_PORT] = portWord(plane.tables, slot, PORT_ID)
 }
 
-function isSyn(flags: number): boolean {
-  return (flags & (TCP_SYN | TCP_ACK)) === TCP_SYN
-}
-
 function peerMacAt(plane: Plane, way: number): number {
   return plane.frame.at + (way === INGRESS ? ETHER_SOURCE : 0)
-}
-
-function nowOf(plane: Plane): number {
-  return plane.nowSeconds + plane.policy.connections.clockBase
 }

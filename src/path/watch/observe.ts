@@ -5,13 +5,13 @@
 import { isGroupMac } from '../../wire/ether.ts'
 import { ICMP_FRAGMENTATION_NEEDED_CODE, ICMP_UNREACHABLE, icmpType, ICMPV6_UNREACHABLE } from '../../wire/icmp.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
-import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN, tcpSequence } from '../../wire/tcp.ts'
+import { isInitialSyn, TCP_FIN, TCP_RST, TCP_SYN, tcpSequence } from '../../wire/tcp.ts'
 import { FLOW_KIND, FLOW_VIRTUAL } from '../conntrack/memory.ts'
 import { flowWord } from '../conntrack/table.ts'
 import { NETWORK_VNI, PORT_NETWORK, PORT_ROLE, ROLE_HOST, ROLE_TASK } from '../fib/image.ts'
 import { findStationByAddress, networkWord, portWord } from '../fib/tables.ts'
 import { isIpv6, transportAt } from '../lb/packet.ts'
-import type { Plane } from '../plane.ts'
+import { connectionSeconds, type Plane } from '../plane.ts'
 import { addConnection, directionOf, findConnection, GUEST, hashKey, leaseOf, NO_CONNECTION, renewConnection,
   renewGuest, ROW_PROGRESS, rowOf } from '../policy/connections.ts'
 import { PACKET_ECHO_REPLY, PACKET_ERROR, PACKET_TRACKED, protocolOfKey, readPacket,
@@ -62,10 +62,10 @@ export function observe(plane: Plane, slot: number, way: number, marks: number):
   const { connections } = plane.policy
   const { key, tcpFlags } = packet
   const hash = hashKey(connections.seed, key) | GUEST
-  const connection = findConnection(connections, key, hash, nowOf(plane))
+  const connection = findConnection(connections, key, hash, connectionSeconds(plane))
   if (connection === NO_CONNECTION) return kind === PACKET_TRACKED ? open(plane, slot, way, marks, hash) : undefined
   const word = connections.rows[rowOf(connection) + ROW_PROGRESS]!
-  if (isSyn(tcpFlags) && ((word & CLOSED) !== 0 || (word & SEQUENCE_BITS) !== sequenceOf(plane))) {
+  if (isInitialSyn(tcpFlags) && ((word & CLOSED) !== 0 || (word & SEQUENCE_BITS) !== sequenceOf(plane))) {
     renewGuest(connections, connection, 0)
     return open(plane, slot, way, marks, hash)
   }
@@ -110,10 +110,10 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   const { key, tcpFlags } = watch.packet
   if ((tcpFlags & TCP_RST) !== 0 || isGroupMac(plane.ring.view, plane.frame.at)) return
   const decided = marks & STATE_MASK
-  const isStart = isSyn(tcpFlags) || protocolOfKey(key) !== PROTOCOL_TCP
+  const isStart = isInitialSyn(tcpFlags) || protocolOfKey(key) !== PROTOCOL_TCP
   const direction = decided === STATE_DENIED ? plane.policy.direction
-    : decided !== 0 || isSyn(tcpFlags) ? way : guessDirection(plane, watch, slot, way)
-  const connection = addConnection(connections, key, hash, direction, nowOf(plane))
+    : decided !== 0 || isInitialSyn(tcpFlags) ? way : guessDirection(plane, watch, slot, way)
+  const connection = addConnection(connections, key, hash, direction, connectionSeconds(plane))
   if (connection === NO_CONNECTION) {
     if (isStart) Atomics.add(watch.lost, 0, 1)
     return
@@ -125,7 +125,7 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   fillReport(plane, slot, key, direction, marks)
   const omitted = admit(plane, slot, key, marks)
   if (state !== STATE_UNREPORTED && !sendReport(plane, state | omitted, second)) state = STATE_UNREPORTED
-  const word = IS_GUEST_WORD | (isSyn(tcpFlags) ? sequenceOf(plane) : 0) | tickOf(plane) | second << SECOND_SHIFT
+  const word = IS_GUEST_WORD | (isInitialSyn(tcpFlags) ? sequenceOf(plane) : 0) | tickOf(plane) | second << SECOND_SHIFT
     | omitted | state
   initialize(plane, key, connection, word)
 }
@@ -169,7 +169,7 @@ function observeError(plane: Plane, slot: number, way: number, marks: number): v
   if (!isRefusal || (marks & STATE_MASK) !== 0 || !readQuote(packet, view, frame, way === INGRESS)) return
   const { connections } = plane.policy
   const key = packet.quotedKey
-  const connection = findConnection(connections, key, hashKey(connections.seed, key) | GUEST, nowOf(plane))
+  const connection = findConnection(connections, key, hashKey(connections.seed, key) | GUEST, connectionSeconds(plane))
   if (connection === NO_CONNECTION || way === directionOf(connection)) return
   const word = connections.rows[rowOf(connection) + ROW_PROGRESS]!
   if ((word & STATE_MASK) !== STATE_REFUSED || (word & TICK_BITS) !== tickOf(plane))
@@ -200,11 +200,7 @@ function store(plane: Plane, key: Int32Array, connection: number, before: number
 
 function endOf(plane: Plane, key: Int32Array, word: number): number {
   const isOpenTcp = (word & STATE_MASK) === STATE_ANSWERED && protocolOfKey(key) === PROTOCOL_TCP
-  return nowOf(plane) + ((word & CLOSED) !== 0 ? CLOSED_SECONDS : isOpenTcp ? OPEN_TCP_SECONDS : OTHER_SECONDS)
-}
-
-function isSyn(flags: number): boolean {
-  return (flags & (TCP_SYN | TCP_ACK)) === TCP_SYN
+  return connectionSeconds(plane) + ((word & CLOSED) !== 0 ? CLOSED_SECONDS : isOpenTcp ? OPEN_TCP_SECONDS : OTHER_SECONDS)
 }
 
 function sequenceOf(plane: Plane): number {
@@ -214,8 +210,4 @@ function sequenceOf(plane: Plane): number {
 
 function tickOf(plane: Plane): number {
   return plane.nowSeconds >> 1 << TICK_SHIFT & TICK_BITS
-}
-
-function nowOf(plane: Plane): number {
-  return plane.nowSeconds + plane.policy.connections.clockBase
 }
