@@ -3,14 +3,23 @@ import {
   ETHERTYPE_IPV4, ETHERTYPE_IPV6, ETHER_HEADER_OCTETS, macHigh, macLow, typeFieldAt,
 } from '../wire/ether.ts'
 import {
-  ipv4Destination, ipv4HeaderOctets, ipv4IsFragment, ipv4Protocol, ipv4Source, ipv4TotalOctets,
-  PROTOCOL_TCP, PROTOCOL_UDP,
+  ipv4Destination, ipv4FragmentOffset, ipv4HeaderOctets, ipv4Identification, ipv4IsFragment, ipv4Protocol, ipv4Source,
+  ipv4TotalOctets, PROTOCOL_TCP, PROTOCOL_UDP,
 } from '../wire/ipv4.ts'
-import { IPV6_HEADER_OCTETS, ipv6NextHeader, ipv6PayloadOctets, ipv6Word } from '../wire/ipv6.ts'
+import {
+  IPV6_FRAGMENT, IPV6_HEADER_OCTETS, IPV6_ROUTING, ipv6ExtensionAt, ipv6NextHeader, ipv6PayloadOctets, ipv6Upper,
+  ipv6Word,
+} from '../wire/ipv6.ts'
+import { TCP_HEADER_OCTETS, tcpFlags } from '../wire/tcp.ts'
+import { UDP_HEADER_OCTETS } from '../wire/udp.ts'
 import { VIRTIO_HEADER_OCTETS } from '../wire/virtio.ts'
 import { hash3 } from './hash.ts'
 
-/** What the switch needs of a frame. All fields are 32-bit integers, offsets are into the ring. */
+// Offsets in the routing and fragment headers: RFC 8200 sections 4.4 and 4.5.
+const SEGMENTS_LEFT = 3
+const FRAGMENT_ID = 4
+
+/** The parsed headers of a frame. Numbers are 32-bit integers, and offsets are into the ring. */
 export type Frame = {
   at: number
   lengthOctets: number
@@ -27,11 +36,25 @@ export type Frame = {
   l3Octets: number
   /** Header octets of a well-formed IPv4 or IPv6 packet, else 0. */
   ipHeaderOctets: number
-  /** Upper-layer protocol, or -1 when there is none to be seen (not IP, or a later fragment). */
+  /** What follows the IP header, which may be an IPv6 extension header. -1: not IP, or an IPv4 fragment. */
   protocol: number
   l4At: number
   /** Octets of the IP payload. */
   l4Octets: number
+  /**
+   * The protocol that the datagram carries, in any of its fragments. -1 if it is not IP, if the extension headers are
+   * malformed, or if a routing header names another final destination, which the checksum would cover.
+   */
+  upperProtocol: number
+  /** Where the transport header begins. In a later IPv6 fragment, where the fragment header begins. */
+  transportAt: number
+  /** TCP or UDP if the packet has that whole header, as a first fragment may; otherwise -1. */
+  portedProtocol: number
+  /** 0 unless portedProtocol is TCP. */
+  tcpFlags: number
+  isFragment: boolean
+  /** A fragment other than the first, which has no transport header. */
+  isLaterFragment: boolean
 }
 
 export function makeFrame(): Frame {
@@ -39,6 +62,7 @@ export function makeFrame(): Frame {
     at: 0, lengthOctets: 0, vnetAt: 0,
     destinationHigh: 0, destinationLow: 0, sourceHigh: 0, sourceLow: 0, etherType: 0,
     l3At: 0, l3Octets: 0, ipHeaderOctets: 0, protocol: -1, l4At: 0, l4Octets: 0,
+    upperProtocol: -1, transportAt: 0, portedProtocol: -1, tcpFlags: 0, isFragment: false, isLaterFragment: false,
   }
 }
 
@@ -60,8 +84,14 @@ export function parseFrame(view: DataView, at: number, lengthOctets: number,
   frame.l3Octets = at + lengthOctets - typeAt - 2
   frame.ipHeaderOctets = 0
   frame.protocol = -1
+  frame.upperProtocol = -1
+  frame.portedProtocol = -1
+  frame.tcpFlags = 0
+  frame.isFragment = false
+  frame.isLaterFragment = false
   if (frame.etherType === ETHERTYPE_IPV4) parseIpv4(view, frame)
   else if (frame.etherType === ETHERTYPE_IPV6) parseIpv6(view, frame)
+  if (!frame.isLaterFragment) parseTransport(view, frame)
   return true
 }
 
@@ -71,7 +101,12 @@ function parseIpv4(view: DataView, frame: Frame): void {
   frame.ipHeaderOctets = header
   frame.l4At = frame.l3At + header
   frame.l4Octets = ipv4TotalOctets(view, frame.l3At) - header
-  if (!ipv4IsFragment(view, frame.l3At)) frame.protocol = ipv4Protocol(view, frame.l3At)
+  frame.transportAt = frame.l4At
+  frame.upperProtocol = ipv4Protocol(view, frame.l3At)
+  if (ipv4IsFragment(view, frame.l3At)) {
+    frame.isFragment = true
+    frame.isLaterFragment = ipv4FragmentOffset(view, frame.l3At) !== 0
+  } else frame.protocol = frame.upperProtocol
 }
 
 function parseIpv6(view: DataView, frame: Frame): void {
@@ -81,6 +116,49 @@ function parseIpv6(view: DataView, frame: Frame): void {
   frame.l4At = frame.l3At + IPV6_HEADER_OCTETS
   frame.l4Octets = payload
   frame.protocol = ipv6NextHeader(view, frame.l3At)
+  frame.transportAt = frame.l4At
+  if (frame.protocol === PROTOCOL_TCP || frame.protocol === PROTOCOL_UDP) frame.upperProtocol = frame.protocol
+  else parseExtensions(view, frame)
+}
+
+function parseExtensions(view: DataView, frame: Frame): void {
+  const upper = ipv6Upper(view, frame.l3At, frame.l4Octets)
+  const at = upper < 0 ? frame.l4At + frame.l4Octets : frame.l3At + (upper >> 8)
+  frame.transportAt = at
+  if (upper < 0) return
+  frame.isLaterFragment = (upper & 0xff) === IPV6_FRAGMENT
+  frame.isFragment = fragmentHeaderAt(view, frame) >= 0
+  const routing = ipv6ExtensionAt(view, frame.l3At, at, IPV6_ROUTING)
+  if (routing >= 0 && view.getUint8(routing + SEGMENTS_LEFT) !== 0) return
+  frame.upperProtocol = frame.isLaterFragment ? view.getUint8(at) : upper & 0xff
+}
+
+function parseTransport(view: DataView, frame: Frame): void {
+  const bytes = bytesFrom(frame, frame.transportAt)
+  if (frame.upperProtocol === PROTOCOL_TCP && bytes >= TCP_HEADER_OCTETS) {
+    frame.portedProtocol = PROTOCOL_TCP
+    frame.tcpFlags = tcpFlags(view, frame.transportAt)
+  } else if (frame.upperProtocol === PROTOCOL_UDP && bytes >= UDP_HEADER_OCTETS) frame.portedProtocol = PROTOCOL_UDP
+}
+
+/** The offset of the IPv6 fragment header, or -1. */
+function fragmentHeaderAt(view: DataView, frame: Frame): number {
+  return frame.isLaterFragment ? frame.transportAt : ipv6ExtensionAt(view, frame.l3At, frame.transportAt, IPV6_FRAGMENT)
+}
+
+/** The identification of a fragment. */
+export function fragmentId(view: DataView, frame: Frame): number {
+  return isIpv6(frame) ? view.getInt32(fragmentHeaderAt(view, frame) + FRAGMENT_ID)
+    : ipv4Identification(view, frame.l3At)
+}
+
+export function isIpv6(frame: Frame): boolean {
+  return frame.etherType === ETHERTYPE_IPV6
+}
+
+/** The bytes from `at` to the end of the packet. */
+export function bytesFrom(frame: Frame, at: number): number {
+  return frame.l4At + frame.l4Octets - at
 }
 
 /** Octets of the VLAN tags. */

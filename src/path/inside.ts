@@ -18,7 +18,7 @@ import { flushAll, flushMany } from './flush.ts'
 import { orderFragments } from './fragment-order.ts'
 import { parseFrame } from './frame.ts'
 import { fromHost, fromPublished } from './lb/published-ports.ts'
-import { clampFromPort, isSyn } from './mss.ts'
+import { clampFromPort, hasSyn } from './mss.ts'
 import { enforceMtu } from './mtu.ts'
 import { switchArp, switchSolicitation } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
@@ -95,7 +95,7 @@ function switchFromPort(plane: Plane, slot: number, at: number, lengthOctets: nu
       plane.nowSeconds)
   }
   if (!enforceMtu(plane, slot, network)) return
-  if (isSyn(view, frame)) clampFromPort(plane, network)
+  if (hasSyn(frame)) clampFromPort(plane, network)
   else if (frame.protocol === PROTOCOL_ICMPV6 && switchSolicitation(plane, slot, network)) return
   if (portWord(tables, slot, PORT_ROLE) === ROLE_PUBLISHED) {
     return fromPublished(plane, slot, network)

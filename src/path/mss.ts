@@ -9,7 +9,7 @@
 import { ETHERTYPE_IPV4 } from '../wire/ether.ts'
 import { IPV4_HEADER_OCTETS, PROTOCOL_TCP } from '../wire/ipv4.ts'
 import { IPV6_HEADER_OCTETS } from '../wire/ipv6.ts'
-import { TCP_HEADER_OCTETS, TCP_SYN, tcpFlags, tcpHeaderOctets } from '../wire/tcp.ts'
+import { TCP_HEADER_OCTETS, TCP_SYN, tcpHeaderOctets } from '../wire/tcp.ts'
 import { lowerTcpMss } from '../wire/tcp-options.ts'
 import { COUNT_MSS_CLAMPED } from './counters.ts'
 import { NETWORK_MTU } from './fib/image.ts'
@@ -19,9 +19,8 @@ import { isLeftPartial, isPartial } from './offload/partial-checksum.ts'
 import type { Plane } from './plane.ts'
 
 /** Whether `frame` is a segment that begins a connection, or the answer to one; not a fragment. */
-export function isSyn(view: DataView, frame: Frame): boolean {
-  return frame.protocol === PROTOCOL_TCP && frame.l4Octets >= TCP_HEADER_OCTETS
-    && (tcpFlags(view, frame.l4At) & TCP_SYN) !== 0
+export function hasSyn(frame: Frame): boolean {
+  return frame.protocol === PROTOCOL_TCP && (frame.tcpFlags & TCP_SYN) !== 0
 }
 
 /** Let plane.frame, a SYN of an endpoint, ask for no longer packets than the network carries. */

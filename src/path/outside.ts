@@ -23,7 +23,7 @@ import { floodPorts, isListenerReport } from './flood.ts'
 import { type Frame, parseFrame } from './frame.ts'
 import { noteClient, tunnelToHost } from './lb/published-ports.ts'
 import { findAnswerFromTunnel } from './lb/reverse-nat.ts'
-import { clampFromTunnel, isSyn } from './mss.ts'
+import { clampFromTunnel, hasSyn } from './mss.ts'
 import { findAsked } from './neighbour-suppression.ts'
 import { continueLatest, deliverBundled, flushBundles } from './offload/gro.ts'
 import { prepareForPort } from './offload/partial-checksum.ts'
@@ -121,7 +121,7 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   if ((tos & 3) !== 0 && !mergeEcn(plane, frame, tos & 3)) return drop(plane, DROP_ECN_CONGESTION)
   plane.mayBePartial = memberWord(tables, member, MEMBER_MARKS_PARTIAL) === 0
     || vxlanHasRemoteChecksum(view, at)
-  if (isSyn(view, frame)) clampFromTunnel(plane, network)
+  if (hasSyn(frame)) clampFromTunnel(plane, network)
   if (fault === IS_FOR_CLIENT) noteClient(plane, network)
   else if (fault === IS_UNKNOWN) {
     learn(plane.learned, vni, networkWord(tables, network, NETWORK_LEARNED_MAX), frame.sourceHigh,

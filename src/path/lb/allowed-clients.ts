@@ -8,16 +8,16 @@ import { FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_VIRTUAL, KIND_IPV6_CLIENT, pro
 import { flowWord } from '../conntrack/table.ts'
 import { ALLOW_RANGE_WORDS, PUBLISHED_AT_ALLOW } from '../fib/published.ts'
 import { findPublished, findPublished6, publishedWord, type Tables } from '../fib/tables.ts'
+import { isIpv6 } from '../frame.ts'
 import type { Plane } from '../plane.ts'
 import { ADDRESS_BYTES, ADDRESSES } from './allowed-clients-state.ts'
-import { isIpv6, transportAt } from './packet.ts'
 
 /** plane.frame comes from a client, and has its ports. */
 export function allowsRequest(plane: Plane, protocol: number): boolean {
   const { frame, tables } = plane
   const { view } = plane.ring
   const { l3At } = frame
-  const port = view.getUint16(transportAt(view, frame) + 2)
+  const port = view.getUint16(frame.transportAt + 2)
   return isIpv6(frame) ? allows6(tables, protocol, view, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION, port)
     : allows4(tables, protocol, ipv4Source(view, l3At), ipv4Destination(view, l3At), port)
 }

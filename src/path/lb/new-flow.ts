@@ -2,7 +2,7 @@
 import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_SOURCE } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
-import { TCP_ACK, TCP_RST, TCP_SYN, tcpFlags } from '../../wire/tcp.ts'
+import { TCP_ACK, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import { storeAddresses } from '../conntrack/addresses.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL,
@@ -23,11 +23,12 @@ import { BACKEND_ADDRESS, SERVICE_MARK } from '../fib/services.ts'
 import {
   backendWord, findPublished, findPublished6, findStationByAddress, networkWord, portWord, publishedWord, serviceWord,
 } from '../fib/tables.ts'
+import { isIpv6 } from '../frame.ts'
 import { drop, type Plane } from '../plane.ts'
 import { EGRESS } from '../policy/state.ts'
 import { observe } from '../watch/observe.ts'
 import { STATE_NO_BACKEND } from '../watch/state.ts'
-import { destinationKey, isIpv6, sourceKey, transportAt } from './packet.ts'
+import { destinationKey, sourceKey } from './packet.ts'
 import { followsFromFlow, pickBackend, takesFlows } from './scheduler.ts'
 import { answerReset, answerUnreachable } from './vip-replies.ts'
 
@@ -51,7 +52,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   kind: number): number {
   const { flows, frame, tables } = plane
   const view = plane.ring.view
-  const ports = view.getInt32(transportAt(view, frame))
+  const ports = view.getInt32(frame.transportAt)
   const virtual = destinationKey(plane, network)
   const published = given >= 0 ? NONE : publishedFor(plane, protocolOf(kind), virtual, ports & 0xffff)
   const service = published < 0 ? given
@@ -137,7 +138,7 @@ const NO_PORTS = -(2 ** 40)
 /** State of a flow that begins with plane.frame; NO_STATE: where it belongs is not known. */
 function firstState(plane: Plane, service: number, kind: number): number {
   if (protocolOf(kind) !== PROTOCOL_TCP) return PHASE_DATAGRAMS
-  const flags = tcpFlags(plane.ring.view, transportAt(plane.ring.view, plane.frame))
+  const flags = plane.frame.tcpFlags
   if ((flags & (TCP_SYN | TCP_ACK | TCP_RST)) === TCP_SYN) return PHASE_OPENING
   return (flags & TCP_RST) === 0 && followsFromFlow(plane.tables, service) ? STATE_IN_MIDDLE
     : NO_STATE

@@ -12,10 +12,10 @@ import {
   ETHER_HEADER_OCTETS, ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, writeEtherHeader, writeMac,
 } from '../../wire/ether.ts'
 import { ICMP_HEADER_OCTETS } from '../../wire/icmp.ts'
-import { ipv4FragmentOffset, ipv4Protocol, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
-import { isInitialSyn, tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
+import { isInitialSyn, tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { ICMP_ERROR_BYTES_MAX } from '../../wire/translate-icmp.ts'
 import { storeAddresses } from '../conntrack/addresses.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
@@ -42,8 +42,8 @@ import {
 } from '../fib/tables.ts'
 import { isListenerReport } from '../flood.ts'
 import { flush } from '../flush.ts'
-import { flowHash, type Frame, parseFrame } from '../frame.ts'
-import { clampFromPort, isSyn } from '../mss.ts'
+import { flowHash, type Frame, isIpv6, parseFrame } from '../frame.ts'
+import { clampFromPort, hasSyn } from '../mss.ts'
 import { enforceMtu } from '../mtu.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { deliverBundled } from '../offload/gro.ts'
@@ -51,7 +51,7 @@ import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { maySend } from '../policy/guard.ts'
 import { allowsReply, allowsRequest } from './allowed-clients.ts'
-import { destinationKey, hasPartialChecksum, isIpv6, kindOf, portedProtocol, sourceKey, transportAt } from './packet.ts'
+import { destinationKey, hasPartialChecksum, kindOf, sourceKey } from './packet.ts'
 import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
 import { deliverTranslated } from './translate-reply.ts'
 import { requestFault } from './translate-request.ts'
@@ -72,11 +72,11 @@ export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: n
   }
   if (frame.ipHeaderOctets === 0) return drop(plane, DROP_MALFORMED)
   if (!enforceMtu(plane, slot, network)) return
-  if (isSyn(view, frame)) clampFromPort(plane, network)
-  const protocol = ipv4Protocol(view, frame.l3At)
+  if (hasSyn(frame)) clampFromPort(plane, network)
+  const protocol = frame.upperProtocol
   if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) return drop(plane, DROP_VIP_PROTOCOL)
-  if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, slot, network)
-  if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
+  if (frame.isLaterFragment) return partToService(plane, slot, network)
+  if (frame.portedProtocol < 0) return drop(plane, DROP_MALFORMED)
   fromClient(plane, slot, network, protocol)
 }
 
@@ -92,7 +92,7 @@ function fromHost6(plane: Plane, slot: number, network: number): void {
   if (suppressesReport(plane) || !enforceMtu(plane, slot, network)) return
   const fault = requestFault(plane)
   if (fault >= 0) return drop(plane, fault)
-  if (isSyn(plane.ring.view, frame)) clampFromPort(plane, network)
+  if (hasSyn(frame)) clampFromPort(plane, network)
   if (packet.offset !== 0) partToService(plane, slot, network)
   else fromClient(plane, slot, network, packet.protocol)
   plane.writes?.flush() // a translated frame is gathered, and such a write may wait
@@ -219,15 +219,15 @@ function answerToClient(plane: Plane, network: number): void {
 export function noteClient(plane: Plane, network: number): void {
   const { flows, frame, tables } = plane
   const view = plane.ring.view
-  const protocol = portedProtocol(view, frame)
+  const protocol = frame.portedProtocol
   if (protocol < 0) return
   const kind = kindOf(plane, network, protocol)
   const client = sourceKey(plane, network)
   const address = destinationKey(plane, network)
-  const l4At = transportAt(view, frame)
+  const l4At = frame.transportAt
   const node = stationWord(tables, plane.sourceStation, STATION_ADDRESS)
   const ports = view.getInt32(l4At)
-  const flags = protocol === PROTOCOL_TCP ? tcpFlags(view, l4At) : 0
+  const flags = frame.tcpFlags
   const flow = findReply6(flows, kind, address, client, view, frame.l3At + IPV6_SOURCE, swapPorts(ports))
   if (revalidateFlow(flows, flow, tables)) {
     const isSame = flowWord(flows, flow, FLOW_VIRTUAL) === node

@@ -12,7 +12,7 @@ import {
   quotedDestination, quotedIsWhole, quotedPortsAt, quotedProtocol, quotedSource, quotedUpper6, rewriteIpv4, rewriteIpv6,
   rewriteQuoted, rewriteQuoted6, sumIpv6Addresses, swapPorts,
 } from '../../wire/rewrite.ts'
-import { tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
+import { tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient, writeVirtual } from '../conntrack/addresses.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_VIRTUAL, KIND_IPV6 } from '../conntrack/memory.ts'
@@ -22,7 +22,7 @@ import { DROP_VIP_NO_FLOW } from '../counters.ts'
 import { NETWORK_INGRESS, NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
 import { VIRTUAL_MAC_HIGH } from '../fib/services.ts'
 import { findStationByAddress, isBalanced, networkWord, stationWord } from '../fib/tables.ts'
-import { flowHash, type Frame } from '../frame.ts'
+import { bytesFrom, flowHash, type Frame, isIpv6 } from '../frame.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { mayPass } from '../policy/guard.ts'
@@ -30,8 +30,7 @@ import { EGRESS } from '../policy/state.ts'
 import { observe, observeBalancedReply } from '../watch/observe.ts'
 import { IS_HAIRPIN } from '../watch/state.ts'
 import {
-  addressKey, bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
-  noteFirstFragment, portedProtocol, sourceKey, transportAt, upperProtocol,
+  addressKey, destinationKey, flowOfFragment, hasPartialChecksum, kindOf, noteFirstFragment, sourceKey,
 } from './packet.ts'
 import { icmpProtocol, isIcmpError } from './vip-replies.ts'
 
@@ -78,16 +77,16 @@ export function findAnswer(plane: Plane, network: number): boolean {
   const { flows, frame } = plane
   const view = plane.ring.view
   if (frame.ipHeaderOctets === 0) return false
-  const protocol = portedProtocol(view, frame)
+  const protocol = frame.portedProtocol
   if (protocol < 0) return findAnswerOfPart(plane, network)
-  const l4At = transportAt(view, frame)
+  const l4At = frame.transportAt
   const flow = findReply6(flows, kindOf(plane, network, protocol), sourceKey(plane, network),
     destinationKey(plane, network), view, frame.l3At + IPV6_DESTINATION, view.getInt32(l4At))
   if (!revalidateFlow(flows, flow, plane.tables)) return false
   if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
-  else if (!trackReply(flows, flow, tcpFlags(view, l4At), tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
+  else if (!trackReply(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
     plane.nowSeconds)) return false
-  if (isFragment(view, frame)) noteFirstFragment(plane, network, flow)
+  if (frame.isFragment) noteFirstFragment(plane, network, flow)
   setAnswer(plane, flow)
   return true
 }
@@ -104,11 +103,10 @@ function setAnswer(plane: Plane, flow: number): void {
 /** As findAnswer(), of what shows no ports: a later fragment, or an error, changed in part here. */
 function findAnswerOfPart(plane: Plane, network: number): boolean {
   const { frame } = plane
-  const view = plane.ring.view
-  if (!isFragment(view, frame)) {
-    return upperProtocol(view, frame) === icmpProtocol(frame) && findAnswerOfError(plane, network)
+  if (!frame.isFragment) {
+    return frame.upperProtocol === icmpProtocol(frame) && findAnswerOfError(plane, network)
   }
-  const flow = isLaterFragment(view, frame) ? flowOfFragment(plane, network) : NO_FLOW
+  const flow = frame.isLaterFragment ? flowOfFragment(plane, network) : NO_FLOW
   if (flow === NO_FLOW) return false
   setAnswer(plane, flow)
   return true
@@ -118,7 +116,7 @@ function findAnswerOfPart(plane: Plane, network: number): boolean {
 function findAnswerOfError(plane: Plane, network: number): boolean {
   const { flows, frame } = plane
   const view = plane.ring.view
-  const at = transportAt(view, frame)
+  const at = frame.transportAt
   const bytes = bytesFrom(frame, at)
   if (bytes < ICMP_HEADER_OCTETS || !isIcmpError(view, frame, at)) return false
   const flow = findQuotedRequest(plane, network, at, bytes)
@@ -166,7 +164,7 @@ export function applyAnswer(plane: Plane, frame: Frame, isPartialNow: boolean): 
   if (plane.answerSource !== ipv4Source(view, frame.l3At)) {
     writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, plane.answerSource)
   }
-  rewriteIpv4(view, frame.l3At, frame.l4At, frame.l4Octets, portedProtocol(view, frame),
+  rewriteIpv4(view, frame.l3At, frame.l4At, frame.l4Octets, frame.portedProtocol,
     plane.answerSource, plane.answerDestination, plane.answerPorts, isPartialNow)
 }
 
@@ -177,7 +175,7 @@ function applyAnswer6(plane: Plane, frame: Frame, isPartialNow: boolean): void {
   if (flowWord(flows, flow, FLOW_CLIENT) !== plane.answerDestination
     || (flowWord(flows, flow, FLOW_KIND) & KIND_IPV6) === 0) return
   const { l3At } = frame
-  const l4At = transportAt(view, frame)
+  const l4At = frame.transportAt
   const before = sumIpv6Addresses(view, l3At)
   // An error keeps its source, unless that is the backend.
   if (plane.answerSource === flowWord(flows, flow, FLOW_VIRTUAL)) {
@@ -185,7 +183,7 @@ function applyAnswer6(plane: Plane, frame: Frame, isPartialNow: boolean): void {
     writeVirtual(flows, flow, view, l3At + IPV6_SOURCE)
   }
   writeClient(flows, flow, view, l3At + IPV6_DESTINATION)
-  const isError = upperProtocol(view, frame) === PROTOCOL_ICMPV6 && !isFragment(view, frame)
-  rewriteIpv6(view, l3At, l4At, bytesFrom(frame, l4At), isError ? PROTOCOL_ICMPV6 : portedProtocol(view, frame), before,
+  const isError = frame.upperProtocol === PROTOCOL_ICMPV6 && !frame.isFragment
+  rewriteIpv6(view, l3At, l4At, bytesFrom(frame, l4At), isError ? PROTOCOL_ICMPV6 : frame.portedProtocol, before,
     plane.answerPorts, isPartialNow)
 }

@@ -30,7 +30,7 @@ import { COUNT_MSS_CLAMPED, COUNT_TAP_OUT, DROP_MALFORMED, DROP_VIP_PROTOCOL } f
 import { NETWORK_MTU, PORT_NETWORK } from '../fib/image.ts'
 import { networkWord, portWord } from '../fib/tables.ts'
 import type { Frame } from '../frame.ts'
-import { isSyn } from '../mss.ts'
+import { hasSyn } from '../mss.ts'
 import { isPartial } from '../offload/partial-checksum.ts'
 import { countFrame, drop, gatherTo, type Plane, sendTo } from '../plane.ts'
 import { noteTranslated } from './translation.ts'
@@ -67,7 +67,7 @@ export function deliverTranslated(plane: Plane, frame: Frame, flow: number): voi
     if (!rewriteWhole(plane, frame, ports, false)) return drop(plane, DROP_MALFORMED)
     return sendFragments(plane, frame, l4At, l4Octets, 0, false, 0)
   }
-  if (isSyn(view, frame)) clampMss(plane, frame)
+  if (hasSyn(frame)) clampMss(plane, frame)
   if (!rewriteWhole(plane, frame, ports, isPartial(view, frame))) return drop(plane, DROP_MALFORMED)
   sendPiece(plane, writeHeaders(plane, frame), l4At, l4Octets)
 }

@@ -15,15 +15,14 @@ import {
   IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header,
 } from '../../wire/ipv6.ts'
 import {
-  TCP_ACK, TCP_CHECKSUM_FIELD, TCP_FIN, TCP_HEADER_OCTETS, TCP_RST, TCP_SYN, tcpAcknowledgment,
-  tcpDestinationPort, tcpFlags, tcpHeaderOctets, tcpSequence, tcpSourcePort, writeTcpHeader,
+  TCP_ACK, TCP_CHECKSUM_FIELD, TCP_FIN, TCP_HEADER_OCTETS, TCP_RST, TCP_SYN, tcpAcknowledgment, tcpDestinationPort,
+  tcpHeaderOctets, tcpSequence, tcpSourcePort, writeTcpHeader,
 } from '../../wire/tcp.ts'
 import {
   COUNT_FLOWS_RESET, COUNT_VIP_ECHOED, COUNT_VIP_UNREACHABLE_LIMITED, COUNT_VIP_UNREACHABLE_SENT,
 } from '../counters.ts'
-import type { Frame } from '../frame.ts'
+import { bytesFrom, type Frame, isIpv6 } from '../frame.ts'
 import { deliver, type Plane, sendTo } from '../plane.ts'
-import { bytesFrom, isIpv6, isLaterFragment, transportAt, upperProtocol } from './packet.ts'
 
 const TTL = 64
 const ICMP_CHECKSUM = 2
@@ -46,8 +45,8 @@ export function answerEcho(plane: Plane, slot: number): void {
   // The sum of both stays as it is, and so do the checksums.
   if (isIpv6(frame)) swapWords(view, frame.l3At + IPV6_SOURCE, frame.l3At + IPV6_DESTINATION)
   else swapWords(view, frame.l3At + IPV4_SOURCE, frame.l3At + IPV4_DESTINATION)
-  if (!isLaterFragment(view, frame)) {
-    const at = transportAt(view, frame)
+  if (!frame.isLaterFragment) {
+    const at = frame.transportAt
     const reply = isIpv6(frame) ? ICMPV6_ECHO_REPLY : ICMP_ECHO_REPLY
     view.setUint16(at + ICMP_CHECKSUM,
       updateChecksum16(view.getUint16(at + ICMP_CHECKSUM), icmpType(view, at) << 8, reply << 8))
@@ -73,9 +72,9 @@ function swapWords(view: DataView, first: number, second: number): void {
 export function answerUnreachable(plane: Plane, slot: number): void {
   const { frame } = plane
   const view = plane.ring.view
-  const l4At = transportAt(view, frame)
-  if (isLaterFragment(view, frame)) return
-  if (upperProtocol(view, frame) === icmpProtocol(frame) && bytesFrom(frame, l4At) > 0
+  const l4At = frame.transportAt
+  if (frame.isLaterFragment) return
+  if (frame.upperProtocol === icmpProtocol(frame) && bytesFrom(frame, l4At) > 0
     && isIcmpError(view, frame, l4At)) return
   if (plane.icmpLeft === 0) {
     plane.counters[COUNT_VIP_UNREACHABLE_LIMITED]! += 1
@@ -100,9 +99,9 @@ export function answerUnreachable(plane: Plane, slot: number): void {
 export function answerReset(plane: Plane, slot: number): void {
   const { frame } = plane
   const view = plane.ring.view
-  const l4At = transportAt(view, frame)
+  const l4At = frame.transportAt
   const bytes = bytesFrom(frame, l4At)
-  const flags = tcpFlags(view, l4At)
+  const flags = frame.tcpFlags
   const head = tcpHeaderOctets(view, l4At, bytes)
   if ((flags & TCP_RST) !== 0 || head < 0) return
   const hasAck = (flags & TCP_ACK) !== 0

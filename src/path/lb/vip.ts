@@ -12,7 +12,7 @@ import {
   quotedDestination, quotedIsWhole, quotedPortsAt, quotedProtocol, quotedSource, quotedUpper6, rewriteIpv4,
   rewriteIpv6, rewriteQuoted, rewriteQuoted6, sumIpv6Addresses, swapPorts,
 } from '../../wire/rewrite.ts'
-import { tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
+import { tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient } from '../conntrack/addresses.ts'
 import { BACKEND_AWAITED, backendOf, NO_BACKEND } from '../conntrack/ageing.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_REPLY_PORTS, FLOW_SOURCE } from '../conntrack/memory.ts'
@@ -28,7 +28,7 @@ import {
   BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_PLACE, SERVICE_ADDRESS, VIRTUAL_MAC_HIGH,
 } from '../fib/services.ts'
 import { backendWord, networkWord, serviceWord } from '../fib/tables.ts'
-import { flowHash } from '../frame.ts'
+import { bytesFrom, flowHash, isIpv6 } from '../frame.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
@@ -37,10 +37,7 @@ import { EGRESS, INGRESS } from '../policy/state.ts'
 import { observe } from '../watch/observe.ts'
 import { IS_HAIRPIN, STATE_ANSWERED, STATE_NO_BACKEND } from '../watch/state.ts'
 import { beginFlow } from './new-flow.ts'
-import {
-  bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
-  noteFirstFragment, portedProtocol, transportAt, upperProtocol,
-} from './packet.ts'
+import { destinationKey, flowOfFragment, hasPartialChecksum, kindOf, noteFirstFragment } from './packet.ts'
 import { answerToGateway } from './reverse-nat.ts'
 import { takesFlows } from './scheduler.ts'
 import { translateClientError, translateRequest } from './translate-request.ts'
@@ -52,7 +49,6 @@ export const FROM_HOST = -1
 /** plane.frame comes from the port in `slot`, and is for the virtual station at `place`. */
 export function toVirtual(plane: Plane, slot: number, network: number, place: number): void {
   const { frame, tables } = plane
-  const view = plane.ring.view
   // A kernel asks anew for a MAC that it knows, and asks that MAC.
   if (frame.etherType === ETHERTYPE_ARP) {
     return switchArp(plane, slot, network) ? undefined : drop(plane, DROP_VIP_PROTOCOL)
@@ -61,16 +57,16 @@ export function toVirtual(plane: Plane, slot: number, network: number, place: nu
   const address = service < 0 ? networkWord(tables, network, NETWORK_GATEWAY)
     : serviceWord(tables, service, SERVICE_ADDRESS)
   if (frame.ipHeaderOctets === 0 || destinationKey(plane, network) !== address) return drop(plane, DROP_VIP_PROTOCOL)
-  const protocol = upperProtocol(view, frame)
+  const protocol = frame.upperProtocol
   if (protocol === icmpProtocol(frame)) return icmpToVirtual(plane, slot, network, service)
-  const isLater = isLaterFragment(view, frame)
+  const isLater = frame.isLaterFragment
   // A later IPv6 fragment may name an extension header that only the first one has.
   if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP && !(isLater && isIpv6(frame))) {
     return drop(plane, DROP_VIP_PROTOCOL)
   }
   if (service < 0) return answerToGateway(plane, slot, network)
   if (isLater) return partToService(plane, slot, network)
-  if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
+  if (frame.portedProtocol < 0) return drop(plane, DROP_MALFORMED)
   toService(plane, slot, network, service, protocol)
 }
 
@@ -83,7 +79,7 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   const { flows, frame } = plane
   const view = plane.ring.view
   const { l3At } = frame
-  const l4At = transportAt(view, frame)
+  const l4At = frame.transportAt
   const kind = kindOf(plane, network, protocol)
   const ports = view.getInt32(l4At)
   let flow = isIpv6(frame) ? findForward6(flows, kind, view, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION, ports)
@@ -93,7 +89,7 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   if (backend === NO_BACKEND) flow = NO_FLOW
   if (flow !== NO_FLOW) {
     if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
-    else if (!trackForward(flows, flow, tcpFlags(view, l4At), tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
+    else if (!trackForward(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
       plane.nowSeconds)) flow = NO_FLOW
   }
   if (flow === NO_FLOW) {
@@ -101,7 +97,7 @@ export function toService(plane: Plane, slot: number, network: number, service: 
     if (flow === NO_FLOW) return
     backend = backendOf(flows, flow, plane.tables)
   }
-  if (isFragment(view, frame)) noteFirstFragment(plane, network, flow)
+  if (frame.isFragment) noteFirstFragment(plane, network, flow)
   forward(plane, slot, network, flow, backend, protocol)
 }
 
@@ -123,7 +119,7 @@ function forward(plane: Plane, slot: number, network: number, flow: number, back
     return sendToBackend(plane, slot, network, backend)
   }
   const { l3At } = frame
-  const l4At = transportAt(view, frame)
+  const l4At = frame.transportAt
   const source = flowWord(flows, flow, FLOW_SOURCE)
   const ports = swapPorts(flowWord(flows, flow, FLOW_REPLY_PORTS))
   const isPartial = hasPartialChecksum(view, frame)
@@ -167,8 +163,8 @@ function sendToBackend(plane: Plane, slot: number, network: number, backend: num
 function icmpToVirtual(plane: Plane, slot: number, network: number, service: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
-  const at = transportAt(view, frame)
-  const isLater = isLaterFragment(view, frame)
+  const at = frame.transportAt
+  const isLater = frame.isLaterFragment
   if (!isLater && bytesFrom(frame, at) < ICMP_HEADER_OCTETS) return drop(plane, DROP_MALFORMED)
   if (isLater || icmpType(view, at) === (isIpv6(frame) ? ICMPV6_ECHO_REQUEST : ICMP_ECHO_REQUEST)) {
     if (service >= 0 && plane.watch !== null) {
@@ -190,9 +186,9 @@ function icmpToVirtual(plane: Plane, slot: number, network: number, service: num
 export function errorToService(plane: Plane, slot: number, network: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
-  const at = transportAt(view, frame)
+  const at = frame.transportAt
   const bytes = bytesFrom(frame, at)
-  const flow = isFragment(view, frame) ? NO_FLOW : findQuotedReply(plane, network, at, bytes)
+  const flow = frame.isFragment ? NO_FLOW : findQuotedReply(plane, network, at, bytes)
   const backend = backendOf(flows, flow, plane.tables)
   if (backend < 0) return drop(plane, DROP_VIP_NO_FLOW)
   if (isTranslated(flows, flow)) {

@@ -67,7 +67,7 @@ export function deliverBundled(plane: Plane, slot: number): void {
     if (payload >= 0) return append(plane, key, frame.at, payload)
     flushBundle(plane, key)
   }
-  if (type === GSO_NONE || isPushed(view, frame)) return deliverSingle(plane, slot)
+  if (type === GSO_NONE || isPushed(frame)) return deliverSingle(plane, slot)
   begin(plane, key, slot, type)
 }
 
@@ -282,7 +282,7 @@ function bundleType(plane: Plane): number {
     if (!offload.tcp) return GSO_NONE
     const head = tcpHeaderOctets(view, frame.l4At, frame.l4Octets)
     if (head < 0 || head === frame.l4Octets) return GSO_NONE
-    const flags = tcpFlags(view, frame.l4At)
+    const flags = frame.tcpFlags
     if ((flags & NEVER_BUNDLED) !== 0 || (flags & TCP_ACK) === 0) return GSO_NONE
     return isV4 ? GSO_TCPV4 : GSO_TCPV6
   }
@@ -293,8 +293,8 @@ function bundleType(plane: Plane): number {
 }
 
 /** The sender wants it delivered at once, and nothing waits for it: so it is. */
-function isPushed(view: DataView, frame: Frame): boolean {
-  return frame.protocol === PROTOCOL_TCP && (tcpFlags(view, frame.l4At) & TCP_PSH) !== 0
+function isPushed(frame: Frame): boolean {
+  return (frame.tcpFlags & TCP_PSH) !== 0
 }
 
 /** Octets of the TCP or UDP header. */

@@ -92,7 +92,9 @@ function checkTracked(plane: Plane, slot: number, way: number, kind: number): nu
   if (connection === NO_CONNECTION) {
     return kind === PACKET_TRACKED ? open(plane, slot, way, hash, connection) : checkUntracked(plane, slot, way)
   }
-  if (isInitialSyn(packet.tcpFlags) && !isRepeatedSyn(connections, connection, way)) return open(plane, slot, way, hash, connection)
+  if (isInitialSyn(plane.frame.tcpFlags) && !isRepeatedSyn(connections, connection, way)) {
+    return open(plane, slot, way, hash, connection)
+  }
   const stamp = stampOf(plane, way, hash, connection)
   const saved = connections.rows[rowOf(connection) + ROW_VERDICTS + way]!
   let verdict = saved & VERDICT_MASK
@@ -101,7 +103,7 @@ function checkTracked(plane: Plane, slot: number, way: number, kind: number): nu
     verdict = judgeConnection(plane, slot, packet.key, connection)
     save(plane, way, connection, stamp, verdict)
   }
-  if (verdict !== VERDICT_DENIED) noteProgress(connections, connection, way, packet.tcpFlags)
+  if (verdict !== VERDICT_DENIED) noteProgress(connections, connection, way, plane.frame.tcpFlags)
   extendLifetime(connections, connection, protocolOfKey(packet.key), connectionSeconds(plane))
   return verdict
 }
@@ -111,7 +113,7 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   const { policy: state, tables } = plane
   const { connections, packet } = state
   const { key } = packet
-  const isMidStream = protocolOfKey(key) === PROTOCOL_TCP && !isInitialSyn(packet.tcpFlags)
+  const isMidStream = protocolOfKey(key) === PROTOCOL_TCP && !isInitialSyn(plane.frame.tcpFlags)
   // A server's port is usually below the ephemeral range, and its client's in it.
   const local = destinationPort(key, INGRESS)
   const remote = destinationPort(key, EGRESS)
@@ -120,7 +122,7 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   const isAmbiguous = isMidStream && hint === NO_HINT && local < FIRST_EPHEMERAL_PORT === remote < FIRST_EPHEMERAL_PORT
   identifyPeer(plane, slot, key, packet.remoteAt, peerMacAt(plane, way))
   let verdict = isAmbiguous ? judgeBoth(plane, slot, key, direction) : judge(plane, slot, key, direction)
-  if (isMidStream && (packet.tcpFlags & TCP_RST) !== 0) return verdict
+  if (isMidStream && (plane.frame.tcpFlags & TCP_RST) !== 0) return verdict
   if (verdict === VERDICT_DENIED) return report(plane, verdict, isAmbiguous)
   if (isEarlierReply(plane, slot, way)) {
     direction = way ^ 1
@@ -139,7 +141,7 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   // The first reply has the same stamp, unless it comes from another MAC or the tables have changed.
   connections.rows[rowOf(connection) + ROW_VERDICTS + (way ^ 1)] = stamp | verdict
   save(plane, way, connection, stamp, verdict)
-  noteProgress(connections, connection, way, packet.tcpFlags)
+  noteProgress(connections, connection, way, plane.frame.tcpFlags)
   extendLifetime(connections, connection, protocolOfKey(key), connectionSeconds(plane))
   return verdict
 }

@@ -14,11 +14,10 @@ import {
 import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper, PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { isLinkIcmpv6, isLinkIgmp } from '../../wire/link-control.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
-import { TCP_HEADER_OCTETS, tcpFlags } from '../../wire/tcp.ts'
+import { TCP_HEADER_OCTETS } from '../../wire/tcp.ts'
 import { UDP_HEADER_OCTETS } from '../../wire/udp.ts'
 import { virtioChecksumOffset, virtioChecksumStart, virtioNeedsChecksum } from '../../wire/virtio.ts'
-import { type Frame, tagOctets } from '../frame.ts'
-import { bytesFrom, fragmentId, isFragment, isIpv6, isLaterFragment, transportAt, upperProtocol } from '../lb/packet.ts'
+import { bytesFrom, fragmentId, type Frame, isIpv6, tagOctets } from '../frame.ts'
 import { KEY_FLAGS, KEY_KIND, KEY_LOCAL, KEY_PORTS, KEY_REMOTE, KEY_TASK, KEY_WORDS } from './connections.ts'
 import type { Packet } from './state.ts'
 
@@ -65,22 +64,21 @@ export function readPacket(packet: Packet, view: DataView, frame: Frame, task: n
   const { key } = packet
   const isV6 = isIpv6(frame)
   packet.isFragment = false
-  packet.tcpFlags = 0
   if (tagOctets(frame) !== 0) return PACKET_OPAQUE
   if (frame.ipHeaderOctets === 0) {
     if (frame.etherType === ETHERTYPE_ARP) return PACKET_EXEMPT
     return isV6 || frame.etherType === ETHERTYPE_IPV4 ? PACKET_MALFORMED : PACKET_OPAQUE
   }
-  const protocol = upperProtocol(view, frame)
+  const protocol = frame.upperProtocol
   if (protocol < 0) return PACKET_MALFORMED
   packet.remoteAt = readAddresses(key, view, frame.l3At, isV6, isIncoming)
   key[KEY_TASK] = task
   key[KEY_KIND] = protocol << 24 | vni
-  if (isFragment(view, frame)) {
+  if (frame.isFragment) {
     readFragment(packet, view, frame, isIncoming)
-    if (isLaterFragment(view, frame)) return PACKET_LATER_FRAGMENT
+    if (frame.isLaterFragment) return PACKET_LATER_FRAGMENT
   }
-  const at = transportAt(view, frame)
+  const at = frame.transportAt
   const isTcp = protocol === PROTOCOL_TCP
   const hasPorts = usesPorts(protocol)
   if (!hasPorts && !isIcmpKey(key)) return !isV6 && isLinkIgmp(view, frame.l3At) ? PACKET_EXEMPT : PACKET_TRACKED
@@ -88,7 +86,6 @@ export function readPacket(packet: Packet, view: DataView, frame: Frame, task: n
   if (!isIncoming && writesChecksumBefore(view, frame, at + (hasPorts ? PORTS_BYTES : ICMP_CHECKSUM))) {
     return PACKET_MALFORMED
   }
-  if (isTcp) packet.tcpFlags = tcpFlags(view, at)
   if (hasPorts) return readPorts(key, view, at, isIncoming)
   return isV6 && isLinkIcmpv6(view, frame.l3At, at) ? PACKET_EXEMPT : readIcmp(key, view, at, isIncoming)
 }
@@ -158,7 +155,7 @@ function readIcmp(key: Int32Array, view: DataView, at: number, isIncoming: boole
 export function readQuote(packet: Packet, view: DataView, frame: Frame, isIncoming: boolean): boolean {
   const { key, quotedKey } = packet
   const isV6 = isIpv6(frame)
-  const l3At = transportAt(view, frame) + ICMP_HEADER_OCTETS
+  const l3At = frame.transportAt + ICMP_HEADER_OCTETS
   const bytes = bytesFrom(frame, l3At)
   const upper = isV6 ? quotedUpper6(view, l3At, bytes) : quotedUpper4(view, l3At, bytes)
   if (upper < 0 || (upper >> 8) + UDP_HEADER_OCTETS > bytes) return false

@@ -34,8 +34,6 @@ export type Packet = {
   /** What the fragments of a datagram have in common. */
   readonly fragmentKey: Int32Array
   isFragment: boolean
-  /** 0 for other protocols. */
-  tcpFlags: number
   /** Of the peer's address in the IP header, and in the quoted one. */
   remoteAt: number
   quotedRemoteAt: number
@@ -44,7 +42,7 @@ export type Packet = {
 export function makePacket(): Packet {
   return {
     key: new Int32Array(KEY_WORDS), quotedKey: new Int32Array(KEY_WORDS), fragmentKey: new Int32Array(KEY_WORDS),
-    isFragment: false, tcpFlags: 0, remoteAt: 0, quotedRemoteAt: 0,
+    isFragment: false, remoteAt: 0, quotedRemoteAt: 0,
   }
 }
 

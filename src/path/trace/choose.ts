@@ -3,7 +3,7 @@ import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMPV6_ECHO_REPLY, ICMPV6_ECHO_REQU
 import { PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
-import { isInitialSyn, tcpFlags } from '../../wire/tcp.ts'
+import { isInitialSyn } from '../../wire/tcp.ts'
 import { COUNT_TRACE_LIMITED } from '../counters.ts'
 import type { Frame } from '../frame.ts'
 import { hash3 } from '../hash.ts'
@@ -64,7 +64,7 @@ function hasType(view: DataView, frame: Frame, icmp: number, icmpv6: number): bo
 function beginsFlow(view: DataView, frame: Frame): boolean {
   if (isIcmp(frame.protocol)) return hasType(view, frame, ICMP_ECHO_REQUEST, ICMPV6_ECHO_REQUEST)
   if (frame.protocol !== PROTOCOL_TCP) return frame.protocol === PROTOCOL_UDP
-  return frame.l4Octets >= 20 && isInitialSyn(tcpFlags(view, frame.l4At))
+  return isInitialSyn(frame.tcpFlags)
 }
 
 function hasPorts(frame: Frame): boolean {

@@ -10,7 +10,7 @@ import { FLOW_KIND, FLOW_VIRTUAL } from '../conntrack/memory.ts'
 import { flowWord } from '../conntrack/table.ts'
 import { NETWORK_VNI, PORT_NETWORK, PORT_ROLE, ROLE_HOST, ROLE_TASK } from '../fib/image.ts'
 import { findStationByAddress, networkWord, portWord } from '../fib/tables.ts'
-import { isIpv6, transportAt } from '../lb/packet.ts'
+import { isIpv6 } from '../frame.ts'
 import { connectionSeconds, type Plane } from '../plane.ts'
 import { addConnection, directionOf, findConnection, GUEST, hashKey, leaseOf, NO_CONNECTION, renewConnection,
   renewGuest, ROW_PROGRESS, rowOf } from '../policy/connections.ts'
@@ -60,7 +60,8 @@ export function observe(plane: Plane, slot: number, way: number, marks: number):
   if (kind === PACKET_ERROR) return observeError(plane, slot, way, marks)
   if (kind !== PACKET_TRACKED && kind !== PACKET_ECHO_REPLY) return
   const { connections } = plane.policy
-  const { key, tcpFlags } = packet
+  const { key } = packet
+  const { tcpFlags } = frame
   const hash = hashKey(connections.seed, key) | GUEST
   const connection = findConnection(connections, key, hash, connectionSeconds(plane))
   if (connection === NO_CONNECTION) return kind === PACKET_TRACKED ? open(plane, slot, way, marks, hash) : undefined
@@ -107,7 +108,8 @@ function nextState(word: number, isReply: boolean, tcpFlags: number, marks: numb
 function open(plane: Plane, slot: number, way: number, marks: number, hash: number): void {
   const watch = plane.watch!
   const { connections } = plane.policy
-  const { key, tcpFlags } = watch.packet
+  const { key } = watch.packet
+  const { tcpFlags } = plane.frame
   if ((tcpFlags & TCP_RST) !== 0 || isGroupMac(plane.ring.view, plane.frame.at)) return
   const decided = marks & STATE_MASK
   const isStart = isInitialSyn(tcpFlags) || protocolOfKey(key) !== PROTOCOL_TCP
@@ -139,7 +141,8 @@ function initialize(plane: Plane, key: Int32Array, connection: number, word: num
 
 /** Which side opened a connection whose first packet may have passed before watching began. */
 function guessDirection(plane: Plane, watch: Watch, slot: number, way: number): number {
-  const { key, tcpFlags } = watch.packet
+  const { key } = watch.packet
+  const { tcpFlags } = plane.frame
   const role = portWord(plane.tables, slot, PORT_ROLE)
   if (role !== ROLE_TASK) return role === ROLE_HOST ? EGRESS : INGRESS
   if (protocolOfKey(key) !== PROTOCOL_TCP) {
@@ -163,7 +166,7 @@ function observeError(plane: Plane, slot: number, way: number, marks: number): v
   const { frame } = plane
   const { view } = plane.ring
   const { packet } = plane.watch!
-  const at = transportAt(view, frame)
+  const at = frame.transportAt
   const isRefusal = isIpv6(frame) ? icmpType(view, at) === ICMPV6_UNREACHABLE
     : icmpType(view, at) === ICMP_UNREACHABLE && view.getUint8(at + 1) !== ICMP_FRAGMENTATION_NEEDED_CODE
   if (!isRefusal || (marks & STATE_MASK) !== 0 || !readQuote(packet, view, frame, way === INGRESS)) return
@@ -180,7 +183,7 @@ function observeError(plane: Plane, slot: number, way: number, marks: number): v
 function update(plane: Plane, slot: number, key: Int32Array, connection: number, word: number, state: number,
   marks: number): void {
   const before = word & STATE_MASK
-  const closed = (plane.watch!.packet.tcpFlags & (TCP_FIN | TCP_RST)) !== 0 ? CLOSED : 0
+  const closed = (plane.frame.tcpFlags & (TCP_FIN | TCP_RST)) !== 0 ? CLOSED : 0
   if (!store(plane, key, connection, word, word & ~(STATE_MASK | TICK_BITS) | tickOf(plane) | closed | state)) return
   if (state === STATE_UNREPORTED || (state === before && closed !== 0)) return
   fillReport(plane, slot, key, directionOf(connection), marks)
@@ -205,7 +208,7 @@ function endOf(plane: Plane, key: Int32Array, word: number): number {
 
 function sequenceOf(plane: Plane): number {
   const { view } = plane.ring
-  return tcpSequence(view, transportAt(view, plane.frame)) << SEQUENCE_SHIFT & SEQUENCE_BITS
+  return tcpSequence(view, plane.frame.transportAt) << SEQUENCE_SHIFT & SEQUENCE_BITS
 }
 
 function tickOf(plane: Plane): number {

@@ -43,7 +43,8 @@ const NDP_TYPES = { first: 134, last: 137 }
 
 /** @param lengthOctets of the whole frame, of which `head` is the beginning */
 export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
-  const room = new Uint8Array(ROOM_OCTETS)
+  // The parser follows IPv6 extension headers, which may lead beyond the head.
+  const room = new Uint8Array(Math.max(ROOM_OCTETS, lengthOctets))
   room.set(head.subarray(0, ROOM_OCTETS))
   const view = new DataView(room.buffer)
   const frame = makeFrame()
