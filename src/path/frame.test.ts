@@ -5,7 +5,7 @@ import {
   arpRequest, BROADCAST, ether, type Ipv4Words, ipv4, ipv6, payloadOf, SERVICE_VLAN_100, station,
   tcp, udp, udpFrame, VLAN_10, type Words4,
 } from './frames.test-kit.ts'
-import { flowHash, type Frame, makeFrame, parseFrame } from './frame.ts'
+import { flowHash, type Frame, makeFrame, parseFrame, resetFrame } from './frame.ts'
 
 const A = station('10.0.1.2')
 const B = station('10.0.1.3')
@@ -185,4 +185,29 @@ test('flows spread over 16 senders and over the whole range', t => {
   }
   t.true(bySender.every(count => count > 192 && count < 320), bySender.join(' '))
   t.true(all.size > 4090)
+})
+
+test('the transport header is found in first fragments and behind extension headers, and nothing of it stays', t => {
+  const frame = makeFrame()
+  for (const [name, ...expected] of [
+    ['tcp-request', 6, 34, 6, 0x18, false, false],
+    ['icmp-fragment-first', 1, 34, -1, 0, true, false],
+    ['icmp-fragment-last', 1, 34, -1, 0, true, true],
+    ['icmpv6-mld-report', 58, 62, -1, 0, false, false],
+  ] as const) {
+    parseFrame(ringOf(inner(name)), AT, inner(name).length, frame)
+    t.deepEqual([frame.upperProtocol, frame.transportAt - AT, frame.portedProtocol, frame.tcpFlags, frame.isFragment,
+      frame.isLaterFragment], expected, name)
+  }
+})
+
+test('metadata survives parsing, but not a reset', t => {
+  const metadata = { vtep: 1, outerTos: 2, vtepTraffic: 3, sourceStation: 4, mayBePartial: true, isSuperframe: true,
+    unsegmentedCopies: 5, mark: 6, flow: 7, isAnswer: true }
+  const bytes = inner('tcp-request')
+  const frame = { ...makeFrame(), ...metadata }
+  parseFrame(ringOf(bytes), AT, bytes.length, frame)
+  t.like(frame, metadata)
+  resetFrame(frame)
+  t.deepEqual(frame, parse(bytes).frame)
 })

@@ -1,4 +1,4 @@
-// hot: parse one frame into one reused record; nothing is made for a frame
+// hot: the one reused record of a packet: its parsed headers, and what the steps of the path have found out about it
 import {
   ETHERTYPE_IPV4, ETHERTYPE_IPV6, ETHER_HEADER_OCTETS, macHigh, macLow, typeFieldAt,
 } from '../wire/ether.ts'
@@ -20,7 +20,7 @@ const SEGMENTS_LEFT = 3
 const FRAGMENT_ID = 4
 
 /** The parsed headers of a frame. Numbers are 32-bit integers, and offsets are into the ring. */
-export type Frame = {
+type Headers = {
   at: number
   lengthOctets: number
   /** Its virtio header: right in front of it, or apart when another frame ends there. */
@@ -57,13 +57,56 @@ export type Frame = {
   isLaterFragment: boolean
 }
 
+/** What one step leaves for later ones. It survives parseFrame(), because a rewritten packet is parsed again. */
+type Metadata = {
+  /** Of a packet from the underlay: its VTEP, its outer TOS byte, and the row of that VTEP's traffic. */
+  vtep: number
+  outerTos: number
+  vtepTraffic: number
+  /** The row of the station that has its source MAC, or -1. */
+  sourceStation: number
+  /** Whether its inner checksum may have been left partial. */
+  mayBePartial: boolean
+  /** Whether it is a GSO packet from the underlay, whose virtio header is at plane.superframeVnet. */
+  isSuperframe: boolean
+  /** How many ports got it, if it is a GSO packet that crossed the underlay unsegmented. */
+  unsegmentedCopies: number
+  /** The trace mark for its VXLAN header, or 0. */
+  mark: number
+  /** Its flow in the balancer, once that has been found. */
+  flow: number
+  /** Whether it is the reply of a backend. Only then do the next fields hold its new addresses and ports. */
+  isAnswer: boolean
+  answerSource: number
+  answerDestination: number
+  answerPorts: number
+}
+
+export type Frame = Headers & Metadata
+
 export function makeFrame(): Frame {
   return {
+    vtep: 0, outerTos: 0, vtepTraffic: 0, sourceStation: -1, mayBePartial: false, isSuperframe: false,
+    unsegmentedCopies: 0, mark: 0, flow: 0, isAnswer: false, answerSource: 0, answerDestination: 0, answerPorts: 0,
     at: 0, lengthOctets: 0, vnetAt: 0,
     destinationHigh: 0, destinationLow: 0, sourceHigh: 0, sourceLow: 0, etherType: 0,
     l3At: 0, l3Octets: 0, ipHeaderOctets: 0, protocol: -1, l4At: 0, l4Octets: 0,
     upperProtocol: -1, transportAt: 0, portedProtocol: -1, tcpFlags: 0, isFragment: false, isLaterFragment: false,
   }
+}
+
+/** Starts a new packet. No step has to clear what it has set. */
+export function resetFrame(frame: Frame): void {
+  frame.vtep = 0
+  frame.outerTos = 0
+  frame.vtepTraffic = 0
+  frame.sourceStation = -1
+  frame.mayBePartial = false
+  frame.isSuperframe = false
+  frame.unsegmentedCopies = 0
+  frame.mark = 0
+  frame.flow = 0
+  frame.isAnswer = false
 }
 
 /** Fill `frame` from the octets at `at`. Answers false when it is too short to be Ethernet. */

@@ -16,7 +16,7 @@ import { findMember, findStation, networkWord, portWord, stationWord } from './f
 import { floodPorts, floodTunnel, floodUnknown, isListenerReport } from './flood.ts'
 import { flushAll, flushMany } from './flush.ts'
 import { orderFragments } from './fragment-order.ts'
-import { parseFrame } from './frame.ts'
+import { parseFrame, resetFrame } from './frame.ts'
 import { fromHost, fromPublished } from './lb/published-ports.ts'
 import { clampFromPort, hasSyn } from './mss.ts'
 import { enforceMtu } from './mtu.ts'
@@ -73,6 +73,7 @@ function switchBatch(plane: Plane, slot: number, count: number): number {
     const lengthOctets = plane.ring.length[i]!
     if (lengthOctets === FOLDED) continue
     countFrame(plane.counters, COUNT_TAP_IN, lengthOctets)
+    resetFrame(plane.frame)
     if (on !== 0) followFromPort(plane, slot, at, lengthOctets, on, isHost ? fromHost : switchFromPort)
     else if (isHost) fromHost(plane, slot, at, lengthOctets)
     else switchFromPort(plane, slot, at, lengthOctets)

@@ -30,7 +30,7 @@ export function clampFromPort(plane: Plane, network: number): void {
 
 /** As clampFromPort(), of a frame from the tunnel: its virtio header has not been written yet. */
 export function clampFromTunnel(plane: Plane, network: number): void {
-  clampMss(plane, network, plane.mayBePartial && isLeftPartial(plane.ring.view, plane.frame))
+  clampMss(plane, network, plane.frame.mayBePartial && isLeftPartial(plane.ring.view, plane.frame))
 }
 
 /**

@@ -20,7 +20,7 @@ import {
 } from './fib/image.ts'
 import { findMember, findNetwork, findStation, memberWord, networkWord, stationWord } from './fib/tables.ts'
 import { floodPorts, isListenerReport } from './flood.ts'
-import { type Frame, parseFrame } from './frame.ts'
+import { type Frame, parseFrame, resetFrame } from './frame.ts'
 import { noteClient, tunnelToHost } from './lb/published-ports.ts'
 import { findAnswerFromTunnel } from './lb/reverse-nat.ts'
 import { clampFromTunnel, hasSyn } from './mss.ts'
@@ -42,7 +42,7 @@ import { countTraffic, TRAFFIC_IN_FRAMES } from './traffic.ts'
 /** Receive one batch of datagrams and hand every frame to the local ports it is for. */
 export function fromUnderlay(plane: Plane, isSecond = false): number {
   const count = plane.underlay.receive(isSecond)
-  const { privatePeers, ring } = plane
+  const { frame, privatePeers, ring } = plane
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
   plane.isSingle = count === 1 && on === 0 && plane.hasCache
@@ -50,8 +50,9 @@ export function fromUnderlay(plane: Plane, isSecond = false): number {
   for (let i = 0; i < count; i++) {
     const lengthOctets = ring.length[i]! - VXLAN_HEADER_OCTETS
     countFrame(plane.counters, COUNT_UNDERLAY_IN, Math.max(0, lengthOctets))
-    plane.source = privatePeers === null ? ring.source[i]! : identifySender(privatePeers, ring.source[i]!)
-    plane.tos = ring.tos[i]!
+    resetFrame(frame)
+    frame.vtep = privatePeers === null ? ring.source[i]! : identifySender(privatePeers, ring.source[i]!)
+    frame.outerTos = ring.tos[i]!
     const at = ring.at[i]!
     const flags = lengthOctets < 0 ? 0 : ring.octets[at]!
     if (flags === SEALED_FLAG) {
@@ -62,7 +63,7 @@ export function fromUnderlay(plane: Plane, isSecond = false): number {
     if ((flags & SEALED_FLAG) !== 0) ring.octets[at] = flags & ~SEALED_FLAG
     takeDatagram(plane, at, lengthOctets, on)
     // Only now, because a trace would take the segments for copies.
-    if (plane.unsegmentedCopies > 0) countSegments(plane)
+    if (frame.unsegmentedCopies > 0) countSegments(plane)
   }
   plane.isSingle = false
   if (plane.lastHit === NO_HIT) flushBundles(plane)
@@ -89,7 +90,8 @@ function takeWithoutVni(plane: Plane, at: number, lengthBytes: number): void {
 }
 
 function open(plane: Plane, at: number, lengthOctets: number): void {
-  const { frame, tables, tos } = plane
+  const { frame, tables } = plane
+  const tos = frame.outerTos
   const view = plane.ring.view
   if (lengthOctets === -1 - VXLAN_HEADER_OCTETS) return drop(plane, DROP_TRUNCATED)
   if (lengthOctets < 0) return drop(plane, DROP_MALFORMED)
@@ -100,18 +102,18 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
     return isGsoProbe(view, vni, at + VXLAN_HEADER_OCTETS, lengthOctets)
       ? takeGsoProbe(plane, at + VXLAN_HEADER_OCTETS, lengthOctets) : fromNoNetwork(plane, vni, at, lengthOctets)
   }
-  let member = findMember(tables, network, plane.source)
+  let member = findMember(tables, network, frame.vtep)
   if (member < 0 && plane.privatePeers !== null) {
     // A node may also have been added as a static VTEP, by its private address.
-    plane.source = plane.privatePeers.wireSource
-    member = findMember(tables, network, plane.source)
+    frame.vtep = plane.privatePeers.wireSource
+    member = findMember(tables, network, frame.vtep)
   }
   if (member < 0) return drop(plane, DROP_UNKNOWN_VTEP)
   if (networkWord(tables, network, NETWORK_SEALED) !== 0 && view.getUint8(at) !== OPENED_FLAGS) {
     return drop(plane, DROP_NOT_SEALED)
   }
-  plane.sourceTraffic = memberWord(tables, member, MEMBER_TRAFFIC)
-  countTraffic(plane.traffic, plane.sourceTraffic, TRAFFIC_IN_FRAMES, 1, lengthOctets)
+  frame.vtepTraffic = memberWord(tables, member, MEMBER_TRAFFIC)
+  countTraffic(plane.traffic, frame.vtepTraffic, TRAFFIC_IN_FRAMES, 1, lengthOctets)
   if (!parseFrame(view, at + VXLAN_HEADER_OCTETS, lengthOctets, frame)) {
     return drop(plane, DROP_MALFORMED)
   }
@@ -119,13 +121,13 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   const fault = vtepSourceFault(plane, network, member)
   if (fault >= 0) return drop(plane, fault)
   if ((tos & 3) !== 0 && !mergeEcn(plane, frame, tos & 3)) return drop(plane, DROP_ECN_CONGESTION)
-  plane.mayBePartial = memberWord(tables, member, MEMBER_MARKS_PARTIAL) === 0
+  frame.mayBePartial = memberWord(tables, member, MEMBER_MARKS_PARTIAL) === 0
     || vxlanHasRemoteChecksum(view, at)
   if (hasSyn(frame)) clampFromTunnel(plane, network)
   if (fault === IS_FOR_CLIENT) noteClient(plane, network)
   else if (fault === IS_UNKNOWN) {
     learn(plane.learned, vni, networkWord(tables, network, NETWORK_LEARNED_MAX), frame.sourceHigh,
-      frame.sourceLow, FROM_UNDERLAY, plane.source, plane.nowSeconds)
+      frame.sourceLow, FROM_UNDERLAY, frame.vtep, plane.nowSeconds)
   }
   if (isGroupMac(view, frame.at)) toGroup(plane, network)
   else if (takeUnsegmented(plane, network)) toOneUnsegmented(plane, network, vni)
@@ -137,8 +139,7 @@ function toOneUnsegmented(plane: Plane, network: number, vni: number): void {
   const before = plane.counters[COUNT_TAP_OUT]!
   toOne(plane, network, vni)
   plane.writes?.flush()
-  plane.superframeAt = -1
-  plane.unsegmentedCopies = plane.counters[COUNT_TAP_OUT]! - before | 0
+  plane.frame.unsegmentedCopies = plane.counters[COUNT_TAP_OUT]! - before | 0
 }
 
 /** Congestion that the outer header met is told to the inner one: RFC 6040 section 4.2. */
@@ -173,24 +174,22 @@ function toOne(plane: Plane, network: number, vni: number): void {
   if (port >= 0) return toPort(plane, network, port)
   // It may be for a machine behind a promiscuous endpoint that has not spoken yet. What was learned
   // from the underlay does not go back there: split horizon.
-  prepareForPort(plane, frame, plane.mayBePartial)
+  prepareForPort(plane, frame)
   if (floodPorts(plane, -1, network, true) === 0) drop(plane, DROP_UNKNOWN_MAC)
 }
 
 /** Delivers plane.frame, with reverse NAT if it is the reply of a backend. */
 function toPort(plane: Plane, network: number, slot: number): void {
   if (!mayReceive(plane, slot)) return
-  if (networkWord(plane.tables, network, NETWORK_SERVICES) === 0 && !isHolding(plane.flows)) {
-    return deliverBundled(plane, slot)
+  if (networkWord(plane.tables, network, NETWORK_SERVICES) !== 0 || isHolding(plane.flows)) {
+    findAnswerFromTunnel(plane, network)
   }
-  plane.isAnswer = findAnswerFromTunnel(plane, network)
   deliverBundled(plane, slot)
-  plane.isAnswer = false
 }
 
 function toGroup(plane: Plane, network: number): void {
   const { frame, tables } = plane
-  prepareForPort(plane, frame, plane.mayBePartial)
+  prepareForPort(plane, frame)
   const asked = findAsked(plane, network)
   const place = asked < 0 ? -1 : stationWord(tables, asked, STATION_PLACE)
   // Only the endpoint that is asked for needs to see the question.

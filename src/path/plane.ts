@@ -75,6 +75,7 @@ export type Plane = CacheState & {
   /** What is looked for, and written down. */
   trace: Trace
   readonly probes: Probes
+  /** All state of the current packet. */
   readonly frame: Frame
   readonly clock: Clock
   readonly stamp: Stamp
@@ -88,11 +89,8 @@ export type Plane = CacheState & {
   readonly scratch: number
   /** Room for the virtio header of a frame from the underlay. */
   readonly vnet: number
-  /** Where the frame from the underlay begins if it is a super-frame, else -1; and its own virtio header. */
-  superframeAt: number
+  /** Room for that of a GSO packet from the underlay. */
   readonly superframeVnet: number
-  /** How many ports got the last datagram, if it was an unsegmented GSO packet; otherwise 0. */
-  unsegmentedCopies: number
   /** Room for the heads of segments, and how many are in use. */
   readonly heads: number
   headsUsed: number
@@ -108,24 +106,6 @@ export type Plane = CacheState & {
   readonly onePieceOctets: Int32Array
   /** Outer DSCP: the inner one, or 0. */
   readonly inheritDscp: boolean
-  /** The datagram that is being opened: its VTEP, and its outer TOS octet. */
-  source: number
-  tos: number
-  /** Whether its inner checksum may have been left partial. */
-  mayBePartial: boolean
-  /** Row of its VTEP's traffic. */
-  sourceTraffic: number
-  /** What the only VTEP that gets a frame is told by the header, when it knows marks; 0: nothing. */
-  mark: number
-  /** Row of the station that its source MAC was given to, or -1. */
-  sourceStation: number
-  /** Whether it is the answer of a backend; then what its addresses and ports are to become. */
-  isAnswer: boolean
-  answerSource: number
-  answerDestination: number
-  answerPorts: number
-  /** Its flow, which has the full addresses of an IPv6 client. */
-  answerFlow: number
   tables: Tables
   nowSeconds: number
   /** The same time in microseconds, at index 0: the lower 32 bits, so only differences count. */
@@ -193,8 +173,6 @@ export function makePlane(parts: PlaneParts): Plane {
     markedHeader: makeRoom(parts.ring, VXLAN_HEADER_OCTETS),
     scratch: makeAddressedRoom(parts.ring, SCRATCH_OCTETS),
     vnet: makeRoom(parts.ring, VIRTIO_HEADER_OCTETS),
-    superframeAt: -1,
-    unsegmentedCopies: 0,
     superframeVnet: makeRoom(parts.ring, VIRTIO_HEADER_OCTETS),
     heads: makeRoom(parts.ring, HEAD_SLOTS_MAX * HEAD_SLOT_OCTETS),
     headsUsed: 0,
@@ -204,17 +182,6 @@ export function makePlane(parts: PlaneParts): Plane {
     onePieceAt: new Int32Array(1),
     onePieceOctets: new Int32Array(1),
     tables: makeTables(new TableEditor(seed).copy()),
-    source: 0,
-    tos: 0,
-    mayBePartial: false,
-    sourceTraffic: 0,
-    mark: 0,
-    sourceStation: -1,
-    isAnswer: false,
-    answerSource: 0,
-    answerDestination: 0,
-    answerPorts: 0,
-    answerFlow: 0,
     nowSeconds: 0,
     nowMicros: new Int32Array(1),
     ageing: false,

@@ -60,7 +60,7 @@ export function fromNoNetwork(plane: Plane, vni: number, at: number, lengthOctet
   octets.copyWithin(probes.in + probes.count * PROBE_CONTENT_MAX, from + CONTENT_AT,
     from + CONTENT_AT + contentOctets)
   probes.lengthOctets[probes.count] = contentOctets
-  probes.source[probes.count] = plane.privatePeers?.wireSource ?? plane.source
+  probes.source[probes.count] = plane.privatePeers?.wireSource ?? plane.frame.vtep
   probes.count += 1
   probes.left -= 1
 }

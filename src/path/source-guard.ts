@@ -93,12 +93,12 @@ function ownArpFault(plane: Plane, slot: number, frame: Frame): number {
 
 /**
  * The reason to drop plane.frame, which came from `member`; else IS_GIVEN, IS_UNKNOWN or
- * IS_FOR_CLIENT. Whose MAC it has is left in plane.sourceStation.
+ * IS_FOR_CLIENT. Whose MAC it has is left in frame.sourceStation.
  */
 export function vtepSourceFault(plane: Plane, network: number, member: number): number {
   const { frame, tables } = plane
   const station = findStation(tables, network, frame.sourceHigh, frame.sourceLow)
-  plane.sourceStation = station
+  frame.sourceStation = station
   if (networkWord(tables, network, NETWORK_STRICT) === 0) {
     return station < 0 ? IS_UNKNOWN : ownerFault(tables, ~member, false, station)
   }

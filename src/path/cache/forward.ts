@@ -13,7 +13,7 @@ import { FROM_UNDERLAY, learn } from '../fdb/fdb.ts'
 import { NETWORK_LEARNED_MAX, NETWORK_VNI } from '../fib/image.ts'
 import { networkWord } from '../fib/tables.ts'
 import { flushAll } from '../flush.ts'
-import { flowHash, parseFrame } from '../frame.ts'
+import { flowHash, parseFrame, resetFrame } from '../frame.ts'
 import { hash3 } from '../hash.ts'
 import { applyAnswer, findAnswer } from '../lb/reverse-nat.ts'
 import { countFrame, headerOf, type Plane, sendTo } from '../plane.ts'
@@ -50,6 +50,7 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   const place = words[row + ROW_PLACE]!
   const flags = words[row + ROW_FLAGS]!
   if ((flags & IS_PLAIN) === 0 || underlay.sendSingle === undefined) {
+    resetFrame(plane.frame)
     parseFrame(view, at, length, plane.frame)
     toPlace(plane, slot, network, place)
     flushAll(plane)
@@ -90,12 +91,13 @@ function flowHash6(plane: Plane, at: number, length: number): number {
 
 /** As forwardFromPort(), for the only datagram of a batch, after decryption. The virtio header replaces its header. */
 export function forwardFromTunnel(plane: Plane, header: number, length: number): boolean {
+  const { frame } = plane
   const { view, words } = plane.ring
   const at = header + VXLAN_HEADER_OCTETS
   const isIpv6 = isIpv6At(view, at)
-  const row = isIpv6 ? findRow6(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), at, length)
-    : findRow(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), at, length)
-  if (row < 0 || (plane.tos & 3) !== 0 || at === plane.superframeAt) return false
+  const row = isIpv6 ? findRow6(plane, frame.vtep, view.getInt32(header), view.getInt32(header + 4), at, length)
+    : findRow(plane, frame.vtep, view.getInt32(header), view.getInt32(header + 4), at, length)
+  if (row < 0 || (frame.outerTos & 3) !== 0 || frame.isSuperframe) return false
   const flags = words[row + ROW_FLAGS]!
   const network = words[row + ROW_NETWORK]!
   const field = (flags & MAY_BE_PARTIAL) === 0 ? 0
@@ -107,8 +109,8 @@ export function forwardFromTunnel(plane: Plane, header: number, length: number):
   }
   if ((flags & IS_WATCHED) !== 0) observeCached(plane, words[row + ROW_PLACE]!, INGRESS, at, length)
   if ((flags & IS_FROM_BACKEND) !== 0 || ((flags & IS_SOURCE_LEARNED) === 0 && isHolding(plane.flows))) {
-    parseFrame(view, at, length, plane.frame)
-    if (findAnswer(plane, network)) applyAnswer(plane, plane.frame, field !== 0)
+    parseFrame(view, at, length, frame)
+    if (findAnswer(plane, network)) applyAnswer(plane, frame, field !== 0)
   }
   sendTo(plane, words[row + ROW_PLACE]!, at, length)
   countTraffic(plane.traffic, words[row + ROW_TRAFFIC]!, TRAFFIC_IN_FRAMES, 1, length)
@@ -146,5 +148,5 @@ function refreshSource(plane: Plane, network: number, at: number): void {
   const { tables } = plane
   const { view } = plane.ring
   learn(plane.learned, networkWord(tables, network, NETWORK_VNI), networkWord(tables, network, NETWORK_LEARNED_MAX),
-    macHigh(view, at + 6), macLow(view, at + 6), FROM_UNDERLAY, plane.source, plane.nowSeconds)
+    macHigh(view, at + 6), macLow(view, at + 6), FROM_UNDERLAY, plane.frame.vtep, plane.nowSeconds)
 }

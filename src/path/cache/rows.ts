@@ -145,18 +145,19 @@ export function cacheFromPort(plane: Plane, slot: number, network: number, place
 
 /** plane.frame, from the tunnel, has passed the checks and is for the port in `slot`. */
 export function cacheFromTunnel(plane: Plane, network: number, slot: number): void {
-  const { sourceStation, tables } = plane
+  const { frame, tables } = plane
+  const { sourceStation } = frame
   const { view, words } = plane.ring
-  const header = plane.frame.at - VXLAN_HEADER_OCTETS
+  const header = frame.at - VXLAN_HEADER_OCTETS
   if (networkWord(tables, network, NETWORK_INGRESS) !== 0 || vxlanMark(view, header) !== 0
     || portWord(tables, slot, PORT_GUARDED) !== 0) return
-  const row = writeRow(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), network, slot)
+  const row = writeRow(plane, frame.vtep, view.getInt32(header), view.getInt32(header + 4), network, slot)
   if (row < 0) return
   const isFromBackend = sourceStation >= 0 && networkWord(tables, network, NETWORK_SERVICES) !== 0
     && isBalanced(tables, sourceStation)
   words[row + ROW_FLAGS] = (sourceStation < 0 ? IS_SOURCE_LEARNED : 0) | (isFromBackend ? IS_FROM_BACKEND : 0)
-    | (plane.mayBePartial ? MAY_BE_PARTIAL : 0) | (plane.watch === null ? 0 : IS_WATCHED)
-  words[row + ROW_TRAFFIC] = plane.sourceTraffic
+    | (frame.mayBePartial ? MAY_BE_PARTIAL : 0) | (plane.watch === null ? 0 : IS_WATCHED)
+  words[row + ROW_TRAFFIC] = frame.vtepTraffic
   words[row + ROW_SEEN_SECONDS] = plane.nowSeconds
 }
 

@@ -42,7 +42,7 @@ import {
 } from '../fib/tables.ts'
 import { isListenerReport } from '../flood.ts'
 import { flush } from '../flush.ts'
-import { flowHash, type Frame, isIpv6, parseFrame } from '../frame.ts'
+import { flowHash, type Frame, isIpv6, parseFrame, resetFrame } from '../frame.ts'
 import { clampFromPort, hasSyn } from '../mss.ts'
 import { enforceMtu } from '../mtu.ts'
 import { switchArp } from '../neighbour-suppression.ts'
@@ -124,6 +124,7 @@ export function errorFromHost(plane: Plane, packet: Uint8Array): void {
   ring.octets.fill(0, plane.scratch, at)
   writeEtherHeader(view, at, high, low, high, low, isV6 ? ETHERTYPE_IPV6 : ETHERTYPE_IPV4)
   ring.octets.set(packet, at + ETHER_HEADER_OCTETS)
+  resetFrame(frame)
   parseFrame(view, at, ETHER_HEADER_OCTETS + packet.length, frame)
   if (frame.protocol !== icmpProtocol(frame) || frame.l4Octets < ICMP_HEADER_OCTETS
     || !isIcmpError(view, frame, frame.l4At)) return drop(plane, DROP_MALFORMED)
@@ -167,11 +168,9 @@ export function fromPublished(plane: Plane, slot: number, network: number): void
 
 /** A frame from the tunnel for the host: it answers a client that has asked this node. */
 export function tunnelToHost(plane: Plane, network: number): void {
-  plane.isAnswer = findAnswerFromTunnel(plane, network)
-  if (!plane.isAnswer) drop(plane, DROP_INGRESS_NO_FLOW)
-  else if (allowsReply(plane, plane.answerFlow)) deliverBundled(plane, plane.tables.hostSlot)
+  if (!findAnswerFromTunnel(plane, network)) drop(plane, DROP_INGRESS_NO_FLOW)
+  else if (allowsReply(plane, plane.frame.flow)) deliverBundled(plane, plane.tables.hostSlot)
   else drop(plane, DROP_CLIENT_NOT_ALLOWED)
-  plane.isAnswer = false
 }
 
 function answerToHost(plane: Plane, network: number): void {
@@ -182,9 +181,9 @@ function answerToHost(plane: Plane, network: number): void {
 /** plane.frame comes from a local task, and findAnswer() has found its flow. */
 function deliverToHost(plane: Plane): void {
   const { frame } = plane
-  if (!allowsReply(plane, plane.answerFlow)) return drop(plane, DROP_CLIENT_NOT_ALLOWED)
-  if (isTranslated(plane.flows, plane.answerFlow)) {
-    deliverTranslated(plane, frame, plane.answerFlow)
+  if (!allowsReply(plane, frame.flow)) return drop(plane, DROP_CLIENT_NOT_ALLOWED)
+  if (isTranslated(plane.flows, frame.flow)) {
+    deliverTranslated(plane, frame, frame.flow)
     return plane.writes?.flush()
   }
   applyAnswer(plane, frame, hasPartialChecksum(plane.ring.view, frame))
@@ -197,7 +196,7 @@ function answerToClient(plane: Plane, network: number): void {
   const view = plane.ring.view
   if (!findAnswer(plane, network)) return drop(plane, DROP_INGRESS_NO_FLOW)
   // Where another node was asked, the flow has that node's address: see noteClient().
-  const station = findStationByAddress(tables, network, plane.answerSource)
+  const station = findStationByAddress(tables, network, frame.answerSource)
   if (station < 0) {
     // Its kernel has sent it to the gateway.
     writeMac(view, frame.at, portWord(tables, tables.hostSlot, PORT_MAC_HIGH),
@@ -213,7 +212,7 @@ function answerToClient(plane: Plane, network: number): void {
 }
 
 /**
- * plane.frame comes from another node, plane.sourceStation, in the name of its client. Remember
+ * plane.frame comes from another node, frame.sourceStation, in the name of its client. Remember
  * which node it was: it alone knows how the answer is to look.
  */
 export function noteClient(plane: Plane, network: number): void {
@@ -225,7 +224,7 @@ export function noteClient(plane: Plane, network: number): void {
   const client = sourceKey(plane, network)
   const address = destinationKey(plane, network)
   const l4At = frame.transportAt
-  const node = stationWord(tables, plane.sourceStation, STATION_ADDRESS)
+  const node = stationWord(tables, frame.sourceStation, STATION_ADDRESS)
   const ports = view.getInt32(l4At)
   const flags = frame.tcpFlags
   const flow = findReply6(flows, kind, address, client, view, frame.l3At + IPV6_SOURCE, swapPorts(ports))

@@ -42,7 +42,7 @@ export function answerFromPort(plane: Plane, network: number): void {
 
 /** As findAnswer(), of a frame from the tunnel: it is to be changed when it is delivered. */
 export function findAnswerFromTunnel(plane: Plane, network: number): boolean {
-  const { sourceStation } = plane
+  const { sourceStation } = plane.frame
   return sourceStation >= 0 && (isBalanced(plane.tables, sourceStation) || isHolding(plane.flows))
     && findAnswer(plane, network)
 }
@@ -59,7 +59,7 @@ export function answerToGateway(plane: Plane, slot: number, network: number): vo
 function sendToClient(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
-  const station = findStationByAddress(tables, network, plane.answerDestination)
+  const station = findStationByAddress(tables, network, frame.answerDestination)
   const place = station < 0 ? NOWHERE : stationWord(tables, station, STATION_PLACE)
   if (place <= NOWHERE) return drop(plane, DROP_VIP_NO_FLOW)
   writeMac(view, frame.at, stationWord(tables, station, STATION_KEY) & 0xffff,
@@ -71,7 +71,7 @@ function sendToClient(plane: Plane, slot: number, network: number): void {
 
 /**
  * Find the flow of a client that plane.frame answers, and note there what it says of it. Then
- * plane.answerSource and its neighbours say what the frame becomes. Answers false without a flow.
+ * frame.answerSource and its neighbours say what the frame becomes. Answers false without a flow.
  */
 export function findAnswer(plane: Plane, network: number): boolean {
   const { flows, frame } = plane
@@ -92,11 +92,12 @@ export function findAnswer(plane: Plane, network: number): boolean {
 }
 
 function setAnswer(plane: Plane, flow: number): void {
-  const { flows } = plane
-  plane.answerFlow = flow
-  plane.answerSource = flowWord(flows, flow, FLOW_VIRTUAL)
-  plane.answerDestination = flowWord(flows, flow, FLOW_CLIENT)
-  plane.answerPorts = swapPorts(flowWord(flows, flow, FLOW_PORTS))
+  const { flows, frame } = plane
+  frame.isAnswer = true
+  frame.flow = flow
+  frame.answerSource = flowWord(flows, flow, FLOW_VIRTUAL)
+  frame.answerDestination = flowWord(flows, flow, FLOW_CLIENT)
+  frame.answerPorts = swapPorts(flowWord(flows, flow, FLOW_PORTS))
   if (plane.watch !== null) observeBalancedReply(plane, flow)
 }
 
@@ -124,7 +125,7 @@ function findAnswerOfError(plane: Plane, network: number): boolean {
   setAnswer(plane, flow)
   // The client has asked another node, which finds its own flow by the quoted packet: see noteClient().
   if (networkWord(plane.tables, network, NETWORK_INGRESS) === 1
-    && findStationByAddress(plane.tables, network, plane.answerSource) >= 0) return true
+    && findStationByAddress(plane.tables, network, frame.answerSource) >= 0) return true
   const ports = flowWord(flows, flow, FLOW_PORTS)
   if (isIpv6(frame)) {
     const quotedAt = at + ICMP_HEADER_OCTETS
@@ -133,10 +134,10 @@ function findAnswerOfError(plane: Plane, network: number): boolean {
     writeVirtual(flows, flow, view, quotedAt + IPV6_DESTINATION)
     rewriteQuoted6(view, at, bytes, quotedUpper6(view, at, bytes), before, ports)
   } else if (!isTranslated(flows, flow)) {
-    rewriteQuoted(view, at, bytes, plane.answerDestination, plane.answerSource, ports)
+    rewriteQuoted(view, at, bytes, frame.answerDestination, frame.answerSource, ports)
   }
   const source = sourceKey(plane, network)
-  if (source !== flowWord(flows, flow, FLOW_BACKEND)) plane.answerSource = source
+  if (source !== flowWord(flows, flow, FLOW_BACKEND)) frame.answerSource = source
   return true
 }
 
@@ -161,29 +162,30 @@ function findQuotedRequest(plane: Plane, network: number, at: number, bytes: num
 export function applyAnswer(plane: Plane, frame: Frame, isPartialNow: boolean): void {
   const view = plane.ring.view
   if (isIpv6(frame)) return applyAnswer6(plane, frame, isPartialNow)
-  if (plane.answerSource !== ipv4Source(view, frame.l3At)) {
-    writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, plane.answerSource)
+  if (frame.answerSource !== ipv4Source(view, frame.l3At)) {
+    writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, frame.answerSource)
   }
   rewriteIpv4(view, frame.l3At, frame.l4At, frame.l4Octets, frame.portedProtocol,
-    plane.answerSource, plane.answerDestination, plane.answerPorts, isPartialNow)
+    frame.answerSource, frame.answerDestination, frame.answerPorts, isPartialNow)
 }
 
 function applyAnswer6(plane: Plane, frame: Frame, isPartialNow: boolean): void {
-  const { answerFlow: flow, flows } = plane
+  const { flows } = plane
+  const { flow } = frame
   const view = plane.ring.view
   // While the frame waited in a bundle, the row may have been given to another flow.
-  if (flowWord(flows, flow, FLOW_CLIENT) !== plane.answerDestination
+  if (flowWord(flows, flow, FLOW_CLIENT) !== frame.answerDestination
     || (flowWord(flows, flow, FLOW_KIND) & KIND_IPV6) === 0) return
   const { l3At } = frame
   const l4At = frame.transportAt
   const before = sumIpv6Addresses(view, l3At)
   // An error keeps its source, unless that is the backend.
-  if (plane.answerSource === flowWord(flows, flow, FLOW_VIRTUAL)) {
-    writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, plane.answerSource)
+  if (frame.answerSource === flowWord(flows, flow, FLOW_VIRTUAL)) {
+    writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, frame.answerSource)
     writeVirtual(flows, flow, view, l3At + IPV6_SOURCE)
   }
   writeClient(flows, flow, view, l3At + IPV6_DESTINATION)
   const isError = frame.upperProtocol === PROTOCOL_ICMPV6 && !frame.isFragment
   rewriteIpv6(view, l3At, l4At, bytesFrom(frame, l4At), isError ? PROTOCOL_ICMPV6 : frame.portedProtocol, before,
-    plane.answerPorts, isPartialNow)
+    frame.answerPorts, isPartialNow)
 }

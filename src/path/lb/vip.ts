@@ -113,7 +113,7 @@ export function partToService(plane: Plane, slot: number, network: number): void
 function forward(plane: Plane, slot: number, network: number, flow: number, backend: number, protocol: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
-  if (plane.watch !== null) plane.watch.flow = flow
+  frame.flow = flow
   if (isIpv6(frame) && isTranslated(flows, flow)) {
     translateRequest(plane, flow)
     return sendToBackend(plane, slot, network, backend)

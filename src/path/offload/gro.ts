@@ -22,7 +22,7 @@ import { VXLAN_HEADER_OCTETS } from '../../wire/vxlan.ts'
 import { FLOW_CLIENT } from '../conntrack/memory.ts'
 import { flowWord, isTranslated } from '../conntrack/table.ts'
 import { COUNT_COALESCED, COUNT_TAP_OUT, DROP_INGRESS_NO_FLOW } from '../counters.ts'
-import { flowHash, type Frame, parseFrame } from '../frame.ts'
+import { flowHash, type Frame, parseFrame, resetFrame } from '../frame.ts'
 import { applyAnswer } from '../lb/reverse-nat.ts'
 import { deliverTranslated, needsFragments, translateBundleHead } from '../lb/translate-reply.ts'
 import { deliver, gatherTo, HEAD_LEAD_OCTETS, type Plane } from '../plane.ts'
@@ -52,22 +52,22 @@ const UDP_LENGTH = 4
 export function deliverBundled(plane: Plane, slot: number): void {
   const { frame, bundles } = plane
   const view = plane.ring.view
-  if (frame.ipHeaderOctets === 0) return deliverSingle(plane, slot)
+  if (frame.ipHeaderOctets === 0) return deliverSingle(plane, slot, frame)
   // A fragment, or what stands behind an extension header, may belong to any flow.
   if (!showsFlow(frame)) {
     closeBundles(plane)
-    return deliverSingle(plane, slot)
+    return deliverSingle(plane, slot, frame)
   }
   const key = flowHash(view, frame) & (BUNDLES - 1)
   const type = bundleType(plane)
   if (bundles.count[key] !== 0) {
     const isAlike = type === bundles.type[key] && slot === bundles.slot[key]
-      && plane.mayBePartial === (bundles.partial[key] !== 0)
+      && frame.mayBePartial === (bundles.partial[key] !== 0)
     const payload = isAlike ? continuation(plane, key, frame.at, frame.lengthOctets) : -1
     if (payload >= 0) return append(plane, key, frame.at, payload)
     flushBundle(plane, key)
   }
-  if (type === GSO_NONE || isPushed(frame)) return deliverSingle(plane, slot)
+  if (type === GSO_NONE || isPushed(frame)) return deliverSingle(plane, slot, frame)
   begin(plane, key, slot, type)
 }
 
@@ -79,7 +79,7 @@ export function deliverBundled(plane: Plane, slot: number): void {
 export function continueLatest(plane: Plane, at: number, lengthOctets: number): boolean {
   const { bundles } = plane
   const key = bundles.latest[0]!
-  if (key < 0 || bundles.latestSource[0] !== plane.source || bundles.latestTos[0] !== plane.tos) {
+  if (key < 0 || bundles.latestSource[0] !== plane.frame.vtep || bundles.latestTos[0] !== plane.frame.outerTos) {
     return false
   }
   const view = plane.ring.view
@@ -127,13 +127,13 @@ function begin(plane: Plane, key: number, slot: number, type: number): void {
   bundles.octets[key] = payload
   bundles.count[key] = 1
   bundles.verified[key] = 0
-  bundles.partial[key] = plane.mayBePartial ? 1 : 0
-  bundles.isAnswer[key] = plane.isAnswer ? 1 : 0
-  if (plane.isAnswer) {
-    bundles.answerSource[key] = plane.answerSource
-    bundles.answerDestination[key] = plane.answerDestination
-    bundles.answerPorts[key] = plane.answerPorts
-    bundles.answerFlow[key] = plane.answerFlow
+  bundles.partial[key] = frame.mayBePartial ? 1 : 0
+  bundles.isAnswer[key] = frame.isAnswer ? 1 : 0
+  if (frame.isAnswer) {
+    bundles.answerSource[key] = frame.answerSource
+    bundles.answerDestination[key] = frame.answerDestination
+    bundles.answerPorts[key] = frame.answerPorts
+    bundles.answerFlow[key] = frame.flow
   }
   bundles.flags[key] = 0
   bundles.sequence[key] = type === GSO_UDP ? 0
@@ -142,9 +142,9 @@ function begin(plane: Plane, key: number, slot: number, type: number): void {
   bundles.pieceOctets[key * BUNDLE_PIECES_MAX] = payload
   bundles.open[0]! += 1
   bundles.latest[0] = key
-  bundles.latestSource[0] = plane.source
-  bundles.latestTos[0] = plane.tos
-  bundles.latestTraffic[0] = plane.sourceTraffic
+  bundles.latestSource[0] = frame.vtep
+  bundles.latestTos[0] = frame.outerTos
+  bundles.latestTraffic[0] = frame.vtepTraffic
 }
 
 function append(plane: Plane, key: number, at: number, payload: number): void {
@@ -165,23 +165,32 @@ function append(plane: Plane, key: number, at: number, payload: number): void {
 }
 
 function flushBundle(plane: Plane, key: number): void {
-  const { bundles, bundleFrame, ring } = plane
+  const { bundles, bundleFrame } = plane
   const count = bundles.count[key]!
   bundles.count[key] = 0
   bundles.open[0]! -= 1
   if (bundles.latest[0] === key) bundles.latest[0] = -1
-  parseFrame(ring.view, bundles.at[key]!, bundles.lengthOctets[key]!, bundleFrame)
-  if (bundles.isAnswer[key] !== 0 && isTranslated(plane.flows, bundles.answerFlow[key]!)) {
-    return flushTranslated(plane, key, count)
-  }
-  if (count === 1) {
-    prepareForPort(plane, bundleFrame, bundles.partial[key] !== 0)
-    if (bundles.isAnswer[key] !== 0) translateBundle(plane, key)
-    return deliver(plane, bundles.slot[key]!, bundleFrame)
-  }
-  if (bundles.isAnswer[key] !== 0) translateBundle(plane, key)
+  restoreFirst(plane, key)
+  if (isTranslatedAnswer(plane, bundleFrame)) return flushTranslated(plane, key, count)
+  if (count === 1) return deliverSingle(plane, bundles.slot[key]!, bundleFrame)
+  // The first frame's headers stand for all, and writeHead() replaces both checksums.
+  if (bundleFrame.isAnswer) applyAnswer(plane, bundleFrame, false)
   writeHead(plane, key)
   sendBundle(plane, key, count, plane.bundleHead + HEAD_LEAD_OCTETS - VIRTIO_HEADER_OCTETS, bundles.headOctets[key]!)
+}
+
+/** Fills plane.bundleFrame with the first frame of a bundle. plane.frame may be in use for a later packet. */
+function restoreFirst(plane: Plane, key: number): void {
+  const { bundles, bundleFrame } = plane
+  resetFrame(bundleFrame)
+  parseFrame(plane.ring.view, bundles.at[key]!, bundles.lengthOctets[key]!, bundleFrame)
+  bundleFrame.mayBePartial = bundles.partial[key] !== 0
+  if (bundles.isAnswer[key] === 0) return
+  bundleFrame.isAnswer = true
+  bundleFrame.flow = bundles.answerFlow[key]!
+  bundleFrame.answerSource = bundles.answerSource[key]!
+  bundleFrame.answerDestination = bundles.answerDestination[key]!
+  bundleFrame.answerPorts = bundles.answerPorts[key]!
 }
 
 /** As the rest of flushBundle(), for IPv4 replies to an IPv6 client. */
@@ -193,10 +202,7 @@ function flushTranslated(plane: Plane, key: number, count: number): void {
     plane.counters[DROP_INGRESS_NO_FLOW]! += count
     return
   }
-  if (count === 1) {
-    prepareForPort(plane, bundleFrame, bundles.partial[key] !== 0)
-    return deliverTranslated(plane, bundleFrame, flow)
-  }
+  if (count === 1) return deliverSingle(plane, bundles.slot[key]!, bundleFrame)
   const headOctets = bundles.headOctets[key]!
   writeHead(plane, key)
   parseFrame(plane.ring.view, plane.bundleHead + HEAD_LEAD_OCTETS, headOctets + bundles.octets[key]!, bundleFrame)
@@ -213,21 +219,6 @@ function sendBundle(plane: Plane, key: number, count: number, head: number, head
   plane.counters[COUNT_TAP_OUT]! += count
   plane.counters[COUNT_TAP_OUT + 1]! += count * headOctets + bundles.octets[key]!
   plane.counters[COUNT_COALESCED]! += count - 1
-}
-
-/** The first frame's headers stand for all. Of several, both checksums are written anew later. */
-function translateBundle(plane: Plane, key: number): void {
-  const { bundles, answerSource, answerDestination, answerPorts, answerFlow } = plane
-  plane.answerSource = bundles.answerSource[key]!
-  plane.answerDestination = bundles.answerDestination[key]!
-  plane.answerPorts = bundles.answerPorts[key]!
-  plane.answerFlow = bundles.answerFlow[key]!
-  applyAnswer(plane, plane.bundleFrame, virtioNeedsChecksum(plane.ring.view, plane.vnet))
-  // A frame that is being looked at may have let go of this bundle.
-  plane.answerSource = answerSource
-  plane.answerDestination = answerDestination
-  plane.answerPorts = answerPorts
-  plane.answerFlow = answerFlow
 }
 
 /** One header for all: the first frame's, with the lengths of the whole and a partial checksum. */
@@ -259,23 +250,22 @@ function writeHead(plane: Plane, key: number): void {
     headOctets, l4At - at, field)
 }
 
-function deliverSingle(plane: Plane, slot: number): void {
-  const { frame } = plane
-  prepareForPort(plane, frame, plane.mayBePartial)
-  if (isTranslatedAnswer(plane)) return deliverTranslated(plane, frame, plane.answerFlow)
-  if (plane.isAnswer) applyAnswer(plane, frame, virtioNeedsChecksum(plane.ring.view, frame.vnetAt))
+function deliverSingle(plane: Plane, slot: number, frame: Frame): void {
+  prepareForPort(plane, frame)
+  if (isTranslatedAnswer(plane, frame)) return deliverTranslated(plane, frame, frame.flow)
+  if (frame.isAnswer) applyAnswer(plane, frame, virtioNeedsChecksum(plane.ring.view, frame.vnetAt))
   deliver(plane, slot, frame)
 }
 
-function isTranslatedAnswer(plane: Plane): boolean {
-  return plane.isAnswer && isTranslated(plane.flows, plane.answerFlow)
+function isTranslatedAnswer(plane: Plane, frame: Frame): boolean {
+  return frame.isAnswer && isTranslated(plane.flows, frame.flow)
 }
 
 /** How plane.frame could be bundled, or GSO_NONE. */
 function bundleType(plane: Plane): number {
   const { frame, offload } = plane
   const view = plane.ring.view
-  if (frame.l3At !== frame.at + ETHER_HEADER_OCTETS || frame.at === plane.superframeAt) return GSO_NONE
+  if (frame.l3At !== frame.at + ETHER_HEADER_OCTETS || frame.isSuperframe) return GSO_NONE
   const isV4 = frame.etherType === ETHERTYPE_IPV4
   if (isV4 && frame.ipHeaderOctets !== IPV4_HEADER_OCTETS) return GSO_NONE
   if (frame.protocol === PROTOCOL_TCP) {
@@ -289,7 +279,7 @@ function bundleType(plane: Plane): number {
   if (frame.protocol !== PROTOCOL_UDP || !offload.udp) return GSO_NONE
   if (udpOctets(view, frame.l4At, frame.l4Octets) !== frame.l4Octets) return GSO_NONE
   if (frame.l4Octets === UDP_HEADER_OCTETS || udpChecksum(view, frame.l4At) === 0) return GSO_NONE
-  return isTranslatedAnswer(plane) && needsFragments(view, frame, frame.l4Octets) ? GSO_NONE : GSO_UDP
+  return isTranslatedAnswer(plane, frame) && needsFragments(view, frame, frame.l4Octets) ? GSO_NONE : GSO_UDP
 }
 
 /** The sender wants it delivered at once, and nothing waits for it: so it is. */

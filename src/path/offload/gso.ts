@@ -135,7 +135,7 @@ export function tunnelAlone(plane: Plane, network: number, member: number, flow:
   if (plane.gso !== null && (type === GSO_TCPV4 || type === GSO_TCPV6)
     && sendWhole(plane, plane.gso, network, member, flow, tos)) return
   const start = virtioChecksumStart(view, frame.vnetAt)
-  const headerAt = plane.mark === 0 ? headerOf(plane, network) : markedHeader(plane, network, member)
+  const headerAt = frame.mark === 0 ? headerOf(plane, network) : markedHeader(plane, network, member)
   if (memberWord(plane.tables, member, MEMBER_REMOTE_CHECKSUM) === 0
     || !virtioNeedsChecksum(view, frame.vnetAt) || (start & 1) !== 0
     || start > REMOTE_CHECKSUM_START_MAX || !isFoundThere(view, frame)) {
@@ -172,7 +172,7 @@ function markedHeader(plane: Plane, network: number, member: number): number {
   const view = plane.ring.view
   view.setInt32(plane.markedHeader, view.getInt32(headerAt))
   view.setInt32(plane.markedHeader + 4, view.getInt32(headerAt + 4))
-  setVxlanMark(view, plane.markedHeader, plane.mark)
+  setVxlanMark(view, plane.markedHeader, plane.frame.mark)
   return plane.markedHeader
 }
 

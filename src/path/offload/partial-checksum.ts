@@ -24,18 +24,17 @@ import type { Plane } from '../plane.ts'
 /**
  * Write the virtio header of a frame from the underlay. It stands apart, because in front of the
  * frame another one may end.
- * @param mayBePartial  whether who sent it may have left its checksum partial
  */
-export function prepareForPort(plane: Plane, frame: Frame, mayBePartial: boolean): void {
+export function prepareForPort(plane: Plane, frame: Frame): void {
   const view = plane.ring.view
-  if (frame.at === plane.superframeAt) {
+  if (frame.isSuperframe) {
     frame.vnetAt = plane.superframeVnet
     return
   }
   frame.vnetAt = plane.vnet
   const field = frame.protocol === PROTOCOL_TCP ? TCP_CHECKSUM_FIELD
     : frame.protocol === PROTOCOL_UDP ? UDP_CHECKSUM_FIELD : -1
-  if (!mayBePartial || field < 0 || frame.l4Octets < field + 2) {
+  if (!frame.mayBePartial || field < 0 || frame.l4Octets < field + 2) {
     return clearVirtio(view, plane.vnet)
   }
   if (!isPseudoSum(view, frame, field)) return clearVirtio(view, plane.vnet)

@@ -86,7 +86,7 @@ export function takeGsoProbe(plane: Plane, at: number, bytes: number): void {
   const { counters, probes, ring, tables } = plane
   const { view } = ring
   const network = findNetwork(tables, view.getInt32(at + VNI))
-  const member = network < 0 ? -1 : findMember(tables, network, plane.source)
+  const member = network < 0 ? -1 : findMember(tables, network, plane.frame.vtep)
   const kind = view.getUint8(at + KIND)
   if (member < 0 || kind > KIND_REPLY) return drop(plane, DROP_BAD_VNI)
   counters[COUNT_UNDERLAY_IN]! -= 1
@@ -135,7 +135,7 @@ function takeReply(plane: Plane, at: number): void {
   if (gso === null || worker >= gso.workers) return
   const { words } = gso
   const peer = peerAt(gso, view.getUint16(at + MEMBER), worker)
-  if (words[peer + PEER_ADDRESS] !== plane.source || words[peer + PEER_NONCE] !== view.getInt32(at + NONCE)) return
+  if (words[peer + PEER_ADDRESS] !== plane.frame.vtep || words[peer + PEER_NONCE] !== view.getInt32(at + NONCE)) return
   if (view.getUint16(at + MTU) !== 0) words[peer + PEER_BATCHED] = 1
   Atomics.add(words, peer + PEER_RECEIVED, view.getInt32(at + RESULT))
 }

@@ -10,7 +10,7 @@ import { fromNoNetwork } from '../probes.ts'
 import { type HostOptions, OffloadHost, opened } from './offload-host.test-kit.ts'
 import { A, B, firstDifference, joined, segmentsOf, UDP, unpacked } from './offload.test-kit.ts'
 import { specOf, superFrame } from './superpacket.test-kit.ts'
-import { FAILURES_MAX, LEASE_MS, PROBE_INTERVAL_MS, RETRY_MS } from './tunnel-gso.ts'
+import { FAILURES_MAX, LEASE_MS, PROBE_INTERVAL_MS, RETRY_MS, sendWhole } from './tunnel-gso.ts'
 import { PROBE_ROOM_BYTES } from './tunnel-gso-probe.ts'
 import {
   FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
@@ -209,9 +209,10 @@ test('what a receiver could not restore, traced packets and faults bypass the TU
     t.true(!isWhole && got.length > 0, JSON.stringify(change))
   }
   const { plane } = pair.from
-  plane.mark = 7
-  t.false(pair.send().isWhole)
-  plane.mark = 0
+  t.true(pair.send().isWhole)
+  plane.frame.mark = 7
+  t.false(sendWhole(plane, plane.gso!, 0, 0, 0, 0))
+  t.true(pair.send().isWhole)
   plane.gso = { ...plane.gso!, underlay: pair.to.underlay }
   t.false(pair.send().isWhole)
 })

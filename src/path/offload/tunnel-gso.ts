@@ -41,7 +41,7 @@ export function sendWhole(plane: Plane, sender: GsoSender, network: number, memb
   const { counters, frame, tables } = plane
   const { view } = plane.ring
   const bytes = frame.lengthOctets
-  if (plane.underlay !== sender.underlay || plane.mark !== 0 || memberWord(tables, member, MEMBER_SEALED) !== 0
+  if (plane.underlay !== sender.underlay || frame.mark !== 0 || memberWord(tables, member, MEMBER_SEALED) !== 0
     || frame.l3At !== frame.at + ETHER_HEADER_OCTETS || frame.l4At + frame.l4Octets !== frame.at + bytes
     || bytes > GSO_FRAME_BYTES_MAX
     || (frame.etherType === ETHERTYPE_IPV6 && frame.l4At !== frame.l3At + IPV6_HEADER_OCTETS)) return false

@@ -13,7 +13,7 @@ import type { Plane } from '../plane.ts'
 import { countTraffic, TRAFFIC_IN_FRAMES } from '../traffic.ts'
 import { isLeftPartial } from './partial-checksum.ts'
 
-/** Whether plane.frame is such a packet. If so, writes its virtio header and sets plane.superframeAt. */
+/** Whether plane.frame is such a packet. If so, writes its virtio header and sets isSuperframe. */
 export function takeUnsegmented(plane: Plane, network: number): boolean {
   const { frame, tables } = plane
   const { view } = plane.ring
@@ -26,15 +26,15 @@ export function takeUnsegmented(plane: Plane, network: number): boolean {
   const headBytes = frame.l4At - frame.at + tcpBytes
   writeVirtioGso(view, plane.superframeVnet, frame.etherType === ETHERTYPE_IPV4 ? GSO_TCPV4 : GSO_TCPV6,
     fullBytes - headBytes, headBytes, frame.l4At - frame.at, TCP_CHECKSUM_FIELD)
-  plane.superframeAt = frame.at
+  frame.isSuperframe = true
   return true
 }
 
 /** Counts the packet that was just delivered as its segments, as its sender did. */
 export function countSegments(plane: Plane): void {
-  const { counters, frame, unsegmentedCopies: copies } = plane
+  const { counters, frame } = plane
   const { view } = plane.ring
-  plane.unsegmentedCopies = 0
+  const copies = frame.unsegmentedCopies
   const headBytes = virtioChecksumStart(view, plane.superframeVnet) + tcpHeaderOctets(view, frame.l4At, frame.l4Octets)
   const more = (frame.lengthOctets - headBytes - 1) / virtioGsoSize(view, plane.superframeVnet) | 0
   counters[COUNT_PARTIAL]! += 1
@@ -43,5 +43,5 @@ export function countSegments(plane: Plane): void {
   counters[COUNT_TAP_OUT]! += copies * more
   counters[COUNT_TAP_OUT + 1]! += copies * more * headBytes
   counters[COUNT_COALESCED]! += copies * more
-  countTraffic(plane.traffic, plane.sourceTraffic, TRAFFIC_IN_FRAMES, more, more * headBytes)
+  countTraffic(plane.traffic, frame.vtepTraffic, TRAFFIC_IN_FRAMES, more, more * headBytes)
 }

@@ -20,20 +20,22 @@ import { admit, isReplayed } from './replay-window.ts'
 /** Takes a datagram with `lengthOctets` behind its VXLAN header. */
 type Way = (plane: Plane, at: number, lengthOctets: number, on: number) => void
 
-/** The datagram at `at`, from plane.source, has SEALED_FLAG. @param on is handed on */
+/** The datagram at `at`, from frame.vtep, has SEALED_FLAG. @param on is handed on */
 export function unseal(plane: Plane, at: number, datagramOctets: number, on: number, way: Way): void {
   const { ring, sealing } = plane
   const octets = datagramOctets - SEALED_HEADER_OCTETS
   const isSound = octets > 0 && octets === pieceOctets(ring.view, at)
   const isPiece = isSound && recordPieces(ring.view, at) > 1
-  let slot = isPiece && sealing !== null ? sealing.reassembly.find(at, plane.source) : -1
+  let slot = isPiece && sealing !== null ? sealing.reassembly.find(at, plane.frame.vtep) : -1
   if (slot < 0) {
     const association = requireAssociation(plane, at, isSound, 1)
     if (association === null) return
     if (!isPiece) return openFrame(plane, sealing!, association, at, on, way)
-    slot = sealing!.reassembly.begin(at, plane.source, plane.tos, plane.nowSeconds)
+    slot = sealing!.reassembly.begin(at, plane.frame.vtep, plane.frame.outerTos, plane.nowSeconds)
   }
-  if (sealing!.reassembly.add(slot, at, octets, plane.tos)) openSuperframe(plane, sealing!, slot, at, on, way)
+  if (sealing!.reassembly.add(slot, at, octets, plane.frame.outerTos)) {
+    openSuperframe(plane, sealing!, slot, at, on, way)
+  }
 }
 
 /** Where it was sealed it lies in clear afterwards, for a bundle needs it until the batch ends. */
@@ -63,11 +65,10 @@ function openSuperframe(plane: Plane, sealing: Sealing, slot: number, headerAt: 
   }
   octets.copyWithin(plane.superframeVnet, recordAt, frameAt)
   copyVxlan(view, frameAt - VXLAN_HEADER_OCTETS, headerAt, OPENED_FLAGS)
-  plane.tos = sealing.reassembly.tos[slot]!
-  plane.superframeAt = frameAt
+  plane.frame.outerTos = sealing.reassembly.tos[slot]!
+  plane.frame.isSuperframe = true
   plane.bundles.latest[0] = -1
   way(plane, frameAt - VXLAN_HEADER_OCTETS, lengthOctets, on)
-  plane.superframeAt = -1
   plane.writes?.flush() // its slot is free
 }
 
@@ -87,7 +88,7 @@ function requireAssociation(plane: Plane, at: number, isSound: boolean, datagram
   const network = findNetwork(tables, sealedVni(view, at))
   if (network < 0) return refuse(plane, isSound ? DROP_BAD_VNI : DROP_BAD_FLAGS, datagrams)
   if (networkWord(tables, network, NETWORK_SEALED) === 0) return refuse(plane, DROP_BAD_FLAGS, datagrams)
-  const member = findMember(tables, network, plane.source)
+  const member = findMember(tables, network, plane.frame.vtep)
   if (member < 0) return refuse(plane, DROP_UNKNOWN_VTEP, datagrams)
   if (!isSound) return refuse(plane, DROP_MALFORMED, datagrams)
   const all = sealing?.inbound[member]

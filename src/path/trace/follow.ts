@@ -63,9 +63,8 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   if (kind === KIND_NONE) return way(plane, slot, at, lengthOctets)
   if (kind === KIND_TRACE) flush(plane) // what waits is not to be taken for this one
   rememberCounters(plane)
-  plane.mark = kind === KIND_TRACE ? id : 0
+  frame.mark = kind === KIND_TRACE ? id : 0
   way(plane, slot, at, lengthOctets)
-  plane.mark = 0
   plane.policy.isExplaining = false
   // Before it is sent: the other node may be quicker than we.
   stamp(plane, STAMP_FRAME)
@@ -78,7 +77,8 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
 
 /** A datagram from the tunnel that another node follows, or any while something is looked for. */
 export function followFromTunnel(plane: Plane, at: number, lengthOctets: number, on: number, way: FromTunnel): void {
-  const { frame, source, tables } = plane
+  const { frame, tables } = plane
+  const source = frame.vtep
   const view = plane.ring.view
   const frameAt = at + VXLAN_HEADER_OCTETS
   const vni = lengthOctets < 0 ? -1 : vxlanVni(view, at)
@@ -117,7 +117,7 @@ export function recordFromTunnel(plane: Plane, at: number, lengthOctets: number)
   const frameAt = at + VXLAN_HEADER_OCTETS
   if (!parseFrame(view, frameAt, lengthOctets, plane.frame)
     || isProbe(view, vxlanVni(view, at), frameAt, lengthOctets)) return
-  writeRecord(plane, HOP_FROM_TUNNEL, STAMP_BATCH, 0, plane.source, Math.max(0, vxlanVni(view, at)),
+  writeRecord(plane, HOP_FROM_TUNNEL, STAMP_BATCH, 0, plane.frame.vtep, Math.max(0, vxlanVni(view, at)),
     plane.frame)
   publishRecord(plane)
 }

@@ -89,7 +89,6 @@ export function observeBalancedReply(plane: Plane, flow: number): void {
   if ((flowWord(flows, flow, FLOW_KIND) & 0xffffff) !== networkWord(tables, network, NETWORK_VNI)) return
   // The client has connected to another node: see noteClient().
   if (findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) >= 0) return
-  plane.watch!.flow = flow
   observe(plane, tables.hostSlot, INGRESS, 0)
 }
 
@@ -203,7 +202,8 @@ function store(plane: Plane, key: Int32Array, connection: number, before: number
 
 function endOf(plane: Plane, key: Int32Array, word: number): number {
   const isOpenTcp = (word & STATE_MASK) === STATE_ANSWERED && protocolOfKey(key) === PROTOCOL_TCP
-  return connectionSeconds(plane) + ((word & CLOSED) !== 0 ? CLOSED_SECONDS : isOpenTcp ? OPEN_TCP_SECONDS : OTHER_SECONDS)
+  return connectionSeconds(plane)
+    + ((word & CLOSED) !== 0 ? CLOSED_SECONDS : isOpenTcp ? OPEN_TCP_SECONDS : OTHER_SECONDS)
 }
 
 function sequenceOf(plane: Plane): number {

@@ -37,7 +37,7 @@ export function fillReport(plane: Plane, slot: number, key: Int32Array, directio
   if (slot !== plane.tables.hostSlot) return
   record[FLOW_REPORT_FLAGS]! |= FROM_CLIENT
   if ((marks & STATE_MASK) === STATE_NO_BACKEND) record[FLOW_REPORT_PORTS]! <<= 16
-  else fillClient(plane, record, plane.watch!.flow)
+  else fillClient(plane, record, plane.frame.flow)
 }
 
 /** The packet has been translated. The balancer knows its client and the published port. */

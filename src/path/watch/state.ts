@@ -58,8 +58,6 @@ export type Watch = {
   readonly lost: Int32Array
   listeners: ReadonlySet<number>
   readonly packet: Packet
-  /** The balancer's flow of the current packet of a published port. */
-  flow: number
   /** Hashes of the records that are reported in full. */
   readonly admitted: Int32Array
   /** By hash: a second times 256, plus the records that were admitted in it. */
@@ -78,7 +76,6 @@ export function makeWatch({ listeners, lost, reports, session }: WatchSpec, star
     lost,
     listeners,
     packet: makePacket(),
-    flow: 0,
     admitted: new Int32Array(ADMITTED_SLOTS),
     budgets: new Int32Array(BUDGET_SLOTS),
   }
