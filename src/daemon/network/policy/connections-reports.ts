@@ -8,10 +8,10 @@ import { type Observation, SEVERAL_ADDRESSES } from './connections-log.ts'
 import type { Loss } from './connections-losses.ts'
 import type { PartyView } from './views.ts'
 import type { KnownPeer } from '../policy-tables/peer-numbers.ts'
+import { PROTOCOLS } from './gateway-log.ts'
 import { type NodePolicies, type Selection, taskNumber } from '../policy-tables/policies.ts'
 
 export const READ_INTERVAL_MS = 250
-const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp', 132: 'sctp' }
 
 export type ReportParts = Readonly<{
   clock: Clock
