@@ -15,11 +15,12 @@ import { footprint } from './footprint.ts'
 import { nodeLoss, writes } from './majority.ts'
 import { type Figures, type Measurement, median } from './measurement.ts'
 import { packagedPause, pause } from './pause.ts'
+import { policies } from './policies.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
 import { waiting } from './waiting.ts'
 
-const MEASUREMENTS = [tasks, deploy, writes, nodeLoss, idle, start, restart, pause, packagedPause, change, spread,
+const MEASUREMENTS = [tasks, deploy, writes, policies, nodeLoss, idle, start, restart, pause, packagedPause, change, spread,
   waiting, footprint]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
