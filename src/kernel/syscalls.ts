@@ -103,6 +103,11 @@ export function allocateFile(fd: number, offset: number, bytes: number): number 
   return 0 - error
 }
 
+/** As allocateFile(), in the thread pool. Resolves to whether it succeeded. `fd` must stay open until then. */
+export function allocateFileAsync(fd: number, offset: number, bytes: number): Promise<boolean> {
+  return new Promise(resolve => cPosixFallocate.async(fd, offset, bytes, (_: unknown, error: number) => resolve(error === 0)))
+}
+
 const cMunmap = libc.func('int munmap(uintptr_t, size_t)')
 /** Whoever touches it afterwards ends the process. */
 export const unmap = (memory: ArrayBuffer): number => answer(cMunmap(addressOf(memory), memory.byteLength))

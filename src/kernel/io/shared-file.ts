@@ -3,7 +3,7 @@
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
 import { unlessMissing } from '../../base/read-file.ts'
-import { addressOf, allocateFile, mapPrivateAt, mapShared, viewAddress } from '../syscalls.ts'
+import { addressOf, allocateFile, allocateFileAsync, mapPrivateAt, mapShared, viewAddress } from '../syscalls.ts'
 
 /** A multiple of every page size. The content starts at this offset in the file, after the header. */
 export const SHARED_CHUNK_BYTES = 65_536
@@ -95,6 +95,20 @@ export function reserveShared(memory: SharedMemory, offset: number, bytes: numbe
   if (length <= 0 || allocateFile(memory.fd, SHARED_CHUNK_BYTES + offset, length) === 0) return true
   mapPrivateAt(memory.address + offset, length)
   return false
+}
+
+/** Reserves all of the memory without blocking. If the result is false, nothing has changed: call reserveShared(). */
+export async function tryReserveShared(memory: SharedMemory): Promise<boolean> {
+  if (!('fd' in memory)) return true
+  let fd: number | undefined
+  try {
+    fd = openSync(`/proc/self/fd/${memory.fd}`, 'r+') // the owner may close its descriptor meanwhile
+    return await allocateFileAsync(fd, SHARED_CHUNK_BYTES, memory.byteLength)
+  } catch {
+    return false
+  } finally {
+    if (fd !== undefined) closeSync(fd)
+  }
 }
 
 /** A descriptor of the file, or undefined if there is none. */

@@ -31,7 +31,7 @@ export type PublisherParts = Readonly<{
   state: NodeState
   /** Its workers are replaced when the underlay address changes. */
   tunnel: Readonly<{
-    datapath: Pick<Datapath, 'generation' | 'publish'> & Partial<Pick<Datapath, 'sealing'>>
+    datapath: Pick<Datapath, 'generation' | 'publish'> & Partial<Pick<Datapath, 'prepareGuards' | 'sealing'>>
     underlay: Readonly<{ mtu: number; address?: string }>
     traffic: TrafficTable
   }> & Partial<Pick<Tunnel, 'resumed' | 'save' | 'setPrivatePeers'>>
@@ -73,7 +73,7 @@ export class Publisher {
     this.#networks = new NetworkRows(state, editor)
     const networks = this.#networks.placed
     const soon = (): void => this.#publishSoon()
-    this.policies = new NodePolicies(state, soon)
+    this.policies = new NodePolicies(state, soon, () => parts.tunnel.datapath.prepareGuards?.() ?? true)
     this.#ruleSets = new RuleSetRows({ state, networks, policies: this.policies, editor: editor.policy })
     this.#ports = new PortRows(state, editor, this.#networks, this.#ruleSets.guards)
     this.remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })

@@ -46,6 +46,7 @@ export class NodePolicies {
   readonly #podPolicies = new PodPolicies<ActivePolicy>(() => ++this.#lastSerial)
   readonly #state: NodeState
   readonly #onChange: () => void
+  readonly #prepareGuards: () => boolean
   /** By the key of its row, by "network:ID", or by "NAMESPACE/NAME". */
   readonly #policies = new Map<string, ActivePolicy>()
   readonly #byNumber = new Map<number, ActivePolicy>()
@@ -60,8 +61,12 @@ export class NodePolicies {
   #lastSerial = 0
   #isFrozen = false
 
-  /** @param onChange called when update() has work to do */
-  constructor(state: NodeState, onChange: () => void) {
+  /**
+   * @param onChange called when update() has work to do
+   * @param prepareGuards the first task of the backlog that is to be restricted waits until this returns true
+   */
+  constructor(state: NodeState, onChange: () => void, prepareGuards: () => boolean) {
+    this.#prepareGuards = prepareGuards
     this.#state = state
     this.#onChange = onChange
     state.networks.watch((id, network) =>
@@ -160,7 +165,7 @@ export class NodePolicies {
     this.#isFrozen = true
   }
 
-  /** @param budget how many tasks to take from the backlog, at most */
+  /** @param budget how many tasks to take from the backlog, at most; with Infinity, none waits */
   update(budget = 0): void {
     if (this.#isFrozen) return
     const { tasks } = this.#state
@@ -172,19 +177,24 @@ export class NodePolicies {
         if (changed.some(spec => restricts(spec, identity))) this.#backlog.add(task.id)
       }
     }
-    for (const id of drain(this.#urgent)) this.#reselect(id)
+    for (const id of drain(this.#urgent)) this.#select(id, this.#currentSelection(id))
     let left = budget
     for (const id of this.#backlog) {
       if (left <= 0) break
-      const before = this.selected.size
-      this.#reselect(id)
-      left -= this.selected.size > before ? FIRST_SELECTION_COST : 1
+      const selection = this.#currentSelection(id)
+      const isFirst = selection !== undefined && !this.selected.has(id)
+      if (isFirst && budget < Infinity && !this.#prepareGuards()) break
+      this.#select(id, selection)
+      left -= isFirst ? FIRST_SELECTION_COST : 1
     }
   }
 
-  #reselect(id: string): void {
+  #currentSelection(id: string): Selection | undefined {
     const task = this.#state.tasks.get(id)
-    const selection = (task && this.selectionOf(task)) ?? undefined
+    return (task && this.selectionOf(task)) ?? undefined
+  }
+
+  #select(id: string, selection: Selection | undefined): void {
     this.#backlog.delete(id)
     if (!isDeepStrictEqual(selection, this.selected.get(id))) this.selected.put(id, selection)
   }

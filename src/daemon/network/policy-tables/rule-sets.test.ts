@@ -193,7 +193,8 @@ test('with 1,000 policies and endpoints, a new endpoint changes few words', t =>
 })
 
 /** 40 local tasks and 300 remote ones run, and then the first policy arrives. It allows the last remote task. */
-function withBacklog(node = member()) {
+function withBacklog() {
+  const node = member()
   const slots = Array.from({ length: 40 }, (_, n) => n + 1)
   for (const slot of slots) runLocal(node, slot, 'db')
   for (let n = 1; n < 300; n++) node.endpoint(`n2/${n}`, 'red', `10.1.${n >> 8}.${n & 255}`)
@@ -222,6 +223,22 @@ test('a new task, and one that gets its port again, do not wait behind the runni
   t.deepEqual([39, 40, 41].map(slot => verdict(node, slot)), ['open', 'allowed by db', 'allowed by db'])
   await node.publisher.policies.settled()
   t.deepEqual(verdicts(), new Set(['allowed by db']))
+})
+
+test('only a running task that a policy selects waits for the connection table', async t => {
+  const node = member()
+  let [calls, isReady] = [0, false]
+  node.tunnel.datapath.prepareGuards = () => ++calls > 0 && isReady
+  runLocal(node, 1, 'db')
+  node.publisher.publish()
+  setPolicy(node, 'api', { targets: [{ service: 'api' }], ingress: [] })
+  t.deepEqual([verdict(node, 1), calls], ['open', 0])
+  setPolicy(node, 'db', { targets: [{ service: 'db' }], ingress: [] })
+  runLocal(node, 2, 'db')
+  t.deepEqual([verdict(node, 1), verdict(node, 2), node.publisher.policies.hasBacklog], ['open', 'denied', true])
+  isReady = true
+  await node.publisher.policies.settled()
+  t.is(verdict(node, 1), 'denied')
 })
 
 for (const step of ['release', 'freeze']) {

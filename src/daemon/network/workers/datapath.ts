@@ -185,6 +185,11 @@ export class Datapath {
     if (this.#stopped === undefined) this.#policy.addHints(task, sockets)
   }
 
+  /** Starts to allocate the connection table. Returns whether the first guard can be published without waiting for it. */
+  prepareGuards(): boolean {
+    return this.#stopped !== undefined || this.#policy.prepare()
+  }
+
   /** The connections of selected tasks since the last call. */
   takePolicyReports(): ConnectionReport[] {
     return this.#policy.takeReports()

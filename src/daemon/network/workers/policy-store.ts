@@ -2,7 +2,9 @@
 // uses as it is, and their reports.
 import { randomInt } from 'node:crypto'
 import { systemClock } from '../../../base/clock.ts'
-import { openSharedFile, reserveShared, SHARED_CHUNK_BYTES, type SharedFile } from '../../../kernel/io/shared-file.ts'
+import {
+  openSharedFile, reserveShared, SHARED_CHUNK_BYTES, type SharedFile, tryReserveShared,
+} from '../../../kernel/io/shared-file.ts'
 import {
   CONNECTION_FILE_VERSION, connectionBytes, type Connections, makeConnections,
 } from '../../../path/policy/connections.ts'
@@ -31,6 +33,7 @@ export class PolicyStore {
   readonly #file: SharedFile
   readonly #warn: (reason: string) => void
   #isReserved = false
+  #preparation: 'none' | 'running' | 'done' | 'failed' = 'none'
   #table: Connections | undefined
 
   constructor({ capacity, directory, monotonicOffsetMs, onWarning, workers }: PolicyStoreSpec) {
@@ -44,12 +47,23 @@ export class PolicyStore {
     this.memories = Array.from({ length: workers }, () => ({ connections, reports: makeReportMemory() }))
   }
 
+  /** Starts the slow part of reserve() in the background. Returns whether that has ended. */
+  prepare(): boolean {
+    if (this.#isReserved) return true
+    if (this.#preparation === 'none') {
+      this.#preparation = 'running'
+      void tryReserveShared(this.#file.memory).then(isDone => { this.#preparation = isDone ? 'done' : 'failed' })
+    }
+    return this.#preparation !== 'running'
+  }
+
   /** Call it before the workers get their first guard. Until then the table takes no space. */
   reserve(): void {
     if (this.#isReserved) return
     this.#isReserved = true
     const { memory, origin, reason } = this.#file
     if (origin === 'private' && reason !== undefined) this.#warn(reason)
+    if (this.#preparation === 'done') return
     if (!reserveShared(memory, SHARED_CHUNK_BYTES, memory.byteLength)) this.#warn('the file system is full')
   }
 
