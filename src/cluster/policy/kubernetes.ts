@@ -12,7 +12,7 @@ export const NETWORK_POLICIES_BYTES_MAX = 32 << 20
 /** Of one pod or namespace, and also of a pod's named ports. */
 export const KUBERNETES_LABELS_MAX = 1024
 /** Of one request. */
-export const KUBERNETES_CHANGES_MAX = 128
+export const KUBERNETES_CHANGES_MAX = 64
 
 const labels = z.record(z.string(), z.string())
   .refine(all => Object.keys(all).length <= KUBERNETES_LABELS_MAX, `more than ${KUBERNETES_LABELS_MAX} labels`)

@@ -1,6 +1,7 @@
 // The part of a transaction that differs from the previous one. The cost of nft grows faster than the number of rules,
-// so a large table cannot be rewritten for every change. Pure.
+// so a large table cannot be rewritten for every change.
 import { hash } from 'node:crypto'
+import { nextTurn } from '../../../base/next-turn.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { NftTable } from './nft-rules.ts'
 
@@ -10,6 +11,7 @@ export type ChainDigests = ReadonlyMap<string, string>
 type Subject = Partial<Record<'chain' | 'set' | 'element', { name: string }> & { rule: { chain: string } }>
 
 const TABLE = '@'
+const DIGESTS_PER_TURN = 256
 
 /** The name of a chain, "@" and the name of a set, or TABLE. */
 function partOf({ add, flush }: NftCommand): string {
@@ -27,6 +29,15 @@ function digestOf(commands: readonly NftCommand[]): string {
   const digest = hash('sha256', JSON.stringify(commands), 'base64')
   hashed.set(commands[0]!, { commands, digest })
   return digest
+}
+
+/** Does the slow part of chainDigests() for new chains, over several turns of the event loop. */
+export async function prepareDigests(commands: readonly NftCommand[]): Promise<void> {
+  const parts = [...Map.groupBy(commands, partOf).values()].filter(own => !hashed.has(own[0]!))
+  for (const [n, own] of parts.entries()) {
+    if ((n + 1) % DIGESTS_PER_TURN === 0) await nextTurn()
+    digestOf(own)
+  }
 }
 
 export function chainDigests(commands: readonly NftCommand[]): ChainDigests {

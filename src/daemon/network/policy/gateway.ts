@@ -15,6 +15,7 @@ import type { TaskRecord } from '../../store/state.ts'
 import { SetKeeper } from '../fqdn/keeper.ts'
 import type { Lookups } from '../fqdn/lookups.ts'
 import type { HostFacts } from '../host/facts.ts'
+import { prepareDigests } from '../host/nft-changes.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import type { Needs } from '../parts.ts'
@@ -63,6 +64,7 @@ export class GatewayPolicy implements HostFeature {
   #isPrepared = false
   /** The policies have changed since the last pass that reached them. */
   #isStale = false
+  #isPassDue = false
   #phase: 'starting' | 'running' | 'stopped' = 'starting'
 
   constructor(parts: GatewayParts) {
@@ -106,6 +108,7 @@ export class GatewayPolicy implements HostFeature {
     await policies.settled()
     policies.update()
     this.#takeCharge()
+    this.#requestPass()
     await reconciler.settled()
     const error = reconciler.errorOf(this.name, 4)
     if (error !== null) throw error
@@ -191,6 +194,7 @@ export class GatewayPolicy implements HostFeature {
     }
     if (devices.length > DEVICES_PER_TURN) await nextTurn()
     this.#commands = gatewayRules(devices, localPeers, this.#chains)
+    await prepareDigests(this.#commands)
   }
 
   #takeCharge(): void {
@@ -201,7 +205,17 @@ export class GatewayPolicy implements HostFeature {
 
   #touch(affectsRules = true): void {
     this.#isStale ||= affectsRules
-    if (this.#isInCharge) this.#parts.reconciler.request()
+    if (this.#isPassDue) return
+    const { policies } = this.#parts
+    this.#isPassDue = true
+    // A pass would only wait for the backlog, and hold up the other features.
+    if (policies.hasBacklog) void policies.settled().then(() => this.#requestPass())
+    else this.#requestPass()
+  }
+
+  #requestPass(): void {
+    if (this.#isPassDue && this.#isInCharge) this.#parts.reconciler.request()
+    this.#isPassDue = false
   }
 
   /** Other tasks reach a pod through its TAP. */
