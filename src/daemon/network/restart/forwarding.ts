@@ -80,6 +80,7 @@ export class Forwarding {
     this.#log = log
     for (const line of this.#lines.splice(0)) this.#note(...line)
     if (this.#locked?.directory !== directory) await this.stop()
+    const existed = existsSync(directory)
     if (!await this.#lockOrWarn(directory)) return Tunnel.open({ ...this.#specOf(wanted), directory: null }, underlay)
     if (this.#holder === null) await this.#resume(directory, wanted)
     else {
@@ -89,7 +90,12 @@ export class Forwarding {
         this.#discard(directory, reason)
       }
     }
-    this.#holder ??= await Holder.start({ ...this.#specOf(wanted), directory }, underlay)
+    try {
+      this.#holder ??= await Holder.start({ ...this.#specOf(wanted), directory }, underlay)
+    } catch (error) {
+      if (!existed) this.discardAtStop()
+      throw error
+    }
     return this.#holder.tunnel
   }
 
