@@ -35,6 +35,8 @@ export type Packet = Readonly<{
 
 /** Longer than any head with all options of IPv4, so that nothing is read behind its end. */
 const ROOM_OCTETS = 256
+/** More than any IP packet with its Ethernet header. Other nodes can report any length. */
+const PARSED_BYTES_MAX = 1 << 17
 const GROUP_BIT = 0x0100
 const PROTOCOLS: Readonly<Record<number, string>> =
   { [PROTOCOL_ICMP]: 'icmp', [PROTOCOL_TCP]: 'tcp', [PROTOCOL_UDP]: 'udp', [PROTOCOL_ICMPV6]: 'icmp' }
@@ -43,12 +45,13 @@ const NDP_TYPES = { first: 134, last: 137 }
 
 /** @param lengthOctets of the whole frame, of which `head` is the beginning */
 export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
+  const length = Math.min(lengthOctets, PARSED_BYTES_MAX)
   // The parser follows IPv6 extension headers, which may lead beyond the head.
-  const room = new Uint8Array(Math.max(ROOM_OCTETS, lengthOctets))
+  const room = new Uint8Array(Math.max(ROOM_OCTETS, length))
   room.set(head.subarray(0, ROOM_OCTETS))
   const view = new DataView(room.buffer)
   const frame = makeFrame()
-  const whole = parseFrame(view, 0, lengthOctets, frame)
+  const whole = parseFrame(view, 0, length, frame)
   const base = {
     kind: 'data', from: '', to: '', fromPort: 0, toPort: 0,
     fromMac: formatMac(frame.sourceHigh, frame.sourceLow),
