@@ -30,7 +30,8 @@ type Rule = readonly [comment: string, ...NftCommand[]]
 /** The names of all devices below begin with it. */
 const ANY_OF_OURS = 'tm*'
 const TASK_DEVICES = [HOST_END_PREFIX, ...OVERLAY_PREFIXES].map(prefix => `${prefix}*`)
-const IS_SYN = match('==', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn')
+const HANDSHAKE_FLAGS = { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }
+const IS_SYN = match('==', HANDSHAKE_FLAGS, 'syn')
 const ONLY_REPLIES: Rule = ['published ports open no connections',
   device('iifname', INGRESS_DEVICE), IS_SYN, COUNTED, DROP]
 
@@ -83,6 +84,8 @@ function postrouting({ own, tunnelPort, tunnels, uid }: ClusterPortsPlan): Rule[
   // A forwarded packet has no socket, and matches neither of these.
   const [isDaemonUser, isOtherUser] = [match('==', meta('skuid'), uid), match('!=', meta('skuid'), uid)]
   return [
+    // Every packet that the host sends or forwards passes this chain, which drops only UDP and SYNs.
+    ['TCP that opens no connection', match('!=', HANDSHAKE_FLAGS, 'syn'), ACCEPT],
     ['the user of the daemon', isDaemonUser, ACCEPT],
     ...destinations('udp', tunnels).map((tests): Rule => ['tunnel ports', isOtherUser, ...tests, COUNTED, DROP]),
     ['other users of this host', isOtherUser, ACCEPT],

@@ -75,12 +75,12 @@ export function portRules(
     ),
     table.rule('prerouting', 'aliases are not for other hosts', match('==', daddr, { range: usable(family) }), COUNTED,
       DROP),
-    table.rule('prerouting', 'already routed', device('iifname', 'lo'), ACCEPT),
     ...steer('prerouting', 'alias'),
     ...steer('output', 'from-this-host'),
     table.rule('output', 'errors from routing', ERRORS[family], goto('errors')),
     ...flipLoopback('from-this-host', LOOPBACK.addresses),
     table.rule('from-this-host', 'other addresses', goto('alias')),
+    table.rule('alias', 'already routed', device('iifname', 'lo'), ACCEPT),
     table.rule('alias', 'the host reassembles fragments for itself', IS_FRAGMENT[family], ACCEPT),
     // With br_netfilter, this hook also sees bridged frames. The kernel would try to route them on that bridge.
     table.rule('alias', 'only bridged', match('==', meta('iifkind'), 'bridge'), ...otherDevice('iifname', bridges),
