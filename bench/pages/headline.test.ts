@@ -27,12 +27,13 @@ function tunnel(bridged = [100, 100]) {
 
 test('the table leads with applications, pairs rounds, and compares with the bridged path', t => {
   const lines = headlineOf(apps(), tunnel()).split('\n')
-  t.is(lines[2], '| HTTP 600 B, 64 connections | 4,000/s | 6,000/s | 1.50× (better) |')
+  t.is(lines[2], '| HTTP 600 B, 64 connections | 4,000/s | 6,000/s | 1.50× (better) [1.00–1.75] |')
+  t.is(lines.filter(line => line.includes('encrypted, against wireguard-go |')).length, 2)
   t.deepEqual(lines.slice(2 + ROWS.length, -2), [
-    '| Request/response, 1 connection | 400/s | 100/s | 4.00× (better) |',
-    '| Ping every 10 ms, p50 | 400 µs | 100 µs | 4.00× (worse) |',
-    '| TCP, 1 stream | 400 Gbit/s | 100 Gbit/s | 4.00× (better) |',
-    '| TCP, 1 stream, link that carries single frames | 400 Gbit/s | 100 Gbit/s | 4.00× (better) |',
+    '| Request/response, 1 connection | 400/s | 100/s | 4.00× (better) [3.50–4.50] |',
+    '| Ping every 10 ms, p50 | 400 µs | 100 µs | 4.00× (worse) [3.50–4.50] |',
+    '| TCP, 1 stream | 400 Gbit/s | 100 Gbit/s | 4.00× (better) [3.50–4.50] |',
+    '| TCP, 1 stream, link that carries single frames | 400 Gbit/s | 100 Gbit/s | 4.00× (better) [3.50–4.50] |',
     "| Memory of all of a node's tapmesh processes, packaged | 110 MB | – | – |",
   ])
 })

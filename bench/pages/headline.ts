@@ -3,7 +3,7 @@ import { type AppsReport, memorySeriesOf, seriesOf, threeDigits, valuesOf } from
 import { ROWS as APPLICATION_ROWS } from '../applications/rows.ts'
 import { BenchError } from '../common/error.ts'
 import { ratioCell } from '../common/markdown.ts'
-import { DOCKER_COMPARISONS, pairedRatios, quartilesOf } from '../tunnel/ratios.ts'
+import { DOCKER_COMPARISONS, pairedRatios, quartilesOf, type RoundRatio } from '../tunnel/ratios.ts'
 import type { Report } from '../tunnel/report.ts'
 import { ROWS as TUNNEL_ROWS } from '../tunnel/rows.ts'
 
@@ -24,7 +24,7 @@ export function headlineOf(apps: AppsReport, tunnel: Report): string {
   const machines = new Set([apps, tunnel].map(({ machine }) => `${machine.cores} cores (${machine.processor})`))
   const lines = [...applicationLines(apps), ...tunnelLines(tunnel), memoryLine(apps)]
   return [
-    '| | tapmesh | Kernel path | Ratio |',
+    '| | tapmesh | Kernel path | Ratio [quartiles] |',
     '|---|--:|--:|---|',
     ...lines.map(cells => `| ${cells.join(' | ')} |`),
     '',
@@ -33,12 +33,13 @@ export function headlineOf(apps: AppsReport, tunnel: Report): string {
 }
 
 function applicationLines(apps: AppsReport): string[][] {
-  return APPLICATION_ROWS.map(({ key, title }) => {
+  return APPLICATION_ROWS.map(({ key, service, title }) => {
     const series = seriesOf(apps, key, 'perSecond')
     const ratios = pairedRatios(series, 'tapmesh', 'kernel')
     requireRounds(title, ratios.length, 'bench/apps')
     const rates = ['tapmesh', 'kernel'].map(subject => `${threeDigits(median(valuesOf(series, subject)))}/s`)
-    return [title, ...rates, ratioCell(median(ratios), 'higher')]
+    const name = service.access === 'encrypted' ? `${title}, against wireguard-go` : title
+    return [name, ...rates, ratioText(quartilesOf(ratios), 'higher')]
   })
 }
 
@@ -51,7 +52,7 @@ function tunnelLines({ byRound = [], figures }: Report): string[][] {
     requireRounds(name, ratio?.rounds ?? 0, 'bench/run --settings A,B,C')
     const cell = (one: string): string =>
       threeDigits(figures[setting]![one]![row]!.median) + (UNITS[unit] ?? ` ${unit}`)
-    return [name, cell(subject), cell(reference), ratioCell(ratio?.quartiles[1], better)]
+    return [name, cell(subject), cell(reference), ratioText(ratio!.quartiles, better)]
   })
 }
 
@@ -61,6 +62,10 @@ function memoryLine(apps: AppsReport): string[] {
   const values = valuesOf(memorySeriesOf(apps, 2), 'tapmesh')
   requireRounds(title, values.length, 'bench/apps')
   return [title, `${threeDigits(median(values))} MB`, '–', '–']
+}
+
+function ratioText([lower, middle, upper]: RoundRatio['quartiles'], better: 'higher' | 'lower'): string {
+  return `${ratioCell(middle, better)} [${lower.toFixed(2)}–${upper.toFixed(2)}]`
 }
 
 function requireRounds(title: string, rounds: number, command: string): void {

@@ -1,4 +1,8 @@
 // Entry of bench/report: regenerates the result pages without measuring.
+import { enter } from '../common/entry.ts'
 import { writePages } from './pages.ts'
 
-writePages()
+await enter('bench/report', async () => {
+  writePages()
+  return 0
+})

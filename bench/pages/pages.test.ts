@@ -2,12 +2,16 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { ratioCell } from '../common/markdown.ts'
-import { BENCH, pages } from './pages.ts'
+import { BENCH, pages, README, readme } from './pages.ts'
 
 test('the result pages match the stored reports', t => {
   for (const [path, text] of Object.entries(pages())) {
     t.is(readFileSync(join(BENCH, path), 'utf8'), text, `bench/${path} is out of date; run bench/report`)
   }
+})
+
+test("the README's table matches the stored reports", t => {
+  t.is(readFileSync(README, 'utf8'), readme(), 'README.md is out of date; run bench/report')
 })
 
 test('the pages omit the tree of --before', t => {

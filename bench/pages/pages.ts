@@ -1,5 +1,5 @@
-// The result pages of bench/, generated from the reports that --write stored in bench/results.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+// The result pages of bench/ and the table of the README, generated from the reports that --write stored in bench/results.
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type AppsReport, appsTextOf } from '../applications/report.ts'
 import { direct, haproxy, nftables } from '../balancer/balancers.ts'
@@ -8,8 +8,10 @@ import { tapmeshBalancer } from '../balancer/tapmesh.ts'
 import { chartOf } from '../tunnel/chart.ts'
 import type { Report } from '../tunnel/report.ts'
 import { textOf } from '../tunnel/text.ts'
+import { headlineOf, withHeadline } from './headline.ts'
 
 export const BENCH = join(import.meta.dirname, '..')
+export const README = join(BENCH, '..', 'README.md')
 
 /** The contents of each generated file, by its path below bench/. */
 export function pages(): Record<string, string> {
@@ -22,15 +24,20 @@ export function pages(): Record<string, string> {
     'results.svg': chartOf(tunnel),
     'BALANCE.md': headOf('Load balancer benchmark', 'bench/balance', 'balance-latest.json')
       + balanceTextOf(balance, balancers),
-    ...existsSync(join(BENCH, 'results', 'apps-latest.json')) && {
-      'APPS.md': headOf('Application benchmark', 'bench/apps', 'apps-latest.json')
-        + appsTextOf(withoutBefore(stored<AppsReport>('apps-latest.json'))),
-    },
+    'APPS.md': headOf('Application benchmark', 'bench/apps', 'apps-latest.json')
+      + appsTextOf(withoutBefore(stored<AppsReport>('apps-latest.json'))),
   }
+}
+
+/** The README with the stored figures in its table. */
+export function readme(): string {
+  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), stored<Report>('latest.json'))
+  return withHeadline(readFileSync(README, 'utf8'), headline)
 }
 
 export function writePages(): void {
   for (const [path, text] of Object.entries(pages())) writeFileSync(join(BENCH, path), text)
+  writeFileSync(README, readme())
 }
 
 function stored<T>(file: string): T {

@@ -38,7 +38,7 @@ Usage: bench/run [options]
   -q, --quick            repeat only the main metrics (about five minutes)
       --smoke            check that the reference subjects give plausible values (seconds)
   -s, --settings LIST    A: veth with offloads; B: veth without; C: a link that carries single frames
-                         (default A, or A,B,C with --quick)
+                         (default A, or A,B,C with --quick or --write)
   -n, --rounds N         number of rounds (default 5)
   -p, --subjects LIST    any of ${knownSubjects().map(({ name }) => name).join(', ')}
   -m, --metrics LIST     measure "all" or only these in every round: ${Object.keys(PROBES).join(', ')}
@@ -47,7 +47,7 @@ Usage: bench/run [options]
       --tree TREE        measure the daemon of this working tree or unpacked package
       --before TREE      also measure the daemon of another working tree
       --json             print JSON instead of tables
-      --write            update bench/RESULTS.md, its chart and bench/results/latest.json
+      --write            update bench/results/latest.json, bench/RESULTS.md, its chart and the README
   -h, --help
 
 Subjects: "veth" is the underlay alone, "kvxlan" the kernel VXLAN device, "kvxlan-br" the same behind
@@ -86,7 +86,7 @@ function readOptions(words: readonly string[]): Options | null {
   const mode: Mode = values.smoke ? 'smoke' : values.quick ? 'quick' : 'full'
   const plan = PLANS[mode]
   const rounds = roundsOf(values.rounds, plan.rounds)
-  const settings = (values.settings ?? (mode === 'quick' ? 'A,B,C' : 'A')).split(',').map(word => {
+  const settings = (values.settings ?? (mode === 'quick' || values.write ? 'A,B,C' : 'A')).split(',').map(word => {
     return pick('setting', word, SETTINGS, setting => setting)
   })
   const known = knownSubjects(values.tree === undefined ? undefined : resolve(values.tree))
