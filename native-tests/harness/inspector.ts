@@ -17,8 +17,12 @@ const CLIENT = `
 
 /** @param methods of the inspector, to call first */
 export async function evaluateIn<T>(lab: Lab, node: string, expression: string, ...methods: string[]): Promise<T> {
-  await lab.sh(node, `kill -USR1 ${(await lab.status(node)).pid}`)
-  await until('the inspector listens', async () => (await lab.sh(node, 'ss -Hltn sport = 9229')).trim() !== '')
+  const isListening = async (): Promise<boolean> => (await lab.sh(node, 'ss -Hltn sport = 9229')).trim() !== ''
+  // A status request reads the counters of every task, which would count as a block in longestBlockMs().
+  if (!await isListening()) {
+    await lab.sh(node, `kill -USR1 ${(await lab.status(node)).pid}`)
+    await until('the inspector listens', isListening)
+  }
   return JSON.parse(await lab.out(node, 'env', '-u', 'NODE_OPTIONS', process.execPath, '--input-type=module', '--eval',
     CLIENT, expression, ...methods))
 }
