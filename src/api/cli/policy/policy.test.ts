@@ -80,6 +80,7 @@ test('update never widens what it was not given', async t => {
     const { code } = await policy(`update p ${words}`)
     t.is(code || (await table())[0]!.slice(2), result, words)
   }
+  t.regex((await policy('update p --from service=a')).stderr, /policy "p" has no ingress rule .* both --from and --port/)
 })
 
 test('network create --default-deny', async t => {

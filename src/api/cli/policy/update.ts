@@ -101,7 +101,9 @@ function replaced(spec: PolicySpec, { direction, rules }: RuleOptions): PolicyRu
   return rules.map(rule => {
     const { peers, ports } = before.length === 1 && rules.length === 1 ? { ...before[0], ...rule } : rule
     if (peers !== undefined && ports !== undefined) return { peers, ports }
-    throw new UsageError(`this replaces the ${plural(before.length, `${direction} rule`)} of policy "${spec.name}"; give each `
-      + `new rule both ${FLAGS[direction].peers} and --port, which may be "any", or use --append`)
+    const cause = before.length === 0 ? `policy "${spec.name}" has no ${direction} rule to take the omitted option from`
+      : `this replaces the ${plural(before.length, `${direction} rule`)} of policy "${spec.name}"`
+    throw new UsageError(`${cause}; give each new rule both ${FLAGS[direction].peers} and --port, `
+      + 'which may be "any", or use --append')
   })
 }
