@@ -60,18 +60,15 @@ lab.test('a planned restart that takes 30 s moves no task', async t => {
   t.same(changes.filter(change => /^(hide|delete) (endpoint|task|node|lease)\//.test(change)), [])
 })
 
-lab.test('DNS queries of tasks wait for the next daemon', async t => {
+lab.test('the tasks of a service resolve while there is no daemon', async t => {
   await lab.bareTask('node3', 'asker', 'back')
+  const addressCount = async (transport: string) =>
+    (await lab.out('node3/asker', 'dig', '@127.0.0.11', '+short', '+time=30', '+tries=1', transport, 'tasks.web'))
+      .match(/^10\.[\d.]+$/gm)?.length
+  await until('the daemon knows all tasks', async () => await addressCount('+notcp') === 3)
   await lab.daemon('node3', 'hand-over')
-  const digs = ['+notcp', '+tcp'].map(transport =>
-    lab.start('node3/asker', 'dig', '@127.0.0.11', '+short', '+time=200', '+tries=1', transport, 'tasks.web'))
-  await until('both queries are queued', async () =>
-    (await lab.out('node3/asker', 'ss', '-Hlntu')).match(/^(udp +UNCONN|tcp +LISTEN) +[1-9]/gm)?.length === 2)
+  for (const transport of ['+notcp', '+tcp']) t.equal(await addressCount(transport), 3, transport)
   await allowing(1).daemon('node3', 'start')
-  for (const dig of digs) {
-    t.equal(await dig.exited(), 0)
-    t.equal(dig.stdout.match(/^10\.[\d.]+$/gm)?.length, 3)
-  }
   await lab.client('node3').removeTask('asker', true)
   await until('node3 is ready', async () => await statusOf('node3') === 'Ready')
 }, { tools: ['dig'] })
