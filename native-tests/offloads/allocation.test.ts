@@ -50,10 +50,14 @@ function kindsOfTraffic(client, [ipv4, ipv6]) {
   ]
 }
 
-async function heapSizes(daemon) {
+/** A worker reports only while it runs, and an idle one sleeps for a minute, so `wake` sends it a packet. */
+async function heapSizes(daemon, wake) {
   const from = daemon.stdout.length
   daemon.write('\n')
-  const [, sizes] = await until('the heap sizes', () => /^heaps (.*)\n/m.exec(daemon.stdout.slice(from)))
+  const [, sizes] = await until('the heap sizes', async () => {
+    await wake()
+    return /^heaps (.*)\n/m.exec(daemon.stdout.slice(from))
+  })
   return JSON.parse(sizes)
 }
 
@@ -63,12 +67,12 @@ async function countOf(unit) {
 }
 
 /** Bytes that the workers allocate per unit; Infinity if a collection or a new thread hides it. */
-async function measure(daemon, send, unit) {
-  const before = await heapSizes(daemon)
+async function measure(daemon, wake, send, unit) {
+  const before = await heapSizes(daemon, wake)
   const first = await countOf(unit)
   let count = 0
   for (; count < unit.count; count = await countOf(unit) - first) await send()
-  const growth = (await heapSizes(daemon)).map((size, n) => size - before[n])
+  const growth = (await heapSizes(daemon, wake)).map((size, n) => size - before[n])
   return growth.every(bytes => bytes >= 0) ? growth.reduce((sum, bytes) => sum + bytes) / count : Infinity
 }
 
@@ -77,12 +81,13 @@ async function check(t, workers, client, addresses) {
   await lab.sh('node1', `sed -i '/^plane:/,$d' ${CONFIG}
     printf 'plane:\\n  workers: ${workers}\\n' >>${CONFIG}`)
   const daemon = lab.start('node1', ...DAEMON)
+  const wake = () => ping(lab, client, addresses[0], '-q', '-c', '1')
   try {
     await until('the daemon answers', () => lab.status('node1').catch(() => false))
     for (const address of addresses) await untilReached(lab, client, address)
     for (const [kind, send, unit = PER_BATCH] of kindsOfTraffic(client, addresses)) {
       const attempts = []
-      do attempts.push(await measure(daemon, send, unit))
+      do attempts.push(await measure(daemon, wake, send, unit))
       while (attempts.at(-1) > unit.bytesMax && attempts.length < ATTEMPTS_MAX)
       t.ok(attempts.at(-1) <= unit.bytesMax,
         `${kind}: ${attempts.map(bytes => bytes.toFixed(2)).join(', ')} bytes per ${unit.name}`)
