@@ -30,6 +30,26 @@ lab.test('a device that somebody took away is made again', async t => {
     [{ address: '02:42:0a:00:01:0b', mtu: 1450 }])
 })
 
+lab.test('subnet routes that a task deletes are restored, but not one that it replaces', async t => {
+  await lab.createNetwork('dual', [NODE], { subnet: '10.70.0.0/24', subnet6: 'fd00:70::/64', ipv6: true })
+  await lab.bareTask(NODE, 'router', 'dual,ip=10.70.0.5')
+  const inTask = (script: string) => lab.shWithDaemonPaused(NODE, `ip netns exec tm-router sh -ec '${script}'`)
+  const routes = async () => {
+    const lists = await Promise.all(['-4', '-6'].map(family => lab.out('node1/router', 'ip', '-j', family, 'route')))
+    return lists.flatMap(list => JSON.parse(list)).map(({ dev, dst, metric, prefsrc }) => ({ dst, dev, metric, prefsrc }))
+  }
+  const before = await routes()
+  t.match(before.map(({ dst }) => dst).join(), /^default,10\.70\.0\.0\/24,.*,fd00:70::\/64/)
+  await inTask('ip route flush table main; ip -6 route del fd00:70::/64')
+  await untilSame(t, 'the routes of the overlay and of egress are back', routes, before)
+
+  await inTask('ip route replace prohibit 10.70.0.0/24; ip route del default')
+  await until('the task has been repaired', async () => (await routes()).some(({ dst }) => dst === 'default'))
+  t.match(await lab.out('node1/router', 'ip', 'route', 'show', '10.70.0.0/24'), /^prohibit 10\.70\.0\.0\/24\s*$/)
+  await removeTask('router')
+  await lab.client(NODE).removeNetwork('dual')
+})
+
 const inode = (where: string) => lab.out(where, 'readlink', '/proc/self/ns/net')
 
 lab.test('a namespace whose name somebody took away has it again, with all that is in it',

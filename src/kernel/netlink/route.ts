@@ -1,7 +1,7 @@
 // IPv4 and IPv6 routes of a network namespace.
 import netlink from 'netlink'
 import type { Family } from '../../base/ip.ts'
-import { AF_INET, AF_INET6, EHOSTUNREACH, ENETUNREACH, ESRCH } from '../constants.ts'
+import { AF_INET, AF_INET6, EACCES, EHOSTUNREACH, EINVAL, ENETUNREACH, ESRCH } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
 import { familyOf, ipOfOctets, octetsOfIp, parseIpPrefix } from '../ip-octets.ts'
 import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
@@ -96,7 +96,8 @@ export async function deviceTowards(rt: Rtnetlink, address: string): Promise<num
   const octets = octetsOfIp(address)
   const header = netlink.rt.formatRoute({ family: familyOf(octets), dstLen: octets.length * 8 })
   const body = formatBody(header, [[RTA_DST, octets]])
-  const message = await rt.get(GETROUTE, body, { address }).catch(ignoring(ENETUNREACH, EHOSTUNREACH))
+  // The last two come from routes of the types "prohibit" and "blackhole".
+  const message = await rt.get(GETROUTE, body, { address }).catch(ignoring(ENETUNREACH, EHOSTUNREACH, EACCES, EINVAL))
   return message === null ? null : u32Of(parseAttributes(message.subarray(HEADER_OCTETS)), RTA_OIF) || null
 }
 

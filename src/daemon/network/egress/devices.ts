@@ -13,6 +13,7 @@ import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { withRtnetlink } from '../endpoints/endpoints.ts'
 import { PRIVATE_RANGES } from './reach.ts'
 import { DEFAULT_ROUTES } from '../endpoints/destinations.ts'
+import { restoreSubnetRoute } from '../endpoints/subnet-route.ts'
 import { type GatewayAddress, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
 
 /** A network of the task that is as wide as a private range keeps its own route. */
@@ -82,6 +83,7 @@ async function setAddresses(host: Rtnetlink, rt: Rtnetlink, [near, far]: readonl
   gateway: GatewayAddress): Promise<void> {
   const isIpv6 = plug.address.includes(':')
   await setAddress(rt, far.index, cidrOf(plug.address, gateway), { noDad: isIpv6 })
+  await restoreSubnetRoute(rt, far.index, { address: plug.address, gateway: gateway.address, subnet: gateway.subnet })
   // Whether a host answers "who has" depends on its settings (arp_ignore, arp_filter): nobody asks.
   await setNeighbour(rt, far.index, gateway.address, gateway.mac)
   await setNeighbour(host, near.index, plug.address, plug.mac)

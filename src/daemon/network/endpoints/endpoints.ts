@@ -4,7 +4,7 @@ import { ConflictError, KernelError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
-import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
+import { ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { readSysctl, writeSysctl } from '../../../kernel/device/sysctl.ts'
@@ -17,6 +17,7 @@ import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { datagramPorts, routeAnswers, routeAnswers6, routeDatagrams } from './ingress-routes.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { restoreSubnetRoute } from './subnet-route.ts'
 import type { EndpointView } from './views.ts'
 
 /** Beginning of every namespace name of ours, so that people see whose it is. */
@@ -65,17 +66,21 @@ export async function configureEndpoint(netns: string, endpoint: EndpointRecord,
   // Before it is up, so that the kernel makes no address of its own; but a device that was too
   // narrow for IPv6 has these settings only once it is wide enough.
   const isReady = withNetns(netns, () => prepareIpv6(device))
-  const prefix = parsePrefix(network.subnet).length
+  const { address } = endpoint
+  const { gateway, subnet, subnet6 } = network
   await withRtnetlink(netns, async rt => {
     await setLink(rt, device, { mac: endpoint.mac, mtu: network.mtu, up: true })
     const link = await linkByName(rt, device)
     if (link === null) return // taken away this moment; the worker tells, and it is made again
-    await setAddress(rt, link.index, `${endpoint.address}/${prefix}`)
+    await setAddress(rt, link.index, `${address}/${parsePrefix(subnet).length}`)
+    await restoreSubnetRoute(rt, link.index, { address, gateway, subnet })
     if (network.vni === VNI_INGRESS) await routeAnswers(rt, link.index, endpoint, network)
     if (!hasIpv6(network) || !(isReady || withNetns(netns, () => prepareIpv6(device)))) return
     await setAddress(rt, link.index, `${linkLocalOfMac(endpoint.mac)}/64`, { noDad: true })
-    const cidr6 = ipv6CidrOf(network, endpoint.address)
-    if (cidr6 !== null) await setAddress(rt, link.index, cidr6, { noDad: true })
+    if (subnet6 === undefined) return
+    await setAddress(rt, link.index, ipv6CidrOf(network, address)!, { noDad: true })
+    await restoreSubnetRoute(rt, link.index,
+      { address: ipv6Of(network, address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6 })
   })
 }
 
