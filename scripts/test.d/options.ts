@@ -77,8 +77,10 @@ export function optionsOf(args: readonly string[]): Options {
   }
   if (positionals.includes('')) throw new UsageError('a FILE is empty, which would match every test')
   const tier = TIERS.find(name => given.has(name)) ?? 'gate'
-  if (positionals.length > 0 && (tier === 'changed' || tier === 'release')) {
-    throw new UsageError(`--${tier} selects the files itself; remove it or "${positionals[0]}"`)
+  if (positionals.length > 0 && (tier === 'changed' || given.has('shard'))) {
+    throw new UsageError(
+      `--${given.has('shard') ? 'shard' : tier} selects the files itself; remove it or "${positionals[0]}"`,
+    )
   }
   return {
     tier,

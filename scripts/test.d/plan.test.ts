@@ -20,6 +20,7 @@ for (const [line, names] of [
   ['--changed', ['path/a', 'N=1 path/b', 'src/path/fuzz.long']],
   ['x/two guests/', ['x/two', 'guests/old']],
   ['path/b', ['path/b']],
+  ['--release x/two path/b', ['x/one x/two', 'path/b']],
   ['--save-costs path/b', ['N=1 path/b', 'path/b']],
   ['--kernel 6.1', ['x/one x/two']],
 ]) {
@@ -54,7 +55,8 @@ for (const [line, message] of [
   ['--resume', '--resume needs --release'],
   ['--since main', '--since needs --changed'],
   ['--release --unit', '--release and --unit cannot be combined'],
-  ['--release x/one', '--release selects the files itself; remove it or "x/one"'],
+  ['--changed x/one', '--changed selects the files itself; remove it or "x/one"'],
+  ['--release --shard 1 x/one', '--shard selects the files itself; remove it or "x/one"'],
   ['--release --shard 3/2', '--shard: "3" is not a number from 1 to 2'],
   ['--release --shard 9', '--shard: the last shard of the release tier is 1'],
   ['--kernel 6.1 src/path/a', '--kernel excludes every test file that matches "src/path/a"'],

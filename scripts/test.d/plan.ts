@@ -17,7 +17,14 @@ function stageOf(job: Job): Stage {
   return job.kind === 'checks' ? 'types' : isIn('package', job) ? 'package' : job.kind
 }
 
-function releaseParts(jobs: readonly Job[], { shard }: Options, costs: Costs): Part[] {
+function releaseParts(jobs: readonly Job[], options: Options, costs: Costs): Part[] {
+  const { filters, shard } = options
+  if (filters.length > 0) {
+    // Whole jobs, because only those count for --resume.
+    const chosen = jobs.filter(({ files }) => files.some(file => filters.some(filter => file.includes(filter))))
+    checkFilters(jobs, chosen, options)
+    return [{ title: 'tests', jobs: chosen }]
+  }
   const shards = shard?.count == null
     ? fewestShards(jobs, costs, BUDGET_SECONDS.shard)
     : divide(jobs, shard.count, costs)

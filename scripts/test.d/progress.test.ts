@@ -1,36 +1,60 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import test from 'ava'
-import { digestOf, Progress } from './progress.ts'
+import { namesOf, native } from './example.test-kit.ts'
+import { CHECKS } from './jobs.ts'
+import { Progress } from './progress.ts'
+
+const NAMES = ['a', 'b', 'guests/a', 'tooling/lab']
+const [A, B, GUEST, TOOL] = NAMES.map(name => ({ name, kind: 'native', subject: {}, files: [native(name)], env: {} }))
+const JOBS = [CHECKS, A, B, GUEST, TOOL]
 
 function setUp(t) {
   const root = mkdtempSync(join(tmpdir(), 'tapmesh-progress-'))
   t.teardown(() => rmSync(root, { recursive: true }))
-  const edit = (text: string) => writeFileSync(join(root, 'source'), text)
-  edit('one')
-  return { edit, open: () => new Progress(join(root, 'cache', 'progress'), () => digestOf(root, ['source'])) }
+  const paths = new Set<string>()
+  const edit = (path: string, text: string) => {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), text)
+    paths.add(path)
+  }
+  for (const path of ['source', 'bench/README.md', 'native-tests/kit.ts', ...NAMES.map(native)]) edit(path, 'one')
+  edit(native('guests/a'), "runInGuest('6.1', 'a')")
+  const open = () => new Progress(join(root, 'cache', 'progress'), root, () => [...paths])
+  return { edit, open, passed: () => namesOf(open().passed(JOBS)) }
 }
 
 test('a later run sees the jobs whose last run passed', t => {
-  const { open } = setUp(t)
-  for (const [name, hasPassed] of [['a', true], ['b', true], ['c', false], ['b', false]]) open().record(name, hasPassed)
-  t.deepEqual(open().passed(), ['a'])
+  const { open, passed } = setUp(t)
+  for (const [job, hasPassed] of [[A, true], [B, true], [GUEST, false], [B, false]]) open().record(job, hasPassed)
+  t.deepEqual(passed(), ['a'])
 })
 
-test('nothing has passed on a changed tree', t => {
-  const { edit, open } = setUp(t)
-  open().record('a', true)
-  edit('two')
-  t.deepEqual(open().passed(), [])
-})
+for (const [path, names] of [
+  ['source', []],
+  ['native-tests/kit.ts', []],
+  [native('new'), []],
+  ['bench/README.md', ['a', 'b', 'guests/a']],
+  [native('a'), ['b']],
+  [native('b'), ['a', 'guests/a']],
+]) {
+  test(`the jobs that still count after a change of ${path}`, t => {
+    const { edit, open, passed } = setUp(t)
+    for (const job of JOBS) open().record(job, true)
+    t.deepEqual(passed(), namesOf(JOBS))
+    edit(path, 'two')
+    t.deepEqual(passed(), names)
+  })
+}
 
-test('a job during which the tree changed does not count', t => {
-  const { edit, open } = setUp(t)
+test('a job whose inputs changed during the run does not count', t => {
+  const { edit, open, passed } = setUp(t)
   const progress = open()
-  edit('two')
-  progress.record('a', true)
+  t.false(progress.hasTreeChanged())
+  edit(native('a'), 'two')
+  for (const job of [A, B]) progress.record(job, true)
   t.true(progress.hasTreeChanged())
-  edit('one')
-  t.deepEqual(open().passed(), [])
+  edit(native('a'), 'one')
+  t.deepEqual(passed(), ['b'])
 })

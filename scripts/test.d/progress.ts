@@ -1,47 +1,77 @@
-// Remembers which jobs of the release tier have passed on exactly this tree, so that a run can be resumed.
-import { createHash } from 'node:crypto'
+// Remembers which jobs of the release tier have passed on the present files, so that a run can be resumed. Any change
+// of the tree counts for every job, except that the content of a test file or of the page of benchmark results counts
+// only for the jobs that may read it.
+import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { COSTS_FILE } from './costs.ts'
+import type { Job } from './jobs.ts'
 
-type Saved = Readonly<{ tree: string; passed: readonly string[] }>
+/** Digests by path. */
+type Tree = ReadonlyMap<string, string>
+/** By the name of each job that has passed: the digest of its inputs. */
+type Saved = Record<string, string>
 
 /** Recorded costs change no test, so they do not count. */
-export function digestOf(root: string, paths: readonly string[]): string {
-  const digest = createHash('sha256')
-  for (const path of paths.filter(one => one !== COSTS_FILE)) {
-    const content = readFileSync(join(root, path))
-    digest.update(`${path}\0${statSync(join(root, path)).mode & 0o100}\0${content.length}\0`).update(content)
-  }
-  return digest.digest('hex')
+function readTree(root: string, paths: readonly string[]): Tree {
+  return new Map(
+    paths.filter(path => path !== COSTS_FILE).map(
+      path => [path, `${statSync(join(root, path)).mode & 0o100} ${hash('sha256', readFileSync(join(root, path)))}`],
+    ),
+  )
+}
+
+const hasFewReaders = (path: string): boolean => path.endsWith('.test.ts') || path === 'bench/README.md'
+
+/** The checks, the conventions among the unit tests, and the tests of the tools. */
+function inspectsTree({ files, kind, subject }: Job): boolean {
+  return (subject === null && kind !== 'native') || files.some(file => file.startsWith('native-tests/tooling/'))
 }
 
 export class Progress {
   readonly #file: string
-  readonly #currentTree: () => string
-  readonly #tree: string
+  readonly #root: string
+  readonly #paths: () => readonly string[]
+  readonly #tree: Tree
 
-  constructor(file: string, currentTree: () => string) {
+  constructor(file: string, root: string, paths: () => readonly string[]) {
     this.#file = file
-    this.#currentTree = currentTree
-    this.#tree = currentTree()
+    this.#root = root
+    this.#paths = paths
+    this.#tree = readTree(root, paths())
   }
 
-  passed(): readonly string[] {
-    const saved = existsSync(this.#file) ? JSON.parse(readFileSync(this.#file, 'utf8')) as Saved : null
-    return saved?.tree === this.#tree ? saved.passed : []
+  passed(jobs: readonly Job[]): Job[] {
+    const saved = this.#saved()
+    return jobs.filter(job => saved[job.name] === this.#digestOf(job, this.#tree))
   }
 
   hasTreeChanged(): boolean {
-    return this.#currentTree() !== this.#tree
+    return String([...readTree(this.#root, this.#paths())]) !== String([...this.#tree])
   }
 
-  /** A job during which the tree changed does not count as passed. */
-  record(name: string, hasPassed: boolean): void {
-    const others = this.passed().filter(one => one !== name)
-    const saved: Saved = { tree: this.#tree, passed: hasPassed && !this.hasTreeChanged() ? [...others, name] : others }
+  /** A job whose inputs changed during the run does not count as passed. */
+  record(job: Job, hasPassed: boolean): void {
+    const saved = this.#saved()
+    const digest = this.#digestOf(job, this.#tree)
+    if (hasPassed && digest === this.#digestOf(job, readTree(this.#root, this.#paths()))) saved[job.name] = digest
+    else delete saved[job.name]
     mkdirSync(dirname(this.#file), { recursive: true })
     writeFileSync(`${this.#file}.new`, JSON.stringify(saved))
     renameSync(`${this.#file}.new`, this.#file)
+  }
+
+  #saved(): Saved {
+    return existsSync(this.#file) ? JSON.parse(readFileSync(this.#file, 'utf8')) as Saved : {}
+  }
+
+  #digestOf(job: Job, tree: Tree): string {
+    // A test of a guest names the test that it runs there.
+    const text = job.files.map(file => join(this.#root, file)).filter(file => existsSync(file))
+      .map(file => readFileSync(file, 'utf8')).join()
+    const isInput = (path: string): boolean =>
+      !hasFewReaders(path) || inspectsTree(job)
+      || job.files.includes(path) || text.includes(`'${path.replace(/^native-tests\/|\.test\.ts$/g, '')}'`)
+    return hash('sha256', JSON.stringify([...tree].map(([path, digest]) => isInput(path) ? [path, digest] : path)))
   }
 }

@@ -13,7 +13,7 @@ import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
 import { type Part, planOf } from './plan.ts'
 import { CACHE, interrupt, isInterrupted, ROOT } from './program.ts'
-import { digestOf, Progress } from './progress.ts'
+import { Progress } from './progress.ts'
 import { durationText, totals } from './report.ts'
 import { type JobReport, type Run, runJobs } from './runner.ts'
 import { failureLines, jobLines, leftOutLines, partText } from './summary.ts'
@@ -79,9 +79,9 @@ async function main(options: Options): Promise<number> {
   const all = allJobs(filesIn().filter(path => path.endsWith('.test.ts')), TIERS)
   const plan = planOf(all, options, costs, () => findChanges(ROOT, options.since))
   const progress = options.tier === 'release'
-    ? new Progress(join(CACHE, 'release-progress.json'), () => digestOf(ROOT, filesIn()))
+    ? new Progress(join(CACHE, 'release-progress.json'), ROOT, filesIn)
     : null
-  const done = options.resumes ? progress!.passed() : []
+  const done = options.resumes ? progress!.passed(all.map(atFullLoad)).map(({ name }) => name) : []
   const parts = plan.parts.map(part => ({ ...part, jobs: part.jobs.filter(({ name }) => !done.includes(name)) }))
   if (options.resumes) console.log(`resuming: ${done.length} jobs have passed on this tree`)
   if (options.listsOnly) {
@@ -100,7 +100,7 @@ async function main(options: Options): Promise<number> {
   const onJob = (report: JobReport): void => {
     reports.push(report)
     const { cost, job, results } = report
-    progress?.record(job.name, reports.filter(one => one.job === job).every(hasPassed))
+    progress?.record(job, reports.filter(one => one.job === job).every(hasPassed))
     const hasRun = results.some(({ outcome }) => outcome === 'passed')
     if (options.savesCosts && hasRun && hasPassed(report)) saveCost(job.name, cost, names)
   }
