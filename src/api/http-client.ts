@@ -108,7 +108,17 @@ async function send(socketPath: string, question: Ask): Promise<IncomingMessage>
 }
 
 async function refusalOf(socketPath: string, response: IncomingMessage): Promise<TapmeshError> {
-  const view = parsed(socketPath, await answerOf(socketPath, response)) as Partial<ErrorView>
+  const text = await answerOf(socketPath, response)
+  // Node's HTTP server sends these two itself, without a body.
+  if (text === '' && response.statusCode === 408) {
+    return new ApiError(`the daemon at ${socketPath} did not read the request in time, and has changed nothing; the host `
+      + 'may be overloaded, so try again', { socketPath })
+  }
+  if (text === '' && response.statusCode === 431) {
+    return new ApiError(`the request to the daemon at ${socketPath} is too long; shorten its names and filters`,
+      { socketPath })
+  }
+  const view = parsed(socketPath, text) as Partial<ErrorView>
   return typeof view.error?.message === 'string' ? errorOf(view as ErrorView) : strange(socketPath)
 }
 

@@ -286,3 +286,15 @@ test('a daemon that hangs is given up on, and a stranger is called one', async t
   await t.throwsAsync(client.networks(), { message: /not a compatible tapmesh daemon/ })
   await t.throwsAsync(client.tasks(), { message: /closed the connection/ })
 })
+
+test('a request that the HTTP server refuses before the router sees it gets an error with the cause', async t => {
+  const { folder, socketPath } = await startTestServer(t)
+  await t.throwsAsync(makeClient({ socketPath }).task('x'.repeat(20_000)), { message: /request .* is too long/ })
+
+  // What Node sends when the daemon, or the client, has stalled for longer than HEADERS_TIMEOUT_MS.
+  const latePath = join(folder, 'late.sock')
+  const late = createServer(socket => socket.resume().end('HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n'))
+  await new Promise<void>(resolve => late.listen(latePath, resolve))
+  t.teardown(() => late.close())
+  await t.throwsAsync(makeClient({ socketPath: latePath }).status(), { message: /did not read the request in time/ })
+})
