@@ -7,7 +7,7 @@ import { download, streamServer, untilStreams } from '../harness/stream-server.t
 import { tcpdump, TUNNELLED } from '../harness/tcpdump.ts'
 import { iperfServer, ONE_REPLY, ping, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
-import { until } from '../harness/wait.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 import {
   A, B, checkStreams, KEYS, keysOn, NODE1, NODE3, OCTETS, recorded, setUp, showsMarker, STATE, untilDropped, URL, VNI,
 } from './encrypted-network.ts'
@@ -18,6 +18,8 @@ const lab = useLab({ nodes: 3, peers: 'none', needs: {
 } })
 const old = new Lab({ nodes: 3, tree: useRelease(lab.lacks === false) })
 
+/** After the outages of several slow restarts, TCP may wait this long before it retransmits. */
+const TCP_RTO_MAX_MS = 120_000
 const FORGET_KEYS = 'rm -f /run/tapmesh/forwarding/encryption-*'
 const sealedDrops = async (node: string) =>
   Object.entries((await lab.status(node)).drops).filter(([name]) => name.includes('sealed'))
@@ -134,7 +136,8 @@ lab.test('a rotation under load loses no frame; a restart, also from a copied fo
   }
   t.equal(spis.add((await recorded(lab)).datagram.readUInt32BE(8)).size, 4, 'each start has keys of its own')
   const seen = stream.stdout.length
-  await until('the stream goes on', () => /RX-C.* [KM]bits\/sec/.test(stream.stdout.slice(seen)))
+  await until('the stream goes on', () => /RX-C.* [KM]bits\/sec/.test(stream.stdout.slice(seen)),
+    TCP_RTO_MAX_MS + DEADLINE_MS)
   await stream.stop()
 })
 
