@@ -1,6 +1,5 @@
 // The policies in force on this node, and the local tasks that they select. Watchers only note what is out of date;
-// update() recomputes that. Only the indexes of `identities` are kept without a policy: building them for the first one
-// would block the main thread for a time that grows with the cluster.
+// update() recomputes that. Nothing is tracked until there is a policy.
 //
 // One change of a policy or a label can affect every task. Running tasks therefore wait in a backlog, under their earlier
 // rules, and get the new ones a few at a time. A task that is new, or gets a port, never waits.
@@ -44,7 +43,6 @@ export class NodePolicies {
   readonly selected = new WatchedMap<Selection>()
   readonly peerNumbers = new PeerNumbers()
   readonly kubernetes = new KubernetesObjects()
-  readonly identities: Identities
   readonly #podPolicies = new PodPolicies<ActivePolicy>(() => ++this.#lastSerial)
   readonly #state: NodeState
   readonly #onChange: () => void
@@ -59,6 +57,7 @@ export class NodePolicies {
   /** Policies since the last update, in both their old and their new form. */
   readonly #changed = new Set<PolicySpec>()
   readonly #watchers = new Set<IdentityWatcher>()
+  #identities: Identities | null = null
   #lastSerial = 0
   #isFrozen = false
 
@@ -70,15 +69,6 @@ export class NodePolicies {
     this.#prepareGuards = prepareGuards
     this.#state = state
     this.#onChange = onChange
-    this.identities = new Identities(state, this.kubernetes, {
-      task: id => {
-        for (const watcher of this.#watchers) watcher.task(id)
-        if (this.#policies.size === 0 && !this.selected.has(id)) return
-        this.#backlog.add(id)
-        onChange()
-      },
-      endpoint: key => this.#watchers.forEach(watcher => watcher.endpoint(key)),
-    })
     state.networks.watch((id, network) =>
       this.#set(`network:${id}`, network?.defaultDeny === true ? defaultDenyPolicy(network.name) : undefined))
     watchRows(state, ({ policies }) => policies, (key, row) => this.#set(key, row?.spec))
@@ -109,7 +99,19 @@ export class NodePolicies {
     while (this.hasBacklog) await nextTurn()
   }
 
-  /** Reports the local tasks and the endpoint rows whose identity may have changed. */
+  get identities(): Identities {
+    return this.#identities ??= new Identities(this.#state, this.kubernetes, {
+      task: id => {
+        for (const watcher of this.#watchers) watcher.task(id)
+        if (this.#policies.size === 0 && !this.selected.has(id)) return
+        this.#backlog.add(id)
+        this.#onChange()
+      },
+      endpoint: key => this.#watchers.forEach(watcher => watcher.endpoint(key)),
+    })
+  }
+
+  /** Reports the local tasks and the endpoint rows whose identity may have changed, once `identities` is in use. */
   watchIdentities(watcher: IdentityWatcher): void {
     this.#watchers.add(watcher)
   }
@@ -169,8 +171,9 @@ export class NodePolicies {
     const { tasks } = this.#state
     const changed = drain(this.#changed)
     if (changed.length > 0) {
+      const { identities } = this // also without tasks: it reports those that start later
       for (const task of tasks.list()) {
-        const identity = this.identities.ofTask(task)
+        const identity = identities.ofTask(task)
         if (changed.some(spec => restricts(spec, identity))) this.#backlog.add(task.id)
       }
     }
