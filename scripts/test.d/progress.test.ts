@@ -6,9 +6,11 @@ import { namesOf, native } from './example.test-kit.ts'
 import { CHECKS } from './jobs.ts'
 import { Progress } from './progress.ts'
 
-const NAMES = ['a', 'b', 'guests/a', 'tooling/lab']
-const [A, B, GUEST, TOOL] = NAMES.map(name => ({ name, kind: 'native', subject: {}, files: [native(name)], env: {} }))
-const JOBS = [CHECKS, A, B, GUEST, TOOL]
+const NAMES = ['a', 'b', 'guests/a', 'tooling/lab', 'package/bare-debian']
+const [A, B, GUEST, ...TOOLS] = NAMES.map(name => ({ name, kind: 'native', subject: {}, files: [native(name)],
+  env: {} })
+)
+const JOBS = [CHECKS, A, B, GUEST, ...TOOLS]
 
 function setUp(t) {
   const root = mkdtempSync(join(tmpdir(), 'tapmesh-progress-'))

@@ -23,9 +23,10 @@ function readTree(root: string, paths: readonly string[]): Tree {
 
 const hasFewReaders = (path: string): boolean => path.endsWith('.test.ts') || path === 'bench/README.md'
 
-/** The checks, the conventions among the unit tests, and the tests of the tools. */
+/** The checks, the conventions among the unit tests, the tests of the tools, and the job that runs scripts/test. */
 function inspectsTree({ files, kind, subject }: Job): boolean {
-  return (subject === null && kind !== 'native') || files.some(file => file.startsWith('native-tests/tooling/'))
+  return (subject === null && kind !== 'native')
+    || files.some(file => /^native-tests\/(tooling\/|package\/bare-debian\.)/.test(file))
 }
 
 export class Progress {
