@@ -1,9 +1,10 @@
 // Ports in use, out of the kernel's text; who has them, on this machine.
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
+import { closeSync, openSync } from 'node:fs'
 import { createServer } from 'node:net'
 import test from 'ava'
-import { heldPorts, openPorts, portsIn, programsOf } from './port-holders.ts'
+import { heldPorts, openPorts, portsIn, programsInTurns, programsOf } from './port-holders.ts'
 
 const TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt uid timeout
    0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1
@@ -61,4 +62,21 @@ test('our own sockets are found, with our name', async t => {
   server.close()
   datagrams.close()
   t.is(programsOf(new Set(['1'])).size, 0)
+})
+
+test('a search through many descriptors lets other work run', async t => {
+  const files = Array.from({ length: 600 }, () => openSync('/dev/null', 'r'))
+  const server = createServer().listen(0, '127.0.0.1')
+  t.teardown(() => {
+    server.close()
+    for (const fd of files) closeSync(fd)
+  })
+  await once(server, 'listening')
+  const { port } = server.address() as { port: number }
+  const { inode } = heldPorts().find(one => one.protocol === 'tcp' && one.port === port)!
+  let hasRun = false
+  setImmediate(() => { hasRun = true })
+  const programs = await programsInTurns(new Set([inode]))
+  t.true(hasRun)
+  t.regex(programs.get(inode)!, new RegExp(`\\(pid ${process.pid}\\)$`))
 })

@@ -2,6 +2,7 @@
 // and the descriptors of all processes.
 import { closeSync, openSync, readlinkSync } from 'node:fs'
 import type { Family } from '../../base/ip.ts'
+import { nextTurn } from '../../base/next-turn.ts'
 import { listOrEmpty, readOrEmpty } from '../../base/read-file.ts'
 import { withNetns } from '../namespace/netns.ts'
 import { type Listener, tcpListeners } from './tcp-listeners.ts'
@@ -26,6 +27,7 @@ const IPV4 = /^(?:0{16}FFFF0000)?[\dA-F]{8}$/
 const LOCAL_FIELD = 1
 const STATE_FIELD = 3
 const INODE_FIELD = 9
+const DESCRIPTORS_PER_TURN = 256
 
 /** Ports on which somebody waits for others, of IPv4 and IPv6. One may be there several times. */
 export function heldPorts(): HeldPort[] {
@@ -133,13 +135,32 @@ export function portsIn(table: string, protocol: Transport): HeldPort[] {
 
 /** "nginx (pid 12)" for each socket that a process has open, by inode. */
 export function programsOf(inodes: ReadonlySet<string>): Map<string, string> {
+  const search = searchDescriptors(inodes)
+  for (;;) {
+    const { done, value } = search.next()
+    if (done) return value
+  }
+}
+
+/** As programsOf(), without blocking the thread on a host with many open files. */
+export async function programsInTurns(inodes: ReadonlySet<string>): Promise<Map<string, string>> {
+  const search = searchDescriptors(inodes)
+  for (;; await nextTurn()) {
+    const { done, value } = search.next()
+    if (done) return value
+  }
+}
+
+/** Yields after every DESCRIPTORS_PER_TURN descriptors. */
+function* searchDescriptors(inodes: ReadonlySet<string>): Generator<void, Map<string, string>> {
   const found = new Map<string, string>()
-  for (const pid of listOrEmpty('/proc')) {
+  let count = 0
+  for (const pid of listOrEmpty('/proc').filter(name => /^\d+$/.test(name)).map(Number)) {
     if (found.size === inodes.size) break
-    if (!/^\d+$/.test(pid)) continue
     for (const fd of listOrEmpty(`/proc/${pid}/fd`)) {
-      const inode = /^socket:\[(\d+)\]$/.exec(linkOf(`/proc/${pid}/fd/${fd}`))?.[1]
-      if (inode === undefined || !inodes.has(inode) || found.has(inode)) continue
+      if (++count % DESCRIPTORS_PER_TURN === 0) yield
+      const inode = socketAt(pid, fd)
+      if (!inodes.has(inode) || found.has(inode)) continue
       found.set(inode, `${readOrEmpty(`/proc/${pid}/comm`).trim() || 'a process'} (pid ${pid})`)
     }
   }

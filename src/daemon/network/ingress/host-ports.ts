@@ -3,7 +3,7 @@
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
 import { accepts, perFamily } from '../../../cluster/services/spec/port-claims.ts'
-import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
+import { heldPorts, programsInTurns } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { localAddressesOf } from '../../store/records/addresses.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
@@ -48,6 +48,7 @@ export class HostPorts {
   #link: ClusterLink | null = null
   #cancel: Cancel | undefined
   #seen = ''
+  #isSearching = false
   #own: PortsRow['ports'] = []
 
   constructor(parts: Parts) {
@@ -60,19 +61,27 @@ export class HostPorts {
     this.#link = link
     this.#cancel?.()
     const { clock, config } = this.#parts
-    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#look(link))
-    this.#look(link)
+    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => void this.#look())
+    void this.#look()
   }
 
-  #look(link: ClusterLink): void {
-    if (this.#parts.state.link !== link) return this.#cancel?.() // it was left
+  async #look(): Promise<void> {
+    const { state } = this.#parts
+    if (state.link !== this.#link) return this.#cancel?.() // it was left
+    if (this.#isSearching) return
     // A standby that is exiting has the sockets of published ports, too.
     const own = new Set(Array.from(this.#parts.plane.tunnel.held.values(), fd => `${fstatSync(fd).ino}`))
     const held = heldPorts().filter(({ inode, port }) => port < PORT_OF_THE_MOMENT && !own.has(inode))
     // Who has them is looked for only when they are others: all processes have to be asked.
     const seen = JSON.stringify(held)
-    if (seen !== this.#seen) this.#own = ownPorts(held)
+    if (seen !== this.#seen) {
+      this.#isSearching = true
+      this.#own = await ownPorts(held)
+      this.#isSearching = false
+    }
     this.#seen = seen
+    const link = this.#link
+    if (link === null || link !== state.link) return
     const value = encodeRow({ ports: this.#own })
     const known = link.records.ports.get(link.nodeId)
     if (known !== undefined && encodeRow({ ports: known.ports }).join() === value.join()) return
@@ -81,8 +90,8 @@ export class HostPorts {
 }
 
 /** Those of others than this process, each once. */
-function ownPorts(held: ReturnType<typeof heldPorts>): PortsRow['ports'] {
-  const programs = programsOf(new Set(held.map(({ inode }) => inode)))
+async function ownPorts(held: ReturnType<typeof heldPorts>): Promise<PortsRow['ports']> {
+  const programs = await programsInTurns(new Set(held.map(({ inode }) => inode)))
   const rows = new Map(held.flatMap(({ family, inode, port, protocol }) => {
     const program = programs.get(inode) ?? 'another program'
     return program.endsWith(`(pid ${process.pid})`) ? []
