@@ -36,7 +36,7 @@ export type Restriction = Readonly<{ isAudit: boolean; policies: readonly Active
 export type Selection = Readonly<{ identity: TaskIdentity } & Record<Direction, Restriction | null>>
 
 /** The first selection of a task lists its open connections, and takes as long as this many later ones. */
-const FIRST_SELECTION_COST = 4
+const FIRST_SELECTION_COST = 8
 
 export class NodePolicies {
   /** The local tasks that are restricted in some direction, by ID. It is updated before each update of the tables. */

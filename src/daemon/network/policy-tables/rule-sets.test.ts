@@ -210,7 +210,7 @@ test('running tasks get a policy a few at a time, and never before the peers tha
   const { policies } = node.publisher
   for (let before = 0; policies.hasBacklog; await setImmediate()) {
     t.false(verdicts().has('denied'))
-    t.true(policies.selected.size - before <= 4)
+    t.true(policies.selected.size - before <= 2)
     before = policies.selected.size
   }
   t.deepEqual(verdicts(), new Set(['allowed by db']))
