@@ -29,6 +29,9 @@ Vagrant.configure("2") do |config|
   config.vm.box_check_update = false
   config.vm.guest = :debian
   config.vm.boot_timeout = emulate ? 1800 : 600
+  config.vm.graceful_halt_timeout = 600 if emulate
+  # vagrant-libvirt shuts the guest down despite --force, unless there is no time for that.
+  config.vm.graceful_halt_timeout = 0 unless (ARGV & %w[-f --force]).empty?
   config.ssh.insert_key = false if emulate
   config.vm.synced_folder ".", "/vagrant", disabled: true
   config.vm.synced_folder "vagrant", "/tapmesh/vagrant", type: "rsync"
