@@ -12,6 +12,7 @@ type NameOf = (id: string) => string | undefined
 const INFERRED = /\bz\.(input|output)<typeof (\w+)>/g
 /** Of an interface that has nothing but an inferred type, or a type that is one. */
 const NAMED = /^export (?:interface (\w+) extends|type (\w+) =) z\.output<typeof (\w+)>/gm
+const FROM_MODULE = /^(?:import|export)(?: type)? \{([^}]*)\} from '(\.[^']*)'/gm
 
 /** @param root folder of the modules */
 export async function writeTypesOut(declared: Declared, root: string): Promise<void> {
@@ -26,27 +27,40 @@ export async function writeTypesOut(declared: Declared, root: string): Promise<v
       if (id !== undefined) places.set(id, { file, name: first ?? second! })
     }
   }
+  const imported = importedNames(declared)
   for (const [file, module] of modules) {
     const text = declared.get(file)!
-    declared.set(file, writtenOut(text, module, id => {
+    const types = writtenOut(text, module, id => {
       const place = places.get(id)
       if (place === undefined) return new RegExp(`\\b${id}\\b`).test(text) ? id : undefined
       if (place.file === file) return place.name
       const path = relative(dirname(file), place.file)
       return `import('${path.startsWith('.') ? path : `./${path}`}').${place.name}`
-    }))
+    })
+    declared.set(file, withoutUnusedSchemas(types, name => imported.has(`${file} ${name}`)))
   }
 }
 
+/** "FILE NAME" for everything that another module imports or exports again. */
+function importedNames(declared: Declared): Set<string> {
+  return new Set([...declared].flatMap(([file, text]) =>
+    [...text.matchAll(FROM_MODULE)].flatMap(([, names, path]) =>
+      names!.match(/\w+/g)?.map(name => `${join(dirname(file), path!)} ${name}`) ?? []
+    )
+  ))
+}
+
 function writtenOut(text: string, module: Record<string, unknown>, nameOf: NameOf): string {
-  const types = text.replaceAll(INFERRED, (inferred, io: 'input' | 'output', name: string) => {
+  return text.replaceAll(INFERRED, (inferred, io: 'input' | 'output', name: string) => {
     const schema = module[name]
     return schema instanceof z.ZodType ? typeText(schema, io, nameOf) ?? inferred : inferred
   }).replaceAll(/^(export interface \w+) extends (\{[^]*?^\}) \{\n\}/gm, '$1 $2')
-  // What nobody names any more is a schema that programs cannot reach.
+}
+
+function withoutUnusedSchemas(types: string, isImported: (name: string) => boolean): string {
   const rest = types.replaceAll(
     /^(?:\/\*\*(?:(?!\*\/)[^])*\*\/\n)?(?:export )?declare const (\w+): z\.[^]*?;\n(?![\s}])/gm,
-    (statement, name: string) => types.includes(`typeof ${name}>`) ? statement : '')
+    (statement, name: string) => types.includes(`typeof ${name}>`) || isImported(name) ? statement : '')
   return /\bz\./.test(rest) ? rest : rest.replace(/^import \{ z \} from 'zod';\n/m, '')
 }
 
