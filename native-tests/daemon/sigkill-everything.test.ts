@@ -1,5 +1,6 @@
 // The worst case: every daemon and every task of every node is killed at once, and then a node
 // loses all that a reboot takes. Starting the daemons again is all that it needs.
+import { basename } from 'node:path'
 import { kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
@@ -8,8 +9,8 @@ import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, needs: { tools: ['ping', 'pgrep'] } })
-/** The task's process and the log copier each have a control group, where there are any. */
-const GROUPED = lacking({ cgroup2: true }) === false ? 2 : 0
+/** With cgroup v2, the task's process and the log copier each have a control group. */
+const GROUPED = lacking({ cgroup2: true }) === false ? { groups: 2 } : {}
 const addressOf = (node: string) => `10.0.1.1${node.slice(-1)}`
 
 /** Kill the daemon and everything that lives in a task's namespace, at once. */
@@ -27,7 +28,8 @@ async function held(node: string) {
   return {
     namespaces: (await lab.out(node, 'ls', '/run/netns')).split('\n').filter(name => name !== ''),
     taps: Number(await lab.sh(node, `grep -hs ^iff: /proc/${pid}/fdinfo/* | grep -vc tm-gso || true`)),
-    groups: (await kernelState(lab, node)).groups.length,
+    // A task has a group of the same name in each hierarchy.
+    groups: new Set((await kernelState(lab, node)).groups.map(path => basename(path))).size,
     left: (await lab.sh(node, "pgrep -fx 'sleep 7777' || true")).trim(),
   }
 }
@@ -42,7 +44,7 @@ lab.test('tasks and bare namespaces on three nodes', async t => {
   }
   for (const node of lab.nodes) {
     for (const other of lab.nodes) await untilReached(lab, `${node}/bare`, addressOf(other))
-    t.match(await held(node), { namespaces: ['tm-bare', 'tm-work'], taps: 2, groups: GROUPED })
+    t.match(await held(node), { namespaces: ['tm-bare', 'tm-work'], taps: 2, ...GROUPED })
   }
 })
 
