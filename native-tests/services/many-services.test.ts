@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import type { ServiceCreate } from '../../src/api/client.ts'
+import type { TapmeshError } from '../../src/base/errors.ts'
 import type { NetworkView } from '../../src/daemon/network/networks/views.ts'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
@@ -230,13 +231,29 @@ async function restartOne(t: Test): Promise<void> {
   t.comment(`${said[taken]!.tasks} tasks taken up in ${said[taken]!.tookMs} ms`)
 }
 
+/**
+ * Repeats a change that got no majority in time, as on a busy machine while the managers start hundreds of tasks.
+ * @param doneCode the error if an earlier attempt took effect after all
+ */
+async function untilAgreed(t: Test, doneCode: string, change: () => Promise<unknown>): Promise<void> {
+  let mayBeDone = false
+  await until('a majority agrees', () => change().then(() => true, (error: TapmeshError) => {
+    if (mayBeDone && error.code === doneCode) return true
+    if (error.code !== 'TM_NO_MAJORITY') throw error
+    t.comment(error.message)
+    mayBeDone ||= error.facts['outcome'] === 'unknown'
+    return false
+  }), ALL_TASKS_MS)
+}
+
 /** All services at once; then they are removed, one after the other. */
 async function comeAndGo(t: Test): Promise<void> {
   const before = await Promise.all(lab.nodes.map(spent))
   const beganMs = performance.now()
-  await ask('node1', 'POST', names('many', SERVICES).map(name => ['services', { name,
-    networks: [{ network: 'large' }], replicas: REPLICAS, command: ['sleep', '4331'],
-    stopGraceMs: 1000 }]))
+  for (const name of names('many', SERVICES)) {
+    await untilAgreed(t, 'TM_CONFLICT', () => lab.client('node1').createService({ name,
+      networks: [{ network: 'large' }], replicas: REPLICAS, command: ['sleep', '4331'], stopGraceMs: 1000 }))
+  }
   const running = async (): Promise<number> => {
     const counts = await Promise.all(lab.nodes.map(node =>
       lab.sh(node, "pgrep -fxc 'sleep 4331' || true")))
@@ -255,7 +272,9 @@ async function comeAndGo(t: Test): Promise<void> {
   await until('no task runs twice', async () => await running() === SERVICES * REPLICAS)
   t.equal(await running(), SERVICES * REPLICAS, 'none runs twice')
   await restartOne(t)
-  await ask('node2', 'DELETE', names('many', SERVICES).map(name => [`services/${name}`]))
+  for (const name of names('many', SERVICES)) {
+    await untilAgreed(t, 'TM_NOT_FOUND', () => lab.client('node2').removeService(name))
+  }
   await untilNoneOfServices()
   const goneMs = performance.now()
   t.comment(`${SERVICES * REPLICAS} tasks: up after ${Math.round(upMs - beganMs)} ms, gone after `
