@@ -1,6 +1,7 @@
 // The worst case: every daemon and every task of every node is killed at once, and then a node
 // loses all that a reboot takes. Starting the daemons again is all that it needs.
 import { basename } from 'node:path'
+import { findV1Hierarchy } from '../../src/kernel/process/cgroup-limits.ts'
 import { kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
@@ -9,8 +10,9 @@ import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, needs: { tools: ['ping', 'pgrep'] } })
-/** With cgroup v2, the task's process and the log copier each have a control group. */
-const GROUPED = lacking({ cgroup2: true }) === false ? { groups: 2 } : {}
+const HAS_V1 = ['memory', 'pids', 'blkio', 'cpuacct', 'freezer'].flatMap(name => findV1Hierarchy(name)).length > 0
+/** With cgroup v2, the task's process and the log copier each have a control group. With only v1, the task has one. */
+const GROUPS = lacking({ cgroup2: true }) === false ? 2 : Number(HAS_V1)
 const addressOf = (node: string) => `10.0.1.1${node.slice(-1)}`
 
 /** Kill the daemon and everything that lives in a task's namespace, at once. */
@@ -44,7 +46,7 @@ lab.test('tasks and bare namespaces on three nodes', async t => {
   }
   for (const node of lab.nodes) {
     for (const other of lab.nodes) await untilReached(lab, `${node}/bare`, addressOf(other))
-    t.match(await held(node), { namespaces: ['tm-bare', 'tm-work'], taps: 2, ...GROUPED })
+    t.match(await held(node), { namespaces: ['tm-bare', 'tm-work'], taps: 2, groups: GROUPS })
   }
 })
 
