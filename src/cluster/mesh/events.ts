@@ -24,6 +24,8 @@ export type MeshEvent =
   | Readonly<{ type: 'forget'; name: string }>
   /** At most 512 octets. */
   | Readonly<{ type: 'meta'; meta: Uint8Array }>
+  /** This node's boot epoch was raised. `meta` announces it. */
+  | Readonly<{ type: 'epoch'; epoch: number; meta: Uint8Array }>
   | Readonly<{ type: 'keys'; keys: MeshKeys }>
   /** This node is there from now on; the others find out whether it is no longer where it was. */
   | Readonly<{ type: 'address'; address: MeshAddress; localHost?: string }>

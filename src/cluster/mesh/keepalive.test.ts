@@ -160,6 +160,27 @@ test('recorded messages have no effect, also not those of an earlier boot', t =>
   t.is(a.stateOf(wires.nowMs, 'b')?.doubt, null, 'a new boot is heard')
 })
 
+test('a member that restarts with a lower epoch is heard once it has raised it', t => {
+  const wires = new Wires(['a', 'b'])
+  const doubts = () => [['a', 'b'], ['b', 'a']].map(([at, of]) => wires.members.get(at).stateOf(wires.nowMs, of).doubt)
+  wires.runFor(1000)
+  wires.members.set('b', new KeepAlive({ name: 'b', epoch: 10, nowMs: wires.nowMs }))
+  wires.meet()
+  wires.runFor(5000)
+  t.deepEqual(doubts(), ['silent', 'deaf'])
+  wires.members.get('b').raiseEpoch(wires.nowMs, 101)
+  wires.runFor(5000)
+  t.deepEqual(doubts(), [null, null])
+})
+
+test('raising the epoch of a member that is heard causes no doubt', t => {
+  const wires = new Wires(['a', 'b'])
+  wires.runFor(5000)
+  wires.members.get('b').raiseEpoch(wires.nowMs, 101)
+  wires.runFor(5000)
+  t.deepEqual(wires.doubts, [])
+})
+
 test('what is malformed or from a stranger is counted and dropped', t => {
   const member = new KeepAlive({ name: 'a', epoch: 1, nowMs: 0 })
   member.setPeers(0, ['b'])

@@ -62,7 +62,7 @@ const SLEW_MS = 5
 export class KeepAlive {
   readonly counters: KeepAliveCounters = zeroCounters(KEEP_ALIVE_COUNTERS)
   readonly #name: string
-  readonly #epoch: number
+  #epoch: number
   readonly #timings: KeepAliveTimings
   readonly #peers = new Map<string, KeepAlivePeer>()
   readonly #sentMs = new Float64Array(SENT_KEPT)
@@ -101,6 +101,13 @@ export class KeepAlive {
         peer.isListenedTo = listenedTo.has(name)
       }
     })
+  }
+
+  /** Peers that heard a later boot take the keepalives of this one for replays until its epoch is higher. */
+  raiseEpoch(nowMs: number, epoch: number): void {
+    this.#epoch = epoch
+    // No peer has heard this epoch yet, which does not make it deaf.
+    for (const peer of this.#peers.values()) if (peer.isSentTo) peer.sentSinceMs = nowMs
   }
 
   /** @param from who sent it, by the address that it came from */

@@ -194,6 +194,9 @@ export class Mesh {
       case 'stream': return this.#asked(event.id, this.#senderOf(event.from), event.read)
       case 'exchanged': return this.#exchanged(event.id, event.read, event.reason)
       case 'send': return this.#send(event.to, event.octets, event.reliable === true)
+      case 'epoch':
+        this.keepAlive.raiseEpoch(this.#nowMs, event.epoch)
+        return this.#swim({ type: 'meta', meta: event.meta })
       case 'keys':
         this.#envelope.keys = event.keys
         return

@@ -15,6 +15,7 @@ export type Change = Readonly<{ at: string; name: string; direction: 'out' | 'in
 export class TunnelWorld {
   nowMs = 1_000_000
   readonly nodes = new Map<string, TunnelProbe>()
+  readonly epochs = new Map<string, number>()
   readonly changes: Change[] = []
   /** "a b": datagrams of a do not get to b, by the port of the tunnels or by that of the mesh. */
   readonly shutTunnels = new Set<string>()
@@ -40,7 +41,9 @@ export class TunnelWorld {
   }
 
   start(name: string, epoch: number): void {
-    this.nodes.set(name, new TunnelProbe({ name, epoch, random: this.#random, timings: this.#timings }))
+    this.epochs.set(name, epoch)
+    this.nodes.set(name,
+      new TunnelProbe({ name, epoch: () => this.epochs.get(name)!, random: this.#random, timings: this.#timings }))
   }
 
   /** It sees all others. */

@@ -128,6 +128,18 @@ test('a hundred nodes, each looking as often as it may: two hundred datagrams a 
   t.true(world.changes.at(-1)!.atMs - beganMs < 2500)
 })
 
+test('the probes of a node that restarts with a lower epoch count once it has raised it', t => {
+  const world = new TunnelWorld(['a', 'b'])
+  world.run(1000)
+  world.start('a', 0)
+  world.meet('a')
+  world.run(60_000)
+  t.is(world.way('a', 'b'), 'closed closed')
+  world.epochs.set('a', 2)
+  world.run(60_000)
+  t.is(world.way('a', 'b'), 'open open')
+})
+
 test('a probe that was recorded and comes again is answered with nothing', t => {
   const world = new TunnelWorld(['a', 'b', 'c'])
   world.run(100)

@@ -68,8 +68,8 @@ export type TunnelEffect =
 
 type TunnelProbeOptions = Readonly<{
   name: string
-  /** Seconds of the boot, higher than those of any boot before. */
-  epoch: number
+  /** The boot epoch, which can rise while the node runs. */
+  epoch: () => number
   random: Random32
   timings?: TunnelTimings
 }>
@@ -200,7 +200,7 @@ export class TunnelProbe {
   /** Whether that node has said that it heard the probe of this number. */
   hasHeard(name: string, number: number): boolean {
     const peer = this.#peers.get(name)
-    return peer !== undefined && isAmong(peer.told, this.#options.epoch, number)
+    return peer !== undefined && isAmong(peer.told, this.#options.epoch(), number)
   }
 
   /** The newest probe about which that node has answered. */
@@ -319,7 +319,7 @@ export class TunnelProbe {
     const { epoch, name: from } = this.#options
     peer.number += 1
     this.counts.probesOut += 1
-    return encodeTunnel({ kind: 'probe', from, to: peer.name, epoch, number: peer.number })
+    return encodeTunnel({ kind: 'probe', from, to: peer.name, epoch: epoch(), number: peer.number })
   }
 
   #say({ heard, name: to, out: way }: ProbedTunnel, purpose: TunnelWord['purpose'],
@@ -332,7 +332,7 @@ export class TunnelProbe {
 
   #hasHeardLook({ first, number, told }: ProbedTunnel): boolean {
     for (let one = first; one <= number; one++) {
-      if (isAmong(told, this.#options.epoch, one)) return true
+      if (isAmong(told, this.#options.epoch(), one)) return true
     }
     return false
   }

@@ -80,7 +80,8 @@ export class MeshWorld extends World {
   protected override reachabilityChanged(): void {
     for (const [node, member] of this.#members) {
       const meta = metaOf(node)
-      if (member.isRunning && !sameOctets(meta, member.mesh.swim.self.meta)) member.handle({ type: 'meta', meta })
+      const isRaised = member.isRunning && !sameOctets(meta, member.mesh.swim.self.meta)
+      if (isRaised) member.handle({ type: 'epoch', epoch: node.epoch, meta })
     }
   }
 

@@ -358,7 +358,7 @@ export class ClusterNode {
       case 'restarting': return onRestarting(effect.nodes)
       case 'epoch':
         this.#epoch = effect.epoch
-        return this.#driver.handle({ type: 'meta',
+        return this.#driver.handle({ type: 'epoch', epoch: effect.epoch,
           meta: this.#meta(this.mesh.paths.own.advertised, this.mesh.paths.own.local) })
       case 'notice': return this.#notice(effect.notice)
       default: return log.warn({ effect }, 'unknown table effect')

@@ -58,7 +58,7 @@ export class ClusterTunnels {
     this.#node = node
     this.#alarm = makeAlarm(host.clock)
     this.#name = name
-    this.#probe = new TunnelProbe({ name, epoch: node.epoch, random: makeRandom(randomInt(2 ** 32)) })
+    this.#probe = new TunnelProbe({ name, epoch: () => node.epoch, random: makeRandom(randomInt(2 ** 32)) })
   }
 
   get counts(): Record<string, number> {

@@ -1,0 +1,52 @@
+// Two nodes with real sockets on loopback.
+import test from 'ava'
+import { pino } from 'pino'
+import { systemClock } from '../../../base/clock.ts'
+import { OWN_HOSTS, unusedPort } from '../../../base/own-address.test-kit.ts'
+import { until } from '../../../base/until.test-kit.ts'
+import { ClusterNode } from './node.ts'
+
+const port = unusedPort()
+const [FIRST, SECOND] = OWN_HOSTS.map(host => ({ host, port }))
+const ignore = () => {}
+
+async function start(t, name, address, epoch) {
+  const node = new ClusterNode({
+    nodeId: name.repeat(25),
+    name,
+    address,
+    label: '',
+    keys: { primary: null, all: [] },
+    isAddressAbsent: false,
+    store: { epoch, restored: null, save: ignore },
+    clock: systemClock,
+    log: pino({ level: 'silent' }),
+    check: () => null,
+    prove: () => new Uint8Array(),
+    onTls: ignore,
+    onRows: ignore,
+    onMembers: ignore,
+    onRestarting: ignore,
+    onRemoved: ignore,
+    onDrain: ignore,
+    onTunnel: ignore,
+    onEvent: ignore,
+  })
+  t.teardown(() => node.close())
+  await node.open(address === FIRST ? [] : [FIRST])
+  return node
+}
+
+test('a node that restarts without its tables and with an earlier clock is heard again', async t => {
+  const a = await start(t, 'a', FIRST, 2000)
+  const earlier = await start(t, 'b', SECOND, 2000)
+  await until(() => a.mesh.keepAlive.counters.beatsIn > 0 && a.tables.peers().some(({ isEqual }) => isEqual),
+    'a has the keepalives and the rows of b')
+  await earlier.close()
+  const { beatsIn } = a.mesh.keepAlive.counters
+  const b = await start(t, 'b', SECOND, 1000)
+  await until(() => a.mesh.keepAlive.counters.beatsIn > beatsIn + 2 && b.epoch > 2000, 'a accepts the keepalives of b')
+  await until(() => a.mesh.keepAliveOf('b')?.doubt === null && b.mesh.keepAliveOf('a')?.doubt === null,
+    'neither doubts the other')
+  t.true(b.epoch > 2000)
+})
