@@ -24,13 +24,6 @@ const lab = useLab({ nodes: 3, peers: 'cluster',
 /** What a task calls itself. */
 const hostnameOf = ({ container }: ServiceTaskView): string => container!.slice(0, 12)
 
-/** Linux schedules by session where autogroups are on, and by thread elsewhere. */
-const reniceDaemons = (nice: number) =>
-  Promise.all(lab.nodes.map(node =>
-    lab.sh(node, `pid=$(cat /run/tapmesh/tapmesh.pid); renice --priority ${nice} --pid "$pid"
-      [ ! -e "/proc/$pid/autogroup" ] || echo ${nice} >"/proc/$pid/autogroup"`)
-  ))
-
 lab.test('3,000 connections to one node are even to one over three tasks', async t => {
   await publish(lab, { ...WEB, command: ['python3', GRACEFUL_SERVER], stopGraceMs: DEADLINE_MS })
   const text = await curl(lab, 'client', '--http1.0', '--max-time', '100', '-Z',
@@ -42,9 +35,7 @@ lab.test('3,000 connections to one node are even to one over three tasks', async
 
 lab.test('an update of all tasks loses no request of 200 a second', async t => {
   const before = await untilRunning(lab, 'node1', 'web', TASKS)
-  // A task stops after at most 3 s of draining, so other tests must not keep a daemon from the CPU for that long.
-  await reniceDaemons(-15)
-  const load = await updateUnderLoad(lab, ADAPTIVE).finally(() => reniceDaemons(0))
+  const load = await updateUnderLoad(lab, ADAPTIVE)
   t.comment(`${load.answers} answers, ${load.perSecond.toFixed(0)} a second`)
   const after = await untilRunning(lab, 'node1', 'web', TASKS)
   t.notOk(after.some(({ id }) => before.some(one => one.id === id)), 'all tasks are new')

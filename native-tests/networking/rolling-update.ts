@@ -7,8 +7,17 @@ import { TASKS } from './balancing.ts'
 import { untilStable } from './converged.ts'
 import { addressOf } from './ingress-lab.ts'
 
-export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3], hostOf = addressOf,
+/** Linux schedules by session where autogroups are on, and by thread elsewhere. */
+function reniceDaemons(lab: Lab, nice: number): Promise<unknown> {
+  return Promise.all(lab.nodes.map(node =>
+    lab.sh(node, `pid=$(cat /run/tapmesh/tapmesh.pid); renice --priority ${nice} --pid "$pid"
+      [ ! -e "/proc/$pid/autogroup" ] || echo ${nice} >"/proc/$pid/autogroup"`)))
+}
+
+export async function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3], hostOf = addressOf,
 ): Promise<Load> {
+  // A task stops after at most 3 s of draining, so other tests must not keep a daemon from the CPU for that long.
+  await reniceDaemons(lab, -15)
   return underLoad(lab, lab.nodes.map(node => `http://${hostOf(node)}:8080/`), async untilServers => {
     await untilServers(TASKS)
     await lab.client('node1').updateService('web', { force: true })
@@ -17,5 +26,5 @@ export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>
     await untilStable(lab, 'web', TASKS, 80)
     await untilLed(lab, 'web', TASKS)
     await untilServers(2 * TASKS)
-  }, options)
+  }, options).finally(() => reniceDaemons(lab, 0))
 }
