@@ -34,7 +34,8 @@ const TIMEOUT_SECONDS = { gate: 1200, other: 3000, guest: 7200 }
 function start(job: Job, context: JobContext, { kernel, savesCosts }: Options): Promise<FileTime[]> {
   if (job.kind === 'checks') return runChecks(context, savesCosts).then(() => [])
   if (job.kind === 'unit') return runUnit(job.files, context)
-  const timeoutSeconds = TIMEOUT_SECONDS[kernel !== null ? 'guest' : job.subject === null ? 'gate' : 'other']
+  const hasGuest = kernel !== null || job.name.startsWith('guests/')
+  const timeoutSeconds = TIMEOUT_SECONDS[hasGuest ? 'guest' : job.subject === null ? 'gate' : 'other']
   return runNative(job.files, { ...context, timeoutSeconds, kernel })
 }
 
