@@ -193,6 +193,8 @@ export class Swim {
         if (message.node !== '' && message.node !== self.name) {
           return void (counters.pingsForOthers += 1)
         }
+        // A node that wants this name pings its holder.
+        if (phase === 'member' && message.node !== '' && message.sourceNode !== self.name) this.#sync.pingedBy(from)
         return this.#prober.pinged(message, from)
       case 'indirect-ping': return this.#prober.askedToPing(message, from)
       case 'nack': return this.#pings.nacked(message.sequenceNumber)

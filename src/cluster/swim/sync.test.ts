@@ -43,6 +43,27 @@ test('a new member first listens, then says that it is there', t => {
     && message.node === 'self' && to === '10.0.0.3:7946'), 'we tell the others ourselves')
 })
 
+const pingFrom = (sourceNode, node = 'self') =>
+  ({ type: 'ping', sequenceNumber: 1, node, sourceAddress: new Uint8Array(), sourcePort: 0, sourceNode })
+
+test('a member that has lost its seeds joins through the first member that pings it', t => {
+  const bench = new Bench()
+  bench.hear(at(2), pingFrom('a'))
+  bench.hear(at(3), pingFrom('b'))
+  const [look, ...more] = calls(bench)
+  t.deepEqual([look.to, more], [at(2), []])
+  answer(bench, look, [pushed('a', 2, 5, 'alive'), pushed('b', 3, 5, 'alive')])
+  answer(bench, calls(bench)[0], [pushed('a', 2, 5, 'alive'), pushed('b', 3, 5, 'alive')])
+  t.is(bench.state('b'), 'alive')
+})
+
+test('a ping makes no seed if it is for another name, comes from a namesake, or if members are known', t => {
+  const bench = new Bench()
+  bench.hear(at(2), pingFrom('a', 'other'), pingFrom('a', ''), pingFrom('self'))
+  bench.hear(at(3), alive('b', 3, 5), pingFrom('b'))
+  t.deepEqual(calls(bench), [])
+})
+
 test('a name that another node has is not taken: we wait and look again', t => {
   const bench = new Bench()
   bench.step({ type: 'join', seeds: [at(2)] })

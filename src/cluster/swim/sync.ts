@@ -72,6 +72,11 @@ export class Sync {
     if (!this.#seeds.some(known => sameAddress(known, seed))) this.setSeeds([seed, ...this.#seeds])
   }
 
+  /** A member that has lost its seeds would otherwise stay alone until a peer happens to exchange state with it. */
+  pingedBy(address: MeshAddress): void {
+    if (this.#seeds.length === 0 && this.#context.members.size === 1) this.join([address])
+  }
+
   /** Somebody who was dead speaks: both sides have to know what the other knows, soon. */
   heardFromTheDead(member: Member): void {
     const { nowMs, timers, timings } = this.#context
