@@ -187,7 +187,7 @@ export class Prober {
     }
     if (member.versions.protocolMax < STREAM_PING_PROTOCOL) return
     const ping = pingOf(self, member.name, number)
-    this.#exchanges.start(member.address, ping, probe.endMs - nowMs, answer => {
+    this.#exchanges.start(member.address, ping, Math.max(0, probe.endMs - nowMs), answer => {
       const isRight = answer?.type === 'ack' && answer.sequenceNumber === number
       if (isRight && this.#probe === probe) probe.isHeardByStream = true
     })
