@@ -12,6 +12,11 @@ export class MultiMap<K, V extends string | number | object> {
     return this.#values.has(key)
   }
 
+  some(key: K, holds: (value: V) => boolean): boolean {
+    const values = this.#values.get(key)
+    return values !== undefined && (values instanceof Set ? [...values].some(holds) : holds(values))
+  }
+
   keys(): K[] {
     return [...this.#values.keys()]
   }

@@ -1,7 +1,7 @@
 // Finds the services that have a name or a published port, without a search through all of them.
 import { MultiMap } from '../../base/multi-map.ts'
 import type { PublishedPort, ServiceSpec } from './rows.ts'
-import { type HostPort, numberKey } from './spec/port-claims.ts'
+import { type HostPort, numberOf } from './spec/port-claims.ts'
 
 export type IndexedService = Readonly<{ id: string; spec: ServiceSpec }>
 
@@ -10,14 +10,16 @@ export type ServiceLookup = Readonly<{
   named: (name: string) => IndexedService[]
   /** The services that publish this number and protocol in this mode, on any address. */
   publishing: (port: HostPort, mode: PublishedPort['mode']) => IndexedService[]
+  /** Whether a service that `counts` publishes this number and protocol, in any mode. */
+  isPublished: (port: HostPort, counts: (service: IndexedService) => boolean) => boolean
 }>
 
 export class ServiceIndex implements ServiceLookup {
   readonly #byName = new MultiMap<string, IndexedService>()
-  /** By numberKey(). */
-  readonly #byPort = { host: new MultiMap<string, IndexedService>(), ingress: new MultiMap<string, IndexedService>() }
-  /** The numberKey() of ports that several services publish, not all of them in host mode. */
-  readonly #contested = new Set<string>()
+  /** By numberOf(). */
+  readonly #byPort = { host: new MultiMap<number, IndexedService>(), ingress: new MultiMap<number, IndexedService>() }
+  /** The numberOf() of ports that several services publish, not all of them in host mode. */
+  readonly #contested = new Set<number>()
 
   constructor(services: Iterable<IndexedService> = []) {
     for (const service of services) this.update(service, undefined)
@@ -34,7 +36,11 @@ export class ServiceIndex implements ServiceLookup {
   }
 
   publishing(port: HostPort, mode: PublishedPort['mode']): IndexedService[] {
-    return this.#byPort[mode].get(numberKey(port))
+    return this.#byPort[mode].get(numberOf(port))
+  }
+
+  isPublished(port: HostPort, counts: (service: IndexedService) => boolean): boolean {
+    return this.#byPort.ingress.some(numberOf(port), counts) || this.#byPort.host.some(numberOf(port), counts)
   }
 
   /** @param before the object that was last given for this service */
@@ -47,7 +53,7 @@ export class ServiceIndex implements ServiceLookup {
     const { host, ingress } = this.#byPort
     this.#byName.toggle(service.spec.name.toLowerCase(), service, isPresent)
     for (const port of service.spec.ports) {
-      const key = numberKey(port)
+      const key = numberOf(port)
       this.#byPort[port.mode].toggle(key, service, isPresent)
       if (ingress.has(key) && (host.has(key) || ingress.get(key).length > 1)) this.#contested.add(key)
       else this.#contested.delete(key)
@@ -79,6 +85,11 @@ export class PlannedServices implements ServiceLookup {
 
   publishing(port: HostPort, mode: PublishedPort['mode']): IndexedService[] {
     return this.#find(services => services.publishing(port, mode))
+  }
+
+  isPublished(port: HostPort, counts: (service: IndexedService) => boolean): boolean {
+    return this.#index.isPublished(port, counts)
+      || this.#stored.isPublished(port, service => !this.#planned.has(service.id) && counts(service))
   }
 
   #find(find: (services: ServiceLookup) => IndexedService[]): IndexedService[] {

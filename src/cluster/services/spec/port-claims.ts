@@ -85,6 +85,11 @@ export function numberKey({ protocol, published }: HostPort): string {
   return `${published}/${protocol}`
 }
 
+/** As unique as numberKey(), and cheap enough for every port of the cluster. */
+export function numberOf({ published, protocol }: HostPort): number {
+  return protocol === 'udp' ? -published : published
+}
+
 /** Overlapping ports of two services can coexist only in host mode, where placement keeps them on different nodes. */
 export function canCoexist(a: Pick<PublishedPort, 'mode'>, b: Pick<PublishedPort, 'mode'>): boolean {
   return a.mode === 'host' && b.mode === 'host'

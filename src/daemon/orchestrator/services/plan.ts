@@ -23,7 +23,7 @@ import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts
 import { checkNodeLoss } from '../../../cluster/services/spec/node-loss.ts'
 import { checkPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import {
-  canCoexist, type HostPort, numberKey, PortClaims, type PortConflict, portLabel,
+  canCoexist, type HostPort, numberKey, numberOf, PortClaims, type PortConflict, portLabel,
 } from '../../../cluster/services/spec/port-claims.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/spec/port-ranges.ts'
 import { changeResources } from '../../../cluster/services/spec/resources.ts'
@@ -32,7 +32,7 @@ import {
   serviceIdOf, type ServiceSpec, type ServiceTemplate, storedTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import { checkLength, decodedSpec } from '../../../cluster/services/service-codec.ts'
-import type { ServiceLookup } from '../../../cluster/services/service-index.ts'
+import type { IndexedService, ServiceLookup } from '../../../cluster/services/service-index.ts'
 import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceOptions } from '../../../cluster/services/spec/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/spec/task-template.ts'
@@ -439,18 +439,13 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
   }
   // A port that another service has lost to this one must not block updates of this one.
   const won = new Set(portConflicts.filter(({ holder }) => holder === name).map(({ port }) => port))
-  const others = (port: HostPort, modes: readonly PublishedPort['mode'][]) =>
-    modes.flatMap(mode => services.publishing(port, mode)).filter(({ id }) => id !== self)
-  const rivals = new Set(wanted.filter(hasNumber)
-    .flatMap(port => others(port, PORT_MODES.filter(mode => !canCoexist({ mode }, port)))))
+  const isOther = ({ id }: IndexedService): boolean => id !== self
+  const rivals = new Set(wanted.filter(hasNumber).flatMap(port =>
+    PORT_MODES.flatMap(mode => canCoexist({ mode }, port) ? [] : services.publishing(port, mode))).filter(isOther))
   const taken = new PortClaims([...rivals].flatMap(({ spec }) =>
     spec.ports.filter(port => !won.has(port)).map(port => ({ ...port, owner: spec.name }))))
   const numbers = new Set<number>()
-  const isFree = (port: HostPort): boolean => {
-    // Remembered, because the search for each chosen port may pass the same numbers.
-    if (!numbers.has(numberOf(port)) && others(port, PORT_MODES).length > 0) numbers.add(numberOf(port))
-    return !numbers.has(numberOf(port))
-  }
+  const isFree = (port: HostPort): boolean => !numbers.has(numberOf(port)) && !services.isPublished(port, isOther)
   const own = new PortClaims()
   for (const port of wanted.filter(hasNumber)) {
     const key = numberKey(port)
@@ -466,9 +461,9 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     own.add(port)
     numbers.add(numberOf(port))
   }
+  const tried: Partial<Record<PortInput['protocol'], Uint8Array>> = {}
   return wanted.map(port => {
-    const published = port.published ?? choose(name, port, isFree)
-    numbers.add(numberOf({ ...port, published }))
+    const published = port.published ?? choose(name, port, tried[port.protocol] ??= new Uint8Array(SPAN), isFree)
     const { allow, family, hostIp, protocol, mode, target, source = 'node' } = port
     return { protocol, mode, published, target, source, ...present({ hostIp, family, allow }) }
   })
@@ -484,19 +479,19 @@ function portTaken(port: HostPort, { hostIp, owner }: HostPort & { owner: string
     + `choose another port${hostIp === undefined ? '' : ' or address'}`, { port: numberKey(port), service: owner })
 }
 
-/** The search begins where the name says, so that managers who choose at once seldom meet. */
-function choose(name: string, { protocol, target }: PortInput, isFree: (port: HostPort) => boolean): number {
+/**
+ * The search begins where the name says, so that managers who choose at once seldom meet.
+ * @param tried 1 for each number of the range that was taken or chosen before; the search adds to it
+ */
+function choose(name: string, { protocol, target }: PortInput, tried: Uint8Array, isFree: (port: HostPort) => boolean,
+): number {
   const digest = createHash('sha256').update(`port ${name} ${target} ${protocol}`).digest()
-  const first = digest.readUInt32BE(0) % SPAN
-  for (let n = 0; n < SPAN; n++) {
-    const published = PORT_CHOSEN_MIN + (first + n) % SPAN
-    if (isFree({ protocol, published })) return published
+  for (const first of [digest.readUInt32BE(0) % SPAN, 0]) {
+    for (let n = tried.indexOf(0, first); n >= 0; n = tried.indexOf(0, n)) {
+      tried[n] = 1
+      if (isFree({ protocol, published: PORT_CHOSEN_MIN + n })) return PORT_CHOSEN_MIN + n
+    }
   }
   throw new LimitError(`no free ${protocol} port in the range ${PORT_CHOSEN_MIN}-${PORT_CHOSEN_MAX}; `
     + 'specify a published port')
-}
-
-/** As unique as numberKey(), and cheap enough for every port of the cluster. */
-function numberOf({ published, protocol }: HostPort): number {
-  return protocol === 'udp' ? -published : published
 }
