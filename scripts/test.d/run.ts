@@ -78,7 +78,10 @@ async function main(options: Options): Promise<number> {
   const costs = readCosts()
   const all = allJobs(filesIn().filter(path => path.endsWith('.test.ts')), TIERS)
   const plan = planOf(all, options, costs, () => findChanges(ROOT, options.since))
-  const progress = options.tier === 'release'
+  // CI is as strict about skipped tests as the release tier, so a job that it runs whole need not run again.
+  const isRecorded = options.tier === 'release'
+    || (process.env['CI'] === 'true' && options.kernel === null && !options.hasCoverage)
+  const progress = isRecorded
     ? new Progress(join(CACHE, 'release-progress.json'), ROOT, filesIn)
     : null
   const done = options.resumes ? progress!.passed(all.map(atFullLoad)).map(({ name }) => name) : []
@@ -116,7 +119,8 @@ async function main(options: Options): Promise<number> {
     `logs: ${shownPath(logDirectory)}`])
   console.log(totals(results))
   if (isInterrupted()) throw new Error('interrupted; the remaining tests did not run')
-  if (progress?.hasTreeChanged() === true) throw new Error('the tree changed during the release tier; run it again')
+  if (options.tier === 'release' && progress!.hasTreeChanged())
+    throw new Error('the tree changed during the release tier; run it again')
   return reports.every(hasPassed) ? 0 : 1
 }
 
