@@ -117,6 +117,21 @@ test('the same number by another protocol is another port', async t => {
   await t.notThrowsAsync(services.create(input({ ports: [port(53, 53, { protocol: 'udp' })] })))
 })
 
+test('chosen ports fill the whole range, around those that are named', async t => {
+  const { services } = bench()
+  const named = (first, count) => Array.from({ length: count }, (_, n) => port(first + n, 1 + n))
+  // This leaves the first number of the range and the last four.
+  for (const [name, first] of [['a', 30_001], ['b', 30_922], ['c', 31_843]]) {
+    await services.create(input({ name, ports: named(first, 921) }))
+  }
+  const ports = [port(undefined, 80), port(undefined, 80), port(32_764, 81), port(undefined, 82), port(32_765, 83)]
+  const { service } = await services.create(input({ ports }))
+  t.deepEqual(service.spec.ports.map(({ published }) => published).sort(), [30_000, 32_764, 32_765, 32_766, 32_767])
+  await t.throwsAsync(services.create(input({ name: 'late', ports: [port(undefined, 80)] })),
+    { message: /^no free tcp port in the range 30000-32767/ })
+  await t.notThrowsAsync(services.create(input({ name: 'late', ports: [port(undefined, 80, { protocol: 'udp' })] })))
+})
+
 test('ports that nobody named are chosen, all different, and stay', async t => {
   const { services } = bench()
   const { service } = await services.create(input({ ports: [port(undefined, 80),
