@@ -39,6 +39,10 @@ function balance({ counters: c, drops }: StatusView): { came: number; went: numb
   }
 }
 
+/** The daemon subscribes to the changes in a task's namespace at its first periodic check, and keeps the socket. */
+const untilWatched = (task: string) => until(`the daemon watches the namespace of ${task}`,
+  async () => await lab.sh(task, `awk 'NR > 1 && $2 == 0 && $4 != "00000000"' /proc/net/netlink`) !== '')
+
 let before: Cost[]
 
 lab.test('two nodes that talk, and a third that comes and goes', async t => {
@@ -51,6 +55,7 @@ lab.test('two nodes that talk, and a third that comes and goes', async t => {
   // One task with a command and one without, so that the daemon has opened all that it keeps.
   const guests = comeAndGo(lab, count => warm && count >= 2)
   await lab.out('node1/a', 'ping', '-q', '-i', '0.002', '-c', '1000', '10.0.1.12')
+  await Promise.all(['node1/a', 'node2/b'].map(untilWatched))
   warm = true
   t.ok((await guests).length > 0)
   before = await Promise.all(lab.nodes.map(node => costOf(lab, node)))
