@@ -15,8 +15,10 @@ test('every kind of command keeps its effect or is reported, across restarts of 
   await one.initCluster({})
   await two.joinCluster({ token: (await one.joinToken('manager')).token, seeds: [first.address] })
   await one.createPolicy(policy({}))
-  await one.createConfig({ name: 'site', data: data('A') })
+  // A manager accepts a change only once its tables are complete, and node2 must work alone later.
+  await two.createConfig({ name: 'site', data: data('A') })
   await one.createService({ name: 'web', replicas: 0, command: ['sleep', '1'] })
+  await until(async () => (await one.configs()).length === 1, 'the config on node1')
   await until(async () => (await two.services()).length + (await two.policies()).length === 2, 'the objects on node2')
 
   await second.restart(async () => {
