@@ -108,13 +108,14 @@ test('the name of a standalone task wins, and a short prefix of a service task I
 test('a task on another node, and a service, are explained', async t => {
   const lab = await clusterLab(t)
   const worker = await addWorker(t, lab)
-  await startService(lab, 'db', '--constraint', 'node.hostname==node2')
+  // Names such as "db" can be a prefix of the random ID of a local task, which would win.
+  await startService(lab, 'store', '--constraint', 'node.hostname==node2')
   await startService(lab, 'web', '--constraint', 'node.hostname==node1')
-  await worker.client.runTask({ name: 'b', networks: [{ network: 'mynet' }] })
-  await until(async () => (await lab.client.dnsNames()).some(({ name }) => name === 'b'), 'b')
+  await worker.client.runTask({ name: 'x', networks: [{ network: 'mynet' }] })
+  await until(async () => (await lab.client.dnsNames()).some(({ name }) => name === 'x'), 'x')
   for (const command of ['logs', 'inspect', 'stop', 'kill', 'attach', 'wait', 'rm']) {
-    t.like(await lab.run(command, 'b'), { code: 1, stderr: 'tapmesh: task "b" runs on node2; run the command there\n' })
-    for (const name of await clusterWideNames(lab, 'db')) {
+    t.like(await lab.run(command, 'x'), { code: 1, stderr: 'tapmesh: task "x" runs on node2; run the command there\n' })
+    for (const name of await clusterWideNames(lab, 'store')) {
       t.true((await lab.run(command, name)).stderr.startsWith(`tapmesh: task "${name}" runs on node2; `), name)
     }
   }
@@ -123,7 +124,7 @@ test('a task on another node, and a service, are explained', async t => {
     'tapmesh: "web" is a service, not a task; specify one of its tasks on this node: web.1\n',
   )
   t.is(
-    (await lab.run('logs', 'db')).stderr,
-    'tapmesh: "db" is a service, not a task; none of its tasks runs on this node: db.1 on node2\n',
+    (await lab.run('logs', 'store')).stderr,
+    'tapmesh: "store" is a service, not a task; none of its tasks runs on this node: store.1 on node2\n',
   )
 })
