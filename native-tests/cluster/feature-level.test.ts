@@ -5,14 +5,14 @@ import { LEGACY_OPTIONS } from '../../src/cluster/legacy/capabilities.ts'
 import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { pushImage } from '../harness/images.ts'
 import { Lab, useLab } from '../harness/lab.ts'
-import { PREVIOUS_RELEASE, useRelease } from '../harness/release.ts'
+import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { untilConverged, untilUpdate } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
 const timers = { failureDetectionMultiplier: 60, restartSeconds: 600 }
 const lab = useLab({ nodes: 2, daemons: false, registry: true, timers,
-  needs: { tools: ['git', 'tar', 'podman', 'crun', 'busybox'], commit: PREVIOUS_RELEASE } })
-const old = new Lab({ nodes: 2, timers, tree: useRelease(lab.lacks === false, 1, PREVIOUS_RELEASE) })
+  needs: { tools: ['git', 'tar', 'podman', 'crun', 'busybox'], commit: THIRD_RELEASE } })
+const old = new Lab({ nodes: 2, timers, tree: useRelease(lab.lacks === false, 1, THIRD_RELEASE) })
 
 const QUICK = { parallelism: 0, monitorMs: 0 }
 const FULL: ServiceCreate = {

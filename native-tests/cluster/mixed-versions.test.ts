@@ -7,7 +7,7 @@ import { type Manifest, ownManifest } from '../../src/base/version.ts'
 import { joinThrough } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
-import { PREVIOUS_RELEASE, RELEASE, SECOND_RELEASE, useRelease } from '../harness/release.ts'
+import { hasTimers, PREVIOUS_RELEASE, RELEASE, SECOND_RELEASE, THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 
 const { version } = ownManifest()
@@ -15,12 +15,13 @@ const CURRENT = 'node1'
 const BUILDS = [
   { node: 'node2', commit: RELEASE, hasDoctor: false },
   { node: 'node3', commit: SECOND_RELEASE, hasDoctor: true },
-  { node: 'node4', commit: PREVIOUS_RELEASE, hasDoctor: true },
+  { node: 'node4', commit: THIRD_RELEASE, hasDoctor: true },
+  { node: 'node5', commit: PREVIOUS_RELEASE, hasDoctor: true },
 ] as const
 /** No node is declared dead, however slow the machine is. */
 const failureDetectionMultiplier = 60
 
-const lab = useLab({ nodes: 4, daemons: false, timers: { failureDetectionMultiplier },
+const lab = useLab({ nodes: 5, daemons: false, timers: { failureDetectionMultiplier },
   needs: { tools: ['git', 'tar'], commit: RELEASE } })
 
 async function checkVersions(t: Test, old: string, oldVersion: string, hasDoctor: boolean): Promise<void> {
@@ -51,7 +52,7 @@ lab.test("Docker's client accepts the version", async t => {
 
 for (const { commit, hasDoctor, node } of BUILDS) {
   const tree = useRelease(lab.lacks === false, failureDetectionMultiplier, commit)
-  const old = new Lab({ nodes: 4, tree, timers: commit === PREVIOUS_RELEASE && { failureDetectionMultiplier } })
+  const old = new Lab({ nodes: 5, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
   lab.test(`release ${commit} admits this tree, and joins it`, async t => {
     const released = JSON.parse(readFileSync(join(tree, 'package.json'), 'utf8')) as Manifest
     await old.daemon(node, 'start')

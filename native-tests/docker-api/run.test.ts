@@ -2,14 +2,14 @@
 import { join } from 'node:path'
 import { Lab, ROOT, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
-import { PREVIOUS_RELEASE, useRelease } from '../harness/release.ts'
+import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 import { loadBox } from './box.ts'
 
 const lab = useLab({ nodes: 1,
   needs: { dockerClients: true, tools: ['podman', 'crun', 'curl', 'nft', 'python3', 'iptables-nft', 'git'],
-    files: ['/bin/busybox'], commit: PREVIOUS_RELEASE } })
-const old = new Lab({ nodes: 1, tree: useRelease(lab.lacks === false, 1, PREVIOUS_RELEASE) })
+    files: ['/bin/busybox'], commit: THIRD_RELEASE } })
+const old = new Lab({ nodes: 1, tree: useRelease(lab.lacks === false, 1, THIRD_RELEASE) })
 const NODE = 'node1'
 const ADDRESS = '192.168.56.11'
 const DOCKER = ['env', 'DOCKER_HOST=unix:///run/tapmesh/docker.sock', 'DOCKER_CONFIG=/run/docker-config',

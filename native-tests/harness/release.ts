@@ -10,9 +10,12 @@ import { ROOT } from './lab.ts'
 /** Their commits. */
 export const RELEASE = '6749a84'
 export const SECOND_RELEASE = '3c06d54'
-/** The newest one. It has the `timers` setting. */
-export const PREVIOUS_RELEASE = '77db80c0'
-type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof PREVIOUS_RELEASE
+export const THIRD_RELEASE = '77db80c0'
+/** The newest one. Only tests that work with any release use it, because each release changes it. */
+export const PREVIOUS_RELEASE = '9bc6fe53'
+type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof PREVIOUS_RELEASE
+
+export const hasTimers = (commit: Release): boolean => commit !== RELEASE && commit !== SECOND_RELEASE
 
 /** The first two releases have no `timers` setting. These constants are what `failureDetectionMultiplier` scales today. */
 const failureDetectionOf = (commit: Release) => ({
@@ -37,7 +40,7 @@ export function useRelease(isThere: boolean, failureDetectionMultiplier = 1, com
       'git -C "$0" archive "$1" bin scripts src package.json package-lock.json | tar -xC "$2"', ROOT, commit, tree])
     if (code !== 0) throw new Error(`commit ${commit} cannot be unpacked: ${stderr}`)
     symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
-    if (commit === PREVIOUS_RELEASE) return
+    if (hasTimers(commit)) return
     scaleConstants(tree, failureDetectionOf(commit), failureDetectionMultiplier)
     scaleConstants(tree, LAB_DEADLINES, LAB_DEADLINE_FACTOR)
   })

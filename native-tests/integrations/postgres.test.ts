@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { DEATH_DEADLINE_MS, joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, ROOT, useLab } from '../harness/lab.ts'
-import { PREVIOUS_RELEASE, useRelease } from '../harness/release.ts'
+import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import type { Running } from '../harness/running.ts'
 import { untilRunning } from '../harness/services.ts'
 import { addressOf } from '../harness/underlay.ts'
@@ -63,9 +63,9 @@ const lab = useLab({
   nodes: 3,
   daemons: false,
   timers,
-  needs: { tools: ['flock', 'git', 'setpriv', 'tar'], files: [found], commit: PREVIOUS_RELEASE },
+  needs: { tools: ['flock', 'git', 'setpriv', 'tar'], files: [found], commit: THIRD_RELEASE },
 })
-const old = new Lab({ nodes: 3, timers, tree: useRelease(lab.lacks === false, 1, PREVIOUS_RELEASE) })
+const old = new Lab({ nodes: 3, timers, tree: useRelease(lab.lacks === false, 1, THIRD_RELEASE) })
 
 let client: Running
 /** The node with the volume. */

@@ -1,6 +1,6 @@
 // The previous release served published ports with routing rules. An upgrade removes them, and breaks no connection.
 import { Lab, useLab } from '../harness/lab.ts'
-import { PREVIOUS_RELEASE, useRelease } from '../harness/release.ts'
+import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 import { Connections, reach, startEchoServer, withPort } from './echo.ts'
 import { type HostState, hostState } from './host-state.ts'
@@ -9,9 +9,9 @@ import { addressesOf, HOST_PORT, startWorkload } from './workload.ts'
 const NODE = 'node1'
 const timers = { reconcileSeconds: 3600, restartSeconds: 600 }
 const lab = useLab({ nodes: 1, daemons: false, ipv6: true, timers,
-  needs: { tools: ['python3', 'nft', 'git', 'tar', 'sysctl'], commit: PREVIOUS_RELEASE } })
+  needs: { tools: ['python3', 'nft', 'git', 'tar', 'sysctl'], commit: THIRD_RELEASE } })
 /** The same host, with the daemon of the release. */
-const old = new Lab({ nodes: 1, timers, tree: useRelease(lab.lacks === false, 1, PREVIOUS_RELEASE) })
+const old = new Lab({ nodes: 1, timers, tree: useRelease(lab.lacks === false, 1, THIRD_RELEASE) })
 
 const oldRoutesOf = ({ routes }: HostState): string[] => routes.filter(line => / table 409[56]\b/.test(line))
 

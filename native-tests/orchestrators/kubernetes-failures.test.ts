@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { untilWhole } from '../harness/cluster.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
-import { PREVIOUS_RELEASE, useRelease } from '../harness/release.ts'
+import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { isReady, type Pod, PODS } from './kubernetes-api.ts'
 import { HOME } from './kubernetes-config.ts'
 import { PAGE, server } from './kubernetes-pods.ts'
@@ -14,8 +14,8 @@ import { agentLog, agentOn, buildImage, IMAGE, loadImage, MANIFEST, NEW_IMAGE, o
 
 const POLICIES = '/apis/networking.k8s.io/v1/namespaces/default/networkpolicies'
 
-const lab = useLab({ nodes: 4, daemons: false, ipv6: true, needs: { ...KUBERNETES_NEEDS, commit: PREVIOUS_RELEASE } })
-const release = useRelease(lab.lacks === false, 1, PREVIOUS_RELEASE)
+const lab = useLab({ nodes: 4, daemons: false, ipv6: true, needs: { ...KUBERNETES_NEEDS, commit: THIRD_RELEASE } })
+const release = useRelease(lab.lacks === false, 1, THIRD_RELEASE)
 const cluster = new Kubernetes(lab)
 const addresses = new Map<string, string>()
 let managers: string[]
@@ -60,7 +60,7 @@ cluster.setUp('the previous release makes every node a manager', async t => {
   const [old, current] = await Promise.all([buildImage(release), buildImage(), cluster.up()])
   await loadImage(cluster, old, IMAGE)
   await loadImage(cluster, current, NEW_IMAGE)
-  await apply(execFileSync('git', ['-C', ROOT, 'show', `${PREVIOUS_RELEASE}:${MANIFEST}`], { encoding: 'utf8' }), IMAGE)
+  await apply(execFileSync('git', ['-C', ROOT, 'show', `${THIRD_RELEASE}:${MANIFEST}`], { encoding: 'utf8' }), IMAGE)
   await untilAgents(cluster, () => true)
   await untilWhole(lab)
   await untilManagers(cluster, lab.nodes, 4)
