@@ -1,4 +1,4 @@
-// Two managers go from the previous release to this tree and back, with services that use every option of that release.
+// Two managers go from release 77db80c0 to this tree and back, with services that use every option of that release.
 import type { Test } from 'tap'
 import type { ServiceCreate } from '../../src/api/client.ts'
 import { LEGACY_OPTIONS } from '../../src/cluster/legacy/capabilities.ts'

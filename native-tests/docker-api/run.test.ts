@@ -153,7 +153,7 @@ lab.test('update limits a running container', async t => {
     if [ -e $group/pids.max ] && grep -q . $group/cgroup.procs; then cat $group/pids.max; fi; done`), '77')
 })
 
-lab.test('the previous release refuses to start while there is a container or a bridge network', async t => {
+lab.test('release 77db80c0 refuses to start while there is a container or a bridge network', async t => {
   for (const script of ['docker stop -t 0 site udp own', 'docker container prune -f; docker network create near']) {
     await sh(`${script}; echo {} >/run/defaults.yaml`)
     await lab.daemon(NODE, 'stop')

@@ -151,7 +151,7 @@ async function copyTo(target: string): Promise<void> {
   await lab.client(target).importVolume(VOLUME, lab.client(home).exportVolume(VOLUME))
 }
 
-lab.test('three managers of the previous release run the server', async t => {
+lab.test('three managers of release 77db80c0 run the server', async t => {
   if (found.startsWith(DATABASES)) {
     for (const host of [...lab.nodes, 'client']) {
       await lab.sh(host, `cd '${DATABASES}'; mount -t overlay -o lowerdir=usr:/usr overlay /usr`)

@@ -1,4 +1,4 @@
-// The previous release served published ports with routing rules. An upgrade removes them, and breaks no connection.
+// Release 77db80c0 served published ports with routing rules. An upgrade removes them, and breaks no connection.
 import { Lab, useLab } from '../harness/lab.ts'
 import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'

@@ -1,4 +1,4 @@
-// A real four-node Kubernetes is upgraded from the previous release, then loses its API server and its managers.
+// A real four-node Kubernetes is upgraded from release 77db80c0, then loses its API server and its managers.
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -56,7 +56,7 @@ async function publishedToken(): Promise<string> {
   return JSON.parse(atob(data.cluster)).token
 }
 
-cluster.setUp('the previous release makes every node a manager', async t => {
+cluster.setUp('release 77db80c0 makes every node a manager', async t => {
   const [old, current] = await Promise.all([buildImage(release), buildImage(), cluster.up()])
   await loadImage(cluster, old, IMAGE)
   await loadImage(cluster, current, NEW_IMAGE)
@@ -72,7 +72,7 @@ cluster.setUp('the upgrade restarts no pod, and leaves the CA key on three nodes
   const [oldToken, containers] = [await publishedToken(), await otherContainers(cluster)]
   const manifest = readFileSync(join(ROOT, MANIFEST), 'utf8').replace(/(TAPMESH_MANAGERS\n +value: )"5"/, '$1"3"')
   await cluster.api.call('POST', POLICIES, { metadata: { name: 'guarded' }, spec: admitting('guarded', 'old-node2') })
-  await untilReaches('old-node3', 'guarded') // the previous release ignores it
+  await untilReaches('old-node3', 'guarded') // release 77db80c0 ignores it
   await apply(manifest, NEW_IMAGE)
   await untilAgents(cluster, ({ spec }) => spec.containers[0]!.image === NEW_IMAGE)
   for (const node of lab.nodes) t.match(await agentLog(cluster, node), /"from":"standby".*forwarding resumed/, node)
