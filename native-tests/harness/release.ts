@@ -13,7 +13,7 @@ export const SECOND_RELEASE = '3c06d54'
 export const THIRD_RELEASE = '77db80c0'
 /** The newest one. Only tests that work with any release use it, because each release changes it. */
 export const PREVIOUS_RELEASE = '9bc6fe53'
-type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof PREVIOUS_RELEASE
+export type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof PREVIOUS_RELEASE
 
 export const hasTimers = (commit: Release): boolean => commit !== RELEASE && commit !== SECOND_RELEASE
 

@@ -208,7 +208,8 @@ const subjects: readonly Subject[] = [
     name: 'compatibility',
     paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/ features/ legacy/'),
       ...under('src/api', 'schema/ client')],
-    jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'services/jobs',
+    jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'cluster/old-release-77db80c0',
+      'services/jobs',
       'services/logs'],
   },
   {
