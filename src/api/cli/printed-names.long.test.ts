@@ -108,7 +108,6 @@ test('the name of a standalone task wins, and a short prefix of a service task I
 test('a task on another node, and a service, are explained', async t => {
   const lab = await clusterLab(t)
   const worker = await addWorker(t, lab)
-  // Names such as "db" can be a prefix of the random ID of a local task, which would win.
   await startService(lab, 'store', '--constraint', 'node.hostname==node2')
   await startService(lab, 'web', '--constraint', 'node.hostname==node1')
   await worker.client.runTask({ name: 'x', networks: [{ network: 'mynet' }] })
@@ -127,4 +126,17 @@ test('a task on another node, and a service, are explained', async t => {
     (await lab.run('logs', 'store')).stderr,
     'tapmesh: "store" is a service, not a task; none of its tasks runs on this node: store.1 on node2\n',
   )
+})
+
+test('the name of a service or of a remote task wins over the ID prefix of a local task', async t => {
+  const lab = await clusterLab(t)
+  const worker = await addWorker(t, lab)
+  const { id } = await lab.client.runTask({ name: 'bystander', networks: [{ network: 'mynet' }] })
+  const [service, remote, unused] = [2, 3, 4].map(digits => id.slice(0, digits))
+  await startService(lab, service, '--constraint', 'node.hostname==node2')
+  await worker.client.runTask({ name: remote, networks: [{ network: 'mynet' }] })
+  await until(async () => (await lab.client.dnsNames()).some(({ name }) => name === remote), remote)
+  t.regex((await lab.run('rm', '-f', service)).stderr, /is a service, not a task/)
+  t.regex((await lab.run('rm', '-f', remote)).stderr, /runs on node2/)
+  t.like(await lab.client.task(unused), { id })
 })

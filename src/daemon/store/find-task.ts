@@ -27,18 +27,21 @@ type KnownTask = NameableTask & Readonly<{
 }>
 
 /**
- * The task of this node that `which` refers to. Its own name, ID or ID prefix wins over every other form.
+ * The task of this node that `which` refers to. Its own name or ID wins over every other form. A short ID prefix comes
+ * last, because the name of a service such as "db" can be one by chance.
  * @throws NotFoundError, with the fact `node` or `service` if the name is known but is no task of this node
  */
 export function findLocalTask(parts: Parts, which: string): TaskRecord {
-  try {
-    return parts.state.tasks.find(which)
-  } catch (error) {
-    if (!(error instanceof NotFoundError)) throw error
+  const { tasks } = parts.state
+  const own = tasks.named(which) ?? tasks.get(which)
+  if (own !== undefined) return own
+  if (!tasks.list().some(({ id }) => isShortId(which, id))) {
     const task = findAnyTask(parts, which)
     if (task?.record !== undefined) return task.record
-    throw task === undefined ? (serviceError(parts, which) ?? error) : absenceError(parts, which, task)
+    const error = task === undefined ? serviceError(parts, which) : absenceError(parts, which, task)
+    if (error !== undefined) throw error
   }
+  return tasks.find(which)
 }
 
 /** On any node. The name of a slot refers to its current task, or to its last one. @throws ConflictError if ambiguous */
