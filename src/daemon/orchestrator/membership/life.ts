@@ -313,8 +313,9 @@ export class ClusterLife implements ClusterLink {
   async change<T = void>(plan: Plan<T>): Promise<T> {
     const mayWrite = (): boolean => !this.isManager || this.agreement.isRequired || !this.#hasOldTables
     if (!mayWrite() && !await this.node.until(mayWrite, TABLES_WAIT_MS)) {
-      throw notChanged('cluster.db was restored or lost, and no other node has sent the current state yet; start another '
-        + 'node, or if all are gone for good, run `tapmesh init --force-new-cluster`')
+      throw notChanged('no other node has sent the cluster state since this node joined or returned after a long absence, '
+        + 'or since cluster.db was restored or lost; start another node, or if all are gone for good, run '
+        + '`tapmesh init --force-new-cluster`')
     }
     return this.agreement.change(this.#withHistory(plan))
   }

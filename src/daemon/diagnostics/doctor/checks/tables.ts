@@ -15,7 +15,8 @@ export const tables: Check = {
     const isWaiting = state.link.lacksTables || awaitsChanges(state.link, config.paths.state)
     if (isWaiting && cluster.peers().every(peer => peer.state !== 'alive')) {
       return findingsOf(NAME, parts, [{
-        text: 'cluster.db was lost or restored; this node starts no service task until another has sent the cluster state',
+        text: 'cluster.db was lost or restored, or this node has just joined or was away for long; it starts no service '
+          + 'task until another node has sent the cluster state',
         mend: 'start or reconnect another node, which then finds this one\nif all others are gone for good, run: '
           + (state.link.isManager ? 'tapmesh init --force-new-cluster' : 'tapmesh leave --force'),
       }])
