@@ -13,7 +13,7 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  */
 export const FEATURE_LEVEL = 4
 
-/** The level of the previous release, at which a cluster can be held. */
+/** The level of 0.1.0, at which a cluster can be held. */
 export const DOWNGRADE_LEVEL = 3
 
 /** The level that introduced each feature. */

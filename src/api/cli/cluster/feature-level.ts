@@ -11,8 +11,8 @@ export function define(command: Command): void {
   command
     .description('Display the feature level of the cluster, which is the lowest among its nodes. A feature of a higher '
       + 'level is refused until those nodes are upgraded.')
-    .addOption(new Option('--max <level>', 'hold the cluster at level 3 and convert its services, so that nodes of the '
-      + 'previous release can join or return; none ends that').choices(['3', 'none']))
+    .addOption(new Option('--max <level>', 'hold the cluster at level 3 and convert its services, so that nodes of '
+      + '0.1.0 can join or return; none ends that').choices(['3', 'none']))
   addViewOptions(command, '{{.level}}')
   command.action(async ({ max, ...options }: ViewOptions & { max?: '3' | 'none' }) => {
     const show = viewPrinter(options, textOf)

@@ -1,4 +1,4 @@
-// Shows the feature level of the cluster, and holds it at that of the previous release.
+// Shows the feature level of the cluster, and holds it at that of 0.1.0.
 import { ConflictError } from '../../../base/errors.ts'
 import { compareText } from '../../../base/text.ts'
 import { clusterLevel, type DOWNGRADE_LEVEL, levelOf } from '../../../cluster/features/level.ts'
