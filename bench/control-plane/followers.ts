@@ -29,13 +29,16 @@ export type RunningFollowers = Readonly<{
 /** Whatever needs the kernel waits forever. */
 const never = (): Promise<never> => new Promise(() => {})
 const absent = new Proxy({}, { get: () => never }) as never
+const noTasks = { recovered: Promise.resolve(), unit: { acceptsTasks: true }, withFiles: never,
+  remnants: { all: new Map(), stopUnrecorded() {} } } as never
 
 export function startFollowers({ publisher, state }: ForwardingNode): RunningFollowers {
   const stateDirectory = mkdtempSync(join(tmpdir(), 'tapmesh-followers-'))
   const link = state.link!
   const { write } = link
   const config = parseConfig(`paths: { state: ${stateDirectory} }`, 'the benchmark')
-  const plane = { publisher, balancing: publisher.balancing, networksInUse: () => state.networks.list() } as never
+  const plane = { publisher, balancing: publisher.balancing, networksInUse: () => state.networks.list(),
+    tunnel: { held: new Map() } } as never
   // A follower that fails would make the changes look cheap.
   const log = pino({ level: 'error' }, { write(line) { throw new Error(line) } })
   const base = { config, log, clock: { ...systemClock, every: () => () => {} },
@@ -43,7 +46,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
   const changes = new Exclusive()
   const parts = {
     leases: new Leases(base, absent, changes),
-    agent: new ServiceAgent({ ...base, tasks: absent, contentsOf: never, openPorts: () => null }),
+    agent: new ServiceAgent({ ...base, tasks: noTasks, contentsOf: never, openPorts: () => null }),
     subnets: new HostSubnets(base, absent),
     ports: new HostPorts(base),
     ingress: new Ingress({ ...base, host: absent, reconciler: absent, record: absent, changes }),
@@ -55,7 +58,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })])
   Object.assign(link, {
     isManager: true, isCaughtUp: true, isFollowed: true, restoredTasks: new Map(), drainCounters: makeDrainCounters(),
-    contact: () => null, send() {}, callAll() {},
+    identity: { authorityKey: null }, contact: () => null, send() {}, callAll() {},
     write(writes: Parameters<typeof write>[0]) {
       write(writes)
       if (writes.length > 0) followers.schedule()

@@ -378,7 +378,8 @@ const subjects: readonly Subject[] = [
       ...under('src/daemon/runtime/tasks', 'cgroup stop-all tasks-unit')],
     jobs: ['guests/systemd'],
   },
-  { name: 'benchmarks', isReleaseOnly: true, paths: ['bench/'], jobs: ['tooling/bench-apps'] },
+  { name: 'benchmarks', isReleaseOnly: true, paths: ['bench/'],
+    jobs: ['tooling/bench-apps', 'bench/control-plane/change.long'] },
   { name: 'Vagrant', isReleaseOnly: true, paths: ['vagrant/', 'Vagrantfile'], jobs: ['package/vagrant'] },
   { name: 'lab', isReleaseOnly: true, paths: ['scripts/lab', 'scripts/demo'], jobs: ['tooling/demo', 'tooling/lab'] },
   {
