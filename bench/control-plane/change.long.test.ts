@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { change } from './change.ts'
 
 test('a change is measured with the followers of this tree', async t => {
-  t.timeout(300_000)
   const figures = await change.run(join(import.meta.dirname, '../..'), () => 2)
   t.true(figures.smallChangeUs > 0 && figures.largeChangeUs > 0, JSON.stringify(figures))
 })
