@@ -13,7 +13,7 @@ async function setUp(t: ExecutionContext) {
   const collect = async (percent: number, laterMs = 3_600_000): Promise<string[]> => {
     const unsubscribe = control.events.subscribe(({ action }) => percent -= action === 'delete' ? 10 : 0)
     const parts = { config, log, clock: { wallMs: () => Date.now() + laterMs },
-      state: { link: { lacksTables: false } } }
+      state: { link: { hasOldTables: false } } }
     await new ImageCollector(parts as never, control.tasks.images, () => percent).collect()
     unsubscribe()
     return (await control.images.list()).map(({ names }) => names[0]!.replace(/.*\/|:.*/g, '')).sort()

@@ -30,6 +30,8 @@ export class Digests {
   readonly #antiEntropy: AntiEntropy
   readonly #gossiper: Gossiper
   readonly #equal = new Map<string, boolean>()
+  /** Peers whose digest has been ours at least once since they were last forgotten. */
+  readonly #matched = new Set<string>()
   /** rounds that follow each other quickly */
   #hotRounds = 0
   #lastMs = Infinity
@@ -48,7 +50,12 @@ export class Digests {
     return this.#equal.get(peer) ?? null
   }
 
+  get hasMatched(): boolean {
+    return this.#matched.size > 0
+  }
+
   forget(peer: string): void {
+    this.#matched.delete(peer)
     this.#equal.delete(peer)
     this.#antiEntropy.forget(peer)
     if (this.#bulkFrom === peer) this.#bulkUntilMs = -1
@@ -107,7 +114,8 @@ export class Digests {
   compare(peer: string, roots: readonly Root[]): void {
     const isEqual = this.#antiEntropy.isEqual(roots)
     this.#equal.set(peer, isEqual)
-    if (!isEqual) this.hurry()
+    if (isEqual) this.#matched.add(peer)
+    else this.hurry()
   }
 
   /** Rows came that were missing here. */

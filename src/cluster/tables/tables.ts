@@ -159,6 +159,11 @@ export class Tables {
     return row.stamp.ms > this.#parts.horizonMs
   }
 
+  /** The tables have been equal with those of a peer that has been up since. Changes in flight do not end this. */
+  get hasMatched(): boolean {
+    return this.#digests.hasMatched
+  }
+
   /** After a long absence, it may have rows that the others have deleted. */
   get hasStaleRows(): boolean {
     return this.#parts.away.state !== 'here' || !this.#parts.stale.isEmpty

@@ -1,5 +1,5 @@
 // The only manager is restored beside a worker: nothing that was removed returns, and nothing finished runs again.
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { addWorker, startTestDaemon, type TestDaemon, untilKeysMayRotate } from '../../../api/server/daemon.test-kit.ts'
@@ -58,6 +58,54 @@ test('a restored node starts nothing until it has the later changes', async t =>
   })
   await until(() => !isRestored(manager.config.paths.state), 'the end of the restore')
   t.deepEqual([await client.services(), await client.tasks()], [[], []])
+})
+
+/** A service at zero replicas, whose volume on the first manager has a file. Returns the path of the file. */
+async function storeData({ client, processOf }: TestDaemon): Promise<string> {
+  await client.createService({ name: 'db', command: ['sleep', '600'], constraints: ['node.hostname==node1'],
+    mounts: [{ source: 'data', target: '/mnt' }] })
+  await processOf('db.1')
+  const file = `${(await client.volume('data')).mountpoint}/rows`
+  writeFileSync(file, 'committed')
+  await client.updateService('db', { replicas: 0 })
+  await until(async () => (await client.volume('data')).tasks.length === 0, 'the removal of the task')
+  return file
+}
+
+test('a restored node prunes nothing until it has the later changes', async t => {
+  const { manager, untilEqual, worker } = await pair(t)
+  const { client } = manager
+  const backup = await backUp(manager)
+  const file = await storeData(manager)
+  await untilEqual()
+  await worker.restart(async () => {
+    await restoreFrom(manager, backup)
+    await t.throwsAsync(client.pruneVolumes({ all: true }), { message: /^cannot prune volumes: this node has not/ })
+  })
+  await until(() => !isRestored(manager.config.paths.state), 'the end of the restore')
+  t.deepEqual(await client.pruneVolumes({ all: true }), [])
+  t.true(existsSync(file))
+})
+
+test('a node that missed a deploy does not prune the volume of the service', async t => {
+  const { manager: node, untilEqual, worker: other } = await pair(t)
+  const file = await storeData(node)
+  await node.client.removeService('db')
+  await node.client.updateNode('node2', { role: 'manager' })
+  await untilEqual()
+  let stopOther: Promise<void> | undefined
+  const { promise: pruned, resolve: endPrune } = Promise.withResolvers<void>()
+  await node.restart(async () => {
+    await other.client.createService({ name: 'db', command: ['sleep', '600'], replicas: 0,
+      mounts: [{ source: 'data', target: '/mnt' }] })
+    await new Promise<void>(stopped => void (stopOther = other.restart(() => (stopped(), pruned))))
+  })
+  await t.throwsAsync(node.client.pruneVolumes({ all: true }), { message: /a service has used volume "data", and / })
+  endPrune()
+  await stopOther
+  await until(async () => (await node.client.volume('data')).services !== undefined, 'the service')
+  t.deepEqual(await node.client.pruneVolumes({ all: true }), [])
+  t.true(existsSync(file))
 })
 
 test('the result of a job survives, also if no other node has heard of it', async t => {

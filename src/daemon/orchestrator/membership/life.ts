@@ -241,6 +241,11 @@ export class ClusterLife implements ClusterLink {
     return this.#isFirst || this.node.tables.peers().some(peer => peer.isEqual === true)
   }
 
+  get mayMissChanges(): boolean {
+    const hasOtherManager = (all: boolean): boolean => this.managers(all).some(({ id }) => id !== this.nodeId)
+    return hasOtherManager(true) && !(hasOtherManager(false) && this.node.tables.hasMatched)
+  }
+
   get lacksTables(): boolean {
     const { tables } = this.node
     const marker = this.#peerMarker
@@ -311,7 +316,7 @@ export class ClusterLife implements ClusterLink {
   }
 
   async change<T = void>(plan: Plan<T>): Promise<T> {
-    const mayWrite = (): boolean => !this.isManager || this.agreement.isRequired || !this.#hasOldTables
+    const mayWrite = (): boolean => !this.isManager || this.agreement.isRequired || !this.hasOldTables
     if (!mayWrite() && !await this.node.until(mayWrite, TABLES_WAIT_MS)) {
       throw notChanged('no other node has sent the cluster state since this node joined or returned after a long absence, '
         + 'or since cluster.db was restored or lost; start another node, or if all are gone for good, run '
@@ -333,7 +338,7 @@ export class ClusterLife implements ClusterLink {
   }
 
   /** A direct write would be based on rows that may be outdated, and this node may not know yet that managers vote. */
-  get #hasOldTables(): boolean {
+  get hasOldTables(): boolean {
     return this.lacksTables || awaitsChanges(this, this.#host.config.paths.state)
   }
 

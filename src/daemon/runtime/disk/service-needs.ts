@@ -12,7 +12,7 @@ import type { Needs } from '../../network/parts.ts'
 type Parts = Needs<'config' | 'state'>
 
 export function knowsServices({ config, state: { link } }: Parts): boolean {
-  return link === null ? !isThere(`${config.paths.state}/identity`) : !link.lacksTables
+  return link === null ? !isThere(`${config.paths.state}/identity`) : !link.hasOldTables
 }
 
 /** @throws ConflictError */
@@ -20,6 +20,19 @@ export function checkKnowsServices(parts: Parts, objects: 'images' | 'volumes'):
   if (knowsServices(parts)) return
   throw new ConflictError(`cannot prune ${objects}: this node has not received the cluster's services, which may need `
     + `them; try again when it has reached another node, or remove the ${objects} by name`)
+}
+
+/**
+ * A stack may have been deployed again while this node was away.
+ * @param volume one that a service has used, and that no known service needs
+ * @throws ConflictError
+ */
+export function checkHasLatestServices({ state: { link } }: Parts, volume: string): void {
+  if (link?.mayMissChanges !== true) return
+  throw new ConflictError(
+    `cannot prune volumes: a service has used volume "${volume}", and this node may have missed a `
+      + 'deploy that needs it; try again when it has reached another manager, or remove the volumes by name',
+  )
 }
 
 /** Each service with its current spec, and again with its previous one. */

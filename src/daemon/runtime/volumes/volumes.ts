@@ -12,7 +12,7 @@ import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { directorySizes, type Sizes } from '../disk/directory-sizes.ts'
-import { checkKnowsServices, serviceVolumes } from '../disk/service-needs.ts'
+import { checkHasLatestServices, checkKnowsServices, serviceVolumes } from '../disk/service-needs.ts'
 import { MountedVolumes } from './mounted.ts'
 import { dataIn, type VolumeFacts, VolumeStore } from './store.ts'
 import type { VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
@@ -220,9 +220,12 @@ export class Volumes {
   /** @throws ConflictError */
   prunable({ all, labels, labelsNot }: VolumePruneSpec): VolumeView[] {
     checkKnowsServices(this.#parts, 'volumes')
-    return this.list().filter(volume => volume.tasks.length === 0 && volume.services === undefined && (all || volume.isOwn)
-      && !this.#isReserved(volume.name) && !this.#transfers.has(volume.name)
+    const unused = this.list().filter(volume => volume.tasks.length === 0 && volume.services === undefined
+      && (all || volume.isOwn) && !this.#isReserved(volume.name) && !this.#transfers.has(volume.name)
       && labels.every(label => hasLabel(volume.labels, label)) && !labelsNot.some(label => hasLabel(volume.labels, label)))
+    const former = unused.find(({ name }) => Object.keys(this.store.usesOf(name)).length > 0)
+    if (former !== undefined) checkHasLatestServices(this.#parts, former.name)
+    return unused
   }
 
   prune(spec: VolumePruneSpec, isChosen: (name: string) => boolean = () => true): string[] {

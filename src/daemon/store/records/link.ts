@@ -43,6 +43,10 @@ export interface ClusterLink {
   readonly isCaughtUp: boolean
   /** This node has joined, or has lost or discarded its rows, and has not yet received all tables from another node. */
   readonly lacksTables: boolean
+  /** It lacks the tables, or has those of a backup without the later changes. */
+  readonly hasOldTables: boolean
+  /** Other managers may have made changes since this node started, or lost contact with them. */
+  readonly mayMissChanges: boolean
   /** The other nodes of the cluster that gossip knows, including those that are down. */
   readonly peerIds: readonly string[]
   /** The packet path was given all that the rows say. */

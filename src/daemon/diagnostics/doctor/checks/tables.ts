@@ -1,7 +1,6 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
-import { awaitsChanges } from '../../../store/restored.ts'
 
 const NAME = 'tables'
 /** While many things are made, tables differ for a moment all the time. */
@@ -12,8 +11,7 @@ export const tables: Check = {
   run: async parts => {
     const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
-    const isWaiting = state.link.lacksTables || awaitsChanges(state.link, config.paths.state)
-    if (isWaiting && cluster.peers().every(peer => peer.state !== 'alive')) {
+    if (state.link.hasOldTables && cluster.peers().every(peer => peer.state !== 'alive')) {
       return findingsOf(NAME, parts, [{
         text: 'cluster.db was lost or restored, or this node has just joined or was away for long; it starts no service '
           + 'task until another node has sent the cluster state',
