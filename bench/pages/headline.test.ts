@@ -28,8 +28,8 @@ function tunnel(bridged = [100, 100]) {
 test('the table leads with applications, pairs rounds, and compares with the bridged path', t => {
   const lines = headlineOf(apps(), tunnel()).split('\n')
   t.is(lines[2], '| HTTP 600 B, 64 connections | 4,000/s | 6,000/s | 1.50× (better) [1.00–1.75] |')
-  t.is(lines.filter(line => line.includes('encrypted, against wireguard-go |')).length, 2)
-  t.deepEqual(lines.slice(2 + ROWS.length, -2), [
+  t.false(lines.some(line => line.includes('encrypted')))
+  t.deepEqual(lines.slice(2 + ROWS.filter(({ service }) => service.access !== 'encrypted').length, -2), [
     '| Request/response, 1 connection | 400/s | 100/s | 4.00× (better) [3.50–4.50] |',
     '| Ping every 10 ms, p50 | 400 µs | 100 µs | 4.00× (worse) [3.50–4.50] |',
     '| TCP, 1 stream | 400 Gbit/s | 100 Gbit/s | 4.00× (better) [3.50–4.50] |',

@@ -33,13 +33,13 @@ export function headlineOf(apps: AppsReport, tunnel: Report): string {
 }
 
 function applicationLines(apps: AppsReport): string[][] {
-  return APPLICATION_ROWS.map(({ key, service, title }) => {
+  // The reference of the encrypted rows defeats the offloads of wireguard-go, so their ratios flatter tapmesh.
+  return APPLICATION_ROWS.filter(({ service }) => service.access !== 'encrypted').map(({ key, title }) => {
     const series = seriesOf(apps, key, 'perSecond')
     const ratios = pairedRatios(series, 'tapmesh', 'kernel')
     requireRounds(title, ratios.length, 'bench/apps')
     const rates = ['tapmesh', 'kernel'].map(subject => `${threeDigits(median(valuesOf(series, subject)))}/s`)
-    const name = service.access === 'encrypted' ? `${title}, against wireguard-go` : title
-    return [name, ...rates, ratioText(quartilesOf(ratios), 'higher')]
+    return [title, ...rates, ratioText(quartilesOf(ratios), 'higher')]
   })
 }
 
