@@ -9,6 +9,7 @@ import type { HostPlanView } from '../daemon/network/host/views.ts'
 import type { BalancedView, FlowsView, LbRuleView } from '../daemon/network/lb/views.ts'
 import type {
   ClusterChangeView, ClusterView, FeatureLevelView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView, TableView, TokenView,
+  UpdatedNodeView,
 } from '../daemon/orchestrator/membership/views.ts'
 import type { KubernetesUpdate } from '../cluster/policy/kubernetes.ts'
 import type { PolicyChanged, PolicyView } from '../daemon/orchestrator/policies/views.ts'
@@ -52,7 +53,7 @@ export type { LoggedOutput } from './log-frames.ts'
 export type { Facts } from '../base/errors.ts'
 
 export type {
-  ClusterChangeView, ClusterView, JoinedView, LastClusterView, NodeView, PeerView, PingView,
+  ClusterChangeView, ClusterView, JoinedView, LastClusterView, NodeView, PeerView, PingView, UpdatedNodeView,
   TableRowView, TableView, TokenView,
 } from '../daemon/orchestrator/membership/views.ts'
 export type { EndpointView } from '../daemon/network/endpoints/views.ts'
@@ -217,7 +218,7 @@ export function makeClient(options: ClientOptions = {}) {
     rotateKeys: (): Promise<ClusterView> => call('rotateKeys'),
     nodes: (): Promise<NodeView[]> => call('nodes'),
     node: (which: string): Promise<NodeView> => call('node', which),
-    updateNode: (which: string, body: NodeUpdate): Promise<NodeView> => call('updateNode', which, body),
+    updateNode: (which: string, body: NodeUpdate): Promise<UpdatedNodeView> => call('updateNode', which, body),
     clusterVolumes: (): Promise<ClusterVolumeView[]> => call('clusterVolumes'),
     nodeTasks: (which: string): Promise<ServiceTaskView[]> => call('nodeTasks', which),
     removeNode: (which: string, force = false) => call('removeNode', which, { force: force || undefined }),

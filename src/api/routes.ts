@@ -190,7 +190,7 @@ export const ROUTES = {
       + 'node that is no longer listed is also accepted, and its certificate is revoked.' },
   nodeTasks: { method: 'GET', path: '/v1/nodes/:node/tasks', list: 'serviceTaskShape',
     summary: 'List the service tasks on a node' },
-  updateNode: { method: 'POST', path: '/v1/nodes/:node/update', body: 'nodeUpdate', json: 'nodeShape',
+  updateNode: { method: 'POST', path: '/v1/nodes/:node/update', body: 'nodeUpdate', json: 'updatedNodeShape',
     slow: true, summary: 'Update a node',
     description: 'Omitted fields are unchanged. A change of role waits for a node that is up; until the node has '
       + 'completed it, `pendingRole` is set.' },

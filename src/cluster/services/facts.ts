@@ -33,7 +33,9 @@ export type PartitionRule = 'majority' | 'continue'
 
 export type NetworkFact = Readonly<{ id: string; name: string }>
 
-export type ServiceFact = Readonly<Pick<ServiceRow, 'generation' | 'spec' | 'spreads' | 'version'> & { id: string }>
+export type ServiceFact = Readonly<
+  Pick<ServiceRow, 'generation' | 'givenUp' | 'spec' | 'spreads' | 'version'> & { id: string }
+>
 
 export type TaskFact = ServiceTaskRow & Readonly<{
   /** 25 digits */
@@ -59,6 +61,7 @@ export class ClusterFacts {
   readonly volumes = new WatchedMap<VolumeFact>()
   /** By node id. */
   readonly volumesOn = this.volumes.index(volume => volume.node)
+  readonly volumesNamed = this.volumes.index(volume => volume.name)
   /** By policy id: the stamp of its last change, which may be its removal. */
   readonly policyStamps = new WatchedMap<bigint>()
   /** The settings of the cluster, as its only entry. */

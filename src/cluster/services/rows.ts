@@ -211,6 +211,8 @@ export const serviceHistory = z.object({
   awaitedPolicies: z.record(id, z.string().regex(/^\d{1,20}$/)).optional(),
   /** The contents of its secrets and configs, by their ids: secrets/pins.ts. */
   pins: z.record(id, contentPin).optional(),
+  /** By node ID: when the owner excluded a node that has data of the service. See placement/volume-rule.ts. */
+  givenUp: z.record(id, ms).optional(),
 })
 
 /** In hex, with slot 1 as the lowest bit. */

@@ -27,7 +27,8 @@ export const hasFields = (value: Uint8Array): boolean => FIELDS_PREFIX.equals(va
 
 /** The value of a service's row. The lineage is left out if it would take the row over a size limit. */
 export function encodeService(row: ServiceRow): Uint8Array {
-  const { spec, version, generation, spreads, isRenewal, createdAt, updatedAt, lineage, awaitedPolicies, pins } = row
+  const { spec, version, generation, spreads, isRenewal, createdAt, updatedAt, lineage, awaitedPolicies, pins,
+    givenUp } = row
   const stored = {
     [isLegacy(spec.task) ? 'spec' : 'service']: storedSpec(spec),
     version,
@@ -38,6 +39,7 @@ export function encodeService(row: ServiceRow): Uint8Array {
     updatedAt,
     awaitedPolicies,
     pins,
+    givenUp,
   }
   const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
   if (value.length <= VALUE_OCTETS_MAX) return value

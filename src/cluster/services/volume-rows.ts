@@ -2,6 +2,7 @@
 // a new boot voids owned rows, and a slot must not start elsewhere while they are written again.
 import { z } from 'zod'
 import type { TableSpec } from '../tables/events.ts'
+import { STORAGE_KINDS } from './spec/volume-storage.ts'
 
 export const TABLE_VOLUME = 'volume'
 export const VOLUME_TABLE: TableSpec = { name: TABLE_VOLUME, owned: false }
@@ -20,6 +21,8 @@ export const volumeRow = z.object({
   uses: volumeUses,
   /** It has no files, and no slot has used it. */
   isBlank: z.boolean().optional(),
+  /** Absent: its data is on the node. 0.2.0 takes every row for such a volume, and so keeps its slots in place. */
+  storage: z.enum(STORAGE_KINDS).optional(),
 })
 export type VolumeRow = z.output<typeof volumeRow>
 
@@ -28,7 +31,7 @@ export type VolumeFact = Readonly<VolumeRow & { name: string; node: string }>
 
 export const volumeKey = (node: string, name: string): string => `${node}/${name}`
 
-export function volumeFactOf(key: string, { isBlank, uses }: VolumeRow): VolumeFact {
+export function volumeFactOf(key: string, { isBlank, storage, uses }: VolumeRow): VolumeFact {
   const slash = key.indexOf('/')
-  return { node: key.slice(0, slash), name: key.slice(slash + 1), uses, isBlank }
+  return { node: key.slice(0, slash), name: key.slice(slash + 1), uses, isBlank, storage }
 }

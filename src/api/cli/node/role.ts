@@ -1,6 +1,6 @@
 // What `node promote`, `node demote` and `node update --role` share.
 import type { Command } from 'commander'
-import type { NodeView } from '../../client.ts'
+import type { NodeView, UpdatedNodeView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { forEachName } from '../output.ts'
@@ -12,7 +12,7 @@ export async function changeRoles(command: Command, names: string[], role: NodeV
   await forEachName(names, async name => {
     const before = await client.node(name)
     if (before.role === role && before.pendingRole === undefined) return `Node ${name} is already a ${role}.`
-    reportPendingRole(await client.updateNode(before.id, { role }))
+    reportUpdate(await client.updateNode(before.id, { role }))
     return role === 'manager' ? `Node ${name} promoted to a manager in the cluster.`
       : `Manager ${name} demoted in the cluster.`
   })
@@ -20,7 +20,8 @@ export async function changeRoles(command: Command, names: string[], role: NodeV
   if (managers.length === 2) complain(TWO_MANAGERS)
 }
 
-export function reportPendingRole({ name, pendingRole, status }: NodeView): void {
+export function reportUpdate({ name, pendingRole, status, warnings = [] }: UpdatedNodeView): void {
+  for (const warning of warnings) complain(warning)
   if (pendingRole === undefined) return
   complain(status === 'Ready'
     ? `node ${name} has not become a ${pendingRole} yet and keeps trying; check the log of its daemon`

@@ -6,7 +6,7 @@ import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
-import { reportPendingRole } from './role.ts'
+import { reportUpdate } from './role.ts'
 import { volumesInUseOn } from './volumes.ts'
 
 type Options = {
@@ -27,7 +27,7 @@ export function define(command: Command): void {
     .option('--role <role>', '"worker" or "manager": see `tapmesh node promote` and `tapmesh node demote`')
     .action(async (node: string, options: Options) => {
       const client = clientOf(command)
-      reportPendingRole(await client.updateNode(node, changeOf(options)))
+      reportUpdate(await client.updateNode(node, changeOf(options)))
       const volumes = options.availability === 'drain' ? await volumesInUseOn(client, node) : null
       if (volumes !== null) {
         complain(`warning: tasks stop and wait for ${node}, which has their volumes: ${volumes}; `

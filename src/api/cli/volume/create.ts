@@ -11,11 +11,13 @@ type Options = { driver?: string; label?: string[]; opt?: string[] }
 
 export function define(command: Command): void {
   command
-    .description('Create a volume on this node. An existing volume is left unchanged. Services create their volumes '
+    .description('Create a volume on this node. An existing volume is left unchanged, except for the label '
+      + 'tapmesh.storage. Services create their volumes '
       + 'automatically on the nodes that run their tasks. With the options type, device and o, the volume is a file '
       + 'system that is mounted while tasks use it: a directory (type=none, o=bind), tmpfs, nfs, cifs, or any other '
-      + 'that the kernel mounts without a helper. Removing such a volume never deletes its data. The tasks of a '
-      + 'service can move between nodes if its own mount has the options of a network file system or tmpfs.')
+      + 'that the kernel mounts without a helper. Removing such a volume never deletes its data. A volume keeps '
+      + 'the tasks of a service on its node, unless it is a network file system or tmpfs, or has the label '
+      + 'tapmesh.storage=shared or tapmesh.storage=disposable.')
     .argument('[name]', 'volume name (default: generated)')
     .option('-d, --driver <name>', 'volume driver; only "local" is supported')
     .option('--label <key=value>', 'set a label (repeatable)', collect)
@@ -29,5 +31,5 @@ export function define(command: Command): void {
     })
   addExample(command, 'tapmesh volume create --label team=blue data',
     'tapmesh volume create -o type=nfs -o o=addr=nas.example.com,nfsvers=4 -o device=:/export media',
-    'tapmesh volume create -o type=none -o o=bind -o device=/srv/site site')
+    'tapmesh volume create -o type=none -o o=bind -o device=/mnt/gluster/site --label tapmesh.storage=shared site')
 }

@@ -16,7 +16,6 @@ import type { RolloutRow } from '../rows.ts'
 import { type NextTask, ServiceSlots, type Slot, type SlotPlan } from './slot-plans.ts'
 import { compareSlots, isWantedSlot, scaledSlots, wantedSlots } from '../slots.ts'
 import { isCurrent } from '../templates.ts'
-import { volumeOf, volumeTaskOf } from './volume-homes.ts'
 import { VolumeMap } from './volume-map.ts'
 import type { VolumeFact } from '../volume-rows.ts'
 
@@ -334,7 +333,7 @@ function minorityPlace(decider: Decider, plan: SlotPlan, reason: string): Place 
   const { placement } = decider
   const { handover, holder, service, slot } = plan
   const keeper = keeperOf(plan)
-  const tied = placement.tentatively(() => volumePlace(decider, service, plan))
+  const tied = placement.tentatively(() => decider.volumeMap.place(service, plan, false))
   if (tied?.node === null) return { ...tied, others: NOTHING.others }
   if (keeper === null || (tied !== null && tied.node !== keeper)) return { node: null, others: NOTHING.others, reason }
   if (holder !== null) placement.recount(holder, -1, handover === 'standby')
@@ -344,18 +343,10 @@ function minorityPlace(decider: Decider, plan: SlotPlan, reason: string): Place 
   return { node: chosen.node, others: NOTHING.others, reason: isLacking ? reason : chosen.reason }
 }
 
-/** Null if no volume decides. */
-function volumePlace({ placement, volumeMap }: Decider, service: ServiceFact, state: SlotState,
-): Omit<Place, 'others'> | null {
-  const keeper = volumeTaskOf(service, state)
-  return volumeMap.place(service, state.slot, keeper)
-    ?? (keeper && placement.stayWithVolume(service, keeper.node, volumeOf(service.spec, state.slot)!))
-}
-
 /** @param moves only a volume keeps the slot on its node */
 function stay(decider: Decider, service: ServiceFact, state: SlotState, moves: boolean): Place | null {
   const { placement } = decider
-  const tied = volumePlace(decider, service, state)
+  const tied = decider.volumeMap.place(service, state, moves)
   if (tied !== null) return { ...tied, others: NOTHING.others }
   const node = moves ? null : placement.stay(service, homeOf(state))
   return node === null ? null : { node, others: placement.othersFor(service, node), reason: '' }

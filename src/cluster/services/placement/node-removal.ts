@@ -12,7 +12,9 @@ const VOLUMES_NAMED_MAX = 5
 
 /** A clause that ends in "; ", or nothing if these nodes have no volumes. One that was published as blank may have files by now. */
 export function removalWarning(nodes: readonly Named[], volumesOn: VolumesOn): string {
-  const all = nodes.flatMap(({ id, name }) => [...volumesOn(id).values()].map(volume => `${volume.name} on ${name}`))
+  const all = nodes.flatMap(({ id, name }) =>
+    [...volumesOn(id).values()].flatMap(volume => volume.storage === undefined ? `${volume.name} on ${name}` : [])
+  )
   if (all.length === 0) return ''
   const more = all.length > VOLUMES_NAMED_MAX ? ` and ${all.length - VOLUMES_NAMED_MAX} more` : ''
   return `removing a node gives up the data in its volumes (${

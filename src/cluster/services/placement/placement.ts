@@ -4,7 +4,7 @@
 // service reserves for its tasks must be left there.
 import { plural } from '../../../base/text.ts'
 import type { BlockedServices } from './blocked.ts'
-import { fits, lackOf, meetsAll } from '../spec/constraints.ts'
+import { fits, lackOf, meetsAll, shownConstraint, unmetBy } from '../spec/constraints.ts'
 import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
 import { nodeArgument, removalWarning, type VolumesOn } from './node-removal.ts'
 import { type HostPort, PortClaims } from '../spec/port-claims.ts'
@@ -103,25 +103,22 @@ export class Placement {
     return home
   }
 
-  /**
-   * For a slot whose volume is on `home`: that node, with one more task counted, or why it has to wait for
-   * it. null: it may go anywhere, for the node is forgotten, or ruled out by a constraint.
-   */
-  stayWithVolume(service: ServiceFact, home: string, volume: string): { node: string | null; reason: string } | null {
-    const node = this.#nodes.get(home)
-    if (node === undefined || !fits(service.spec.task, node)) return null
-    const { availability, isAlive, name } = node
-    if (node.isRestarting === true) return this.waitFor(home)
-    const why = !isAlive ? 'which is down' : availability !== 'active' ? `whose availability is "${availability}"`
+  /** For a slot whose volume is on `node`: that node, with one more task counted, or why the slot has to wait for it. */
+  stayWithVolume(service: ServiceFact, node: NodeFact, volume: string): { node: string | null; reason: string } {
+    const { availability, id: home, isAlive, name } = node
+    const misfit = misfitOf(service, node)
+    if (misfit === null && node.isRestarting === true) return this.waitFor(home)!
+    const why = !isAlive ? 'which is down' : misfit ?? (availability !== 'active' ? `whose availability is "${availability}"`
       : !this.#hasPorts(service.id, home) ? 'where its host-mode port is already in use'
         : this.#isFull(service, home) ? 'which has the maximum number of replicas'
-          : this.#hasRoom(service.id, home) ? '' : 'which has insufficient resources'
+          : this.#hasRoom(service.id, home) ? '' : 'which has insufficient resources')
     if (why !== '') {
       const argument = nodeArgument(node, this.#nodes.values())
       const constraint = `node.${argument === name ? 'hostname' : 'id'}!=${argument}`
       const pins = this.#pinsTo(node, service).map(text => `--constraint-rm ${shellQuoted(text)} `).join('')
-      const keep = !isAlive || availability === 'active' ? ''
-        : `move the volume, or run \`tapmesh node update --availability active ${argument}\`; `
+      const keep = !isAlive ? '' : misfit !== null ? `change ${name} or the service, or move the volume; `
+        : availability === 'active' ? ''
+          : `move the volume, or run \`tapmesh node update --availability active ${argument}\`; `
       return { node: null, reason: `volume "${volume}" is on ${name}, ${why}; `
         + `${isAlive || pins !== '' ? keep : this.otherVolumesWarning(node, volume)}to start elsewhere without its data, `
         + `run \`tapmesh service update ${pins}--constraint-add ${constraint} ${service.spec.name}\``
@@ -179,6 +176,11 @@ export class Placement {
     const { nodes } = this.#candidatesOf(service)
     return !this.#needs.has(service.id) ? nodes : nodes.filter(other =>
       other === node || this.#hasRoom(service.id, other) && this.#hasPorts(service.id, other))
+  }
+
+  /** The nodes that take new tasks of the service, if they have room. */
+  candidatesFor(service: ServiceFact): readonly string[] {
+    return this.#candidatesOf(service).nodes
   }
 
   hasTask(service: ServiceFact, node: string): boolean {
@@ -312,6 +314,14 @@ export class Placement {
     addTo(this.#perNode, node, tasks)
     addIn(this.#perService, service, node, tasks)
   }
+}
+
+/** A clause about a node that may not run the tasks of a service; null if it may. */
+function misfitOf({ spec: { task } }: ServiceFact, node: NodeFact): string | null {
+  const [unmet] = unmetBy(task.constraints, node)
+  if (unmet !== undefined) return `which does not meet the constraint ${shownConstraint(unmet)}`
+  const lack = lackOf(task, node)
+  return lack && `which has ${lack}`
 }
 
 function reasonsOf({ spec: { task } }: ServiceFact, unfit: readonly NodeFact[], away: number): string[] {

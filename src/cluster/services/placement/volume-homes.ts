@@ -1,7 +1,7 @@
 // Where the named volumes of a slot are. Their files stay on the node on which its tasks have run, so the
 // slot waits for that node when it takes no tasks, and does not begin empty elsewhere.
 import { compareAge, lastOf, type SlotState } from './claims.ts'
-import { namedVolumeOf } from '../spec/mounts.ts'
+import { namedVolumesOf } from '../spec/mounts.ts'
 import type { ServiceFact, TaskFact } from '../facts.ts'
 import { isLive } from '../slots.ts'
 
@@ -15,9 +15,14 @@ export function volumeTaskOf({ spec }: Pick<ServiceFact, 'spec'>, { ended, holde
   return holder ?? leaving[0] ?? lastOf(past)
 }
 
-/** The name of a volume that ties a slot to its node, as people know it; null: there is none. */
-export function volumeOf({ mode, task: { mounts } }: ServiceFact['spec'], slot: string): string | null {
-  return mode === 'global' ? null : namedVolumeOf(mounts)?.replaceAll(/\{\{\s*\.Task\.Slot\s*\}\}/g, slot) ?? null
+/**
+ * The name of a volume that may tie a slot to its node, as people know it; null: there is none.
+ * @param isChosen gets an index into namedVolumesOf()
+ */
+export function volumeOf({ mode, task: { mounts } }: ServiceFact['spec'], slot: string,
+  isChosen: (n: number) => boolean = () => true): string | null {
+  const name = mode === 'global' ? undefined : namedVolumesOf(mounts).find((_, n) => isChosen(n))
+  return name?.replaceAll(/\{\{\s*\.Task\.Slot\s*\}\}/g, slot) ?? null
 }
 
 /** One that was refused, or withdrawn before it came so far, has written nothing. */

@@ -13,14 +13,18 @@ type Scene = {
   constraints?: string[]
   tasks?: TaskFact[]
   n1?: Partial<NodeFact>
+  givenUp?: Record<string, number>
+  mount?: object
 }
 
 /** Without volumes, the order of preference is n3, n2, n1. */
 const LOAD = [taskOf('web.1@n1'), taskOf('web.2@n1'), taskOf('web.3@n2')]
 
-function placesOf({ volumes, sources = ['data'], replicas = 1, constraints = [], tasks = [], n1 }: Scene): string {
-  const mounts = sources.map(source => ({ type: 'volume' as const, source, target: `/${source}` }))
-  const service = serviceOf('db', replicas, { mounts, constraints })
+function placesOf(
+  { volumes, sources = ['data'], replicas = 1, constraints = [], tasks = [], n1, givenUp, mount }: Scene,
+): string {
+  const mounts = sources.map(source => ({ type: 'volume' as const, source, target: `/${source}`, ...mount }))
+  const service = { ...serviceOf('db', replicas, { mounts, constraints }), givenUp }
   const plans = decide({
     nodes: ['n1', 'n2', 'n3'].map(id => nodeOf(id, { level: 4, ...(id === 'n1' && n1) })),
     services: [service],
@@ -40,6 +44,13 @@ const refused = taskOf('db.1@n1', 'rejected')
 const ON_N1 = { 'n1/data': {} }
 const DOWN = { isAlive: false }
 const BLANK = { isBlank: true }
+const DRAINED = { availability: 'drain' } as const
+const UNFIT = { constraints: ['node.labels.zone!=a'], n1: { labels: { zone: 'a' } } }
+const WAITS =
+  /^volume "data" is on n1, which does not meet the constraint node.labels.zone!=a; .*node.hostname!=n1 db`$/
+const shared = (at?: number) => ({ storage: 'shared' as const, ...at && used(at) })
+const CACHE = { storage: 'disposable' } as const
+const BIND = { type: 'none', o: 'bind', device: '/mnt/gluster' }
 
 const scenes: [name: string, scene: Scene, places: RegExp][] = [
   ['no node has the volume', { volumes: {} }, /^n3$/],
@@ -47,6 +58,43 @@ const scenes: [name: string, scene: Scene, places: RegExp][] = [
   ['its node is down', { volumes: ON_N1, n1: DOWN }, /^volume "data" is on n1, which is down; /],
   ['its node is not listed', { volumes: { 'n9/data': {} } }, /^volume "data" is on node n9, .*node rm -f n9`$/],
   ['a constraint excludes its node', { volumes: ON_N1, constraints: ['node.hostname!=n1'] }, /^n3$/],
+  ['its node has changed', { volumes: { 'n1/data': used(5) }, ...UNFIT }, WAITS],
+  ['its node has changed before the first task', { volumes: ON_N1, ...UNFIT }, WAITS],
+  ['its node has changed, and only a task shows that', { volumes: {}, tasks: [ran('db.1@n1')], ...UNFIT }, WAITS],
+  ['its node has changed, and another has an older copy', { volumes: { 'n1/data': used(5), 'n2/data': used(3) },
+    ...UNFIT },
+    WAITS],
+  ['the node of a replica has changed', { replicas: 2, volumes: { 'n1/data': used(5, 'db/2') }, ...UNFIT },
+    /^n3 volume /],
+  ['the owner has excluded its node', { volumes: { 'n1/data': used(5) }, givenUp: { n1: 5 }, ...UNFIT }, /^n3$/],
+  ['it was used after the owner excluded its node', { volumes: { 'n1/data': used(6) }, givenUp: { n1: 5 }, ...UNFIT },
+    WAITS],
+  ['a node that was excluded fits again', { volumes: { 'n1/data': used(5) }, givenUp: { n1: 5 } }, /^n1$/],
+  ['it is shared', { volumes: { 'n1/data': shared(5), 'n2/data': shared(), 'n3/data': shared() }, n1: DRAINED,
+    tasks: [ran('db.1@n1')] }, /^n3$/],
+  ['it is shared, and a node lacks it', { volumes: { 'n1/data': shared(5), 'n2/data': shared(), 'n3/data': BLANK },
+    n1: DOWN },
+    /^n2$/],
+  ['it is shared, and its node is up', { volumes: { 'n1/data': shared(5), 'n2/data': shared() },
+    tasks: [ran('db.1@n1')] },
+    /^n1$/],
+  ['it is shared, and no other node has it', { volumes: { 'n1/data': shared(5) }, constraints: ['node.hostname!=n1'] },
+    /^shared volume "data" exists only on n1; create it/],
+  ['the slot used a local one of a shared name', { volumes: { 'n1/data': used(5), 'n2/data': shared() }, n1: DOWN },
+    /^volume "data" is on n1/],
+  ['one is shared and one local', { sources: ['a', 'b'],
+    volumes: { 'n1/a': shared(5), 'n3/a': shared(), 'n1/b': used(5) }, n1: DOWN }, /^volume "b" is on n1/],
+  ['the node of the local one lacks the shared one', { sources: ['a', 'b'], volumes: { 'n3/a': shared(), 'n1/b': {} } },
+    /^volume "b" is on n1, which lacks shared volume "a"/],
+  ['it is disposable', { volumes: { 'n1/data': CACHE }, tasks: [ran('db.1@n1')], n1: DOWN }, /^n3$/],
+  ['it is disposable, and another node has it', { volumes: { 'n1/data': CACHE, 'n2/data': CACHE }, n1: DOWN }, /^n2$/],
+  ['the mount declares it disposable', { volumes: ON_N1, n1: DOWN,
+    mount: { labels: { 'tapmesh.storage': 'disposable' } } },
+    /^n3$/],
+  ['the mount declares it shared', { volumes: { 'n1/data': used(5) }, n1: DOWN,
+    mount: { driverOptions: BIND, labels: { 'tapmesh.storage': 'shared' } } }, /^n3$/],
+  ['the mount no longer declares it shared', { volumes: { 'n1/data': shared(5), 'n2/data': shared(3) }, n1: DOWN,
+    mount: { driverOptions: BIND } }, /^volume "data" is on n1/],
   ['a node has level 3', { volumes: { 'n2/data': {} }, n1: { level: 3, ...DOWN } }, /^n3$/],
   ['the service is global', { volumes: ON_N1, replicas: null }, /^n1 n2 n3$/],
   ['it was moved', { volumes: { 'n2/data': {} }, tasks: [ran('db.1@n1')] }, /^n2$/],

@@ -1,24 +1,27 @@
-// Places a slot by the volumes that the nodes have published. Unlike task rows, these outlive the service.
-import { compareText } from '../../../base/text.ts'
+// Chooses a node for a slot among those that its volumes allow (volume-rule.ts), or explains why the slot waits.
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { supports } from '../../features/level.ts'
-import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
-import { isLive } from '../slots.ts'
-import { fits } from '../spec/constraints.ts'
+import type { NodeFact, ServiceFact } from '../facts.ts'
 import type { VolumeFact } from '../volume-rows.ts'
 import type { BlockedServices } from './blocked.ts'
+import { homeOf, type SlotState } from './claims.ts'
+import { shortList } from './minority.ts'
 import type { VolumesOn } from './node-removal.ts'
 import type { Placement } from './placement.ts'
-import { slotKey } from './vacancies.ts'
-import { isSharedName, volumeNamesOf } from './volume-names.ts'
+import { volumeOf, volumeTaskOf } from './volume-homes.ts'
+import { volumeNamesOf } from './volume-names.ts'
+import { type Copies, type Home, lastUseMs, locate, type Location } from './volume-rule.ts'
 
 type Choice = { node: string | null; reason: string }
 
 const nameTopic = (name: string): string => `volumes named ${name}`
 const nodeTopic = (node: string): string => `volumes on ${node}`
 
+/** The first of the volumes that a node does not have. */
+const lackOn = (node: string, volumes: readonly Copies[]): Copies | undefined =>
+  volumes.find(copies => !copies.some(copy => copy.node === node))
+
 export class VolumeMap {
-  /** By volumeKey(). */
+  /** By volumeKey(). Unlike task rows, these outlive the service. */
   readonly #volumes = new WatchedMap<VolumeFact>()
   readonly #byNode = this.#volumes.index(({ node }) => node)
   readonly #named = this.#volumes.index(({ name }) => name)
@@ -48,85 +51,97 @@ export class VolumeMap {
 
   /**
    * The node for the next task of a slot, which is then counted, or why the slot waits. Null if no volume decides.
-   * @param keeper the task that had the volumes of the slot last
+   * @param moves only a volume keeps the slot on its node
    */
-  place(service: ServiceFact, slot: string, keeper: TaskFact | null): Choice | null {
-    const byName = volumeNamesOf(service, slot)
-      .map(name => this.#copiesOf(service, name))
-      .filter(copies => copies.length > 0)
-    // Older nodes do not have the table, and all nodes must decide alike.
-    if (byName.length === 0 || ![...this.#nodes.values()].every(node => supports(node, 'volumeRows'))) return null
-    const all = byName.flat()
-    const required = byName.filter(copies => !isSharedName(service, slot, copies[0]!.name))
-    const isComplete = ({ node }: VolumeFact): boolean =>
-      required.every(copies => copies.some(copy => copy.node === node))
-    const own = ownCopy(all, slotKey(service.id, slot), keeper)
-    if (own !== undefined && isComplete(own)) return this.#stayWith(service, own)
-    if (required.length === 0) return this.#takeSpare(service, slot, all)
-    const complete = required[0]!.filter(isComplete)
-    if (complete.length === 0) return { node: null, reason: this.#whyApart(required) }
-    const bestRank = Math.max(...complete.map(rankOf))
-    const best = complete.filter(copy => rankOf(copy) === bestRank)
-    return this.#choose(service, slot, best) ?? this.#stayWith(service, best[0]!)
+  place(service: ServiceFact, state: SlotState, moves: boolean): Choice | null {
+    const { slot } = state
+    if (volumeOf(service.spec, slot) === null) return null
+    const { apart, external, homes, spares } = this.#locate(service, state)
+    if (apart.length > 0) return { node: null, reason: this.#whyApart(apart) }
+    // A node without a shared volume would create an empty one of that name.
+    const shared = external.filter(copies => copies[0]!.storage === 'shared')
+    const isUsable = ({ node }: Home): boolean => lackOn(node, shared) === undefined
+    const spare = this.#takeSpare(service, slot, spares.filter(isUsable))
+    if (spare !== null) return spare
+    if (homes.length === 0) return this.#chooseWith(service, state, moves, external, shared)
+    const usable = homes.filter(isUsable)
+    if (usable.length > 0)
+      return (usable.length > 1 ? this.#choose(service, slot, usable) : null) ?? this.#stayWith(service, usable[0]!)
+    const { name, node } = homes[0]!
+    return { node: null, reason: `volume "${name}" is on ${this.#nameOf(node)}, which lacks shared volume `
+      + `"${lackOn(node, shared)![0]!.name}"; create that volume there` }
   }
 
-  /**
-   * A constraint that excludes a node gives up its volumes. A node that is not known may be about to return. A task that
-   * a node rejects can leave a blank volume there.
-   */
-  #copiesOf({ id, spec }: ServiceFact, name: string): VolumeFact[] {
-    this.#blocked.recordRead(nameTopic(name))
-    return [...this.#named(name).values()]
-      .filter(({ node }) => !this.#nodes.has(node) || fits(spec.task, this.#nodes.get(node)!))
-      .filter(({ isBlank, node }) => isBlank !== true || !this.#placement.isTired(id, node))
-      .sort((a, b) => compareText(a.node, b.node))
+  /** The name of a volume that keeps a slot from some of the nodes; null: there is none. */
+  pinOf(service: ServiceFact, state: SlotState): string | null {
+    if (volumeOf(service.spec, '') === null) return null
+    const candidates = this.#placement.candidatesFor(service)
+    const everywhere = this.#locate(service, state).external
+      .filter(copies => candidates.every(node => lackOn(node, [copies]) === undefined))
+    const names = volumeNamesOf(service, state.slot)
+    return volumeOf(service.spec, '{{.Task.Slot}}', n => !everywhere.some(copies => copies[0]!.name === names[n]))
   }
 
-  #stayWith(service: ServiceFact, { name, node }: VolumeFact): Choice {
-    const reason = `volume "${name}" is on node ${node}, which is not listed; `
+  /** A task that a node rejects can leave a blank volume there. */
+  #locate(service: ServiceFact, state: SlotState): Location {
+    const volumesNamed = (name: string): ReadonlyMap<string, VolumeFact> => {
+      this.#blocked.recordRead(nameTopic(name))
+      return new Map([...this.#named(name)]
+        .filter(([, { isBlank, node }]) => isBlank !== true || !this.#placement.isTired(service.id, node)))
+    }
+    return locate({ nodes: this.#nodes, volumesNamed }, service, state.slot, volumeTaskOf(service, state))
+  }
+
+  /** A slot with no data on a node needs its shared volumes, and prefers a node that has its disposable ones too. */
+  #chooseWith(service: ServiceFact, state: SlotState, moves: boolean, external: readonly Copies[],
+    shared: readonly Copies[]): Choice | null {
+    const placement = this.#placement
+    const candidates = placement.candidatesFor(service)
+    const home = moves ? null : homeOf(state)
+    let reason = ''
+    for (const wanted of [external, shared]) {
+      const nodes = candidates.filter(node => lackOn(node, wanted) === undefined)
+      if (nodes.length === candidates.length) return null
+      if (home !== null && nodes.includes(home) && placement.stay(service, home) !== null)
+        return { node: home, reason: '' }
+      const choice = placement.choose(service, state.slot, new Set(nodes))
+      if (choice.node !== null) return choice
+      reason = nodes.length > 0 ? `${choice.reason}; ` : ''
+    }
+    const copies = candidates.map(node => lackOn(node, shared)).find(lack => lack !== undefined)!
+    return { node: null, reason: `${reason}shared volume "${copies[0]!.name}" exists only on ${this.#namesOf(copies)}; `
+      + 'create it with the same options on another node' }
+  }
+
+  #stayWith(service: ServiceFact, { name, node }: Home): Choice {
+    if (this.#nodes.has(node)) return this.#placement.stayWithVolume(service, this.#nodes.get(node)!, name)
+    return { node: null, reason: `volume "${name}" is on node ${node}, which is not listed; `
       + this.#placement.otherVolumesWarning({ id: node, name: node }, name)
-      + `to start elsewhere without its data, run \`tapmesh node rm -f ${node}\``
-    return this.#placement.stayWithVolume(service, node, name) ?? { node: null, reason }
+      + `to start elsewhere without its data, run \`tapmesh node rm -f ${node}\`` }
   }
 
   /** Among replicas that share a name, a new slot prefers a volume that no other slot has, but does not wait for it. */
-  #takeSpare(service: ServiceFact, slot: string, copies: readonly VolumeFact[]): Choice | null {
-    const prefix = slotKey(service.id, '')
-    const spare = copies.filter(
-      ({ node, uses }) =>
-        !this.#placement.hasTask(service, node) && !Object.keys(uses).some(key => key.startsWith(prefix)),
-    )
-    return this.#choose(service, slot, spare)
+  #takeSpare(service: ServiceFact, slot: string, copies: Copies): Choice | null {
+    const spare = copies.filter(copy => !this.#placement.hasTask(service, copy.node) && lastUseMs(service, copy) === 0)
+    return spare.length === 0 ? null : this.#choose(service, slot, spare)
   }
 
-  #choose(service: ServiceFact, slot: string, copies: readonly VolumeFact[]): Choice | null {
-    const choice = this.#placement.choose(service, slot, new Set(copies.map(({ node }) => node)))
+  #choose(service: ServiceFact, slot: string, homes: readonly Home[]): Choice | null {
+    const choice = this.#placement.choose(service, slot, new Set(homes.map(({ node }) => node)))
     return choice.node === null ? null : choice
   }
 
-  #whyApart(required: readonly (readonly VolumeFact[])[]): string {
-    const places = required.map(
-      copies => `"${copies[0]!.name}" on ${copies.map(({ node }) => this.#nodes.get(node)?.name ?? node).join(', ')}`,
-    )
-    return (
-      `no node has all of its volumes (${places.join('; ')}); `
+  #whyApart(volumes: readonly Copies[]): string {
+    const places = volumes.map(copies => `"${copies[0]!.name}" on ${this.#namesOf(copies)}`)
+    return `no node has all of its volumes (${places.join('; ')}); `
       + 'move them to one node, or choose a node with a constraint to start without the others'
-    )
   }
-}
 
-/** The volume that was used last ranks highest, and a blank one lowest. */
-const rankOf = ({ isBlank, uses }: VolumeFact): number => (isBlank === true ? -1 : Math.max(0, ...Object.values(uses)))
+  #nameOf(node: string): string {
+    return this.#nodes.get(node)?.name ?? node
+  }
 
-/** The volume that a slot used last. Its task rows show that, unless those of a later task were lost. */
-function ownCopy(copies: readonly VolumeFact[], key: string, keeper: TaskFact | null): VolumeFact | undefined {
-  const kept = copies.find(({ node }) => node === keeper?.node)
-  const used = lastUsedBy(copies, key)
-  if (keeper === null || kept === undefined) return used
-  return used !== undefined && !isLive(keeper) && used.uses[key]! > keeper.stateAt ? used : kept
-}
-
-/** @param key slotKey() */
-export function lastUsedBy(copies: readonly VolumeFact[], key: string): VolumeFact | undefined {
-  return copies.filter(({ uses }) => key in uses).sort((a, b) => b.uses[key]! - a.uses[key]!)[0]
+  #namesOf(copies: Copies): string {
+    return shortList(copies.map(({ node }) => this.#nameOf(node)).sort())
+  }
 }

@@ -34,6 +34,11 @@ export function volumeNamesOn({ id, spec }: ServiceFact, slot: string, node?: Pi
   }
 }
 
+/** A service that is scaled to zero still has the data of its first slot. */
+export function slotsWithData({ spec }: ServiceFact): string[] {
+  return Array.from({ length: Math.max(1, spec.replicas ?? 0) }, (_, n) => String(n + 1))
+}
+
 /** Whether several slots mount a volume of this name, so that each of their nodes has its own. */
 export function isSharedName(service: ServiceFact, slot: string, name: string): boolean {
   return (service.spec.replicas ?? 0) > 1 && volumeNamesOf(service, slot === '1' ? '2' : '1').includes(name)

@@ -91,15 +91,15 @@ export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wal
   return { row, writes: [rolloutWrite(id, rollout), serviceWrite(id, row)] }
 }
 
-/** The next version keeps what the row records about policies, secrets and configs. */
+/** The next version keeps what the row records about policies, secrets, configs and volumes. */
 function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const { awaitedPolicies, pins, spec: { task } } = current
+  const { awaitedPolicies, givenUp, pins, spec: { task } } = current
   // A rollback may return to a template that has the same effect under another ID.
   const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
   const { onNodeLoss } = spec.task
   const alias = onNodeLoss === task.onNodeLoss ? task : withIdsOf(isLegacy(task) ? spec.task : { ...task, onNodeLoss }, task)
   return { ...nextVersion(current, specRequiringPolicy(isAlias ? { ...spec, task: alias } : spec, requiresPolicy(task)), wallMs),
-    ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins } }
+    ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins }, ...givenUp && { givenUp } }
 }
 
 /** Any update or rollback of a job runs it again. */
@@ -127,7 +127,8 @@ function serviceWrite(key: string, row: ServiceRow): Write {
 }
 
 function previousWrite(id: string, row: ServiceRow): Write {
-  return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined, pins: undefined })
+  return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined, pins: undefined,
+    givenUp: undefined })
 }
 
 /** Whether the current version of a service has run, so that a rollback may return to it. */

@@ -1,21 +1,20 @@
 // `service rebalance`: a rollout that changes no spec, and replaces only the tasks that must move for an even spread.
 import { ConflictError } from '../../../base/errors.ts'
 import { type ClusterLevels, FEATURES, requireLevel } from '../../features/level.ts'
-import { deciderOf, type OrchestrationFacts } from '../placement/decide.ts'
+import { type Decider, deciderOf, type OrchestrationFacts } from '../placement/decide.ts'
 import type { ServiceFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
-import type { Placement } from '../placement/placement.ts'
 import type { RolloutRow } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { isCurrent } from '../templates.ts'
-import { volumeOf } from '../placement/volume-homes.ts'
 
 /** The rollout row lists the ids of the tasks that move at one time. */
 export const MOVING_TASKS_MAX = 64
 
 /** The fewest slots whose move spreads a service evenly, those of the fullest nodes first. */
-export function slotsToMove(placement: Placement, service: ServiceFact, slots: readonly SlotPlan[]): SlotPlan[] {
-  if (volumeOf(service.spec, '') !== null) return []
+export function slotsToMove({ placement, volumeMap }: Decider, service: ServiceFact, slots: readonly SlotPlan[],
+): SlotPlan[] {
+  if (slots.some(plan => volumeMap.pinOf(service, plan) !== null)) return []
   const byNode = Map.groupBy(slots.filter(({ holder, isWanted }) => isWanted && holder?.state === 'running'),
     ({ holder }) => holder!.node)
   const ranked = [...byNode.values()].flatMap(plans => plans.map((plan, rank) => ({ plan, rank })))
@@ -39,18 +38,18 @@ export function planRebalance(facts: OrchestrationFacts & ClusterLevels, service
     { service: spec.name })
   if (isJob(service)) throw refuse('the tasks of a job run to completion where they started')
   if (spec.mode === 'global') throw refuse('a global service already runs one task on each node')
-  const volume = volumeOf(spec, '{{.Task.Slot}}')
-  if (volume !== null) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)
-  requireLevel(facts, FEATURES.standby, `rebalancing service "${spec.name}"`)
   const decider = deciderOf(facts)
   const slots = decider.slotsOf(id)!.ordered
+  const [volume] = slots.flatMap(plan => decider.volumeMap.pinOf(service, plan) ?? [])
+  if (volume !== undefined) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)
+  requireLevel(facts, FEATURES.standby, `rebalancing service "${spec.name}"`)
   const rollout = facts.rollouts.get(id)
   const isOpen = rollout?.generation !== generation ? generation > 1
     : rollout.cause !== 'rebalance' && rollout.finishedAt === null
   if (isOpen || slots.some(({ holder }) => holder !== null && !isCurrent(holder, service))) {
     throw refuse(`its last update has not completed; wait for it, or run \`tapmesh service rollback ${spec.name}\``)
   }
-  const moves = slotsToMove(decider.placement, service, slots).length
+  const moves = slotsToMove(decider, service, slots).length
   const isUnderWay = rollout?.cause === 'rebalance' && rollout.state === 'updating'
   return { moves, row: moves === 0 || isUnderWay ? null : { generation, state: 'updating', cause: 'rebalance',
     slots: [], startedAt: wallMs, finishedAt: null, message: 'rebalance in progress' } }

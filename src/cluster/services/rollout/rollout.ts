@@ -10,6 +10,8 @@ import { hasFailed, isDown, isGivenUp, isUnplaced, parallelismOf } from './disru
 import type { ClusterFacts, ServiceFact, TaskFact } from '../facts.ts'
 import type { Majority } from '../placement/majority.ts'
 import type { Now } from '../orders.ts'
+import { nextGivenUp } from '../placement/volume-rule.ts'
+import { leftBehindWarnings } from '../placement/volume-users.ts'
 import { MOVING_TASKS_MAX, slotsToMove } from './rebalance.ts'
 import { previousKey, type RolloutRow, type ServiceTaskState, type UpdatePolicy } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
@@ -187,7 +189,11 @@ function fail({ now, facts, majority, service, row, policy }: Step, failed: Task
     return [rolloutWrite(service.id, { ...row, slots: [], state: isUpdate ? 'paused' : 'rollback_paused',
       message: `${nameOf(row)} paused ${why}${hint}` })]
   }
-  return reversal(current, service.id, previous.spec, now.wallMs, `update rolled back ${why}`).writes
+  // The owner of the service chose this rollback with the update, so its constraints decide as those of a command do.
+  const restored = { ...service, spec: previous.spec }
+  const givenUp = nextGivenUp(facts, restored, now.wallMs)
+  const message = [`update rolled back ${why}`, ...leftBehindWarnings(facts, { ...restored, givenUp }).slice(0, 1)]
+  return reversal({ ...current, givenUp }, service.id, previous.spec, now.wallMs, message.join('; ')).writes
 }
 
 function waitUntil(atMs: number, wake: Wake): Write[] {
@@ -237,7 +243,7 @@ function waitingSlots({ decider, facts, row, service, slots }: Step, inWork: rea
   const named = new Set(row.slots)
   const old = slots.filter(plan => !named.has(plan.slot) && isOld(plan, service))
   if (old.length === 0 && row.cause === 'rebalance') {
-    return inWork.length > 0 ? [] : slotsToMove(decider.placement, service, slots).slice(0, MOVING_TASKS_MAX)
+    return inWork.length > 0 ? [] : slotsToMove(decider, service, slots).slice(0, MOVING_TASKS_MAX)
   }
   const previous = facts.rows.get(previousKey(service.id))
   const worth = (plan: SlotPlan): number => !isServing(plan) ? 0 : previous && isCurrent(plan.holder!, previous) ? 2 : 1

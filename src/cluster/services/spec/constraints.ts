@@ -64,6 +64,20 @@ export function meetsAll(constraints: readonly string[], node: NodeFact): boolea
   })
 }
 
+export function unmetBy(constraints: readonly string[], node: NodeFact): string[] {
+  return constraints.filter(text => !meetsAll([text], node))
+}
+
+/** Whether a constraint is about the name or the ID of a node, which its certificate fixes. */
+export function namesNode(text: string): boolean {
+  return ['hostname', 'id'].includes(read(text)?.of ?? '')
+}
+
+export function isSameConstraint(one: string, other: string): boolean {
+  const [a, b] = [read(one), read(other)]
+  return a?.of === b?.of && a?.isEqual === b?.isEqual && a?.value.toLowerCase() === b?.value.toLowerCase()
+}
+
 function read(text: string): Constraint | null {
   const [, of, operator, value] = SHAPE.exec(text) ?? []
   if (of === undefined || value === undefined) return null

@@ -3,7 +3,8 @@
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { oneOf, text } from '../../../base/schemas.ts'
-import { keepsDataOnNode, requestedVolumeOptions, volumeOptions } from './volume-options.ts'
+import { requestedVolumeOptions, volumeOptions } from './volume-options.ts'
+import { storageOf, storageProblem } from './volume-storage.ts'
 
 /** Of one task. */
 export const MOUNTS_MAX = 64
@@ -61,6 +62,8 @@ const mount = taskMount.strict().extend({
     refuse(`invalid volume name "${source}": only letters, digits, "_", "." and "-" are allowed; for a host path, `
       + `specify type=bind`)
   }
+  const problem = storageProblem(value.driverOptions, value.labels)
+  if (problem !== null) refuse(problem)
 })
 
 export const requestedMounts = z.array(mount).max(MOUNTS_MAX, `at most ${MOUNTS_MAX} mounts are allowed`)
@@ -70,14 +73,14 @@ export const requestedMounts = z.array(mount).max(MOUNTS_MAX, `at most ${MOUNTS_
   })
 export type MountInput = z.input<typeof mount>
 
-/** The first volume that other tasks could find again by its name, but only on the same node. */
-export function namedVolumeOf(mounts: readonly TaskMount[] | undefined): string | null {
-  return namedVolumesOf(mounts)[0] ?? null
+/** The mounts of volumes that another task could find by their names, but possibly only on the same node. */
+export function localVolumeMounts(mounts: readonly TaskMount[] = []): TaskMount[] {
+  return mounts.filter(({ driverOptions, labels, source, type }) =>
+    type === 'volume' && source !== undefined && storageOf(driverOptions, labels) === undefined)
 }
 
-export function namedVolumesOf(mounts: readonly TaskMount[] = []): string[] {
-  return mounts.flatMap(({ driverOptions, source, type }) =>
-    type === 'volume' && source !== undefined && keepsDataOnNode(driverOptions) ? [source] : [])
+export function namedVolumesOf(mounts: readonly TaskMount[] | undefined): string[] {
+  return localVolumeMounts(mounts).map(({ source }) => source!)
 }
 
 /** "/a//b/../c/" -> "/a/c" */

@@ -2,7 +2,7 @@ import test from 'ava'
 import { redact, withoutPasswords } from '../../../base/redact.ts'
 import fc from '../../../base/fast-check.test-kit.ts'
 import { mountWarnings } from './mount-warnings.ts'
-import { namedVolumeOf } from './mounts.ts'
+import { namedVolumesOf } from './mounts.ts'
 import { mountOptionsOf, requestedVolumeOptions } from './volume-options.ts'
 
 for (const [options, message] of [
@@ -22,7 +22,7 @@ for (const [options, message] of [
 
 test('a slot stays on its node only for data that is there', t => {
   const pinning = (type: string, o = '') =>
-    namedVolumeOf([{ type: 'volume', source: 'v', target: '/v', driverOptions: { type, device: 'a:/b', o } }])
+    namedVolumesOf([{ type: 'volume', source: 'v', target: '/v', driverOptions: { type, device: 'a:/b', o } }])[0] ?? null
   t.deepEqual([pinning('nfs'), pinning('cifs'), pinning('tmpfs'), pinning('ext4'), pinning('nfs', 'bind')],
     [null, null, null, 'v', 'v'])
 })

@@ -8,9 +8,6 @@ export const VOLUME_OPTION_LENGTH_MAX = 4000
 /** Why Docker's option "size" has no effect. */
 export const NO_QUOTA = 'volumes have no size limit'
 
-/** File systems whose data is not on the node. */
-const NETWORK_TYPES = ['nfs', 'nfs4', 'cifs', 'smb3', 'ceph', 'lustre', 'afs']
-const MEMORY_TYPES = ['tmpfs', 'ramfs']
 /** Operations of mount(8) on other mounts, and its own extensions. */
 const UNSUPPORTED = /^(?:remount|move|r?shared|nofail|u?helper|x-mount\..*)$/i
 
@@ -72,8 +69,3 @@ export function serverOf(options: VolumeOptions): string | null {
 }
 
 export const isAddressOption = (option: string): boolean => /^(?:addr|ip)=/.test(option)
-
-/** Whether a task that moves to another node would leave the volume's data behind. */
-export function keepsDataOnNode(options: VolumeOptions | undefined): boolean {
-  return options === undefined || isBind(options) || ![...NETWORK_TYPES, ...MEMORY_TYPES].includes(options.type)
-}

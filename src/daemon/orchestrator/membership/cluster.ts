@@ -37,7 +37,7 @@ import type { TunnelFault } from './tunnel-words.ts'
 import type {
   ClusterChangeView, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
   NodeRole, NodeView, PeerView, PingView, SettingsChange, SettingsView, TableRowView, TableView, TokenView,
-  TriedDatagrams,
+  TriedDatagrams, UpdatedNodeView,
 } from './views.ts'
 import { clusterVolumes } from './volumes.ts'
 import { untilVoting } from './voting.ts'
@@ -285,11 +285,11 @@ export class Cluster {
    * Waits up to ROLE_WAIT_MS for a node that is up to take a new role.
    * @throws ConflictError on a worker, or if the role cannot be changed
    */
-  async updateNode(which: string, change: NodeChange): Promise<NodeView> {
+  async updateNode(which: string, change: NodeChange): Promise<UpdatedNodeView> {
     const life = this.#needed()
     const isStranded = isSteppingDown(life.trust.roles.own) && life.managers().length === 0 && !life.agreement.isRequired
     if (isStranded && change.role === 'manager' && this.node(which).self) life.trust.roles.remain()
-    const { isNewRole, node, spec } = await life.changeKeys(() => {
+    const { isNewRole, node, spec, warnings } = await life.changeKeys(() => {
       const found = this.node(which)
       const planned = planNodeUpdate(life, this.nodes(), found, change)
       return { writes: planned.writes, result: () => ({ ...planned, node: found }) }
@@ -299,7 +299,8 @@ export class Cluster {
       await life.node.until(() => pendingRole(life.records.roleOf(id)) !== change.role, ROLE_WAIT_MS)
       if (change.role === 'manager') await untilVoting(life, id)
     }
-    return { ...this.nodes().find(one => one.id === id) ?? node, ...specFields(life.records.nodes.get(id), spec) }
+    return { ...this.nodes().find(one => one.id === id) ?? node, ...specFields(life.records.nodes.get(id), spec),
+      ...warnings.length > 0 && { warnings } }
   }
 
   /** The tasks of services on a node, by service and slot. */

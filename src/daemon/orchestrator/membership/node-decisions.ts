@@ -4,6 +4,7 @@ import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { plural } from '../../../base/text.ts'
 import { OBJECT_ID } from '../../../cluster/identity/member.ts'
 import { findNodeToRemove, removalWarning } from '../../../cluster/services/placement/node-removal.ts'
+import { strandedWarnings } from '../../../cluster/services/placement/volume-users.ts'
 import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Planned } from '../../../cluster/tables/plan.ts'
@@ -17,7 +18,7 @@ import type { NodeChange, NodeView } from './views.ts'
 
 /** @throws ConflictError on a worker, or if the role cannot be changed */
 export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], node: NodeView,
-  change: NodeChange): Readonly<{ isNewRole: boolean; spec: NodeSpecRow; writes: Write[] }> {
+  change: NodeChange): Readonly<{ isNewRole: boolean; spec: NodeSpecRow; warnings: string[]; writes: Write[] }> {
   life.checkManager('update nodes')
   life.checkDisk()
   const { availability, labelsAdd = {}, labelsRemove = [], role } = change
@@ -32,11 +33,16 @@ export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], no
   const spec: NodeSpecRow = { availability: availability ?? before?.availability ?? 'active', labels,
     version: version + 1 }
   const writes = [{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) }]
-  if (role === undefined || role === (node.pendingRole ?? node.role)) return { isNewRole: false, spec, writes }
+  const { facts, nodes: rows } = life.records
+  const changed = { ...facts.nodes.get(node.id)!, role: role ?? node.pendingRole ?? node.role,
+    labels: { ...rows.get(node.id)?.labels, ...labels } }
+  const warnings = strandedWarnings(facts, [changed])
+  if (role === undefined || role === (node.pendingRole ?? node.role))
+    return { isNewRole: false, spec, warnings, writes }
   checkRoleChange(life.records, nodes, node, role)
   // If this node demotes itself, the manager that takes over rotates the token.
   const token = role === 'worker' && !node.self ? [life.trust.keys.rotateSecrets(['manager'])] : []
-  return { isNewRole: true, spec, writes: [...token, ...writes, roleWrite(node.id, { role })] }
+  return { isNewRole: true, spec, warnings, writes: [...token, ...writes, roleWrite(node.id, { role })] }
 }
 
 /** @throws ConflictError on a worker, or for a node that is up unless `force` is true; NotFoundError */
@@ -71,12 +77,16 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
   const others = [...new Set([...managers, ...voters])].filter(id => id !== nodeId)
   const names = others.map(id => records.nodes.get(id)?.name ?? id).sort()
   const down = nodes.filter(({ status }) => status === 'Down')
+  const demoted = others.flatMap(id => records.facts.nodes.get(id) ?? []).map(node => ({ ...node,
+    role: 'worker' as const })
+  )
   return {
     writes: others.length === 0
       ? []
       : [trust.keys.rotateSecrets(['manager']), ...others.map(id => roleWrite(id, { role: 'worker' }))],
     result: () => [
       ...others.length === 0 ? [] : [`demoted ${plural(others.length, 'manager')}: ${names.join(', ')}`],
+      ...strandedWarnings(records.facts, demoted),
       ...down.length === 0 ? [] : [
         `these nodes are down: ${down.map(({ name }) => name).join(', ')}; `
         + removalWarning(down, records.facts.volumesOn)

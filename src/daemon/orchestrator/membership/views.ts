@@ -91,6 +91,12 @@ export const nodeShape = z.strictObject({
 }).meta({ id: 'Node' })
 export interface NodeView extends z.output<typeof nodeShape> {}
 
+export const updatedNodeShape = nodeShape.extend({
+  warnings: z.array(z.string()).optional()
+    .describe('The services that wait because this node has their volumes and no longer meets their constraints'),
+}).meta({ id: 'UpdatedNode' })
+export interface UpdatedNodeView extends z.output<typeof updatedNodeShape> {}
+
 /** What is absent stays. */
 export type NodeChange = {
   /** The change is refused unless the node has this one. */

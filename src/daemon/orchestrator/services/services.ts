@@ -6,6 +6,7 @@ import { findNamed } from '../../../base/ids.ts'
 import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import { nextPins } from '../../../cluster/secrets/pins.ts'
+import { nextGivenUp } from '../../../cluster/services/placement/volume-rule.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import * as changes from '../../../cluster/services/rollout/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/spec/image-names.ts'
@@ -48,7 +49,7 @@ import type {
   AcceptedService, ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
   ServiceProblem, ServiceRebalanced, ServicesCheck, ServiceTaskView, ServiceView,
 } from './views.ts'
-import { deferredChanges, deferredStarts, unusedHealth, warningsOf } from './warnings.ts'
+import { deferredChanges, deferredStarts, unusedHealth, volumeWarnings, warningsOf } from './warnings.ts'
 import { decodeRow } from '../../store/records/shapes.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
@@ -146,7 +147,8 @@ export class Services {
         const spec = planService(creation.name, creation.input, { ...facts, services })
         services.put(id, spec)
         const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs())
-        return { ...creation, id, spec, writes: this.#writesOf(link, change) }
+        const notes = [...creation.notes, ...this.#volumeWarnings(link, spec)]
+        return { ...creation, id, notes, spec, writes: this.#writesOf(link, change) }
       })
       return { writes: planned.flatMap(({ writes }) => writes), result: () => planned.map(creation => {
         const { id, missing, name, notes, pinned, spec, writes } = creation
@@ -178,7 +180,7 @@ export class Services {
       this.#checkLength(spec.name, encodeService(withPolicyMarks(firstVersion(spec, this.#clock.wallMs()), link.records)))
       this.#checkPorts(spec, before)
       if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
-      return warningsOf(link.records, spec, before)
+      return [...this.#volumeWarnings(link, spec), ...warningsOf(link.records, spec, before)]
     }, accept)
   }
 
@@ -234,11 +236,13 @@ export class Services {
         : renews === true || !isSameSpec(spec, service.spec) ? changes.renewal(tables, service.id, spec, this.#clock.wallMs())
         : null
       if (next !== null) link.checkDisk()
+      const left = this.#volumeWarnings(link, spec)
       const writes = next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base))
       return { writes, result: () => {
         if (isUpdate) this.#tell(service, next!.row, 'service updated')
         return { service: writtenView(link, service.id, writes) ?? serviceView(link.records, service), ...pinned && { pinned },
-          pending: [...notes, ...deferredChanges(link.records, service), ...warningsOf(link.records, spec, service.spec)] }
+          pending: [...notes, ...left, ...deferredChanges(link.records, service),
+            ...warningsOf(link.records, spec, service.spec)] }
       } }
     })
   }
@@ -257,10 +261,11 @@ export class Services {
       const spec = restoreService(previous.spec, this.#facts(link, service.id))
       const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
       link.checkDisk()
+      const left = this.#volumeWarnings(link, spec)
       const writes = this.#writesOf(link, next)
       return { writes, result: () => {
         this.#tell(service, next.row, 'service rolled back')
-        return { service: writtenView(link, service.id, writes)!, pending: deferredChanges(link.records, service) }
+        return { service: writtenView(link, service.id, writes)!, pending: [...left, ...deferredChanges(link.records, service)] }
       } }
     })
   }
@@ -272,7 +277,8 @@ export class Services {
     return link.change(() => {
       const service = this.#find(which)
       const { id, name } = service
-      const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records) }
+      const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records),
+        volumes: records.facts.volumes }
       const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
       if (row !== null) link.checkDisk()
       return { writes: row === null ? [] : [changes.rolloutWrite(id, row)], result: () => {
@@ -416,14 +422,19 @@ export class Services {
     // The pins may take the row over 4 KiB.
     const pins = clusterLevel(clusterLevels(records)) < FEATURES.largeRows ? undefined
       : nextPins(row.spec.task, existingRow(records.facts.rows, id), records.contents)
-    const marked = withPolicyMarks({ ...row, pins, ...isForced && { awaitedPolicies: undefined } }, records, true)
+    const givenUp = nextGivenUp(records.facts, { ...row, id }, this.#clock.wallMs())
+    const marked = withPolicyMarks({ ...row, pins, givenUp, ...isForced && { awaitedPolicies: undefined } }, records, true)
     const writes = unmarked.map(write => write.table === TABLE_SERVICE && write.key === id
       ? { ...write, value: encodeService(marked) } : write)
     for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)
     return writes
   }
 
-  /** @param service the id of the one that is changed */
+  /** Call it before the specification is written. */
+  #volumeWarnings({ records }: ClusterLink, spec: ServiceSpec): string[] {
+    return volumeWarnings(records, spec, this.#clock.wallMs())
+  }
+
   /** A check before slow work, such as a pull. If it refuses, it has seen every acknowledged change. */
   #checkEarly<T>(check: () => T): Promise<T> {
     return this.#needed().change(() => {
@@ -432,6 +443,7 @@ export class Services {
     })
   }
 
+  /** @param service the id of the one that is changed */
   #facts({ records }: ClusterLink, service?: string): PlanFacts {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]

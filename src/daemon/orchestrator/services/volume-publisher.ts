@@ -2,12 +2,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Throttle } from '../../../base/throttle.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
-import { keepsDataOnNode } from '../../../cluster/services/spec/volume-options.ts'
+import { storageOf } from '../../../cluster/services/spec/volume-storage.ts'
 import { TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
   type VolumeUses } from '../../../cluster/services/volume-rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Needs } from '../../network/parts.ts'
-import type { VolumeStore } from '../../runtime/volumes/store.ts'
+import type { VolumeFacts, VolumeStore } from '../../runtime/volumes/store.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -22,7 +22,7 @@ const mountedBy = ({ mounts }: TaskRecord): string[] =>
 export class VolumePublisher {
   readonly #parts: Parts
   readonly #store: VolumeStore
-  /** The named volumes that keep their data on this node. */
+  /** The named volumes of this node. */
   readonly #local = new Map<string, VolumeRow>()
   /** Names to read from the disk again. */
   readonly #stale = new Set<string>()
@@ -67,7 +67,8 @@ export class VolumePublisher {
   }
 
   #list({ nodeId, records: { facts } }: ClusterLink): void {
-    const used = [...facts.volumesOn(nodeId).values()].filter(({ uses }) => Object.keys(uses).length > 0)
+    const used = [...facts.volumesOn(nodeId).values()]
+      .filter(({ storage, uses }) => storage === undefined && Object.keys(uses).length > 0)
     this.#store.expect(used.map(({ name, uses }) => [name, uses]))
     for (const name of [...this.#local.keys(), ...this.#store.names(), ...this.#store.lostNames()])
       this.#stale.add(name)
@@ -84,17 +85,18 @@ export class VolumePublisher {
       const found = this.#store.find(name)
       // Its slots stay here and fail. Elsewhere they would start on an empty volume.
       if (this.#store.isLost(name)) this.#local.set(name, { uses: this.#store.usesOf(name) })
-      else if (found === null || found.isOwn || !keepsDataOnNode(found.options)) this.#local.delete(name)
-      else this.#local.set(name, this.#rowOf(name, users.get(name)?.map(({ task }) => task) ?? []))
+      else if (found === null || found.isOwn) this.#local.delete(name)
+      else this.#local.set(name, this.#rowOf(name, found, users.get(name)?.map(({ task }) => task) ?? []))
       this.#stale.delete(name)
     }
   }
 
-  #rowOf(name: string, tasks: readonly TaskRecord[]): VolumeRow {
+  #rowOf(name: string, { labels, options }: VolumeFacts, tasks: readonly TaskRecord[]): VolumeRow {
     const uses = this.#recordUses(name, tasks)
+    const storage = storageOf(options, labels)
+    if (storage !== undefined) return { uses, storage }
     // With options, the files are not in the volume's directory.
-    const isBlank = Object.keys(uses).length === 0 && this.#store.find(name)?.options === undefined
-      && this.#store.isEmpty(name)
+    const isBlank = Object.keys(uses).length === 0 && options === undefined && this.#store.isEmpty(name)
     return { uses, ...(isBlank && { isBlank }) }
   }
 

@@ -1,7 +1,9 @@
 // What a user should know about a service that was accepted.
 import { octetsText } from '../../../base/text.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
-import { isChecked, type ServiceSpec } from '../../../cluster/services/rows.ts'
+import { nextGivenUp } from '../../../cluster/services/placement/volume-rule.ts'
+import { leftBehindWarnings, sharedWriterWarnings } from '../../../cluster/services/placement/volume-users.ts'
+import { isChecked, serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { isLive } from '../../../cluster/services/slots.ts'
 import { fits } from '../../../cluster/services/spec/constraints.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
@@ -25,6 +27,13 @@ export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: 
     ...closedPortWarnings(records, spec),
     ...nameServerWarnings(records, spec),
   ]
+}
+
+/** What a specification that is not written yet means for the data of its service. */
+export function volumeWarnings({ facts }: ClusterRecords, spec: ServiceSpec, wallMs: number): string[] {
+  const service = { id: serviceIdOf(spec.name), spec, version: 0, generation: 0 }
+  const next = { ...service, givenUp: nextGivenUp(facts, service, wallMs) }
+  return [...leftBehindWarnings(facts, next), ...sharedWriterWarnings(facts, next)]
 }
 
 /** The nodes that are down, and that a new global service is for. */

@@ -7,6 +7,7 @@ import { withoutPasswords } from '../../../base/redact.ts'
 import { shortList } from '../../../cluster/services/placement/minority.ts'
 import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/spec/mounts.ts'
 import type { VolumeOptions } from '../../../cluster/services/spec/volume-options.ts'
+import { STORAGE_LABEL, storageOf, storageProblem, withoutStorage } from '../../../cluster/services/spec/volume-storage.ts'
 import { volumeKey } from '../../../cluster/services/volume-rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -112,14 +113,18 @@ export class Volumes {
     for (const { driverOptions: options, isOwn = false, labels = {}, source = '', type } of task.mounts) {
       if (type !== 'volume') continue
       const found = this.store.find(source)
-      if (found !== null && !isSame(found.options, options)) {
+      // "shared" is a fact about the storage. "disposable" holds only as long as the service's mount declares it.
+      const isShared = labels[STORAGE_LABEL] === 'shared'
+      const kept = task.service === null || isShared ? labels : withoutStorage(labels)
+      if (found !== null && (!isSame(found.options, options) || (isShared && storageOf(options, found.labels) !== 'shared'))) {
         // It may have been created since optionsFor().
         if (found.options === undefined || options === undefined) throw new UsageError(this.#otherOptions(source, found))
-        this.store.describe(source, { ...found, options })
+        const declared = isShared && { [STORAGE_LABEL]: 'shared' }
+        this.store.describe(source, { ...found, options, labels: { ...withoutStorage(found.labels), ...declared } })
       }
       const isReplaced = prepared.has(source) && this.usersOf(source).every(name => name === task.name)
       if (found !== null && !isReplaced) continue
-      this.settle(source, { labels, isOwn, options, createdAt: task.createdAt }, prepared.get(source) ?? null)
+      this.settle(source, { labels: kept, isOwn, options, createdAt: task.createdAt }, prepared.get(source) ?? null)
     }
   }
 
@@ -127,7 +132,8 @@ export class Volumes {
   reserve(mounts: TaskRecord['mounts']): () => void {
     const names = volumesOf({ mounts })
     for (const name of names) this.#checkNoTransfer(name)
-    const lost = names.find(name => this.store.isLost(name))
+    const needed = mounts.filter(({ labels }) => labels?.[STORAGE_LABEL] !== 'disposable')
+    const lost = volumesOf({ mounts: needed }).find(name => this.store.isLost(name))
     if (lost !== undefined) {
       throw new NotFoundError(`the data of volume "${lost}" is missing on ${this.#parts.config.node.name}; restore it `
         + `there with \`tapmesh volume import ${lost} FILE\`, or give it up with \`tapmesh volume rm ${lost}\``, { name: lost })
@@ -176,10 +182,15 @@ export class Volumes {
   create({ labels, name = makeTaskId(), options }: VolumeSpec, isOwn: boolean, wallMs: number): VolumeView {
     checkVolumeName(name)
     const found = this.store.find(name)
+    const problem = storageProblem(options ?? found?.options, labels)
+    if (problem !== null) throw new UsageError(`volume "${name}": ${problem}`, { name })
     if (found === null) this.#checkNoTransfer(name)
     if (found === null) this.settle(name, { labels, isOwn, options, createdAt: new Date(wallMs).toISOString() }, null)
     else if (options !== undefined && !isSame(found.options, options)) {
       throw new ConflictError(this.#otherOptions(name, found), { name })
+    } else if (STORAGE_LABEL in labels && labels[STORAGE_LABEL] !== found.labels[STORAGE_LABEL]) {
+      // The volume of a running service cannot be created again, so this label alone applies to an existing one.
+      this.store.describe(name, { ...found, labels: { ...found.labels, [STORAGE_LABEL]: labels[STORAGE_LABEL]! } })
     }
     return this.get(name)
   }

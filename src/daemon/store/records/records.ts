@@ -136,7 +136,7 @@ export class ClusterRecords {
       if (key === previousKey(id)) return
       const found = existingRow(facts.rows, id)
       facts.services.put(id, found && { id, spec: found.spec, version: found.version, generation: found.generation,
-        spreads: found.spreads })
+        spreads: found.spreads, givenUp: found.givenUp })
     })
   }
 

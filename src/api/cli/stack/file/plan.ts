@@ -2,6 +2,7 @@
 // the stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
 import { DOCKER_API_LABEL, isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
+import { STORAGE_LABEL } from '../../../../cluster/services/spec/volume-storage.ts'
 import { HOST_NETWORK } from '../../../../cluster/networks/host-network.ts'
 import { requestedPolicy } from '../../../../cluster/policy/requests.ts'
 import type { PolicySpec } from '../../../../cluster/policy/spec.ts'
@@ -164,7 +165,11 @@ class Names {
   }
 
   #driverOptionsOf(key: string): MountInput['driverOptions'] {
-    const { driver, driver_opts: { size: _, ...given } = {}, external } = this.#file.volumes?.[key] ?? {}
+    const { driver, driver_opts: { size: _, ...given } = {}, external, labels = {} } = this.#file.volumes?.[key] ?? {}
+    if (external === true && STORAGE_LABEL in labels) {
+      this.reject(['volumes', key, 'labels'], `an external volume has its own label ${STORAGE_LABEL}; remove it here, and `
+        + 'give it to `tapmesh volume create` on each node')
+    }
     if (external === true) return undefined
     if (driver && driver !== 'local') {
       this.reject(['volumes', key, 'driver'], `volume driver "${driver}" is not supported; use the "local" driver, `

@@ -1,0 +1,175 @@
+// Which copies of volumes the services use, and what users should know when a command separates a service from one.
+import type { ClusterFacts, NodeFact, ServiceFact } from '../facts.ts'
+import { fits } from '../spec/constraints.ts'
+import { namedVolumesOf } from '../spec/mounts.ts'
+import { isExclusive } from '../spec/node-loss.ts'
+import { STORAGE_LABEL, storageOf } from '../spec/volume-storage.ts'
+import type { VolumeFact } from '../volume-rows.ts'
+import { shortList } from './minority.ts'
+import { slotKey } from './vacancies.ts'
+import { volumeOf } from './volume-homes.ts'
+import { isSharedName, slotsWithData, volumeNamesOf, volumeNamesOn } from './volume-names.ts'
+import { type Copies, isGivenUp, lastUsedBy, lastUseMs, locate, newestOf, rankOf } from './volume-rule.ts'
+
+/** A command prints this many warnings of one kind. */
+const WARNINGS_MAX = 10
+
+/** One volume of one slot. */
+type Use = Readonly<{
+  slot: string
+  /** The slot runs with any one of these. Empty: it gets a new volume. */
+  copies: Copies
+  /** The copies that have its latest data. */
+  newest: Copies
+}>
+
+/** Only for the volumes that exist on some node. */
+function* usesOf(facts: ClusterFacts, service: ServiceFact): Iterable<Use> {
+  if (volumeOf(service.spec, '') === null) return
+  const unconstrained = { ...service, spec: { ...service.spec, task: { ...service.spec.task, constraints: [] } } }
+  const perNode = namedVolumesOf(service.spec.task.mounts).some(source => source.includes('.Node'))
+    ? [...facts.volumes.values()].filter(copy => lastUseMs(service, copy) > 0) : []
+  for (const slot of slotsWithData(service)) {
+    const key = slotKey(service.id, slot)
+    const { apart, external, homes, local } = locate(facts, service, slot, null)
+    for (const all of locate(facts, unconstrained, slot, null).local) {
+      const { name } = all[0]!
+      if (isSharedName(service, slot, name) && lastUsedBy(all, key) === undefined) continue
+      const kept = [...local, ...external].find(copies => copies[0]!.name === name) ?? []
+      const isHome = ({ node, storage }: VolumeFact): boolean =>
+        storage !== undefined || homes.some(home => home.node === node)
+      yield { slot, copies: apart.length > 0 ? kept : kept.filter(isHome), newest: newestOf(all, key) }
+    }
+    for (const copies of external) if (copies[0]!.storage === 'shared') yield { slot, copies, newest: copies }
+    yield* usesByNode(facts, service, slot, perNode)
+  }
+}
+
+/** A volume whose name depends on the node belongs to the slot that used it last. */
+function usesByNode({ nodes }: ClusterFacts, service: ServiceFact, slot: string, used: Copies): Use[] {
+  const key = slotKey(service.id, slot)
+  const own = used.filter(({ name, node, storage, uses }) =>
+    key in uses && storage === undefined && nodes.has(node)
+    && !volumeNamesOf(service, slot).includes(name) && volumeNamesOn(service, slot, nodes.get(node)).includes(name)
+  )
+  const last = lastUsedBy(own, key)
+  return own.filter(({ node }) => node === last?.node).map(copy => ({ slot, newest: [copy],
+    copies: isGivenUp(service, nodes.get(copy.node), lastUseMs(service, copy)) ? [] : [copy] })
+  )
+}
+
+/** The names of the services that would lose their data with a copy. A shared volume counts only on its last node. */
+export function volumeUsers(facts: ClusterFacts): Map<VolumeFact, Set<string>> {
+  const users = new Map<VolumeFact, Set<string>>()
+  for (const service of facts.services.values()) {
+    for (const { copies } of usesOf(facts, service)) {
+      if (copies.length > 1 && copies.every(({ storage }) => storage !== undefined)) continue
+      for (const copy of copies) users.set(copy, (users.get(copy) ?? new Set<string>()).add(service.spec.name))
+    }
+  }
+  return users
+}
+
+/** For a version of a service that is being written. `facts` has the version before it. */
+export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): string[] {
+  const subject = `service ${service.spec.name}`
+  const left = [...usesOf(facts, service)].flatMap(({ copies, newest }) => {
+    if (copies.some(copy => newest.includes(copy))) return []
+    const [volume, from, to] = [`volume "${newest[0]!.name}"`, nodesOf(facts, newest), nodesOf(facts, copies)]
+    const rank = Math.max(-1, ...copies.map(rankOf))
+    // No task has used such a copy, so a user has imported or created it.
+    if (rank === 0) return `${subject} continues with the copy of ${volume} on ${to}; the copy on ${from} stays behind`
+    return `${subject} starts without its data: ${volume} stays on ${from}, ${
+      rank < 0 ? 'which its constraints exclude' : `and the copy on ${to} is older`
+    }; to keep the data, let the service run on ${from}, or move the volume`
+  })
+  return limited([...left,
+    ...unmounted(facts, service).map(copies =>
+      `${subject} runs without its data: it no longer mounts volume "${copies[0]!.name}", which stays on ${
+        nodesOf(facts, copies)
+      }`
+    )])
+}
+
+/** The volumes with data that a slot has, and does not have in the next version. */
+function unmounted(facts: ClusterFacts, service: ServiceFact): Copies[] {
+  const before = facts.services.get(service.id)
+  if (before === undefined) return []
+  // A mount that is now declared shared or disposable still mounts its volume.
+  const mounts = service.spec.task.mounts?.map(mount =>
+    mount.labels?.[STORAGE_LABEL] === undefined ? mount : { ...mount, labels: undefined, driverOptions: undefined }
+  )
+  const next = { ...service, spec: { ...service.spec, task: { ...service.spec.task, mounts } } }
+  return [...usesOf(facts, before)].flatMap(({ copies, slot }) => {
+    const lost = copies.filter(({ name, node }) => !volumeNamesOn(next, slot, facts.nodes.get(node)).includes(name))
+    return lost.some(copy => copy.isBlank !== true) ? [lost] : []
+  })
+}
+
+/** `--on-node-loss wait` keeps one task in each slot, which is not one writer if several slots mount the same files. */
+export function sharedWriterWarnings(facts: ClusterFacts, service: ServiceFact): string[] {
+  const { name, replicas, task } = service.spec
+  if (!isExclusive(service) || (replicas ?? 0) < 2 || (task.job?.maxConcurrent ?? Infinity) < 2) return []
+  const { external } = locate(facts, service, '1', null)
+  return limited((task.mounts ?? []).flatMap(({ driverOptions, labels, readOnly, source = '' }) => {
+    const storage = storageOf(driverOptions, labels)
+      ?? external.find(copies => copies[0]!.name === source)?.[0]!.storage
+    const isPerSlot = `${driverOptions?.device} ${driverOptions?.o}`.includes('{{')
+    return storage !== 'shared' || readOnly === true || isPerSlot ? []
+      : `the ${replicas} replicas of service ${name} all write to shared volume "${source}", despite --on-node-loss wait; `
+        + 'for a single writer, run one replica'
+  }))
+}
+
+/** @param changed nodes as a command leaves them, with other labels or another role */
+export function strandedWarnings(facts: ClusterFacts, changed: readonly NodeFact[]): string[] {
+  const nodes = new Map([...facts.nodes, ...changed.map(node => [node.id, node] as const)])
+  return limited([...facts.services.values()].flatMap(service => {
+    const { name, task } = service.spec
+    const unfit = new Set(changed.filter(node => !fits(task, node)).map(({ id }) => id))
+    const isStranded = ({ copies }: Use): boolean =>
+      copies.some(({ node }) => unfit.has(node))
+      && copies.every(({ node }) => !nodes.has(node) || !fits(task, nodes.get(node)!))
+    return unfit.size === 0 ? [] : [...usesOf(facts, service)].filter(isStranded).map(({ copies }) => {
+      const where = nodesOf(facts, copies)
+      return `service ${name} stops and waits: volume "${copies[0]!.name}" is on ${where}, which does not meet its `
+        + `constraints; change ${where} or the constraints, or move the volume`
+    })
+  }))
+}
+
+export type OlderCopy = Readonly<{ service: string; current: VolumeFact; older: VolumeFact }>
+
+/** Copies that no service uses, of volumes that a slot has since used on another node. */
+export function olderCopies(facts: ClusterFacts): OlderCopy[] {
+  const users = volumeUsers(facts)
+  const found = new Map<VolumeFact, OlderCopy>()
+  for (const service of facts.services.values()) {
+    for (const { copies, slot } of usesOf(facts, service)) {
+      const key = slotKey(service.id, slot)
+      const current = lastUsedBy(copies, key)
+      if (current === undefined) continue
+      // A copy of another slot has the data of that slot, even while it is scaled away.
+      const isFormer = (use: string): boolean =>
+        use === key
+        || (!facts.services.has(use.slice(0, use.indexOf('/'))) && !isSharedName(service, slot, current.name))
+      for (const older of facts.volumesNamed(current.name).values()) {
+        const isOlder = older.storage === undefined && rankOf(older) > 0 && rankOf(older) < rankOf(current)
+        if (!isOlder || users.has(older) || !Object.keys(older.uses).every(isFormer)) continue
+        found.set(older, { service: service.spec.name, current, older })
+      }
+    }
+  }
+  return [...found.values()]
+}
+
+function nodesOf({ nodes }: ClusterFacts, copies: Copies): string {
+  return shortList(copies.map(({ node }) => nodes.get(node)?.name ?? node).sort())
+}
+
+function limited(all: readonly string[]): string[] {
+  const texts = [...new Set(all)]
+  const more = texts.length - WARNINGS_MAX
+  return [...texts.slice(0, WARNINGS_MAX), ...more > 0 ? [`the same applies to ${more} more of the volumes`] : []]
+    .map(text => `warning: ${text}`)
+}
