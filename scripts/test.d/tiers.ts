@@ -152,11 +152,12 @@ const subjects: readonly Subject[] = [
     name: 'services',
     paths: [...under('src/cluster', 'services/ features/ legacy/'), 'src/daemon/orchestrator/services/',
       'src/daemon/orchestrator/backup/',
-      ...under('src/api', 'cli/service/ cli/stack/ options/')],
+      ...under('src/api', 'cli/service/ cli/stack/ cli/volume/placement options/')],
     jobs: [
       'services/node-death services/planned-restart',
       'services/stacks-with-images services/updates',
       'services/drain services/cli services/large',
+      'src/api/cli/volume/placement.long',
       'services/volume-homes',
       'src/daemon/orchestrator/backup/restore.long',
       'src/daemon/orchestrator/backup/restored-node.long',

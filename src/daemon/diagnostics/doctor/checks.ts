@@ -27,11 +27,12 @@ import { subnets } from './checks/subnets.ts'
 import { tables } from './checks/tables.ts'
 import { tunnels } from './checks/tunnels.ts'
 import { versions } from './checks/versions.ts'
+import { volumes } from './checks/volumes.ts'
 import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, subnets, hostAccess,
   clocks, tables, generation, buffers, flows,
-  services, changes, names, config, certificate, versions, leftovers,
+  services, volumes, changes, names, config, certificate, versions, leftovers,
 ]

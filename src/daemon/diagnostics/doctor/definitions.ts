@@ -88,6 +88,9 @@ export const DOCTOR_CHECKS = [
   { id: 'services', severity: 'error', scope: 'cluster', title: 'all services run their desired tasks',
     description: 'Reports services with no running task, with the tasks\' errors; warns about missing replicas and '
       + 'paused updates while some tasks run, and about tasks that keep failing and restarting.' },
+  { id: 'volumes', severity: 'warning', scope: 'cluster', title: 'no node has an older copy of a volume in use',
+    description: 'Reports a service that uses a volume on one node while another node has an older copy, which a '
+      + 'move or a constraint has left behind.' },
   { id: 'changes', severity: 'warning', scope: 'cluster', title: 'no change was lost to a concurrent one',
     description: 'Reports each object whose change a concurrent change on another manager has replaced, until the '
       + 'change is repeated or a week has passed, and services '
