@@ -9,7 +9,7 @@ import { supports } from '../../features/level.ts'
 import type { ClusterFacts, NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import { isLive } from '../slots.ts'
 import { isSameConstraint, namesNode, unmetBy } from '../spec/constraints.ts'
-import { localVolumeMounts } from '../spec/mounts.ts'
+import { localVolumeMounts, namedVolumesOf } from '../spec/mounts.ts'
 import { type Storage, STORAGE_LABEL } from '../spec/volume-storage.ts'
 import type { VolumeFact } from '../volume-rows.ts'
 import { slotKey } from './vacancies.ts'
@@ -66,7 +66,10 @@ function nodesWithData(facts: ClusterFacts, service: ServiceFact): Map<string, n
   if (volumeOf(service.spec, '') === null) return nodes
   const add = (node: string, atMs: number): unknown => nodes.set(node, Math.max(nodes.get(node) ?? 0, atMs))
   const names = new Set(slotsWithData(service).flatMap(slot => volumeNamesOf(service, slot)))
-  for (const copy of facts.volumes.values()) {
+  // A template also gives names to slots that were scaled away, and to nodes.
+  const copies = namedVolumesOf(service.spec.task.mounts).some(source => source.includes('{{'))
+    ? facts.volumes.values() : [...names].flatMap(name => [...facts.volumesNamed(name).values()])
+  for (const copy of copies) {
     const usedMs = lastUseMs(service, copy)
     if (usedMs > 0 || names.has(copy.name)) add(copy.node, usedMs)
   }
