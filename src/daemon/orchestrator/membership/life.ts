@@ -242,8 +242,9 @@ export class ClusterLife implements ClusterLink {
   }
 
   get mayMissChanges(): boolean {
-    const hasOtherManager = (all: boolean): boolean => this.managers(all).some(({ id }) => id !== this.nodeId)
-    return hasOtherManager(true) && !(hasOtherManager(false) && this.node.tables.hasMatched)
+    // A manager that is up may itself be outdated, or restored.
+    const others = (all: boolean): number => this.managers(all).filter(({ id }) => id !== this.nodeId).length
+    return others(true) > 0 && (others(false) < others(true) || !this.node.tables.hasMatched)
   }
 
   get lacksTables(): boolean {

@@ -31,7 +31,7 @@ export function checkHasLatestServices({ state: { link } }: Parts, volume: strin
   if (link?.mayMissChanges !== true) return
   throw new ConflictError(
     `cannot prune volumes: a service has used volume "${volume}", and this node may have missed a `
-      + 'deploy that needs it; try again when it has reached another manager, or remove the volumes by name',
+      + 'deploy that needs it; try again when it has reached all managers, or remove the volumes by name',
   )
 }
 

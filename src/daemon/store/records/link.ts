@@ -45,7 +45,7 @@ export interface ClusterLink {
   readonly lacksTables: boolean
   /** It lacks the tables, or has those of a backup without the later changes. */
   readonly hasOldTables: boolean
-  /** Other managers may have made changes since this node started, or lost contact with them. */
+  /** Another manager is down, or this node has not compared its tables since it started or was cut off. */
   readonly mayMissChanges: boolean
   /** The other nodes of the cluster that gossip knows, including those that are down. */
   readonly peerIds: readonly string[]
