@@ -7,7 +7,11 @@ const NAMED_MAX = 10
 /** Such as 'data (db), queue (mq)'; null if there are none. */
 export function volumesInUse(volumes: readonly Volume[], nodeId: string): string | null {
   const used = volumes.filter(({ node, services }) => node.id === nodeId && services.length > 0)
-  if (used.length === 0) return null
-  const named = used.slice(0, NAMED_MAX).map(({ name, services }) => `${name} (${services.join(', ')})`)
-  return named.join(', ') + (used.length > NAMED_MAX ? ` and ${used.length - NAMED_MAX} more` : '')
+  return used.length === 0 ? null : namesOf(used)
+}
+
+export function namesOf(volumes: readonly Volume[]): string {
+  const named = volumes.slice(0, NAMED_MAX)
+    .map(({ name, services }) => services.length === 0 ? name : `${name} (${services.join(', ')})`)
+  return named.join(', ') + (volumes.length > NAMED_MAX ? ` and ${volumes.length - NAMED_MAX} more` : '')
 }

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
+import { departureWarnings } from '../node/volumes.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -12,7 +13,11 @@ export function define(command: Command): void {
       + 'services keep data in its volumes')
     .action(async ({ force }: { force?: boolean }) => {
       const client = clientOf(command)
+      const warnings = await departureWarnings(client, 'self')
+      // A cluster of one node ends, and its volumes stay where a new one finds them.
+      const hasOthers = warnings.length > 0 && (await client.nodes()).length > 1
       await client.leaveCluster(force)
+      for (const warning of hasOthers ? warnings : []) complain(warning)
       print('Node left the cluster.')
       const last = (await client.status().catch(() => null))?.lastCluster
       if (last?.end !== 'left') return

@@ -4,7 +4,7 @@ import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { actOnEach } from '../output.ts'
 import { addExample } from '../words.ts'
-import { volumesInUseOn } from './volumes.ts'
+import { departureWarnings } from './volumes.ts'
 
 export function define(command: Command): void {
   command
@@ -14,10 +14,9 @@ export function define(command: Command): void {
     .action((names: string[], { force }: { force?: boolean }) =>
       actOnEach(names, async name => {
         const client = clientOf(command)
-        const volumes = await volumesInUseOn(client, name, 'remove')
+        const warnings = await departureWarnings(client, name)
         await client.removeNode(name, force)
-        if (volumes === null) return
-        complain(`warning: services start on other nodes without the data in the volumes of ${name}: ${volumes}`)
+        for (const warning of warnings) complain(warning)
       }))
   addExample(command, 'tapmesh node rm node3')
 }
