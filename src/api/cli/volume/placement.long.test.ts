@@ -83,6 +83,44 @@ test('a change of role names the service, and so does an update that drops its m
     /runs without its data: it no longer mounts volume "data", which stays on node2\n$/)
 })
 
+test('a constraint names the volume of a slot that was scaled away, once', async t => {
+  const { client, create, update } = await pair(t)
+  await create('--replicas', '2', '--constraint', 'node.role==worker', '--mount', 'src=part-{{.Task.Slot}},dst=/mnt')
+  await until(async () => /\/2\\?":/.test(JSON.stringify(await client.table('volume'))), 'the use by slot 2')
+  t.is(await update('--replicas', '1'), '')
+  t.regex(await update('--constraint-rm', 'node.role==worker', '--constraint-add', 'node.role==manager'),
+    /if service db is scaled up, slot 2 starts without its data: volume "part-2" stays on node2/)
+  t.notRegex(await update('--env-add', 'A=1'), /part-2/)
+  t.regex(await update('--replicas', '2'), /service db starts without its data: volume "part-2"/)
+})
+
+test('a service that is created again reports a copy that was used since', async t => {
+  const { create, run, runsOn, usedOn } = await pair(t)
+  for (const [name, node] of [['db', 'node1'], ['other', 'node2']] as const) {
+    await run('service', 'create', '-d', '--name', name, '--constraint', `node.hostname==${node}`, ...DATA, 'sleep',
+      '600')
+    await runsOn(node, name)
+    await usedOn(node)
+    await run('service', 'rm', name)
+  }
+  t.regex(await create(...DATA),
+    /continues with the copy of volume "data" on node1; the copy on node2 was used later\n$/)
+})
+
+test('the copy of the running task outranks one that a returning node has used later', async t => {
+  const { client, create, runsOn, usedOn, worker } = await pair(t)
+  await create('--constraint', 'node.role==manager', ...DATA)
+  await runsOn('node1')
+  await usedOn('node1')
+  const { mountpoint } = await worker.client.createVolume({ name: 'data' })
+  const uses = { [`${(await client.service('db')).id}/1`]: Date.now() }
+  await worker.restart(() => writeFileSync(`${mountpoint}/../uses.json`, JSON.stringify(uses)))
+  await usedOn('node2')
+  await until(async () => (await client.clusterVolumes()).map(({ services }) => services.length).join() === '1,0',
+    'the copy on node1 to be the newest')
+  t.pass()
+})
+
 test('a deploy that excludes the volume of a removed stack warns, also in a dry run', async t => {
   const { folder, manager, run, runsOn, usedOn } = await pair(t)
   const file = `${folder}/stack.yml`

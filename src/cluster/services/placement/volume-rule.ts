@@ -60,19 +60,21 @@ export function nextGivenUp(facts: ClusterFacts, service: ServiceFact, wallMs: n
   return entries.length === 0 ? undefined : Object.fromEntries(entries)
 }
 
+/** The copies that the slots of a service mount, or have mounted under a name from a template. */
+export function copiesFor(facts: ClusterFacts, service: ServiceFact): VolumeFact[] {
+  if (volumeOf(service.spec, '') === null) return []
+  const names = new Set(slotsWithData(service).flatMap(slot => volumeNamesOf(service, slot)))
+  return namedVolumesOf(service.spec.task.mounts).some(source => source.includes('{{'))
+    ? [...facts.volumes.values()].filter(copy => names.has(copy.name) || lastUseMs(service, copy) > 0)
+    : [...names].flatMap(name => [...facts.volumesNamed(name).values()])
+}
+
 /** By node ID: when the service last started a task there, or 0. */
 function nodesWithData(facts: ClusterFacts, service: ServiceFact): Map<string, number> {
   const nodes = new Map<string, number>()
   if (volumeOf(service.spec, '') === null) return nodes
   const add = (node: string, atMs: number): unknown => nodes.set(node, Math.max(nodes.get(node) ?? 0, atMs))
-  const names = new Set(slotsWithData(service).flatMap(slot => volumeNamesOf(service, slot)))
-  // A template also gives names to slots that were scaled away, and to nodes.
-  const copies = namedVolumesOf(service.spec.task.mounts).some(source => source.includes('{{'))
-    ? facts.volumes.values() : [...names].flatMap(name => [...facts.volumesNamed(name).values()])
-  for (const copy of copies) {
-    const usedMs = lastUseMs(service, copy)
-    if (usedMs > 0 || names.has(copy.name)) add(copy.node, usedMs)
-  }
+  for (const copy of copiesFor(facts, service)) add(copy.node, lastUseMs(service, copy))
   for (const { createdAt, node } of facts.tasksOf(service.id).values()) add(node, createdAt)
   return nodes
 }

@@ -9,7 +9,7 @@ import { shortList } from './minority.ts'
 import { slotKey } from './vacancies.ts'
 import { volumeOf } from './volume-homes.ts'
 import { isSharedName, slotsWithData, volumeNamesOf, volumeNamesOn } from './volume-names.ts'
-import { type Copies, isGivenUp, lastUsedBy, lastUseMs, locate, newestOf, rankOf } from './volume-rule.ts'
+import { type Copies, copiesFor, isGivenUp, lastUsedBy, lastUseMs, locate, newestOf, rankOf } from './volume-rule.ts'
 
 /** A command prints this many warnings of one kind. */
 const WARNINGS_MAX = 10
@@ -24,12 +24,12 @@ type Use = Readonly<{
 }>
 
 /** Only for the volumes that exist on some node. */
-function* usesOf(facts: ClusterFacts, service: ServiceFact): Iterable<Use> {
+function* usesOf(facts: ClusterFacts, service: ServiceFact, slots = slotsWithData(service)): Iterable<Use> {
   if (volumeOf(service.spec, '') === null) return
   const unconstrained = { ...service, spec: { ...service.spec, task: { ...service.spec.task, constraints: [] } } }
   const perNode = namedVolumesOf(service.spec.task.mounts).some(source => source.includes('.Node'))
-    ? [...facts.volumes.values()].filter(copy => lastUseMs(service, copy) > 0) : []
-  for (const slot of slotsWithData(service)) {
+    ? copiesFor(facts, service) : []
+  for (const slot of slots) {
     const key = slotKey(service.id, slot)
     const { apart, external, homes, local } = locate(facts, service, slot, null)
     for (const all of locate(facts, unconstrained, slot, null).local) {
@@ -73,22 +73,54 @@ export function volumeUsers(facts: ClusterFacts): Map<VolumeFact, Set<string>> {
 /** For a version of a service that is being written. `facts` has the version before it. */
 export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): string[] {
   const subject = `service ${service.spec.name}`
-  const left = [...usesOf(facts, service)].flatMap(({ copies, newest }) => {
-    if (copies.some(copy => newest.includes(copy))) return []
+  const isNew = !facts.services.has(service.id)
+  const ofSlots = [...usesOf(facts, service)].flatMap(use => {
+    const { copies, newest, slot } = use
     const [volume, from, to] = [`volume "${newest[0]!.name}"`, nodesOf(facts, newest), nodesOf(facts, copies)]
+    const continues = `${subject} continues with the copy of ${volume} on ${to}`
     const rank = Math.max(-1, ...copies.map(rankOf))
+    if (!isLeft(use)) {
+      // A service of this name has existed before, and another one has used the volume since.
+      const later = !isNew || isSharedName(service, slot, newest[0]!.name) ? []
+        : [...facts.volumesNamed(newest[0]!.name).values()]
+          .filter(copy =>
+            copy.storage === undefined && rankOf(copy) > Math.max(0, rank)
+            && !Object.keys(copy.uses).some(key => hasService(facts, key))
+          )
+      return later.length === 0 ? [] : `${continues}; the copy on ${nodesOf(facts, later)} was used later`
+    }
     // No task has used such a copy, so a user has imported or created it.
-    if (rank === 0) return `${subject} continues with the copy of ${volume} on ${to}; the copy on ${from} stays behind`
-    return `${subject} starts without its data: ${volume} stays on ${from}, ${
-      rank < 0 ? 'which its constraints exclude' : `and the copy on ${to} is older`
-    }; to keep the data, let the service run on ${from}, or move the volume`
+    if (rank === 0) return `${continues}; the copy on ${from} stays behind`
+    const cause = rank < 0 ? 'which its constraints exclude' : `and the copy on ${to} is older`
+    return `${subject} starts without its data: ${volume} stays on ${from}, ${cause}; `
+      + `to keep the data, let the service run on ${from}, or move the volume`
   })
-  return limited([...left,
-    ...unmounted(facts, service).map(copies =>
-      `${subject} runs without its data: it no longer mounts volume "${copies[0]!.name}", which stays on ${
-        nodesOf(facts, copies)
-      }`
-    )])
+  const ofFormerSlots = newlyLeftByFormerSlots(facts, service).map(({ newest, slot }) =>
+    `if ${subject} is scaled up, slot ${slot} starts without its data: `
+    + `volume "${newest[0]!.name}" stays on ${nodesOf(facts, newest)}, which its constraints exclude`
+  )
+  const ofMounts = unmounted(facts, service).map(copies =>
+    `${subject} runs without its data: it no longer mounts volume "${copies[0]!.name}", `
+    + `which stays on ${nodesOf(facts, copies)}`
+  )
+  return limited([...ofSlots, ...ofFormerSlots, ...ofMounts])
+}
+
+const isLeft = ({ copies, newest }: Use): boolean => !copies.some(copy => newest.includes(copy))
+
+/** @param key slotKey() */
+const hasService = ({ services }: ClusterFacts, key: string): boolean => services.has(key.slice(0, key.indexOf('/')))
+
+/** The slots that were scaled away may never return, so only the change that leaves their data behind reports it. */
+function newlyLeftByFormerSlots(facts: ClusterFacts, service: ServiceFact): Use[] {
+  const prefix = slotKey(service.id, '')
+  const used = copiesFor(facts, service).flatMap(({ uses }) => Object.keys(uses).filter(key => key.startsWith(prefix)))
+  const wanted = new Set(slotsWithData(service))
+  const slots = [...new Set(used.map(key => key.slice(prefix.length)))].filter(slot => !wanted.has(slot))
+  const leftBy = (version: ServiceFact | undefined): Use[] =>
+    version === undefined || slots.length === 0 ? [] : [...usesOf(facts, version, slots)].filter(isLeft)
+  const known = new Set(leftBy(facts.services.get(service.id)).flatMap(({ newest }) => newest))
+  return leftBy(service).filter(({ newest }) => !known.has(newest[0]!))
 }
 
 /** The volumes with data that a slot has, and does not have in the next version. */
@@ -152,7 +184,7 @@ export function olderCopies(facts: ClusterFacts): OlderCopy[] {
       // A copy of another slot has the data of that slot, even while it is scaled away.
       const isFormer = (use: string): boolean =>
         use === key
-        || (!facts.services.has(use.slice(0, use.indexOf('/'))) && !isSharedName(service, slot, current.name))
+        || (!hasService(facts, use) && !isSharedName(service, slot, current.name))
       for (const older of facts.volumesNamed(current.name).values()) {
         const isOlder = older.storage === undefined && rankOf(older) > 0 && rankOf(older) < rankOf(current)
         if (!isOlder || users.has(older) || !Object.keys(older.uses).every(isFormer)) continue

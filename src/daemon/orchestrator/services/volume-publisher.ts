@@ -41,7 +41,14 @@ export class VolumePublisher {
   }
 
   follow(link: ClusterLink): void {
-    if (link !== this.#link) this.#isListed = false
+    if (link !== this.#link) {
+      this.#isListed = false
+      link.records.facts.volumes.watch((_, copy) => {
+        const own = copy?.node === link.nodeId ? undefined : this.#local.get(copy?.name ?? '')
+        if (Object.entries(own?.uses ?? {}).some(([key, atMs]) => (copy!.uses[key] ?? 0) >= atMs))
+          this.#changed(copy!.name)
+      })
+    }
     this.#link = link
     this.#pass()
   }
@@ -104,10 +111,11 @@ export class VolumePublisher {
   #recordUses(name: string, tasks: readonly TaskRecord[]): VolumeUses {
     const stored = this.#store.usesOf(name)
     const all = { ...stored }
-    for (const { createdAt, service, state } of tasks) {
+    for (const task of tasks) {
+      const { createdAt, service, state } = task
       if (service === null || state === 'created') continue
       const key = slotKey(service.service, service.slot)
-      all[key] = Math.max(all[key] ?? 0, Date.parse(createdAt))
+      all[key] = Math.max(all[key] ?? 0, Date.parse(createdAt), this.#outrankingMs(name, key, task))
     }
     const uses = Object.fromEntries(
       Object.entries(all)
@@ -120,6 +128,18 @@ export class VolumePublisher {
       this.#parts.log.warn({ volume: name, err: error }, 'failed to save which slots use a volume')
     }
     return uses
+  }
+
+  /**
+   * A node that boots while it is cut off restarts its slot, although the slot may have moved, and so uses an outdated
+   * copy last. The copy of the task that keeps running has to be the newest.
+   */
+  #outrankingMs(name: string, key: string, { claim, service, state }: TaskRecord): number {
+    const { nodeId, records: { facts } } = this.#link!
+    const current = facts.services.get(service!.service)
+    if (state !== 'running' || current === undefined || claim?.generation !== current.generation) return 0
+    const others = [...facts.volumesNamed(name).values()].filter(({ node, storage }) => node !== nodeId && !storage)
+    return Math.max(0, ...others.map(({ uses }) => (uses[key] ?? -1) + 1))
   }
 
   #ownWrites({ nodeId, records: { facts } }: ClusterLink): Write[] {
