@@ -304,6 +304,8 @@ export const taskRow = z.object({
   isJob: z.literal(true).optional(),
   /** Its node may start tasks in this slot without asking the others: tasks/permits.ts. */
   ownsSlot: z.literal(true).optional(),
+  /** It has ended, and a user has since removed the volumes of its slot from its node. */
+  isVolumeRemoved: z.literal(true).optional(),
 })
 
 export type HealthCheck = z.output<typeof healthCheck>

@@ -98,7 +98,8 @@ export function locate(source: VolumeSource, service: ServiceFact, slot: string,
   const names = volumeNamesOf(service, slot)
   const name = volumeOf(service.spec, slot, n => !external.some(copies => copies[0]!.name === names[n]))
   const node = source.nodes.get(keeper?.node ?? '')
-  const isKept = name !== null && node !== undefined && !isGivenUp(service, node, keeper!.createdAt)
+  const isKept = name !== null && node !== undefined && keeper!.isVolumeRemoved !== true
+    && !isGivenUp(service, node, keeper!.createdAt)
   return { ...found, spares: local.flat(), homes: isKept ? [{ name, node: node.id }] : [] }
 }
 

@@ -145,7 +145,15 @@ export class Orchestrator {
         this.#drains.follow(after, before)
       }),
       this.#own.facts.watch((_, after, before) => decider.setTask(after, before)),
-      facts.volumes.watch((key, after) => decider.setVolume(key, after)),
+      facts.volumes.watch((key, after, before) => {
+        decider.setVolume(key, after)
+        if (after !== undefined || before?.node !== this.#node) return
+        // The rows of its other volumes still hold the slot.
+        for (const own of Object.keys(before.uses).flatMap(slot => this.#own.inSlot(slot))) {
+          own.noteVolumeRemoval()
+          tasks.mark(own.id)
+        }
+      }),
       facts.leases.watch(key => tasks.markWaiters(key)),
       facts.networks.watch(id => tasks.markWaiters(id)),
       facts.policyStamps.watch(id => tasks.markWaiters(id)),

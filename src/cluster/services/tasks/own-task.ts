@@ -63,6 +63,10 @@ export class OwnTask implements StoppingTask {
     if (ownsSlot !== (this.#row.ownsSlot === true)) this.#row = { ...this.#row, ownsSlot: ownsSlot || undefined }
   }
 
+  noteVolumeRemoval(): void {
+    if (!this.isLive) this.#row = { ...this.#row, isVolumeRemoved: true }
+  }
+
   raiseTerm(term: number): void {
     if (term > this.#row.term) this.#row = { ...this.#row, term }
   }
