@@ -219,7 +219,8 @@ export function makeClient(options: ClientOptions = {}) {
     nodes: (): Promise<NodeView[]> => call('nodes'),
     node: (which: string): Promise<NodeView> => call('node', which),
     updateNode: (which: string, body: NodeUpdate): Promise<UpdatedNodeView> => call('updateNode', which, body),
-    clusterVolumes: (): Promise<ClusterVolumeView[]> => call('clusterVolumes'),
+    /** @param all include every shared and disposable volume */
+    clusterVolumes: (all = false): Promise<ClusterVolumeView[]> => call('clusterVolumes', { all: all || undefined }),
     nodeTasks: (which: string): Promise<ServiceTaskView[]> => call('nodeTasks', which),
     removeNode: (which: string, force = false) => call('removeNode', which, { force: force || undefined }),
     pingNode: (which: string, count: number): Promise<PingView> =>

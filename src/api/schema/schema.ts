@@ -303,6 +303,10 @@ export const roleName = z.strictObject({
 })
 
 /** GET /v1/nodes/:node/ping */
+export const clusterVolumesQuery = z.strictObject({
+  all: flag.default(false).describe('Include every shared and disposable volume'),
+})
+
 export const nodePing = z.strictObject({
   count: z.string().regex(/^\d{1,3}$/, 'must be a number').transform(Number)
     .pipe(whole(1, PING_COUNT_MAX)).default(PING_COUNT)

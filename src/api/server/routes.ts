@@ -86,7 +86,7 @@ export function makeHandlers(control: Control): Handlers {
     nodes: () => cluster.nodes(),
     node: which => cluster.node(which),
     removeNode: (which, { force }) => cluster.removeNode(which, force),
-    clusterVolumes: () => cluster.volumes(),
+    clusterVolumes: ({ all }) => cluster.volumes(all),
     nodeTasks: which => cluster.nodeTasks(which),
     updateNode: (which, change) => cluster.updateNode(which, change),
     pingNode: (which, { count }, { signal }) => cluster.ping(which, count, signal),

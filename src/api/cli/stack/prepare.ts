@@ -44,7 +44,7 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   attempt(refuse, () => checkExternal(plan, { network: networks, secret, config }))
   const warnings = plan.networks.flatMap(one =>
     attempt(refuse, () => differencesOf(one, networks.find(({ name }) => name === one.body.name))) ?? [])
-  warnings.push(...networkWarnings)
+  warnings.push(...networkWarnings, ...await missingVolumes(client, plan))
   for (const { name, place } of plan.external.filter(one => isPredefined(one))) {
     warnings.push(`${place}: "${name}" is an ordinary overlay network here, not Docker's ${name} network`)
   }
@@ -213,4 +213,16 @@ async function checkServices(client: Client, changes: Omit<Changes, 'accepted'>,
       'nothing was changed'].join('\n'))
   }
   return accepted
+}
+
+/** A daemon of an older release cannot list all volumes. */
+async function missingVolumes(client: Client, { externalVolumes }: StackPlan): Promise<string[]> {
+  const wanted = externalVolumes.filter(({ name }) => !name.includes('{{'))
+  const found = wanted.length === 0 ? [] : await client.clusterVolumes(true).catch(error => {
+    if (error instanceof TapmeshError) return wanted
+    throw error
+  })
+  return wanted.filter(({ name }) => !found.some(volume => volume.name === name)).map(({ name, place }) =>
+    `${place}: no node has external volume "${name}", so tasks start without its data, on an empty local volume; `
+      + 'check the name, or create the volume first')
 }

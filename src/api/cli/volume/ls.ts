@@ -1,5 +1,6 @@
 // tapmesh volume ls: Docker's columns.
 import type { Command } from 'commander'
+import { UsageError } from '../../../base/errors.ts'
 import type { ClusterVolumeView, VolumeView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { addListOptions, exactly, labelled, type Listing, type ListOptions, part, printList } from '../listing.ts'
@@ -32,6 +33,7 @@ const CLUSTER_LISTING: Listing<ClusterVolumeView> = {
     Name: { heading: 'VOLUME NAME', of: ({ name }) => name },
     Node: { heading: 'NODE', of: ({ node }) => node.name },
     Services: { heading: 'SERVICES', of: ({ services }) => services.join(', ') },
+    Storage: { heading: 'STORAGE', of: ({ storage = 'local' }) => storage },
   },
   table: ['Name', 'Node', 'Services'],
   quiet: 'Name',
@@ -39,13 +41,16 @@ const CLUSTER_LISTING: Listing<ClusterVolumeView> = {
 }
 
 export function define(command: Command): void {
-  command.option('--cluster', 'list the named volumes of all nodes, with the fields .Name, .Node and .Services, and the '
-    + 'filters name and node')
+  command.option('--cluster', 'list the named volumes of all nodes, with the fields .Name, .Node, .Services and '
+    + '.Storage, and the filters name and node')
+    .option('-a, --all', 'with --cluster, include shared and disposable volumes')
   addListOptions(command, LISTING)
-  command.action(async (options: ListOptions & { cluster?: boolean }) => {
+  command.action(async (options: ListOptions & { all?: boolean; cluster?: boolean }) => {
+    if (options.all === true && options.cluster !== true) throw new UsageError('--all applies only with --cluster')
     const client = clientOf(command)
-    if (options.cluster === true) printList(CLUSTER_LISTING, await client.clusterVolumes(), options)
-    else printList(LISTING, await client.volumes(), options)
+    if (options.cluster !== true) return printList(LISTING, await client.volumes(), options)
+    const table = [...CLUSTER_LISTING.table, ...options.all === true ? ['Storage'] : []]
+    printList({ ...CLUSTER_LISTING, table }, await client.clusterVolumes(options.all), options)
   })
   addExample(command, 'tapmesh volume ls', 'tapmesh volume ls --cluster', 'tapmesh volume ls -q --filter dangling=true',
     "tapmesh volume ls --format '{{.Name}} {{.Mountpoint}}'")

@@ -65,7 +65,7 @@ test('a slot waits when its node changes, through other updates, until the owner
     /service db uses volume "data" on node1, and node2 has an older copy/)
   t.is(await update('--env-add', 'A=2'), '')
   t.regex(await update('--constraint-rm', 'node.role==manager', '--constraint-add', 'node.role==worker'),
-    /starts without its data: volume "data" stays on node1, and the copy on node2 is older; /)
+    /returns to the older copy of volume "data" on node2, without its data on node1\n$/)
   await runsOn('node2')
 })
 
@@ -80,7 +80,7 @@ test('a change of role names the service, and so does an update that drops its m
   await run('node', 'demote', 'node2')
   await runsOn('node2')
   t.regex(await update('--mount-add', 'src=other,dst=/mnt'),
-    /runs without its data: it no longer mounts volume "data", which stays on node2\n$/)
+    /runs without its data: it no longer mounts the files of volume "data", which stay on node2\n$/)
 })
 
 test('a constraint names the volume of a slot that was scaled away, once', async t => {
@@ -104,7 +104,7 @@ test('a service that is created again reports a copy that was used since', async
     await run('service', 'rm', name)
   }
   t.regex(await create(...DATA),
-    /continues with the copy of volume "data" on node1; the copy on node2 was used later\n$/)
+    /continues with the copy of volume "data" on node1; to use the copy on node2 instead, add the constraint /)
 })
 
 test('the copy of the running task outranks one that a returning node has used later', async t => {
@@ -119,6 +119,45 @@ test('the copy of the running task outranks one that a returning node has used l
   await until(async () => (await client.clusterVolumes()).map(({ services }) => services.length).join() === '1,0',
     'the copy on node1 to be the newest')
   t.pass()
+})
+
+test('undoing a constraint points to the original copy, and removing the volumes frees the slot', async t => {
+  const { client, create, run, runsOn, update, usedOn, waits, worker } = await pair(t)
+  await run('node', 'update', '--availability', 'pause', 'node1')
+  await create(...DATA)
+  await runsOn('node2')
+  await usedOn('node2')
+  await run('node', 'update', '--availability', 'active', 'node1')
+  t.regex(await update('--constraint-add', 'node.hostname!=node2'), /replace them with node.hostname==node2\n$/)
+  await runsOn('node1')
+  await usedOn('node1')
+  t.regex(await update('--constraint-rm', 'node.hostname!=node2'),
+    /on node1; to use the copy on node2 instead, add the constraint node.hostname==node2\n$/)
+  await run('node', 'update', '--availability', 'drain', 'node1')
+  await waits(/^volume "data" is on node1, .*; the slot then uses the other copy, on node2$/)
+  await update('--replicas', '0')
+  for (const node of [worker.client, client]) {
+    await until(async () => (await node.volume('data')).tasks.length === 0, 'the removal of the tasks')
+    await node.removeVolume('data')
+  }
+  await update('--replicas', '1')
+  await runsOn('node2')
+})
+
+test('a local volume that gets shared storage, and a missing external volume, are reported', async t => {
+  const { create, folder, run, runsOn, update, usedOn } = await pair(t)
+  await create('--constraint', 'node.role==worker', ...DATA)
+  await runsOn('node2')
+  await usedOn('node2')
+  t.regex(await update('--mount-add', 'src=data,dst=/mnt,volume-label=tapmesh.storage=shared,'
+    + `volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${folder}`),
+    /runs without its data: it no longer mounts the files of volume "data", which stay on node2/)
+  writeFileSync(`${folder}/stack.yml`,
+    JSON.stringify({ volumes: { a: { external: true }, b: { external: true } },
+      services: { db: { command: ['sleep', '1'], volumes: ['a:/a', 'b:/b'], deploy: { replicas: 0 } } } }))
+  await run('volume', 'create', '-o', 'type=tmpfs', '-o', 'device=tmpfs', 'b')
+  t.regex(await run('stack', 'deploy', '-d', '-c', `${folder}/stack.yml`, 'app'),
+    /^[^\n]*volumes.a: no node has external volume "a", [^\n]*\n$/)
 })
 
 test('a deploy that excludes the volume of a removed stack warns, also in a dry run', async t => {
@@ -144,7 +183,7 @@ test('a deploy that excludes the volume of a removed stack warns, also in a dry 
 })
 
 test('a task follows an external shared volume only to a node that has it', async t => {
-  const { client, create, run, runsOn, update, waits, worker } = await pair(t)
+  const { client, create, manager, run, runsOn, update, waits, worker } = await pair(t)
   await worker.client.createVolume({ name: 'data', options: NFS })
   await create('--on-node-loss', 'wait', '--replicas', '0', ...DATA)
   await until(async () => (await client.clusterVolumes()).length === 1, 'the volume')
@@ -155,6 +194,8 @@ test('a task follows an external shared volume only to a node that has it', asyn
   await client.createVolume({ name: 'data', options: NFS })
   await runsOn('node1')
   t.deepEqual(await client.clusterVolumes(), [])
+  t.regex((await manager.run('volume', 'ls', '--cluster', '--all')).stdout,
+    /STORAGE\ndata +node1 +shared\ndata +node2 +shared\n$/)
   await run('node', 'update', '--availability', 'active', 'node2')
   await run('service', 'rebalance', '-d', 'db')
   t.regex(await update('--replicas', '2'), /the 2 replicas of service db all write to shared volume "data"/)

@@ -1,6 +1,7 @@
 // `node rm` cannot be undone: which node it removes, and what a message states before it advises the command.
 import { ConflictError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
+import { compareText } from '../../../base/text.ts'
 import type { NodeFact } from '../facts.ts'
 import type { VolumeFact } from '../volume-rows.ts'
 
@@ -13,12 +14,14 @@ const VOLUMES_NAMED_MAX = 5
 /** A clause that ends in "; ", or nothing if these nodes have no volumes. One that was published as blank may have files by now. */
 export function removalWarning(nodes: readonly Named[], volumesOn: VolumesOn): string {
   const all = nodes.flatMap(({ id, name }) =>
-    [...volumesOn(id).values()].flatMap(volume => volume.storage === undefined ? `${volume.name} on ${name}` : [])
+    [...volumesOn(id).values()].filter(({ storage }) => storage === undefined)
+      .map(volume => ({ text: `${volume.name} on ${name}`, usedMs: Math.max(0, ...Object.values(volume.uses)) }))
   )
   if (all.length === 0) return ''
   const more = all.length > VOLUMES_NAMED_MAX ? ` and ${all.length - VOLUMES_NAMED_MAX} more` : ''
+  const named = all.sort((a, b) => b.usedMs - a.usedMs || compareText(a.text, b.text)).slice(0, VOLUMES_NAMED_MAX)
   return `removing a node gives up the data in its volumes (${
-    all.sort().slice(0, VOLUMES_NAMED_MAX).join(', ')
+    named.map(({ text }) => text).sort().join(', ')
   }${more}); `
 }
 

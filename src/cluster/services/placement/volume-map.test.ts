@@ -63,7 +63,7 @@ const scenes: [name: string, scene: Scene, places: RegExp][] = [
   ['its node has changed, and only a task shows that', { volumes: {}, tasks: [ran('db.1@n1')], ...UNFIT }, WAITS],
   ['its node has changed, and another has an older copy', { volumes: { 'n1/data': used(5), 'n2/data': used(3) },
     ...UNFIT },
-    WAITS],
+    /^volume "data" is on n1, .* the slot then uses the other copy, on n2$/],
   ['the node of a replica has changed', { replicas: 2, volumes: { 'n1/data': used(5, 'db/2') }, ...UNFIT },
     /^n3 volume /],
   ['the owner has excluded its node', { volumes: { 'n1/data': used(5) }, givenUp: { n1: 5 }, ...UNFIT }, /^n3$/],

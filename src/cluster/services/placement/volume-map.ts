@@ -8,7 +8,7 @@ import { shortList } from './minority.ts'
 import type { VolumesOn } from './node-removal.ts'
 import type { Placement } from './placement.ts'
 import { volumeOf, volumeTaskOf } from './volume-homes.ts'
-import { volumeNamesOf } from './volume-names.ts'
+import { isSharedName, volumeNamesOf } from './volume-names.ts'
 import { type Copies, type Home, lastUseMs, locate, type Location } from './volume-rule.ts'
 
 type Choice = { node: string | null; reason: string }
@@ -56,7 +56,7 @@ export class VolumeMap {
   place(service: ServiceFact, state: SlotState, moves: boolean): Choice | null {
     const { slot } = state
     if (volumeOf(service.spec, slot) === null) return null
-    const { apart, external, homes, spares } = this.#locate(service, state)
+    const { apart, external, homes, local, spares } = this.#locate(service, state)
     if (apart.length > 0) return { node: null, reason: this.#whyApart(apart) }
     // A node without a shared volume would create an empty one of that name.
     const shared = external.filter(copies => copies[0]!.storage === 'shared')
@@ -66,7 +66,8 @@ export class VolumeMap {
     if (homes.length === 0) return this.#chooseWith(service, state, moves, external, shared)
     const usable = homes.filter(isUsable)
     if (usable.length > 0)
-      return (usable.length > 1 ? this.#choose(service, slot, usable) : null) ?? this.#stayWith(service, usable[0]!)
+      return (usable.length > 1 ? this.#choose(service, slot, usable) : null)
+        ?? this.#noteCopies(service, slot, local, this.#stayWith(service, usable[0]!), usable)
     const { name, node } = homes[0]!
     return { node: null, reason: `volume "${name}" is on ${this.#nameOf(node)}, which lacks shared volume `
       + `"${lackOn(node, shared)![0]!.name}"; create that volume there` }
@@ -111,6 +112,18 @@ export class VolumeMap {
     const copies = candidates.map(node => lackOn(node, shared)).find(lack => lack !== undefined)!
     return { node: null, reason: `${reason}shared volume "${copies[0]!.name}" exists only on ${this.#namesOf(copies)}; `
       + 'create it with the same options on another node' }
+  }
+
+  /** A user who has moved a volume needs to know that the slot has not followed it, and what would happen. */
+  #noteCopies(service: ServiceFact, slot: string, [copies = []]: readonly Copies[], choice: Choice,
+    homes: readonly Home[]): Choice {
+    if (choice.node !== null || this.#nodes.get(homes[0]!.node)?.isRestarting === true) return choice
+    const others = copies.filter(({ isBlank, name, node }) =>
+      isBlank !== true && !isSharedName(service, slot, name)
+      && !homes.some(home => home.node === node) && this.#placement.candidatesFor(service).includes(node)
+    )
+    return others.length === 0 ? choice
+      : { ...choice, reason: `${choice.reason}; the slot then uses the other copy, on ${this.#namesOf(others)}` }
   }
 
   #stayWith(service: ServiceFact, { name, node }: Home): Choice {

@@ -1,7 +1,8 @@
 // Which copies of volumes the services use, and what users should know when a command separates a service from one.
 import type { ClusterFacts, NodeFact, ServiceFact } from '../facts.ts'
+import type { ServiceTemplate } from '../rows.ts'
 import { fits } from '../spec/constraints.ts'
-import { namedVolumesOf } from '../spec/mounts.ts'
+import { namedVolumesOf, type TaskMount } from '../spec/mounts.ts'
 import { isExclusive } from '../spec/node-loss.ts'
 import { STORAGE_LABEL, storageOf } from '../spec/volume-storage.ts'
 import type { VolumeFact } from '../volume-rows.ts'
@@ -19,6 +20,8 @@ type Use = Readonly<{
   slot: string
   /** The slot runs with any one of these. Empty: it gets a new volume. */
   copies: Copies
+  /** The copies that were not given up. */
+  eligible: Copies
   /** The copies that have its latest data. */
   newest: Copies
 }>
@@ -26,7 +29,7 @@ type Use = Readonly<{
 /** Only for the volumes that exist on some node. */
 function* usesOf(facts: ClusterFacts, service: ServiceFact, slots = slotsWithData(service)): Iterable<Use> {
   if (volumeOf(service.spec, '') === null) return
-  const unconstrained = { ...service, spec: { ...service.spec, task: { ...service.spec.task, constraints: [] } } }
+  const unconstrained = withTask(service, { constraints: [] })
   const perNode = namedVolumesOf(service.spec.task.mounts).some(source => source.includes('.Node'))
     ? copiesFor(facts, service) : []
   for (const slot of slots) {
@@ -38,9 +41,10 @@ function* usesOf(facts: ClusterFacts, service: ServiceFact, slots = slotsWithDat
       const kept = [...local, ...external].find(copies => copies[0]!.name === name) ?? []
       const isHome = ({ node, storage }: VolumeFact): boolean =>
         storage !== undefined || homes.some(home => home.node === node)
-      yield { slot, copies: apart.length > 0 ? kept : kept.filter(isHome), newest: newestOf(all, key) }
+      yield { slot, copies: apart.length > 0 ? kept : kept.filter(isHome), eligible: kept, newest: newestOf(all, key) }
     }
-    for (const copies of external) if (copies[0]!.storage === 'shared') yield { slot, copies, newest: copies }
+    for (const copies of external)
+      if (copies[0]!.storage === 'shared') yield { slot, copies, eligible: copies, newest: copies }
     yield* usesByNode(facts, service, slot, perNode)
   }
 }
@@ -53,7 +57,7 @@ function usesByNode({ nodes }: ClusterFacts, service: ServiceFact, slot: string,
     && !volumeNamesOf(service, slot).includes(name) && volumeNamesOn(service, slot, nodes.get(node)).includes(name)
   )
   const last = lastUsedBy(own, key)
-  return own.filter(({ node }) => node === last?.node).map(copy => ({ slot, newest: [copy],
+  return own.filter(({ node }) => node === last?.node).map(copy => ({ slot, eligible: [], newest: [copy],
     copies: isGivenUp(service, nodes.get(copy.node), lastUseMs(service, copy)) ? [] : [copy] })
   )
 }
@@ -73,38 +77,45 @@ export function volumeUsers(facts: ClusterFacts): Map<VolumeFact, Set<string>> {
 /** For a version of a service that is being written. `facts` has the version before it. */
 export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): string[] {
   const subject = `service ${service.spec.name}`
-  const isNew = !facts.services.has(service.id)
+  const before = facts.services.get(service.id)
+  const known = new Set(before === undefined ? [] : [...usesOf(facts, before)].flatMap(({ eligible }) => eligible))
   const ofSlots = [...usesOf(facts, service)].flatMap(use => {
-    const { copies, newest, slot } = use
-    const [volume, from, to] = [`volume "${newest[0]!.name}"`, nodesOf(facts, newest), nodesOf(facts, copies)]
+    const { copies, eligible, newest, slot } = use
+    const { name } = newest[0]!
+    const [volume, from, to] = [`volume "${name}"`, nodesOf(facts, newest), nodesOf(facts, copies)]
     const continues = `${subject} continues with the copy of ${volume} on ${to}`
-    const rank = Math.max(-1, ...copies.map(rankOf))
     if (!isLeft(use)) {
-      // A service of this name has existed before, and another one has used the volume since.
-      const later = !isNew || isSharedName(service, slot, newest[0]!.name) ? []
-        : [...facts.volumesNamed(newest[0]!.name).values()]
-          .filter(copy =>
-            copy.storage === undefined && rankOf(copy) > Math.max(0, rank)
-            && !Object.keys(copy.uses).some(key => hasService(facts, key))
-          )
-      return later.length === 0 ? [] : `${continues}; the copy on ${nodesOf(facts, later)} was used later`
+      // The user may expect a copy that this change permits, such as a restored one or that of an undone constraint.
+      const others = eligible.filter(copy => !known.has(copy) && !copies.includes(copy) && copy.isBlank !== true)
+      return others.length === 0 || isSharedName(service, slot, name) ? []
+        : `${continues}; to use the copy on ${nodesOf(facts, others)} instead, add the constraint ${
+          pinTo(facts, others)
+        }`
     }
+    const rank = Math.max(-1, ...copies.map(rankOf))
     // No task has used such a copy, so a user has imported or created it.
     if (rank === 0) return `${continues}; the copy on ${from} stays behind`
-    const cause = rank < 0 ? 'which its constraints exclude' : `and the copy on ${to} is older`
-    return `${subject} starts without its data: ${volume} stays on ${from}, ${cause}; `
-      + `to keep the data, let the service run on ${from}, or move the volume`
+    if (rank > 0) return `${subject} returns to the older copy of ${volume} on ${to}, without its data on ${from}`
+    return `${subject} starts without its data: ${volume} stays on ${from}, which its constraints exclude; `
+      + `to return to the data, replace them with ${pinTo(facts, newest)}`
   })
   const ofFormerSlots = newlyLeftByFormerSlots(facts, service).map(({ newest, slot }) =>
     `if ${subject} is scaled up, slot ${slot} starts without its data: `
     + `volume "${newest[0]!.name}" stays on ${nodesOf(facts, newest)}, which its constraints exclude`
   )
   const ofMounts = unmounted(facts, service).map(copies =>
-    `${subject} runs without its data: it no longer mounts volume "${copies[0]!.name}", `
-    + `which stays on ${nodesOf(facts, copies)}`
+    `${subject} runs without its data: it no longer mounts the files of volume "${copies[0]!.name}", `
+    + `which stay on ${nodesOf(facts, copies)}`
   )
   return limited([...ofSlots, ...ofFormerSlots, ...ofMounts])
 }
+
+const pinTo = (facts: ClusterFacts, copies: Copies): string => `node.hostname==${nodesOf(facts, copies.slice(0, 1))}`
+
+const withTask = (service: ServiceFact, change: Partial<ServiceTemplate>): ServiceFact => ({ ...service,
+  spec: { ...service.spec, task: { ...service.spec.task, ...change } } })
+
+const byName = (mount: TaskMount): TaskMount => ({ ...mount, labels: undefined, driverOptions: undefined })
 
 const isLeft = ({ copies, newest }: Use): boolean => !copies.some(copy => newest.includes(copy))
 
@@ -127,14 +138,18 @@ function newlyLeftByFormerSlots(facts: ClusterFacts, service: ServiceFact): Use[
 function unmounted(facts: ClusterFacts, service: ServiceFact): Copies[] {
   const before = facts.services.get(service.id)
   if (before === undefined) return []
-  // A mount that is now declared shared or disposable still mounts its volume.
+  // A mount that is now declared disposable, or shared with the device that it had, still mounts its data.
+  const hadDevice = ({ driverOptions, source }: TaskMount): boolean =>
+    driverOptions !== undefined
+    && before.spec.task.mounts?.some(old => old.source === source && old.driverOptions?.device === driverOptions.device)
+      === true
   const mounts = service.spec.task.mounts?.map(mount =>
-    mount.labels?.[STORAGE_LABEL] === undefined ? mount : { ...mount, labels: undefined, driverOptions: undefined }
+    mount.labels?.[STORAGE_LABEL] === 'disposable' || hadDevice(mount) ? byName(mount) : mount
   )
-  const next = { ...service, spec: { ...service.spec, task: { ...service.spec.task, mounts } } }
+  const next = withTask(service, { mounts })
   return [...usesOf(facts, before)].flatMap(({ copies, slot }) => {
     const lost = copies.filter(({ name, node }) => !volumeNamesOn(next, slot, facts.nodes.get(node)).includes(name))
-    return lost.some(copy => copy.isBlank !== true) ? [lost] : []
+    return lost.some(copy => lastUseMs(service, copy) > 0) ? [lost] : []
   })
 }
 
@@ -177,7 +192,10 @@ export function olderCopies(facts: ClusterFacts): OlderCopy[] {
   const users = volumeUsers(facts)
   const found = new Map<VolumeFact, OlderCopy>()
   for (const service of facts.services.values()) {
-    for (const { copies, slot } of usesOf(facts, service)) {
+    // A volume that was local before its mount got shared storage is an older copy too.
+    const mounts = service.spec.task.mounts
+      ?.map(mount => storageOf(mount.driverOptions, mount.labels) === 'shared' ? byName(mount) : mount)
+    for (const { copies, slot } of usesOf(facts, withTask(service, { mounts }))) {
       const key = slotKey(service.id, slot)
       const current = lastUsedBy(copies, key)
       if (current === undefined) continue

@@ -311,8 +311,8 @@ export class Cluster {
   }
 
   /** The named volumes of all nodes. */
-  volumes(): ClusterVolumeView[] {
-    return clusterVolumes(this.#needed().records.facts)
+  volumes(all = false): ClusterVolumeView[] {
+    return clusterVolumes(this.#needed().records.facts, all)
   }
 
   /** @throws ConflictError for a node that is alive, unless `force` is true */

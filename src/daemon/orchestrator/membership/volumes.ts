@@ -4,15 +4,16 @@ import type { ClusterFacts } from '../../../cluster/services/facts.ts'
 import { volumeUsers } from '../../../cluster/services/placement/volume-users.ts'
 import type { ClusterVolumeView } from '../../runtime/volumes/views.ts'
 
-/** By name, then by node. */
-export function clusterVolumes(facts: ClusterFacts): ClusterVolumeView[] {
+/** By name, then by node. @param all also the shared and disposable volumes that no service depends on */
+export function clusterVolumes(facts: ClusterFacts, all = false): ClusterVolumeView[] {
   const users = volumeUsers(facts)
   return [...facts.volumes.values()]
-    .filter(volume => volume.storage === undefined || users.has(volume))
+    .filter(volume => all || volume.storage === undefined || users.has(volume))
     .map(volume => ({
       name: volume.name,
       node: { id: volume.node, name: facts.nodes.get(volume.node)?.name ?? volume.node },
       services: [...(users.get(volume) ?? [])].sort(),
+      ...volume.storage && { storage: volume.storage },
     }))
     .sort((a, b) => compareText(a.name, b.name) || compareText(a.node.name, b.node.name))
 }

@@ -1,6 +1,7 @@
 // What the daemon shows of volumes, and what it can be asked to do with them.
 import { z } from 'zod'
 import { type VolumeOptions, volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
+import { STORAGE_KINDS } from '../../../cluster/services/spec/volume-storage.ts'
 import { labels, time } from '../../common/view-parts.ts'
 
 export const volumeShape = z.strictObject({
@@ -22,8 +23,9 @@ export const clusterVolumeShape = z.strictObject({
   name: z.string(),
   node: z.strictObject({ id: z.string(), name: z.string() }),
   services: z.array(z.string()).describe('Names of the replicated services that keep data in this volume'),
+  storage: z.enum(STORAGE_KINDS).optional().describe('Absent if the volume keeps its data on the node'),
 }).meta({ id: 'ClusterVolume' })
-/** A named volume that keeps its data on a node of the cluster. */
+/** A named volume of a node of the cluster. */
 export interface ClusterVolumeView extends z.output<typeof clusterVolumeShape> {}
 
 export type VolumeSpec = {

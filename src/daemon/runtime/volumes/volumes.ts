@@ -101,7 +101,7 @@ export class Volumes {
   #otherOptions(name: string, { options }: VolumeFacts): string {
     return `volume "${name}" already exists on ${this.#parts.config.node.name} ${options === undefined
       ? 'without driver options' : 'with other driver options'}; choose another name, or run \`tapmesh volume rm ${name}\` `
-      + 'on that node'
+      + `on that node${options === undefined ? ', which deletes its files: copy them first' : ''}`
   }
 
   /**

@@ -50,6 +50,8 @@ export type StackPlan = Readonly<{
   services: Planned<NamedService>[]
   /** What has to exist already. */
   external: Readonly<{ kind: 'network' | ContentKind; name: string; place: string }>[]
+  /** A task creates one that its node lacks, as in Swarm. */
+  externalVolumes: Readonly<{ name: string; place: string }>[]
   ignored: Ignored[]
   warnings: string[]
   /** In a dry run, the names of the definitions that are too wrong to be checked any further. */
@@ -90,6 +92,8 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
     networks, contents, policies: planPolicies(stack, used.networks, names), services: planned,
     external: (['network', 'secret', 'config'] as const).flatMap(kind => keysOf(kind, true)
       .map(key => ({ kind, name: names.of(`${kind}s`, key), place: locate([`${kind}s`, key]) }))),
+    externalVolumes: [...used.volumes].filter(key => stack.volumes?.[key]?.external === true)
+      .map(key => ({ name: names.of('volumes', key), place: locate(['volumes', key]) })),
     ignored: ignoredKeys(stack, used), refused: names.refused,
     warnings: [...services.filter(([key]) => key.includes('.')).map(([key]) =>
       `service ${key} is named ${names.ofService(key)}, because a service name must be a single DNS label`),

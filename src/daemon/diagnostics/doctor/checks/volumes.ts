@@ -14,9 +14,8 @@ export const volumes: Check = {
       text:
         `service ${service} uses volume "${current.name}" on ${nameOf(current.node)}, and ${nameOf(older.node)} has an `
         + 'older copy; unless that copy was moved, the service runs without its data',
-      mend:
-        `if the service lacks data, export the copy on ${nameOf(older.node)} and import it on ${nameOf(current.node)}\n`
-        + `only if it has all its data, run on ${nameOf(older.node)}: tapmesh volume rm ${older.name}`,
+      mend: `if the service lacks data, return to the older copy: require node.hostname==${nameOf(older.node)} in its `
+        + `constraints\nonly if it has all its data, run on ${nameOf(older.node)}: tapmesh volume rm ${older.name}`,
     })))
   },
 }
