@@ -102,7 +102,7 @@ export function sweepAround(directory: string): void {
 }
 
 /** The names that `directory` has are on disk when this returns. */
-export function syncDirectory(directory: string): void {
+export function syncDirectory(directory: string | Buffer): void {
   const fd = openSync(directory, 'r')
   try {
     fsyncSync(fd)

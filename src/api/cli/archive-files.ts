@@ -1,6 +1,7 @@
 // Archives that commands read and write: a file, or "-" for a standard stream.
 import { randomBytes } from 'node:crypto'
-import { createWriteStream, openSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
+import { createReadStream, createWriteStream, fstatSync, fsyncSync, openSync, realpathSync, renameSync, rmSync,
+  statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -10,15 +11,19 @@ import { syncDirectory } from '../../base/atomic-files.ts'
 import { NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { errnoName, StorageError, storageText, unwritable } from '../../base/storage-error.ts'
 import { complain, EXIT_FAILED } from './failure.ts'
+import { pathBytes } from './path-bytes.ts'
+
+type Archive = AsyncIterable<Buffer> | Iterable<Buffer>
 
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
 
 export async function openArchive(path: string): Promise<Readable> {
-  if (path === '-') {
+  if (path === '-' || path === '/dev/stdin') {
     if (process.stdin.isTTY) throw new UsageError('stdin is a terminal; specify an archive or pipe one in')
-    return process.stdin
+    // Node's stdin is empty for a block device.
+    return fstatSync(0).isBlockDevice() ? createReadStream('', { fd: 0 }) : process.stdin
   }
-  const file = await open(path).catch(error => {
+  const file = await open(pathBytes(path)).catch(error => {
     const errno = errnoName(error)
     throw new NotFoundError(errno === 'ENOENT' ? `no such file: ${path}` : storageText('cannot read', path, errno))
   })
@@ -28,15 +33,19 @@ export async function openArchive(path: string): Promise<Readable> {
 }
 
 /** A file gets mode 0600, and appears only when it is complete. */
-export function writeArchive(archive: AsyncIterable<Buffer>, path: string): Promise<void> {
-  return path === '-' ? writeStdout(archive) : writeFile(archive, path)
+export function writeArchive(archive: Archive, path: string, { followsLink = true } = {}): Promise<void> {
+  return isStdout(path) ? writeStdout(archive) : writeFile(archive, path, followsLink)
+}
+
+export function isStdout(path: string): boolean {
+  return path === '-' || path === '/dev/stdout'
 }
 
 function terminalError(): UsageError {
   return new UsageError('cannot write an archive to a terminal; specify an output file, or use a pipe')
 }
 
-async function writeStdout(archive: AsyncIterable<Buffer>): Promise<void> {
+async function writeStdout(archive: Archive): Promise<void> {
   const { stdout } = process
   if (stdout.isTTY) throw terminalError()
   // Other commands succeed when their reader stops early.
@@ -45,18 +54,22 @@ async function writeStdout(archive: AsyncIterable<Buffer>): Promise<void> {
     if (error.code === 'EPIPE') complain('the archive is incomplete: its reader closed the pipe')
   })
   for await (const chunk of archive) await new Promise(resolve => stdout.write(chunk, resolve))
+  // NFS reports a full disk only now.
+  const found = stdout.fd === undefined ? null : fstatSync(stdout.fd)
+  if (found?.isFile() || found?.isBlockDevice()) fsyncSync(stdout.fd)
 }
 
-async function writeFile(archive: AsyncIterable<Buffer>, path: string): Promise<void> {
+async function writeFile(archive: Archive, path: string, followsLink: boolean): Promise<void> {
+  const bytes = pathBytes(path)
   try {
-    const found = statSync(path, { throwIfNoEntry: false })
-    if (found === undefined) return await replace(archive, path)
-    if (found.isFile()) return await replace(archive, realpathSync(path))
+    const found = followsLink ? statSync(bytes, { throwIfNoEntry: false }) : undefined
+    if (found === undefined) return await replace(archive, bytes)
+    if (found.isFile()) return await replace(archive, realpathSync.native(bytes, 'buffer'))
     if (found.isDirectory())
       throw new StorageError(`cannot write ${path}: it is a directory; specify a file`, path, 'EISDIR')
-    const fd = openSync(path, 'w')
+    const fd = openSync(bytes, 'w')
     if (isatty(fd)) throw terminalError()
-    await pipeline(archive, createWriteStream(path, { fd }))
+    await pipeline(archive, createWriteStream(path, { fd, flush: found.isBlockDevice() }))
   } catch (error) {
     if (error instanceof TapmeshError) throw error
     if (errnoName(error) !== 'ENOENT') throw unwritable(path, error)
@@ -65,8 +78,9 @@ async function writeFile(archive: AsyncIterable<Buffer>, path: string): Promise<
 }
 
 /** A failure leaves the previous archive in place. */
-async function replace(archive: AsyncIterable<Buffer>, path: string): Promise<void> {
-  const partial = `${dirname(path)}/.tapmesh-export.${randomBytes(6).toString('hex')}`
+async function replace(archive: Archive, path: Buffer): Promise<void> {
+  const directory = Buffer.from(dirname(path.toString('latin1')), 'latin1')
+  const partial = Buffer.concat([directory, Buffer.from(`/.tapmesh-export.${randomBytes(6).toString('hex')}`)])
   const fd = openSync(partial, 'wx', 0o600)
   const interrupt = (signal: NodeJS.Signals): void => {
     rmSync(partial, { force: true })
@@ -76,7 +90,7 @@ async function replace(archive: AsyncIterable<Buffer>, path: string): Promise<vo
   try {
     await pipeline(archive, createWriteStream(partial, { fd, flush: true }))
     renameSync(partial, path)
-    syncDirectory(dirname(path))
+    syncDirectory(directory)
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupt)
     rmSync(partial, { force: true })

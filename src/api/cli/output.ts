@@ -1,4 +1,7 @@
 // What commands print: lines, JSON, and the names of things that were acted on one by one.
+import { writeFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+import type { Writable } from 'node:stream'
 import type { Command } from 'commander'
 import { ApiError, NoMajorityError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { jsonText, printable } from '../../base/text.ts'
@@ -8,12 +11,26 @@ import { complain, EXIT_FAILED, EXIT_USAGE, ExitError, lineOf } from './failure.
 
 /** Whoever reads us may stop reading, as `head` does: that is no failure. A full disk is one. */
 export function guardOutput(): void {
+  writeFully(process.stdout)
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EPIPE') process.exit(process.exitCode)
       if (stream === process.stdout) complain(`cannot write the output: ${error.message}`)
       process.exit(EXIT_FAILED)
     })
+  }
+}
+
+/** To a file, Node calls write(2) once and ignores a short count. To a block device, it writes nothing. */
+function writeFully(stream: Writable & { fd: number }): void {
+  if (stream instanceof Socket) return
+  stream._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      writeFileSync(stream.fd, chunk)
+    } catch (error) {
+      return done(error as Error)
+    }
+    done()
   }
 }
 

@@ -2,6 +2,7 @@
 import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs'
 import { once } from 'node:events'
 import { unwritable } from '../../../base/storage-error.ts'
+import { pathBytes } from '../path-bytes.ts'
 
 /** What may wait for a slow reader of stdout. */
 const WAITING_OCTETS_MAX = 4 << 20
@@ -50,7 +51,7 @@ class DiskFile implements CaptureFile {
 
   constructor(path: string) {
     this.#path = path
-    this.#fd = openSync(path, 'w')
+    this.#fd = openSync(pathBytes(path), 'w')
   }
 
   write(octets: Uint8Array): void {

@@ -70,6 +70,6 @@ test('a report is a file of its own, for its owner alone', async t => {
   t.is(readFileSync(path, 'utf8'), 'archive')
   t.is(statSync(path).mode & 0o777, 0o600)
   t.is((await run('report', '-o', '-')).stdout, 'archive')
-  t.deepEqual(await run('report', '-o', '/none/x'), { code: 1, stdout: '', stderr: 'tapmesh: cannot write /none/x: '
-    + "ENOENT: no such file or directory, open '/none/x'; specify another file with -o\n" })
+  t.deepEqual(await run('report', '-o', '/none/x'), { code: 1, stdout: '',
+    stderr: 'tapmesh: cannot write /none/x: directory /none does not exist\n' })
 })

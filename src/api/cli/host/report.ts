@@ -1,16 +1,12 @@
 // tapmesh report: one file with what somebody needs who looks for a fault, and without secrets.
-import { open } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import type { Command } from 'commander'
-import { AbsentError } from '../../../base/errors.ts'
 import { octetsText } from '../../../base/text.ts'
+import { isStdout, writeArchive } from '../archive-files.ts'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { working } from '../working.ts'
 import { addExample } from '../words.ts'
-
-/** It tells much of a network: only who asked for it reads it. */
-const MODE = 0o600
 
 export function define(command: Command): void {
   command
@@ -28,9 +24,10 @@ export function define(command: Command): void {
         isAlone = true
         return absenceReport()
       }))
-      if (output === '-') return void process.stdout.write(octets)
       const path = output ?? `tapmesh-report-${dateText(new Date())}.tar.gz`
-      await write(path, octets, output === undefined ? 'wx' : 'w')
+      // Another user can predict the default name, and create a link there.
+      await writeArchive([octets], path, { followsLink: output !== undefined })
+      if (isStdout(path)) return
       print(`${path} (${octetsText(octets.length)}) contains ${isAlone
         ? 'host information only, because the daemon is not running'
         : 'status, tables, counters, logs, routes, firewall rules and doctor findings'}.\n`
@@ -38,16 +35,6 @@ export function define(command: Command): void {
         + 'It omits keys, tokens, secrets, environment values and task output.')
     })
   addExample(command, 'tapmesh report', 'tapmesh report -o /tmp/report.tar.gz', 'tapmesh report -o - | tar tz')
-}
-
-async function write(path: string, octets: Buffer, flags: string): Promise<void> {
-  try {
-    await using file = await open(path, flags, MODE)
-    await file.writeFile(octets)
-  } catch (error) {
-    throw new AbsentError(`cannot write ${path}: ${(error as Error).message}; specify another file with -o`,
-      { path }, error)
-  }
 }
 
 /** "20261224-183000", by the clock here */
