@@ -26,6 +26,16 @@ lab.test('a container starts with the files that were copied into it, and keeps 
   t.match(await failure('docker cp job:/absent .'), 'Could not find the file /absent in container job')
 })
 
+lab.test('any legal name is copied in and out', async t => {
+  await sh(String.raw`mkdir names; cd names; deep=$(printf '目录%.0s' {1..40}); mkdir -p $deep/$deep/$deep $'\377'
+    echo 1 >$'é\nx'; echo 2 >$'è\nx'; echo 3 >$'\377/caf\351 +%41'; ln -s 文件 link
+    for n in {1..300}; do echo $n >$deep/$deep/$deep/文件$n; done`)
+  t.equal(await sh('docker cp names job:/; docker cp job:/names names2; diff -r --no-dereference names names2'), '')
+  t.equal(await sh('docker cp job:/names - | docker cp - $(docker create box:1 true):/www'), '')
+  t.equal(await sh(String.raw`docker cp job:/names/$'\377/caf\351 +%41' three; cat three`), '3')
+  t.equal(await sh(String.raw`docker cp three job:/names/$'\377'; docker cp job:/names/$'\377/three' - | tar -xO`), '3')
+})
+
 lab.test('a running container sees a copy at once, and read-only mounts stay unchanged', async t => {
   await sh(
     `docker run -d --name live --user 1000:50 -v data:/data:ro --tmpfs /scratch -v /proc:/host/proc:ro box:1 sleep 1d

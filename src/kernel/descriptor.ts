@@ -62,6 +62,6 @@ export function openPipe(): Pipe {
   return { from, to }
 }
 
-export function makeFifo(path: string, mode: number): void {
-  checkResult('mkfifo', mkfifo(path, mode), { path })
+export function makeFifo(path: string | Buffer, mode: number): void {
+  checkResult('mkfifo', mkfifo(Buffer.concat([Buffer.from(path), Buffer.of(0)]), mode), { path: String(path) })
 }

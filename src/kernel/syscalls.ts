@@ -221,7 +221,7 @@ const cChroot = libc.func('int chroot(const char *)')
 export const chroot = (path: string): number => answer(cChroot(path))
 
 const cMkfifo = libc.func('int mkfifo(const char *, unsigned int)')
-export const mkfifo = (path: string, mode: number): number => answer(cMkfifo(path, mode))
+export const mkfifo = (path: Uint8Array, mode: number): number => answer(cMkfifo(path, mode))
 
 const cUmount2 = libc.func('int umount2(const char *, int)')
 export const umount2 = (target: string, flags: number): number => answer(cUmount2(target, flags))

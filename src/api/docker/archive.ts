@@ -1,7 +1,10 @@
 // The routes of `docker cp` and `docker export`.
 import { constants } from 'node:fs'
+import { parse } from 'node:querystring'
 import { Readable } from 'node:stream'
 import { UsageError } from '../../base/errors.ts'
+import { TAR_END } from '../../base/tar.ts'
+import type { BytePath } from '../../daemon/runtime/copy/byte-path.ts'
 import type { CopyRequest } from '../../daemon/runtime/copy/copies.ts'
 import type { PathStat } from '../../daemon/runtime/copy/copy-main.ts'
 import type { Transfer } from '../../daemon/runtime/copy/copy-process.ts'
@@ -30,8 +33,11 @@ function statHeader({ mode, ...stat }: PathStat): string {
   return Buffer.from(JSON.stringify({ ...stat, mode: goMode })).toString('base64')
 }
 
-function pathOf({ query }: Context): string {
-  const path = query.get('path') ?? ''
+/** URLSearchParams would replace bytes that are not UTF-8. */
+function pathOf({ request: { url = '' } }: Context): BytePath {
+  const decodeURIComponent = (text: string): BytePath =>
+    text.replaceAll(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
+  const [path = ''] = [parse(url.slice(url.indexOf('?') + 1), '&', '=', { decodeURIComponent })['path']].flat()
   if (path === '' || path.includes('\0'))
     throw new UsageError('invalid parameter "path"; specify a path in the container')
   return path
@@ -55,10 +61,10 @@ function copy({ control, log, params, request, response }: Context, job: CopyReq
   return control.copies.run(task, job, transfer).finally(() => clearInterval(timer))
 }
 
-/** The router ends the response only after success, so the client notices an incomplete archive. */
-function send(context: Context, kind: 'stat' | 'read' | 'export', path: string): Promise<void> {
+/** The archive and the response end only after success, so the client notices an incomplete archive. */
+async function send(context: Context, kind: 'stat' | 'read' | 'export', path: BytePath): Promise<void> {
   const { request, response, signal } = context
-  return copy(context, { kind, path }, { signal,
+  await copy(context, { kind, path }, { signal,
     async onFound(stat, archive) {
       response.setHeader('X-Docker-Container-Path-Stat', statHeader(stat))
       if (kind === 'stat') return
@@ -66,6 +72,7 @@ function send(context: Context, kind: 'stat' | 'read' | 'export', path: string):
       request.socket.setTimeout(TRANSFER_IDLE_MS_MAX)
       for await (const chunk of archive) await write(response, chunk, signal)
     } })
+  if (kind !== 'stat') response.write(TAR_END)
 }
 
 function receive(context: Context): Promise<void> {

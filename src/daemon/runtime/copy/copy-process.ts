@@ -11,6 +11,7 @@ import { type PipedChild, spawnPiped } from '../../../kernel/process/spawn-piped
 import { KILL_TIMEOUT_MS } from '../tasks/processes.ts'
 import { hostPath, hostProgram } from '../tasks/rootfs.ts'
 import { ordinarySchedule } from '../tasks/schedule.ts'
+import { shown } from './byte-path.ts'
 import type { CopyJob, Failure, PathStat, Report } from './copy-main.ts'
 
 const MAIN = fileURLToPath(new URL('./copy-main.ts', import.meta.url))
@@ -33,7 +34,7 @@ export async function runCopy(name: string, shim: number | null, job: CopyJob, t
     const line: string = (await lines.next()).value ?? 'the copy process was killed'
     signal.throwIfAborted()
     const report: Report = line.startsWith('{') ? JSON.parse(line) : { failure: { kind: 'failed', message: line } }
-    if (report.failure !== undefined) throw errorOf(report.failure, name, job.operation.path)
+    if (report.failure !== undefined) throw errorOf(report.failure, name, shown(job.operation.path))
     return report
   }
   signal.addEventListener('abort', child.close)

@@ -5,13 +5,25 @@ import { tmpdir } from 'node:os'
 import { gzipSync } from 'node:zlib'
 import { UsageError } from '../../../base/errors.ts'
 import fc from '../../../base/fast-check.test-kit.ts'
+import { commentHeader, TAR_END, tarOf } from '../../../base/tar.ts'
 import { extract } from './extract.ts'
 import { pack } from './pack.ts'
 
 const OPTIONS = { keepKinds: true }
+const OWNER = { uid: process.getuid!(), gid: process.getgid!() }
 const LIST = `find . -mindepth 1 -printf '%p %y %m %n %l %Ts\\n' -type f -exec cksum {} + | sort`
 const TREE = `cd from; mkdir -p d/empty d/${'long'.repeat(40)}; seq 50000 >d/big; : >none; echo x >'名 字'; mkfifo pipe
-  ln d/big hard; ln -s /${'far/'.repeat(40)} link; chmod 4750 d/big; touch -d 2001-02-03 d none`
+  ln d/big hard; ln -s /${'far/'.repeat(40)} link; chmod 4750 d/big; touch -d 2001-02-03 d none
+  touch -d 1960-01-02 old; mkdir -p ${'directory/'.repeat(12)}; : >${'directory/'.repeat(12)}file`
+/** As formats of printf(1). */
+const NAMES = ['é\\nx', 'è\\nx', `${'n'.repeat(120)}\\n12 path=x\\n`, 'caf\\351', '\\377'.repeat(255), '文'.repeat(85),
+  '\\357\\277\\275', `${'s'.repeat(97)}/after`, 'a=b', ' ']
+const ODD_NAMES = NAMES.map((name,
+  n) => `name=$(printf '${name}.'); name=\${name%.}; mkdir -p "${n}/$name"; cd "${n}/$name"
+  top=$OLDPWD; echo ${n} >file; ln file hard; ln -s "$name" link; mkdir sub; mkfifo "sub/\${name##*/}"; cd "$top"`)
+  .join('\n')
+
+const packed = (path: string): Buffer => Buffer.concat([...pack(path, ''), TAR_END])
 
 function setUp(t, script) {
   const top = mkdtempSync(`${tmpdir()}/tapmesh-copy-`)
@@ -21,64 +33,83 @@ function setUp(t, script) {
   return { sh, from: `${top}/from`, to: `${top}/to`, list: name => sh(`cd ${name}; ${LIST}`).toString('latin1') }
 }
 
-test('GNU tar reads a packed tree, including names that are not UTF-8', t => {
-  const { from, list, sh } = setUp(t, `${TREE}; echo y >"$(printf 'caf\\351')"`)
-  sh('tar -xpC to', Buffer.concat([...pack(from, '')]))
+test('GNU tar reads a packed tree, and so does extract, whatever the names', async t => {
+  const { from, list, sh, to } = setUp(t, `${TREE}; ${ODD_NAMES}`)
+  sh('mkdir gnu; tar -xpC gnu --warning=no-timestamp', packed(from))
+  t.is(list('gnu'), list('from'))
+  await extract([packed(from)], to, OPTIONS)
   t.is(list('to'), list('from'))
 })
 
 for (const flags of ['--format=gnu', '--format=posix', '--gzip']) {
-  test(`an archive of tar ${flags} is extracted, also over an earlier copy`, t => {
-    const { list, sh, to } = setUp(t, TREE)
+  test(`an archive of tar ${flags} is extracted, also in small chunks and over an earlier copy`, async t => {
+    const { list, sh, to } = setUp(t, `${TREE}; ${ODD_NAMES}`)
     const archive = sh(`tar -cC from ${flags} .`)
-    extract([archive], to, OPTIONS)
+    await extract([archive], to, OPTIONS)
     t.is(list('to'), list('from'))
-    extract([archive.subarray(0, 3), archive.subarray(3, 1111), archive.subarray(1111)], to, OPTIONS)
+    const chunks = Array.from({ length: archive.length / 101 + 1 }, (_, n) => archive.subarray(n * 101, n * 101 + 101))
+    await extract(chunks, to, OPTIONS)
     t.is(list('to'), list('from'))
   })
 }
 
-test('a truncated archive leaves the old file, and no partial one', t => {
-  const { sh, to } = setUp(t, 'seq 50000 >from/data; echo old >to/data')
-  for (const archive of [sh('tar -cC from data'), gzipSync(sh('tar -cC from data'))]) {
-    t.throws(() => extract([archive.subarray(0, 9000)], to, OPTIONS), { instanceOf: UsageError })
-    t.deepEqual(readdirSync(to), ['data'])
-    t.is(readFileSync(`${to}/data`, 'utf8'), 'old\n')
+test('a ustar prefix, a global header, and a name that starts like a compressed file are understood', async t => {
+  const { list, sh, to } = setUp(t, `cd from; mkdir -p ${'é/'.repeat(45)}; : >${'é/'.repeat(45)}f; : >BZh9; : >'\x1f'`)
+  await extract([sh('tar -cC from --format=ustar BZh9 é')], to, OPTIONS)
+  await extract([commentHeader('text'), sh(`tar -cC from '\x1f'`)], to, OPTIONS)
+  t.is(list('to'), list('from'))
+})
+
+test('an archive that is cut anywhere is refused, and leaves each file old or new', async t => {
+  const { sh, to } = setUp(t, `cd from; seq 300 >data; head -c 1024 /dev/zero >zeros; ln -s 文件 link`)
+  const plain = sh('tar -cC from -b1 --format=posix data zeros link')
+  for (const [archive, stepBytes] of [[plain, 128], [gzipSync(plain), 7]] as const) {
+    const lengths = Array.from({ length: archive.length / stepBytes }, (_, n) => n * stepBytes)
+    sh('echo old >to/data')
+    for (const length of [...lengths, archive.length - 4, archive.length - 1]) {
+      await t.throwsAsync(extract([archive.subarray(0, length)], to, OPTIONS), { message: /truncated/ }, `${length}`)
+      t.true([4, 1092].includes(readFileSync(`${to}/data`).length))
+      t.false(readdirSync(to).some(name => name.startsWith('.')))
+    }
   }
 })
 
-test('entries that cannot be extracted faithfully are refused', t => {
-  const { sh, to } = setUp(t, `echo x >from/f; ln from/f from/g; truncate -s 1M from/sparse; : >"$(printf 'caf\\351')"`)
-  const refuses = (command, message) => t.throws(() => extract([sh(command)], to, OPTIONS), { message })
-  refuses('tar -cPC from --transform s,^,a/../../, f', /outside the destination/)
-  refuses('tar -cSC from --format=posix sparse', /sparse/)
-  refuses('tar -cSC from --format=gnu sparse', /unsupported type/)
-  refuses('tar -cC /dev null', /unsupported type CharacterDevice/)
-  refuses('tar -c caf*', /not valid UTF-8/)
-  refuses('seq 1000', /invalid archive/)
-  extract([Buffer.alloc(1024)], to, OPTIONS)
+test('archives and entries that cannot be extracted faithfully are refused', async t => {
+  const { sh, to } = setUp(t, 'echo x >from/f; ln from/f from/g; truncate -s 1M from/sparse')
+  const refuses = (archive: Buffer, message: RegExp) => t.throwsAsync(extract([archive], to, OPTIONS), { message })
+  await refuses(sh('tar -cPC from --transform s,^,a/../../, f'), /outside the destination/)
+  await refuses(sh('tar -cSC from --format=posix sparse'), /sparse/)
+  await refuses(sh('tar -cSC from --format=gnu sparse'), /unsupported type/)
+  await refuses(sh('tar -cC /dev null'), /unsupported type CharacterDevice/)
+  await refuses(sh('seq 1000'), /invalid archive/)
+  await refuses(Buffer.from('BZh91AY&SY'), /compressed with bzip2; decompress it/)
+  await refuses(Buffer.from('fd377a585a00', 'hex'), /compressed with xz/)
+  await refuses(commentHeader('x'.repeat(1 << 20)), /extended header has more than/)
+  await extract([Buffer.alloc(1024)], to, OPTIONS)
   t.deepEqual(readdirSync(to), [])
-  refuses('tar -cPC from --transform s,^,../from/,Rh f g', /outside the destination/)
+  await refuses(sh('tar -cPC from --transform s,^,../from/,Rh f g'), /outside the destination/)
+  const compressed = sh('tar -czC from f')
+  await refuses(Buffer.from(compressed.with(-6, compressed.at(-6)! ^ 1)), /gzip: incorrect data check/)
 })
 
-test('a directory with files is never replaced, and a link to a directory stays', t => {
+test('a directory with files is never replaced, and a link to a directory stays', async t => {
   const { sh, to } = setUp(t, 'mkdir -p from/lib to/data/base to/usr; ln -s usr to/lib; : >from/data; : >from/lib/so')
-  t.throws(() => extract([sh('tar -cC from data')], to, OPTIONS), { message: /cannot overwrite directory/ })
-  t.throws(() => extract([sh('tar -cC from data')], to, { ...OPTIONS, keepKinds: false }), { code: 'ENOTEMPTY' })
-  extract([sh('tar -cC from lib')], to, OPTIONS)
+  await t.throwsAsync(extract([sh('tar -cC from data')], to, OPTIONS), { message: /cannot overwrite directory/ })
+  await t.throwsAsync(extract([sh('tar -cC from data')], to, { keepKinds: false }), { code: 'ENOTEMPTY' })
+  await extract([sh('tar -cC from lib')], to, OPTIONS)
   t.deepEqual(readdirSync(`${to}/usr`), ['so'])
 })
 
-test('a damaged archive is extracted or refused, and leaves no partial file', t => {
+test('a damaged archive is extracted or refused, and leaves no partial file', async t => {
   const { from, sh, to } = setUp(t, 'mkdir from/d; seq 200 >from/d/f; ln from/d/f from/g')
-  const archive = Buffer.concat([...pack(from, '')])
-  const offset = fc.nat(archive.length - 1)
-  fc.assert(fc.property(offset, fc.nat(255), offset, (at, byte, length) => {
-    try {
-      extract([Buffer.from(archive).fill(byte, at, at + 1).subarray(0, length)], to, OPTIONS)
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error
-    }
+  const pax = tarOf([{ ...OWNER, path: 'é\nx', mode: 0o600, content: Buffer.from('text') }])
+  const archive = Buffer.concat([pax.subarray(0, -TAR_END.length), packed(from)])
+  // Half of the changes are in the pax records, which have no checksum.
+  const offset = fc.oneof(fc.nat(archive.length - 1), fc.integer({ min: 512, max: 550 }))
+  await fc.assert(fc.asyncProperty(offset, fc.nat(255), async (at, byte) => {
+    await extract([Buffer.from(archive).fill(byte, at, at + 1)], to, { owner: OWNER }).catch(error => {
+      if (!(error instanceof UsageError) && !['ENOTDIR', 'ENOTEMPTY'].includes(error.code)) throw error
+    })
   }), { numRuns: 200 })
   t.is(sh('find . -name ".tapmesh*"').toString(), '')
 })

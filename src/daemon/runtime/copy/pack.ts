@@ -4,6 +4,7 @@ import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync,
 import { Header, type HeaderData } from 'tar/header'
 import { ConflictError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
+import { type BytePath, bytesOf } from './byte-path.ts'
 
 const BLOCK_BYTES = 512
 const CHUNK_BYTES = 65_536
@@ -13,10 +14,12 @@ const SHORT_NAME = /^[ -~]{0,99}$/
 /** The container may replace a file with a link or a FIFO at any time. */
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | constants.O_NOCTTY
 
-/** @param name of `path` in the archive; with '', the archive has only the contents of that directory */
-export function* pack(path: string, name: string): Generator<Buffer> {
-  yield* packEntry(Buffer.from(path), Buffer.from(name), new Map())
-  yield Buffer.alloc(2 * BLOCK_BYTES)
+/**
+ * Omits the end-of-archive marker, which only the caller can vouch for.
+ * @param name of `path` in the archive; with '', the archive has only the contents of that directory
+ */
+export function pack(path: BytePath, name: BytePath): Generator<Buffer> {
+  return packEntry(bytesOf(path), bytesOf(name), new Map())
 }
 
 /**
