@@ -34,6 +34,7 @@ export function sendError(response: ServerResponse, error: unknown, log: Log): v
   // Without the query, in which some clients repeat the body.
   const request = { method: response.req.method, path: response.req.url?.split('?')[0] }
   if (!isExpected) log.error({ ...request, err: error }, 'Docker API request failed')
+  else if (response.headersSent) log.warn({ ...request, err: error }, 'Docker API stream failed')
   else log.debug({ ...request, status: statusOf(error), code: error.code }, 'Docker API request rejected')
   if (response.headersSent) {
     response.destroy()

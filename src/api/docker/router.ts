@@ -27,7 +27,9 @@ export async function serveRequest(served: Served, exchange: DockerExchange): Pr
     await dispatch(served, exchange)
   } catch (error) {
     if (response.destroyed || request.errored !== null || request.socket.destroyed) return
-    if (signal.aborted && response.headersSent) response.end()
+    // Logs and events end when the daemon stops. An archive that did so would pass for complete.
+    const isArchive = response.getHeader('content-type') === 'application/x-tar'
+    if (signal.aborted && response.headersSent && !isArchive) response.end()
     else sendError(response, error, served.log)
   }
 }
