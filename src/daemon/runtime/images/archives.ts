@@ -10,10 +10,33 @@ import { makeTaskId } from '../../../base/ids.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { errnoName, unwritable } from '../../../base/storage-error.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
+import { signalProcess } from '../../../kernel/process/processes.ts'
+import { runProgram } from '../../../kernel/process/spawn.ts'
+import { ArchiveError } from '../volumes/archive.ts'
+import { PULL_MS_MAX } from './podman.ts'
 
 export const IMAGE_TRANSFERS_MAX = 8
 /** RFC 1952, section 2.3.1. */
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b)
+
+const EXIT_TRUNCATED = 3
+/** Names are quoted, so none looks like a report. Whatever tar cannot open or decompress is left to podman. */
+const FIND_END = `[ -f "$1" ] || exit 0
+report=$(tar --list --block-number --quoting-style=c --force-local --file="$1" 2>&1 | grep -v '^block [0-9]*: "' | tail)
+case $report in
+  *'Cannot exec'*) ;;
+  *'** End of File **'* | *'Unexpected EOF'* | *'A lone zero block'*) exit ${EXIT_TRUNCATED} ;;
+esac`
+
+/** podman accepts an archive that stops between two files, and ignores a failure to write the end of its own. */
+export async function isTruncated(path: string): Promise<boolean> {
+  const { exitCode } = await runProgram(
+    { argv: ['/bin/sh', '-c', FIND_END, 'sh', path], cwd: '/', env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' } },
+    PULL_MS_MAX, 0, pid => signalProcess(-pid, 'SIGKILL'),
+  )
+  if (exitCode === 0 || exitCode === EXIT_TRUNCATED) return exitCode !== 0
+  throw new ArchiveError('tar did not finish checking the archive; try again')
+}
 
 export class Archives {
   readonly #directory: string
@@ -64,6 +87,9 @@ export class Archives {
     const path = this.#reserve()
     try {
       await write(path)
+      if (await isTruncated(path)) {
+        throw new ArchiveError(`podman wrote an incomplete archive to ${this.#directory}; the disk may be full`)
+      }
       yield* createReadStream(path)
     } finally {
       await this.#release(path)

@@ -7,10 +7,14 @@ import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cl
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
 import { hostProgram } from '../tasks/rootfs.ts'
+import { ArchiveError } from '../volumes/archive.ts'
+import { isTruncated } from './archives.ts'
 import type { Images } from './images.ts'
 import { PodmanError, PULL_MS_MAX } from './podman.ts'
 import { DOCUMENT_BYTES_MAX } from './stored-documents.ts'
 import type { ImageImport } from './views.ts'
+
+const TRUNCATED = 'is truncated or is not a tar file; copy or create it again'
 
 /** As Docker completes a name. podman would put "localhost/" in front. */
 function fullTag(name: string): string {
@@ -51,7 +55,10 @@ export async function tagImage(images: Images, id: string, name: string): Promis
 
 /** @returns the tags, or "sha256:ID" for an image that has none */
 export async function loadImages(images: Images, path: string): Promise<string[]> {
-  const load = (file: string): Promise<string> => images.podman.run(['load', '-q', '-i', file], { isLong: true })
+  const load = async (file: string): Promise<string> => {
+    if (await isTruncated(file)) throw new ArchiveError(`cannot load the archive: it ${TRUNCATED}`)
+    return images.podman.run(['load', '-q', '-i', file], { isLong: true })
+  }
   const output = await images.archives.decompressed(path, load).finally(() => images.forgetTags())
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
   for (const { id, names: tags } of await images.list()) {
@@ -89,6 +96,7 @@ export async function importImage(images: Images, path: string,
   { changes, message, name }: ImageImport): Promise<string> {
   if (statSync(path).size === 0)
     throw new UsageError('cannot import the archive: it is empty; send a tar archive of a root file system')
+  if (await isTruncated(path)) throw new UsageError(`cannot import the archive: it ${TRUNCATED}`)
   const options = [...changes.map(change => `--change=${change}`), `--message=${message || 'Imported from -'}`]
   const output = await images.podman.run(['import', '-q', ...options, '--', path], { isLong: true })
     .catch(explain('cannot import the archive'))
@@ -102,6 +110,7 @@ export async function importImage(images: Images, path: string,
 /** For podman's failures that the client's input causes. */
 export function explain(action: string): (error: unknown) => never {
   return error => {
+    if (error instanceof ArchiveError) throw new UsageError(error.message)
     if (!(error instanceof PodmanError) || /no space left|not permitted|timed out/.test(error.message)) throw error
     const cause = error.message.includes('payload does not match')
       ? 'it is truncated or was not written by `docker save`; for a root file system, use `docker import`'
