@@ -10,7 +10,7 @@ export function define(command: Command): void {
   command
     .description('Export a volume of this node as a tar archive, with its labels, numeric owners, modes, times, links, '
       + 'sparse files, extended attributes and ACLs. No task can start on the volume meanwhile. Volumes with driver '
-      + 'options or device files cannot be exported.')
+      + 'options, device files or a path of more than 4,095 bytes cannot be exported.')
     .argument('<name>', 'volume name')
     .option('-o, --output <file>', 'write to this file, with mode 0600 (default: stdout)')
     .option('--force', 'export even if a running task can write to the volume; the copy of a database may be corrupt')

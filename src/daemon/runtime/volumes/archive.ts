@@ -11,16 +11,23 @@ const RECORD_BYTES = 65_536
 /** The marker is two blocks of zeros, and padding fills its last record. */
 const TRAILER_BYTES_MAX = 1024 + RECORD_BYTES
 const OUTPUT_LENGTH_MAX = 1000
+/** tar archives a longer name, but extracts each with one system call. With the leading "./", without the NUL. */
+const PATH_BYTES_MAX = 4095
 const EXIT_FILES_CHANGED = 1
 const EXIT_NO_TAR = 127
 
 const REQUIRE_TAR = `case $(tar --version 2>&1) in *'GNU tar'*) ;; *) exit ${EXIT_NO_TAR} ;; esac`
-/** ACLs travel as extended attributes, because --acls stores user names. SELinux labels belong to the host. */
+/**
+ * ACLs travel as extended attributes, because --acls stores user names. SELinux labels belong to the host, and
+ * Linux cannot store the attributes that the tar of macOS adds.
+ */
 const COMMON_OPTIONS = ['--file=-', `--record-size=${RECORD_BYTES}`, '--numeric-owner', '--xattrs',
-  '--xattrs-include=*', '--xattrs-exclude=security.selinux']
+  '--xattrs-include=*', '--xattrs-exclude=security.selinux', '--xattrs-exclude=com.apple.*']
 /** An import would refuse the archive, perhaps when it is the only copy. */
-const PACK = `device=$(find . \\( -type b -o -type c \\) -print -quit 2>/dev/null) || :
-if [ -n "$device" ]; then printf '%s: a volume cannot export device files\\n' "$device" >&2; exit 2; fi
+const PACK = `refusal=$(find . \\( -type b -o -type c \\) -printf '%p: a volume cannot export device files' -quit \\
+  -o -path '${'?'.repeat(PATH_BYTES_MAX + 1)}*' \\
+  -printf '%.200p...: the path has more than ${PATH_BYTES_MAX} bytes; move it up in the tree' -quit 2>/dev/null) || :
+if [ -n "$refusal" ]; then printf '%s' "$refusal" | tr '\\n' '?' >&2; exit 2; fi
 exec tar --create --format=posix --sparse --warning=no-file-ignored "$@" .`
 const ALLOW_CHANGES = ['--warning=no-file-changed', '--warning=no-file-removed', '--warning=no-file-shrank']
 /** In an empty directory, tar follows no link out of it, and reports absolute names and "..". */
@@ -143,5 +150,10 @@ function explain(message: string): string {
   if (message.startsWith('tar: Archive is compressed')) return 'the archive is compressed; decompress it in the pipe'
   if (message.startsWith('tar: Removing leading')) return 'the archive has a name that is absolute or contains ".."'
   if (/: Wrote only \d+ of/.test(message)) return `${printableLine(message)}; the disk may be full`
+  const [, attribute] = /Cannot set '(.*)' extended attribute/.exec(message) ?? []
+  if (attribute !== undefined && message.endsWith('not supported')) {
+    return `this file system cannot store the extended attribute "${printableLine(attribute)}"; extract the archive `
+      + 'elsewhere, and create it again without --xattrs'
+  }
   return printableLine(message)
 }

@@ -61,6 +61,34 @@ test('a copy has the labels, modes, times, links, holes and long names of the or
   t.true(fs.statSync(`${copy}/sparse`).blocks < 1000)
 })
 
+test('any name and the longest path come back, and a longer path fails the export', async t => {
+  const { data, load, save, volumes } = nodeOf(t)
+  const sh = (script: string, cwd = data): string =>
+    execFileSync('bash', ['--norc', '-ec', script], { cwd, encoding: 'latin1' })
+  const down = `for n in {1..20}; do mkdir -p ${'d'.repeat(200)}; cd ${'d'.repeat(200)}; done`
+  sh(String.raw`touch $'a\nb' $'caf\351' ./-x; ln -s $'\377\n' link; ${down}; touch ${'f'.repeat(73)}`)
+  try {
+    await load('copy', await save())
+    const list = 'find . -printf "%p %y %l\\n" | sort'
+    t.is(sh(list, volumes.dataOf('copy')), sh(list))
+    sh(`${down}; touch ${'f'.repeat(74)}`)
+    await t.throwsAsync(save(), { message: /"db": \.\/d+\.\.\.: the path has more than 4095 bytes; move it/ })
+  } finally {
+    sh('rm -rf ../../*/_data/ddd*') // too deep for Node
+  }
+})
+
+test('the attributes of macOS are ignored, and another unknown one is explained', async t => {
+  const { data, load } = nodeOf(t)
+  fs.writeFileSync(`${data}/file`, 'text')
+  const withAttribute = (name: string): Buffer =>
+    execFileSync('tar', ['-c', '--format=posix', `--pax-option=SCHILY.xattr.${name}:=1`, 'file'], { cwd: data })
+  await t.notThrowsAsync(load('mac', withAttribute('com.apple.provenance')))
+  await t.throwsAsync(load('other', withAttribute('os2.type')), {
+    message: /attribute "os2\.type"; .* without --xattrs/,
+  })
+})
+
 test('an archive that is cut anywhere is refused, also after a file that ends in zeros', async t => {
   const { data, load, save, untilClean, volumes } = nodeOf(t)
   fs.writeFileSync(`${data}/wal`, Buffer.concat([Buffer.from('MARK'), Buffer.alloc(4092)]))

@@ -1,6 +1,8 @@
 // Export and import of a volume. Each locks the volume from its checks to its end.
 import { statSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { ConflictError, UsageError } from '../../../base/errors.ts'
+import { errnoName, unwritable } from '../../../base/storage-error.ts'
 import { labelsHeader, readLabels } from './archive-labels.ts'
 import { ArchiveError, pack, unpack } from './archive.ts'
 import { dataIn } from './store.ts'
@@ -54,6 +56,7 @@ export async function importVolume(volumes: Volumes, name: string, source: Async
     return volumes.get(name)
   } catch (error) {
     if (prepared !== null) volumes.drop(prepared)
+    if (/^(?:ENOSPC|EDQUOT)$/.test(errnoName(error) ?? '')) throw unwritable(dirname(volumes.dataOf(name)), error)
     throw error instanceof ArchiveError ? new ArchiveError(`cannot import volume "${name}": ${error.message}`) : error
   } finally {
     unlock()
