@@ -161,6 +161,7 @@ const subjects: readonly Subject[] = [
       'services/volume-homes',
       'src/daemon/orchestrator/backup/restore.long',
       'src/daemon/orchestrator/backup/restored-node.long',
+      'src/daemon/orchestrator/backup/old-backup.long',
       'src/cluster/services/simulation/evacuation.simulation.long',
       'src/api/options/round-trip.long',
       'services/health services/readiness',

@@ -79,7 +79,7 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Time that a Kubernetes node is down and has no tapmesh pod', duration(ABSENT_MS), 'The node is removed.'],
   ['Response of the Kubernetes API', `${duration(REQUEST_TIMEOUT_MS)}, ${bytes(RESPONSE_BYTES_MAX)}`,
     'Logged and retried.'],
-  ['Revoked nodes', `${count(REVOCATIONS_MAX)}, for ${duration(REVOCATION_MS)} each`,
+  ['Revoked nodes', `${count(REVOCATIONS_MAX)}, for ${duration(REVOCATION_MS)} each; former managers, for the life of the CA`,
     'The certificates closest to expiry become valid again; counter `joins.revocationsCut`.'],
   ['Time between key rotations (`timers.keyRotationGapSeconds`)', `at least ${duration(ROTATE_GAP_MS)}`, ERROR],
   ['Backlog of `tapmesh cluster watch`', `${count(WATCH_BEHIND_MAX)} changes`, 'The command exits.'],

@@ -8,7 +8,7 @@ import {
 import { isMember, OBJECT_ID, type Member } from './member.ts'
 
 const DAY_MS = 86_400_000
-const AUTHORITY_LIFE_MS = 20 * 365 * DAY_MS
+export const AUTHORITY_LIFE_MS = 20 * 365 * DAY_MS
 export const MEMBER_LIFE_MS = 90 * DAY_MS
 /** A certificate begins a little before it is made, for members whose clocks are behind. */
 export const BACKDATE_MS = 3_600_000

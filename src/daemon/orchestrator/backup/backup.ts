@@ -4,13 +4,22 @@ import { pipeline, Readable } from 'node:stream'
 import { createGzip } from 'node:zlib'
 import { ConflictError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
+import { isThere } from '../../../base/storage-error.ts'
 import { TAR_END, tarMember } from '../../../base/tar.ts'
 import { loadIdentity } from '../../../cluster/identity/files.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { sealingKey } from '../../../cluster/identity/sealing-key.ts'
 import type { Needs } from '../../network/parts.ts'
 import { notInCluster } from '../../store/records/link.ts'
 import { FROM_BACKUP, RESTORED_FILE } from '../../store/restored.ts'
 
 export const BACKUP_DIRECTORIES = ['identity', 'secrets'] as const
+
+/** @throws ConfigError a file is damaged */
+export function checkIdentity(stateDirectory: string): Identity | null {
+  if (isThere(`${stateDirectory}/identity/sealing.key`)) sealingKey(stateDirectory)
+  return loadIdentity(stateDirectory)
+}
 
 /** The archive has the state of one moment, however slowly it is read. */
 export async function* createBackup(
@@ -23,7 +32,7 @@ export async function* createBackup(
   if (unsaved !== undefined) {
     throw new ConflictError(`cannot back up this node while it has unsaved changes: ${unsaved.error}`)
   }
-  loadIdentity(directory) // a restore would refuse a damaged one
+  checkIdentity(directory) // a restore would refuse a damaged one
   const owner = { uid: process.getuid!(), gid: process.getgid!(), modifiedMs: clock.wallMs() }
   const member = (path: string, content: Uint8Array | null): Buffer =>
     tarMember({ ...owner, path, content, mode: content === null ? 0o700 : 0o600 })

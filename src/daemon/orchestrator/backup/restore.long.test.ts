@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { Readable } from 'node:stream'
 import { gunzipSync } from 'node:zlib'
 import test, { type ExecutionContext } from 'ava'
 import { emptyLab, start } from '../../../api/cli/cli.test-kit.ts'
@@ -62,7 +61,9 @@ test('a private backup of a running daemon restores an empty host', async t => {
 test('a node without a cluster, or with a damaged identity, leaves the previous backup in place', async t => {
   const { client, file, run, sh } = await backedUp(t)
   const before = fs.readFileSync(file)
-  sh('echo >identity/node.key')
+  sh('echo >identity/sealing.key')
+  t.regex((await run('backup', file)).stderr, /sealing\.key is corrupt/)
+  sh('rm identity/sealing.key; echo >identity/node.key')
   t.regex((await run('backup', file)).stderr, /node\.key is corrupt/)
   await client.leaveCluster(true)
   t.regex((await run('backup', file)).stderr, /not part of a cluster/)
@@ -150,12 +151,13 @@ test('a restore that would do harm, or of a bad archive, changes nothing', async
     await refused(edited('touch state.db'), /contains "state\.db"/)
     await refused(edited('ln -s ../cluster.db secrets/link'), /"secrets\/link" is not a regular file/)
     await refused(`${folder}/none`, /no such file/)
-    await t.throwsAsync(restoreBackup(Readable.from([whole]), { ...spec, wallMs: Date.now() + 2 * MEMBER_LIFE_MS }), {
-      message: /certificate in the backup expired/,
-    })
     t.is(files(), before)
     sh('rm -r identity')
     await refused(ofNode, /this host is named node1/)
+    const later = { ...spec, nodeName: 'node2', wallMs: Date.now() + 2 * MEMBER_LIFE_MS }
+    await t.throwsAsync(restoreBackup(fs.createReadStream(ofNode), later), {
+      message: /certificate in the backup expired/,
+    }, 'a worker cannot renew it')
     t.like(await restore(daemon, written(gunzipSync(whole))), { code: 0 })
   })
 })

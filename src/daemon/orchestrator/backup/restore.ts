@@ -73,10 +73,10 @@ async function prepare(source: AsyncIterable<Buffer>, spec: RestoreSpec): Promis
   mkdirSync(scratch, { mode: 0o700 })
   const { directory, identity } = await unpackBackup(source, scratch, wallMs)
   checkOwner(identity, spec)
-  checkCertificate(identity, wallMs)
   const warnings = mergeTables(directory, identity, spec)
   warnings.push(...mergeSecrets(stateDirectory, directory))
   keepNewerIdentity(stateDirectory, directory, identity)
+  checkCertificate(loadIdentity(directory)!, wallMs)
   replaceFile(directory, { name: RESTORED_FILE, text: FROM_BACKUP, mode: 0o600 })
   commitRestore(stateDirectory, directory)
   return { node: identity.certificate.nodeName, cluster: identity.cluster.name, warnings }
@@ -107,16 +107,16 @@ function checkOwner({ authority, certificate, cluster }: Identity, { nodeName, s
   )
 }
 
-function checkCertificate({ certificate }: Identity, wallMs: number): void {
-  const fault = validityFault(certificate, wallMs)
+/** A manager has the CA key, and renews an expired certificate when it starts. */
+function checkCertificate({ authority, authorityKey, certificate }: Identity, wallMs: number): void {
+  const { notAfterMs } = authorityKey === null ? certificate : authority
+  const fault = validityFault({ notBeforeMs: certificate.notBeforeMs, notAfterMs }, wallMs)
   if (fault === null) return
   const time = (ms: number): string => new Date(ms).toISOString()
   throw new ConflictError(
     fault === 'expired-certificate'
-      ? `the certificate in the backup expired at ${
-        time(certificate.notAfterMs)
-      }; check this host's clock, use a newer `
-        + 'backup, or join the cluster again'
+      ? `the certificate in the backup expired at ${time(notAfterMs)}; check this host's clock, use a newer backup, `
+        + 'or join the cluster again'
       : `the certificate in the backup is not valid until ${time(certificate.notBeforeMs)}; set this host's clock`,
   )
 }

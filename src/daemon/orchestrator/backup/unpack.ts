@@ -7,13 +7,11 @@ import { ConfigError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import { printableLine } from '../../../base/text.ts'
-import { loadIdentity } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
-import { sealingKey } from '../../../cluster/identity/sealing-key.ts'
 import { ArchiveError, unpack } from '../../runtime/volumes/archive.ts'
 import { RESTORED_FILE } from '../../store/restored.ts'
 import { openStore } from '../../store/store.ts'
-import { BACKUP_DIRECTORIES } from './backup.ts'
+import { BACKUP_DIRECTORIES, checkIdentity } from './backup.ts'
 
 /** Uncompressed. The largest tables and the most secrets and configs together take about half of it. */
 export const BACKUP_BYTES_MAX = 4 * 2 ** 30
@@ -53,8 +51,7 @@ export async function unpackBackup(
   }
   copyTables(raw, directory)
   try {
-    const identity = loadIdentity(directory)!
-    if (isThere(`${directory}/identity/sealing.key`)) sealingKey(directory)
+    const identity = checkIdentity(directory)!
     openStore(`${directory}/cluster.db`, wallMs).close()
     return { directory, identity }
   } catch (error) {

@@ -1,12 +1,34 @@
 // Replaces this node's certificate before it expires, and when the node's address has changed.
 import { certify } from '../../../cluster/identity/ca.ts'
 import { makeKeyPair, renewalDueMs } from '../../../cluster/identity/certificates.ts'
+import { saveCertificate } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { requestRenewal } from '../../../cluster/identity/join-answers.ts'
+import type { ClusterHost } from './host.ts'
 import type { TrustParts } from './trust-parts.ts'
 
 /** Between two requests: a manager that refused one does so for some time. */
 const RENEW_EVERY_MS = 10_000
+
+/**
+ * For a manager that was switched off for months, or restored from an old backup. It signs rows as soon as it starts,
+ * and the other nodes would reject those for good.
+ */
+export async function renewExpired(identity: Identity, { clock, config, log }: ClusterHost): Promise<Identity> {
+  const { authority, authorityKey, certificate: { address, nodeId, nodeName, notAfterMs, role } } = identity
+  const wallMs = clock.wallMs()
+  if (authorityKey === null || wallMs < notAfterMs || wallMs >= authority.notAfterMs) return identity
+  const { publicKey, privateKey } = makeKeyPair()
+  const certificate = await certify(authority, authorityKey, { nodeId, nodeName, role, address }, publicKey, wallMs)
+  const renewed = { ...identity, certificate, privateKey }
+  try {
+    saveCertificate(config.paths.state, identity, renewed)
+  } catch (error) {
+    log.warn({ err: error }, 'failed to save the renewed certificate') // the next start issues another
+  }
+  log.info({ until: new Date(certificate.notAfterMs).toISOString() }, 'certificate renewed')
+  return renewed
+}
 
 export class CertificateRenewal {
   readonly #parts: TrustParts

@@ -102,7 +102,8 @@ export class Cluster {
       }
       const { loadIdentity } = await import('../../../cluster/identity/files.ts')
       const identity = loadIdentity(this.#stateDirectory)
-      if (identity !== null) await this.#begin(identity)
+      const { renewExpired } = await import('./certificate-renewal.ts')
+      if (identity !== null) await this.#begin(await renewExpired(identity, this.#host))
     })
   }
 

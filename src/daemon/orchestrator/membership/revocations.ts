@@ -1,7 +1,7 @@
 // Whose certificates count no more although they have not ended: those of nodes that managers took
 // out, and of nodes that have left. The signed rows of this list go to all nodes, and each row goes
 // when no certificate of its node can be valid any longer.
-import { MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
+import { AUTHORITY_LIFE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { isOpenTo, type KeyRing, noticeOf } from '../../../cluster/identity/keyring.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -71,13 +71,15 @@ export class Revocations {
    * The row by which a node is out.
    * @param knows the ring whose keys it may have, when they are to be rotated out; null: they are
    *   replaced at once
+   * @param wasManager its disk or its backups have the CA key, with which it renews its own certificate
    */
-  write({ id, name, role }: Gone, atMs: number, knows: KeyRing | null): Write {
+  write({ id, name, role }: Gone, atMs: number, knows: KeyRing | null, wasManager = false): Write {
     // Said again it must not make good what the node has said in between.
     const at = Math.min(atMs, this.atMs(id) ?? Infinity)
+    const until = Math.max(atMs + (wasManager ? AUTHORITY_LIFE_MS : REVOCATION_MS), this.#rows.get(id)?.until ?? 0)
     const notice = knows === null ? null : noticeOf(knows)
     return { table: TABLE_CLUSTER, key: removedKey(id), value: encodeRow({
-      id, name, at, until: atMs + REVOCATION_MS, role,
+      id, name, at, until, role,
       knows: notice === null ? null : { epoch: notice.epoch, lamport: notice.lamport },
     }) }
   }

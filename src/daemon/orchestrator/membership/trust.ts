@@ -123,7 +123,7 @@ export class ClusterTrust {
    * @throws ConfigError the disk refuses
    */
   revocation(node: Gone): Write[] {
-    return [this.revocations.write(node, this.#host.clock.wallMs(), null),
+    return [this.revocations.write(node, this.#host.clock.wallMs(), null, this.#wasManager(node)),
       ...node.role === 'manager' ? [this.keys.rotateSecrets(ROLES)] : []]
   }
 
@@ -169,8 +169,12 @@ export class ClusterTrust {
         this.#failed(error as Error)
       }
     }
-    await this.keys.synchronize()
-    if (await this.#renewal.renewIfDue()) this.server.renew()
+    try {
+      await this.keys.synchronize()
+    } finally {
+      // Fetching keys needs a valid certificate, so its failure must not prevent the renewal.
+      if (await this.#renewal.renewIfDue()) this.server.renew()
+    }
   }
 
   /**
@@ -224,7 +228,13 @@ export class ClusterTrust {
     const { nodeName = id, role = null } = signerOf(this.#held, row) ?? {}
     // The goodbye itself is to count.
     const atMs = Math.max(this.#host.clock.wallMs(), row.stamp.ms + 1)
-    return [this.revocations.write({ id, name: nodeName, role }, atMs, this.identity.ring)]
+    const node = { id, name: nodeName, role }
+    return [this.revocations.write(node, atMs, this.identity.ring, this.#wasManager(node))]
+  }
+
+  /** Only a node that was promoted or demoted has a row for its role. */
+  #wasManager({ id, role }: Gone): boolean {
+    return role === 'manager' || this.#cluster.records.roles.has(id)
   }
 
   /** Certificates end by themselves, too. */
