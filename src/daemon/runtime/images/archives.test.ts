@@ -25,6 +25,8 @@ test('an archive is truncated unless it has both blocks of its end marker', asyn
   t.deepEqual([await check(WHOLE), await check(gzipSync(WHOLE))], [false, false])
   for (let length = 0; length < WHOLE.length; length += 256) t.true(await check(WHOLE.subarray(0, length)), `${length}`)
   t.true(await check(gzipSync(WHOLE.subarray(0, 2560))))
+  const large = tarOf([{ path: 'large', uid: 0, gid: 0, mode: 0o600, content: Buffer.alloc(100_000) }])
+  t.deepEqual([await check(large), await check(large.subarray(0, 9000))], [false, true], 'tar seeks past the end')
 })
 
 test('an incomplete archive is not sent', async t => {

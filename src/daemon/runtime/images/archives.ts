@@ -25,7 +25,8 @@ const FIND_END = `[ -f "$1" ] || exit 0
 report=$(tar --list --block-number --quoting-style=c --force-local --file="$1" 2>&1 | grep -v '^block [0-9]*: "' | tail)
 case $report in
   *'Cannot exec'*) ;;
-  *'** End of File **'* | *'Unexpected EOF'* | *'A lone zero block'*) exit ${EXIT_TRUNCATED} ;;
+  *'** End of File **'* | *'Unexpected EOF'* | *'A lone zero block'* | *'not stopped at a record boundary'*)
+    exit ${EXIT_TRUNCATED} ;;
 esac`
 
 /** podman accepts an archive that stops between two files, and ignores a failure to write the end of its own. */

@@ -5,7 +5,9 @@ import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { noSuchImage } from './failure.ts'
 import type { Images } from './images.ts'
-import { checkNewTag, explain, importImage, loadAsDocker, loadImages, tagAmong, tagImage } from './local-images.ts'
+import {
+  checkNewTag, explain, explainFullDisk, importImage, loadAsDocker, loadImages, tagAmong, tagImage,
+} from './local-images.ts'
 import { PodmanError } from './podman.ts'
 import { pruneImages, removeImage } from './removal.ts'
 import { SharedQueries } from './shared-queries.ts'
@@ -77,6 +79,7 @@ export function makeImageControl(images: Images): ImageControl {
       const ids = new Map<string, string>()
       for (const which of new Set(wanted)) for (const { id, name } of await toSave(which)) ids.set(name, id)
       await podman.run(['save', '-q', '--multi-image-archive', '-o', path, '--', ...ids.keys()], { isLong: true })
+        .catch(explainFullDisk(images, 'save'))
       for (const id of new Set(ids.values())) images.onEvent('save', `sha256:${id}`)
     })),
     tag: (which, name) => changes.run(async () => {

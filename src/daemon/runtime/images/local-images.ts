@@ -57,7 +57,7 @@ export async function tagImage(images: Images, id: string, name: string): Promis
 export async function loadImages(images: Images, path: string): Promise<string[]> {
   const load = async (file: string): Promise<string> => {
     if (await isTruncated(file)) throw new ArchiveError(`cannot load the archive: it ${TRUNCATED}`)
-    return images.podman.run(['load', '-q', '-i', file], { isLong: true })
+    return images.podman.run(['load', '-q', '-i', file], { isLong: true }).catch(explainFullDisk(images, 'load'))
   }
   const output = await images.archives.decompressed(path, load).finally(() => images.forgetTags())
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
@@ -99,12 +99,24 @@ export async function importImage(images: Images, path: string,
   if (await isTruncated(path)) throw new UsageError(`cannot import the archive: it ${TRUNCATED}`)
   const options = [...changes.map(change => `--change=${change}`), `--message=${message || 'Imported from -'}`]
   const output = await images.podman.run(['import', '-q', ...options, '--', path], { isLong: true })
-    .catch(explain('cannot import the archive'))
+    .catch(explainFullDisk(images, 'import')).catch(explain('cannot import the archive'))
   const [id] = /[0-9a-f]{64}$/m.exec(output) ?? []
   if (id === undefined) throw new PodmanError(`podman reported no image ID: ${output}`, ['import'])
   images.onEvent('import', `sha256:${id}`)
   if (name !== undefined) await tagImage(images, id, name)
   return id
+}
+
+/** podman hides this cause in a list of the formats that the archive does not match. */
+export function explainFullDisk({ podman }: Images, verb: string): (error: unknown) => never {
+  return error => {
+    if (!(error instanceof PodmanError) || !error.message.includes('no space left on device')) throw error
+    throw new PodmanError(
+      `cannot ${verb} the archive: no space left on device; free up space in ${podman.store}, or in podman's temporary `
+        + `directory ${process.env['TMPDIR'] ?? '/var/tmp'}`,
+      [verb],
+    )
+  }
 }
 
 /** For podman's failures that the client's input causes. */
