@@ -249,6 +249,13 @@ const subjects: readonly Subject[] = [
     jobs: ['docker-api/copy'],
   },
   {
+    name: 'archives under faults',
+    isReleaseOnly: true,
+    paths: ['src/api/cli/archive-files', 'src/api/docker/archive',
+      ...under('src/daemon/runtime', 'copy/ images/archives volumes/archive volumes/transfer')],
+    jobs: ['docker-api/archive-faults'],
+  },
+  {
     name: 'Docker API',
     paths: ['src/api/docker/', 'src/daemon/runtime/containers/'],
     jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/run',
