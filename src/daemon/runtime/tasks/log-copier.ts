@@ -18,7 +18,7 @@ import { spawnProgram } from '../../../kernel/process/spawn.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { OutputName } from './views.ts'
 import { hostPath, hostProgram } from './rootfs.ts'
-import { ordinarySchedule } from './schedule.ts'
+import { ordinarySchedule } from '../../../kernel/process/schedule.ts'
 
 const MAIN = fileURLToPath(new URL('./log-copier-main.ts', import.meta.url))
 const NODE_FLAGS = ['--max-semi-space-size=1', '--single-threaded', '--v8-pool-size=1', '--disable-sigusr1']
