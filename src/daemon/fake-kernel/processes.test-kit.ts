@@ -1,5 +1,5 @@
 // Processes under the fake kernel. Only tar is started: a task's process runs until a signal or the test ends it.
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { closeDescriptor, copyDescriptor } from '../../kernel/descriptor.ts'
@@ -82,6 +82,7 @@ function serveCopier(child: FakeProcess, { input, output }: { input: number; out
 
 async function runProgram({ argv }: SpawnSpec, _timeoutMs: number, _bytesMax: number, _kill: unknown,
   listener: Listener = {}): Promise<Ran> {
+  if (argv[2]?.includes(' rm -rf ')) for (const path of argv.slice(4)) rmSync(path, { recursive: true, force: true })
   const at = argv.findIndex(word => word.endsWith('/podman'))
   const ran = at < 0 ? { exitCode: 0, output: '' } : runPodman(argv.slice(at + 1))
   listener.wrote?.(Buffer.from(ran.output))
