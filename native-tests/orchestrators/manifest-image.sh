@@ -15,7 +15,7 @@ ln -s /run "$root/var/run"
 cp -r "$tree/bin" "$tree/package.json" "$program"
 ln -s ../lib/tapmesh/bin/tapmesh "$root/usr/bin"
 
-mapfile -t tools < <(type -P sh readlink rm test ip nft)
+mapfile -t tools < <(type -P sh readlink rm test ip nft setpriv nice chrt taskset)
 cp -L "${tools[@]}" "$root/usr/bin"
 { ldd "${tools[@]}" "$node"; find "$program" -name '*.node' -exec ldd {} + || true; } |
   grep -oP '\s\K/\S+' | sort -u | while read -r library; do install -D "$library" "$root$library"; done

@@ -189,7 +189,7 @@ lab.test('nothing is left but the images, and they can be removed', async t => {
   await lab.client(NODE).removeService('app')
   await until('all tasks are gone', async () => (await lab.client(NODE).tasks()).length === 0)
   await until('nothing is pulled', async () => (await lab.api<unknown[]>(NODE, 'images/pulls')).length === 0)
-  t.equal(await lab.sh(NODE, 'ls /var/lib/tapmesh/images/layers'), '')
+  await until('all layers are deleted', async () => await lab.sh(NODE, 'ls -A /var/lib/tapmesh/images/layers') === '')
   t.match(await tapmesh('image', 'prune', '-af'), /^Deleted Images:\n[^]*Total reclaimed space: [\d.]+MiB$/)
   t.equal(await tapmesh('images', '-q'), '')
   t.same(await awaitKernelState(lab, NODE, before), before)

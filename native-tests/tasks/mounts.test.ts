@@ -241,6 +241,19 @@ lab.test('a daemon that is killed while it fills a volume leaves none that count
   await client().removeVolume('much')
 })
 
+lab.test('removing a volume does not delete the files of a bind mount in it', async t => {
+  const volumes = '/var/lib/tapmesh/volumes'
+  for (const name of ['grafted', 'plain', 'source']) await client().createVolume({ name, labels: { [name]: '' } })
+  // Of the same file system, so the device number does not change at the mount point.
+  await lab.sh(NODE, `cd ${volumes}; echo kept >source/_data/file; mkdir 'grafted/_data/a b'
+    mount --bind source/_data 'grafted/_data/a b'`)
+  await tapmesh('volume', 'rm', 'grafted', 'plain')
+  await until('the daemon reports the mount', async () => /a file system is mounted at \S+\/a b;/.test(await lab.log(NODE)))
+  await until('the other volume is deleted', async () => await lab.sh(NODE, `ls ${volumes}/.work | wc -l`) === '1\n')
+  t.equal(await lab.sh(NODE, `cd ${volumes}; cat source/_data/file; umount "$(find .work -name 'a b')"; rm -r .work/*`), 'kept\n')
+  await client().removeVolume('source')
+})
+
 lab.test('nothing is left', async t => {
   await until('all tasks are gone', async () => (await client().tasks()).length === 0)
   t.same(await awaitKernelState(lab, NODE, before), before)

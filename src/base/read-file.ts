@@ -1,5 +1,5 @@
 // For files that may be absent, or gone at any moment, such as those in /proc.
-import { accessSync, constants, readdirSync, readFileSync, statSync } from 'node:fs'
+import { accessSync, constants, opendirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 
 /**
  * The result of a file operation, or undefined if its path does not exist.
@@ -29,6 +29,18 @@ export function listOrEmpty(path: string): string[] {
     return readdirSync(path)
   } catch {
     return []
+  }
+}
+
+/** At most `count` names in a directory, which may have millions. */
+export function firstNames(path: string, count: number): string[] {
+  const directory = opendirSync(path)
+  try {
+    const names: string[] = []
+    for (let entry; names.length < count && (entry = directory.readSync()) !== null;) names.push(entry.name)
+    return names
+  } finally {
+    directory.closeSync()
   }
 }
 

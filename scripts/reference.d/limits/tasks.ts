@@ -24,6 +24,7 @@ import { VOLUME_OPTION_LENGTH_MAX } from '../../../src/cluster/services/spec/vol
 import { HANDOVER_MS_MAX } from '../../../src/daemon/runtime/engines/endpoints.ts'
 import { VOLUME_USES_MAX } from '../../../src/cluster/services/volume-rows.ts'
 import { MEASURE_MS_MAX } from '../../../src/daemon/runtime/disk/directory-sizes.ts'
+import { REMOVE_MS_MAX } from '../../../src/kernel/process/remove-tree.ts'
 import { IMAGE_TRANSFERS_MAX } from '../../../src/daemon/runtime/images/archives.ts'
 import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
 import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
@@ -93,6 +94,7 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Image archives in transfer', count(IMAGE_TRANSFERS_MAX), 'Error; try again.'],
   ['Time to unpack an image archive', duration(PULL_MS_MAX), ERROR],
   ['Time to measure volumes or writable layers', duration(MEASURE_MS_MAX), 'Error; a prune continues, and reports 0 bytes.'],
+  ['Time to delete removed volumes or layers', duration(REMOVE_MS_MAX), 'One retry, then a warning; the next start tries again.'],
   ['Time to mount a volume', duration(MOUNT_MS_MAX), 'The task is rejected.'],
   ["A task's placeholders; its templated secrets and configs",
     `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],

@@ -1,13 +1,14 @@
 // The main process of the DaemonSet's pod: runs the daemon, joins the cluster and installs the CNI plugin.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { ConflictError, messageOf } from '../../base/errors.ts'
 import { exec } from '../../base/exec.ts'
 import type { Log } from '../../base/log.ts'
+import { removeTree } from '../../kernel/process/remove-tree.ts'
 import { type Client, makeClient } from '../client.ts'
 import { connectKubernetes, KubernetesError } from './api.ts'
 import { Managers } from './managers.ts'
@@ -163,9 +164,8 @@ async function uninstall(parts: Parts, signal: AbortSignal): Promise<void> {
     COMMAND_TIMEOUT_MS)
   if (reset.code !== 0) log.warn({ reason: reset.stderr.trim() }, 'failed to restore the host; reboot it to finish')
   for (const directory of [STATE, CACHE, RUN]) {
-    for (const name of readdirSync(directory)) {
-      if (!name.endsWith('agent.lock')) rmSync(join(directory, name), { recursive: true, force: true })
-    }
+    const names = readdirSync(directory).filter(name => !name.endsWith('agent.lock'))
+    await Promise.all(names.map(name => removeTree(join(directory, name))))
   }
   log.info('tapmesh is uninstalled from this node')
   parts.probes.setReady(true)

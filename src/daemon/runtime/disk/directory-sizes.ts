@@ -2,14 +2,12 @@
 import { existsSync } from 'node:fs'
 import { TapmeshError } from '../../../base/errors.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
-import { signalProcess } from '../../../kernel/process/processes.ts'
-import { runProgram } from '../../../kernel/process/spawn.ts'
+import { runTreeCommand } from '../../../kernel/process/tree-command.ts'
 
 export const MEASURE_MS_MAX = 600_000
 const OUTPUT_BYTES_MAX = 32 << 20
 /** Errors are about files that a task has deleted meanwhile, and contain names that the task chose. */
-const SCRIPT =
-  'exec setpriv --pdeathsig KILL nice du --summarize --one-file-system --block-size=1 --null --files0-from=- 2>/dev/null'
+const DU = 'nice du --summarize --one-file-system --block-size=1 --null --files0-from=- 2>/dev/null'
 
 export type Sizes = ReadonlyMap<string, number>
 
@@ -24,10 +22,8 @@ export async function directorySizes(keys: readonly string[], pathOf: (key: stri
 async function runDu(paths: readonly string[]): Promise<string> {
   const input = openMemory(Buffer.from(paths.join('\0')))
   try {
-    const { exitCode, output } = await runProgram(
-      { argv: ['/bin/sh', '-c', SCRIPT], cwd: '/', env: { PATH: process.env['PATH'] ?? '' }, input },
-      MEASURE_MS_MAX, OUTPUT_BYTES_MAX, pid => signalProcess(-pid, 'SIGKILL'),
-    )
+    const { exitCode, output } = await runTreeCommand(DU, [],
+      { timeoutMs: MEASURE_MS_MAX, outputBytesMax: OUTPUT_BYTES_MAX, input })
     if (exitCode === 0 || exitCode === 1) return output
     const cause = exitCode === null ? `took over ${MEASURE_MS_MAX / 60_000} minutes` : `exited with code ${exitCode}`
     throw new TapmeshError('TM_STORE', `cannot measure disk usage: du ${cause}; run it on the state directory instead`)

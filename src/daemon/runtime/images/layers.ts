@@ -4,13 +4,11 @@ import {
   chmodSync, chownSync, existsSync, lstatSync, readdirSync, renameSync, type Stats, statSync, symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
+import { removeTree } from '../../../kernel/process/remove-tree.ts'
 
-const REMOVE_TRIES_MAX = 10
-const REMOVE_PAUSE_MS = 100
 /** No id of a task begins so. */
 const GONE = '.gone-'
 
@@ -66,19 +64,15 @@ export async function removeLayer(state: string, task: string): Promise<void> {
     if (errnoName(error) === 'ENOENT') return
     throw error
   }
-  await clear(gone)
+  await removeTree(gone)
 }
 
 /** Take away what a daemon that was killed has left. @param tasks ids of those that there are */
 export async function sweepLayers(state: string, tasks: ReadonlySet<string>): Promise<void> {
   const names = unlessMissing(() => readdirSync(layersFolder(state))) ?? []
-  for (const name of names) {
-    if (name.startsWith(GONE)) await clear(`${layersFolder(state)}/${name}`)
+  await Promise.all(names.map(async name => {
+    if (name.startsWith(GONE)) await removeTree(`${layersFolder(state)}/${name}`)
     // A task whose record was lost still has its directory, and may still run.
     else if (!tasks.has(name) && !existsSync(`${state}/tasks/${name}`)) await removeLayer(state, name)
-  }
-}
-
-function clear(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true, maxRetries: REMOVE_TRIES_MAX, retryDelay: REMOVE_PAUSE_MS })
+  }))
 }

@@ -1,8 +1,9 @@
 // Applies --device. The host's device file is bind-mounted, which needs no CAP_MKNOD and keeps its owner and mode; the
 // mount is read-only so that the task cannot change those. The task's cgroup denies the permissions that are left out.
-import { lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs'
+import { lstatSync, realpathSync, type Stats } from 'node:fs'
 import { posix } from 'node:path'
 import { AbsentError, UsageError } from '../../../base/errors.ts'
+import { firstNames } from '../../../base/read-file.ts'
 import { type DeviceMapping, DEVICES_MAX, parseDevice } from '../../../cluster/services/spec/devices.ts'
 import { nodeErrorCode } from '../../../kernel/node-error.ts'
 import { type DeviceNumber, deviceNumberOf, denyDevices, probeDevices } from '../../../kernel/process/cgroup-devices.ts'
@@ -114,7 +115,7 @@ function filesBelow(top: string): Map<string, Stats> {
   // The loop also visits the entries that it adds.
   for (const [path, stats] of files) {
     if (!stats.isDirectory() || stats.dev !== files.get(top)!.dev) continue
-    for (const name of readdirSync(path)) {
+    for (const name of firstNames(path, ENTRIES_MAX).sort()) {
       const found = lstatSync(`${path}/${name}`, { throwIfNoEntry: false })
       if (found !== undefined) files.set(`${path}/${name}`, found)
       if (files.size > ENTRIES_MAX) {

@@ -1,10 +1,10 @@
 // Before a task begins: is everything there that it is to see, and a place to see it in? New volumes
 // take in what the task's file system has there; that may take long, so it is done beforehand.
-import { opendirSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
-import { pathExists } from '../../../base/read-file.ts'
+import { firstNames, pathExists } from '../../../base/read-file.ts'
 import { StorageError } from '../../../base/storage-error.ts'
 import { DOCKER_VOLUMES, dockerApiOf, isDockerSocketMount } from '../../../cluster/services/spec/docker-socket.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
@@ -143,13 +143,7 @@ function checkSocketTarget(mount: OwnMount, mounts: readonly OwnMount[], spec: T
 /** Not /dev: terminals cannot be opened through a bind mount of /dev/ptmx. */
 function canMirror(directory: string): boolean {
   if (directory === '/dev' || !isDirectory(directory)) return false
-  const entries = opendirSync(directory)
-  try {
-    for (let count = 0; count <= MIRRORED_ENTRIES_MAX; count += 1) if (entries.readSync() === null) return true
-    return false
-  } finally {
-    entries.closeSync()
-  }
+  return firstNames(directory, MIRRORED_ENTRIES_MAX + 1).length <= MIRRORED_ENTRIES_MAX
 }
 
 /** As any new volume, an empty one with options gets the files that a root file system has at its target. */

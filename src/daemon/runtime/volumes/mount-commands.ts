@@ -34,7 +34,7 @@ rmdir -- "$1" 2>/dev/null || :`
 /** The files get their names only when all are copied, and never replace others: another node may do the same. */
 const POPULATE = `cd -- "$1"
 [ -w . ] || exit 0
-entries=$(ls -A -I '.tapmesh-copy.*')
+entries=$(find . -mindepth 1 -maxdepth 1 ! -name '.tapmesh-copy.*' -print -quit)
 [ -z "$entries" ] || exit 0
 chown --reference="$2" .
 chmod --reference="$2" .

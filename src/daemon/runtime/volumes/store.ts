@@ -1,20 +1,19 @@
 // Volumes on disk: VOLUMES/NAME/_data has the files, volume.json beside it what is known of them. One
 // is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
-import { chmodSync, chownSync, mkdirSync, opendirSync, readdirSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { chmodSync, chownSync, mkdirSync, readdirSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
 import { z } from 'zod'
 import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
 import { LimitError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { parseJson } from '../../../base/parse-json.ts'
-import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
+import { firstNames, readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
 import { errnoName, isThere } from '../../../base/storage-error.ts'
 import { VOLUME_NAME } from '../../../cluster/services/spec/mounts.ts'
 import { volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { type VolumeUses, volumeUses } from '../../../cluster/services/volume-rows.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
-import { signalProcess } from '../../../kernel/process/processes.ts'
-import { runProgram } from '../../../kernel/process/spawn.ts'
+import { removeTree } from '../../../kernel/process/remove-tree.ts'
+import { runTreeCommand } from '../../../kernel/process/tree-command.ts'
 
 /** Of one node. */
 export const VOLUMES_MAX = 4096
@@ -22,10 +21,6 @@ export const VOLUMES_MAX = 4096
 export const COPY_MS_MAX = 600_000
 /** To mount or unmount a volume with options, or to get a response from it. */
 export const MOUNT_MS_MAX = 60_000
-const COPY_OUTPUT_OCTETS_MAX = 1000
-/** Whoever copied for a daemon that was killed may still be at it. */
-const REMOVE_TRIES_MAX = 10
-const REMOVE_PAUSE_MS = 100
 const DATA = '_data'
 const FACTS = 'volume.json'
 const USES = 'uses.json'
@@ -134,7 +129,7 @@ export class VolumeStore {
   }
 
   isEmpty(name: string): boolean {
-    return isEmptyFolder(this.dataOf(name))
+    return !unlessMissing(() => firstNames(this.dataOf(name), 1))?.length
   }
 
   /** A folder of the same owner and permissions, as long as it has no name. @returns its path */
@@ -149,13 +144,13 @@ export class VolumeStore {
   /** The same with all files of `source`. @throws Error by cp(1), or when it takes too long */
   async copy(source: string): Promise<string> {
     const at = this.#makeWorkFolder()
-    const { exitCode, output } = await runProgram({
-      argv: ['/bin/sh', '-c', 'cp -aT -- "$1" "$2" && sync -f -- "$2"', 'sh', source, dataIn(at)],
-      cwd: '/', env: { PATH: process.env['PATH'] ?? '' },
-    }, COPY_MS_MAX, COPY_OUTPUT_OCTETS_MAX, pid => signalProcess(-pid, 'SIGKILL'))
-    if (exitCode === 0) return at
-    void this.drop(at)
-    throw new Error(exitCode === null ? `copy timed out after ${COPY_MS_MAX / 60_000} minutes` : output.trim())
+    for (const command of ['cp -aT -- "$1" "$2"', 'sync -f -- "$2"']) {
+      const { exitCode, output } = await runTreeCommand(command, [source, dataIn(at)], { timeoutMs: COPY_MS_MAX })
+      if (exitCode === 0) continue
+      this.drop(at).catch(() => {}) // the next sweep reports it
+      throw new Error(exitCode === null ? `copy timed out after ${COPY_MS_MAX / 60_000} minutes` : output.trim())
+    }
+    return at
   }
 
   /**
@@ -202,31 +197,19 @@ export class VolumeStore {
   }
 
   /** Take away what has no name. */
-  async drop(prepared: string): Promise<void> {
-    await rm(prepared, { recursive: true, force: true, maxRetries: REMOVE_TRIES_MAX, retryDelay: REMOVE_PAUSE_MS })
+  drop(prepared: string): Promise<void> {
+    return removeTree(prepared)
   }
 
   /** What a daemon before left half-made. */
   async sweep(): Promise<void> {
     const workshop = `${this.#folder}/${WORKSHOP}`
-    const left = statSync(workshop, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(workshop)
-    for (const name of left) await this.drop(`${workshop}/${name}`)
+    await Promise.all((unlessMissing(() => readdirSync(workshop)) ?? []).map(name => this.drop(`${workshop}/${name}`)))
   }
 
   #makeWorkFolder(): string {
     const at = `${this.#folder}/${WORKSHOP}/${makeTaskId()}`
     makeDirectory(at, 0o700)
     return at
-  }
-}
-
-/** Also one that is not there. */
-function isEmptyFolder(path: string): boolean {
-  if (statSync(path, { throwIfNoEntry: false }) === undefined) return true
-  const folder = opendirSync(path)
-  try {
-    return folder.readSync() === null
-  } finally {
-    folder.closeSync()
   }
 }
