@@ -59,6 +59,16 @@ test('one that is removed is gone at once, and its files are', async t => {
   t.deepEqual(work(), [])
 })
 
+test('several are removed together, and none of them counts as lost', async t => {
+  const { store, work } = storeIn(t)
+  for (const name of ['a', 'b', 'kept']) {
+    store.settle(name, ABOUT, store.prepare(OWNER))
+    store.setUses(name, {})
+  }
+  await store.remove('a', 'b')
+  t.deepEqual([store.names(), store.lostNames(), work()], [['kept'], [], []])
+})
+
 test('a folder that somebody has put there is a volume, and other names are none', t => {
   const { state, store } = storeIn(t)
   mkdirSync(`${state}/volumes/by-hand/_data`, { recursive: true })

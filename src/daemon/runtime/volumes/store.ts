@@ -113,12 +113,12 @@ export class VolumeStore {
     makeDirectory(this.#used, 0o700)
   }
 
-  /** Its absence is no loss from now on. */
-  forget(name: string): void {
-    this.onChange(name)
-    if (!isThere(`${this.#used}/${name}`)) return
-    rmSync(`${this.#used}/${name}`)
-    syncDirectory(this.#used)
+  /** Their absence is no loss from now on. */
+  forget(...names: string[]): void {
+    for (const name of names) this.onChange(name)
+    const used = names.map(name => `${this.#used}/${name}`).filter(isThere)
+    for (const path of used) rmSync(path)
+    if (used.length > 0) syncDirectory(this.#used)
   }
 
   #markUsed(name: string, uses: VolumeUses): void {
@@ -147,7 +147,7 @@ export class VolumeStore {
     for (const command of ['cp -aT -- "$1" "$2"', 'sync -f -- "$2"']) {
       const { exitCode, output } = await runTreeCommand(command, [source, dataIn(at)], { timeoutMs: COPY_MS_MAX })
       if (exitCode === 0) continue
-      this.drop(at).catch(() => {}) // the next sweep reports it
+      this.#dropQuietly(at)
       throw new Error(exitCode === null ? `copy timed out after ${COPY_MS_MAX / 60_000} minutes` : output.trim())
     }
     return at
@@ -186,19 +186,35 @@ export class VolumeStore {
     replaceFile(`${this.#folder}/${name}`, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
   }
 
-  /** Its name is gone when this returns; its files go then, as many as there may be. */
-  remove(name: string): Promise<void> {
-    this.forget(name)
-    const at = this.#makeWorkFolder()
-    renameSync(`${this.#folder}/${name}`, `${at}/gone`)
-    syncDirectory(this.#folder)
-    this.onEvent('destroy', name)
-    return this.drop(at)
+  /** Their names are gone when this returns, after one sync for all. Their files are deleted afterwards. */
+  remove(...names: string[]): Promise<void> {
+    if (names.length === 0) return Promise.resolve()
+    this.forget(...names)
+    makeDirectory(`${this.#folder}/${WORKSHOP}`, 0o700)
+    const gone: string[] = []
+    try {
+      for (const name of names) {
+        const at = `${this.#folder}/${WORKSHOP}/${makeTaskId()}`
+        renameSync(`${this.#folder}/${name}`, at)
+        gone.push(at)
+        this.onEvent('destroy', name)
+      }
+      syncDirectory(this.#folder)
+    } catch (error) {
+      for (const at of gone) this.#dropQuietly(at)
+      throw error
+    }
+    return Promise.all(gone.map(at => this.drop(at))).then(() => {})
   }
 
   /** Take away what has no name. */
   drop(prepared: string): Promise<void> {
     return removeTree(prepared)
+  }
+
+  /** After another error. If this fails too, the next sweep reports it. */
+  #dropQuietly(at: string): void {
+    this.drop(at).catch(() => {})
   }
 
   /** What a daemon before left half-made. */
