@@ -241,7 +241,7 @@ export class Volumes {
 
   prune(spec: VolumePruneSpec, isChosen: (name: string) => boolean = () => true): string[] {
     const names = this.prunable(spec).map(({ name }) => name).filter(isChosen)
-    for (const name of names) this.#clear(this.store.remove(name))
+    this.#clear(this.store.remove(...names))
     return names
   }
 
