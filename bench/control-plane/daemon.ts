@@ -16,12 +16,13 @@ import { nodeLoss, writes } from './majority.ts'
 import { type Figures, type Measurement, median } from './measurement.ts'
 import { packagedPause, pause } from './pause.ts'
 import { policies } from './policies.ts'
+import { removal } from './removal.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
 import { waiting } from './waiting.ts'
 
 const MEASUREMENTS = [tasks, deploy, writes, policies, nodeLoss, idle, start, restart, pause, packagedPause, change, spread,
-  waiting, footprint]
+  waiting, footprint, removal]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 
@@ -29,7 +30,7 @@ ${MEASUREMENTS.map(({ about, name }) => `  ${name.padEnd(18)}${about}`).join('\n
 
   --against TREE    also measure another checkout, in alternating order
   --rounds N        default: 1
-  --scale FRACTION  shrink the numbers of tasks, services and simulated nodes; default: 1
+  --scale FRACTION  shrink the numbers of tasks, services, files and simulated nodes; default: 1
   --json FILE       write all figures to a file
 
 Runs all measurements unless some are named. Exits with 1 if this tree misses a target.`

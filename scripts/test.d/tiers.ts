@@ -388,7 +388,7 @@ const subjects: readonly Subject[] = [
     jobs: ['guests/systemd'],
   },
   { name: 'benchmarks', isReleaseOnly: true, paths: ['bench/'],
-    jobs: ['tooling/bench-apps', 'bench/control-plane/change.long'] },
+    jobs: ['tooling/bench-apps', 'tooling/bench-removal', 'bench/control-plane/change.long'] },
   { name: 'Vagrant', isReleaseOnly: true, paths: ['vagrant/', 'Vagrantfile'], jobs: ['package/vagrant'] },
   { name: 'lab', isReleaseOnly: true, paths: ['scripts/lab', 'scripts/demo'], jobs: ['tooling/demo', 'tooling/lab'] },
   {
