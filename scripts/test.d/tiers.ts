@@ -284,6 +284,7 @@ const subjects: readonly Subject[] = [
     paths: under('docs/how-to', 'troubleshoot.md flows.md policy.md host-access.md encrypt.md'),
     jobs: ['documents/network-guides'],
   },
+  { name: 'application guide', paths: ['docs/how-to/run-an-application.md'], jobs: ['documents/application-guide'] },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   { name: 'tool guides', paths: under('docs/how-to', 'monitor.md docker-api.md'), jobs: ['documents/tool-guides'] },
   {
