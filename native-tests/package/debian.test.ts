@@ -224,6 +224,17 @@ t.test('a task in a root file system has its devices', { skip }, async t => {
   await host!.out('rm', '-r', '/srv/box')
 })
 
+t.test('a volume is populated and deleted under the unit', { skip }, async t => {
+  await host!.sh(`mkdir -p /srv/box/bin /srv/box/data/closed; cp /bin/busybox /srv/box/bin/sh
+    touch /srv/box/data/closed/file; chown -R 33 /srv/box/data; chmod 0 /srv/box/data/closed`)
+  await host!.out('tapmesh', 'run', '--rm', '--network', 'mynet', '--rootfs', '/srv/box', '-v', 'data:/data',
+    '--', 'sh', '-c', ':')
+  t.equal(await host!.out('ls', '/var/lib/tapmesh/volumes/data/_data/closed'), 'file')
+  await host!.out('tapmesh', 'volume', 'rm', 'data')
+  await until('its files are deleted', async () => await host!.out('ls', '/var/lib/tapmesh/volumes/.work') === '')
+  await host!.out('rm', '-r', '/srv/box')
+})
+
 t.test('one that hangs is ended by the watchdog, and another starts', { skip }, async t => {
   await host!.sh(`mkdir -p /run/systemd/system/${UNIT}.d
     printf '[Service]\\nWatchdogSec=3\\n' >/run/systemd/system/${UNIT}.d/soon.conf
