@@ -33,6 +33,13 @@ test('a volume goes to a private file and back, and a failed export keeps that f
   t.like(await run('volume', 'import', 'three'), { code: 1 }, 'stdin is empty')
 })
 
+test('an export has no padding beyond the record in which GNU tar stops reading', async t => {
+  const { client, folder, run } = await emptyLab(t)
+  await client.createVolume({ name: 'db' })
+  await run('volume', 'export', '-o', `${folder}/db.tar`, 'db')
+  t.true(readFileSync(`${folder}/db.tar`).length <= 1024 + 10_240)
+})
+
 test('a refusal reaches a client that is still sending', async t => {
   const { client } = await volumeLab(t)
   function* endless(): Generator<Buffer> {

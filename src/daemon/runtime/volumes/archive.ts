@@ -7,7 +7,8 @@ import { printableLine } from '../../../base/text.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { spawnPiped } from '../../../kernel/process/spawn-piped.ts'
 
-const RECORD_BYTES = 65_536
+/** The default of tar. With more padding, a tar at the other end of a pipe exits before the archive is written. */
+const RECORD_BYTES = 10_240
 /** The marker is two blocks of zeros, and padding fills its last record. */
 const TRAILER_BYTES_MAX = 1024 + RECORD_BYTES
 const OUTPUT_LENGTH_MAX = 1000
