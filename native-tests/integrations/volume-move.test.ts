@@ -55,7 +55,7 @@ lab.test('a database keeps its rows and file attributes when its volume moves', 
   await python('node1', SET_ATTRIBUTES)
   await t.rejects(lab.client('node1').exportVolume('db-data').next(), /mounted writable by task "db\.1/)
 
-  const isInUse = async () => await lab.sh('node1', 'tapmesh ps -q --filter volume=db-data') !== ''
+  const isInUse = async () => await lab.sh('node1', 'tapmesh ps -aq --filter volume=db-data') !== ''
   t.ok(await isInUse())
   await lab.sh('node1', 'tapmesh service scale db=0')
   await until('the task has stopped', async () => !await isInUse())

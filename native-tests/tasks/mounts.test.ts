@@ -8,7 +8,7 @@ import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilRunning } from '../harness/services.ts'
 import { until, within } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun', 'chattr'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const BOX = '/var/lib/box'
 
@@ -241,17 +241,23 @@ lab.test('a daemon that is killed while it fills a volume leaves none that count
   await client().removeVolume('much')
 })
 
-lab.test('removing a volume does not delete the files of a bind mount in it', async t => {
+lab.test('a volume with a mount in it is not removed, and files that cannot be deleted are reported', async t => {
   const volumes = '/var/lib/tapmesh/volumes'
   for (const name of ['grafted', 'plain', 'source']) await client().createVolume({ name, labels: { [name]: '' } })
   // Of the same file system, so the device number does not change at the mount point.
   await lab.sh(NODE, `cd ${volumes}; echo kept >source/_data/file; mkdir 'grafted/_data/a b'
     mount --bind source/_data 'grafted/_data/a b'`)
-  await tapmesh('volume', 'rm', 'grafted', 'plain')
-  await until('the daemon reports the mount', async () => /a file system is mounted at \S+\/a b;/.test(await lab.log(NODE)))
-  await until('the other volume is deleted', async () => await lab.sh(NODE, `ls ${volumes}/.work | wc -l`) === '1\n')
-  t.equal(await lab.sh(NODE, `cd ${volumes}; cat source/_data/file; umount "$(find .work -name 'a b')"; rm -r .work/*`), 'kept\n')
-  await client().removeVolume('source')
+  await t.rejects(client().removeVolume('grafted'), /has a file system mounted at \S+\/a b; unmount it first/)
+  t.same(await client().pruneVolumes({ all: true, labels: ['grafted'] }), [])
+  t.equal(await lab.sh(NODE, `cd ${volumes}; cat source/_data/file; umount 'grafted/_data/a b'`), 'kept\n')
+  await tapmesh('volume', 'rm', 'grafted', 'source')
+
+  await lab.sh(NODE, `cd ${volumes}; touch plain/_data/fixed; chattr +i plain/_data/fixed`)
+  await client().removeVolume('plain')
+  const isReported = async () => JSON.stringify(await client().doctor()).includes(`disk space in ${volumes}/.work/`)
+  await until('doctor reports the files that are left', isReported)
+  await lab.sh(NODE, `cd ${volumes}; chattr -i .work/*/_data/fixed; rm -r .work/*`)
+  t.notOk(await isReported())
 })
 
 lab.test('nothing is left', async t => {

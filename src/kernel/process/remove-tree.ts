@@ -20,6 +20,8 @@ type Removal = PromiseWithResolvers<void> & Readonly<{ path: string }>
 /** Each is a directory on the disk, which limits their number. */
 const waiting: Removal[] = []
 let isRunning = false
+/** By path: why the last attempt left files. */
+const failures = new Map<string, string>()
 
 const exists = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined
 
@@ -36,6 +38,12 @@ export async function removeTree(path: string): Promise<void> {
   return removal.promise
 }
 
+/** The trees that this process could not delete and that still exist, each with the cause and the next step. */
+export function undeletedTrees(): [path: string, cause: string][] {
+  for (const path of failures.keys()) if (!exists(path)) failures.delete(path)
+  return [...failures]
+}
+
 async function removeWaiting(): Promise<void> {
   isRunning = true
   while (waiting.length > 0) {
@@ -43,6 +51,7 @@ async function removeWaiting(): Promise<void> {
     const batch = waiting.splice(0, TREES_PER_PROCESS_MAX)
     try {
       const causes = await removeAll(batch.map(({ path }) => path))
+      for (const [path, cause] of causes) failures.set(path, cause)
       for (const { path, reject, resolve } of batch) {
         if (causes.has(path))
           reject(new TapmeshError('TM_STORE', `cannot delete ${path}: ${causes.get(path)}`, { path }))

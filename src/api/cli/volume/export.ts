@@ -9,7 +9,8 @@ type Options = { force?: boolean; output?: string }
 export function define(command: Command): void {
   command
     .description('Export a volume of this node as a tar archive, with its labels, numeric owners, modes, times, links, '
-      + 'sparse files, extended attributes and ACLs. No task can start on the volume meanwhile. Volumes with driver '
+      + 'sparse files, extended attributes and ACLs. Sockets are omitted. No task can start on the volume meanwhile.'
+      + ' Volumes with driver '
       + 'options, device files or a path of more than 4,095 bytes cannot be exported.')
     .argument('<name>', 'volume name')
     .option('-o, --output <file>', 'write to this file, with mode 0600 (default: stdout)')

@@ -109,7 +109,7 @@ export const DOCTOR_CHECKS = [
   { id: 'leftovers', label: 'orphans', severity: 'warning', scope: 'node',
     title: 'no resources remain from removed tasks',
     description: 'Reports orphaned network namespaces and task directories, which `tapmesh doctor --clean` removes, '
-      + 'and the processes of tasks that have no record.' },
+      + 'the processes of tasks that have no record, and files of removed volumes that could not be deleted.' },
 ] as const satisfies readonly CheckDefinition[]
 
 export type CheckId = typeof DOCTOR_CHECKS[number]['id']

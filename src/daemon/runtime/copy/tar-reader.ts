@@ -87,7 +87,10 @@ function addRecords(records: Map<string, string>, text: string): void {
     const record = text.slice(at, at + lengthBytes)
     const [, key, value] = /^\d+ ([^=]+)=(.*)\n$/s.exec(record) ?? []
     if (key === undefined || record.length < lengthBytes) throw invalid('corrupt pax record')
-    if (key.startsWith('GNU.sparse.')) throw new UsageError('the archive has a sparse file; create it without --sparse')
+    if (key.startsWith('GNU.sparse.'))
+      throw new UsageError(
+        'the archive has a sparse file; create it without --sparse, or in bsdtar with --no-read-sparse',
+      )
     if (PAX_KEYS.has(key) && value !== '') records.set(key, value!)
     at += lengthBytes
   }

@@ -1,6 +1,6 @@
 // Volumes on disk: VOLUMES/NAME/_data has the files, volume.json beside it what is known of them. One
 // is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
-import { chmodSync, chownSync, mkdirSync, readdirSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
 import { z } from 'zod'
 import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
 import { LimitError } from '../../../base/errors.ts'
@@ -12,6 +12,7 @@ import { VOLUME_NAME } from '../../../cluster/services/spec/mounts.ts'
 import { volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { type VolumeUses, volumeUses } from '../../../cluster/services/volume-rows.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
+import { mountpointsIn } from '../../../kernel/namespace/mountpoints.ts'
 import { removeTree } from '../../../kernel/process/remove-tree.ts'
 import { runTreeCommand } from '../../../kernel/process/tree-command.ts'
 
@@ -126,6 +127,13 @@ export class VolumeStore {
     // The usual temporary name, NAME.new, could be that of another volume.
     replaceFile(this.#used, { name: '.next', text: JSON.stringify(uses), mode: 0o600 })
     renameSync(`${this.#used}/.next`, `${this.#used}/${name}`)
+  }
+
+  /** By volume: a file system that a user has mounted in it. Removing the volume would move that mount. */
+  mountsInside(): Map<string, string> {
+    const folder = `${unlessMissing(() => realpathSync.native(this.#folder)) ?? this.#folder}/`
+    const points = mountpointsIn(readOrEmpty('/proc/self/mountinfo')).filter(point => point.startsWith(folder))
+    return new Map(points.map(point => [point.slice(folder.length).split('/')[0]!, point]))
   }
 
   isEmpty(name: string): boolean {

@@ -4,6 +4,7 @@ import { makeTaskId } from '../../../base/ids.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { present } from '../../../base/present.ts'
 import { withoutPasswords } from '../../../base/redact.ts'
+import { printableLine } from '../../../base/text.ts'
 import { shortList } from '../../../cluster/services/placement/minority.ts'
 import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/spec/mounts.ts'
 import type { VolumeOptions } from '../../../cluster/services/spec/volume-options.ts'
@@ -216,6 +217,10 @@ export class Volumes {
     if (this.#isReserved(name)) {
       throw new ConflictError(`volume "${name}" is in use by a task that is starting; remove that task first`, { name })
     }
+    const point = this.store.mountsInside().get(name)
+    if (point !== undefined) {
+      throw new ConflictError(`volume "${name}" has a file system mounted at ${printableLine(point)}; unmount it first`, { name })
+    }
     this.#clear(this.store.remove(name))
   }
 
@@ -231,8 +236,9 @@ export class Volumes {
   /** @throws ConflictError */
   prunable({ all, labels, labelsNot }: VolumePruneSpec): VolumeView[] {
     checkKnowsServices(this.#parts, 'volumes')
+    const mounted = this.store.mountsInside()
     const unused = this.list().filter(volume => volume.tasks.length === 0 && volume.services === undefined
-      && (all || volume.isOwn) && !this.#isReserved(volume.name) && !this.#transfers.has(volume.name)
+      && !mounted.has(volume.name) && (all || volume.isOwn) && !this.#isReserved(volume.name) && !this.#transfers.has(volume.name)
       && labels.every(label => hasLabel(volume.labels, label)) && !labelsNot.some(label => hasLabel(volume.labels, label)))
     const former = unused.find(({ name }) => Object.keys(this.store.usesOf(name)).length > 0)
     if (former !== undefined) checkHasLatestServices(this.#parts, former.name)

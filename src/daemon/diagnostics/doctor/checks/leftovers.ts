@@ -1,5 +1,6 @@
 // What is left of tasks that no row names any more.
 import { plural } from '../../../../base/text.ts'
+import { undeletedTrees } from '../../../../kernel/process/remove-tree.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'
 import { findLeftovers, type Leftover } from '../leftovers.ts'
 
@@ -8,7 +9,9 @@ const NAMED_MAX = 5
 
 export const leftovers: Check = {
   ...described(NAME),
-  run: async parts => findingsOf(NAME, parts, leftoverWords(await findLeftovers(parts), parts.config.node.name)),
+  run: async parts => findingsOf(NAME, parts, [...leftoverWords(await findLeftovers(parts), parts.config.node.name),
+    ...undeletedTrees().slice(0, NAMED_MAX).map(([path, cause]) => ({
+      text: `the files of a removed volume or container still take disk space in ${path}`, mend: cause }))]),
 }
 
 export function leftoverWords(found: readonly Leftover[], node: string): Problem[] {
