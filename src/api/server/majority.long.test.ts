@@ -1,5 +1,7 @@
 // Majority writes, between real daemons on the fake kernel.
+import { once } from 'node:events'
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
+import { createServer } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
 import { clusterLab } from '../cli/cli.test-kit.ts'
@@ -54,6 +56,9 @@ test('without a majority, every kind of change is refused and reads work, until 
   await second.client.createSecret(SECRET)
   await second.stop()
   t.is(readdirSync(`${first.folder}/state/secrets`).length, 1, 'the majority has the value of an acknowledged secret')
+  await t.throwsAsync(client.initCluster({ forceNewCluster: true }), { message: /not down: node2, node3|stalled/ })
+  await first.restart()
+  await untilDown(first, 2)
   const { token } = await client.joinToken('worker')
   const changes = [
     () => client.createService(service('db')),
@@ -200,6 +205,11 @@ test('after the loss of a majority, the advice names the volumes and the steps',
   const findings = await nodeFindings(first)
   t.true(findings.includes(`${WARNING}reconnect node2, node3`), findings)
   t.regex(findings, /node rm NODE\\nthat needs a majority of the managers;.*--force-new-cluster/)
+  // A manager that still accepts connections is not gone.
+  const listener = createServer(socket => socket.destroy()).listen(second.config.mesh.port, second.address)
+  await once(listener, 'listening')
+  t.notRegex(await nodeFindings(first), /--force-new-cluster/)
+  await once(listener.close(), 'close')
   const { stderr, stdout } = await first.run('init', '--force-new-cluster')
   t.true(stderr.includes(`these nodes are down: node2, node3; ${WARNING}remove those`), stderr)
   t.regex(stdout, /^This node is now the only manager .*\n.*node promote.*\n$/)

@@ -49,11 +49,80 @@ test('a forced new cluster keeps a change that a lost manager acknowledged, but 
   await cluster.finish(put(one, 'a', 1))
   for (const lost of [one, two, five]) lost.kill()
   cluster.heal()
-  t.is(three.read('a'), null)
+  await cluster.until(() => four.node.peers.get(five.node.name)?.state !== 'alive')
+  t.deepEqual([three.read('a'), four.read('a')], [null, null])
   const demotions = [one, two, three, five].map(({ id }) => writeOf(`role/${id}`, 'worker'))
   await cluster.finish(four.agreement.force(() => ({ writes: demotions })))
   t.is(four.read('a'), 1)
   t.false(four.agreement.isRequired)
+})
+
+const force = manager => manager.agreement.force(() => ({ writes: [] }))
+
+/** Runs until a promise settles, while a manager gets 40 ms of every 4.5 seconds. */
+async function whileStalling(cluster, { node }, promise) {
+  let isSettled = false
+  promise.catch(() => {}).then(() => isSettled = true)
+  while (!isSettled) {
+    cluster.world.pause(node)
+    await cluster.runFor(4500)
+    cluster.world.resume(node)
+    await cluster.runFor(40)
+  }
+  return promise
+}
+
+test('managers that are up but do not reply are no reason to advise or to force a new cluster', async t => {
+  const cluster = await settled(3)
+  const [one, , three] = cluster.all
+  cluster.drops = from => from === one
+  three.kill()
+  await cluster.runFor(4000)
+  const { message } = await t.throwsAsync(cluster.finish(put(one, 'a', 1)), { message: /node1 \(no reply\)/ })
+  t.notRegex(message, /force/)
+  await t.throwsAsync(cluster.finish(force(one)), { message: /did not reply, but are not down: node1;/ })
+  t.true(one.agreement.isRequired)
+})
+
+test('a stalled manager reports its own stall, also if it regards the others as down', async t => {
+  for (const regardsAsDown of [false, true]) {
+    const cluster = await settled(3)
+    const [one] = cluster.all
+    cluster.drops = (_, to) => to === one
+    if (regardsAsDown) cluster.isolate(one)
+    await cluster.runFor(4000)
+    const message = /^[^:]*: this node was stalled for \d+ of the last \d+ seconds; check its disk[^;]*$/
+    await t.throwsAsync(whileStalling(cluster, one, put(one, 'a', 1)), { message })
+    await t.throwsAsync(whileStalling(cluster, one, force(one)), { message })
+    t.true(one.agreement.isRequired)
+  }
+})
+
+test('a new cluster is not forced if the managers are down for gossip, but reply late', async t => {
+  const cluster = await settled(3)
+  const [one, ...others] = cluster.all
+  cluster.world.cut(others.map(({ node }) => node), [one.node])
+  await cluster.runFor(4000)
+  for (const { node } of others) cluster.world.pause(node)
+  const forced = t.throwsAsync(force(one), { message: /a majority of the managers is reachable/ })
+  await cluster.runFor(2000)
+  for (const { node } of others) cluster.world.resume(node)
+  await cluster.finish(forced)
+})
+
+test('a stall only delays a forced new cluster if the other managers are gone', async t => {
+  const cluster = await settled(3)
+  const [one] = cluster.all
+  cluster.isolate(one)
+  await cluster.runFor(4000)
+  const forced = force(one)
+  cluster.world.pause(one.node)
+  await cluster.runFor(5000)
+  cluster.world.resume(one.node)
+  await cluster.runFor(1000)
+  t.true(one.agreement.isRequired)
+  await cluster.finish(forced)
+  t.false(one.agreement.isRequired)
 })
 
 test('a demotion that would leave no majority is refused', async t => {

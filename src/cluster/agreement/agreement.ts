@@ -7,12 +7,14 @@ import { pick } from '../../base/prng.ts'
 import type { Write } from '../tables/events.ts'
 import type { Plan, Planned } from '../tables/plan.ts'
 import { Acceptor } from './acceptor.ts'
-import { CONTENTION, describeShortfall, notChanged, outcomeUnknown, type Shortfall } from './errors.ts'
+import { describeDelay, describeDismissal, describeShortfall, describeStall, notChanged, notForced, outcomeUnknown,
+  type Shortfall } from './errors.ts'
 import { chosenAt, compareBallots, type Copyable, type Entry, type Head, type Reply, type Request, type Voters,
   VOTERS_MIN } from './messages.ts'
 import { type AgreementParts, randomId } from './parts.ts'
 import { latestAccepted, type Outcome, Proposer } from './proposer.ts'
-import { majorityOf, runRound, votersWhere } from './round.ts'
+import { majorityOf, type Round, runRound, votersWhere } from './round.ts'
+import { measuringStalls, type StallMeter } from './stalls.ts'
 import { checkRemaining, nextVoters } from './voters.ts'
 
 /** How long a change tries to reach managers that are not known to be down. */
@@ -21,6 +23,11 @@ export const CHANGES_WAITING_MAX = 1024
 const BACKOFF_MS = { min: 10, max: 1000 }
 /** A forced new cluster continues this far ahead, so that no entry of the lost majority is newer. */
 const FORCED_POSITIONS = 2 ** 32
+/** How long a manager that is down must be silent before a forced new cluster. Stalls of this node do not count. */
+const FORCE_SILENCE_MS = 3000
+/** Including stalls. */
+const FORCE_TIMEOUT_MS = 15_000
+const FORCE_RETRY_MS = 100
 
 const NO_WRITES: Planned<void> = { writes: [] }
 
@@ -79,11 +86,15 @@ export class Agreement {
 
   /** See ClusterLink.change(). */
   async change<T>(plan: Plan<T>): Promise<T> {
-    return this.isRequired ? this.#enqueue(() => this.#agree(plan)) : this.#writeDirectly(plan)
+    return this.isRequired ? this.#enqueue(stalls => this.#agree(plan, stalls)) : this.#writeDirectly(plan)
   }
 
   /** Resolves when a majority has copied from this node what is in no row. @throws NoMajorityError */
-  async replicate(what: Copyable): Promise<void> {
+  replicate(what: Copyable): Promise<void> {
+    return measuringStalls(this.#parts.clock, stalls => this.#replicate(what, stalls))
+  }
+
+  async #replicate(what: Copyable, stalls: StallMeter): Promise<void> {
     const { head } = this.#acceptor.votes
     const { voters } = head
     const deadlineMs = this.#parts.clock.nowMs() + CHANGE_TIMEOUT_MS
@@ -96,7 +107,7 @@ export class Agreement {
       if (isEnough(round.replies)) return
       const shortfall = { asked: voters, round }
       if (!await this.#backOff(shortfall, attempt, deadlineMs))
-        throw outcomeUnknown(describeShortfall(this.#parts, shortfall))
+        throw outcomeUnknown(describeShortfall(this.#parts, shortfall, stalls))
     }
   }
 
@@ -111,13 +122,13 @@ export class Agreement {
 
   /** Brings the voters in line with the managers and the settings. @throws NoMajorityError */
   settle(): Promise<void> {
-    return this.#enqueue(async () => {
-      await this.#agree(() => NO_WRITES)
+    return this.#enqueue(async stalls => {
+      await this.#agree(() => NO_WRITES, stalls)
       const deadlineMs = this.#parts.clock.nowMs() + CHANGE_TIMEOUT_MS
       for (let attempt = 0; !this.isRequired && this.#founders().length > 0; attempt += 1) {
         const outcome = await this.#proposer.activate(this.#founders(), deadlineMs)
         if (typeof outcome === 'string' || await this.#backOff(outcome, attempt, deadlineMs)) continue
-        throw notChanged(describeShortfall(this.#parts, outcome))
+        throw notChanged(describeShortfall(this.#parts, outcome, stalls))
       }
     })
   }
@@ -136,20 +147,25 @@ export class Agreement {
   /**
    * Ends the voting without a majority, and writes directly. First it takes what the reachable managers have accepted,
    * since a lost manager may have acknowledged that.
-   * @throws ConflictError if a majority is reachable
+   * @throws ConflictError if a majority is reachable, or a missing manager may be up
    */
   force<T>(plan: Plan<T>): Promise<T> {
-    return this.#enqueue(async () => {
+    return this.#enqueue(async stalls => {
       const { clock, rows, votersRow, votersWrite, write } = this.#parts
       for (let isCurrent = !this.isRequired; !isCurrent;) {
         const { head } = this.#acceptor.votes
-        const { round } = await this.#proposer.ask(this.#contacts(), clock.nowMs() + CHANGE_TIMEOUT_MS)
+        const { round } = await this.#proposer.ask(this.#contacts(), clock.nowMs() + CHANGE_TIMEOUT_MS,
+          { awaitsDown: true })
         if (await this.#proposer.follow(head, { asked: head.voters, round }) === 'moved') continue
         if (votersWhere(head.voters, round.replies, () => true).length >= majorityOf(head.voters.length)) {
           throw new ConflictError(
             'a majority of the managers is reachable, so no new cluster is needed; '
               + '`tapmesh doctor` shows how to remove lost managers',
           )
+        }
+        if (!this.#areMissingGone(round, stalls)) {
+          await sleep(clock, FORCE_RETRY_MS)
+          continue
         }
         const open = latestAccepted(head, [...round.replies.values(), this.#acceptor.votes])
         if (open !== undefined && head.voters.length > 0) rows.adopt(open.rows, true)
@@ -169,7 +185,28 @@ export class Agreement {
     this.#isClosed = true
   }
 
-  #enqueue<T>(run: () => Promise<T>, sharesFailure = true): Promise<T> {
+  /** @returns false if the managers must be asked again @throws ConflictError */
+  #areMissingGone({ dismissedBy, replies, unreachable }: Round, stalls: StallMeter): boolean {
+    const { isUp, nameOf, node: self } = this.#parts
+    if (this.#isClosed) throw notForced('the daemon is stopping')
+    if (dismissedBy !== undefined) throw notForced(describeDismissal(nameOf(dismissedBy)))
+    const missing = this.#contacts().filter(node => node !== self && !replies.has(node))
+    const up = missing.filter(isUp).map(nameOf).sort()
+    if (up.length > 0) {
+      throw notForced(
+        stalls.isStalled ? describeStall(stalls)
+          : `these managers did not reply, but are not down: ${
+            up.join(', ')
+          }; repair or stop them, and try again when \`tapmesh node ls\` shows them as Down`,
+      )
+    }
+    if (missing.every(node => unreachable.has(node))) return true
+    if (stalls.elapsedMs - stalls.stalledMs >= FORCE_SILENCE_MS) return true
+    if (stalls.elapsedMs >= FORCE_TIMEOUT_MS) throw notForced(describeStall(stalls))
+    return false
+  }
+
+  #enqueue<T>(run: (stalls: StallMeter) => Promise<T>, sharesFailure = true): Promise<T> {
     if (this.#waiting >= CHANGES_WAITING_MAX) {
       return Promise.reject(new LimitError(`${CHANGES_WAITING_MAX} changes are already queued; try again later`))
     }
@@ -177,7 +214,7 @@ export class Agreement {
     this.#waiting += 1
     const result = this.#queue.then(() => {
       if (sharesFailure && this.#lastFailure !== earlier && this.isRequired) throw notChanged(this.#lastFailure!.reason)
-      return run()
+      return measuringStalls(this.#parts.clock, run)
     }).finally(() => {
       this.#waiting -= 1
     })
@@ -194,7 +231,7 @@ export class Agreement {
     return result?.() as T
   }
 
-  async #agree<T>(plan: Plan<T>): Promise<T> {
+  async #agree<T>(plan: Plan<T>, stalls: StallMeter): Promise<T> {
     const { clock, rows } = this.#parts
     const deadlineMs = clock.nowMs() + CHANGE_TIMEOUT_MS
     let proposal: Proposal<T> | null = null
@@ -233,8 +270,8 @@ export class Agreement {
       const reason = this.#isClosed
         ? 'the daemon is stopping'
         : typeof outcome === 'string'
-        ? CONTENTION
-        : describeShortfall(this.#parts, outcome)
+        ? describeDelay(stalls)
+        : describeShortfall(this.#parts, outcome, stalls)
       this.#lastFailure = { reason }
       throw proposal === null ? notChanged(reason) : outcomeUnknown(reason)
     }

@@ -7,7 +7,8 @@ function adviceFor(...tokens: string[]): string {
   const asked = ['n1', 'n2', 'n3'].map(node => ({ node, token: 'kept' }))
   const replies = new Map(tokens.map((token, n) => [`n${n + 1}`, { token }]))
   const round = { replies, failures: new Map() } as unknown as Round
-  return describeShortfall({ isDown: () => true, nameOf: id => id.toUpperCase() }, { asked, round }).split('; ')[1]!
+  const names = { isDown: () => true, isUp: () => false, nameOf: id => id.toUpperCase() }
+  return describeShortfall(names, { asked, round }, { elapsedMs: 0, isStalled: false, stalledMs: 0 }).split('; ')[1]!
 }
 
 test('the advice is to start managers only if that can restore the majority', t => {

@@ -6,7 +6,7 @@ import { QUIET_NETWORK, SPECS, World } from '../tables/simulation.test-kit.ts'
 import { Agreement } from './agreement.ts'
 import { BackgroundWrites } from './background.ts'
 import { replyShape, requestShape } from './messages.ts'
-import { DismissedError } from './parts.ts'
+import { DismissedError, UnreachableError } from './parts.ts'
 import { AgreedRows } from './rows.ts'
 
 /** As in the daemon, a silent connection fails after this. */
@@ -76,6 +76,7 @@ export class Manager {
     const step = alive(event => world.step(node, event))
     const isManager = alive(() => this.roleOf(id) === 'manager')
     const rows = new AgreedRows({ tables, step, nowMs: () => world.nowMs, names: [SPECS] })
+    const isDown = other => other !== id && node.peers.get(cluster.byId(other).node.name)?.state !== 'alive'
     this.clock = clock
     this.later = later
     const agreement = this.agreement = new Agreement({
@@ -106,7 +107,8 @@ export class Manager {
       })),
       votersRow: alive(() => this.read('voters')),
       votersWrite: row => writeOf('voters', row),
-      isDown: other => other !== id && node.peers.get(cluster.byId(other).node.name)?.state !== 'alive',
+      isDown,
+      isUp: other => !isDown(other),
       nameOf: other => cluster.byId(other).node.name,
       hasStaleRows: () => tables.hasStaleRows,
     })
@@ -192,7 +194,7 @@ export class Managers {
     }
     const answer = (message, settle) => send(to, from, message, back(settle))
     from.clock.after(SILENCE_MS, () => reject(new Error('no reply')))
-    if (!to.isUp) answer({}, () => reject(new Error('connection refused')))
+    if (!to.isUp) answer({}, () => reject(new UnreachableError('connection refused')))
     else {
       send(from, to, request, later(() => {
         if (to.roleOf(from.id) !== 'manager') return answer({}, () => reject(new DismissedError()))

@@ -8,6 +8,9 @@ import type { AgreedRows } from './rows.ts'
 /** The other manager has a row by which this node is no longer a manager. */
 export class DismissedError extends Error {}
 
+/** The connection was refused, or there is no route. Unlike a timeout, a stall of this node cannot cause that. */
+export class UnreachableError extends Error {}
+
 /** Who should vote once some rows are written. */
 export type Electorate = Readonly<{
   /** The cluster's settings and its managers' releases allow majority writes. */
@@ -29,7 +32,7 @@ export type AgreementParts = Readonly<{
   wasVoter: boolean
   /** Stores the votes, and all rows that the tables have now, before it returns. @throws if the disk refuses */
   save: (votes: Votes) => void
-  /** `to` may be this node. @throws DismissedError, or any error if there is no reply */
+  /** `to` may be this node. @throws DismissedError, UnreachableError, or any error if there is no reply */
   call: (to: string, request: Request) => Promise<Reply>
   copy: (from: string, what: Copyable) => Promise<void>
   /** Writes without a majority. */
@@ -42,6 +45,8 @@ export type AgreementParts = Readonly<{
   votersWrite: (row: Readonly<{ position: number; voters: Voters }>) => Write
   /** Failure detection has given up on the node. */
   isDown: (node: string) => boolean
+  /** Unlike `!isDown()`, false for a node that this daemon has not heard since it started, and still waits for. */
+  isUp: (node: string) => boolean
   nameOf: (node: string) => string
   /** After a long absence, the tables may have rows whose deletion no tombstone records any more. */
   hasStaleRows: () => boolean

@@ -6,7 +6,7 @@ import type { Acceptor } from './acceptor.ts'
 import type { Shortfall } from './errors.ts'
 import { type Ballot, compareBallots, type Entry, type Head, type Reply, VOTERS_MAX } from './messages.ts'
 import { type AgreementParts, randomId } from './parts.ts'
-import { majorityOf, type Round, runRound, votersWhere } from './round.ts'
+import { majorityOf, type Round, type RoundSpec, runRound, votersWhere } from './round.ts'
 
 /**
  * Phase 1 holds for all later positions, so a series of changes needs it once. After this pause it is repeated, so that
@@ -144,7 +144,7 @@ export class Proposer {
   async ask(
     nodes: readonly string[],
     deadlineMs: number,
-    until: Readonly<{ isEnough: (replies: Round['replies']) => boolean; isPatient: boolean }> | null = null,
+    until: Partial<Pick<RoundSpec, 'awaitsDown' | 'isEnough' | 'isPatient'>> = {},
   ): Promise<Readonly<{ ballot: Ballot; round: Round }>> {
     await this.#giveWay(deadlineMs)
     const { promised } = this.#acceptor.votes

@@ -1,9 +1,9 @@
 // Carries the messages of the agreement between managers, over one TLS connection for each.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { messageOf, TapmeshError } from '../../../base/errors.ts'
+import { TapmeshError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Reply, Request } from '../../../cluster/agreement/messages.ts'
-import { DismissedError } from '../../../cluster/agreement/parts.ts'
+import { DismissedError, UnreachableError } from '../../../cluster/agreement/parts.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
 import type { Line } from '../../../cluster/rpc/dial.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
@@ -49,8 +49,9 @@ export class AgreementCalls {
       // A copy can be slow, so votes do not wait behind it.
       return await (message.type === 'copy' ? rpc.node(to, use, { signal: closing }) : this.#request(to, use))
     } catch (error) {
-      const isDismissed = error instanceof RpcError && ['not-a-manager', 'removed-member'].includes(error.reason)
-      throw isDismissed ? new DismissedError(messageOf(error)) : error
+      if (!(error instanceof RpcError)) throw error
+      if (['not-a-manager', 'removed-member'].includes(error.reason)) throw new DismissedError(error.message)
+      throw error.reason === 'unreachable' ? new UnreachableError(error.message) : error
     }
   }
 

@@ -54,6 +54,7 @@ export class ManagerWrites {
       nowMs: () => clock.nowMs(),
       names: AGREED_TABLES,
     })
+    const isDown = (id: string): boolean => id !== nodeId && (records.nodes.get(id)?.hidden ?? true)
     this.agreement = new Agreement({
       node: nodeId,
       clock,
@@ -82,7 +83,8 @@ export class ManagerWrites {
         return row === undefined ? null : { position: row.position, voters: row.voters }
       },
       votersWrite: row => ({ table: TABLE_CLUSTER, key: KEY_VOTERS, value: encodeRow(row) }),
-      isDown: id => id !== nodeId && (records.nodes.get(id)?.hidden ?? true),
+      isDown,
+      isUp: id => !isDown(id) && node.tables.restarts(clock.nowMs()).get(id)?.isAssumed !== true,
       nameOf: id => records.nodes.get(id)?.name ?? id,
       hasStaleRows: () => node.tables.hasStaleRows,
     })

@@ -29,7 +29,8 @@ export const nodes: Check = {
     const own = all.find(node => node.self)
     const main = hostOf(own?.mesh ?? parts.plane.underlay.address)
     const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
-    const found = await Promise.all(asked.map(async ({ id, name, restartSecondsLeft, status }) => {
+    let isManagerUp = false
+    const found = await Promise.all(asked.map(async ({ id, name, restartSecondsLeft, role, status }) => {
       if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
       const warning = removalWarning([{ id, name }], records.facts.volumesOn)
       const command = `tapmesh node rm ${nodeArgument({ id, name }, all)}`
@@ -41,6 +42,7 @@ export const nodes: Check = {
       const mesh = local.get(id) ?? formatMeshAddress(meshAddressFor(records.nodes.get(id)!, familyOf(main)))
       const self = familyOf(hostOf(mesh)) === 6 ? own?.address6 ?? main : main
       const answer = await call(mesh, signal)
+      isManagerUp ||= answer === 'daemon' && role === 'manager'
       return answer === 'daemon' && status === 'Ready' ? []
         : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }, `${warning}if it is gone `
           + `permanently, run: ${command}`) }]
@@ -49,7 +51,8 @@ export const nodes: Check = {
     const isMinority = needsMajority(records.facts.onPartition, records.facts.nodes) && unheard.length * 2 >= all.length
     const minority = isMinority
       ? [minorityProblem(unheard.map(({ name }) => name), all.length, removalWarning(unheard, records.facts.volumesOn))] : []
-    const note = lacksMajority(records) ? `\n${WITHOUT_MAJORITY}` : ''
+    // A node that is stalled, or gets no gossip, regards managers as down although they are running.
+    const note = lacksMajority(records) && !isManagerUp ? `\n${WITHOUT_MAJORITY}` : ''
     return findingsOf(NAME, parts, [...found.flat(), ...minority].map(problem =>
       problem.mend.includes('tapmesh node rm') ? { ...problem, mend: problem.mend + note } : problem))
   },
