@@ -1,6 +1,4 @@
 // The tests of the kernel matrix: the main features of this tree's Debian package, on two nodes in one guest.
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { NodeView, PeerView, TokenView } from '../../src/api/client.ts'
 import type { ClusterInit, ClusterJoin, NetworkCreate, TaskRun } from '../../src/api/schema/schema.ts'
@@ -8,7 +6,7 @@ import type { ServiceCreate } from '../../src/api/schema/service.ts'
 import type { Diagnosis } from '../../src/daemon/diagnostics/doctor/views.ts'
 import { lacking } from '../harness/needs.ts'
 import { Guest, type Target } from './guest.ts'
-import { NODES, PackageLab } from './package-lab.ts'
+import { PackageLab } from './package-lab.ts'
 
 export type Platform = Readonly<{ target: Target; linux: string; machine: 'x86_64' | 'aarch64'; pageBytes: number }>
 
@@ -25,7 +23,7 @@ export async function testPlatform({ linux, machine, pageBytes, target }: Platfo
   if (skip !== false) return void t.test(target, { skip }, async () => {})
   const guest = await Guest.boot(target)
   const lab = new PackageLab(guest)
-  t.teardown(() => keepLogs(guest, lab).finally(() => guest.stop()))
+  t.teardown(() => lab.keepLogs().finally(() => guest.stop()))
   let hasTasks = false
   /** Without the tasks, these tests would only wait for their timeouts. */
   const test = (name: string, body: (child: Test) => Promise<void>): void =>
@@ -143,13 +141,4 @@ function captureOfPing(lab: PackageLab, address: string, program: string): Promi
   return lab.sh('node1', `ip netns exec tm-a ping -i 0.2 -s 1000 -p ${pattern} ${address} >/dev/null 2>&1 &
     trap 'kill $!' EXIT
     timeout 60 ${program} -c 4 -w - 'udp port 4789 and greater 1000 and less 1200' | tr -cd '[:print:]'`)
-}
-
-async function keepLogs(guest: Guest, lab: PackageLab): Promise<void> {
-  const directory = process.env['TEST_LOGS']
-  if (!directory) return
-  writeFileSync(join(directory, 'console.log'), guest.console)
-  for (const node of NODES) {
-    writeFileSync(join(directory, `${node}.log`), await lab.log(node).catch(String))
-  }
 }

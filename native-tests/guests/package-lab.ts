@@ -1,5 +1,7 @@
 // A lab of two nodes inside a guest, which runs the files of this tree's Debian package. The test itself stays on the
 // host, and calls the API with curl, because every start of Node is expensive on an emulated CPU.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { PACKAGE_DIRECTORY } from '../../scripts/guest.d/machine.ts'
 import type { ExecResult } from '../../src/base/exec.ts'
 import { SOCKET } from '../harness/lab.ts'
@@ -25,13 +27,14 @@ export class PackageLab {
   }
 
   /** Creates the hosts, and starts the daemons one after the other, so that the second finds a filled code cache. */
-  async up(): Promise<void> {
+  async up(failureDetectionMultiplier = 20): Promise<void> {
     await this.#guest.sh(`mkdir -p ${TREE} /tmp/lab/scripts
       cp -r scripts/lab scripts/lab.d /tmp/lab/scripts
       mount -t overlay -o lowerdir=/tmp/lab:${PACKAGE_DIRECTORY}/files${TREE} overlay ${TREE}
       ${TREE}/scripts/lab up --nodes 2 --ipv6 --no-daemon`)
     for (const node of NODES) {
-      await this.sh(node, 'echo "timers: {failureDetectionMultiplier: 20}" >>/etc/tapmesh/tapmesh.yaml')
+      await this.sh(node,
+        `echo "timers: {failureDetectionMultiplier: ${failureDetectionMultiplier}}" >>/etc/tapmesh/tapmesh.yaml`)
       await this.startDaemon(node)
     }
   }
@@ -77,7 +80,18 @@ export class PackageLab {
     await this.sh(node, 'pid=$(</run/tapmesh/tapmesh.pid); kill -USR2 $pid; await test ! -e /proc/$pid')
   }
 
-  log(node: string): Promise<string> {
-    return this.#guest.out('cat', logOf(node))
+  /** Kills every process of a host, by killing the first one of its PID namespace. */
+  async powerOff(host: string): Promise<void> {
+    await this.#guest.sh(`read -r pid _ </run/tapmesh-lab/lab/${host}/init; kill -KILL $pid`)
+  }
+
+  /** Copies the console and the logs of the daemons to TEST_LOGS. */
+  async keepLogs(): Promise<void> {
+    const directory = process.env['TEST_LOGS']
+    if (!directory) return
+    writeFileSync(join(directory, 'console.log'), this.#guest.console)
+    for (const node of NODES) {
+      writeFileSync(join(directory, `${node}.log`), await this.#guest.out('cat', logOf(node)).catch(String))
+    }
   }
 }

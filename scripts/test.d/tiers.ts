@@ -388,6 +388,13 @@ const subjects: readonly Subject[] = [
       ...under('src/daemon/runtime/tasks', 'cgroup stop-all tasks-unit')],
     jobs: ['guests/systemd'],
   },
+  {
+    name: 'volumes on NFS',
+    isReleaseOnly: true,
+    paths: ['src/daemon/runtime/volumes/mount', ...under('src/cluster/services/spec', 'volume-options volume-storage'),
+      'scripts/setup.d/nfs'],
+    jobs: ['guests/nfs'],
+  },
   { name: 'benchmarks', isReleaseOnly: true, paths: ['bench/'],
     jobs: ['tooling/bench-apps', 'tooling/bench-removal', 'bench/control-plane/change.long'] },
   { name: 'Vagrant', isReleaseOnly: true, paths: ['vagrant/', 'Vagrantfile'], jobs: ['package/vagrant'] },
