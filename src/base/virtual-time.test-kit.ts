@@ -53,7 +53,7 @@ function delay(ms: number, value: unknown, { signal }: { signal?: AbortSignal } 
 }
 
 /** @returns what restores real time */
-function install(clock: FakeClock): () => void {
+export function install(clock: FakeClock): () => void {
   Object.assign(globalThis, {
     setTimeout: (run: Callback, ms = 0, ...args: unknown[]) => new VirtualTimer(clock, ms, () => run(...args)),
     setInterval: (run: Callback, ms = 0, ...args: unknown[]) => {

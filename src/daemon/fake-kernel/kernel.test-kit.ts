@@ -2,6 +2,7 @@
 // replaced: every change succeeds and leaves no trace. Files and gossip sockets are real, the latter on loopback.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { openSync, statSync, writeFileSync } from 'node:fs'
+import type { Clock } from '../../base/clock.ts'
 import { AbsentError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { tryLockDirectory } from '../../kernel/file-lock.ts'
@@ -11,7 +12,7 @@ import type { Config } from '../common/config.ts'
 import type { Daemon } from '../daemon.ts'
 import { steadyClock } from './clock.test-kit.ts'
 import { importCopy, replacements } from './loader.test-kit.ts'
-import { listenerFakes, processFakes, spawnFakes } from './processes.test-kit.ts'
+import { listenerFakes, processes, processFakes, spawnFakes } from './processes.test-kit.ts'
 import { FakeWorker } from './workers.test-kit.ts'
 
 /** The others throw, so that a kernel function without a replacement cannot change the host of a test run as root. */
@@ -86,6 +87,7 @@ const KERNEL: Record<string, object> = {
   'netlink/network-watch': { watchNetwork: () => nothing },
   'netlink/route': { deviceTowards: async () => 2 },
   'netlink/rtnetlink': { openRtnetlink: openNetlink },
+  'process/adopted': { untilEnded: async (pid: number) => void await processes.get(pid)?.ended },
   'process/cgroup': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },
   'process/cgroup-devices': { denyDevices: nothing, probeDevices: (_: unknown, paths: string[]) => paths.map(() => 'rw') },
   'process/cgroup-freezer': { freezeCgroups: async () => {}, thawCgroups: nothing, isFrozen: () => true },
@@ -126,7 +128,7 @@ export function fakeHostSettings(directory: string, name: string): object {
 }
 
 /** The host has one interface, eth1, with `underlay.address`. */
-export async function startOnFakeKernel(config: Config, log: Log): Promise<Daemon> {
+export async function startOnFakeKernel(config: Config, log: Log, clock: Clock = steadyClock): Promise<Daemon> {
   const { startDaemon } = await importCopy<typeof import('../daemon.ts')>('daemon/daemon.ts')
-  return startingHost.run(config.underlay.address!, () => startDaemon(config, log, steadyClock))
+  return startingHost.run(config.underlay.address!, () => startDaemon(config, log, clock))
 }

@@ -15,6 +15,8 @@ import { runPodman } from './podman.test-kit.ts'
 let lastPid = 1 << 22
 /** Those that run, by pid. */
 export const processes = new Map<number, FakeProcess>()
+/** Each is called as a process starts, so it can do what the program would do first. */
+export const startListeners = new Set<(started: FakeProcess) => void>()
 
 export class FakeProcess {
   readonly pid = lastPid += 1
@@ -24,25 +26,25 @@ export class FakeProcess {
   readonly #ended = Promise.withResolvers<number>()
   readonly ended = this.#ended.promise
   /** Of its task, if it has one. */
-  readonly #directory: string | undefined
+  readonly directory: string | undefined
   /** A real socket. */
   readonly listener: number | undefined
 
   constructor(argv: readonly string[], listener?: number) {
     this.listener = listener === undefined ? undefined : copyDescriptor(listener)
-    this.#directory = argv.find(word => /\/tasks\/[0-9a-f]{64}$/.test(word))
+    this.directory = argv.find(word => /\/tasks\/[0-9a-f]{64}$/.test(word))
     processes.set(this.pid, this)
   }
 
   /** The output is in the task's log on return. */
   write(text: string, stream: OutputName = 'stdout'): void {
-    const writer = new LogWriter(logPath(this.#directory!), () => Infinity)
+    const writer = new LogWriter(logPath(this.directory!), () => Infinity)
     writer.write(stream, Buffer.from(text))
     writer.close()
   }
 
   exit(code: number): void {
-    if (this.#directory !== undefined) writeFileSync(`${this.#directory}/status`, `${code}\n`)
+    if (this.directory !== undefined) writeFileSync(`${this.directory}/status`, `${code}\n`)
     if (processes.delete(this.pid) && this.listener !== undefined) closeDescriptor(this.listener)
     this.#ended.resolve(code)
   }
@@ -65,6 +67,7 @@ function spawnProgram(spec: SpawnSpec): ReturnType<typeof spawnReal> {
   }
   const child = new FakeProcess(spec.argv, spec.listener)
   if (spec.argv.some(word => word.endsWith('/log-copier-main.ts'))) serveCopier(child, spec as never)
+  for (const listener of startListeners) listener(child)
   return child
 }
 
