@@ -176,6 +176,13 @@ const subjects: readonly Subject[] = [
     ],
   },
   {
+    name: 'volume safety',
+    paths: ['src/api/simulation/', 'src/cluster/services/placement/',
+      ...under('src/daemon', 'fake-kernel/ runtime/disk/'),
+      ...under('src/daemon/orchestrator', 'backup/ services/volume-publisher'), 'src/daemon/runtime/volumes/'],
+    jobs: ['src/api/simulation/operator.simulation.long'],
+  },
+  {
     name: 'tasks',
     paths: ['src/daemon/runtime/', ...under('src/kernel', 'process/ namespace/'), 'src/cluster/secrets/',
       ...under('src/api/cli', 'task image secret/ volume/')],

@@ -1,0 +1,76 @@
+// One host of a simulated cluster: its disk, its daemon on the fake kernel, and the processes of its tasks.
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { pino } from 'pino'
+import { systemClock } from '../../base/clock.ts'
+import { type Config, parseConfig } from '../../daemon/common/config.ts'
+import { fakeHostSettings, startOnFakeKernel } from '../../daemon/fake-kernel/kernel.test-kit.ts'
+import { type FakeProcess, processes } from '../../daemon/fake-kernel/processes.test-kit.ts'
+import { cli, type Ended } from '../cli/cli.test-kit.ts'
+import { type Client, makeClient } from '../client.ts'
+import { makeHandlers } from '../server/routes.ts'
+import { startServer } from '../server/server.ts'
+
+/** The daemons write their logs to standard error at this level. */
+const LOG_LEVEL = process.env['SIMULATION_LOG'] ?? 'silent'
+
+export class Host {
+  readonly name: string
+  readonly config: Config
+  /** For observations. Changes go through the command line. */
+  readonly client: Client
+  /** Its node ID since it last joined. */
+  id = ''
+  /** It has seen every change: it was up, or all other nodes were down too, and it was not restored since. */
+  isCurrent = true
+  readonly #configFile: string
+  readonly #socketPath: string
+  #stop: (() => Promise<void>) | null = null
+
+  constructor(directory: string, name: string) {
+    this.name = name
+    mkdirSync(directory)
+    // Failures are detected as quickly as in production.
+    const settings = JSON.stringify({ ...fakeHostSettings(directory, name), timers: { reconcileSeconds: 3600 } })
+    this.config = parseConfig(settings, name)
+    this.#configFile = `${directory}/tapmesh.yaml`
+    writeFileSync(this.#configFile, settings)
+    this.#socketPath = `${directory}/tapmesh.sock`
+    this.client = makeClient({ socketPath: this.#socketPath })
+  }
+
+  get isUp(): boolean {
+    return this.#stop !== null
+  }
+
+  /** They outlive the daemon. */
+  get processes(): FakeProcess[] {
+    return [...processes.values()].filter(one => this.owns(one))
+  }
+
+  owns({ directory }: FakeProcess): boolean {
+    return directory?.startsWith(`${this.config.paths.state}/`) === true
+  }
+
+  tapmesh(words: readonly string[]): Promise<Ended> {
+    return cli(
+      words[0] === 'restore' ? [...words, '--config', this.#configFile] : ['--socket', this.#socketPath, ...words],
+    )
+  }
+
+  async start(): Promise<void> {
+    const log = pino({ level: LOG_LEVEL, base: { host: this.name } }, process.stderr)
+    const daemon = await startOnFakeKernel(this.config, log, systemClock)
+    const server = await startServer({ socketPath: this.#socketPath, handlers: makeHandlers(daemon.control), log })
+    this.#stop = () => server.close().then(() => daemon.stop())
+  }
+
+  async stop(): Promise<void> {
+    await this.#stop?.()
+    this.#stop = null
+  }
+
+  async powerOff(): Promise<void> {
+    await this.stop()
+    for (const one of this.processes) one.signal('SIGKILL')
+  }
+}
