@@ -101,7 +101,8 @@ export class VolumeMap {
     const home = moves ? null : homeOf(state)
     let reason = ''
     for (const wanted of [external, shared]) {
-      const nodes = candidates.filter(node => lackOn(node, wanted) === undefined)
+      const holders = wanted.map(copies => new Set(copies.map(({ node }) => node)))
+      const nodes = candidates.filter(node => holders.every(ids => ids.has(node)))
       if (nodes.length === candidates.length) return null
       if (home !== null && nodes.includes(home) && placement.stay(service, home) !== null)
         return { node: home, reason: '' }
