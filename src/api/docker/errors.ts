@@ -40,7 +40,7 @@ export function sendError(response: ServerResponse, error: unknown, log: Log): v
     response.destroy()
     return
   }
-  if (!response.req.complete) response.setHeader('Connection', 'close')
+  if (!response.req.complete && !response.hasHeader('connection')) response.setHeader('Connection', 'close')
   const message = isExpected ? error.message : 'internal error; see the log of the tapmesh daemon'
   // Clients look for these words of Docker's.
   const prefix = error instanceof NotManagerError ? 'This node is not a swarm manager: ' : ''

@@ -16,3 +16,10 @@ test('an image is pulled, listed, inspected and removed under its familiar name'
   t.deepEqual((await docker.delete('/images/alpine:3.10'))[0], { Untagged: 'alpine:3.10' })
   t.deepEqual(await tags('alpine'), [])
 })
+
+test('an upload that fails keeps its connection, so that a client that is still sending reads the error', async t => {
+  const { docker } = await dockerLab(t)
+  const response = await docker.open('POST', '/images/create?fromSrc=-&repo=UPPER', 'start', { 'content-length': 1 << 20 })
+  response.destroy()
+  t.deepEqual([response.statusCode, response.headers.connection], [400, 'keep-alive'])
+})
