@@ -1,7 +1,6 @@
 // Specifications are compared by their effect. Clients sort lists, fill in defaults and respell names, and none of that
 // may replace a task.
 import { isDeepStrictEqual } from 'node:util'
-import { present } from '../../../base/present.ts'
 import { parseSignal } from '../../../base/signals.ts'
 import { compareText } from '../../../base/text.ts'
 import { filesOf } from '../../secrets/rows.ts'
@@ -68,8 +67,13 @@ export function isSameSpec(a: ServiceSpec, b: ServiceSpec): boolean {
 /** Without the fields that are absent, false, 0 or empty. */
 export function withoutDefaults<T extends object>(fields: T): Partial<T> {
   const isSet = (value: unknown): boolean =>
-    typeof value === 'object' && value !== null ? Object.keys(present(value)).length > 0 : Boolean(value)
+    typeof value === 'object' && value !== null ? hasField(value) : Boolean(value)
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => isSet(value))) as Partial<T>
+}
+
+/** It stops at the first one, because a map of labels can have thousands. */
+function hasField(fields: object): boolean {
+  return Object.keys(fields).some(key => (fields as Record<string, unknown>)[key] != null)
 }
 
 function setOf(entries: readonly unknown[] = []): string[] {
