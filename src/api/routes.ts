@@ -233,7 +233,7 @@ export const ROUTES = {
     json: 'changedShape', summary: 'Roll back a service to its previous specification' },
   rebalanceService: { method: 'POST', path: '/v1/services/:service/rebalance', body: 'nothing',
     json: 'rebalancedShape', summary: 'Rebalance the tasks of a service across nodes',
-    description: 'Returns 409 for a global service, a service with a named volume, or during an update.' },
+    description: 'Returns 409 for a global service, a service with a local volume, or during an update.' },
   serviceLogs: { method: 'GET', path: '/v1/services/:service/logs', query: 'serviceLogs', lines: 'logLineShape',
     summary: 'Get the logs of a service or one of its tasks from all nodes',
     description: 'Managers only. Lines are in time order. With `follow`, streams until the client disconnects.' },
