@@ -97,6 +97,7 @@ export const COUNT_NAMES = [
   'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
   'records.pieces_joined', 'mld.suppressed', 'frames.tunnel_gso', 'flow_cache.hits',
   'policy.allowed', 'policy.audited', 'policy.untracked', 'policy.reports_lost', 'underlay.join_probes',
+  'flows.remapped',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -162,10 +163,12 @@ export const COUNT_POLICY_AUDITED = FIRST + 43
 export const COUNT_POLICY_UNTRACKED = FIRST + 44
 export const COUNT_POLICY_REPORTS_LOST = FIRST + 45
 export const COUNT_JOIN_PROBES = FIRST + 46
+/** Flows whose backend sees another source port than the client's. */
+export const COUNT_FLOWS_REMAPPED = FIRST + 47
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 47
+export const GAUGE_LEARNED = FIRST + 48
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 48
+export const GAUGE_GENERATION = FIRST + 49
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -173,7 +176,7 @@ export const GAUGE_GENERATION = FIRST + 48
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 49
+export const COUNTERS = FIRST + 50
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

@@ -26,7 +26,7 @@ import { countFrame, drop, outerTos, type Plane } from './plane.ts'
 import { maySend } from './policy/guard.ts'
 import { isForRouter, route } from './router.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
-import { toPlace } from './to-place.ts'
+import { mayBeBackend, toPlace } from './to-place.ts'
 import { beginBatch, followFromPort } from './trace/follow.ts'
 import { CONTROL_ON, ON_EACH } from './trace/memory.ts'
 
@@ -117,20 +117,22 @@ function switchGroup(plane: Plane, slot: number, network: number): void {
 function switchUnicast(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const station = findStation(tables, network, frame.destinationHigh, frame.destinationLow)
-  if (station >= 0) return toKnown(plane, slot, network, stationWord(tables, station, STATION_PLACE))
+  if (station >= 0) {
+    return toKnown(plane, slot, network, stationWord(tables, station, STATION_PLACE), mayBeBackend(plane, station))
+  }
   if (isForRouter(frame)) return route(plane, slot, network)
   const entry = findLearned(plane.learned, networkWord(tables, network, NETWORK_VNI),
     frame.destinationHigh, frame.destinationLow)
   if (entry >= 0) {
     const port = plane.learned.port[entry]!
-    if (port >= 0) return toPlace(plane, slot, network, port)
+    if (port >= 0) return toPlace(plane, slot, network, port, false)
     const member = findMember(tables, network, plane.learned.address[entry]!)
-    if (member >= 0) return toKnown(plane, slot, network, ~member)
+    if (member >= 0) return toKnown(plane, slot, network, ~member, false)
   }
   if (maySend(plane, slot) && floodUnknown(plane, slot, network) === 0) drop(plane, DROP_NO_VTEP)
 }
 
-function toKnown(plane: Plane, slot: number, network: number, place: number): void {
-  if (plane.isSingle) cacheFromPort(plane, slot, network, place, outerTos(plane, plane.frame))
-  toPlace(plane, slot, network, place)
+function toKnown(plane: Plane, slot: number, network: number, place: number, isBackend: boolean): void {
+  if (plane.isSingle) cacheFromPort(plane, slot, network, place, outerTos(plane, plane.frame), isBackend)
+  toPlace(plane, slot, network, place, isBackend)
 }

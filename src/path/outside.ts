@@ -12,6 +12,7 @@ import { isHolding } from './conntrack/table.ts'
 import {
   COUNT_JOIN_PROBES, COUNT_MLD_SUPPRESSED, COUNT_TAP_OUT, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION,
   DROP_MALFORMED, DROP_NOT_SEALED, DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
+  DROP_VIP_PORTS,
 } from './counters.ts'
 import { findLearned, FROM_UNDERLAY, learn } from './fdb/fdb.ts'
 import {
@@ -21,7 +22,8 @@ import {
 import { findMember, findNetwork, findStation, memberWord, networkWord, stationWord } from './fib/tables.ts'
 import { floodPorts, isListenerReport } from './flood.ts'
 import { type Frame, parseFrame, resetFrame } from './frame.ts'
-import { noteClient, tunnelToHost } from './lb/published-ports.ts'
+import { tunnelToHost } from './lb/published-ports.ts'
+import { noteClient } from './lb/relayed.ts'
 import { findAnswerFromTunnel } from './lb/reverse-nat.ts'
 import { clampFromTunnel, hasSyn } from './mss.ts'
 import { findAsked } from './neighbour-suppression.ts'
@@ -124,8 +126,8 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   frame.mayBePartial = memberWord(tables, member, MEMBER_MARKS_PARTIAL) === 0
     || vxlanHasRemoteChecksum(view, at)
   if (hasSyn(frame)) clampFromTunnel(plane, network)
-  if (fault === IS_FOR_CLIENT) noteClient(plane, network)
-  else if (fault === IS_UNKNOWN) {
+  if (fault === IS_FOR_CLIENT && !noteClient(plane, network)) return drop(plane, DROP_VIP_PORTS)
+  if (fault === IS_UNKNOWN) {
     learn(plane.learned, vni, networkWord(tables, network, NETWORK_LEARNED_MAX), frame.sourceHigh,
       frame.sourceLow, FROM_UNDERLAY, frame.vtep, plane.nowSeconds)
   }

@@ -11,7 +11,7 @@ import { findStationByAddress, stationWord } from './fib/tables.ts'
 import type { Frame } from './frame.ts'
 import { drop, type Plane } from './plane.ts'
 import { EGRESS } from './policy/state.ts'
-import { toPlace } from './to-place.ts'
+import { mayBeBackend, toPlace } from './to-place.ts'
 import { observe } from './watch/observe.ts'
 
 /** The MAC of 0.0.0.0, which no endpoint has. */
@@ -36,5 +36,5 @@ export function route(plane: Plane, slot: number, network: number): void {
   frame.destinationHigh = stationWord(tables, station, STATION_KEY) & 0xffff
   frame.destinationLow = stationWord(tables, station, STATION_MAC_LOW)
   writeMac(view, frame.at, frame.destinationHigh, frame.destinationLow)
-  toPlace(plane, slot, network, stationWord(tables, station, STATION_PLACE))
+  toPlace(plane, slot, network, stationWord(tables, station, STATION_PLACE), mayBeBackend(plane, station))
 }

@@ -46,8 +46,8 @@ export function rewriteIpv6(dv: DataView, l3At: number, l4At: number, l4Bytes: n
   else rewritePorts(dv, l4At, l4Bytes, protocol, addresses, ports, isPartial)
 }
 
-/** @param addresses the sum by which the addresses have changed */
-function rewritePorts(dv: DataView, l4At: number, l4Octets: number, protocol: number, addresses: number, ports: number,
+/** As rewriteIpv4(), for the ports. @param addresses the sum by which the addresses have changed */
+export function rewritePorts(dv: DataView, l4At: number, l4Octets: number, protocol: number, addresses: number, ports: number,
   isPartial: boolean): void {
   const field = checksumField(protocol)
   if (field < 0 || l4Octets < 4) return
@@ -92,6 +92,12 @@ export function rewriteQuoted6(dv: DataView, icmpAt: number, bytes: number, uppe
   const addresses = changeOfAddresses(dv, l3At, before)
   const transport = rewriteQuotedPorts(dv, l3At + (upper >> 8), icmpAt + bytes, upper & 0xff, addresses, ports)
   changeIcmpChecksum(dv, icmpAt, addresses + transport)
+}
+
+/** As rewriteQuoted(), in either family, if only the ports at `l4At` change. */
+export function rewriteOnlyQuotedPorts(dv: DataView, icmpAt: number, bytes: number, l4At: number, protocol: number,
+  ports: number): void {
+  changeIcmpChecksum(dv, icmpAt, rewriteQuotedPorts(dv, l4At, icmpAt + bytes, protocol, 0, ports))
 }
 
 /** As ipv6Upper(), for the packet that an ICMPv6 error quotes; -1 unless the quote has the ports of TCP or UDP. */

@@ -20,7 +20,7 @@ import { WAITING_OCTETS_MAX } from '../../../src/path/faults/waiting.ts'
 import { AGEING_SECONDS, FDB_NETWORK_MAX, LEARNED_MAX } from '../../../src/path/fdb/fdb.ts'
 import { MEMBERS_MAX } from '../../../src/path/fib/image.ts'
 import { SERVICES_MAX } from '../../../src/path/fib/services.ts'
-import { PORT_TRIES_MAX } from '../../../src/path/lb/new-flow.ts'
+import { PORT_TRIES_MAX } from '../../../src/path/lb/source-port.ts'
 import { TURNS_MAX } from '../../../src/path/lb/round-robin.ts'
 import { ICMP_PER_SECOND } from '../../../src/path/plane.ts'
 import { FIRST_MARK, LEDGER_DOUBLES } from '../../../src/path/sealing/ledger.ts'
@@ -45,7 +45,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['IPv6 extension headers', count(IPV6_EXTENSIONS_MAX), 'Drop `malformed`, unless the sender may use any address.'],
   ['Flow cache entries', `${count(CACHE_ROWS)} per packet worker`, 'A new entry replaces an old one.'],
   ['Flows through VIPs (`plane.flows`)', `${count(FLOWS_DEFAULT)}, at most ${count(FLOWS_MAX)}`,
-    'A half-open flow is evicted, else a closed one, else the longest idle; counter `flows.evicted`.'],
+    'A closed flow is removed. Otherwise the longest idle one is evicted, established TCP last; counter `flows.evicted`.'],
   ['Connections of tasks that a network policy selects (`plane.policyConnections`)',
     `${count(CONNECTIONS_DEFAULT)} per node, at most ${count(CONNECTIONS_MAX)}`,
     'Half-open and closed connections are replaced. New ones are dropped from about 75% use; `policy_table_full`.'],

@@ -15,6 +15,7 @@ import { networkWord } from '../fib/tables.ts'
 import { flushAll } from '../flush.ts'
 import { flowHash, parseFrame, resetFrame } from '../frame.ts'
 import { hash3 } from '../hash.ts'
+import { mapDirect } from '../lb/direct.ts'
 import { applyAnswer, findAnswer } from '../lb/reverse-nat.ts'
 import { countFrame, headerOf, type Plane, sendTo } from '../plane.ts'
 import { EGRESS, INGRESS } from '../policy/state.ts'
@@ -23,7 +24,7 @@ import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES } from '../traffic.
 import { observe } from '../watch/observe.ts'
 import {
   AT_DESTINATION, AT_L4, AT_L4_IPV6, AT_SOURCE, findRow, findRow6, IS_FROM_BACKEND, IS_PLAIN, IS_SOURCE_LEARNED,
-  IS_WATCHED, isIpv6At, MAY_BE_PARTIAL, protocol6At, protocolAt, ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS,
+  IS_TO_BACKEND, IS_WATCHED, isIpv6At, MAY_BE_PARTIAL, protocol6At, protocolAt, ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS,
   ROW_TRAFFIC, TCP, UDP,
 } from './rows.ts'
 import { TUNNEL_HIT } from './state.ts'
@@ -52,10 +53,10 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   if ((flags & IS_PLAIN) === 0 || underlay.sendSingle === undefined) {
     resetFrame(plane.frame)
     parseFrame(view, at, length, plane.frame)
-    toPlace(plane, slot, network, place)
+    toPlace(plane, slot, network, place, (flags & IS_TO_BACKEND) !== 0)
     flushAll(plane)
-  } else {
-    if (flags !== IS_PLAIN) observeCached(plane, slot, EGRESS, at, length)
+  } else if (flags !== IS_PLAIN && !prepareCached(plane, slot, row, at, length)) flushAll(plane)
+  else {
     const flow = isIpv6 ? flowHash6(plane, at, length) : flowHash4(view, at)
     if ((offload & NEEDS_CHECKSUM) !== 0) {
       const sum = ~ring.sum(at + l4, length - l4) & 0xffff
@@ -72,9 +73,14 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   return true
 }
 
-function observeCached(plane: Plane, slot: number, way: number, at: number, length: number): void {
-  parseFrame(plane.ring.view, at, length, plane.frame)
-  observe(plane, slot, way, 0)
+/** The steps that only some rows need before the tunnel. Returns false if the frame was dropped. */
+function prepareCached(plane: Plane, slot: number, row: number, at: number, length: number): boolean {
+  const { view, words } = plane.ring
+  const flags = words[row + ROW_FLAGS]!
+  parseFrame(view, at, length, plane.frame)
+  if ((flags & IS_TO_BACKEND) !== 0 && !mapDirect(plane, words[row + ROW_NETWORK]!)) return false
+  if ((flags & IS_WATCHED) !== 0) observe(plane, slot, EGRESS, 0)
+  return true
 }
 
 function flowHash4(view: DataView, at: number): number {
@@ -107,7 +113,10 @@ export function forwardFromTunnel(plane: Plane, header: number, length: number):
     writeVirtioChecksum(view, at - VIRTIO_HEADER_OCTETS, isIpv6 ? AT_L4_IPV6 : AT_L4, field)
     plane.counters[COUNT_PARTIAL]! += 1
   }
-  if ((flags & IS_WATCHED) !== 0) observeCached(plane, words[row + ROW_PLACE]!, INGRESS, at, length)
+  if ((flags & IS_WATCHED) !== 0) {
+    parseFrame(view, at, length, frame)
+    observe(plane, words[row + ROW_PLACE]!, INGRESS, 0)
+  }
   if ((flags & IS_FROM_BACKEND) !== 0 || ((flags & IS_SOURCE_LEARNED) === 0 && isHolding(plane.flows))) {
     parseFrame(view, at, length, frame)
     if (findAnswer(plane, network)) applyAnswer(plane, frame, field !== 0)

@@ -38,6 +38,7 @@ export const IS_SOURCE_LEARNED = 2
 export const IS_FROM_BACKEND = 4
 export const MAY_BE_PARTIAL = 8
 export const IS_WATCHED = 16
+export const IS_TO_BACKEND = 32
 
 // Offsets of 32-bit words in a frame that has neither VLAN tags nor IP options.
 const AT_TYPE = 12
@@ -132,14 +133,17 @@ export function findRow6(plane: Plane, origin: number, vxlanFlags: number, vxlan
 }
 
 /** plane.frame, from the port in `slot`, has passed the checks and is for `place`. @param tos its outer TOS */
-export function cacheFromPort(plane: Plane, slot: number, network: number, place: number, tos: number): void {
+export function cacheFromPort(plane: Plane, slot: number, network: number, place: number, tos: number,
+  isBackend: boolean): void {
   const { tables } = plane
   const { words } = plane.ring
   const row = portWord(tables, slot, PORT_PROMISCUOUS) === 0 ? writeRow(plane, slot, 0, 0, network, place) : -1
-  if (row < 0 || place >= 0 || place <= NOWHERE || tos !== 0 || portWord(tables, slot, PORT_GUARDED) !== 0) return
+  if (row < 0) return
+  words[row + ROW_FLAGS] = isBackend ? IS_TO_BACKEND : 0
+  if (place >= 0 || place <= NOWHERE || tos !== 0 || portWord(tables, slot, PORT_GUARDED) !== 0) return
   const member = ~place
   if ((memberWord(tables, member, MEMBER_SEALED) | memberWord(tables, member, MEMBER_REMOTE_CHECKSUM)) !== 0) return
-  words[row + ROW_FLAGS] = IS_PLAIN | (plane.watch === null ? 0 : IS_WATCHED)
+  words[row + ROW_FLAGS]! |= IS_PLAIN | (plane.watch === null ? 0 : IS_WATCHED)
   words[row + ROW_TRAFFIC] = memberWord(tables, member, MEMBER_TRAFFIC)
 }
 
@@ -175,7 +179,6 @@ function writeRow(plane: Plane, origin: number, vxlanFlags: number, vxlanVni: nu
   words[row + ROW_LENGTH_MAX] = networkWord(plane.tables, network, NETWORK_MTU) + ETHER_HEADER_OCTETS
   words[row + ROW_NETWORK] = network
   words[row + ROW_PLACE] = place
-  words[row + ROW_FLAGS] = 0
   plane.isCacheEmpty = false
   return row
 }

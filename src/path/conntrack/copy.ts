@@ -3,7 +3,7 @@
 import { makeCounters } from '../counters.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, makeFlowMemory,
-  type Shard, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS,
+  type Shard, SHARD_DIRECT_SECONDS, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS,
 } from './memory.ts'
 import { copyRow, type RowCopy } from './rows.ts'
 import { enterCopy, type FlowShards, makeFlows } from './table.ts'
@@ -30,6 +30,8 @@ export function copyFlows(shards: readonly Shard[], seed: number, mine: number,
     for (const row of kept[worker]!) enterCopy(copy, row, 0, row.rows[FLOW_SEEN_SECONDS]!)
     copy.own.head[SHARD_NOW_SECONDS] = shard.head[SHARD_NOW_SECONDS]!
     copy.own.head[SHARD_HOLD_SECONDS] = shard.head[SHARD_HOLD_SECONDS]!
+    copy.own.head[SHARD_DIRECT_SECONDS] = shard.head[SHARD_DIRECT_SECONDS]!
+    copy.own.direct.set(shard.direct)
     copy.own.active.set(shard.active)
     copy.own.inactive.set(shard.inactive)
     copy.own.cursors.set(shard.cursors)

@@ -1,8 +1,8 @@
 // Where the flows of one packet worker stand: rows of one cache line each in shared memory of fixed
 // size, so that other workers find them, and the main thread can list them. Only the worker that
 // owns it writes rows, chains and lists; table.ts says what the others may do.
-// The head, the cursors, the rows and their IPv6 addresses can be in a file (daemon/network/workers/flow-store.ts). The rest
-// is derived.
+// The head, the marks, the cursors, the rows and their IPv6 addresses can be in a file
+// (daemon/network/workers/flow-store.ts). The rest is derived.
 import { SHARED_CHUNK_BYTES, type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
 
 /** The version of the file. Change it with the layout or the meaning of the head, the cursors or a row. */
@@ -47,6 +47,8 @@ export const FLOW_STATE = 10
 export const BACKEND_ID_SHIFT = 16
 /** A bit of FLOW_STATE: its backend has been missing since the tables were replaced as a whole. */
 export const STATE_ORPHAN = 0x8000
+/** A bit of FLOW_STATE: lookups skip the row, which waits for its owner to remove it. */
+export const STATE_RETIRED = 0x4000
 /** What leads to the next row in the chain of each key; of a free row, the next free one. */
 export const FLOW_NEXT = 11
 export const FLOW_NEXT_REPLY = 12
@@ -123,9 +125,16 @@ export const SHARD_IS_PARTIAL = SHARD_HOLD_SECONDS + 1
 /** For the next process: the capacity, and CLOCK_MONOTONIC in seconds at time 0 of the worker's clock. */
 export const SHARD_CAPACITY = SHARD_IS_PARTIAL + 1
 export const SHARD_CLOCK_BASE = SHARD_CAPACITY + 1
+/** When the current period of the marks began: see direct.ts. */
+export const SHARD_DIRECT_SECONDS = SHARD_CLOCK_BASE + 1
 export const HEAD_WORDS = 64
 
+/** The marks of direct conversations follow the head: first those of pairs of addresses, then those of ports. */
+export const DIRECT_PAIR_WORDS = 4096
+export const DIRECT_WORDS = DIRECT_PAIR_WORDS + 8192
+
 /** Offsets from the head, in bytes. */
+export const DIRECT_OFFSET = HEAD_WORDS * 4
 export const CURSORS_OFFSET = SHARED_CHUNK_BYTES
 export const ROWS_OFFSET = CURSORS_OFFSET + 2 * CURSORS * 4
 /** Rows for which space in the file is reserved at once. */
@@ -147,6 +156,7 @@ export type Shard = Readonly<{
   mask: number
   /** By the SHARD_ names; per phase from SHARD_OLDEST, SHARD_NEWEST, SHARD_SIZE on. */
   head: Int32Array
+  direct: Int32Array
   /** Flows of each backend: open connections, and all others. */
   active: Int32Array
   inactive: Int32Array
@@ -194,6 +204,7 @@ export function openFlowMemory(memory: FlowMemory, capacity: number): Shard {
     capacity,
     mask: chains - 1,
     head: new Int32Array(kept, offset, HEAD_WORDS),
+    direct: new Int32Array(kept, offset + DIRECT_OFFSET, DIRECT_WORDS),
     active: new Int32Array(derived, 0, BACKENDS_MAX),
     inactive: new Int32Array(derived, BACKENDS_MAX * 4, BACKENDS_MAX),
     cursors: new Int32Array(kept, offset + CURSORS_OFFSET, CURSORS),

@@ -219,7 +219,7 @@ test('a connection that begins anew may be refused, whatever the numbers of the 
   t.is(used(flows), 0)
 })
 
-test('a full table lets go of what is half open first, and of that the oldest', t => {
+test('a full table removes ended connections first, then the oldest half-open ones', t => {
   const [flows] = makeTable(6)
   put(flows!, 1, STATE_IN_MIDDLE, 0)
   put(flows!, 2, PHASE_DATAGRAMS, 1)
@@ -237,9 +237,18 @@ test('a full table lets go of what is half open first, and of that the oldest', 
       if (find(flows!, one) === NO_FLOW && !gone.includes(one)) gone.push(one)
     }
   }
-  t.deepEqual(gone, [5, 4, 6, 3, 2, 1])
-  t.is(flows!.counters[COUNT_FLOWS_EVICTED], 6)
+  t.deepEqual(gone, [6, 3, 5, 4, 2, 1])
+  t.is(flows!.counters[COUNT_FLOWS_EVICTED], 4)
   t.is(used(flows!), 6)
+})
+
+test('a table full of UDP flows keeps the handshakes in progress, but not a flood of them', t => {
+  const [flows] = makeTable(640)
+  for (let n = 0; n < 640; n++) put(flows!, n, PHASE_DATAGRAMS)
+  for (let n = 1000; n < 1010; n++) put(flows!, n, PHASE_OPENING)
+  t.is(flows!.own.head[SHARD_SIZE + PHASE_OPENING], 10)
+  for (let n = 2000; n < 3000; n++) put(flows!, n, PHASE_OPENING)
+  t.is(flows!.own.head[SHARD_SIZE + PHASE_DATAGRAMS], 629)
 })
 
 test('no more ages in one breath than was asked for', t => {
@@ -275,8 +284,6 @@ test('a connection whose answers come by another worker opens and closes', t => 
   t.is(size(PHASE_ESTABLISHED), 1)
   forward(one!, flow, FIN | ACK, 1)
   t.deepEqual([size(PHASE_ESTABLISHED), size(2)], [0, 1])
-  t.true(forward(two!, flow, SYN, 2), 'whose it is not removes nothing')
-  t.is(used(one!), 1)
 })
 
 for (const [end, flags] of [['closed', FIN | ACK], ['reset', RST]] as const) {
@@ -285,11 +292,11 @@ for (const [end, flags] of [['closed', FIN | ACK], ['reset', RST]] as const) {
     const flow = put(owner, 1, STATE_IN_MIDDLE)
     forward(owner, flow, flags, 0)
     reply(owner, flow, flags, 0)
-    t.true(forward(other, flow, SYN, 1))
-    t.true(reply(other, flow, SYN | ACK, 1), 'the reply is translated')
-    forward(other, flow, ACK, 1)
-    ageFlows(owner, CLOSING_SECONDS, 10)
-    t.is(owner.own.head[SHARD_SIZE + PHASE_ESTABLISHED], 1)
+    t.false(forward(other, flow, SYN, 1))
+    t.deepEqual([find(owner, 1), findBack(owner, 1), used(owner)], [NO_FLOW, NO_FLOW, 1])
+    const next = put(other, 1, STATE_IN_MIDDLE, 1)
+    for (const seconds of [CLOSING_SECONDS, 2 * CLOSING_SECONDS]) ageFlows(owner, seconds, 10)
+    t.deepEqual([find(owner, 1), findBack(owner, 1), used(owner)], [next, next, 0])
   })
 }
 

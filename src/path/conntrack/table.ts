@@ -12,7 +12,7 @@
 // that says whether more rows may follow it, and nine bits of the hash of its key. So a row of
 // another flow is hardly ever looked at, and what has no flow costs one word.
 import { reserveShared, SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.ts'
-import { COUNT_FLOWS_EVICTED, COUNT_FLOWS_MADE, type Counters } from '../counters.ts'
+import { COUNT_FLOWS_AGED, COUNT_FLOWS_EVICTED, COUNT_FLOWS_MADE, type Counters } from '../counters.ts'
 import { hash3 } from '../hash.ts'
 import { hashAddress, hashStored, isFolded, isStored, reserveAddresses } from './addresses.ts'
 import {
@@ -23,7 +23,7 @@ import {
   KIND_TRANSLATED, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING, PHASE_DATAGRAMS,
   PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROW_MASK, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST, SHARD_FREE_LAST,
   SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_IS_PARTIAL, SHARD_NEWEST, SHARD_OLDEST, SHARD_SHIFT, SHARD_SIZE, SHARD_USED,
-  STATE_ORPHAN,
+  STATE_ORPHAN, STATE_RETIRED,
 } from './memory.ts'
 
 export { ROW_MASK, SHARD_SHIFT }
@@ -35,6 +35,8 @@ const TAG_SHIFT = SHARD_SHIFT + 1
 const TAG_OF_HASH = 22
 /** Rows of one chain that are looked at; with a seed that nobody knows, none is nearly as long. */
 const CHAIN_MAX = 64
+/** More than a 64th of the table. */
+const FLOOD_SHIFT = 6
 
 export type Flows = Readonly<{
   seed: number
@@ -82,11 +84,11 @@ export function findForward(t: Flows, kind: number, client: number, virtual: num
 /**
  * The flow that a packet of a backend belongs to, or NO_FLOW. An IPv4 `kind` also finds translated flows.
  * @param ports as it has them
+ * @param skip  1: only among the flows of the other workers
  */
-export function findReply(t: Flows, kind: number, backend: number, source: number,
-  ports: number): number {
+export function findReply(t: Flows, kind: number, backend: number, source: number, ports: number, skip = 0): number {
   const hash = hash3(t.seed ^ kind, backend, source, ports)
-  const row = replyIn(t.own, hash, kind, backend, source, ports)
+  const row = skip === 0 ? replyIn(t.own, hash, kind, backend, source, ports) : 0
   if (row !== 0) return t.mine << SHARD_SHIFT | row
   for (let n = 0; n < t.shards.length; n++) {
     if (n === t.mine) continue
@@ -111,7 +113,7 @@ export function findForward6(t: Flows, kind: number, view: DataView, clientAt: n
       if (link >>> TAG_SHIFT === hash >>> TAG_OF_HASH && rows[at + FLOW_PORTS] === ports
         && (rows[at + FLOW_KIND] === (key ^ KIND_TRANSLATED) || rows[at + FLOW_KIND] === (key ^ KIND_IPV6))
         && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_CLIENT, view, clientAt)
-        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_VIRTUAL, view, virtualAt)) {
+        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_VIRTUAL, view, virtualAt) && isCurrent(rows, at)) {
         return worker << SHARD_SHIFT | row
       }
       link = (link & MORE_FOLLOW) === 0 ? 0 : rows[at + FLOW_NEXT]!
@@ -122,10 +124,10 @@ export function findForward6(t: Flows, kind: number, view: DataView, clientAt: n
 
 /** As findReply(), for either family. If `source` is a folded IPv6 address, the full one at `sourceAt` decides. */
 export function findReply6(t: Flows, kind: number, backend: number, source: number, view: DataView, sourceAt: number,
-  ports: number): number {
-  if (!hasFoldedSource(kind, source)) return findReply(t, kind, backend, source, ports)
+  ports: number, skip = 0): number {
+  if (!hasFoldedSource(kind, source)) return findReply(t, kind, backend, source, ports, skip)
   const hash = hash3(hashAddress(t.seed ^ kind, view, sourceAt), ports, backend, 0)
-  for (let n = 0; n < t.shards.length; n++) {
+  for (let n = skip; n < t.shards.length; n++) {
     const worker = (t.mine + n) % t.shards.length
     const { addresses, mask, reply, rows } = t.shards[worker]!
     let link = reply[hash & mask]!
@@ -134,13 +136,17 @@ export function findReply6(t: Flows, kind: number, backend: number, source: numb
       const at = row << FLOW_SHIFT
       if (link >>> TAG_SHIFT === hash >>> TAG_OF_HASH && rows[at + FLOW_REPLY_PORTS] === ports
         && rows[at + FLOW_SOURCE] === source && rows[at + FLOW_BACKEND] === backend && rows[at + FLOW_KIND] === kind
-        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_CLIENT, view, sourceAt)) {
+        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_CLIENT, view, sourceAt) && isCurrent(rows, at)) {
         return worker << SHARD_SHIFT | row
       }
       link = (link & MORE_FOLLOW) === 0 ? 0 : rows[at + FLOW_NEXT_REPLY]!
     }
   }
   return NO_FLOW
+}
+
+function isCurrent(rows: Int32Array, at: number): boolean {
+  return (rows[at + FLOW_STATE]! & STATE_RETIRED) === 0
 }
 
 function hasFoldedSource(kind: number, source: number): boolean {
@@ -157,7 +163,7 @@ function forwardIn(shard: Shard, hash: number, kind: number, client: number, vir
     const at = row << FLOW_SHIFT
     if (link >>> TAG_SHIFT === tag && rows[at + FLOW_PORTS] === ports
       && rows[at + FLOW_CLIENT] === client && rows[at + FLOW_VIRTUAL] === virtual
-      && rows[at + FLOW_KIND] === kind) return row
+      && rows[at + FLOW_KIND] === kind && isCurrent(rows, at)) return row
     if ((link & MORE_FOLLOW) === 0) return 0
     link = rows[at + FLOW_NEXT]!
   }
@@ -174,7 +180,7 @@ function replyIn(shard: Shard, hash: number, kind: number, backend: number, sour
     const at = row << FLOW_SHIFT
     if (link >>> TAG_SHIFT === tag && rows[at + FLOW_REPLY_PORTS] === ports
       && rows[at + FLOW_SOURCE] === source && rows[at + FLOW_BACKEND] === backend
-      && (rows[at + FLOW_KIND]! & ~KIND_TRANSLATED) === kind) return row
+      && (rows[at + FLOW_KIND]! & ~KIND_TRANSLATED) === kind && isCurrent(rows, at)) return row
     if ((link & MORE_FOLLOW) === 0) return 0
     link = rows[at + FLOW_NEXT_REPLY]!
   }
@@ -216,8 +222,9 @@ export function takeRow(t: Flows): number {
     return fresh
   }
   if (head[SHARD_FREE_FIRST] === 0) {
-    removeFlow(t, leastMissed(t))
-    t.counters[COUNT_FLOWS_EVICTED]! += 1
+    const ended = oldestOf(t.own, PHASE_CLOSED) || oldestOf(t.own, PHASE_CLOSING)
+    removeFlow(t, ended || leastMissed(t.own))
+    t.counters[ended === 0 ? COUNT_FLOWS_EVICTED : COUNT_FLOWS_AGED]! += 1
   }
   const row = head[SHARD_FREE_FIRST]!
   head[SHARD_FREE_FIRST] = rows[(row << FLOW_SHIFT) + FLOW_NEXT]!
@@ -231,11 +238,11 @@ function reserveChunk(shard: Shard, firstRow: number): void {
   if (!reserveShared(memory.kept, offset, SHARED_CHUNK_BYTES)) head[SHARD_IS_PARTIAL] = 1
 }
 
-/** The oldest that is half open, else what is over, else what was silent for longest. */
-function leastMissed(t: Flows): number {
-  const { own } = t
-  return oldestOf(own, PHASE_OPENING) || oldestOf(own, PHASE_CLOSED) || oldestOf(own, PHASE_CLOSING)
-    || oldestOf(own, PHASE_DATAGRAMS) || oldestOf(own, PHASE_ESTABLISHED)
+/** A few half-open flows are handshakes in progress, so idle UDP flows go first. Many are a flood. */
+function leastMissed(own: Shard): number {
+  const isFlooded = own.head[SHARD_SIZE + PHASE_OPENING]! > own.capacity >> FLOOD_SHIFT
+  return (isFlooded ? 0 : oldestOf(own, PHASE_DATAGRAMS)) || oldestOf(own, PHASE_OPENING)
+    || oldestOf(own, PHASE_ESTABLISHED)
 }
 
 /**

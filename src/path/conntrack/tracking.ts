@@ -6,10 +6,10 @@
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import {
   FLOW_HEARD, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE, PHASE_CLOSED, PHASE_CLOSING,
-  PHASE_DATAGRAMS, PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, type Shard,
+  PHASE_DATAGRAMS, PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, type Shard, STATE_RETIRED,
 } from './memory.ts'
 import {
-  changePhase, type Flows, isOwnFlow, removeFlow, renewFlow, ROW_MASK, SHARD_SHIFT,
+  changePhase, type Flows, flowWord, isOwnFlow, removeFlow, renewFlow, ROW_MASK, SHARD_SHIFT,
 } from './table.ts'
 
 /** The backend has answered the first segment; the client has confirmed that. */
@@ -25,7 +25,6 @@ const BACKEND_RESET = 0x200
 const CLIENT_HEARD = 0x400
 const BACKEND_HEARD = 0x800
 const HEARD = CLIENT_HEARD | BACKEND_HEARD
-const PROGRESS = ANSWERED | CONFIRMED | CLIENT_DONE | BACKEND_DONE | CLIENT_RESET | BACKEND_RESET
 const CLIENT_HALF = 0
 const BACKEND_HALF = 16
 
@@ -58,12 +57,8 @@ export function trackForward(t: Flows, flow: number, flags: number, sequence: nu
     noteHeard(rows, at, CLIENT_HALF, acknowledgment)
   } else if ((flags & TCP_SYN) !== 0) {
     if (isOver(phaseOf(state))) {
-      if (isOwnFlow(t, flow)) {
-        removeFlow(t, flow & ROW_MASK)
-        return false
-      }
-      // After a restart, another worker may own the row. Only the owner can remove it, so it is reused.
-      Atomics.and(rows, at + FLOW_STATE, ~PROGRESS)
+      discardFlow(t, flow, nowSeconds)
+      return false
     }
     // Its numbers are new, if it is true; if not, the next segments bring the old ones back.
     if ((state & HEARD) !== 0) Atomics.and(rows, at + FLOW_STATE, ~HEARD)
@@ -85,8 +80,8 @@ export function trackReply(t: Flows, flow: number, flags: number, sequence: numb
     if (isTrue) bits = (flags & TCP_RST) !== 0 ? BACKEND_RESET : BACKEND_DONE
   } else {
     if ((flags & TCP_SYN) !== 0 && isOver(phaseOf(state))) {
-      // The client has called the backend itself, from the port of a connection that is over.
-      if (isOwnFlow(t, flow)) removeFlow(t, flow & ROW_MASK)
+      // A direct connection has the ports of one that is over.
+      discardFlow(t, flow, nowSeconds)
       return false
     }
     if ((flags & TCP_ACK) !== 0) {
@@ -97,6 +92,23 @@ export function trackReply(t: Flows, flow: number, flags: number, sequence: numb
   }
   note(t, flow, bits, nowSeconds)
   return true
+}
+
+/** Whether both sides have closed the connection, or one has reset it. */
+export function isFlowOver(t: Flows, flow: number): boolean {
+  return isOver(phaseOf(flowWord(t, flow, FLOW_STATE)))
+}
+
+/** Whether the backend has sent segments but never a SYN, as it does if it has another connection with the same ports. */
+export function isMistakenByBackend(t: Flows, flow: number): boolean {
+  const state = flowWord(t, flow, FLOW_STATE)
+  return (state & ANSWERED) === 0 && (state & (BACKEND_HEARD | BACKEND_DONE)) !== 0
+}
+
+/** Frees the flow's addresses and ports at once, whichever worker owns it. */
+export function discardFlow(t: Flows, flow: number, nowSeconds: number): void {
+  if (isOwnFlow(t, flow)) removeFlow(t, flow & ROW_MASK)
+  else note(t, flow, STATE_RETIRED | CLIENT_RESET, nowSeconds)
 }
 
 /** Note a datagram of either side. */

@@ -18,6 +18,7 @@ import {
   BACKEND_ADDRESS, BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_MARK, BACKEND_NETWORK, BACKEND_PLACE, BACKEND_WORDS,
   SERVICE_AT_MAGLEV, SERVICE_AT_TURNS, SERVICE_TURNS, SERVICE_WORDS, VIRTUAL_MAC_HIGH,
 } from './services.ts'
+import { BACKEND_IS_PINNED } from './tables.ts'
 import type { Stations } from './stations.ts'
 
 const MAGLEV_WORDS = Math.ceil(MAGLEV_ENTRIES / 2)
@@ -74,6 +75,7 @@ export class ServiceEditor {
     backends.forEach(({ address: at, id, weight }, n) => {
       assert(id < BACKENDS_MAX, 'backend ids are below their limit')
       const isChanged = this.#backends.put(id, [at, network, mark, weight], rank)
+      this.#backends.setWord(id, BACKEND_IS_PINNED, +(scheduler !== 'maglev'))
       if (isChanged) this.#stations.changed.push([network, at])
       isStale ||= isChanged || before?.backends[n]?.id !== id
     })

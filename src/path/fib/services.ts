@@ -24,6 +24,7 @@ export const BACKEND_WEIGHT = 3
 export const BACKEND_PLACE = 4
 export const BACKEND_MAC_HIGH = 5
 export const BACKEND_MAC_LOW = 6
+// The last word is BACKEND_IS_PINNED in tables.ts.
 export const BACKEND_WORDS = 8
 
 export const SCHEDULER_RR = 0

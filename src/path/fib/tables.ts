@@ -12,6 +12,12 @@ import {
 } from './published.ts'
 import { BACKEND_ADDRESS, BACKEND_MARK, BACKEND_NETWORK, BACKEND_WORDS, SERVICE_WORDS } from './services.ts'
 
+/**
+ * A word of a backend's row. 1: its flows cannot move between nodes. Tables that have 0 there are still valid, so it is
+ * not in services.ts, whose numbers are the version of the saved tables.
+ */
+export const BACKEND_IS_PINNED = 7
+
 /** The words of the tables, and their header. It is valid until the words are patched. */
 export type Tables = Readonly<{
   words: Int32Array

@@ -4,37 +4,39 @@ import { IPV6_DESTINATION, IPV6_SOURCE } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_ACK, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import { storeAddresses } from '../conntrack/addresses.ts'
+import { isUsedDirectly } from '../conntrack/direct.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL,
   KIND_IPV6, KIND_TRANSLATED, PHASE_DATAGRAMS, PHASE_OPENING, protocolOf,
 } from '../conntrack/memory.ts'
 import {
-  enterFlow, findReply6, flowWord, isOwnFlow, NO_FLOW, removeFlow, ROW_MASK, takeRow,
+  enterFlow, flowWord, NO_FLOW, removeFlow, ROW_MASK, takeRow,
 } from '../conntrack/table.ts'
-import { STATE_IN_MIDDLE } from '../conntrack/tracking.ts'
+import { discardFlow, STATE_IN_MIDDLE } from '../conntrack/tracking.ts'
 import {
-  DROP_INGRESS_NO_FLOW, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW, DROP_VIP_PORTS,
+  COUNT_FLOWS_REMAPPED, DROP_INGRESS_NO_FLOW, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW, DROP_VIP_PORTS,
 } from '../counters.ts'
 import { NETWORK_GATEWAY, PORT_ADDRESS } from '../fib/image.ts'
 import {
   PUBLISHED_PRESERVING, PUBLISHED_SERVICE, PUBLISHED_TARGET,
 } from '../fib/published.ts'
-import { BACKEND_ADDRESS, SERVICE_MARK } from '../fib/services.ts'
+import { BACKEND_ADDRESS, BACKEND_MARK } from '../fib/services.ts'
 import {
-  backendWord, findPublished, findPublished6, findStationByAddress, networkWord, portWord, publishedWord, serviceWord,
+  backendWord, findPublished, findPublished6, findStationByAddress, networkWord, portWord, publishedWord,
 } from '../fib/tables.ts'
 import { isIpv6 } from '../frame.ts'
+import { hash3 } from '../hash.ts'
 import { drop, type Plane } from '../plane.ts'
 import { EGRESS } from '../policy/state.ts'
 import { observe } from '../watch/observe.ts'
 import { STATE_NO_BACKEND } from '../watch/state.ts'
-import { destinationKey, sourceKey } from './packet.ts'
+import { destinationKey, findByReply, sourceKey } from './packet.ts'
 import { followsFromFlow, pickBackend, takesFlows } from './scheduler.ts'
+import { freePorts, NO_PORTS } from './source-port.ts'
 import { answerReset, answerUnreachable } from './vip-replies.ts'
 
-/** Source ports that are tried when the client's own is in use on the way to the backend. */
-export const PORT_TRIES_MAX = 64
-const FIRST_PORT = 1024
+/** How often a flow yields to one that another worker has opened with the same ports at the same moment. */
+const YIELDS_MAX = 3
 const NO_STATE = -1
 /** In the place of a published port. */
 const NONE = -1
@@ -87,23 +89,53 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   if (published >= 0 && state === STATE_IN_MIDDLE) {
     takeOver(plane, network, replyKind, address, source, wanted)
   }
-  const replyPorts = freePorts(plane, replyKind, address, source, wanted)
-  if (replyPorts === NO_PORTS) {
-    drop(plane, DROP_VIP_PORTS)
-    return NO_FLOW
+  const flow = openFlow(plane, network, isTranslated ? replyKind | KIND_TRANSLATED : kind, backend, source, wanted, state)
+  if (flow === NO_FLOW) drop(plane, DROP_VIP_PORTS)
+  return flow
+}
+
+/**
+ * Adds a flow for plane.frame with a source port that is free at the backend. Returns NO_FLOW if there is none.
+ * @param wanted the ports of a reply, if the client keeps its own
+ */
+export function openFlow(plane: Plane, network: number, kind: number, backend: number, source: number, wanted: number,
+  state: number): number {
+  const { flows } = plane
+  const client = sourceKey(plane, network)
+  const virtual = destinationKey(plane, network)
+  const address = backendWord(plane.tables, backend, BACKEND_ADDRESS)
+  const replyKind = kind & ~KIND_TRANSLATED
+  for (let yields = 0; ; yields++) {
+    const ports = freePorts(plane, replyKind, address, source, wanted, hash3(yields, client, virtual, 0))
+    if (ports === NO_PORTS) return NO_FLOW
+    const flow = addFlow(plane, kind, client, virtual, backend, source, ports, state)
+    // Each worker publishes its claim before it looks for others, so at least one of two sees the conflict.
+    if (flows.shards.length === 1 || yields === YIELDS_MAX
+      || (findByReply(plane, replyKind, address, source, ports, 1) === NO_FLOW
+        && (ports !== wanted || !isUsedDirectly(flows, replyKind, address, source, ports)))) return flow
+    removeFlow(flows, flow & ROW_MASK)
   }
+}
+
+/** Adds a flow for plane.frame. @param backend its id */
+export function addFlow(plane: Plane, kind: number, client: number, virtual: number, backend: number, source: number,
+  replyPorts: number, state: number): number {
+  const { flows, frame, tables } = plane
+  const { view } = plane.ring
+  const ports = view.getInt32(frame.transportAt)
   const row = takeRow(flows)
   const { rows } = flows.own
   const at = row << FLOW_SHIFT
   if (isIpv6(frame)) storeAddresses(flows.own, row, view, frame.l3At + IPV6_SOURCE, frame.l3At + IPV6_DESTINATION)
-  rows[at + FLOW_KIND] = isTranslated ? replyKind | KIND_TRANSLATED : kind
+  rows[at + FLOW_KIND] = kind
   rows[at + FLOW_CLIENT] = client
   rows[at + FLOW_VIRTUAL] = virtual
   rows[at + FLOW_PORTS] = ports
-  rows[at + FLOW_BACKEND] = address
+  rows[at + FLOW_BACKEND] = backendWord(tables, backend, BACKEND_ADDRESS)
   rows[at + FLOW_SOURCE] = source
   rows[at + FLOW_REPLY_PORTS] = replyPorts
-  rows[at + FLOW_MARK] = serviceWord(tables, service, SERVICE_MARK)
+  rows[at + FLOW_MARK] = backendWord(tables, backend, BACKEND_MARK)
+  plane.counters[COUNT_FLOWS_REMAPPED]! += (replyPorts & 0xffff) === ports >>> 16 ? 0 : 1
   return enterFlow(flows, row, state, backend, plane.nowSeconds)
 }
 
@@ -132,9 +164,6 @@ function isRoutable(plane: Plane, client: number): boolean {
   return first !== 0 && (first & 0xffc0) !== LINK_LOCAL
 }
 
-/** Below all that two ports can be as a word, which has 32 bits. */
-const NO_PORTS = -(2 ** 40)
-
 /** State of a flow that begins with plane.frame; NO_STATE: where it belongs is not known. */
 function firstState(plane: Plane, service: number, kind: number): number {
   if (protocolOf(kind) !== PROTOCOL_TCP) return PHASE_DATAGRAMS
@@ -148,26 +177,8 @@ function firstState(plane: Plane, service: number, kind: number): number {
 function takeOver(plane: Plane, network: number, kind: number, backend: number, source: number,
   ports: number): void {
   const { flows, tables } = plane
-  const flow = findByReply(plane, kind, backend, source, ports)
-  if (flow === NO_FLOW || !isOwnFlow(flows, flow)) return
+  const flow = findByReply(plane, kind, backend, source, ports, 0)
+  if (flow === NO_FLOW) return
   if (findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) < 0) return
-  if (flowWord(flows, flow, FLOW_CLIENT) === source) removeFlow(flows, flow & ROW_MASK)
-}
-
-/** The flow that already has the reply that plane.frame would get. */
-function findByReply(plane: Plane, kind: number, backend: number, source: number, ports: number): number {
-  return findReply6(plane.flows, kind, backend, source, plane.ring.view, plane.frame.l3At + IPV6_SOURCE, ports)
-}
-
-/** Ports of an answer that no other flow of this backend has; at first those of the client. */
-function freePorts(plane: Plane, kind: number, backend: number, source: number,
-  wanted: number): number {
-  let ports = wanted
-  for (let tries = 0; tries < PORT_TRIES_MAX; tries++) {
-    if (findByReply(plane, kind, backend, source, ports) === NO_FLOW) return ports
-    const port = ports & 0xffff
-    const next = FIRST_PORT + (port * 31 + 7) % (0x10000 - FIRST_PORT)
-    ports = ports & ~0xffff | next
-  }
-  return NO_PORTS
+  if (flowWord(flows, flow, FLOW_CLIENT) === source) discardFlow(flows, flow, plane.nowSeconds)
 }

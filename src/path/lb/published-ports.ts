@@ -14,31 +14,19 @@ import {
 import { ICMP_HEADER_OCTETS } from '../../wire/icmp.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header } from '../../wire/ipv6.ts'
-import { swapPorts } from '../../wire/rewrite.ts'
-import { isInitialSyn, tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { ICMP_ERROR_BYTES_MAX } from '../../wire/translate-icmp.ts'
-import { storeAddresses } from '../conntrack/addresses.ts'
-import { revalidateFlow } from '../conntrack/ageing.ts'
-import {
-  FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS,
-  FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, PHASE_DATAGRAMS, PHASE_OPENING,
-} from '../conntrack/memory.ts'
-import {
-  enterFlow, findReply6, flowWord, isOwnFlow, isTranslated, removeFlow, ROW_MASK, takeRow,
-} from '../conntrack/table.ts'
-import { STATE_IN_MIDDLE, touchFlow, trackForward } from '../conntrack/tracking.ts'
+import { isTranslated } from '../conntrack/table.ts'
 import {
   COUNT_MLD_SUPPRESSED, DROP_CLIENT_NOT_ALLOWED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP,
   DROP_VIP_PROTOCOL,
 } from '../counters.ts'
 import {
-  NOWHERE, PLACE_GATEWAY, PLACE_HOST, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, STATION_ADDRESS,
+  NOWHERE, PLACE_GATEWAY, PLACE_HOST, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from '../fib/image.ts'
 import { hasIpv6 } from '../fib/ipv6.ts'
-import { BACKEND_MARK } from '../fib/services.ts'
 import {
-  backendWord, findBackendAt, findStation, findStationByAddress, isBalanced, portWord, stationWord,
+  findStation, findStationByAddress, isBalanced, portWord, stationWord,
 } from '../fib/tables.ts'
 import { isListenerReport } from '../flood.ts'
 import { flush } from '../flush.ts'
@@ -51,7 +39,7 @@ import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { maySend } from '../policy/guard.ts'
 import { allowsReply, allowsRequest } from './allowed-clients.ts'
-import { destinationKey, hasPartialChecksum, kindOf, sourceKey } from './packet.ts'
+import { hasPartialChecksum, setPorts } from './packet.ts'
 import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
 import { deliverTranslated } from './translate-reply.ts'
 import { requestFault } from './translate-request.ts'
@@ -206,51 +194,8 @@ function answerToClient(plane: Plane, network: number): void {
   }
   const place = stationWord(tables, station, STATION_PLACE)
   if (place >= 0 || place <= NOWHERE) return drop(plane, DROP_NO_VTEP)
+  if (frame.portedProtocol >= 0) setPorts(plane, frame.answerPorts, hasPartialChecksum(view, frame))
   writeMac(view, frame.at, stationWord(tables, station, STATION_KEY) & 0xffff,
     stationWord(tables, station, STATION_MAC_LOW))
   tunnelAlone(plane, network, ~place, flowHash(view, frame), outerTos(plane, frame))
-}
-
-/**
- * plane.frame comes from another node, frame.sourceStation, in the name of its client. Remember
- * which node it was: it alone knows how the answer is to look.
- */
-export function noteClient(plane: Plane, network: number): void {
-  const { flows, frame, tables } = plane
-  const view = plane.ring.view
-  const protocol = frame.portedProtocol
-  if (protocol < 0) return
-  const kind = kindOf(plane, network, protocol)
-  const client = sourceKey(plane, network)
-  const address = destinationKey(plane, network)
-  const l4At = frame.transportAt
-  const node = stationWord(tables, frame.sourceStation, STATION_ADDRESS)
-  const ports = view.getInt32(l4At)
-  const flags = frame.tcpFlags
-  const flow = findReply6(flows, kind, address, client, view, frame.l3At + IPV6_SOURCE, swapPorts(ports))
-  if (revalidateFlow(flows, flow, tables)) {
-    const isSame = flowWord(flows, flow, FLOW_VIRTUAL) === node
-    if (isSame && protocol === PROTOCOL_UDP) return touchFlow(flows, flow, plane.nowSeconds)
-    if (isSame && trackForward(flows, flow, flags, tcpSequence(view, l4At),
-      tcpAcknowledgment(view, l4At), plane.nowSeconds)) return
-    // By another node the client has begun another connection, with the same four numbers.
-    if (!isSame && isOwnFlow(flows, flow)) removeFlow(flows, flow & ROW_MASK)
-  }
-  const backend = findBackendAt(tables, network, address)
-  if (backend < 0) return
-  const row = takeRow(flows)
-  const { rows } = flows.own
-  const at = row << FLOW_SHIFT
-  if (isIpv6(frame)) storeAddresses(flows.own, row, view, frame.l3At + IPV6_SOURCE, frame.l3At + IPV6_DESTINATION)
-  rows[at + FLOW_KIND] = kind
-  rows[at + FLOW_CLIENT] = client
-  rows[at + FLOW_VIRTUAL] = node
-  rows[at + FLOW_PORTS] = ports
-  rows[at + FLOW_BACKEND] = address
-  rows[at + FLOW_SOURCE] = client
-  rows[at + FLOW_REPLY_PORTS] = swapPorts(ports)
-  rows[at + FLOW_MARK] = backendWord(tables, backend, BACKEND_MARK)
-  const state = protocol === PROTOCOL_UDP ? PHASE_DATAGRAMS
-    : isInitialSyn(flags) ? PHASE_OPENING : STATE_IN_MIDDLE
-  enterFlow(flows, row, state, backend, plane.nowSeconds)
 }

@@ -15,13 +15,14 @@ import {
 import { tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient, writeVirtual } from '../conntrack/addresses.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
+import { noteDirect } from '../conntrack/direct.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_VIRTUAL, KIND_IPV6 } from '../conntrack/memory.ts'
 import { findReply, findReply6, flowWord, isHolding, isTranslated, NO_FLOW } from '../conntrack/table.ts'
 import { touchFlow, trackReply } from '../conntrack/tracking.ts'
 import { DROP_VIP_NO_FLOW } from '../counters.ts'
-import { NETWORK_INGRESS, NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
+import { NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
 import { VIRTUAL_MAC_HIGH } from '../fib/services.ts'
-import { findStationByAddress, isBalanced, networkWord, stationWord } from '../fib/tables.ts'
+import { findStationByAddress, isBalanced, stationWord } from '../fib/tables.ts'
 import { bytesFrom, flowHash, type Frame, isIpv6 } from '../frame.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
@@ -30,7 +31,8 @@ import { EGRESS } from '../policy/state.ts'
 import { observe, observeBalancedReply } from '../watch/observe.ts'
 import { IS_HAIRPIN } from '../watch/state.ts'
 import {
-  addressKey, destinationKey, flowOfFragment, hasPartialChecksum, kindOf, noteFirstFragment, sourceKey,
+  addressKey, destinationKey, flowOfFragment, hasPartialChecksum, isIngress, kindOf, noteFirstFragment, quotedTransport,
+  setQuotedPorts, sourceKey,
 } from './packet.ts'
 import { icmpProtocol, isIcmpError } from './vip-replies.ts'
 
@@ -80,9 +82,16 @@ export function findAnswer(plane: Plane, network: number): boolean {
   const protocol = frame.portedProtocol
   if (protocol < 0) return findAnswerOfPart(plane, network)
   const l4At = frame.transportAt
-  const flow = findReply6(flows, kindOf(plane, network, protocol), sourceKey(plane, network),
-    destinationKey(plane, network), view, frame.l3At + IPV6_DESTINATION, view.getInt32(l4At))
-  if (!revalidateFlow(flows, flow, plane.tables)) return false
+  const kind = kindOf(plane, network, protocol)
+  const backend = sourceKey(plane, network)
+  const client = destinationKey(plane, network)
+  const ports = view.getInt32(l4At)
+  const flow = findReply6(flows, kind, backend, client, view, frame.l3At + IPV6_DESTINATION, ports)
+  if (!revalidateFlow(flows, flow, plane.tables)) {
+    // The client need never answer these datagrams.
+    if (protocol === PROTOCOL_UDP && !isIngress(plane, network)) noteDirect(flows, kind, backend, client, ports, plane.nowSeconds)
+    return false
+  }
   if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
   else if (!trackReply(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
     plane.nowSeconds)) return false
@@ -123,10 +132,12 @@ function findAnswerOfError(plane: Plane, network: number): boolean {
   const flow = findQuotedRequest(plane, network, at, bytes)
   if (!revalidateFlow(flows, flow, plane.tables)) return false
   setAnswer(plane, flow)
-  // The client has asked another node, which finds its own flow by the quoted packet: see noteClient().
-  if (networkWord(plane.tables, network, NETWORK_INGRESS) === 1
-    && findStationByAddress(plane.tables, network, frame.answerSource) >= 0) return true
   const ports = flowWord(flows, flow, FLOW_PORTS)
+  // The client has asked another node, which finds its own flow by the quoted packet: see noteClient().
+  if (isIngress(plane, network) && findStationByAddress(plane.tables, network, frame.answerSource) >= 0) {
+    setQuotedPorts(plane, quotedTransport(plane), ports)
+    return true
+  }
   if (isIpv6(frame)) {
     const quotedAt = at + ICMP_HEADER_OCTETS
     const before = sumIpv6Addresses(view, quotedAt)
@@ -179,8 +190,8 @@ function applyAnswer6(plane: Plane, frame: Frame, isPartialNow: boolean): void {
   const { l3At } = frame
   const l4At = frame.transportAt
   const before = sumIpv6Addresses(view, l3At)
-  // An error keeps its source, unless that is the backend.
-  if (frame.answerSource === flowWord(flows, flow, FLOW_VIRTUAL)) {
+  // An error keeps its source, unless that is the backend. So does the reply in a direct conversation.
+  if (frame.answerSource === flowWord(flows, flow, FLOW_VIRTUAL) && frame.answerSource !== flowWord(flows, flow, FLOW_BACKEND)) {
     writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, frame.answerSource)
     writeVirtual(flows, flow, view, l3At + IPV6_SOURCE)
   }

@@ -6,7 +6,7 @@
 // itself without us.
 import { ETHERTYPE_ARP, ETHER_SOURCE, writeMac } from '../../wire/ether.ts'
 import { ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, icmpType, ICMPV6_ECHO_REQUEST } from '../../wire/icmp.ts'
-import { ipv4Destination, ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_SOURCE } from '../../wire/ipv6.ts'
 import {
   quotedDestination, quotedIsWhole, quotedPortsAt, quotedProtocol, quotedSource, quotedUpper6, rewriteIpv4,
@@ -37,9 +37,10 @@ import { EGRESS, INGRESS } from '../policy/state.ts'
 import { observe } from '../watch/observe.ts'
 import { IS_HAIRPIN, STATE_ANSWERED, STATE_NO_BACKEND } from '../watch/state.ts'
 import { beginFlow } from './new-flow.ts'
-import { destinationKey, flowOfFragment, hasPartialChecksum, kindOf, noteFirstFragment } from './packet.ts'
+import { destinationKey, findByRequest, flowOfFragment, hasPartialChecksum, kindOf, noteFirstFragment } from './packet.ts'
 import { answerToGateway } from './reverse-nat.ts'
 import { takesFlows } from './scheduler.ts'
+import { yieldsPorts } from './source-port.ts'
 import { translateClientError, translateRequest } from './translate-request.ts'
 import { answerEcho, answerUnreachable, icmpProtocol, isIcmpError } from './vip-replies.ts'
 
@@ -78,17 +79,15 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   protocol: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
-  const { l3At } = frame
   const l4At = frame.transportAt
   const kind = kindOf(plane, network, protocol)
-  const ports = view.getInt32(l4At)
-  let flow = isIpv6(frame) ? findForward6(flows, kind, view, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION, ports)
-    : findForward(flows, kind, ipv4Source(view, l3At), ipv4Destination(view, l3At), ports)
+  let flow = findByRequest(plane, kind)
   let backend = backendOf(flows, flow, plane.tables)
   if (backend === BACKEND_AWAITED) return drop(plane, DROP_VIP_NO_BACKEND)
   if (backend === NO_BACKEND) flow = NO_FLOW
   if (flow !== NO_FLOW) {
     if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
+    else if (yieldsPorts(plane, network, flow)) return drop(plane, DROP_VIP_NO_FLOW)
     else if (!trackForward(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
       plane.nowSeconds)) flow = NO_FLOW
   }
@@ -188,7 +187,7 @@ export function errorToService(plane: Plane, slot: number, network: number): voi
   const view = plane.ring.view
   const at = frame.transportAt
   const bytes = bytesFrom(frame, at)
-  const flow = frame.isFragment ? NO_FLOW : findQuotedReply(plane, network, at, bytes)
+  const flow = frame.isFragment ? NO_FLOW : findQuotedReply(plane, network)
   const backend = backendOf(flows, flow, plane.tables)
   if (backend < 0) return drop(plane, DROP_VIP_NO_FLOW)
   if (isTranslated(flows, flow)) {
@@ -204,9 +203,11 @@ export function errorToService(plane: Plane, slot: number, network: number): voi
   forward(plane, slot, network, flow, backend, icmpProtocol(frame))
 }
 
-/** The flow whose reply the error at `at` quotes, or NO_FLOW. */
-function findQuotedReply(plane: Plane, network: number, at: number, bytes: number): number {
+/** The flow whose reply the ICMP error in plane.frame quotes, or NO_FLOW. */
+export function findQuotedReply(plane: Plane, network: number): number {
   const { flows } = plane
+  const at = plane.frame.transportAt
+  const bytes = bytesFrom(plane.frame, at)
   const view = plane.ring.view
   if (!isIpv6(plane.frame)) {
     return !quotedIsWhole(view, at, bytes) ? NO_FLOW

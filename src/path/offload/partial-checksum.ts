@@ -53,6 +53,13 @@ export function isLeftPartial(view: DataView, frame: Frame): boolean {
   return isPseudoSum(view, frame, TCP_CHECKSUM_FIELD)
 }
 
+/** Whether prepareForPort() will find the checksum of a TCP or UDP packet from the underlay partial. */
+export function arrivedPartial(view: DataView, frame: Frame): boolean {
+  if (frame.isSuperframe) return true
+  if (!frame.mayBePartial || frame.protocol !== frame.portedProtocol) return false
+  return isPseudoSum(view, frame, frame.protocol === PROTOCOL_TCP ? TCP_CHECKSUM_FIELD : UDP_CHECKSUM_FIELD)
+}
+
 function isPseudoSum(view: DataView, frame: Frame, field: number): boolean {
   const sum = view.getUint16(frame.l4At + field)
   return sum !== 0 && sum === pseudoSum(view, frame)

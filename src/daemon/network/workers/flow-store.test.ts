@@ -9,6 +9,7 @@ import { SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
 import { makeCounters } from '../../../path/counters.ts'
 import { foldIpv6, storeAddresses } from '../../../path/conntrack/addresses.ts'
 import { ageFlows } from '../../../path/conntrack/ageing.ts'
+import { isUsedDirectly, noteDirect } from '../../../path/conntrack/direct.ts'
 import {
   addressesOffset, CHUNK_ROWS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_MARK, FLOW_SHIFT, FLOWS_DEFAULT, KIND_IPV6,
   KIND_TRANSLATED, PHASE_DATAGRAMS, ROWS_OFFSET,
@@ -89,6 +90,15 @@ test('flows are kept when the workers or the capacity change, the newest if not 
   }
   t.deepEqual(known(open(directory, { flowsMax: 21, nowMs: 40_000 }).flows, 40),
     range(40).filter(n => n % 2 === 0 || n === 39))
+})
+
+test('the ports of direct conversations are kept, also when the number of workers changes', t => {
+  const directory = directoryFor(t)
+  noteDirect(open(directory, { workers: 2 }).flows, 1, 2, 3, 4, 0)
+  for (const workers of [3, 1]) {
+    const { flows } = open(directory, { workers })
+    t.deepEqual([4, 5].map(ports => isUsedDirectly(flows, 1, 2, 3, ports)), [true, false])
+  }
 })
 
 test('the file takes space only for rows that were used, and rows that do not fit stay in memory', t => {

@@ -11,7 +11,7 @@ import { workerOf } from '../../../path/steering.ts'
 import {
   ADDRESS_CLIENT, ADDRESS_VIRTUAL, CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_PORTS,
   FLOW_SEEN_SECONDS, FLOW_VIRTUAL, type FlowMemory, keptBytes, KIND_IPV6_CLIENT, makeFlowMemory, protocolOf,
-  ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
+  ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_DIRECT_SECONDS, SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
 } from '../../../path/conntrack/memory.ts'
 import { readSavedFlows, type SavedShard } from './saved-flows.ts'
 import { addressesAt, enterCopy, type Flows, makeFlows } from '../../../path/conntrack/table.ts'
@@ -70,6 +70,7 @@ export function openFlowStore(spec: FlowStoreSpec): FlowStore {
     own.head[SHARD_CAPACITY] = capacity
     own.head[SHARD_CLOCK_BASE] = clockBase
     own.head[SHARD_NOW_SECONDS] = nowSeconds
+    own.head[SHARD_DIRECT_SECONDS] = nowSeconds
   }
   if (path !== undefined) {
     restore(tables, load(path, clockBase + nowSeconds, onWarning), spec.senders, nowSeconds)
@@ -125,7 +126,9 @@ function restore(tables: readonly Flows[], saved: readonly SavedShard[], senders
       positions[worker] = n
     }
   }
-  saved.forEach(({ addresses, cursors, rows }, worker) => {
+  saved.forEach(({ addresses, cursors, direct, rows }, worker) => {
+    const marks = tables[worker % tables.length]!.own.direct
+    for (let n = 0; n < direct.length; n++) marks[n]! |= direct[n]!
     for (const { buffer } of [rows, addresses]) buffer.transfer(0) // frees the memory now
     tables[worker]?.own.cursors.set(cursors.subarray(0, CURSORS))
     tables[worker]?.own.cursorMarks.set(cursors.subarray(CURSORS))

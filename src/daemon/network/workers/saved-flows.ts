@@ -6,15 +6,17 @@ import { checkSharedHeader, openExisting, SHARED_CHUNK_BYTES } from '../../../ke
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import { WORKERS_MAX } from '../../../path/steering.ts'
 import {
-  ADDRESSES_WORDS, addressesOffset, CURSORS, CURSORS_OFFSET, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION,
+  ADDRESSES_WORDS, addressesOffset, CURSORS, CURSORS_OFFSET, DIRECT_OFFSET, DIRECT_WORDS, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION,
   FLOW_FILE_VERSION_IPV4, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE, FLOW_WORDS, FLOWS_MAX, HEAD_WORDS,
   keptBytes, KIND_IPV6_CLIENT, PHASE_DATAGRAMS, PHASE_MASK, protocolOf, ROWS_OFFSET, SHARD_CAPACITY, SHARD_CLOCK_BASE,
-  SHARD_FRESH,
+  SHARD_FRESH, STATE_RETIRED,
 } from '../../../path/conntrack/memory.ts'
 import { checkOf, phaseSeconds } from '../../../path/conntrack/table.ts'
 import { phaseOf } from '../../../path/conntrack/tracking.ts'
 
 export type SavedShard = Readonly<{
+  /** The marks of direct conversations. Damage to them is harmless. */
+  direct: Int32Array
   /** The cursors, then their marks. */
   cursors: Int32Array
   rows: Int32Array<ArrayBuffer>
@@ -59,7 +61,7 @@ export function readSavedFlows(path: string, nowSeconds: number): SavedShard[] {
         : read(offset + addressesOffset(capacity), (used + 1) * ADDRESSES_WORDS)
       const { damaged, valid } = checkRows({ rows, addresses }, nowSeconds - head[SHARD_CLOCK_BASE]!)
       const cursors = read(offset + CURSORS_OFFSET, 2 * CURSORS)
-      return { cursors, rows, addresses, order: oldestFirst(rows, valid), damaged }
+      return { direct: read(offset + DIRECT_OFFSET, DIRECT_WORDS), cursors, rows, addresses, order: oldestFirst(rows, valid), damaged }
     })
   } finally {
     closeSync(fd)
@@ -86,7 +88,7 @@ function checkRows(saved: Pick<SavedShard, 'addresses' | 'rows'>,
     const age = nowSeconds - rows[at + FLOW_SEEN_SECONDS]!
     if (rows[at + FLOW_CHECK] !== checkOf(saved, at) || age < -2
       || (phase === PHASE_DATAGRAMS) !== (protocolOf(rows[at + FLOW_KIND]!) === PROTOCOL_UDP)) damaged += 1
-    else if (age < phaseSeconds(phase)) {
+    else if (age < phaseSeconds(phase) && (state & STATE_RETIRED) === 0) {
       rows[at + FLOW_STATE] = state & ~PHASE_MASK | phase
       rows[at + FLOW_SEEN_SECONDS] = Math.max(0, age) // both clocks are rounded
       valid[count++] = at
