@@ -15,6 +15,8 @@ export type FlowRow = Readonly<{
   virtualPort: number
   backend: number
   backendPort: number
+  /** The client's port as the backend sees it. */
+  sourcePort: number
   mark: number
   /** Index into PHASE_NAMES. */
   phase: number
@@ -61,6 +63,7 @@ export function makeFlowRows(shards: readonly Shard[], wanted: (mark: number) =>
         client: words[FLOW_CLIENT]!, clientPort: words[FLOW_PORTS]! >>> 16,
         virtual: words[FLOW_VIRTUAL]!, virtualPort: words[FLOW_PORTS]! & 0xffff,
         backend: words[FLOW_BACKEND]!, backendPort: words[FLOW_REPLY_PORTS]! >>> 16,
+        sourcePort: words[FLOW_REPLY_PORTS]! & 0xffff,
         mark: words[FLOW_MARK]!,
         phase: Math.min(words[FLOW_STATE]! & PHASE_MASK, PHASES - 1),
         idleSeconds: Math.max(0, head[SHARD_NOW_SECONDS]! - words[FLOW_SEEN_SECONDS]!),

@@ -16,6 +16,7 @@ const LISTING: Listing<FlowView> = {
     Client: { heading: 'CLIENT', of: ({ client }) => client },
     Vip: { heading: 'VIP', of: ({ vip }) => vip },
     Backend: { heading: 'BACKEND', of: ({ backend }) => backend },
+    SourcePort: { heading: 'SOURCE PORT', of: ({ sourcePort }) => String(sourcePort ?? '') },
     State: { heading: 'STATE', of: ({ state }) => state },
     Idle: { heading: 'IDLE', of: ({ idleMs }) => `${Math.floor(idleMs / 1000)} s` },
   },

@@ -56,6 +56,18 @@ const rows: [name: string, records: readonly Seen[], words: string[]][] = [
     '162 node1 web.1 replies',
     '253 node1 source rewritten to 192.168.56.11:8080, back to the client',
   ]],
+  ['a direct connection whose port is in use through a VIP', [
+    seen(0, 'node1', 'from-task', syn(A, '10.0.1.4', [5000, 80])),
+    seen(90, 'node1', 'to-task', syn(A, '10.0.1.4', [61_464, 80]), { isNewFlow: true }),
+    seen(120, 'node1', 'from-task', syn('10.0.1.4', A, [80, 61_464], 0x12), { isAnswer: true }),
+    seen(150, 'node1', 'to-task', syn('10.0.1.4', A, [80, 5000], 0x12), { isAnswer: true }),
+  ], [
+    'tcp a → web.2:80, network mynet: answered in 150 µs',
+    '0 node1 a sends to web.2:80',
+    '90 node1 source port changed to 61464 to avoid a conflict, into web.2',
+    '120 node1 web.2 replies',
+    '150 node1 into a',
+  ]],
   ['nobody takes connections', [
     seen(0, 'node1', 'from-task', syn(A, '10.0.1.101', [5000, 5432])),
     seen(390, 'node1', 'dropped', syn(A, '10.0.1.101', [5000, 5432]), { reason: 'vip_no_backend' }),

@@ -159,6 +159,9 @@ function wayText({ packet, seen }: Step, before: Step | undefined, telling: Tell
     words.push(seen.isNewFlow ? `new ${flow}, ${CHOSEN[service?.scheduler ?? 'rr']}: ${target}`
       : `existing ${flow}: ${target}`)
   }
+  if (packet.fromPort !== was.fromPort && !seen.isAnswer) {
+    words.push(`source port changed to ${packet.fromPort} to avoid a conflict`)
+  }
   const isBack = seen.isAnswer && isPublished && seen.hop === 'to-task'
   if (isBack) words.push(`source rewritten to ${withPort(packet.from, packet.fromPort)}`)
   if (seen.hop === 'to-task') {

@@ -95,7 +95,7 @@ function flowView(parts: Parts, row: FlowRow, { mark, networkId, service }: Bala
     client: `${hostText(row.client, ipv6?.client)}:${row.clientPort}`,
     vip: `${hostText(row.virtual, ipv6?.virtual)}:${row.virtualPort}`,
     backend: `${backend6 === null ? formatIpv4(row.backend) : `[${backend6}]`}:${row.backendPort}`,
-    state: PHASE_NAMES[row.phase]!, idleMs: row.idleSeconds * 1000,
+    sourcePort: row.sourcePort, state: PHASE_NAMES[row.phase]!, idleMs: row.idleSeconds * 1000,
   }
 }
 

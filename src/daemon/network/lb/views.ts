@@ -45,6 +45,7 @@ export const flowShape = z.strictObject({
   client: z.string().describe('Address and port: "10.0.1.2:5000" or "[fd00:1::2]:5000"'),
   vip: z.string(),
   backend: z.string().describe('IPv4 also for an IPv6 client, if the flow is translated'),
+  sourcePort: z.int().optional().describe("The client's port as the backend sees it"),
   state: z.enum(['opening', 'established', 'closing', 'closed', 'datagrams']),
   idleMs: z.number(),
 }).meta({ id: 'Flow' })
