@@ -20,6 +20,9 @@ const ROWS: [name: string, traffic: Traffic, batch: number][] = [
   ['tunnel to TAP, segments put together where all is given', 'in-train-given', 64],
   ['to a virtual address', 'out-vip', 64],
   ['to a virtual address, each frame a new flow in a full table', 'out-vip-begin', 64],
+  ['to a virtual address, each frame a new flow with another source port', 'out-remapped-vip-begin', 64],
+  ['directly to a backend, each frame a new connection', 'out-direct-begin', 64],
+  ['directly to a backend, by the flow cache', 'out-direct-cached', 1],
   ['to a published port', 'out-host-vip', 64],
   ['to a published port, each frame a new flow in a full table', 'out-host-vip-begin', 64],
   ['from a task of a published port', 'in-host-vip', 64],
@@ -39,7 +42,7 @@ for (const row of ROWS) testNoGarbage(...row)
 
 const ALSO_IPV6: Traffic[] = ['out-folded', 'out-super', 'out-fragments', 'in-given', 'in-train-given', 'out-vip-begin',
   'in-train-vip', 'out-cached', 'in-cached', 'out-vip-cached', 'in-vip-cached', 'out-host-vip', 'in-host-vip',
-  'in-guarded']
+  'in-guarded', 'out-direct-begin']
 for (const row of ROWS) if (ALSO_IPV6.includes(row[1])) testNoGarbage(...row, 'IPv6')
 testNoGarbage('translated bundles', 'in-train-host-vip', 64, 'IPv6')
 testNoGarbage('neighbor solicitations', 'out-solicitations-given', 64, 'IPv6')

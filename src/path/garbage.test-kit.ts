@@ -31,6 +31,7 @@ import { watch } from './watch/watch.test-kit.ts'
  * published port, and comes from there. Of `out-folded` every other frame goes with the next, and
  * `out-late` has faults that hold frames back, double them and have them pass each other.
  * `recorded` is with the flight recorder on, and `cached` with the flow cache. `guarded` has 1,000 policy rules.
+ * `direct` is to a backend's own address. With `remapped`, direct conversations seem to use every source port.
  * `wasteful` is `in` to a port that makes one object of each frame, to see that it would be seen.
  */
 export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'in-given'
@@ -38,6 +39,7 @@ export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'i
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
   | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
   | 'in-train-host-vip' | 'in-private' | 'out-solicitations-given' | 'out-guarded-begin' | 'in-guarded'
+  | 'out-direct-begin' | 'out-direct-cached' | 'out-remapped-vip-begin'
 
 export type GarbageReport = {
   forwarded: number
@@ -346,8 +348,10 @@ function makeTarget(traffic: string, batch: number): Plane {
   if (traffic.endsWith('-recorded')) plane.trace.control[CONTROL_ON] = ON_RECORDER
   const Port = traffic === 'wasteful' ? WastefulPort : ReplayPort
   plane.ports[0] = new Port(ring, outgoing(traffic), batch, traffic)
+  if (traffic.includes('remapped')) plane.flows.own.direct.fill(-1)
+  const hasService = isVirtual || traffic.includes('direct')
   const isGuarded = traffic.includes('guarded')
-  const isGiven = traffic.endsWith('-given') || isVirtual || isGuarded
+  const isGiven = traffic.endsWith('-given') || hasService || isGuarded
   const address = parseIpv4(HERE.address)
   const mac = macOfAddress(address)
   const [macHigh, macLow] = parseMac(mac)
@@ -357,7 +361,7 @@ function makeTarget(traffic: string, batch: number): Plane {
     generation: 1,
     networks: [{ vni: VNI, mtu: 1450, learnedMax: 4096, strict: isGiven,
       gateway: parseIpv4('10.0.1.1'), isIngress: isHost, ipv6: FAMILY.ipv6 ? LAB_IPV6 : undefined }],
-    services: isVirtual ? services(traffic) : [],
+    services: hasService ? services(traffic) : [],
     published: isHost ? published(traffic) : [],
     ports: [{ id: 1, slot: 0, network: 0, macHigh, macLow, address,
       promiscuous: false, ...isHost && { role: 'host' },
