@@ -3,7 +3,6 @@ import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
 import type { Bridge } from '../../cluster/networks/bridge.ts'
-import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
 import { isEmpty } from '../options/codecs.ts'
@@ -58,10 +57,6 @@ export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkS
   const { encrypted: encryption, [DEFAULT_DENY]: denial, [MTU_OPTION]: mtu, [VNI_OPTION]: vni, ...ignored } = given.Options
   const [encrypted, defaultDeny] = [isEnabled('encrypted', encryption), isEnabled(DEFAULT_DENY, denial)]
   const bridge = bridgeOf(given, isManager, given.Ingress || encrypted || defaultDeny || vni !== undefined)
-  if (given.Ingress && !(given.Name === INGRESS_NETWORK && encrypted)) {
-    throw new UsageError('Ingress: tapmesh creates the ingress network with the first published port; to create it '
-      + `yourself, name it "${INGRESS_NETWORK}" and specify --opt encrypted`)
-  }
   const pools = poolsOf((given.IPAM?.Config ?? [])
     .map(({ Gateway, Subnet }) => ({ subnet: Subnet || undefined, gateway: Gateway || undefined })))
   if (pools === null) throw new UsageError(`IPAM.Config: ${ONE_POOL}`)
@@ -69,7 +64,7 @@ export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkS
     name: given.Name, labels: given.Labels, attachable: given.Attachable || bridge !== undefined, internal: given.Internal,
     ...pools, ...given.EnableIPv6 && { ipv6: true },
     mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
-    ...defaultDeny && { defaultDeny },
+    ...defaultDeny && { defaultDeny }, ...given.Ingress && { ingress: true },
   })
   return { spec: { ...spec, ...bridge && { bridge }, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
     warnings: [...Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`),

@@ -23,13 +23,31 @@ test('a network is created with its options, and unknown options are reported', 
 test('fields that would have no effect are refused by name', async t => {
   const { docker } = await swarmLab(t)
   for (const field of [{ Driver: 'macvlan' }, { Scope: 'local', Driver: 'overlay' }, { EnableIPv4: false },
-    { Driver: 'bridge', Options: { encrypted: '' } }, { Ingress: true },
+    { Driver: 'bridge', Options: { encrypted: '' } }, { Driver: 'bridge', Ingress: true },
     { Options: { 'com.docker.network.bridge.enable_icc': 'false' }, Driver: 'bridge' },
     { ConfigOnly: true }, { IPAM: { Config: [{ IPRange: '10.9.0.0/25' }] } }, { Options: { encrypted: 'maybe' } }]) {
     const { status, body } = await docker.call('POST', '/networks/create', { Name: 'back', ...field })
     t.is(status, 400)
     t.true(body.message.startsWith(Object.keys(field)[0]), body.message)
   }
+})
+
+test("Swarm's recipe replaces the ingress network, and its name becomes an alias", async t => {
+  const { client, docker } = await swarmLab(t)
+  const create = (Name: string, more = {}) => docker.call('POST', '/networks/create', { Name, Driver: 'overlay', ...more })
+  await docker.delete('/networks/ingress')
+  t.regex((await create('ingress')).body.message, /reserved.*specify --ingress/)
+  t.is((await create('mynet', { Ingress: true })).status, 409)
+  t.is((await create('my-ingress', { Ingress: true, Internal: true })).status, 400)
+  const IPAM = { Config: [{ Subnet: '10.11.0.0/16', Gateway: '10.11.0.2' }] }
+  const { body } = await create('my-ingress', { Ingress: true, IPAM, Options: { 'com.docker.network.driver.mtu': '1200' } })
+  t.regex(body.Warning, /always named "ingress"; "my-ingress" is an alias/)
+  t.like(await docker.get('/networks/my-ingress'), { Id: body.Id, Name: 'ingress', Ingress: true, Mtu: 1200, IPAM })
+  t.is((await create('my-ingress')).status, 409)
+  t.regex((await create('second', { Ingress: true })).body.message, /first run `tapmesh network rm ingress`/)
+  await docker.delete('/networks/my-ingress')
+  t.like(await client.createNetwork({ name: 'ingress', ingress: true }), { ingress: true, labels: {}, attachable: false })
+  await t.throwsAsync((await dockerLab(t)).client.createNetwork({ name: 'a', ingress: true }), { message: /tapmesh init/ })
 })
 
 test('networks are filtered, connected and pruned', async t => {

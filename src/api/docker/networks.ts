@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
+import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { Control } from '../../daemon/control.ts'
 import { momentMs } from '../cli/words.ts'
 import type { NetworkView } from '../client.ts'
@@ -105,6 +106,8 @@ async function remove({ control, params, signal }: Context): Promise<void> {
   if (namesHostNetwork(control, params['id']!)) {
     throw new ConflictError('host is a predefined network and cannot be removed')
   }
+  // In Swarm it exists from the start, so scripts remove it without a check before they create their own.
+  if (params['id'] === INGRESS_NETWORK && isManager(control) && !control.networks().some(one => one.ingress)) return
   const { id, scope } = control.network(params['id']!)
   if (scope === 'swarm') control.cluster.checkManager('remove networks')
   const deadlineMs = performance.now() + NETWORK_FREE_MS

@@ -59,6 +59,8 @@ export const networkCreate = z.strictObject({
   internal: z.boolean().default(false).describe('Provide no egress to tasks on this network'),
   encrypted: z.boolean().optional()
     .describe('Encrypt traffic between nodes; also allows creating an encrypted "ingress" network'),
+  ingress: z.boolean().optional().describe('Create the network of published ports. It is always named "ingress"; '
+    + 'another `name` becomes an alias'),
   expose: z.boolean().optional().describe('Expose the network on every node, including nodes that join later'),
   defaultDeny: z.boolean().optional()
     .describe('Tasks on this network accept only the connections that a policy allows; requires a cluster'),

@@ -17,6 +17,7 @@ type Options = {
   label?: string[]
   attachable?: boolean
   internal?: boolean
+  ingress?: boolean
   expose?: boolean
   defaultDeny?: boolean
   /** Commander's name of the option --attachable=false. */
@@ -47,6 +48,8 @@ export function define(command: Command): void {
     // An option with a value that may be left out would take the name of the network for it.
     .option('--attachable=false', 'allow only service tasks to attach')
     .option('--internal', 'give tasks no egress through this network')
+    .option('--ingress', 'create the network of published ports, after `tapmesh network rm ingress`; it is always named '
+      + '"ingress", and another name becomes an alias')
     .option('--default-deny', 'its tasks accept only the connections that a policy allows, also on their other networks '
       + 'and published ports: see `tapmesh policy create`')
     .option('--expose', 'give every node access, as `tapmesh network expose` does')
@@ -58,7 +61,7 @@ export function define(command: Command): void {
       const labels = labelsOf(label ?? [])
       const { defaultDeny, encrypted } = driverOptionsOf(options.opt ?? [])
       const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
-        ...options.expose === true && { expose: true },
+        ...options.expose === true && { expose: true }, ...options.ingress === true && { ingress: true },
         ...encrypted && { encrypted }, ...(defaultDeny || options.defaultDeny === true) && { defaultDeny: true } }
       const { id, warnings = [] } = await clientOf(command).createNetwork(body)
       for (const warning of warnings) complain(warning)

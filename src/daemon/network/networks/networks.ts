@@ -37,6 +37,7 @@ import type { Needs } from '../parts.ts'
 import { endpointView } from '../endpoints/endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
 import { hostSubnets, subnetsElsewhere } from './host-subnets.ts'
+import { ingressAliasOf, ingressSpecOf } from './ingress-spec.ts'
 import { ipv6Warnings } from './ipv6-warnings.ts'
 import { checkIpv6Mtu, MTU_MIN_OCTETS } from '../endpoints/mtu.ts'
 
@@ -63,15 +64,22 @@ export class Networks {
   find(which: string): NetworkRecord {
     const { networks } = this.#parts.state
     if (!isHostNetwork(which, networks.named(HOST_NETWORK) === undefined ? [] : [{ name: HOST_NETWORK }])) {
-      return networks.find(which)
+      return networks.named(which) ?? this.#ingressCalled(which) ?? networks.find(which)
     }
     throw new NotFoundError('overlay network "host" not found: the host network is predefined, and can only be chosen '
       + 'with --network host when a task or service is created', { which })
   }
 
-  async create(spec: NetworkSpec): Promise<NetworkView> {
+  #ingressCalled(alias: string): NetworkRecord | undefined {
+    const ingress = this.#parts.state.networks.named(INGRESS_NETWORK)
+    return ingress !== undefined && ingressAliasOf(ingress) === alias ? ingress : undefined
+  }
+
+  async create(asked: NetworkSpec): Promise<NetworkView> {
     const ofHost = await hostSubnets(this.#host)
     const { state } = this.#parts
+    const spec = asked.ingress === true ? ingressSpecOf(asked, state.link !== null) : asked
+    const warnings = [`the ingress network is always named "${spec.name}"; "${asked.name}" is an alias for it`]
     const cluster = this.#clusterOf(spec)
     if (cluster !== null) {
       return cluster.change(() => {
@@ -80,7 +88,8 @@ export class Networks {
         cluster.checkDisk()
         return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
           // Following the tables has made it ours, unless another manager has removed it already.
-          result: () => this.view(state.networks.get(network.id) ?? network) }
+          result: () => ({ ...this.view(state.networks.get(network.id) ?? network),
+            ...spec.name !== asked.name && { warnings } }) }
       })
     }
     const network = this.#planNew(spec, ofHost)
@@ -105,13 +114,16 @@ export class Networks {
     if (cluster !== null) checkLevel(cluster.records, spec)
     const isIngress = spec.name === INGRESS_NETWORK
     if (spec.encrypted === true) checkSealable(cluster)
-    else if (isIngress) {
-      throw new ConflictError(
-        `the network name "${spec.name}" is reserved for the routing mesh; choose another name`, { name: spec.name })
+    else if (isIngress && spec.ingress !== true) {
+      throw new ConflictError(`the network name "${spec.name}" is reserved for the routing mesh; choose another name, `
+        + 'or specify --ingress to create the network of published ports', { name: spec.name })
     }
     if (spec.defaultDeny === true) checkDefaultDeny(cluster, spec.name)
-    if (state.networks.named(spec.name) !== undefined) {
-      throw new ConflictError(`network with name "${spec.name}" already exists`, { name: spec.name })
+    for (const name of [spec.name, ingressAliasOf(spec) ?? spec.name]) {
+      const other = state.networks.named(name) ?? this.#ingressCalled(name)
+      if (other === undefined) continue
+      const next = other.vni === VNI_INGRESS && isIngress ? `; first run \`tapmesh network rm ${other.name}\`` : ''
+      throw new ConflictError(`network with name "${name}" already exists${next}`, { name })
     }
     checkNameCase('network', spec.name, state.networks.list().map(({ name }) => name))
     checkNotReserved(spec.name)

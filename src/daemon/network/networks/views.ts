@@ -108,6 +108,8 @@ export type NetworkSpec = {
   encrypted?: boolean | undefined
   expose?: boolean | undefined
   defaultDeny?: boolean | undefined
+  /** Makes it the network of published ports, whatever its name. */
+  ingress?: boolean | undefined
   /** Makes it a bridge network, on any node. */
   bridge?: Bridge | undefined
   driverOptions?: Record<string, string> | undefined

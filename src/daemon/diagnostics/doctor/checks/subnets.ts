@@ -1,5 +1,6 @@
 // Addresses of networks that mean something else on this host.
 import { familyOf } from '../../../../base/ip.ts'
+import { INGRESS_NETWORK } from '../../../../cluster/networks/subnets.ts'
 import { hostSubnets, overlapsWith } from '../../../network/networks/host-subnets.ts'
 import { type Check, described, findingsOf } from '../check.ts'
 
@@ -12,9 +13,15 @@ export const subnets: Check = {
     const { state: { networks }, host } = parts
     return findingsOf(NAME, parts, overlapsWith(await hostSubnets(host), networks.list()).map(({ name, reason, subnet }) => ({
       text: `network ${name} (${subnet}) overlaps ${reason}: its tasks cannot reach those addresses`,
-      mend: reason.startsWith(ROUTE)
+      mend: name === INGRESS_NETWORK ? moveIngress(networks.named(name)!.encrypted === true) : reason.startsWith(ROUTE)
         ? `ip${familyOf(subnet) === 6 ? ' -6' : ''} route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
         : `recreate ${name} with another subnet: tapmesh network create${familyOf(subnet) === 6 ? ' --ipv6' : ''} --subnet CIDR ${name}`,
     })))
   },
+}
+
+function moveIngress(isEncrypted: boolean): string {
+  return 'remove all published ports with `tapmesh service update --publish-rm`, then on a manager:\n'
+    + `tapmesh network rm ${INGRESS_NETWORK}\n`
+    + `tapmesh network create --ingress${isEncrypted ? ' --opt encrypted' : ''} --subnet CIDR ${INGRESS_NETWORK}`
 }
