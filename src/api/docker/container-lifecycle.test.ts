@@ -50,6 +50,49 @@ test('a container keeps its ID, volumes and log over its runs, and has an addres
   t.is(actions(), 'create attach start die attach start die rename destroy')
 })
 
+async function addressLab(t: ExecutionContext) {
+  const lab = await containerLab(t)
+  await lab.docker.post('/networks/create', { Name: 'near', Driver: 'bridge',
+    IPAM: { Config: [{ Subnet: '10.8.0.0/29' }] } })
+  const addresses = (...names: string[]) =>
+    Promise.all(names.map(async name => (await lab.client.task(name)).endpoints.map(({ address }) => address)))
+  return { ...lab, addresses }
+}
+
+test('containers get their addresses back after a restart, a crash and a reboot', async t => {
+  const { addresses, client, docker, processOf, restart, run, status } = await addressLab(t)
+  const modes = { a: 'near', b: 'near', c: 'mynet', d: 'mynet' }
+  const names = Object.keys(modes)
+  for (const [name, NetworkMode] of Object.entries(modes))
+    await run(name, { NetworkMode, RestartPolicy: { Name: 'always' } })
+  await docker.post('/networks/mynet/connect', { Container: 'a' })
+  const before = await addresses(...names)
+  const check = async (what: string) => {
+    await Promise.all(names.map(processOf))
+    await until(async () => (await client.tasks()).every(({ state }) => state === 'running'), what)
+    t.deepEqual(await addresses(...names), before, what)
+  }
+  await Promise.all(names.toReversed().map(name => status(`${name}/restart`)))
+  await check('restart')
+  for (const process of await Promise.all(names.map(processOf))) process.exit(1)
+  await check('crash')
+  const running = await Promise.all(names.map(processOf))
+  await restart(() => running.forEach(process => process.exit(137)))
+  await check('reboot')
+})
+
+test('a container starts even if its address was taken', async t => {
+  const { addresses, client, create, docker, run, status } = await addressLab(t)
+  await run('a', { NetworkMode: 'near' })
+  await status('a/stop')
+  await create('b', {}, {
+    NetworkingConfig: { EndpointsConfig: { near: { IPAMConfig: { IPv4Address: '10.8.0.2' } } } },
+  })
+  for (const name of ['b', 'a']) await docker.post(`/containers/${name}/start`)
+  t.is((await client.task('b')).endpoints[0]!.address, '10.8.0.2')
+  t.deepEqual(await addresses('a'), [['10.8.0.3']])
+})
+
 test('inspect returns what was sent, and read-only access gets no credentials', async t => {
   const { create, inspect, readOnly } = await containerLab(t)
   const HostConfig = { Binds: ['data:/data:ro,z'], Tmpfs: { '/run': 'size=3M' }, CapDrop: ['net_raw'], Memory: 1 << 26,

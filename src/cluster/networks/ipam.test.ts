@@ -199,6 +199,15 @@ function claimed(from: AddressPool, address: number): number {
   return address
 }
 
+test('a preferred address is allocated if it is free, and an avoided one only if no other is', t => {
+  const small = pool('10.0.1.0/29')
+  const next = (preferred?: string) => String(small.allocatePreferring(0, preferred, new Set(['10.0.1.2'])))
+  small.release(small.allocatePreferring(0, '10.0.1.5', new Set()), 0)
+  t.deepEqual([next('10.0.1.5'), next('10.0.1.5'), next('10.0.1.1'), next('10.9.0.2'), next()],
+    ['10.0.1.5', '10.0.1.3', '10.0.1.4', '10.0.1.6', '10.0.1.2'])
+  t.throws(() => next('10.0.1.5'), { message: /^no available addresses/ })
+})
+
 function attempt(work: () => number): number | null {
   try {
     return work()

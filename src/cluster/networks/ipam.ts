@@ -3,7 +3,7 @@
 // address comes back as late as can be, and never before it has rested: its MAC follows from it
 // (`macOf`), and other hosts still send to the old place for a while.
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
-import type { IpAddress, Prefix } from '../../base/ip.ts'
+import { type IpAddress, parseAddress, type Prefix } from '../../base/ip.ts'
 
 /** How long a freed address is not given again. */
 export const REST_MS = 60_000
@@ -93,6 +93,32 @@ export class AddressPool {
     if (range === this.subnet) throw this.#full(usage)
     throw new LimitError(`no available addresses in the range ${range}: all are in use or waiting out the `
       + `${this.#restMs / 1000} s reuse delay; specify an address, or recreate the network with a larger range`)
+  }
+
+  /** The address after which the next search starts. */
+  get last(): IpAddress {
+    return this.#last
+  }
+
+  /**
+   * Takes `preferred` unless it is in use or outside the subnet, and otherwise the next address.
+   * @param avoided addresses that stopped containers will ask for; they are allocated only if no other is free
+   * @throws LimitError when none is free
+   */
+  allocatePreferring(nowMs: number, preferred: string | undefined, avoided: ReadonlySet<string>,
+    range = this.subnet): IpAddress {
+    const address = preferred === undefined ? null : parseAddress(preferred)
+    if (address !== null && this.subnet.hasHost(address) && !address.equals(this.gateway)
+      && !this.#taken.has(address.value)) {
+      this.claim(address)
+      return address
+    }
+    try {
+      return this.allocate(nowMs, one => !avoided.has(one.toString()), range)
+    } catch (error) {
+      if (!(error instanceof LimitError)) throw error
+      return this.allocate(nowMs, undefined, range)
+    }
   }
 
   /**

@@ -61,6 +61,7 @@ const KERNEL: Record<string, object> = {
   'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
     endPersistence: nothing, openNetnsOfTap: () => null },
   'file-lock': { tryLockDirectory }, // real: it locks only the test's own state directory
+  'firewall/conntrack': { deleteFlows: async () => {} },
   'firewall/conntrack-watch': { watchConntrack: () => ({ read: () => ({ connections: [], lost: 0 }),
     list: () => ({ connections: [], isComplete: true }), include: nothing, close: nothing }) },
   'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },

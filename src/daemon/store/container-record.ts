@@ -5,12 +5,14 @@ import { z } from 'zod'
 const network = z.object({
   /** The ID. */
   network: z.string(),
-  /** Requested addresses. Without them, each run gets any. */
+  /** Requested addresses. Without them, a run gets `last` if that is free, and otherwise any. */
   address: z.string().optional(),
   address6: z.string().optional(),
   aliases: z.array(z.string()).default([]),
   links: z.array(z.string()).optional(),
   interface: z.string().optional(),
+  /** What the last run had when it ended. `lease` is null in a local network. */
+  last: z.object({ address: z.string(), lease: z.string().nullable() }).optional(),
 })
 
 const port = z.object({ protocol: z.enum(['tcp', 'udp']), target: z.int(), hostIp: z.string().optional() })
@@ -23,6 +25,8 @@ const RESTART_POLICIES = ['no', 'always', 'unless-stopped', 'on-failure'] as con
 export const containerRecord = z.object({
   /** Those of the next run. The task's `endpoints` are those of the current one. */
   networks: z.array(network).readonly(),
+  /** The next run gets it again if it is free. */
+  lastEgressAddress: z.string().optional(),
   /** Without networks it has no egress either: `--network none`. */
   isIsolated: z.boolean(),
   ports: z.array(portRequest).readonly(),

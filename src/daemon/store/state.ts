@@ -74,6 +74,8 @@ const wayOut = z.object({
   opened: z.array(z.string()),
   /** Its IPv6 address and rules may be in the kernel. */
   hasIpv6: z.boolean().optional(),
+  /** Former addresses of tasks that may still have conntrack entries. */
+  freedAddresses: z.array(z.string()).optional(),
 })
 
 /** The IPv6 part of network/host/record.ts, in the form that 0.1.0 has. */

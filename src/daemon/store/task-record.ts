@@ -172,6 +172,16 @@ export function newTaskRecord(record: z.input<typeof taskRecord>): TaskRecord {
     + 'options or its image', { task: record.name })
 }
 
+/** The change that removes a task's endpoints. A container remembers their addresses for its next run. */
+export function withoutEndpoints({ container, endpoints }: TaskRecord): Partial<TaskRecord> {
+  if (container === undefined || endpoints.length === 0) return { endpoints: [] }
+  const networks = container.networks.map(one => {
+    const endpoint = endpoints.find(({ network }) => network === one.network)
+    return endpoint === undefined ? one : { ...one, last: { address: endpoint.address, lease: endpoint.lease } }
+  })
+  return { endpoints: [], container: { ...container, networks } }
+}
+
 export const hasEnded = ({ state }: Pick<TaskRecord, 'state'>): boolean => state === 'exited' || state === 'failed'
 
 /** Whether it is a container that has exited, and that its restart policy will start again. */

@@ -3,6 +3,7 @@ import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { deleteNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { withoutEndpoints } from '../../store/task-record.ts'
 import type { DnsServers } from '../dns/servers.ts'
 import type { Egress } from '../egress/egress.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
@@ -121,7 +122,7 @@ export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskR
 export async function release(parts: AttachmentParts, task: TaskRecord, cleanUp: () => Promise<void>): Promise<void> {
   const { dns, egress, networks, plane, state } = parts
   const { endpoints } = task
-  state.tasks.update(task, { endpoints: [] }) // first, or the reconciler would replace the TAPs
+  state.tasks.update(task, withoutEndpoints(task)) // first, or the reconciler would replace the TAPs
   plane.queueDrops.end(task, endpoints)
   parts.drift.forget(netnsOf(task))
   dns.end(task)

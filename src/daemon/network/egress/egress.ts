@@ -9,7 +9,6 @@ import type { Index } from '../../../base/watched-map.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { takenByNetwork } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
-import { forgetUdpFlows } from '../../../kernel/firewall/conntrack.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import type { HostFacts } from '../host/facts.ts'
 import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
@@ -23,6 +22,7 @@ import { WayOutFaults } from './faults.ts'
 import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
 import { hasPublicRoute } from './reach.ts'
+import { StaleFlows } from './stale-flows.ts'
 import { address6Of, chooseWayOutSubnet, gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes'> & Readonly<{
@@ -45,6 +45,7 @@ export class Egress implements HostFeature {
   readonly #parts: Parts
   readonly #faults: Readonly<Record<Family, WayOutFaults>>
   readonly #attached: Index<TaskRecord>
+  readonly #flows: StaleFlows
   #pool: AddressPool | null = null
   #phase: 'created' | 'running' | 'stopped' = 'created'
   #isPending = false
@@ -56,6 +57,7 @@ export class Egress implements HostFeature {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#attached = parts.state.tasks.index(task => task.wayOut === null ? null : '')
+    this.#flows = new StaleFlows({ ...parts, hostAddresses: () => this.#hostAddresses })
     this.#faults = { 4: new WayOutFaults(parts.log), 6: new WayOutFaults(parts.log, 'IPv6 egress') }
     parts.state.tasks.watch((_, after, before) => {
       if (before === undefined || (after?.boundPorts ?? before.boundPorts) === undefined) return
@@ -72,6 +74,7 @@ export class Egress implements HostFeature {
   stop(): void {
     const { state } = this.#parts
     this.#phase = 'stopped'
+    this.#flows.stop()
     if (!this.#hasTasks() && state.exposures.size === 0 && state.wayOut !== null) this.#update({ isStanding: false })
   }
 
@@ -136,10 +139,13 @@ export class Egress implements HostFeature {
     return wayOut !== null && leadOutsideByIpv6(endpoints.flatMap(({ network }) => networks.get(network) ?? []))
   }
 
-  /** @throws LimitError when no address is free */
+  /** A container gets its last address if that is free. @throws LimitError when no address is free */
   allocate(taskId: string, device: string): PlugRecord {
-    const address = this.#poolOf(this.#parts.state.wayOut!).allocate(this.#parts.clock.nowMs())
-    this.#update({ lastGiven: Number(address.value) })
+    const { clock, state: { tasks, wayOut } } = this.#parts
+    const pool = this.#poolOf(wayOut!)
+    const remembered = new Set(tasks.list().flatMap(({ container }) => container?.lastEgressAddress ?? []))
+    const address = pool.allocatePreferring(clock.nowMs(), tasks.get(taskId)?.container?.lastEgressAddress, remembered)
+    this.#update({ lastGiven: Number(pool.last.value) })
     return {
       interface: device,
       address: address.toString(),
@@ -157,10 +163,11 @@ export class Egress implements HostFeature {
   /** Creates or repairs the task's veth pair. After a failure, which `problem()` reports, the task runs without egress. */
   async attach(task: TaskRecord): Promise<void> {
     const { host, policy, reconciler, state } = this.#parts
-    if (task.wayOut === null || state.wayOut === null) return
+    if (task.wayOut === null || state.wayOut === null) return this.#flows.clearFor(task)
     const [netns, plug, network, wantsIpv6] = [netnsOf(task), task.wayOut, state.wayOut, this.hasIpv6(task)]
     if (!this.#isUsed[4] || (wantsIpv6 && !this.#isUsed[6])) reconciler.request()
     await reconciler.settled()
+    await this.#flows.clearFor(task)
     const isOpen = (family: Family): boolean => reconciler.errorOf(this.name, family) === null
     const isDualStack = wantsIpv6 && this.#hasIpv6 && isOpen(6)
     // Whoever created the namespace may have given it a default route.
@@ -175,7 +182,6 @@ export class Egress implements HostFeature {
       const isIpv6Only = isDualStack && this.isPublic[6] && !this.isPublic[4]
       await setPlug(host, netns, plug, gatewayOf(network), await reach(4, !isIpv6Only))
       if (task.boundPorts !== undefined && isOpen(4)) writeSysctl(['ipv4', 'conf', plug.device, 'route_localnet'], 1)
-      if (!task.complete) await this.#redirectFlows(task)
     } catch (error) {
       return this.#faults[4].tell('devices', error)
     }
@@ -192,7 +198,8 @@ export class Egress implements HostFeature {
   /** What attach() depends on, apart from the task's networks and the kernel. */
   inputsOf(task: TaskRecord): unknown {
     const { reconciler, state } = this.#parts
-    return [task.wayOut, state.wayOut, this.isPublic, this.#hasIpv6, this.#isUsed, reconciler.failures.length]
+    return [task.wayOut, state.wayOut && { ...state.wayOut, freedAddresses: undefined }, this.isPublic, this.#hasIpv6,
+      this.#isUsed, reconciler.failures.length]
   }
 
   /** Whether attach() can wait until its inputs or the devices change. The kernel does not report route_localnet. */
@@ -205,21 +212,10 @@ export class Egress implements HostFeature {
     const plug = task.wayOut
     if (plug === null || state.wayOut === null) return
     await removePlug(host, plug)
-    state.tasks.update(task, { wayOut: null })
+    const container = task.container && { ...task.container, lastEgressAddress: plug.address }
+    state.tasks.update(task, { wayOut: null, ...container && { container } })
     this.release(plug)
-    await this.#redirectFlows(task)
-  }
-
-  /** Waits for the rules of a container's ports. A UDP client that never pauses would keep its old destination. */
-  async #redirectFlows({ boundPorts, name }: TaskRecord): Promise<void> {
-    if (boundPorts === undefined) return
-    await this.#parts.reconciler.settled()
-    const ports = new Set(boundPorts.filter(({ protocol }) => protocol === 'udp').map(({ published }) => published))
-    if (ports.size === 0) return
-    const isLocal = (address: string): boolean =>
-      address.startsWith('127.') || this.#hostAddresses.some(one => one.address === address)
-    await forgetUdpFlows((address, port) => ports.has(port) && isLocal(address))
-      .catch(err => this.#parts.log.warn({ task: name, err }, 'failed to reset the UDP flows of published ports'))
+    if (task.boundPorts !== undefined) await this.#parts.reconciler.settled()
   }
 
   #queueSubnet(): void {
@@ -234,6 +230,7 @@ export class Egress implements HostFeature {
       if (isSame && this.#phase === 'running') return
       this.#phase = 'running'
       await reconciler.apply()
+      this.#flows.start()
     }).catch(err => log.error({ err }, 'failed to set up egress; will retry'))
   }
 

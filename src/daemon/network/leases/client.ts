@@ -3,7 +3,7 @@
 // as its endpoint does.
 import { ConflictError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
-import { macOf } from '../../../base/ip.ts'
+import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
@@ -15,7 +15,7 @@ import { followSubnets6, renumber } from './renumber.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskEndpoint } from '../../store/node-state.ts'
-import type { ExposureRecord } from '../../store/state.ts'
+import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { Attachment } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 
@@ -31,6 +31,7 @@ export const REQUEST_WAIT_MS = 10_000
 const REASON_MS = 300
 
 type Pending = Readonly<{ wanted: string | null; given: () => void }>
+type Answer = Readonly<{ address: string; lease: string } | { reason: string }>
 
 export class AddressClient {
   readonly #parts: Parts
@@ -44,6 +45,7 @@ export class AddressClient {
   readonly #moved = new Set<string>()
   #link: ClusterLink | null = null
   #isSettling = false
+  #caughtUpWith: ClusterLink | null = null
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -67,13 +69,12 @@ export class AddressClient {
     change: (granted: Attachment[]) => Promise<T>): Promise<T> {
     const keys: string[] = []
     try {
-      const granted = await Promise.all(wanted.map(one => this.#grant(one, keys)))
-      return await change(granted)
+      const grants = wanted.map(one => this.#grant(one, keys))
+      // A grant may make a second request after another has failed, and that must be withdrawn too.
+      await Promise.allSettled(grants)
+      return await change(await Promise.all(grants))
     } finally {
-      for (const key of keys) {
-        this.#pending.delete(key)
-        this.#changed.add(key)
-      }
+      for (const key of keys) this.#withdraw(key)
       this.follow()
     }
   }
@@ -83,6 +84,7 @@ export class AddressClient {
     const link = this.#parts.state.link
     if (link === null) return
     if (link !== this.#link) this.#watch(link)
+    if (link !== this.#caughtUpWith && link.isCaughtUp) this.#caughtUpWith = link
     const keys = this.#changed
     this.#changed = new Set()
     for (const key of keys) {
@@ -113,27 +115,68 @@ export class AddressClient {
   async #grant({ address6, ...asked }: Attachment, keys: string[]): Promise<Attachment> {
     const link = this.#parts.state.link
     const network = this.#parts.networks.find(asked.network)
+    const { last } = asked
     const one = address6 === undefined ? asked
       : { ...asked, address: requestedAddress(network, { address: asked.address, address6 }) }
     if (network.scope === 'local' || one.lease !== undefined) return one
     if (link === null) throw new ConflictError(`this node is leaving network "${network.name}"`)
-    const key = leaseKey(network.id,
-      { kind: 'ask', node: link.nodeId, request: makeObjectId() })
+    const newKey = (): string => leaseKey(network.id, { kind: 'ask', node: link.nodeId, request: makeObjectId() })
+    const ask = (key: string, wanted: string | null): Promise<Answer> => {
+      keys.push(key)
+      return this.#ask(link, network, key, wanted)
+    }
+    let answer: Answer | undefined
+    if (last !== undefined && (one.address ?? last.address) === last.address
+      && parsePrefix(network.subnet).hasHost(parseAddress(last.address))) {
+      const key = last.lease !== null && this.#isRenewable(link, last.lease) ? last.lease : newKey()
+      answer = await ask(key, last.address)
+      // Without a manager the start fails, and a later one asks for the same address.
+      const isRefused = 'reason' in answer ? link.records.leaseBook.allocatorOf(network.id) !== null
+        : answer.address !== (one.address ?? answer.address)
+      if (isRefused) {
+        this.#withdraw(key)
+        answer = undefined
+      }
+    }
+    answer ??= await ask(newKey(), one.address ?? null)
+    if ('reason' in answer) throw new ConflictError(answer.reason, { network: network.name })
+    if (network.encrypted === true) await link.sealing.awaitKey(network.id)
+    return { ...one, network: network.id, ...answer }
+  }
+
+  /**
+   * Whether to ask under the key of an earlier run. That takes no time while the lease is held, and a freed one is
+   * renewed even if a manager is missing. But outdated rows may show a lease as held whose address another task has.
+   */
+  #isRenewable(link: ClusterLink, key: string): boolean {
+    const parsed = parseLeaseKey(key)
+    if (parsed?.holder.kind !== 'ask' || parsed.holder.node !== link.nodeId) return false
+    if (!isHeld(link.records.leases.get(key))) return true
+    const allocator = link.records.leaseBook.allocatorOf(parsed.network)
+    return allocator === link.nodeId || (allocator !== null && (link.isCaughtUp || link === this.#caughtUpWith))
+  }
+
+  /** Requests a lease until withdraw() is called. @throws ConflictError if the allocator does not respond */
+  async #ask(link: ClusterLink, network: NetworkRecord, key: string, wanted: string | null): Promise<Answer> {
     const given = Promise.withResolvers<void>()
-    keys.push(key)
-    this.#pending.set(key, { wanted: one.address ?? null, given: given.resolve })
+    this.#pending.set(key, { wanted, given: given.resolve })
     this.#changed.add(key)
     this.follow()
     for (const waitMs of [REASON_MS, this.#parts.waitMs - REASON_MS]) {
       await settlesWithin(given.promise, waitMs)
       const lease = link.records.leases.get(key)
-      if (isHeld(lease) && network.encrypted === true) await link.sealing.awaitKey(network.id)
-      if (isHeld(lease)) return { ...one, network: network.id, address: lease.address, lease: key }
+      if (isHeld(lease)) return { address: lease.address, lease: key }
       const reason = link.records.leaseBook.lacksOf(network.id, this.#parts.clock.wallMs(),
         this.#parts.config.addresses.restSeconds * 1000).get(key)
-      if (reason !== undefined) throw new ConflictError(reason, { network: network.name })
+      if (reason !== undefined) return { reason }
     }
     throw lateError(link, network.id, network.name, this.#parts.waitMs)
+  }
+
+  /** The next follow() removes the request, unless an endpoint has its lease. */
+  #withdraw(key: string): void {
+    this.#pending.delete(key)
+    this.#changed.add(key)
   }
 
   /** The write that brings the request for a lease up to date, if any. An endpoint asks for what it has. */

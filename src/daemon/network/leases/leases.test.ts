@@ -12,6 +12,7 @@ import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import type { Networks } from '../networks/networks.ts'
+import type { Attachment } from '../networks/views.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
@@ -91,17 +92,24 @@ class Node {
     this.state.set({ link })
     const parts = { log: pino({ level: 'silent' }), state: this.state, clock: world.clock,
       config: { addresses: { restSeconds: REST_SECONDS } } }
-    const networks = { find: () => ({ id: 'net', name: 'mynet', scope: 'swarm' }) }
+    const networks = { find: () => ({ id: 'net', name: 'mynet', scope: 'swarm', ...world.records.networks.get('net') }) }
     this.leases = new Leases(parts, networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
   }
 
   /** As `tapmesh run` does it; answers the address. */
-  run(address?: string): Promise<string> {
-    return this.leases.client.with([{ network: 'mynet', address }], async ([given]) => {
+  run(address?: string, last?: Attachment['last']): Promise<string> {
+    return this.leases.client.with([{ network: 'mynet', address, last }], async ([given]) => {
       const endpoint = { ...this.state.nextPort(), network: 'net', address: given!.address, lease: given!.lease }
       this.state.tasks.add({ id: `task${endpoint.portId}`, endpoints: [endpoint as EndpointRecord] } as TaskRecord)
       return given!.address!
     })
+  }
+
+  /** Removes the newest task, and returns what a container would remember of it. */
+  stop(): EndpointRecord {
+    const task = this.state.tasks.list().at(-1)!
+    this.state.tasks.delete(task)
+    return task.endpoints[0]!
   }
 }
 
@@ -173,6 +181,61 @@ test('the address of a removed task can be named again at once', async t => {
   await delay(REQUEST_WAIT_MS - 100)
   await world.pass(FREE_DELAY_MS)
   t.is(await again, '10.0.1.77')
+})
+
+for (const pausesMs of [[], [0], [0, FREE_DELAY_MS], [0, FREE_DELAY_MS, REST_SECONDS * 1000]]) {
+  test(`containers get their addresses back in any order, after pauses of [${pausesMs}] ms`, async t => {
+    const world = new World(t, '10.0.1.0/29', MANAGERS)
+    const node = world.nodes.get('w')!
+    for (let n = 0; n < 5; n += 1) await node.run()
+    const stopped = Array.from({ length: 5 }, () => node.stop())
+    for (const ms of pausesMs) await world.pass(ms)
+    t.deepEqual(await Promise.all(stopped.map(last => node.run(undefined, last))), stopped.map(one => one.address))
+    await world.pass(FREE_DELAY_MS)
+    t.is(Object.keys(world.held()).length, 5)
+  })
+}
+
+for (const pauseMs of [0, REST_SECONDS * 1000]) {
+  test(`a container whose address was taken gets another, unless it specifies it (${pauseMs} ms)`, async t => {
+    const world = new World(t, '10.0.1.0/24', MANAGERS)
+    const node = world.nodes.get('w')!
+    await node.run()
+    const last = node.stop()
+    await world.nodes.get('m')!.run()
+    for (const ms of [0, FREE_DELAY_MS, pauseMs]) await world.pass(ms)
+    await world.nodes.get('m')!.run(last.address)
+    t.is(await node.run(undefined, last), '10.0.1.4')
+    node.stop()
+    for (const ms of [0, FREE_DELAY_MS]) await world.pass(ms)
+    await t.throwsAsync(node.run(last.address, last), { message: /10\.0\.1\.2 is already in use/ })
+    await world.pass(0)
+    t.is(world.records.requests.size, 2)
+  })
+}
+
+test('a container keeps its address while a manager is missing, but not in another subnet', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  for (let n = 0; n < 8; n += 1) await node.run()
+  const stopped = Array.from({ length: 8 }, () => node.stop())
+  const { nodes } = world.records
+  nodes.set('o', { ...nodes.get('o')!, hidden: true })
+  for (const ms of [0, FREE_DELAY_MS]) await world.pass(ms)
+  t.deepEqual(await Promise.all(stopped.map(last => node.run(undefined, last))), stopped.map(one => one.address))
+  t.regex(await node.run(undefined, { address: '10.7.0.2', lease: null }), /^10\.0\.1\./)
+})
+
+test('a node that has not caught up does not rely on a lease that it has stored', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  node.isCaughtUp = false
+  await node.run()
+  const last = node.stop()
+  const again = node.run(undefined, last)
+  for (const ms of [0, FREE_DELAY_MS]) await world.pass(ms)
+  t.is(await again, last.address)
+  t.not(node.stop().lease, last.lease)
 })
 
 test('a full network says so on every node, and has room again after the rest', async t => {

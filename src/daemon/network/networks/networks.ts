@@ -214,10 +214,10 @@ export class Networks {
   }
 
   /**
-   * Take an address of a network of this node alone, the one asked for or the next;
+   * Take an address of a network of this node alone, the one asked for, a container's last, or the next;
    * releaseAddress() gives it back. In a network of the cluster it must have been given by a lease.
    */
-  takeAddress(network: NetworkRecord, wanted: Pick<Attachment, 'address' | 'lease'>,
+  takeAddress(network: NetworkRecord, wanted: Pick<Attachment, 'address' | 'last' | 'lease'>,
   ): Pick<EndpointRecord, 'address' | 'lease'> {
     const { address: named, lease } = wanted
     const pool = this.#pools.get(network.id)
@@ -230,9 +230,13 @@ export class Networks {
       pool.claim(parseAddress(named))
       return { address: named, lease: null }
     }
+    const { clock, state } = this.#parts
     const range = network.bridge?.ipRange
-    const address = pool.allocate(this.#parts.clock.nowMs(), undefined, range ? parsePrefix(range) : undefined)
-    this.#parts.state.networks.update(network, { lastGiven: toUint32(address) })
+    const remembered = new Set(state.tasks.list()
+      .flatMap(({ container }) => container?.networks.find(one => one.network === network.id)?.last?.address ?? []))
+    const address = pool.allocatePreferring(clock.nowMs(), wanted.last?.address, remembered,
+      range ? parsePrefix(range) : undefined)
+    state.networks.update(network, { lastGiven: toUint32(pool.last) })
     return { address: address.toString(), lease: null }
   }
 

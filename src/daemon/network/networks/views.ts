@@ -156,6 +156,8 @@ export type Attachment = EndpointNames & Readonly<{
   /** Only in requests: it selects `address`. */
   address6?: string | undefined
   lease?: string | undefined
+  /** What a container had in its last run. It gets that address again if it is free. */
+  last?: Readonly<{ address: string; lease: string | null }> | undefined
   /** What the task calls its device; absent: the next of eth0, eth1, … */
   interface?: string | undefined
 }>

@@ -39,7 +39,13 @@ export function followGatewayTasks(state: NodeState, { selected }: NodePolicies,
   }
   selected.watch(id => update(id, tasks.get(id)?.addresses))
   state.tasks.watch(id => update(id))
-  state.watch('wayOut', () => selected.forEach((_, id) => update(id)))
+  // The record also changes whenever a task starts or stops; another subnet comes with another ID.
+  let egressId = state.wayOut?.id
+  state.watch('wayOut', () => {
+    if (state.wayOut?.id === egressId) return
+    egressId = state.wayOut?.id
+    selected.forEach((_, id) => update(id))
+  })
   state.networks.watch((id, after, before) => {
     if (isDeepStrictEqual([after?.subnet, after?.subnet6], [before?.subnet, before?.subnet6])) return
     for (const { task } of state.endpointsIn(id).values()) update(task.id)

@@ -1,0 +1,161 @@
+// Deletes the host's conntrack entries that would misdirect traffic. NAT rules apply only to the first packet of a flow,
+// and a peer that keeps sending keeps its entry alive.
+//
+// Each pass reads the whole table, so it serves all tasks that have stopped since the previous one.
+import { type IpAddress, parseIp, parsePrefix, Prefix } from '../../../base/ip.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import { Turns } from '../../../base/turns.ts'
+import type { Index } from '../../../base/watched-map.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { deleteFlows, type Flow, type Tuple } from '../../../kernel/firewall/conntrack.ts'
+import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import type { BoundPort } from '../../store/container-record.ts'
+import type { PlugRecord, TaskRecord } from '../../store/state.ts'
+import type { HostAddress } from '../host/facts.ts'
+import { isOwnDevice, isTaskDevice } from '../host/names.ts'
+import { address6Of } from '../networks/gateway-subnet.ts'
+import type { Needs } from '../parts.ts'
+
+type Parts =
+  & Needs<'clock' | 'log' | 'state'>
+  & Readonly<{ reconciler: Readonly<{ settled(): Promise<void> }>; hostAddresses: () => readonly HostAddress[] }>
+
+/** The pause after a pass is this long, or PAUSE_FACTOR times as long as the pass, unless a task waits for the next. */
+export const PAUSE_MS_MIN = 1000
+const PAUSE_FACTOR = 10
+const LOOPBACK = parsePrefix('127.0.0.0/8')
+
+export class StaleFlows {
+  readonly #parts: Parts
+  /** Addresses that tasks have released. They are stored, so that the next daemon finishes the work. */
+  readonly #freed: Set<string>
+  /** Ports that may have flows from before their rules, by the egress interface of that run of the container. */
+  readonly #publishing = new Map<PlugRecord, readonly BoundPort[]>()
+  readonly #usersOf: Index<TaskRecord>
+  readonly #turns = new Turns(1)
+  readonly #timer: Throttle
+  #phase: 'created' | 'running' | 'stopped' = 'created'
+  #pausedUntilMs = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#freed = new Set(parts.state.wayOut?.freedAddresses)
+    this.#usersOf = parts.state.tasks.index(({ wayOut }) => wayOut?.address ?? null)
+    this.#timer = new Throttle(parts.clock, () => void this.#turns.run(() => this.#pass()))
+    parts.state.tasks.watch((_, after, before) => this.#notice(after, before))
+  }
+
+  /** Call it when the rules of the adopted tasks are in place. */
+  start(): void {
+    if (this.#phase === 'created') this.#phase = 'running'
+    this.#schedule()
+  }
+
+  stop(): void {
+    this.#phase = 'stopped'
+    this.#timer.close()
+  }
+
+  /** Call it before the task can send. Later, its own entries could not be told from those of the last owner. */
+  async clearFor(task: TaskRecord): Promise<void> {
+    // TCP retransmits, so its ports can wait for the next pass.
+    const isNeeded = (): boolean =>
+      (!task.complete && task.wayOut !== null
+        && this.#publishing.get(task.wayOut)?.some(({ protocol }) => protocol === 'udp') === true)
+      || (this.#freed.size > 0 && this.#addressesOf(task).some(address => this.#freed.has(address)))
+    if (isNeeded()) await this.#turns.run(async () => isNeeded() && this.#pass())
+  }
+
+  #notice(after: TaskRecord | undefined, before: TaskRecord | undefined): void {
+    if (after?.wayOut === before?.wayOut && after?.endpoints === before?.endpoints) return
+    if (after?.boundPorts !== undefined && after.wayOut !== null && before?.wayOut == null) {
+      this.#publishing.set(after.wayOut, after.boundPorts)
+    }
+    if (before !== undefined) {
+      const kept = after === undefined ? [] : this.#addressesOf(after)
+      for (const address of this.#addressesOf(before)) if (!kept.includes(address)) this.#freed.add(address)
+      this.#save()
+    }
+    this.#schedule()
+  }
+
+  /** Those for which the host forwards packets. */
+  #addressesOf({ endpoints, routed, wayOut: plug }: TaskRecord): string[] {
+    const { networks, wayOut } = this.#parts.state
+    if (plug !== null && wayOut !== null) return [plug.address, address6Of(wayOut, plug.address)]
+    return routed !== true ? [] : endpoints.flatMap(({ address, network: id }) => {
+      const network = networks.get(id)
+      return network?.subnet6 === undefined ? [address] : [address, ipv6Of(network, address)!]
+    })
+  }
+
+  #save(): void {
+    const { state } = this.#parts
+    if (state.wayOut === null) return
+    state.set({ wayOut: { ...state.wayOut, freedAddresses: this.#freed.size === 0 ? undefined : [...this.#freed] } })
+  }
+
+  #schedule(): void {
+    if (this.#phase !== 'running' || this.#freed.size + this.#publishing.size === 0) return
+    this.#timer.callIn(Math.max(0, this.#pausedUntilMs - this.#parts.clock.nowMs()))
+  }
+
+  /** Never rejects: a task starts even if the table cannot be read. */
+  async #pass(): Promise<void> {
+    const { clock, log, reconciler } = this.#parts
+    const [freed, publishing] = [[...this.#freed], [...this.#publishing]]
+    if (freed.length + publishing.length === 0) return
+    this.#pausedUntilMs = Infinity
+    this.#timer.cancel()
+    await reconciler.settled() // or the old rules would create the same entries again
+    const beganMs = clock.nowMs()
+    try {
+      const tests = [this.#testOfAddresses(freed), this.#testOfPorts(publishing.flatMap(([, ports]) => ports))]
+      await deleteFlows(flow => this.#phase !== 'stopped' && tests.some(isStale => isStale(flow)))
+    } catch (err) {
+      log.warn({ err }, 'failed to delete stale conntrack entries; some peers may not reach restarted tasks')
+    }
+    if (this.#phase === 'stopped') return
+    for (const address of freed) this.#freed.delete(address)
+    for (const [plug] of publishing) this.#publishing.delete(plug)
+    this.#save()
+    this.#pausedUntilMs = clock.nowMs() + Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (clock.nowMs() - beganMs))
+    this.#schedule()
+  }
+
+  /** The two sources are the real ends of a flow, whatever NAT it has. */
+  #testOfAddresses(freed: readonly string[]): (flow: Flow) => boolean {
+    // While no daemon ran, another program such as Docker may have taken the subnet.
+    const foreign = this.#parts.hostAddresses().filter(({ device }) => !isOwnDevice(device) && !isTaskDevice(device))
+      .flatMap(({ address, prefix }) => Prefix.tryParse(`${address}/${prefix}`) ?? [])
+    const values = new Set(freed.map(parseIp).filter(address => !foreign.some(subnet => subnet.contains(address)))
+      .map(({ value }) => value))
+    return ({ original, reply }) => values.has(original.source.value) || values.has(reply.source.value)
+  }
+
+  /**
+   * A flow is stale if its packets to a published port end at the host, or at an address that no task has. A TCP
+   * connection with replies is not: a program of the host may still serve it after closing its listener.
+   */
+  #testOfPorts(bound: readonly BoundPort[]): (flow: Flow) => boolean {
+    const { hostAddresses, state } = this.#parts
+    if (bound.length === 0) return () => false
+    const ports = Map.groupBy(bound, ({ published }) => published)
+    const own = new Set(hostAddresses().map(({ address }) => address))
+    const subnet = parsePrefix(state.wayOut!.subnet)
+    const isLocal = (address: IpAddress): boolean => LOOPBACK.contains(address) || own.has(String(address))
+    const isUnused = (address: IpAddress): boolean =>
+      subnet.contains(address) && this.#usersOf(String(address)).size === 0
+    const isLost = (protocol: BoundPort['protocol'], to: Tuple, receiver: IpAddress): boolean => {
+      const isPublished = ({ hostIp = '0.0.0.0', ...port }: BoundPort): boolean =>
+        port.protocol === protocol
+        && (hostIp === '0.0.0.0' ? isLocal(to.destination) : hostIp === String(to.destination))
+      return receiver.family === 4 && ports.get(to.destinationPort)?.some(isPublished) === true
+        && (isLocal(receiver) || isUnused(receiver))
+    }
+    return ({ hasReply, original, protocol, reply }) =>
+      protocol === PROTOCOL_UDP
+        ? isLost('udp', original, reply.source) || isLost('udp', reply, original.source)
+        : protocol === PROTOCOL_TCP && !hasReply && isLost('tcp', original, reply.source)
+  }
+}
