@@ -10,8 +10,9 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  * 2. The second build of 0.1.0.
  * 3. The third build of 0.1.0.
  * 4. 0.2.0: the options of a service are stored as fields.
+ * 5. More than 8 networks for a service, and permitted addresses.
  */
-export const FEATURE_LEVEL = 4
+export const FEATURE_LEVEL = 5
 
 /** The level of 0.1.0, at which a cluster can be held. */
 export const DOWNGRADE_LEVEL = 3
@@ -47,6 +48,10 @@ export const FEATURES = {
   nodeMajority: 4,
   /** Egress rules by domain name. */
   fqdn: 4,
+  /** Services with more than 8 networks. */
+  manyNetworks: 5,
+  /** Source addresses that a task may use besides its own. */
+  permittedAddresses: 5,
 } as const
 export type Feature = keyof typeof FEATURES
 

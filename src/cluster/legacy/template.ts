@@ -10,6 +10,7 @@ import { present } from '../../base/present.ts'
 import type { ServiceSpec, ServiceTemplate, TemplateIdentity } from '../services/rows.ts'
 import { basicTaskOf, partsOf } from '../services/shown-spec.ts'
 import { shownConstraint } from '../services/spec/constraints.ts'
+import { laterFeatures } from '../services/spec/levels.ts'
 import { isHostGateway, optionsOf, serviceOptions } from '../services/spec/task-options.ts'
 import { type Capability, LEGACY_OPTIONS, levelOfCapability, requiredBy, requirementOf } from './capabilities.ts'
 
@@ -38,10 +39,11 @@ export function legacyIds(task: ServiceTemplate): readonly string[] {
   return hashes.get(task)!
 }
 
-/** The names of the options that nodes below level 4 lack. */
+/** The names of the options and other features that nodes below level 4 lack. */
 export function newerOptions(task: ServiceTemplate): string[] {
   const names = Object.keys(optionsOf(serviceOptions, task)).filter(name => !LEGACY_OPTIONS.some(one => one === name))
-  return task.hosts?.some(isHostGateway) === true ? [...names, 'host-gateway'] : names
+  if (task.hosts?.some(isHostGateway) === true) names.push('host-gateway')
+  return [...new Set([...names, ...laterFeatures(task).keys()])]
 }
 
 /**

@@ -6,6 +6,7 @@ import { capabilitiesOf, isLegacy, legacyTemplate, newerOptions } from '../legac
 import { FORMER_IDS_MAX, type ServiceSpec, type ServiceTemplate } from './rows.ts'
 import { dockerApiOf } from './spec/docker-socket.ts'
 import { hasSameTasks } from './spec/effect.ts'
+import { fieldsLevel, laterFeatures } from './spec/levels.ts'
 import { idsOf, newTemplateId } from './templates.ts'
 
 /** What a template needs because of its networks, secrets and configs. */
@@ -33,6 +34,7 @@ function neededLevels(task: ServiceTemplate, needs: OuterNeeds): Map<string, num
       [one.replace('option.', ''), levelOfCapability(one)] as const
     ),
     ...newerOptions(task).map(name => [name, FEATURES.serviceFields] as const),
+    ...laterFeatures(task),
   ])
 }
 
@@ -45,7 +47,7 @@ export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | un
   const isSame = before !== undefined && hasSameTasks(task, before)
   if (level >= FEATURES.serviceFields || newerOptions(task).length > 0) {
     const needsCipher = needs.includes('sealing') || undefined
-    const own = { ...task, identity: { id: newTemplateId(task), level: FEATURES.serviceFields, needsCipher } }
+    const own = { ...task, identity: { id: newTemplateId(task), level: fieldsLevel(task), needsCipher } }
     return isSame ? withIdsOf(own, before) : own
   }
   // Older nodes would take another spelling for another template.
@@ -54,7 +56,7 @@ export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | un
   return isSame ? { ...legacy, identity: { ...legacy.identity!, formerIds: inheritedIds(before) } } : legacy
 }
 
-/** A template of level 4 for which the tasks of `earlier` are up to date. */
+/** A template of level 4 or higher for which the tasks of `earlier` are up to date. */
 export function withIdsOf(task: ServiceTemplate, earlier: ServiceTemplate): ServiceTemplate {
   const [id, ...others] = inheritedIds(earlier)
   const { level, needsCipher } = task.identity!

@@ -1,5 +1,5 @@
 // A field added here is part of requests, service specs, task records and inspection, and needs feature level 4 unless
-// cluster/legacy lists it. An absent field means the default. Its other forms are in api/options/table.ts.
+// cluster/legacy or levels.ts lists it. An absent field means the default. Its other forms are in api/options/table.ts.
 import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
 import { oneOf, text, whole } from '../../../base/schemas.ts'

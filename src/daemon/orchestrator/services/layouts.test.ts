@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { ServiceIndex } from '../../../cluster/services/service-index.ts'
+import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import { LEGACY_OPTIONS } from '../../../cluster/legacy/capabilities.ts'
 import { withNextIteration } from '../../../cluster/services/identity.ts'
 import { type ServiceSpec } from '../../../cluster/services/rows.ts'
@@ -134,7 +135,7 @@ test('a row with a damaged option, or of a later level, is not understood', t =>
   const damaged = structuredClone(FULL.row)
   damaged.spec.task.constraints.push('node.labels.tapmesh.value.init.1!=x')
   const later = rowOf(plan(FULL.input, 4))
-  later.service.task.identity.level = 5
+  later.service.task.identity.level = FEATURE_LEVEL + 1
   t.deepEqual([damaged, later].map(row => serviceRow.safeParse(row).success), [false, false])
 })
 
