@@ -4,11 +4,14 @@ import {
   MEMBER_NEXT, MEMBER_PROMISCUOUS, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORK_STRICT, PORT_NEXT,
   PORT_PROMISCUOUS,
 } from './fib/image.ts'
+import { isUnfiltered, WHOLE_NETWORK } from './fib/permits.ts'
 import { memberWord, networkWord, portWord } from './fib/tables.ts'
 import { flowHash, type Frame } from './frame.ts'
 import { tunnel } from './offload/gso.ts'
 import { deliver, outerTos, type Plane } from './plane.ts'
 import { mayReceive } from './policy/guard.ts'
+
+const ENDPOINT_MAC_HIGH = 0x0242
 
 /**
  * Send plane.frame, whose receiver nobody knows, wherever that may be: behind a promiscuous port or
@@ -16,7 +19,9 @@ import { mayReceive } from './policy/guard.ts'
  */
 export function floodUnknown(plane: Plane, from: number, network: number): number {
   const isStrict = networkWord(plane.tables, network, NETWORK_STRICT) !== 0
-  return floodPorts(plane, from, network, true) + floodTunnel(plane, network, isStrict)
+  // An unfiltered port may have any MAC. One with the prefix of endpoints is that of a removed one.
+  const isForAll = plane.frame.destinationHigh !== ENDPOINT_MAC_HIGH && isUnfiltered(plane.tables, network, WHOLE_NETWORK)
+  return floodPorts(plane, from, network, !isForAll) + floodTunnel(plane, network, isStrict)
 }
 
 /**

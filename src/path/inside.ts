@@ -91,6 +91,7 @@ function switchFromPort(plane: Plane, slot: number, at: number, lengthOctets: nu
   const fault = portSourceFault(plane, slot, network)
   if (fault >= 0) return drop(plane, fault)
   if (fault === IS_UNKNOWN) {
+    plane.isSingle = false // a cached frame would not refresh the entry
     learn(plane.learned, networkWord(tables, network, NETWORK_VNI),
       networkWord(tables, network, NETWORK_LEARNED_MAX), frame.sourceHigh, frame.sourceLow, slot, 0,
       plane.nowSeconds)

@@ -17,6 +17,7 @@ import { COUNT_NAMES, type Counters, DROP_NAMES, GAUGE_LEARNED, makeCounters } f
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from './engine.ts'
 import type { News } from './fdb/updates.ts'
 import { buildTables, type ImageRows } from './fib/image.test-kit.ts'
+import type { PermitRow } from './fib/rows.ts'
 import type { Station, Words4 } from './frames.test-kit.ts'
 import { LAB_IPV6 } from './ipv6.test-kit.ts'
 import { adoptTables, makePlane, makeWritesWait, type Plane } from './plane.ts'
@@ -58,6 +59,7 @@ export type EndpointOptions = {
   promiscuous?: boolean
   mac?: string
   role?: 'published' | 'host'
+  permit?: PermitRow
 }
 
 /** A task's end of a port. */
@@ -175,7 +177,7 @@ export class LabHost {
     this.waiter.makeWatched(TOKEN_FIRST_PORT + slot, port.inbound)
     const endpoint = new LabEndpoint(address, mac, slot, port)
     this.rows.ports.push({ id: slot + 1, slot, network, macHigh, macLow,
-      address: parseIpv4(address), promiscuous,
+      address: parseIpv4(address), promiscuous, permit: options.permit,
       ...options.role && { role: options.role } })
     this.adopt()
     return endpoint
@@ -258,7 +260,7 @@ export class Lab {
       const others = this.hosts.filter(other => other !== host)
       host.rows.remotes = others.flatMap(other => other.rows.ports.map(port => ({
         network: port.network, macHigh: port.macHigh, macLow: port.macLow, address: port.address,
-        member: other.address,
+        member: other.address, permit: port.permit,
       })))
       for (const member of host.rows.members) {
         const other = others.find(one => one.address === member.address)

@@ -21,7 +21,8 @@ import {
   NETWORK_STRICT, NOWHERE, PLACE_GATEWAY, PORT_ROLE, ROLE_PUBLISHED, STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from './fib/image.ts'
 import { ipv4OfIpv6, NOT_DERIVED } from './fib/ipv6.ts'
-import { findStation, findStationByAddress, networkWord, portWord, stationWord } from './fib/tables.ts'
+import { hasPermits } from './fib/permits.ts'
+import { findStation, findStationByAddress, networkWord, portWord, stationWord, type Tables } from './fib/tables.ts'
 import { floodUnknown } from './flood.ts'
 import type { Frame } from './frame.ts'
 import { deliver, drop, type Plane, sendTo } from './plane.ts'
@@ -38,7 +39,7 @@ export function switchArp(plane: Plane, slot: number, network: number): boolean 
   const target = arpTargetAddress(view, frame.l3At)
   const owner = findStationByAddress(tables, network, target)
   if (owner < 0) {
-    if (networkWord(tables, network, NETWORK_STRICT) === 0) return false
+    if (!knowsAllAddresses(tables, network)) return false
     // "I have this address" is no question: RFC 5227 section 3.
     if (arpSenderAddress(view, frame.l3At) === target) return false
     if (floodUnknown(plane, slot, network) === 0) drop(plane, DROP_UNKNOWN_ADDRESS)
@@ -70,7 +71,7 @@ export function switchSolicitation(plane: Plane, slot: number, network: number):
   if (target === NOT_DERIVED) return answerForLinkLocal(plane, slot, network)
   const owner = findStationByAddress(tables, network, target)
   if (owner < 0) {
-    if (networkWord(tables, network, NETWORK_STRICT) === 0 || !isGroupMac(view, frame.at)) return false
+    if (!knowsAllAddresses(tables, network) || !isGroupMac(view, frame.at)) return false
     if (floodUnknown(plane, slot, network) === 0) drop(plane, DROP_UNKNOWN_ADDRESS)
     return true
   }
@@ -91,6 +92,11 @@ export function findAsked(plane: Plane, network: number): number {
   }
   const target = isSolicitation(view, frame) ? ipv4OfIpv6(tables, network, view, frame.l4At + NDP_TARGET) : NOT_DERIVED
   return target === NOT_DERIVED ? -1 : findStationByAddress(tables, network, target)
+}
+
+/** Except for those behind promiscuous endpoints. */
+function knowsAllAddresses(tables: Tables, network: number): boolean {
+  return networkWord(tables, network, NETWORK_STRICT) !== 0 && !hasPermits(tables, network)
 }
 
 function isSolicitation(view: DataView, frame: Frame): boolean {

@@ -1,13 +1,15 @@
 // hot: source guard: who may send from which MAC and address. An endpoint sends from its own, unless
 // it is promiscuous. Of what a VTEP sends, the control plane gives MACs and addresses to endpoints,
 // and no frame takes one away: not in any network, and in a strict one (those of a cluster) nobody
-// sends from what was not given, but from behind a promiscuous endpoint.
-import { arpOperation, arpSenderAddress, arpSenderMacHigh, arpSenderMacLow } from '../wire/arp.ts'
-import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isVlanTag, macHigh, macLow } from '../wire/ether.ts'
+// sends from what was not given, but from behind a promiscuous endpoint or with a permit: second-address.ts.
+import { ARP_SENDER_ADDRESS, arpOperation, arpSenderAddress, arpSenderMacHigh, arpSenderMacLow } from '../wire/arp.ts'
+import {
+  ETHER_SOURCE, ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isVlanTag, macHigh, macLow,
+} from '../wire/ether.ts'
 import {
   ICMPV6_NEIGHBOUR_ADVERTISEMENT, ICMPV6_REDIRECT, ICMPV6_ROUTER_ADVERTISEMENT, ICMPV6_ROUTER_SOLICITATION, icmpType,
 } from '../wire/icmp.ts'
-import { ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP } from '../wire/ipv4.ts'
+import { IPV4_SOURCE, ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP } from '../wire/ipv4.ts'
 import {
   hasIpv6FragmentHeader, IPV6_SOURCE, ipv6Upper, isIpv6Unspecified, linkLocalMacHigh, linkLocalMacLow, PROTOCOL_ICMPV6,
 } from '../wire/ipv6.ts'
@@ -22,12 +24,19 @@ import {
   PORT_MAC_LOW, PORT_PROMISCUOUS, STATION_ADDRESS, STATION_PLACE,
 } from './fib/image.ts'
 import { hasIpv6, ipv4OfIpv6, NOT_DERIVED } from './fib/ipv6.ts'
+import { isUnfiltered } from './fib/permits.ts'
 import {
   findStation, findStationByAddress, isBalanced, memberWord, networkWord, portWord, stationWord,
   type Tables,
 } from './fib/tables.ts'
 import type { Frame } from './frame.ts'
 import type { Plane } from './plane.ts'
+import { mayUse } from './second-address.ts'
+import { noteSpoofed } from './trace/spoofed.ts'
+
+const MAC_BYTES = 6
+const IPV4_BYTES = 4
+const IPV6_BYTES = 16
 
 /** The source MAC was given to who sends from it. */
 const IS_GIVEN = -1
@@ -61,26 +70,38 @@ function asPortFault(fault: number): number {
     ? DROP_SPOOFED_ADDRESS : fault
 }
 
-/** The reason to drop what does not come from the endpoint's own addresses, or -1. */
+/** As portSourceFault(), for an endpoint that is not promiscuous. */
 function ownSourceFault(plane: Plane, slot: number, network: number, frame: Frame): number {
   const { tables } = plane
-  const view = plane.ring.view
   const high = portWord(tables, slot, PORT_MAC_HIGH)
   const low = portWord(tables, slot, PORT_MAC_LOW)
-  if (frame.sourceHigh !== high || frame.sourceLow !== low) return DROP_SPOOFED_MAC
+  if (frame.sourceHigh === high && frame.sourceLow === low) return ownAddressFault(plane, slot, network, frame)
+  if (!isUnfiltered(tables, network, portWord(tables, slot, PORT_ADDRESS))
+    || findStation(tables, network, frame.sourceHigh, frame.sourceLow) >= 0) {
+    noteSpoofed(plane, slot, frame.at + ETHER_SOURCE, MAC_BYTES)
+    return DROP_SPOOFED_MAC
+  }
+  const fault = ownAddressFault(plane, slot, network, frame)
+  return fault >= 0 ? fault : IS_UNKNOWN
+}
+
+/** The reason to drop what comes from neither the endpoint's own addresses nor permitted ones, or -1. */
+function ownAddressFault(plane: Plane, slot: number, network: number, frame: Frame): number {
+  const { tables } = plane
+  const view = plane.ring.view
   if (frame.etherType === ETHERTYPE_IPV4) {
     if (frame.ipHeaderOctets === 0) return DROP_MALFORMED
     const own = ipv4Source(view, frame.l3At) === portWord(tables, slot, PORT_ADDRESS)
-    return own ? -1 : DROP_SPOOFED_ADDRESS
+    return own ? -1 : portIpv4Fault(plane, slot, network, frame.l3At + IPV4_SOURCE)
   }
-  if (frame.etherType === ETHERTYPE_ARP) return ownArpFault(plane, slot, frame)
+  if (frame.etherType === ETHERTYPE_ARP) return ownArpFault(plane, slot, network, frame)
   if (frame.etherType === ETHERTYPE_IPV6) {
     return asPortFault(ipv6Fault(plane, network, slot, false, portWord(tables, slot, PORT_ADDRESS)))
   }
   return isVlanTag(frame.etherType) ? DROP_TOO_MANY_TAGS : -1
 }
 
-function ownArpFault(plane: Plane, slot: number, frame: Frame): number {
+function ownArpFault(plane: Plane, slot: number, network: number, frame: Frame): number {
   const view = plane.ring.view
   if (arpOperation(view, frame.l3At, frame.l3Octets) < 0) return DROP_MALFORMED
   if (arpSenderMacHigh(view, frame.l3At) !== frame.sourceHigh
@@ -88,7 +109,11 @@ function ownArpFault(plane: Plane, slot: number, frame: Frame): number {
   const sender = arpSenderAddress(view, frame.l3At)
   // A probe before an address is taken has sender 0: RFC 5227 section 1.1.
   const own = sender === 0 || sender === portWord(plane.tables, slot, PORT_ADDRESS)
-  return own ? -1 : DROP_SPOOFED_ADDRESS
+  return own ? -1 : portIpv4Fault(plane, slot, network, frame.l3At + ARP_SENDER_ADDRESS)
+}
+
+function portIpv4Fault(plane: Plane, slot: number, network: number, at: number): number {
+  return asPortFault(ipv4Fault(plane, network, slot, false, portWord(plane.tables, slot, PORT_ADDRESS), at))
 }
 
 /**
@@ -131,17 +156,40 @@ function addressFault(plane: Plane, network: number, place: number, isPromiscuou
     if (frame.ipHeaderOctets === 0) return DROP_MALFORMED
     const address = ipv4Source(view, frame.l3At)
     if (station >= 0 && stationWord(tables, station, STATION_ADDRESS) === address) return -1
-    return ownerFault(tables, place, isPromiscuous, findStationByAddress(tables, network, address))
+    return ipv4Fault(plane, network, place, isPromiscuous, addressOf(tables, station), frame.l3At + IPV4_SOURCE)
   }
   if (frame.etherType === ETHERTYPE_ARP) {
     return arpFault(plane, network, place, isPromiscuous, station)
   }
   if (frame.etherType === ETHERTYPE_IPV6) {
-    return ipv6Fault(plane, network, place, isPromiscuous,
-      station < 0 ? NOT_DERIVED : stationWord(tables, station, STATION_ADDRESS))
+    return ipv6Fault(plane, network, place, isPromiscuous, addressOf(tables, station))
   }
   // Its receiver would find what the tags hide: the address of another, perhaps.
   return isVlanTag(frame.etherType) ? DROP_TOO_MANY_TAGS : -1
+}
+
+function addressOf(tables: Tables, station: number): number {
+  return station < 0 ? NOT_DERIVED : stationWord(tables, station, STATION_ADDRESS)
+}
+
+/** As secondAddressFault(), for an IPv4 address. */
+function ipv4Fault(plane: Plane, network: number, place: number, isPromiscuous: boolean, own: number,
+  at: number): number {
+  const owner = findStationByAddress(plane.tables, network, plane.ring.view.getInt32(at))
+  return secondAddressFault(plane, network, place, isPromiscuous, own, owner, at, IPV4_BYTES)
+}
+
+/**
+ * As ownerFault(), for the address at `at`, which does not go with the source MAC.
+ * @param own the IPv4 address that does, or NOT_DERIVED
+ * @param owner the station that has the address, or -1
+ */
+function secondAddressFault(plane: Plane, network: number, place: number, isPromiscuous: boolean, own: number,
+  owner: number, at: number, bytes: number): number {
+  const fault = ownerFault(plane.tables, place, isPromiscuous, owner)
+  if (fault < 0 || (owner < 0 && mayUse(plane, network, own, at, bytes === IPV6_BYTES))) return -1
+  if (place >= 0) noteSpoofed(plane, place, at, bytes)
+  return fault
 }
 
 /** Who sends from `place` has the station, or it is nobody's (-1) and may be used from there. */
@@ -165,7 +213,7 @@ function arpFault(plane: Plane, network: number, place: number, isPromiscuous: b
   // A probe before an address is taken has sender 0: RFC 5227 section 1.1.
   if (sender === 0) return -1
   if (station >= 0 && stationWord(tables, station, STATION_ADDRESS) === sender) return -1
-  return ownerFault(tables, place, isPromiscuous, findStationByAddress(tables, network, sender))
+  return ipv4Fault(plane, network, place, isPromiscuous, addressOf(tables, station), at + ARP_SENDER_ADDRESS)
 }
 
 /** @param own the IPv4 address that goes with the source MAC, which needs no lookup; or NOT_DERIVED */
@@ -194,14 +242,16 @@ function ipv6AddressFault(plane: Plane, network: number, place: number, isPromis
   const view = plane.ring.view
   const address = ipv4OfIpv6(tables, network, view, at)
   if (address !== NOT_DERIVED) {
-    return address === own ? -1
-      : ownerFault(tables, place, isPromiscuous, findStationByAddress(tables, network, address))
+    return address === own ? -1 : secondAddressFault(plane, network, place, isPromiscuous, own,
+      findStationByAddress(tables, network, address), at, IPV6_BYTES)
   }
   const word2 = view.getInt32(at + 8)
   const word3 = view.getInt32(at + 12)
   const high = linkLocalMacHigh(view.getInt32(at), view.getInt32(at + 4), word2, word3)
-  if (high >= 0) return macFault(plane, network, place, isPromiscuous, high, linkLocalMacLow(word2, word3))
-  return isPromiscuous ? -1 : DROP_UNKNOWN_SOURCE
+  const low = linkLocalMacLow(word2, word3)
+  if (high === plane.frame.sourceHigh && low === plane.frame.sourceLow) return -1
+  const owner = high < 0 ? -1 : findStation(tables, network, high, low)
+  return secondAddressFault(plane, network, place, isPromiscuous, own, owner, at, IPV6_BYTES)
 }
 
 /**

@@ -1,4 +1,4 @@
-// Writes the lists of clients that published ports accept. For their layout, see published.ts.
+// Writes lists of addresses: the clients that published ports accept, and those of permits. For their layout, see published.ts.
 import { mergeRanges } from '../../base/ranges.ts'
 import type { WordHeap } from './heap.ts'
 import { ALLOW_RANGE_WORDS } from './published.ts'
@@ -9,16 +9,16 @@ type List = Readonly<{ at: number; size: number }>
 
 export class AllowLists {
   readonly #heap: WordHeap
-  /** By the mark of the service, then by content: the ports of a range share one list. */
-  readonly #lists = new Map<number, ReadonlyMap<string, List>>()
+  /** By owner, then by content: the ports of a range share one list. */
+  readonly #lists = new Map<number | string, ReadonlyMap<string, List>>()
 
   constructor(heap: WordHeap) {
     this.#heap = heap
   }
 
-  /** Replaces the lists of a service with those that `build` asks for. */
-  replace<T>(mark: number, build: (offsetOf: (ranges: readonly AddressRange[]) => number) => T): T {
-    const before = this.#lists.get(mark)
+  /** Replaces the lists of a service or an endpoint with those that `build` asks for. */
+  replace<T>(owner: number | string, build: (offsetOf: (ranges: readonly AddressRange[]) => number) => T): T {
+    const before = this.#lists.get(owner)
     const lists = new Map<string, List>()
     const offsets = new Map<readonly AddressRange[], number>()
     const result = build(ranges => {
@@ -30,8 +30,8 @@ export class AllowLists {
       return offsets.get(ranges)!
     })
     for (const [key, { at, size }] of before ?? []) if (!lists.has(key)) this.#heap.release(at, size)
-    if (lists.size === 0) this.#lists.delete(mark)
-    else this.#lists.set(mark, lists)
+    if (lists.size === 0) this.#lists.delete(owner)
+    else this.#lists.set(owner, lists)
     return result
   }
 

@@ -6,11 +6,13 @@ import type { HashIndex } from './hash-index.ts'
 import { type Patch, wholePatch, WordHeap } from './heap.ts'
 import {
   HEAD_AT_MEMBER_INDEX, HEAD_AT_MEMBERS, HEAD_AT_NETWORKS, HEAD_AT_PORTS, HEAD_AT_VNI_INDEX, HEAD_FIRST_TURN,
-  HEAD_GENERATION, HEAD_GUARDS, HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, HEAD_WORDS, MEMBER_ADDRESS,
+  HEAD_GENERATION, HEAD_GUARDS, HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, MEMBER_ADDRESS,
   MEMBER_NETWORK, MEMBER_NEXT, MEMBER_WORDS, MEMBERS_MAX, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORK_GATEWAY,
   NETWORK_SEALED, NETWORK_SERVICES, NETWORK_VNI, NETWORK_WORDS, NETWORKS_MAX, NOWHERE, PLACE_GATEWAY, PLACE_HOST,
   PORT_BALANCED, PORT_GUARDED, PORT_NETWORK, PORT_NEXT, PORT_WORDS, PORTS_MAX,
 } from './image.ts'
+import { PermitEditor } from './permit-editor.ts'
+import { HEAD_AT_PERMIT_INDEX } from './permits.ts'
 import { RowTable } from './row-table.ts'
 import type { MemberRow, NetworkRow, PortRow, RemoteRow, ServiceRow } from './rows.ts'
 import { ServiceEditor, virtualStation } from './service-editor.ts'
@@ -47,13 +49,14 @@ export class TableEditor {
   readonly #memberIndex: HashIndex
   readonly #stations: Stations
   readonly #services: ServiceEditor
+  readonly #permits: PermitEditor
   readonly #changedNetworks = new Set<number>()
   readonly #changedMembers = new Set<number>()
 
   /** @param seed of the indexes; a secret one keeps their buckets even: see hash.ts */
   constructor(seed: number) {
     const [heap, members] = [this.#heap, this.#members]
-    heap.allocate(HEAD_WORDS)
+    heap.allocate(HEAD_AT_PERMIT_INDEX + 1)
     heap.set(HEAD_SEED, seed)
     heap.set(HEAD_HOST_SLOT, -1)
     this.#networks.index(HEAD_AT_VNI_INDEX, row => [this.#networks.word(row, NETWORK_VNI), 0, 0])
@@ -61,6 +64,7 @@ export class TableEditor {
       [members.word(row, MEMBER_NETWORK), members.word(row, MEMBER_ADDRESS), 0])
     this.#stations = new Stations(heap)
     this.#services = new ServiceEditor(heap, this.#stations, this.#ports)
+    this.#permits = new PermitEditor(heap)
     this.policy = new PolicyEditor(heap)
   }
 
@@ -91,6 +95,7 @@ export class TableEditor {
     this.#heap.set(HEAD_GUARDS, this.#heap.get(HEAD_GUARDS) - ports.word(slot, PORT_GUARDED) + +(row?.guard !== undefined))
     if (row?.role === 'host') this.#heap.set(HEAD_HOST_SLOT, slot)
     else if (this.#heap.get(HEAD_HOST_SLOT) === slot) this.#heap.set(HEAD_HOST_SLOT, -1)
+    this.#permits.set(`port ${slot}`, row, `a${String(slot).padStart(4, '0')}`)
     if (row === null) {
       if (from >= 0) ports.clear(slot)
       ports.setWord(slot, PORT_NETWORK, -1)
@@ -125,6 +130,7 @@ export class TableEditor {
   }
 
   setRemote(key: string, row: RemoteRow | null): void {
+    this.#permits.set(`remote ${key}`, row, `b${row?.rank ?? ''}`)
     if (row === null) return this.#stations.delete('remote', key)
     const [member] = this.#memberIndex.find([row.network, row.member, 0])
     this.#stations.set('remote', key, row, member === undefined ? NOWHERE : ~member, row.rank)

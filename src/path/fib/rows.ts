@@ -33,7 +33,16 @@ export type PortRow = {
   role?: 'published' | 'host'
   /** Absent: no network policy selects its task. */
   guard?: GuardRow | undefined
+  permit?: PermitRow | undefined
 }
+
+/** What an endpoint may use besides its own addresses, unless it belongs to another endpoint, a VIP or the gateway. */
+export type PermitRow = Readonly<{
+  /** By family. Network policy treats them as addresses of the endpoint. */
+  listed: Readonly<Record<4 | 6, readonly AddressRange[]>>
+  /** Only for a port: any other address or MAC too, to which network policy grants nothing. */
+  isUnfiltered?: boolean
+}>
 
 /** A VTEP of one network: flooded frames go to each of them. */
 export type MemberRow = {
@@ -63,6 +72,7 @@ export type RemoteRow = {
   member: number
   /** Of several remote endpoints that claim a MAC or an address, the lowest rank gets it. A port beats them all. */
   rank?: string
+  permit?: PermitRow | undefined
 }
 
 /** How a service chooses a backend for a new connection; see lb/scheduler.ts. */

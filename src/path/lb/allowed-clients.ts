@@ -52,7 +52,7 @@ function listOf(tables: Tables, published: number): number {
   return published < 0 ? 0 : publishedWord(tables, published, PUBLISHED_AT_ALLOW)
 }
 
-function isListed(words: Int32Array, list: number, a: number, b: number, c: number, d: number): boolean {
+export function isListed(words: Int32Array, list: number, a: number, b: number, c: number, d: number): boolean {
   let low = 0
   let high = words[list]!
   while (low < high) {

@@ -69,6 +69,8 @@ export type PolicyState = {
   policy: number
   direction: number
   isEndpoint: boolean
+  /** The peer has an address that an unfiltered port chose by itself, which proves nothing. */
+  isUnlisted: boolean
   /** The drop reason of the current packet if it is not the rules, or -1. */
   fault: number
 }
@@ -89,6 +91,7 @@ export function makePolicyState(memory?: PolicyMemory): PolicyState {
     policy: 0,
     direction: INGRESS,
     isEndpoint: false,
+    isUnlisted: false,
     fault: -1,
   }
 }

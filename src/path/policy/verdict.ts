@@ -1,13 +1,15 @@
 // hot: what the rules of a guarded port say about a connection
-import { macHigh, macLow } from '../../wire/ether.ts'
+import { ETHER_SOURCE, isGroupMac, macHigh, macLow } from '../../wire/ether.ts'
 import { PROTOCOL_SCTP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { linkLocalMacHigh, linkLocalMacLow } from '../../wire/ipv6.ts'
 import {
   NOWHERE, PORT_NETWORK, PORT_RULE_SETS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from '../fib/image.ts'
 import { ipv4OfIpv6, NOT_DERIVED } from '../fib/ipv6.ts'
+import { hasPermits, isUnfiltered, WHOLE_NETWORK } from '../fib/permits.ts'
 import { findStation, findStationByAddress, portWord, stationWord, type Tables } from '../fib/tables.ts'
 import type { Plane } from '../plane.ts'
+import { isListedFor } from '../second-address.ts'
 import { KEY_FLAGS, KEY_PORTS, KEY_REMOTE } from './connections.ts'
 import {
   KEY_IPV4, KEY_IPV6, SERVICE_ICMP, SERVICE_OTHER, SERVICE_TCP, SERVICE_UDP, SET_IS_AUDIT, SET_POLICY,
@@ -18,6 +20,9 @@ import { INGRESS, VERDICT_ALLOWED, VERDICT_AUDITED, VERDICT_DENIED } from './sta
 
 /** In place of the offset of the peer's MAC: the frame is from a third party. */
 export const ANY_MAC = -1
+/** In a query: it matches no rule for a network, or for a CIDR. */
+const NO_NETWORK = -1
+const NO_FAMILY = 0
 
 export function isRestricted(tables: Tables, slot: number, direction: number): boolean {
   return portWord(tables, slot, PORT_RULE_SETS + direction) !== 0
@@ -50,8 +55,23 @@ export function identifyPeer(plane: Plane, slot: number, key: Int32Array, addres
       && (stationWord(tables, station, STATION_KEY) & 0xffff) === macHigh(view, macAt)))
   query.network = network
   query.peer = state.isEndpoint ? findPeer(tables, network, stationWord(tables, station, STATION_ADDRESS)) : NO_PEER
-  query.family = isV6 ? KEY_IPV6 : KEY_IPV4
   for (let n = 0; n < 4; n++) query.address[n] = key[KEY_REMOTE + n]!
+  state.isUnlisted = false
+  if (station >= 0 || !hasPermits(tables, network)) return
+  identifyByPermit(plane, network, addressAt, macAt === ANY_MAC ? plane.frame.at + ETHER_SOURCE : macAt, isV6)
+}
+
+/** An address that no station has stands for the endpoint with the frame's MAC, if the user has listed it there. */
+function identifyByPermit(plane: Plane, network: number, addressAt: number, macAt: number, isV6: boolean): void {
+  const { policy: state, tables } = plane
+  const { view } = plane.ring
+  if (isGroupMac(view, macAt)) return
+  const station = findStation(tables, network, macHigh(view, macAt), macLow(view, macAt))
+  const own = station < 0 ? WHOLE_NETWORK : stationWord(tables, station, STATION_ADDRESS)
+  if (isListedFor(plane, network, own, addressAt, isV6)) state.query.peer = findPeer(tables, network, own)
+  else state.isUnlisted = isUnfiltered(tables, network, own)
+  // The endpoint may be a router between this network and another.
+  if (state.isUnlisted) state.query.network = NO_NETWORK
 }
 
 function findStation6(tables: Tables, network: number, view: DataView, at: number): number {
@@ -75,6 +95,8 @@ export function judge(plane: Plane, slot: number, key: Int32Array, direction: nu
   query.service = destinationPort(key, direction) + (protocol === PROTOCOL_TCP ? SERVICE_TCP
     : protocol === PROTOCOL_UDP ? SERVICE_UDP : protocol === PROTOCOL_SCTP ? SERVICE_SCTP
     : isIcmpKey(key) ? SERVICE_ICMP : SERVICE_OTHER)
+  query.family = plane.policy.isUnlisted && direction === INGRESS ? NO_FAMILY
+    : (key[KEY_FLAGS]! & FLAG_IPV6) !== 0 ? KEY_IPV6 : KEY_IPV4
   return conclude(plane, slot, direction, set === 0 ? NO_POLICY : matchRules(plane.tables, set, query))
 }
 

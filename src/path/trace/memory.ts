@@ -4,6 +4,7 @@
 // which the main thread writes, and the flows of answers that are waited for, which workers write.
 import { assert } from '../../base/assert.ts'
 import { COUNTERS } from '../counters.ts'
+import { PORTS_MAX } from '../fib/image.ts'
 
 /** A record: what happened, and the first octets of the frame. */
 export const RECORD_WORDS = 32
@@ -117,7 +118,17 @@ export const ANSWER_SOURCE = 2
 export const ANSWER_DESTINATION = 3
 export const ANSWER_PORTS = 4
 export const ANSWER_UNTIL = 5
-const CONTROL_WORDS = ANSWERS_AT + ANSWERS * ANSWER_WORDS
+
+/** For each slot, the last source that its port was refused: spoofed.ts. */
+export const SPOOFED_AT = ANSWERS_AT + ANSWERS * ANSWER_WORDS
+export const SPOOFED_WORDS = 8
+export const SPOOFED_PORT = 0
+/** CLOCK_MONOTONIC of the machine. */
+export const SPOOFED_SECONDS = 1
+/** The length of the source, whose words follow: a MAC, an IPv4 or an IPv6 address. 0: there was none. */
+export const SPOOFED_BYTES = 2
+export const SPOOFED_SOURCE = 3
+const CONTROL_WORDS = SPOOFED_AT + PORTS_MAX * SPOOFED_WORDS
 
 // Indices of stampMs. Numbers with fractions stay in it: handed over to a function, each would need the heap.
 export const STAMP_BATCH = 0

@@ -1,4 +1,5 @@
 // The main thread's side of tracing: writes filters into the control block, and reads what the workers wrote down.
+import { IpAddress } from '../../base/ip.ts'
 import { addressBytes } from '../../base/ip-bytes.ts'
 import { COUNT_NAMES, DROP_NAMES, DROPS } from '../counters.ts'
 import { VERDICT_NAMES } from '../policy/reports.ts'
@@ -13,7 +14,8 @@ import {
   KIND_NONE, KIND_TRACE, ON_EACH, ON_PORTS, ON_TUNNEL, openTraceRing, RECORD_COPIES,
   RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE,
   RECORD_POLICY_IN, RECORD_POLICY_OUT, RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS, SHIFT_CHECKS,
-  SHIFT_COUNTER, SHIFT_HOP, FLAG_SENDER_IN_HEAD, SENDER_AT, TRACE_MAX,
+  SHIFT_COUNTER, SHIFT_HOP, FLAG_SENDER_IN_HEAD, SENDER_AT, SPOOFED_AT, SPOOFED_BYTES, SPOOFED_PORT, SPOOFED_SECONDS, SPOOFED_SOURCE,
+  SPOOFED_WORDS, TRACE_MAX,
 } from './memory.ts'
 
 export { FILTERS_MAX, HOPS } from './memory.ts'
@@ -129,6 +131,19 @@ export class TraceFilters {
     Atomics.or(this.#control, CONTROL_ON, bits)
     Atomics.and(this.#control, CONTROL_ON, bits | ~FILTER_BITS)
   }
+}
+
+/**
+ * The IP or MAC address for which a frame of this port was last dropped: see spoofed.ts.
+ * @param sinceMs CLOCK_MONOTONIC; an earlier drop gives null
+ */
+export function lastSpoofed(control: SharedArrayBuffer, slot: number, portId: number, sinceMs: number): string | null {
+  const row = new Int32Array(control, 4 * (SPOOFED_AT + slot * SPOOFED_WORDS), SPOOFED_WORDS).slice()
+  const bytes = row[SPOOFED_BYTES]!
+  if (bytes === 0 || row[SPOOFED_PORT] !== portId || row[SPOOFED_SECONDS]! * 1000 < sinceMs) return null
+  const hex = Array.from(row.subarray(SPOOFED_SOURCE), word => (word >>> 0).toString(16).padStart(8, '0')).join('')
+    .slice(0, 2 * bytes)
+  return bytes === 6 ? hex.match(/../g)!.join(':') : String(new IpAddress(bytes === 4 ? 4 : 6, BigInt(`0x${hex}`)))
 }
 
 /** Reads the ring of one worker, each record once. */
