@@ -2,6 +2,7 @@
 // changes. Objects are given by name, ID or unique ID prefix.
 import { logLinesLost } from '../base/log.ts'
 import { type ContentFiles, type FilledFile, filesOf, type PlacedFile } from '../cluster/secrets/rows.ts'
+import { withPermitted } from '../cluster/networks/permitted.ts'
 import { flowsInUse } from '../path/conntrack/rows.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../path/counters.ts'
 import type { Vteps } from './network/underlay/vteps.ts'
@@ -137,7 +138,8 @@ export function makeControl(parts: Parts) {
       attachments.checkAttachable(which)
       const asked = { ...wanted, network: networks.find(which).id }
       return await changes.run(() => attachments.connectStopped(task, asked))
-        ?? addresses.with([asked], ([given]) => changes.run(() => attachments.connect(task, asked, given!)))
+        ?? addresses.with(withPermitted([asked], tasks.find(task)),
+          ([given]) => changes.run(() => attachments.connect(task, asked, given!)))
     },
     disconnectTask: (which: string, task: string) => changes.run(() => attachments.disconnect(which, task)),
     pruneNetworks: (spec: PruneSpec) => changes.run(() => pruneNetworks(parts, networks, spec)),
@@ -154,7 +156,7 @@ export function makeControl(parts: Parts) {
       if (spec.routed === true) await parts.kubernetes.admit(spec.labels)
       const contents = await contentsFor(parts, files)
       // A network may have been replaced during the pull, so they are checked again.
-      return tasks.withFiles(withImageName(spec), ready => addresses.with(spec.networks, given =>
+      return tasks.withFiles(withImageName(spec), ready => addresses.with(withPermitted(spec.networks, spec), given =>
         tasks.start({ ...ready, contents, networks: given }, checkNetworks)))
     },
     waitTask: (which: string, signal: AbortSignal) => waitFor(tasks, which, signal),

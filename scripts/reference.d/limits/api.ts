@@ -32,6 +32,7 @@ import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
 import { SAY_EVERY_MS, SOURCES_MAX } from '../../../src/base/rate-limited-log.ts'
 import { NESTING_MAX } from '../../../src/base/template/parse.ts'
 import { ALIASES_BYTES_MAX, LINKS_MAX } from '../../../src/cluster/dns/endpoint-names.ts'
+import { PERMITTED_BYTES_MAX } from '../../../src/cluster/networks/permitted.ts'
 import { CHECK_MS_MAX } from '../../../src/daemon/diagnostics/doctor/check.ts'
 import { CRASH_LOOP_FAILURES, CRASH_LOOP_WINDOW_MS } from '../../../src/daemon/diagnostics/doctor/checks/services.ts'
 import { EVENT_HISTORY_MAX } from '../../../src/daemon/diagnostics/events/event-log.ts'
@@ -63,6 +64,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Warnings about ignored fields of a service from a Docker client', count(WARNINGS_MAX), 'The others are counted.'],
   ['Aliases and links of a container in one network', `${bytes(ALIASES_BYTES_MAX)} of aliases, ${count(LINKS_MAX)} links`,
     'Status 400.'],
+  ['Permitted addresses of a task', `${bytes(PERMITTED_BYTES_MAX)} of JSON`, 'Status 400.'],
   ['Pipelined requests on a Docker API connection', count(PIPELINED_MAX), 'The connection is closed.'],
   ['Wait for stopping tasks when a Docker client removes a network', duration(NETWORK_FREE_MS),
     'Status 403, or the node keeps the network until they have stopped.'],

@@ -1,6 +1,7 @@
 // Converts the body of POST /containers/create to a task and its settings. Most fields come from the option table.
 import { z } from 'zod'
 import { labelsOf } from '../../base/schemas.ts'
+import { PERMITTED_LABEL, splitPermittedLabel } from '../../cluster/networks/permitted.ts'
 import { DOCKER_API_LABEL, splitDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { loggingOf } from '../../cluster/services/spec/log-options.ts'
 import { OPTION_ENTRIES_MAX } from '../../cluster/services/spec/task-options.ts'
@@ -91,12 +92,14 @@ function readEnv(config: Fields, { Config }: ImageFacts): string[] {
   return [...given, ...Config?.Env?.filter(entry => !names.has(nameOf(entry))) ?? []].filter(one => one.includes('='))
 }
 
-/** The labels of the image are only shown: they must not select a network policy or grant access to the API. */
-function readLabels(config: Fields, { Config }: ImageFacts): ReturnType<typeof splitDockerApiLabel> {
-  const { dockerApi, labels } = splitDockerApiLabel(config.mapping('Labels') ?? {})
-  const { [DOCKER_API_LABEL]: _, ...inherited } = Config?.Labels ?? {}
-  config.show('Labels', { ...inherited, ...dockerApi && { [DOCKER_API_LABEL]: dockerApi } })
-  return { dockerApi, labels }
+/** The labels of the image are only shown: they must not select a network policy, or grant addresses or API access. */
+function readLabels(config: Fields, { Config }: ImageFacts): Pick<TaskSpec, 'dockerApi' | 'labels' | 'permittedAddresses'> {
+  const given = config.mapping('Labels') ?? {}
+  const { dockerApi, labels } = splitDockerApiLabel(given)
+  const { [DOCKER_API_LABEL]: _, [PERMITTED_LABEL]: __, ...inherited } = Config?.Labels ?? {}
+  const options = Object.entries(given).filter(([key]) => key === DOCKER_API_LABEL || key === PERMITTED_LABEL)
+  config.show('Labels', { ...inherited, ...Object.fromEntries(options) })
+  return { dockerApi, ...splitPermittedLabel(labels) }
 }
 
 function readLogging(host: Fields): object {

@@ -113,6 +113,11 @@ const SAMPLES: Partial<Record<Field, Sample[]>> = {
         words: [`type=bind,source=${SOCKET},target=${SOCKET}`], yaml: [`${SOCKET}:${SOCKET}`] },
     },
   })),
+  'permittedAddresses': [{
+    value: ['10.0.1.200', 'fd00:7::/64'],
+    words: ['10.0.1.200', 'fd00:7::/64'],
+    yaml: { 'tapmesh.permitted-addresses': '10.0.1.200, fd00:7::/64' },
+  }],
   'onNodeLoss': [
     { value: 'wait', yaml: { 'tapmesh.on-node-loss': 'wait' }, needs: none('update.order', 'rollback.order') },
   ],

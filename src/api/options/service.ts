@@ -1,6 +1,7 @@
 // The codecs of the mode, labels, networks and placement preferences of a service.
 import { z } from 'zod'
 import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
+import { splitPermittedLabel, withPermittedLabel } from '../../cluster/networks/permitted.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
 import { splitNodeLossLabel, withNodeLossLabel } from '../../cluster/services/spec/node-loss.ts'
@@ -45,16 +46,17 @@ export function inMode(field: 'mode' | 'replicas' | 'maxConcurrent', codec: Code
 
 function splitLabels(all: Labels) {
   const { dockerApi, labels } = splitDockerApiLabel(all)
-  return { dockerApi, ...splitNodeLossLabel(labels) }
+  const { labels: others, onNodeLoss } = splitNodeLossLabel(labels)
+  return { dockerApi, onNodeLoss, ...splitPermittedLabel(others) }
 }
 
 /** The labels of a service, with those that stand for options. */
 export function dockerLabels({ labels, task }: ShownSpec): Readonly<Labels> {
-  return withNodeLossLabel(withDockerApiLabel(labels, task), task)
+  return withPermittedLabel(withNodeLossLabel(withDockerApiLabel(labels, task), task), task)
 }
 
-/** Stack files and Docker clients specify the options `dockerApi` and `onNodeLoss` as labels. */
-export function inLabels(field: 'labels' | 'dockerApi' | 'onNodeLoss'): Codec {
+/** Stack files and Docker clients specify these options as labels. */
+export function inLabels(field: 'labels' | 'dockerApi' | 'onNodeLoss' | 'permittedAddresses'): Codec {
   return {
     shape: MAPPING.shape,
     fromStack: (labels: Labels = {}) => splitLabels(labels)[field],

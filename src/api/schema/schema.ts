@@ -154,6 +154,8 @@ export const taskRun = taskTemplate.omit({ hostNetwork: true }).extend({
     'conflicting options: specify either `netns` or a command, not both')
   .refine(task => task.routed !== true || (task.netns !== undefined && task.networks.length === 1 && !task.promiscuous),
     '`routed` requires `netns` and exactly one network, and cannot be combined with `promiscuous`')
+  .refine(task => task.routed !== true || !task.permittedAddresses?.length,
+    '`routed` cannot be combined with `permittedAddresses`')
   .refine(task => (!task.tty && task.stdin === 'none') || hasProcess(task),
     'a terminal or stdin requires a command or an image')
   .refine(task => task.health === undefined || hasProcess(task),

@@ -5,7 +5,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { Agenda } from '../../base/agenda.ts'
 import { type LimitError, TapmeshError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, parsePrefix } from '../../base/ip.ts'
+import type { Range } from '../../base/ranges.ts'
+import type { Subnets } from '../networks/dual-stack.ts'
 import { REST_MS } from '../networks/ipam.ts'
+import { reservedRanges } from '../networks/permitted.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import { type AddressInUse, ByAddress, type Lease, LeaseSpace, newestOf, restsUntilMs } from './space.ts'
 import { compareWants, type Want } from './wants.ts'
@@ -15,11 +18,13 @@ export const FREE_DELAY_MS = 1000
 
 export type LeaseFacts = Readonly<{
   /** null: it was removed, and all its leases go */
-  network: Readonly<{ subnet: string; gateway: string }> | null
+  network: Subnets & Readonly<{ gateway: string }> | null
   wants: readonly Want[]
   leases: readonly Lease[]
   /** What endpoints have, those of nodes that are away among them. */
   inUse: readonly AddressInUse[]
+  /** The permitted addresses of all its services and tasks. */
+  permitted?: readonly string[]
   /** null: all managers are here. Else which addresses may be given: shareOf(). */
   share: ((address: IpAddress) => boolean) | null
   /** Why a holder may not get an address, or null if it may. It keeps one that it already holds. */
@@ -51,6 +56,7 @@ export function leaseStep(facts: LeaseFacts, unwanted: ReadonlyMap<string, numbe
   for (const want of facts.wants) leases.setWant(want.key, want)
   for (const lease of facts.leases) leases.setLease(lease.key, lease)
   facts.inUse.forEach((user, n) => leases.setInUse(String(n), user))
+  leases.setPermitted('', facts.permitted)
   return leases.step(facts, nowMs, restMs)
 }
 
@@ -65,6 +71,10 @@ export class NetworkLeases {
   readonly #wants = new Map<string, Want>()
   readonly #leases = new ByAddress<Lease>()
   readonly #inUse = new ByAddress<AddressInUse>()
+  /** By the service, request or endpoint that lists them. */
+  readonly #permitted = new Map<string, readonly string[]>()
+  /** null: it must be computed again. */
+  #reserved: readonly Range[] | null = null
   /** newestOf() the leases; undefined if it must be searched for. */
   #newest: Lease | null | undefined
   readonly #unwanted: Map<string, number>
@@ -85,15 +95,18 @@ export class NetworkLeases {
 
   get facts(): Omit<LeaseFacts, keyof Permissions> {
     return { network: this.#network, wants: [...this.#wants.values()].sort(compareWants),
-      leases: [...this.#leases.byKey.values()], inUse: [...this.#inUse.byKey.values()] }
+      leases: [...this.#leases.byKey.values()], inUse: [...this.#inUse.byKey.values()],
+      ...this.#permitted.size > 0 && { permitted: [...this.#permitted.values()].flat() } }
   }
 
   get isEmpty(): boolean {
     return this.#network === null && this.#wants.size + this.#leases.byKey.size + this.#inUse.byKey.size === 0
+      && this.#permitted.size === 0
   }
 
   setNetwork(network: LeaseFacts['network']): boolean {
     this.#network = network
+    this.#reserved = null
     this.#full = null
     this.#due = null
     return true
@@ -125,6 +138,15 @@ export class NetworkLeases {
 
   setInUse(key: string, user: AddressInUse | undefined): boolean {
     this.#inUse.set(key, user)
+    this.#full = null
+    return this.#refused.size + this.#starved.size > 0
+  }
+
+  setPermitted(key: string, list: readonly string[] | undefined): boolean {
+    if (isDeepStrictEqual(this.#permitted.get(key), list)) return false
+    if (list === undefined) this.#permitted.delete(key)
+    else this.#permitted.set(key, list)
+    this.#reserved = null
     this.#full = null
     return this.#refused.size + this.#starved.size > 0
   }
@@ -161,6 +183,7 @@ export class NetworkLeases {
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
       gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share,
+      reserved: this.#reserved ??= reservedRanges([...this.#permitted.values()].flat(), network),
       nowMs, restMs, full: this.#full?.error ?? null })
     for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {
       const { key } = want

@@ -15,10 +15,11 @@ import { isOpenToWorkers, type Want, watchServiceWants } from './wants.ts'
 export type LeaseTables = Readonly<{
   networks: Watched<Readonly<{
     name: string; subnet: string; gateway: string; vni: number; attachable: boolean; expose?: boolean | undefined
+    subnet6?: string | undefined
   }>>
   leases: Watched<Lease>
   requests: Watched<RequestRow & Readonly<{ hidden: boolean; stamp: bigint }>>
-  endpoints: Watched<Readonly<{ network: string; address: string; stamp: bigint }>>
+  endpoints: Watched<Readonly<{ network: string; address: string; stamp: bigint; permitted?: string[] | undefined }>>
 }>
 
 type BookStep = Pick<LeaseStep, 'moved' | 'nextMs' | 'writes'> & Readonly<{
@@ -58,6 +59,21 @@ export class LeaseBook {
       this.#setWant(after.network, key, { key, named: after.wanted, node, isAway: after.hidden,
         createdAt: Number(after.stamp >> COUNTER_BITS), owner, slot: '' })
     })
+    facts.services.watch((id, after, before) => {
+      for (const service of [before, after]) {
+        const { networks = [], permittedAddresses } = service?.spec.task ?? {}
+        if (!permittedAddresses?.length) continue
+        for (const network of networks.filter(one => !ingress.has(one.id))) {
+          this.#setPermitted(network.id, `service ${id}`, service === after ? permittedAddresses : undefined)
+        }
+      }
+    })
+    for (const kind of ['requests', 'endpoints'] as const) {
+      tables[kind].watch((key, after, before) => {
+        if (before?.permitted !== undefined) this.#setPermitted(before.network, `${kind} ${key}`, undefined)
+        if (after?.permitted !== undefined) this.#setPermitted(after.network, `${kind} ${key}`, after.permitted)
+      })
+    }
     tables.leases.watch((key, after) => {
       const network = parseLeaseKey(key)?.network
       if (network !== undefined) this.#change(network, leases => leases.setLease(key, after))
@@ -151,6 +167,10 @@ export class LeaseBook {
 
   #setWant(network: string, key: string, want: Want | undefined): void {
     this.#change(network, leases => leases.setWant(key, want))
+  }
+
+  #setPermitted(network: string, key: string, list: readonly string[] | undefined): void {
+    this.#change(network, leases => leases.setPermitted(key, list))
   }
 
   /** @param change returns whether the network needs a step */

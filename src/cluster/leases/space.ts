@@ -2,7 +2,9 @@
 // and where the order goes on. It follows from the rows alone, so that every allocator sees the same.
 import { ConflictError, LimitError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, type Prefix } from '../../base/ip.ts'
+import type { Range } from '../../base/ranges.ts'
 import { AddressPool, POOL_TAKEN_MAX } from '../networks/ipam.ts'
+import { isInRanges } from '../networks/permitted.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import type { Want } from './wants.ts'
 
@@ -48,6 +50,8 @@ type LeaseSpaceParts = Readonly<{
   /** newestOf() the leases */
   newest: Lease | null
   inUse: ByAddress<AddressInUse>
+  /** See AddressPool.reserved. */
+  reserved: readonly Range[]
   share: ((address: IpAddress) => boolean) | null
   nowMs: number
   restMs: number
@@ -94,7 +98,7 @@ export class LeaseSpace {
   #kept(lease: Lease | undefined): LeaseRow | null {
     if (lease === undefined || !lease.freed || this.holderOf(lease.address) !== undefined) return null
     const { address, apart, turn } = lease
-    return this.#isHost(parseAddress(address)) ? { address, apart, turn, freed: false } : null
+    return this.#mayGive(parseAddress(address)) ? { address, apart, turn, freed: false } : null
   }
 
   #named({ named, node }: Want, lease: Lease | undefined): LeaseRow | null {
@@ -131,7 +135,7 @@ export class LeaseSpace {
     if (Math.max(leases.byKey.size, inUse.byKey.size) + this.#given.size >= POOL_TAKEN_MAX) return null
     for (let n = 1n; n <= subnet.size; n += 1n) {
       const address = subnet.first.plus((after.value - subnet.first.value + n) % subnet.size)
-      if (!this.#isHost(address) || share?.(address) === false) continue
+      if (!this.#mayGive(address) || share?.(address) === false) continue
       const text = address.toString()
       if (!this.#isTaken(text) && this.#restOf(text) <= this.#parts.nowMs) return address
     }
@@ -153,11 +157,13 @@ export class LeaseSpace {
 
   /** A pool that knows whether these addresses are taken or resting. */
   #poolOf(addresses: readonly string[]): AddressPool {
-    const { gateway, restMs, subnet } = this.#parts
+    const { gateway, reserved, restMs, subnet } = this.#parts
     const hosts = addresses.filter(address => this.#isHost(parseAddress(address)))
     const taken = hosts.filter(address => this.#isTaken(address)).map(parseAddress)
     const resting = hosts.map(address => [parseAddress(address), this.#restOf(address)] as const)
-    return new AddressPool(subnet, gateway, { last: this.#last ?? this.#lastOfRows(), taken, resting }, restMs)
+    const pool = new AddressPool(subnet, gateway, { last: this.#last ?? this.#lastOfRows(), taken, resting }, restMs)
+    pool.reserved = reserved
+    return pool
   }
 
   #isTaken(address: string): boolean {
@@ -181,6 +187,10 @@ export class LeaseSpace {
     // here: so this side goes on half the subnet away.
     const isFirstApart = share !== null && newest?.apart !== true
     return subnet.first.plus(isFirstApart ? (place + subnet.size / 2n) % subnet.size : place)
+  }
+
+  #mayGive(address: IpAddress): boolean {
+    return this.#isHost(address) && !isInRanges(this.#parts.reserved, address)
   }
 
   #isHost(address: IpAddress): boolean {

@@ -36,12 +36,16 @@ export function splitHostNetwork<A extends Attachment>(wanted: readonly A[], net
 }
 
 /** @throws UsageError for what a task on the host network cannot have */
-export function checkHostNetwork({ networks, sysctls = {} }: Readonly<{
+export function checkHostNetwork({ networks, permittedAddresses = [], sysctls = {} }: Readonly<{
+  permittedAddresses?: readonly string[] | undefined
   networks: readonly unknown[]; sysctls?: Readonly<Record<string, string>> | undefined
 }>): void {
   if (networks.length > 0) {
     throw new UsageError('the host network cannot be combined with other networks; use only one kind. To reach an '
       + 'overlay network from the host network, run `tapmesh network expose NETWORK` on the node')
+  }
+  if (permittedAddresses.length > 0) {
+    throw new UsageError('a task on the host network can use any address of its node; remove its permitted addresses')
   }
   const key = Object.keys(sysctls).find(one => one.startsWith('net.'))
   if (key === undefined) return

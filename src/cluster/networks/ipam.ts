@@ -4,6 +4,8 @@
 // (`macOf`), and other hosts still send to the old place for a while.
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, type Prefix } from '../../base/ip.ts'
+import type { Range } from '../../base/ranges.ts'
+import { isInRanges } from './permitted.ts'
 
 /** How long a freed address is not given again. */
 export const REST_MS = 60_000
@@ -40,6 +42,8 @@ export function checkPoolSubnet(subnet: Prefix): void {
 export class AddressPool {
   readonly subnet: Prefix
   readonly gateway: IpAddress
+  /** The permitted addresses of tasks, which are not given. Those that are taken already stay so. */
+  reserved: readonly Range[] = []
   readonly #capacity: number
   /** Where the next search starts after; at first the network address itself. */
   #last: IpAddress
@@ -109,7 +113,7 @@ export class AddressPool {
     range = this.subnet): IpAddress {
     const address = preferred === undefined ? null : parseAddress(preferred)
     if (address !== null && this.subnet.hasHost(address) && !address.equals(this.gateway)
-      && !this.#taken.has(address.value)) {
+      && !this.#taken.has(address.value) && !isInRanges(this.reserved, address)) {
       this.claim(address)
       return address
     }
@@ -138,6 +142,10 @@ export class AddressPool {
       const hint = 'choose another, or omit the address to have one allocated'
       throw new ConflictError(`address ${text} is already in use; ${hint}`, { address: text })
     }
+    if (isInRanges(this.reserved, address)) {
+      throw new ConflictError(`address ${text} is reserved as a permitted address of a task or service; choose another`,
+        { address: text })
+    }
     if (this.#taken.size >= POOL_TAKEN_MAX) {
       throw new LimitError(`subnet ${this.subnet} has reached the limit of ${POOL_TAKEN_MAX} allocated addresses`)
     }
@@ -165,11 +173,13 @@ export class AddressPool {
     const { used, resting, capacity } = usage
     const rest = `${resting} waiting out the ${this.#restMs / 1000} s reuse delay`
     return new LimitError(
-      `no available addresses in ${this.subnet}: of ${capacity} addresses, ${used} in use and ${rest}`, usage)
+      `no available addresses in ${this.subnet}: of ${capacity} addresses, ${used} in use and ${rest}`
+      + (this.reserved.length > 0 ? '; others are reserved as permitted addresses of tasks' : ''), usage)
   }
 
   #isFree(address: IpAddress): boolean {
     return !address.equals(this.gateway) && !this.#taken.has(address.value) && !this.#resting.has(address.value)
+      && !isInRanges(this.reserved, address)
   }
 
   #checkHost(address: IpAddress, what: string): void {

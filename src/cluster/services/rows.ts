@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { isAddress, isIp, Prefix } from '../../base/ip.ts'
+import { permittedList } from '../networks/permitted.ts'
 import { FEATURE_LEVEL } from '../features/level.ts'
 import { contentFile, contentPin } from '../secrets/rows.ts'
 import type { TableSpec } from '../tables/events.ts'
@@ -257,7 +258,7 @@ export const leaseRow = z.object({
 })
 
 /** Key "NODE/REQUEST": a node wants an address for a task of its own. */
-export const requestRow = z.object({ network: id, wanted: ipv4.nullable() })
+export const requestRow = z.object({ network: id, wanted: ipv4.nullable(), permitted: permittedList.optional() })
 
 export const TASK_STATES = ['assigned', 'preparing', 'starting', 'running', 'draining', 'complete',
   'shutdown', 'failed', 'rejected'] as const

@@ -5,7 +5,6 @@ import type { DropName } from '../../../path/counters.ts'
 export type DropTexts = Readonly<Record<DropName, Pick<DropReason, 'description' | 'remedy'>>>
 
 const CHECK_SENDER = '用 `tapmesh capture` 查找发送方。'
-const ALLOW_SPOOFING = '如果任务需要使用其他地址，请在运行时指定 `--promiscuous`。'
 const TASK_MOVED = '任务启动或迁移时短暂出现属正常现象。如持续出现，请排查发送节点。'
 const WORKER_BEHIND = '转发线程处理不及。请调大 `plane.workers` 或降低负载。'
 const REMOVE_FAULT = '用 `tapmesh fault ls` 查看已注入的故障。'
@@ -18,8 +17,10 @@ export const DROPS_ZH: DropTexts = {
   bad_vni: drop('本节点上没有使用该 VNI 的活动网络',
     '网络在本节点的最后一个任务停止后短暂出现属正常现象，否则请检查发送方的 VNI。'),
   unknown_vtep: drop('外层源地址不是该网络的 VTEP', '节点刚加入时短暂出现属正常现象，否则请只对集群节点开放 VXLAN 端口。'),
-  spoofed_mac: drop('源 MAC 地址未分配给发送任务', ALLOW_SPOOFING),
-  spoofed_address: drop('源 IP 地址未分配给发送任务', ALLOW_SPOOFING),
+  spoofed_mac: drop('源 MAC 地址未分配给发送任务',
+    '`tapmesh doctor` 会指出该任务。在覆盖网络中，使用其他 MAC 地址需要 `tapmesh run --promiscuous`。'),
+  spoofed_address: drop('源 IP 地址未分配给发送任务',
+    '`tapmesh doctor` 会指出该任务和地址。如果任务需要该地址，请指定 `--permit-address`；容器或 stack 文件请使用标签 `tapmesh.permitted-addresses`。'),
   source_is_local: drop('其他节点使用了本地任务的源地址', TASK_MOVED),
   source_is_group: drop('源 MAC 地址是组播或广播地址', CHECK_SENDER),
   too_large: drop('数据包超过网络的 MTU', '将任务网卡的 MTU 设为与网络一致。'),

@@ -28,6 +28,7 @@ export function effectOf(template: ServiceTemplate): string {
       capDrop: setOf(task.capDrop),
       devices: setOf(task.devices?.map(parseDevice)),
       groups: setOf(task.groups),
+      permittedAddresses: setOf(task.permittedAddresses),
       constraints: setOf(task.constraints.map(text => text.trim().replace(/\s*(==|!=)\s*/, '$1'))),
       networks: setOf(task.networks.map(({ aliases, id }) => [id, setOf(aliases)])),
       files: setOf(filesOf({ secrets, configs })),

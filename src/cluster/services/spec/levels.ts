@@ -6,7 +6,9 @@ import { optionsOf, type ServiceOptions, serviceOptions } from './task-options.t
 export const FEW_NETWORKS_MAX = 8
 
 /** The options that need more than level 4. */
-const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {}
+const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {
+  permittedAddresses: FEATURES.permittedAddresses,
+}
 
 type Template = ServiceOptions & Readonly<{ networks?: readonly unknown[] }>
 

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
 import { oneOf, text, whole } from '../../../base/schemas.ts'
 import { parseSignal } from '../../../base/signals.ts'
+import { permittedList } from '../../networks/permitted.ts'
 import { deviceList } from './devices.ts'
 import { DURATION_MS_MAX } from './limits.ts'
 import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
@@ -86,6 +87,8 @@ export const taskOptions = z.object({
   dockerApi: oneOf(...DOCKER_API_LEVELS).describe('What a bind mount of /var/run/docker.sock provides: the Docker API '
     + 'of tapmesh with "read-only" (default) or "full" access, or the socket of the Docker engine on the "host"'),
   hostNetwork: z.boolean().describe('Share the network namespace of the node; set by attaching the network "host"'),
+  permittedAddresses: permittedList.describe('Addresses and prefixes that the task may use besides its own, such as a '
+    + 'floating address or the subnets behind a gateway'),
   logDriver: oneOf(...LOG_DRIVERS)
     .describe('"local" changes the defaults of `logOptions` to 5 files of 20m; "none" discards the output'),
   logOptions: logOptions.describe('"max-size", the size at which a log file is rotated, such as "10m"; and "max-file", '

@@ -32,7 +32,6 @@ const flows = (): string => 'tapmesh lb flows'
 const faults = (): string => 'tapmesh fault ls'
 
 const CHECK_SENDER = 'Find the sender with `tapmesh capture`.'
-const ALLOW_SPOOFING = 'If the task needs other addresses, run it with `--promiscuous`.'
 const TASK_MOVED = 'Expected briefly when a task starts or moves. If it continues, investigate the sending node.'
 const WORKER_BEHIND = 'The packet workers cannot keep up. Raise `plane.workers` or reduce the load.'
 const REMOVE_FAULT = 'List injected faults with `tapmesh fault ls`.'
@@ -55,10 +54,15 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
     lookAt: peers,
   },
   spoofed_mac: {
-    description: 'the source MAC address is not assigned to the sending task', remedy: ALLOW_SPOOFING, lookAt: sender,
+    description: 'the source MAC address is not assigned to the sending task',
+    remedy: '`tapmesh doctor` names the task. On an overlay network, other MAC addresses need `tapmesh run --promiscuous`.',
+    lookAt: sender,
   },
   spoofed_address: {
-    description: 'the source IP address is not assigned to the sending task', remedy: ALLOW_SPOOFING, lookAt: sender,
+    description: 'the source IP address is not assigned to the sending task',
+    remedy: '`tapmesh doctor` names the task and the address. If the task needs it, specify `--permit-address`, or the '
+      + 'label `tapmesh.permitted-addresses` for a container or in a stack file.',
+    lookAt: sender,
   },
   source_is_local: {
     description: 'another node used the source address of a local task', remedy: TASK_MOVED, lookAt: network,

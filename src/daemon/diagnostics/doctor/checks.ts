@@ -21,6 +21,7 @@ import { returnWay } from './checks/return-way.ts'
 import { rules } from './checks/rules.ts'
 import { services } from './checks/services.ts'
 import { sizes } from './checks/sizes.ts'
+import { sources } from './checks/sources.ts'
 import { status } from './checks/status.ts'
 import { strangers } from './checks/strangers.ts'
 import { subnets } from './checks/subnets.ts'
@@ -32,7 +33,7 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
-  firewall, forwarding, returnWay, rules, ports, subnets, hostAccess,
+  firewall, forwarding, returnWay, rules, ports, subnets, hostAccess, sources,
   clocks, tables, generation, buffers, flows,
   services, volumes, changes, names, config, certificate, versions, leftovers,
 ]

@@ -71,6 +71,9 @@ export const DOCTOR_CHECKS = [
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
   { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',
     description: 'Reports a network with CNI containers that is not exposed, and one that could not be exposed.' },
+  { id: 'sources', severity: 'warning', scope: 'node', title: 'tasks use only permitted source addresses',
+    description: 'Reports a task that has an address that it may not use, or has sent from such an IP or MAC address in '
+      + 'the last five minutes, and prints the option that permits it.' },
   { id: 'clocks', severity: 'error', scope: 'cluster', title: 'node clocks are synchronized',
     description: 'Reports nodes whose clock is far enough from the majority to affect certificates and replicated '
       + 'state.' },

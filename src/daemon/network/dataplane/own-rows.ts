@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { LimitError } from '../../../base/errors.ts'
 import { MultiMap } from '../../../base/multi-map.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -112,11 +113,12 @@ export class OwnRows {
     if (!taps.has(portId) && !awaited.has(task?.id ?? '')) return undefined
     const hostname = task?.hostname ?? ''
     const labels = task && announcedLabels(task)
+    const permitted = networks.get(endpoint.network)!.vni === VNI_INGRESS ? [] : task?.permittedAddresses ?? []
     return { network: endpoint.network, address: endpoint.address, mac: endpoint.mac,
       task: task?.name ?? INGRESS_ENDPOINT, taskId: task?.id ?? INGRESS_TASK,
       interface: endpoint.interface ?? INGRESS_DEVICE, promiscuous: task?.promiscuous ?? false,
       ...endpoint.noIpv6 !== undefined && { noIpv6: true }, ...labels !== undefined && { labels },
-      ...endpoint.aliases !== undefined && { aliases: endpoint.aliases },
+      ...endpoint.aliases !== undefined && { aliases: endpoint.aliases }, ...permitted.length > 0 && { permitted },
       // A default host name follows from the id, and one that is no DNS name is not announced.
       ...hostname.length <= HOSTNAME_MAX && /^[\w.-]+$/.test(hostname) && { hostname } }
   }

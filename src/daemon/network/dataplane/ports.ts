@@ -2,10 +2,13 @@
 // by the packet workers if they were given it, otherwise here.
 import { parseIpv4, parseMac } from '../../../base/text.ts'
 import type { Watched } from '../../../base/watched-map.ts'
+import { permittedRanges } from '../../../cluster/networks/permitted.ts'
 import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
+import type { PermitRow } from '../../../path/fib/rows.ts'
 import type { GuardRow } from '../../../path/policy/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
 import { INGRESS_DEVICE, tapOf } from '../host/names.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
@@ -97,6 +100,14 @@ export class PortRows {
     const [macHigh, macLow] = parseMac(mac)
     this.#editor.setPort(slot, { id, slot, network: index, macHigh, macLow, address: parseIpv4(address),
       promiscuous: task?.promiscuous ?? false, guard: task && this.#guards.get(task.id),
+      permit: task === undefined || isIngress ? undefined : permitOf(task, this.#state.networks.get(network)!),
       ...(task ?? exposure) === undefined ? { role: 'host' } : isIngress && { role: 'published' } })
   }
+}
+
+/** As in Docker, a bridge network does not filter sources. A promiscuous port has its own rules. */
+function permitOf({ permittedAddresses = [], promiscuous }: TaskRecord, network: NetworkRecord): PermitRow | undefined {
+  const isUnfiltered = network.bridge !== undefined && !promiscuous
+  if (!isUnfiltered && permittedAddresses.length === 0) return undefined
+  return { listed: permittedRanges(permittedAddresses, network), isUnfiltered }
 }

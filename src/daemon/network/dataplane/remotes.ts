@@ -3,6 +3,7 @@
 import { MultiMap } from '../../../base/multi-map.ts'
 import { parseIpv4, parseMac } from '../../../base/text.ts'
 import { supports } from '../../../cluster/features/level.ts'
+import { permittedRanges } from '../../../cluster/networks/permitted.ts'
 import { LimitError } from '../../../base/errors.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
@@ -20,7 +21,7 @@ import type { TrafficTable } from '../workers/traffic.ts'
 const GROUP = 0x0100
 
 /** `vtep` is the key of its VTEP: "NETWORK ADDRESS". */
-type Remote = Required<RemoteRow> & Readonly<{ key: string; vtep: string; node: Known<NodeRow>; promiscuous: boolean }>
+type Remote = RemoteRow & Readonly<{ key: string; vtep: string; node: Known<NodeRow>; promiscuous: boolean }>
 
 type Parts = Readonly<{
   state: NodeState
@@ -175,6 +176,8 @@ export class RemoteRows {
     // The row that was written first gets the address.
     return { key, node, vtep: `${row.network} ${vtep}`, network: network.index, macHigh, macLow,
       address: parseIpv4(row.address), member: vtepNumber(vtep), promiscuous: row.promiscuous,
+      permit: row.permitted && !network.isIngress
+        ? { listed: permittedRanges(row.permitted, this.#parts.state.networks.get(row.network)!) } : undefined,
       rank: row.stamp.toString(16).padStart(20, '0') + key }
   }
 

@@ -12,6 +12,7 @@ import { leaseKey, parseLeaseKey, TABLE_REQUEST } from '../../../cluster/service
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Networks } from '../networks/networks.ts'
 import { followSubnets6, renumber } from './renumber.ts'
+import { requireFeature } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskEndpoint } from '../../store/node-state.ts'
@@ -30,7 +31,7 @@ export const REQUEST_WAIT_MS = 10_000
 /** A reason against it that is still there after this is told. */
 const REASON_MS = 300
 
-type Pending = Readonly<{ wanted: string | null; given: () => void }>
+type Pending = Pick<Attachment, 'permitted'> & Readonly<{ wanted: string | null; given: () => void }>
 type Answer = Readonly<{ address: string; lease: string } | { reason: string }>
 
 export class AddressClient {
@@ -120,10 +121,11 @@ export class AddressClient {
       : { ...asked, address: requestedAddress(network, { address: asked.address, address6 }) }
     if (network.scope === 'local' || one.lease !== undefined) return one
     if (link === null) throw new ConflictError(`this node is leaving network "${network.name}"`)
+    if (one.permitted) requireFeature(link.records, 'permittedAddresses', `a permitted address on network "${network.name}"`)
     const newKey = (): string => leaseKey(network.id, { kind: 'ask', node: link.nodeId, request: makeObjectId() })
     const ask = (key: string, wanted: string | null): Promise<Answer> => {
       keys.push(key)
-      return this.#ask(link, network, key, wanted)
+      return this.#ask(link, network, key, { wanted, permitted: one.permitted })
     }
     let answer: Answer | undefined
     if (last !== undefined && (one.address ?? last.address) === last.address
@@ -157,9 +159,9 @@ export class AddressClient {
   }
 
   /** Requests a lease until withdraw() is called. @throws ConflictError if the allocator does not respond */
-  async #ask(link: ClusterLink, network: NetworkRecord, key: string, wanted: string | null): Promise<Answer> {
+  async #ask(link: ClusterLink, network: NetworkRecord, key: string, request: Omit<Pending, 'given'>): Promise<Answer> {
     const given = Promise.withResolvers<void>()
-    this.#pending.set(key, { wanted, given: given.resolve })
+    this.#pending.set(key, { ...request, given: given.resolve })
     this.#changed.add(key)
     this.follow()
     for (const waitMs of [REASON_MS, this.#parts.waitMs - REASON_MS]) {
@@ -191,7 +193,8 @@ export class AddressClient {
     // an address that was given in one half.
     const row = records.leases.get(lease)
     const isStale = known === undefined || (wanted !== known.wanted && isHeld(row) && row.apart)
-    return isStale ? { table: TABLE_REQUEST, key, value: encodeRow({ network: parsed.network, wanted }) } : null
+    const request = { network: parsed.network, wanted, permitted: this.#pending.get(lease)?.permitted }
+    return isStale ? { table: TABLE_REQUEST, key, value: encodeRow(request) } : null
   }
 
   /** The address of the local endpoint that has this lease. */

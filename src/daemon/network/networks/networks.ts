@@ -10,6 +10,7 @@ import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
+import { reservedRanges } from '../../../cluster/networks/permitted.ts'
 import { chooseFromPool } from '../../../cluster/networks/subnet-pool.ts'
 import {
   checkSubnet, checkVni, chooseIngressSubnet, chooseSubnet, INGRESS_NETWORK, nextVni, type Taken,
@@ -217,7 +218,7 @@ export class Networks {
    * Take an address of a network of this node alone, the one asked for, a container's last, or the next;
    * releaseAddress() gives it back. In a network of the cluster it must have been given by a lease.
    */
-  takeAddress(network: NetworkRecord, wanted: Pick<Attachment, 'address' | 'last' | 'lease'>,
+  takeAddress(network: NetworkRecord, wanted: Pick<Attachment, 'address' | 'last' | 'lease' | 'permitted'>,
   ): Pick<EndpointRecord, 'address' | 'lease'> {
     const { address: named, lease } = wanted
     const pool = this.#pools.get(network.id)
@@ -226,6 +227,7 @@ export class Networks {
       throw new ConflictError(
         `network "${network.name}" has just become a cluster network; try again`, { network: network.name })
     }
+    pool.reserved = reservedRanges([...wanted.permitted ?? [], ...permittedIn(this.#parts, network)], network)
     if (named !== undefined) {
       pool.claim(parseAddress(named))
       return { address: named, lease: null }
@@ -397,6 +399,12 @@ function gatewayOf(subnet: string, wanted: string | undefined): string {
   const address = wanted === undefined ? prefix.first.plus(1) : parseAddress(wanted)
   if (prefix.hasHost(address)) return address.toString()
   throw new UsageError(`gateway ${address} is not a host address in subnet ${subnet}`)
+}
+
+/** The permitted addresses of the tasks of a local network, including stopped containers. */
+function permittedIn({ state }: Parts, { id }: NetworkRecord): string[] {
+  return state.tasks.list().flatMap(({ container, endpoints, permittedAddresses }) =>
+    permittedAddresses && (container?.networks ?? endpoints).some(({ network }) => network === id) ? permittedAddresses : [])
 }
 
 function poolOf(parts: Parts, network: NetworkRecord): AddressPool {

@@ -158,6 +158,8 @@ export type Attachment = EndpointNames & Readonly<{
   lease?: string | undefined
   /** What a container had in its last run. It gets that address again if it is free. */
   last?: Readonly<{ address: string; lease: string | null }> | undefined
+  /** The permitted addresses of the task, none of which may become its own. */
+  permitted?: readonly string[] | undefined
   /** What the task calls its device; absent: the next of eth0, eth1, … */
   interface?: string | undefined
 }>

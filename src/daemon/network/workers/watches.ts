@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LimitError } from '../../../base/errors.ts'
 import { type TraceMemory, makeTraceControl, makeTraceRing, CONTROL_ON, ON_RECORDER, RECORD_WORDS, RECORDS_LEAST } from '../../../path/trace/memory.ts'
 import {
-  FILTERS_MAX, type PacketFilter, type PacketRecord, type PolicyNames, TraceFilters, TraceReader,
+  FILTERS_MAX, lastSpoofed, type PacketFilter, type PacketRecord, type PolicyNames, TraceFilters, TraceReader,
 } from '../../../path/trace/reader.ts'
 import { RecordChoice } from './record-choice.ts'
 
@@ -98,6 +98,11 @@ export class Watches {
     isCut ||= wanted.length > most
     wanted = lastOf(wanted, most)
     return { records: wanted, sinceMs: isCut ? wanted[0]!.monotonicMs : sinceMs === Infinity ? null : sinceMs }
+  }
+
+  /** The IP or MAC address for which a frame of this port was last dropped, if that happened within this time. */
+  lastSpoofed({ portId, slot }: Readonly<{ portId: number; slot: number }>, withinMs: number): string | null {
+    return lastSpoofed(this.memories[0]!.control, slot, portId, Number(process.hrtime.bigint()) / 1e6 - withinMs)
   }
 
   #begin(): void {

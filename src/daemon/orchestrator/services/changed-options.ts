@@ -1,10 +1,15 @@
 // How an update changes the options that are lists or mappings, with the rules of `docker service update`.
 import { ConflictError } from '../../../base/errors.ts'
+import { storedPermitted } from '../../../cluster/networks/permitted.ts'
 import { parseDevice } from '../../../cluster/services/spec/devices.ts'
 import { serviceOptions, type ServiceOptions, storedHost } from '../../../cluster/services/spec/task-options.ts'
 import type { ServiceChange } from '../../../cluster/services/spec/requests.ts'
 
 type Collection = readonly string[] | Readonly<Record<string, string>>
+
+const STORED_FORMS: Readonly<Record<string, (entry: string) => string>> = {
+  hosts: storedHost, permittedAddresses: storedPermitted,
+}
 
 /** Applies FIELDRemove, then FIELDAdd. An entry of `hosts` can be removed by its name alone. */
 export function changedOptions(before: ServiceOptions, change: Omit<ServiceChange, 'image'>): ServiceOptions {
@@ -14,7 +19,7 @@ export function changedOptions(before: ServiceOptions, change: Omit<ServiceChang
     const removed = (edits![`${field}Remove`] ?? []) as readonly string[]
     const current = options![field]
     if (added === undefined && (removed.length === 0 || current === undefined)) return []
-    const [keys, entries] = [new Set(removed), new Set(field === 'hosts' ? removed.map(storedHost) : removed)]
+    const [keys, entries] = [new Set(removed), new Set(removed.map(entry => STORED_FORMS[field]?.(entry) ?? entry))]
     const isKept = (entry: string): boolean => !entries.has(entry) && !keys.has(entry.split(':')[0]!)
     return [[field, Array.isArray(added ?? current)
       ? [...new Set([...Object.values(current ?? []).filter(isKept), ...Object.values(added ?? [])])]

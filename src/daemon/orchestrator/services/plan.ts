@@ -45,6 +45,7 @@ import { changedOptions } from './changed-options.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/spec/requests.ts'
+import { refusePermittedLabel } from '../../../cluster/networks/permitted.ts'
 import { checkJob, plannedJob, restartOf } from './job-plan.ts'
 import { hostNetworkEdits, hostNetworkPorts } from './host-network.ts'
 import { afterRemoval, withAddedPorts, withFamilies } from './port-families.ts'
@@ -274,6 +275,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   checkJob(draft)
   checkNodeLoss(draft)
   refuseDockerApiLabel(draft.labels, task.containerLabels)
+  refusePermittedLabel(draft.labels, task.containerLabels)
   checkFiles(task)
   checkLogging(task)
   const isOnHost = task.hostNetwork === true

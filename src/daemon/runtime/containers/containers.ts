@@ -4,6 +4,7 @@ import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { TaskResources } from '../../../cluster/services/spec/resources.ts'
+import { withPermitted } from '../../../cluster/networks/permitted.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import type { ContainerPorts } from '../../network/egress/container-ports.ts'
 import type { Egress } from '../../network/egress/egress.ts'
@@ -222,7 +223,7 @@ export class Containers {
     }
     check()
     await tasks.withFiles(specOfRun(task), ready =>
-      addresses.with(wanted, given => {
+      addresses.with(withPermitted(wanted, task), given => {
         const spec = { ...ready, networks: given }
         return tasks.startAgain(task, spec, () => {
           check()

@@ -3,6 +3,7 @@ import { UsageError } from '../../../base/errors.ts'
 import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { checkHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
+import { refusePermittedLabel } from '../../../cluster/networks/permitted.ts'
 import { checkCapabilities } from './capabilities.ts'
 import { checkDockerSocket } from './docker-socket.ts'
 import { initProgram } from './init.ts'
@@ -24,6 +25,7 @@ export function checkOptions(spec: TaskSpec): void {
   }
   if (spec.init === true) initProgram()
   if (spec.service == null) refuseDockerApiLabel(spec.labels, spec.containerLabels)
+  if (spec.service == null) refusePermittedLabel(spec.labels, spec.containerLabels)
   checkDockerSocket({ dockerApi: dockerApiOf(spec) })
   checkLogging(spec)
   checkCapabilities(spec, isContainer)

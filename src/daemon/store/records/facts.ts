@@ -22,8 +22,9 @@ export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes:
 }
 
 /** The highest feature level that a stored service or policy needs. */
-export function levelInUse({ policies, services }: ClusterRecords): number {
-  const least = [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
+export function levelInUse({ endpoints, policies, services }: ClusterRecords): number {
+  const least = [...endpoints.values()].some(row => row.permitted !== undefined) ? FEATURES.permittedAddresses
+    : [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
   return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), least)
 }
 

@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { isAddress, Prefix, tryPrefix } from '../../../base/ip.ts'
+import { permittedList } from '../../../cluster/networks/permitted.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
 import { POLICY_TABLE } from '../../../cluster/policy/rows.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
@@ -130,6 +131,8 @@ export const endpointRow = z.object({
   interface: z.string().max(15),
   /** Machines with addresses of their own may live behind it. */
   promiscuous: z.boolean(),
+  /** The task's permitted addresses. Needs feature level 5. */
+  permitted: permittedList.optional(),
   /** It has no IPv6 address although its network is dual-stack. Older releases do not write this. */
   noIpv6: z.boolean().optional(),
   /** A host that masquerades other hosts into the network. Older releases do not write this. */
