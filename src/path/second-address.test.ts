@@ -136,6 +136,18 @@ for (const family of FAMILIES) {
     }
   })
 
+  test(`${family.name}: a client with a listed address reaches itself through a VIP`, t => {
+    const { a, lab } = overlay()
+    for (const host of lab.hosts) host.rows.services = [serviceRow([{ id: 0, address: a.address }])]
+    lab.share()
+    a.send(data(as(a, FLOATING), VIP))
+    lab.run()
+    t.deepEqual(a.takeAll(), [data(GATEWAY, a)])
+    a.send(udp(a, GATEWAY, [53, 5000]))
+    lab.run()
+    t.deepEqual(a.takeAll(), [udp(VIP, as(a, FLOATING), [53, 5000])])
+  })
+
   test(`${family.name}: a bridge passes any address and MAC but those of other endpoints and the gateway`, t => {
     const { a, b, host, lab, listed } = bridge()
     const foreign = family.ipv6 ? '2001:db8::7' : '192.0.2.7'

@@ -16,7 +16,7 @@ import { discardFlow, STATE_IN_MIDDLE } from '../conntrack/tracking.ts'
 import {
   COUNT_FLOWS_REMAPPED, DROP_INGRESS_NO_FLOW, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW, DROP_VIP_PORTS,
 } from '../counters.ts'
-import { NETWORK_GATEWAY, PORT_ADDRESS } from '../fib/image.ts'
+import { NETWORK_GATEWAY, PORT_ADDRESS, PORT_MAC_LOW } from '../fib/image.ts'
 import {
   PUBLISHED_PRESERVING, PUBLISHED_SERVICE, PUBLISHED_TARGET,
 } from '../fib/published.ts'
@@ -80,7 +80,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   const client = sourceKey(plane, network)
   const backend = pickBackend(flows, tables, service, kind, client, ports)
   const address = backendWord(tables, backend, BACKEND_ADDRESS)
-  const source = shownAs(plane, network, published, client, address)
+  const source = shownAs(plane, slot, network, published, client, address)
   // The backend of a published port gets IPv6 only if it sees the client's address.
   const isTranslated = published >= 0 && isIpv6(frame) && source !== client
   const replyKind = isTranslated ? kind ^ KIND_IPV6 : kind
@@ -146,12 +146,14 @@ function publishedFor(plane: Plane, protocol: number, virtual: number, port: num
 }
 
 /** In whose name a client is shown to the backend at `address`. */
-function shownAs(plane: Plane, network: number, published: number, client: number,
+function shownAs(plane: Plane, slot: number, network: number, published: number, client: number,
   address: number): number {
   const { tables } = plane
   if (published < 0) {
     // A task that meets itself would answer itself, past us, and never see the virtual address.
-    return address === client ? networkWord(tables, network, NETWORK_GATEWAY) : client
+    const isHairpin = address === client || (address === portWord(tables, slot, PORT_ADDRESS)
+      && plane.frame.sourceLow === portWord(tables, slot, PORT_MAC_LOW)) // from a second address
+    return isHairpin ? networkWord(tables, network, NETWORK_GATEWAY) : client
   }
   const isShown = publishedWord(tables, published, PUBLISHED_PRESERVING) === 1 && isRoutable(plane, client)
   return isShown ? client : portWord(tables, tables.hostSlot, PORT_ADDRESS)

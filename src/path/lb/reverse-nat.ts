@@ -22,7 +22,7 @@ import { touchFlow, trackReply } from '../conntrack/tracking.ts'
 import { DROP_VIP_NO_FLOW } from '../counters.ts'
 import { NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
 import { VIRTUAL_MAC_HIGH } from '../fib/services.ts'
-import { findStationByAddress, isBalanced, stationWord } from '../fib/tables.ts'
+import { findStation, findStationByAddress, isBalanced, stationWord } from '../fib/tables.ts'
 import { bytesFrom, flowHash, type Frame, isIpv6 } from '../frame.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
@@ -61,7 +61,9 @@ export function answerToGateway(plane: Plane, slot: number, network: number): vo
 function sendToClient(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
-  const station = findStationByAddress(tables, network, frame.answerDestination)
+  const client = findStationByAddress(tables, network, frame.answerDestination)
+  // A client that is no station is a second address of the backend itself.
+  const station = client >= 0 ? client : findStation(tables, network, frame.sourceHigh, frame.sourceLow)
   const place = station < 0 ? NOWHERE : stationWord(tables, station, STATION_PLACE)
   if (place <= NOWHERE) return drop(plane, DROP_VIP_NO_FLOW)
   writeMac(view, frame.at, stationWord(tables, station, STATION_KEY) & 0xffff,
