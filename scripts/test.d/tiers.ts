@@ -295,6 +295,12 @@ const subjects: readonly Subject[] = [
     jobs: ['documents/network-guides'],
   },
   { name: 'application guide', paths: ['docs/how-to/run-an-application.md'], jobs: ['documents/application-guide'] },
+  {
+    name: 'second addresses',
+    paths: [...under('src/path', 'second-address source-guard fib/permit'), 'src/cluster/networks/permitted',
+      'src/daemon/diagnostics/doctor/checks/sources', 'docs/how-to/second-address.md'],
+    jobs: ['networking/second-address', 'documents/second-address-guide'],
+  },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   { name: 'tool guides', paths: under('docs/how-to', 'monitor.md docker-api.md'), jobs: ['documents/tool-guides'] },
   {
