@@ -29,7 +29,7 @@ export function planExposures(state: ExposureState, host: HostFacts, family: Fam
       ? [exposure.address, network.subnet]
       : [host.hasIpv6 ? ipv6Of(network, exposure.address) : null, network.subnet6]
     return address === null || subnet === undefined ? []
-      : [{ ...exposure, address, subnet, internal: network.internal }]
+      : [{ ...exposure, address, subnet, internal: network.internal, isBridge: network.bridge !== undefined }]
   })
   const devices = exposed.filter(({ isOpen }) => isOpen).map(one => deviceOf(one, host, family))
   const unknown = [...host.deviceNames]

@@ -19,6 +19,7 @@ export type ExposedNetwork = Readonly<{
   subnet: string
   internal: boolean
   route: boolean
+  isBridge?: boolean
 }>
 
 const HOSTS = `${EXPOSURE_PREFIX}*`
@@ -38,6 +39,7 @@ export function exposureRules(family: Family, networks: readonly ExposedNetwork[
   const table = EXPOSURE_TABLES[family]
   return table.replacement([
     ...family === 6 ? reversePathRules(table) : [],
+    ...bridgeSourceRules(table, networks.filter(({ isBridge }) => isBridge)),
 
     table.chain('input', 'filter', PRIORITY_FILTER),
     table.rule('input', 'allow known connections', IS_KNOWN, ACCEPT),
@@ -86,6 +88,15 @@ function reversePathRules(table: NftTable): NftCommand[] {
     table.rule('sources', 'drop spoofed source addresses', device('iifname', VETHS), IS_SPOOFED, COUNTED, DROP),
     table.rule('sources', 'drop traffic that is not for a pod', device('iifname', TAPS),
       match('!=', { fib: { result: 'oifname', flags: ['daddr'] } }, VETHS), COUNTED, DROP),
+  ]
+}
+
+/** A container of a bridge network may use any source, so it could pose as another host or as a client of one. */
+function bridgeSourceRules(table: NftTable, bridges: readonly ExposedNetwork[]): NftCommand[] {
+  return bridges.length === 0 ? [] : [
+    table.chain('prerouting', 'filter', PRIORITY_RAW, 'bridge-sources'),
+    ...bridges.map(one => table.rule('bridge-sources', 'drop spoofed source addresses',
+      device('iifname', one.interface), table.address('saddr', '!=', one.subnet), IS_SPOOFED, COUNTED, DROP)),
   ]
 }
 
