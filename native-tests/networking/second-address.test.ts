@@ -6,14 +6,17 @@ import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { liveTasksOf, placeOf, untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { dockerClients: true, links: ['macvlan'],
-  tools: ['keepalived', 'podman', 'crun', 'curl', 'tcpdump'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster',
+  needs: { dockerClients: true, links: ['macvlan'], tools: ['keepalived', 'podman', 'crun', 'curl', 'tcpdump'],
+    files: ['/bin/busybox'] } })
 const ENV = ['env', 'DOCKER_HOST=unix:///run/tapmesh/docker.sock', 'DOCKER_CONFIG=/run/docker-config']
 
 /** A script that serves the host name on port 80, and runs keepalived for the addresses. */
 function keepalived(addresses: readonly string[], more = ''): string {
-  const instances = addresses.map((address, n) => `vrrp_instance v${n} {\n interface eth0\n virtual_router_id ${7 + n}\n`
-    + ` advert_int 0.5\n ${more}\n virtual_ipaddress {\n ${address}\n }\n}`)
+  const instances = addresses.map((address, n) =>
+    `vrrp_instance v${n} {\n interface eth0\n virtual_router_id ${7 + n}\n`
+    + ` advert_int 0.5\n ${more}\n virtual_ipaddress {\n ${address}\n }\n}`
+  )
   return `dir=$(mktemp -d /run/keepalived.XXXXXX)
     printf '%s\n' 'global_defs {\n vrrp_version 3\n}' '${instances.join('\n')}' >$dir/conf
     exec keepalived -n -l -P -f $dir/conf -p $dir/pid -r $dir/vrrp.pid`
@@ -37,9 +40,10 @@ const findings = async (node: string): Promise<string> =>
   (await lab.client(node).doctor()).checks.find(({ name }) => name === 'sources')!.findings
     .map(({ mend, text }) => `${text}\n${mend}`).join('\n')
 
-const compose = (...words: string[]) => lab.out('node1', ...ENV, DOCKER_CLIENTS.compose, '-f', '/run/compose.yml', ...words)
-const box = (script: string, more: object) => ({ image: 'localhost/box:1', stop_signal: 'SIGKILL', cap_add: ['NET_ADMIN'],
-  volumes: ['/usr:/usr:ro'], environment: { PATH: '/usr/sbin:/usr/bin:/bin' },
+const compose = (...words: string[]) =>
+  lab.out('node1', ...ENV, DOCKER_CLIENTS.compose, '-f', '/run/compose.yml', ...words)
+const box = (script: string, more: object) => ({ image: 'localhost/box:1', stop_signal: 'SIGKILL',
+  cap_add: ['NET_ADMIN'], volumes: ['/usr:/usr:ro'], environment: { PATH: '/usr/sbin:/usr/bin:/bin' },
   command: ['/bin/sh', '-c', ('echo "Hostname: $(hostname)" >/www/index.html; /bin/busybox httpd -h /www; '
     + script).replaceAll('$', '$$$$')], ...more })
 const subnets = (n: number) => ({ enable_ipv6: true,
@@ -53,8 +57,9 @@ for (const [name, more] of [['its own MAC', ''], ['a virtual MAC', 'use_vmac']])
     const sysctls = { 'net.ipv4.conf.all.arp_ignore': 1, 'net.ipv4.conf.default.rp_filter': 0 }
     const member = (hostname: string, priority: number) =>
       box(keepalived(FLOATING_ON_BRIDGE, `priority ${priority}\n ${more}`), { hostname, sysctls })
-    writeFileSync(lab.path('node1', '/run/compose.yml'), JSON.stringify({ name: 'ha', networks: { default: subnets(7) },
-      services: { a: member('a', 200), b: member('b', 100), client: box('exec sleep 999', {}) } }))
+    writeFileSync(lab.path('node1', '/run/compose.yml'),
+      JSON.stringify({ name: 'ha', networks: { default: subnets(7) },
+        services: { a: member('a', 200), b: member('b', 100), client: box('exec sleep 999', {}) } }))
     await compose('up', '-d')
     t.equal(await untilServed('node1', 'ha-client-1', FLOATING_ON_BRIDGE, 'b'), 'a')
     t.match(await compose('exec', '-T', 'client', 'ip', 'neigh', 'show', FLOATING_ON_BRIDGE[0]!),
@@ -67,18 +72,19 @@ for (const [name, more] of [['its own MAC', ''], ['a virtual MAC', 'use_vmac']])
 }
 
 lab.test('a container routes between bridge networks, and a policy trusts only the sources that it lists', async t => {
-  const routes = (to: number, via: number) => `ip route add 172.20.${to}.0/24 via 172.20.${via}.9; `
+  const routes = (to: number, via: number) =>
+    `ip route add 172.20.${to}.0/24 via 172.20.${via}.9; `
     + `ip route add fd00:20:${to}::/64 via fd00:20:${via}::9; exec sleep 999`
   const at = (n: number, host: number) => ({ ipv4_address: `172.20.${n}.${host}` })
   const up = (labels: object) => {
-    writeFileSync(lab.path('node1', '/run/compose.yml'), JSON.stringify({ name: 'vpn',
-      networks: { left: subnets(1), right: subnets(2) },
-      services: {
-        client: box(routes(2, 1), { networks: { left: at(1, 5) } }),
-        gateway: box('exec sleep 999', { networks: { left: at(1, 9), right: at(2, 9) }, labels,
-          sysctls: { 'net.ipv4.ip_forward': 1, 'net.ipv6.conf.all.forwarding': 1 } }),
-        server: box(routes(1, 2), { hostname: 'server', networks: { right: at(2, 5) }, labels: { role: 'server' } }),
-      } }))
+    writeFileSync(lab.path('node1', '/run/compose.yml'),
+      JSON.stringify({ name: 'vpn', networks: { left: subnets(1), right: subnets(2) },
+        services: {
+          client: box(routes(2, 1), { networks: { left: at(1, 5) } }),
+          gateway: box('exec sleep 999', { networks: { left: at(1, 9), right: at(2, 9) }, labels,
+            sysctls: { 'net.ipv4.ip_forward': 1, 'net.ipv6.conf.all.forwarding': 1 } }),
+          server: box(routes(1, 2), { hostname: 'server', networks: { right: at(2, 5) }, labels: { role: 'server' } }),
+        } }))
     return compose('up', '-d')
   }
   const server = ['172.20.2.5', 'fd00:20:2::5']
@@ -91,15 +97,37 @@ lab.test('a container routes between bridge networks, and a policy trusts only t
   t.ok(await lab.drops('node1', 'policy_ingress') >= denied + 2)
   await up({ 'tapmesh.permitted-addresses': '172.20.1.0/24,fd00:20:1::/64' })
   t.equal(await untilServed('node1', 'vpn-client-1', server), 'server')
+})
+
+lab.test('the host accepts a foreign source from an exposed bridge network only if it routes it there', async t => {
+  await lab.tapmesh('node1', 'network', 'expose', 'vpn_right')
+  const { address, address6, interface: device } = (await lab.client('node1').network('vpn_right')).exposure!
+  await lab.out('node1', 'nft', `table inet seen { chain input { type filter hook input priority 10;
+    ip saddr 172.20.1.5 counter; ip6 saddr fd00:20:1::5 counter; }; }`)
+  const seen = async () => (await lab.out('node1', 'nft', 'list table inet seen')).match(/packets \d+/g)!.join()
+  const ping = async (task: string, host: string) =>
+    (await inTask('node1', task, '/bin/busybox', 'ping', '-c1', '-W2', host)).code === 0
+  for (const host of [address!, address6!]) {
+    t.notOk(await ping('vpn-client-1', host))
+    await until('a reply to a neighbor', () => ping('vpn-server-1', host))
+  }
+  t.equal(await seen(), 'packets 0,packets 0')
+  await lab.sh('node1', `ip route add 172.20.1.0/24 via 172.20.2.9 dev ${device}
+    ip route add fd00:20:1::/64 via fd00:20:2::9 dev ${device}`)
+  for (const host of [address!, address6!]) await until('a reply to the client', () => ping('vpn-client-1', host))
+  t.notMatch(await seen(), 'packets 0')
+  await lab.client('node1').hideNetwork('vpn_right')
   await compose('down')
 })
 
 const FLOATING = ['10.30.0.200', 'fd00:30::c8']
 const run = (node: string, name: string, ...words: string[]) => lab.tapmesh(node, 'run', '-d', '--name', name, ...words)
-const createNetwork = (name: string, n: number, ...options: string[]) => lab.tapmesh('node1', 'network', 'create',
-  '--subnet', `10.${n}.0.0/24`, '--ipv6', '--subnet', `fd00:${n}::/64`, ...options, name)
-const untilKnown = (node: string, name: string) => until(`network ${name} on ${node}`,
-  async () => (await lab.client(node).networks()).some(one => one.name === name))
+const createNetwork = (name: string, n: number, ...options: string[]) =>
+  lab.tapmesh('node1', 'network', 'create',
+    '--subnet', `10.${n}.0.0/24`, '--ipv6', '--subnet', `fd00:${n}::/64`, ...options, name)
+const untilKnown = (node: string, name: string) =>
+  until(`network ${name} on ${node}`,
+    async () => (await lab.client(node).networks()).some(one => one.name === name))
 
 lab.test('on an overlay, an address that is not listed is dropped, and doctor prints the fix', async t => {
   await createNetwork('plain', 30)
@@ -125,19 +153,22 @@ lab.test('a task reaches VIPs from the floating address, including its own', asy
   await lab.tapmesh('node1', 'service', 'create', '--name', 'web', '--network', 'plain',
     '--constraint', 'node.hostname==node1', '--', 'tapmesh', 'whoami')
   const node = await untilServed('node1', 'client', FLOATING)
-  const task = (await placeOf(lab, (await liveTasksOf(lab, 'node1', 'lb')).find(one => one.node === node)!)).split('/')[1]!
+  const task = (await placeOf(lab, (await liveTasksOf(lab, 'node1', 'lb')).find(one => one.node?.name === node)!))
+    .split('/')[1]!
   for (const [n, address] of FLOATING.entries()) {
     const from = ['--interface', address, n === 0 ? '-4' : '-6']
     t.match(await until('web', async () => await fetchFrom(node, task, 'web', ...from) || null),
       new RegExp(`^RemoteAddr: \\[?${address}`, 'm'))
-    const names = [await fetchFrom(node, task, 'lb', ...from), await fetchFrom(node, task, 'lb', ...from)].map(hostnameOf)
+    const names = [await fetchFrom(node, task, 'lb', ...from), await fetchFrom(node, task, 'lb', ...from)].map(
+      hostnameOf,
+    )
     t.same(names.sort(), ['node2', 'node3'])
   }
 })
 
 lab.test('the address follows when its task dies', async t => {
   const first = await untilServed('node1', 'client', FLOATING)
-  const place = await placeOf(lab, (await liveTasksOf(lab, 'node1', 'lb')).find(one => one.node === first)!)
+  const place = await placeOf(lab, (await liveTasksOf(lab, 'node1', 'lb')).find(one => one.node?.name === first)!)
   await lab.sh(first, `kill -9 $(ip netns pids tm-${place.split('/')[1]})`)
   t.not(await untilServed('node1', 'client', FLOATING, first), first)
   await lab.tapmesh('node1', 'service', 'rm', 'lb', 'web')
@@ -175,11 +206,13 @@ lab.test('a container routes between overlays once it has the label that doctor 
   }
   await start()
   for (const [place, to, via] of [['node1/client', 31, 30], ['node3/server', 30, 31]] as const) {
-    await lab.sh(place, `ip route add 10.${to}.0.0/24 via 10.${via}.0.99; ip route add fd00:${to}::/64 via fd00:${via}::63`)
+    await lab.sh(place,
+      `ip route add 10.${to}.0.0/24 via 10.${via}.0.99; ip route add fd00:${to}::/64 via fd00:${via}::63`)
   }
   const server = ['10.31.0.5', 'fd00:31::5']
   const { address } = (await lab.task('node1', 'client')).endpoints[0]!
-  const found = await until('the drop', async () => await fetchFrom('node1', 'client', server[0]!) || await findings('node1') || null)
+  const found = await until('the drop',
+    async () => await fetchFrom('node1', 'client', server[0]!) || await findings('node1') || null)
   t.match(found, `task gateway uses the address ${address} on network far without permission`)
   t.match(found, `the label tapmesh.permitted-addresses=${address}`)
   await docker('rm', '-f', 'gateway')
@@ -193,21 +226,27 @@ lab.test('encryption and policies apply, and the address follows when its node d
   await createNetwork('secret', 32, '--opt', 'encrypted')
   writeFileSync(lab.path('node1', '/run/stack.yml'), JSON.stringify({
     networks: { secret: { external: true } },
-    services: { lb: { networks: ['secret'], hostname: '{{.Node.Hostname}}', cap_add: ['NET_ADMIN'],
-      command: ['sh', '-c', `tapmesh whoami & ${keepalived(floating)}`.replaceAll('$', '$$$$')],
-      deploy: { mode: 'global', placement: { constraints: ['node.hostname!=node1'] },
-        labels: { 'tapmesh.permitted-addresses': floating.join() } } } },
+    services: {
+      lb: { networks: ['secret'], hostname: '{{.Node.Hostname}}', cap_add: ['NET_ADMIN'],
+        command: ['sh', '-c', `tapmesh whoami & ${keepalived(floating)}`.replaceAll('$', '$$$$')],
+        deploy: { mode: 'global', placement: { constraints: ['node.hostname!=node1'] },
+          labels: { 'tapmesh.permitted-addresses': floating.join() } } },
+    },
     'x-tapmesh-policy': { lb: { targets: ['service=lb'], ingress: [{ from: ['service=lb'] }] } },
   }))
   await lab.tapmesh('node1', 'stack', 'deploy', '-c', '/run/stack.yml', 'ha')
-  await lab.tapmesh('node1', 'policy', 'create', 'in', '--to', 'service=ha_lb', '--from', 'label=role=friend', '--port', '80')
-  await lab.tapmesh('node1', 'policy', 'create', 'out', '--egress', '--from', 'label=role=friend', '--to', 'service=ha_lb')
+  await lab.tapmesh('node1', 'policy', 'create', 'in', '--to', 'service=ha_lb', '--from', 'label=role=friend', '--port',
+    '80')
+  await lab.tapmesh('node1', 'policy', 'create', 'out', '--egress', '--from', 'label=role=friend', '--to',
+    'service=ha_lb')
   await run('node1', 'friend', '--network', 'secret', '--label', 'role=friend', '--', 'sleep', '9999')
   await run('node1', 'stranger', '--network', 'secret', '--', 'sleep', '9999')
   await untilRunning(lab, 'node1', 'ha_lb', 2)
   const holders = async () => {
     const places = await Promise.all((await liveTasksOf(lab, 'node1', 'ha_lb')).map(task => placeOf(lab, task)))
-    return (await Promise.all(places.map(place => lab.out(place, 'ip', '-br', 'address')))).join().match(/\.200\/|::c8\//g)
+    return (await Promise.all(places.map(place => lab.out(place, 'ip', '-br', 'address')))).join().match(
+      /\.200\/|::c8\//g,
+    )
   }
   await until('one master', async () => (await holders())?.length === 2)
   const master = await untilServed('node1', 'friend', floating)
@@ -216,7 +255,8 @@ lab.test('encryption and policies apply, and the address follows when its node d
   t.ok(await lab.drops(master, 'policy_ingress') >= denied + 2)
 
   // The same capture finds the response on a network without encryption.
-  const capture = lab.start('node1', 'tcpdump', '-Z', 'root', '-l', '--immediate-mode', '-nA', '-i', 'any', 'udp port 4789')
+  const capture = lab.start('node1', 'tcpdump', '-Z', 'root', '-l', '--immediate-mode', '-nA', '-i', 'any',
+    'udp port 4789')
   await until('tcpdump', () => capture.stderr.includes('listening'))
   await untilServed('node1', 'friend', floating)
   await untilServed('node1', 'client', ['10.31.0.5'])

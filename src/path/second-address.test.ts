@@ -86,7 +86,8 @@ for (const family of FAMILIES) {
       const { a, b, far, lab, near, one, three } = overlay(wide)
       for (const host of hasService ? lab.hosts : []) host.rows.services = [serviceRow([{ id: 0, address: b.address }])]
       lab.share()
-      const others = [UNLISTED, near.address, b.address, far.address, GATEWAY.address, ...hasService ? [VIP.address] : []]
+      const others = [UNLISTED, near.address, b.address, far.address, GATEWAY.address,
+        ...hasService ? [VIP.address] : []]
       const tries: [LabEndpoint, string][] = [...others.map((address): [LabEndpoint, string] => [a, address]),
         [near, '10.0.1.77']]
       if (family.ipv6) tries.push([a, linkLocalOfMac(b.mac)])

@@ -93,7 +93,8 @@ function readEnv(config: Fields, { Config }: ImageFacts): string[] {
 }
 
 /** The labels of the image are only shown: they must not select a network policy, or grant addresses or API access. */
-function readLabels(config: Fields, { Config }: ImageFacts): Pick<TaskSpec, 'dockerApi' | 'labels' | 'permittedAddresses'> {
+function readLabels(config: Fields,
+  { Config }: ImageFacts): Pick<TaskSpec, 'dockerApi' | 'labels' | 'permittedAddresses'> {
   const given = config.mapping('Labels') ?? {}
   const { dockerApi, labels } = splitDockerApiLabel(given)
   const { [DOCKER_API_LABEL]: _, [PERMITTED_LABEL]: __, ...inherited } = Config?.Labels ?? {}

@@ -16,7 +16,8 @@ for (const [scope, makeLab] of [['local', dockerLab], ['cluster', swarmLab]] as 
     const { client } = await makeLab(t)
     await client.createNetwork(SMALL)
     const run = async (more: object = {}) => (await client.runTask({ networks, ...more })).endpoints[0]!.address
-    t.is(await run({ name: 'a', permittedAddresses: ['10.9.0.2', '10.9.0.4/32', 'fd00:9::5', '0.0.0.0/0'] }), '10.9.0.3')
+    t.is(await run({ name: 'a', permittedAddresses: ['10.9.0.2', '10.9.0.4/32', 'fd00:9::5', '0.0.0.0/0'] }),
+      '10.9.0.3')
     t.is(await run(), '10.9.0.6')
     await t.throwsAsync(run(), { message: /no available addresses .* reserved as permitted addresses/ })
     const named = { networks: [{ network: 'small', address: '10.9.0.4' }] }
@@ -36,13 +37,16 @@ test('a service reserves its addresses without tasks, and Docker clients see and
   t.deepEqual(Spec.Labels, { [PERMITTED_LABEL]: '10.9.0.2/31' })
   await docker.post(`/services/lb/update?version=${Version.Index}`,
     { ...Spec, Labels: { [PERMITTED_LABEL]: '10.9.0.6, fd00:7::1' } })
-  await client.updateService('lb', { permittedAddressesAdd: ['192.168.7.0/24'], permittedAddressesRemove: ['FD00:7::1/128'] })
+  await client.updateService('lb', { permittedAddressesAdd: ['192.168.7.0/24'],
+    permittedAddressesRemove: ['FD00:7::1/128'] })
   t.like((await client.service('lb')).spec, { task: { permittedAddresses: ['10.9.0.6', '192.168.7.0/24'] } })
   await t.notThrowsAsync(client.runTask({ networks: [{ network: 'small', address: '10.9.0.2' }] }))
 
   const many = (third: number) => Array.from({ length: 30 }, (_, n) => `10.8.${third}.${n}`)
   await client.updateService('lb', { permittedAddressesAdd: many(1) })
-  await t.throwsAsync(client.updateService('lb', { permittedAddressesAdd: many(2) }), { message: /must fit in 512 bytes/ })
+  await t.throwsAsync(client.updateService('lb', { permittedAddressesAdd: many(2) }), {
+    message: /must fit in 512 bytes/,
+  })
 })
 
 test('a container has them as a label, and a label that would have no effect is refused', async t => {
@@ -52,21 +56,26 @@ test('a container has them as a label, and a label that would have no effect is 
   await docker.post('/containers/create?name=c', { Image: 'nginx', Labels })
   t.like(await client.task('c'), { permittedAddresses: ['10.9.0.2', '10.9.0.4'] })
   t.deepEqual((await docker.get('/containers/c/json')).Config.Labels, Labels)
-  const refused = await docker.call('POST', '/containers/create', { Image: 'nginx', Labels: { [PERMITTED_LABEL]: 'all' } })
+  const refused = await docker.call('POST', '/containers/create', { Image: 'nginx',
+    Labels: { [PERMITTED_LABEL]: 'all' } })
   t.like(refused, { status: 400, body: { message: `label ${PERMITTED_LABEL}: "all" must be an IP address or a prefix, `
     + 'such as 10.0.1.200 or 192.168.7.0/24' } })
   const message = /applies only as a service label/
   await t.throwsAsync(client.runTask({ networks: [{ network: 'mynet' }], labels: Labels }), { message })
   await t.throwsAsync(client.createService({ command, containerLabels: Labels }), { message })
-  await t.throwsAsync(client.createService({ command, networks: [{ network: 'host' }], permittedAddresses: ['10.9.0.2'] }),
-    { message: /host network .* remove its permitted addresses/ })
+  await t.throwsAsync(
+    client.createService({ command, networks: [{ network: 'host' }], permittedAddresses: ['10.9.0.2'] }),
+    { message: /host network .* remove its permitted addresses/ },
+  )
 })
 
 test('a cluster network needs feature level 5 for them', async t => {
   const { client, control } = await swarmLab(t)
   await control.services.setMaxLevel(3)
   const request = { command, networks: [{ network: 'mynet' }], permittedAddresses: ['10.9.0.2'] }
-  await t.throwsAsync(client.runTask(request), { message: /permitted address on network "mynet" needs feature level 5/ })
+  await t.throwsAsync(client.runTask(request), {
+    message: /permitted address on network "mynet" needs feature level 5/,
+  })
   await t.throwsAsync(client.createService(request), { message: /needs feature level 5/ })
 })
 

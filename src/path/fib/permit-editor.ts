@@ -1,10 +1,8 @@
 // Edits the permits of the forwarding tables. For their layout, see permits.ts.
 import { AllowLists } from './allow-lists.ts'
 import type { WordHeap } from './heap.ts'
-import {
-  HEAD_AT_PERMIT_INDEX, HEAD_AT_PERMITS, PERMIT_ADDRESS, PERMIT_HASH, PERMIT_NETWORK, PERMIT_UNFILTERED, PERMIT_WORDS,
-  WHOLE_NETWORK,
-} from './permits.ts'
+import { HEAD_AT_PERMIT_INDEX, HEAD_AT_PERMITS, PERMIT_ADDRESS, PERMIT_HASH, PERMIT_NETWORK, PERMIT_UNFILTERED,
+  PERMIT_WORDS, WHOLE_NETWORK } from './permits.ts'
 import { RowTable } from './row-table.ts'
 import type { PortRow } from './rows.ts'
 
@@ -18,7 +16,8 @@ export class PermitEditor {
 
   constructor(heap: WordHeap) {
     const rows = new RowTable(heap, HEAD_AT_PERMITS, PERMIT_WORDS)
-    rows.index(HEAD_AT_PERMIT_INDEX, row => [rows.word(row, PERMIT_NETWORK), rows.word(row, PERMIT_ADDRESS), PERMIT_HASH])
+    rows.index(HEAD_AT_PERMIT_INDEX,
+      row => [rows.word(row, PERMIT_NETWORK), rows.word(row, PERMIT_ADDRESS), PERMIT_HASH])
     this.#rows = rows
     this.#lists = new AllowLists(heap)
   }
@@ -27,7 +26,8 @@ export class PermitEditor {
   set(key: string, endpoint: Endpoint | null, rank = ''): void {
     const rows = this.#rows
     const before = rows.rowOf(key)
-    const [network, unfiltered] = before < 0 ? [] : [rows.word(before, PERMIT_NETWORK), rows.word(before, PERMIT_UNFILTERED)]
+    const [network, unfiltered] = before < 0 ? []
+      : [rows.word(before, PERMIT_NETWORK), rows.word(before, PERMIT_UNFILTERED)]
     if (endpoint?.permit === undefined) {
       if (before < 0) return
       this.#lists.replace(key, () => {})

@@ -29,7 +29,9 @@ export const sources: Check = {
       const droppedIp = IpAddress.tryParse(dropped ?? '')
       if (dropped !== null && droppedIp === null) problems.push(macProblem(port, dropped))
       const used = new Set([...await addressesOf(port), ...droppedIp === null ? [] : [String(droppedIp)]])
-      problems.push(...[...used].flatMap(one => addressProblem(parts, port, one) ?? []).slice(0, ADDRESSES_PER_ENDPOINT_MAX))
+      problems.push(
+        ...[...used].flatMap(one => addressProblem(parts, port, one) ?? []).slice(0, ADDRESSES_PER_ENDPOINT_MAX),
+      )
     }
     return findingsOf(NAME, parts, problems)
   },
@@ -74,12 +76,16 @@ function ownerOf({ plane, state }: DoctorParts, { network }: TaskPort, address: 
   return service === undefined ? null : `service ${service.name}`
 }
 
-function permissionFix({ state }: DoctorParts, { task }: TaskPort, address: string): string {
+function permissionFix({ state }: DoctorParts, { endpoint, task }: TaskPort, address: string): string {
+  if (endpoint.engineId !== undefined || task.givenNetns !== null) {
+    return 'remove the address, or run the program as a tapmesh task with --permit-address'
+  }
   const service = state.link?.records.services.get(task.service?.service ?? '')?.spec.name
   const hint = '   # or specify a prefix that contains it'
   if (service !== undefined) return `tapmesh service update --permit-address-add ${address} ${service}${hint}`
   if (task.container === undefined) return `run the task again with --permit-address ${address}${hint}`
-  return `recreate the container with the label ${PERMITTED_LABEL}=${[...task.permittedAddresses ?? [], address]}${hint}`
+  return `recreate the container with the label ${PERMITTED_LABEL}=${[...task.permittedAddresses ?? [],
+    address]}${hint}`
 }
 
 function macProblem({ network, task }: TaskPort, mac: string): Problem {
