@@ -50,13 +50,13 @@ test('a service reserves its addresses without tasks, and Docker clients see and
 })
 
 test('a container has them as a label, and a label that would have no effect is refused', async t => {
-  const { client, docker } = await swarmLab(t)
+  const { client, control, docker } = await swarmLab(t)
   const Labels = { [PERMITTED_LABEL]: '10.9.0.2, 10.9.0.4/32', tier: 'a' }
-  await (await docker.open('POST', '/images/create?fromImage=nginx')).toArray()
-  await docker.post('/containers/create?name=c', { Image: 'nginx', Labels })
+  await control.tasks.images.pull('app:1')
+  await docker.post('/containers/create?name=c', { Image: 'app:1', Labels })
   t.like(await client.task('c'), { permittedAddresses: ['10.9.0.2', '10.9.0.4'] })
   t.deepEqual((await docker.get('/containers/c/json')).Config.Labels, Labels)
-  const refused = await docker.call('POST', '/containers/create', { Image: 'nginx',
+  const refused = await docker.call('POST', '/containers/create', { Image: 'app:1',
     Labels: { [PERMITTED_LABEL]: 'all' } })
   t.like(refused, { status: 400, body: { message: `label ${PERMITTED_LABEL}: "all" must be an IP address or a prefix, `
     + 'such as 10.0.1.200 or 192.168.7.0/24' } })

@@ -55,12 +55,12 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   },
   spoofed_mac: {
     description: 'the source MAC address is not assigned to the sending task',
-    remedy: '`tapmesh doctor` names the task. On an overlay network, other MAC addresses need `tapmesh run --promiscuous`.',
+    remedy: 'Find the task with `tapmesh doctor`. On an overlay network, other MAC addresses need `tapmesh run --promiscuous`.',
     lookAt: sender,
   },
   spoofed_address: {
     description: 'the source IP address is not assigned to the sending task',
-    remedy: '`tapmesh doctor` names the task and the address. If the task needs it, specify `--permit-address`, or the '
+    remedy: 'Find the task and the address with `tapmesh doctor`. If the task needs it, specify `--permit-address`, or the '
       + 'label `tapmesh.permitted-addresses` for a container or in a stack file.',
     lookAt: sender,
   },
