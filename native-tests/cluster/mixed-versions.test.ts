@@ -7,7 +7,8 @@ import { type Manifest, ownManifest } from '../../src/base/version.ts'
 import { joinThrough } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
-import { hasTimers, PREVIOUS_RELEASE, RELEASE, SECOND_RELEASE, THIRD_RELEASE, useRelease } from '../harness/release.ts'
+import { FOURTH_RELEASE, hasTimers, PREVIOUS_RELEASE, RELEASE, SECOND_RELEASE, THIRD_RELEASE,
+  useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 
 const { version } = ownManifest()
@@ -16,12 +17,13 @@ const BUILDS = [
   { node: 'node2', commit: RELEASE, hasDoctor: false },
   { node: 'node3', commit: SECOND_RELEASE, hasDoctor: true },
   { node: 'node4', commit: THIRD_RELEASE, hasDoctor: true },
-  { node: 'node5', commit: PREVIOUS_RELEASE, hasDoctor: true },
+  { node: 'node5', commit: FOURTH_RELEASE, hasDoctor: true },
+  { node: 'node6', commit: PREVIOUS_RELEASE, hasDoctor: true },
 ] as const
 /** No node is declared dead, however slow the machine is. */
 const failureDetectionMultiplier = 60
 
-const lab = useLab({ nodes: 5, daemons: false, timers: { failureDetectionMultiplier },
+const lab = useLab({ nodes: 6, daemons: false, timers: { failureDetectionMultiplier },
   needs: { tools: ['git', 'tar'], commit: RELEASE } })
 
 async function checkVersions(t: Test, old: string, oldVersion: string, hasDoctor: boolean): Promise<void> {
@@ -31,7 +33,7 @@ async function checkVersions(t: Test, old: string, oldVersion: string, hasDoctor
       return ready.length === 2 ? ready : null
     })
     t.same(Object.fromEntries(nodes.map(one => [one.name, one.version])), { [CURRENT]: version, [old]: oldVersion })
-    if (node === old && !hasDoctor) continue
+    if (oldVersion === version || (node === old && !hasDoctor)) continue
     const { findings } = (await lab.client(node).doctor()).checks.find(({ name }) => name === 'versions')!
     t.same(findings.map(finding => finding.node), [old], `the doctor of ${node} reports the older node`)
     t.match(findings[0]?.text, version)
@@ -52,7 +54,7 @@ lab.test("Docker's client accepts the version", async t => {
 
 for (const { commit, hasDoctor, node } of BUILDS) {
   const tree = useRelease(lab.lacks === false, failureDetectionMultiplier, commit)
-  const old = new Lab({ nodes: 5, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
+  const old = new Lab({ nodes: 6, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
   lab.test(`release ${commit} admits this tree, and joins it`, async t => {
     const released = JSON.parse(readFileSync(join(tree, 'package.json'), 'utf8')) as Manifest
     await old.daemon(node, 'start')

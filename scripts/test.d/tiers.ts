@@ -26,11 +26,11 @@ const gate = [
   'networking/ingress networking/vip networking/dns observability/trace observability/traffic',
   'policy/basics docker-api/basics networking/host-access-basics services/image-update daemon/restart-basics',
   'cluster/previous-release',
+  'conversations/random',
   'cluster/node-failure',
   'tasks/lifecycle tasks/image-load',
   'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
   + 'kernel/udp-ipv6 kernel/tap',
-  'networking/egress',
   'tooling/test-runner',
 ]
 
@@ -103,6 +103,7 @@ const subjects: readonly Subject[] = [
       'networking/ingress-translation',
       'networking/vip-flows networking/ingress-under-load observability/faults networking/ingress-mtu',
       'observability/fault-partition networking/ingress-node-failure',
+      'integrations/redis-cluster',
     ],
   },
   {
@@ -111,6 +112,7 @@ const subjects: readonly Subject[] = [
     jobs: [
       'networking/host-access networking/published-ports networking/routed observability/metrics',
       'networking/ingress-routing',
+      'networking/egress',
       'networking/cluster-ports',
       'networking/egress-recovery',
       'networking/egress-ipv6',
@@ -219,7 +221,7 @@ const subjects: readonly Subject[] = [
       ...under('src/api', 'schema/ client')],
     jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'cluster/old-release-77db80c0',
       'services/jobs',
-      'services/logs'],
+      'services/logs', 'conversations/upgrade', 'cluster/old-release-9bc6fe53'],
   },
   {
     name: 'flows',
@@ -350,6 +352,12 @@ const subjects: readonly Subject[] = [
     isReleaseOnly: true,
     paths: ['src/cluster/agreement/', 'src/daemon/orchestrator/membership/manager-writes'],
     jobs: ['FAULT_SECONDS=60 guarantees/random-faults'],
+  },
+  {
+    name: 'conversations',
+    isReleaseOnly: true,
+    paths: under('src/path', 'lb/ conntrack/'),
+    jobs: ['CONVERSATION_SECONDS=60 conversations/soak'],
   },
   { name: 'first release', isReleaseOnly: true, paths: ['src/daemon/store/'], jobs: ['cluster/old-release'] },
   { name: 'versions', isReleaseOnly: true, paths: ['src/base/version.ts'], jobs: ['cluster/mixed-versions'] },
