@@ -182,6 +182,21 @@ lab.test('changing between docker stack deploy and tapmesh stack deploy replaces
   await docker('service', 'rm', 'mixed_db')
 })
 
+lab.test('the MTU option of a stack has the same effect with both commands', async t => {
+  const option = (mtu: number) => `{driver_opts: {com.docker.network.driver.mtu: "${mtu}"}}`
+  await lab.sh(MANAGER, `echo 'version: "3.8"
+services: {app: {image: ${IMAGE}, networks: [narrow, wide], stop_grace_period: 0s,
+  deploy: {placement: {constraints: [node.hostname==${WORKER}]}}}}
+networks: {narrow: ${option(1300)}, wide: ${option(1500)}}' >/run/sized.yml`)
+  for (const [stack, client] of Object.entries({ own: ['tapmesh'], dockers: DOCKER })) {
+    await lab.out(MANAGER, ...client, 'stack', 'deploy', '-c', '/run/sized.yml', stack)
+    await untilConverged(lab, `${stack}_app`, 1)
+    const { endpoints, wayOut } = (await lab.client(WORKER).tasks()).find(({ name }) => name.startsWith(`${stack}_app`))!
+    t.same([...endpoints.map(({ mtu }) => mtu).sort(), wayOut?.mtu], [1300, 1450, 1300], stack)
+    await docker('service', 'rm', `${stack}_app`)
+  }
+})
+
 lab.test('swarm leave ends the membership', async t => {
   t.match(await dockerOn(WORKER, 'swarm', 'leave'), /Node left the swarm/)
   t.match(await docker('swarm', 'leave', '--force'), /Node left the swarm/)

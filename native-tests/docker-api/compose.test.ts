@@ -35,6 +35,8 @@ services:
     command: nc -ll -p 80 -e nc backend 80
     ports: ['8080:80']
     depends_on: [api]
+networks:
+  default: {driver_opts: {com.docker.network.driver.mtu: 1300}}
 volumes:
   data:
 `
@@ -61,6 +63,7 @@ lab.test('up starts the services in order, and they reach each other by name', a
     'api:running:\ndb:running:healthy\nweb:running:')
   t.equal(await docker('network', 'inspect', '-f', '{{.Driver}} {{.Scope}} {{len .Containers}}', 'shop_default'),
     'bridge local 3')
+  t.equal(await compose('exec', '-T', 'web', 'cat', '/sys/class/net/eth0/mtu', '/sys/class/net/eth1/mtu'), '1300\n1300')
 })
 
 lab.test('logs, exec and run work', async t => {

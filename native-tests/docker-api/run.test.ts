@@ -63,6 +63,27 @@ lab.test('published ports are reachable from other hosts, the node and other con
   for (const name of ['all', 'web']) t.equal(await sh(`docker exec ${name} wget -qO- ${ADDRESS}:8080`), 'run')
 })
 
+lab.test('a client that is bound to an interface reaches a port, and its MSS fits its route', async t => {
+  for (const [device, address] of [['eth1', `${ADDRESS}:8080`], ['lo', '127.0.0.1:8081']]) {
+    t.equal(await lab.out(NODE, 'curl', '-sS', '-m', '20', '--interface', `if!${device}`, address), 'run\n', device)
+  }
+  await sh('ip route add 192.168.56.1 dev eth1 mtu 1300')
+  const mss = await lab.out('client', 'python3', '-c', 'from socket import *; '
+    + `print(create_connection(("${ADDRESS}", 8080)).getsockopt(IPPROTO_TCP, TCP_MAXSEG))`)
+  t.equal(Number(mss), 1300 - 40 - 12, 'without the headers and the timestamp option')
+  await sh('ip route del 192.168.56.1 dev eth1')
+})
+
+lab.test("a bridge network's MTU limits its container's egress interface too", async t => {
+  const mtus = (mtu: number) => sh(`docker network create -o com.docker.network.driver.mtu=${mtu} sized >/dev/null
+    docker run --rm --network sized box:1 cat /sys/class/net/eth0/mtu /sys/class/net/eth1/mtu
+    docker network rm sized >/dev/null`)
+  t.equal(await mtus(1300), '1300\n1300')
+  t.equal(await mtus(1480), '1450\n1480')
+  t.match(await docker('network', 'create', '-o', 'com.docker.network.bridge.enable_icc=false', 'docker_gwbridge'),
+    { code: 1, stderr: /set egress\.mtu or egress\.subnet/ })
+})
+
 lab.test('doctor prints a working fix for a firewall that drops a published port', async t => {
   const findings = async () =>
     (await lab.client(NODE).doctor()).checks.filter(({ name }) => name === 'firewall').flatMap(one => one.findings)

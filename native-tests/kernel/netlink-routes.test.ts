@@ -1,5 +1,8 @@
 // Routes, the underlay device and neighbours on the real kernel, compared with what `ip -j` says
 // of the same namespace.
+import { join } from 'node:path'
+import { exec } from '../../src/base/exec.ts'
+import { withNetns } from '../../src/kernel/namespace/netns.ts'
 import { addresses, setAddress } from '../../src/kernel/netlink/address.ts'
 import {
   addressedDevices, defaultRouteDevice, deviceOfAddress,
@@ -7,10 +10,15 @@ import {
 import { links } from '../../src/kernel/netlink/link.ts'
 import { neighbours, setNeighbour } from '../../src/kernel/netlink/neighbour.ts'
 import { deleteRoute, routes, setRoute } from '../../src/kernel/netlink/route.ts'
+import { type RouteScan, scanRoutes } from '../../src/kernel/netlink/route-scan.ts'
 import { addRule, deleteRule, isSameRule, rules } from '../../src/kernel/netlink/rule.ts'
-import { indexOf, ip, ipJson, lab } from './netlink.test-kit.ts'
+import { indexOf, ip, ipJson, lab, NETNS } from './netlink.test-kit.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
 
 const NEIGHBOURS = 3000
+
+/** It opens its socket before it first waits. */
+const scan: RouteScan = (family, visit) => withNetns(NETNS, () => [scanRoutes(family, visit)])[0]!
 
 lab('routes of every kind are as ip sees them', async ({ rt, t }) => {
   await ip('address add 10.0.2.15/24 dev v0')
@@ -39,21 +47,51 @@ lab('routes of every kind are as ip sees them', async ({ rt, t }) => {
   t.strictSame(new Set(seen), new Set(wanted))
   const count = (await ipJson('-4 route show table all')).filter(one => one['table'] !== 'local')
   t.equal(seen.length, count.length)
-  t.equal(await defaultRouteDevice(rt), 'v1', 'the lowest metric counts')
+  t.equal(await defaultRouteDevice(rt, 4, scan), 'v1', 'the lowest metric counts')
+})
+
+lab("a routing daemon's changes wake nobody, and a large table is read again only for others", async ({ t }) => {
+  const inNetns = async (...words: string[]): Promise<string> => {
+    const { code, stderr, stdout } = await exec(['ip', 'netns', 'exec', NETNS, ...words], DEADLINE_MS)
+    if (code !== 0) throw new Error(stderr)
+    return stdout
+  }
+  // Duplicate address detection would cause notifications later.
+  await inNetns('sh', '-ec', `for dev in v0 v1; do ip -6 address flush dev $dev; done
+    ip address add 10.0.2.15/24 dev v0; ip address add fd00:2::15/64 dev v0 nodad
+    for n in $(seq 20); do seq -f "route add 11.0.$n.%g via 10.0.2.2 table $n" 250; done | ip -batch -`)
+  const ignored = [
+    'true',
+    'ip route add 12.0.0.0/24 via 10.0.2.2; ip route del 11.0.1.1 table 1',
+    'ip route add 2001:db8::/48 via fd00:2::2 proto static; ip route add 12.0.1.0/24 via inet6 fd00:2::2',
+    'ip route add 12.0.2.0/24 dev v0 proto bgp; ip route add blackhole 12.0.3.0/24',
+    'ip route add 12.0.4.0/24 nexthop via 10.0.2.2 nexthop via 10.0.2.3',
+  ]
+  const noticed = ['ip route add default via 10.0.2.2 table 7 proto bgp', 'ip route add 12.0.5.0/24 dev v1']
+  const probe = join(import.meta.dirname, 'route-cache-probe.ts')
+  const lines = await inNetns(process.execPath, probe, ...ignored, ...noticed, 'ip link set v0 down')
+  const results = lines.trim().split('\n').map(line => JSON.parse(line))
+  for (const change of ignored) t.same(results.shift(), { read: 0, isCounted: false, isNotified: false }, change)
+  for (const change of noticed) {
+    const { read, ...result } = results.shift()
+    t.ok(read > 5000, change)
+    t.same(result, { isCounted: true, isNotified: true }, change)
+  }
+  t.ok(results[0].read > 0 && results[0].read < 10, 'the routes that the kernel removes silently are gone')
 })
 
 lab('a route is set once, replaced, and deleted once', async ({ rt, t, changes }) => {
   const v0 = await indexOf(rt, 'v0')
   await setAddress(rt, v0, '10.0.2.15/24')
   const before = changes()
-  t.equal(await defaultRouteDevice(rt), null)
+  t.equal(await defaultRouteDevice(rt, 4, scan), null)
   for (let round = 0; round < 2; round += 1) {
     await setRoute(rt, { destination: '0.0.0.0/0', device: v0, gateway: '10.0.2.2' })
     await setRoute(rt, { destination: '10.5.0.9/16', device: v0 })
     await setRoute(rt, { destination: '10.4.0.0/16', device: v0, source: '10.0.2.15', table: 1000 })
   }
   t.equal(changes() - before, 3)
-  t.equal(await defaultRouteDevice(rt), 'v0')
+  t.equal(await defaultRouteDevice(rt, 4, scan), 'v0')
   const onLink = { dev: 'v0', scope: 'link', protocol: 'static' }
   t.match(await ipJson('route show 10.5.0.0/16'), [onLink])
   t.match(await ipJson('route show table 1000'), [{ dst: '10.4.0.0/16', prefsrc: '10.0.2.15' }])

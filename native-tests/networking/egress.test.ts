@@ -21,6 +21,7 @@ const OF_FAMILY = {
   6: { inetSees: '2001:db8:100::11', foreign: '2001:db8:200::1', echo: 'icmp6 and ip6[40] = 128' },
 }
 const FILE = join(tmpdir(), `tapmesh-way-out-${process.pid}`)
+const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const MULTICAST = join(import.meta.dirname, 'multicast.py')
 
 /** Run a command in the namespace of a NAT router of the lab. */
@@ -163,6 +164,71 @@ lab.test('a narrow path is told of, and long transfers pass', async t => {
   await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1500')
 })
 
+lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", async t => {
+  const mtuOf = async (task: string): Promise<number> =>
+    Number(await lab.out(`${NODE}/${task}`, 'cat', '/sys/class/net/eth1/mtu'))
+  const untilMtu = (task: string, mtu: number) => until(`${task} has MTU ${mtu}`, async () => await mtuOf(task) === mtu)
+  const transfer = async (what: string): Promise<void> => {
+    await lab.sh('inet', 'ip route flush cache; ip -6 route flush cache')
+    await lab.sh(`${NODE}/web`, 'ip route flush cache; ip -6 route flush cache')
+    for (const { host, inet, name } of FAMILIES) {
+      const [url, hash] = [`http://${host(inet)}:8000/`, sha256(makeOctets())]
+      const got = await lab.sh(`${NODE}/web`, `curl -gsS --fail --max-time 100 '${url}' | sha256sum`)
+      t.equal(got, `${hash}  -\n`, `${what}: ${name} download`)
+      t.equal(await curl(lab, `${NODE}/web`, '--upload-file', FILE, url), hash, `${what}: ${name} upload`)
+    }
+  }
+  lab.start('inet', process.execPath, SERVER, '8000')
+  await until('the server of files', async () =>
+    (await lab.run('inet', 'curl', '-sfo', '/dev/null', 'http://127.0.0.1:8000/')).code === 0)
+  await lab.tapmesh(NODE, 'network', 'create', '-o', 'com.docker.network.driver.mtu=1300', 'narrow')
+  await lab.bareTask(NODE, 'narrow', 'narrow')
+  t.equal(await mtuOf('narrow'), 1300)
+  // The path carries 1,340 bytes, and reports nothing.
+  await inRouter('nat1', 'nft', `add table inet hole; add chain inet hole out { type filter hook output priority 0; }
+    add rule inet hole out icmp type destination-unreachable drop; add rule inet hole out icmpv6 type packet-too-big drop`)
+  await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1340')
+  await inRouter('nat1', 'ip', 'link', 'set', 'lan', 'mtu', '1340')
+
+  const hops = await Promise.all(FAMILIES.map(async ({ inet }) =>
+    `${inet} ${/via \S+ dev \S+/.exec(await lab.out(NODE, 'ip', 'route', 'get', inet))![0]}`))
+  for (const hop of hops) await lab.sh(NODE, `ip route add ${hop} mtu 1340`)
+  await transfer('a narrow route')
+  t.equal(await mtuOf('web'), 1500)
+  for (const hop of hops) await lab.sh(NODE, `ip route del ${hop}`)
+
+  await lab.sh(NODE, 'ip link set eth0 mtu 1340')
+  await untilMtu('web', 1340)
+  t.equal((await lab.task(NODE, 'web')).wayOut?.mtu, 1340)
+  t.equal(await mtuOf('narrow'), 1300)
+
+  await lab.sh(NODE, `ip link add vpn up mtu 1200 type veth peer vpn-peer; ip link set vpn-peer up
+    ip route add default dev vpn table 51820`)
+  await untilMtu('narrow', 1200)
+  await untilMtu('web', 1280)
+  await until('the IPv4 route has the MTU', async () => /^default .* mtu 1200/.test(await lab.sh(`${NODE}/web`, 'ip route')))
+  await transfer('a VPN below the minimum of IPv6')
+
+  await lab.sh(`${NODE}/narrow`, 'ip link set eth1 mtu 1000')
+  await lab.sh(NODE, 'ip link del vpn; ip link set eth0 mtu 1500')
+  await untilMtu('web', 1500)
+  await until('the route is as before', async () => !(await lab.sh(`${NODE}/web`, 'ip route')).includes('mtu'))
+  const { device } = (await lab.task(NODE, 'narrow')).wayOut!
+  await until("the host's end has the network's MTU, and no IPv6", async () =>
+    await lab.sh(NODE, `cat /sys/class/net/${device}/mtu /proc/sys/net/ipv6/conf/${device}/disable_ipv6 || :`) === '1300\n1\n')
+  t.equal(await mtuOf('narrow'), 1000, 'a task keeps the lower MTU that it has set')
+
+  await lab.sh(NODE, `cp ${CONFIG} ${CONFIG}.first; echo 'egress: {mtu: 1340}' >>${CONFIG}
+    kill -HUP ${(await lab.status(NODE)).pid}`)
+  await untilMtu('web', 1340)
+  await transfer('egress.mtu')
+  await lab.sh(NODE, `mv ${CONFIG}.first ${CONFIG}; kill -HUP ${(await lab.status(NODE)).pid}`)
+  await untilMtu('web', 1500)
+  for (const link of ['wan', 'lan']) await inRouter('nat1', 'ip', 'link', 'set', link, 'mtu', '1500')
+  await inRouter('nat1', 'nft', 'delete table inet hole')
+  await lab.client(NODE).removeTask('narrow')
+})
+
 lab.test('a task of internal networks has none, until it gets another network', async t => {
   await lab.createNetwork('inner', [NODE], { internal: true })
   await lab.bareTask(NODE, 'shy', 'inner')
@@ -171,7 +237,7 @@ lab.test('a task of internal networks has none, until it gets another network', 
   t.match((await ping(lab, `${NODE}/shy`, INET)).text, 'Network is unreachable')
   await lab.client(NODE).connectTask('mynet', { task: 'shy' })
   t.match(await lab.task(NODE, 'shy'), { endpoints: [{ interface: 'eth0' }, { interface: 'eth1' }],
-    wayOut: { interface: 'eth2', address: '172.18.0.6' } })
+    wayOut: { interface: 'eth2', address: '172.18.0.7' } })
   t.ok(await isEchoed(lab, `${NODE}/shy`, INET))
   await lab.client(NODE).disconnectTask('mynet', 'shy')
   t.equal((await lab.task(NODE, 'shy')).wayOut, null)

@@ -1,4 +1,5 @@
 // What the tests of published ports share: addresses of nodes, services that publish ports, and a UDP exchange.
+import { join } from 'node:path'
 import type { ServiceTaskView } from '../../src/api/client.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { type Deployment, WHOAMI } from '../harness/deploy.ts'
@@ -39,6 +40,10 @@ let nextSourcePort = 61_000
 /** Sends one datagram, as a new flow. @returns the response, or the error */
 export const ask = (lab: Lab, from: string, target: string, word = 'x'): Promise<string> =>
   lab.out(from, 'perl', '-e', UDP_CLIENT, target, word, String(nextSourcePort++))
+
+/** @param words see bound-client.py */
+export const askBound = (lab: Lab, from: string, ...words: (string | number)[]): Promise<string> =>
+  lab.out(from, 'python3', join(import.meta.dirname, 'bound-client.py'), ...words.map(String))
 
 /** Creates a service, and waits until its first port is served and every node forwards all its ports. */
 export async function publish(lab: Lab, service: Deployment): Promise<ServiceTaskView[]> {

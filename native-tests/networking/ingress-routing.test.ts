@@ -5,7 +5,7 @@ import { untilSteered } from '../harness/services.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { INET, isSilent } from './egress-lab.ts'
-import { addressOf, ask, publish, untilPublished6 } from './ingress-lab.ts'
+import { addressOf, ask, askBound, publish, untilPublished6 } from './ingress-lab.ts'
 
 const NODE = 'node1'
 const HOST = addressOf(NODE)
@@ -24,7 +24,7 @@ const lab = useLab({
   peers: 'cluster',
   ipv6: true,
   timers: { reconcileSeconds: 3600 },
-  needs: { tools: ['busybox', 'dig', 'ip', 'nft', 'perl', 'ping', 'sysctl'] },
+  needs: { tools: ['busybox', 'dig', 'ip', 'nft', 'perl', 'ping', 'python3', 'sysctl'] },
 })
 
 const isEchoed = async (where: string, address: string, port = 7000): Promise<boolean> =>
@@ -33,6 +33,9 @@ const isEchoed = async (where: string, address: string, port = 7000): Promise<bo
     .stdout === 'hi\n'
 const untilEchoed = (where: string, address: string, port?: number) =>
   until(`${where} reaches ${address}`, () => isEchoed(where, address, port))
+const untilPlanned = () =>
+  until('the host matches the plan',
+    async () => (await lab.client(NODE).hostPlan()).objects.every(({ state }) => state === 'ok'))
 
 lab.test('a port is served on every address of the host, and host plan shows how', async t => {
   await publish(lab, {
@@ -52,12 +55,34 @@ lab.test('a port is served on every address of the host, and host plan shows how
   t.match(await lab.tapmesh(NODE, 'host', 'plan'), /\n {2}route +0\.0\.0\.0\/8 dev tm-ingress table local\n/)
 })
 
+lab.test('a client on the host that is bound to an interface or an address reaches a port', async t => {
+  await untilPlanned()
+  const host6 = IPV6.ofNode(NODE)
+  const clients = [[HOST, 'eth1'], [host6, 'eth1'], ['127.0.0.1', 'lo'], ['::1', 'lo'], ['::1', '', host6],
+    [host6, '', '::1']]
+  // The host has no firewall that could tell, and then one that admits only what conntrack knows.
+  for (const firewall of ['', `add table inet strict; add chain inet strict input { type filter hook input priority 0; }
+    add rule inet strict input iifname tm-ingress ct state != established drop`]) {
+    await lab.sh(NODE, `echo '${firewall}' | nft -f -`)
+    for (const [address, ...binding] of clients) {
+      const what = [address, ...binding].join(' ')
+      t.equal(await askBound(lab, NODE, 'tcp', address, 7000, 300_000, ...binding), '300000', `TCP ${what}`)
+      t.equal(await askBound(lab, NODE, 'udp', address, 7000, 4000, ...binding), '4000', `UDP ${what}`)
+    }
+  }
+  t.equal(await askBound(lab, NODE, 'tcp', '127.0.0.1', 7001, 1, 'lo'), '1', 'a port of one address')
+  await lab.sh(NODE, `nft -f - <<<'delete table inet strict; add table ip other
+    add chain ip other output { type nat hook output priority -100; }
+    add rule ip other output tcp dport 7777 dnat to ${HOST}:7000'`)
+  t.ok(await isEchoed(NODE, HOST, 7777), "another program's NAT still works")
+  await lab.sh(NODE, 'nft delete table ip other')
+})
+
 lab.test('a ruleset that was saved with these tables can be loaded again', async t => {
   const ruleset = () => lab.sh(NODE, 'nft list tables | sort | while read -r table; do nft -s list $table; done')
   const before = await ruleset()
   await lab.sh(NODE, '(echo flush ruleset; nft list ruleset) >/run/saved.nft; nft -f /run/saved.nft')
-  await until('the daemon has its own tables again',
-    async () => (await lab.client(NODE).hostPlan()).objects.every(({ state }) => state === 'ok'))
+  await untilPlanned()
   t.equal(await ruleset(), before)
   await untilEchoed('client', HOST)
 })
@@ -75,7 +100,7 @@ lab.test('a neighbor cannot reach a port on loopback through its alias', async t
   await untilEchoed(NODE, '127.0.0.1', 7001)
   await lab.out('client', 'ip', 'route', 'add', '0.0.0.1', 'via', HOST)
   t.notOk(await isEchoed('client', '0.0.0.1', 7001))
-  t.match(await lab.sh(NODE, 'nft list chain ip tapmesh_ports prerouting'),
+  t.match(await lab.sh(NODE, 'nft list chain ip tapmesh_ports for-alias'),
     /packets [1-9].*"aliases are not/)
 })
 
@@ -150,6 +175,25 @@ lab.test('ports and egress return after another program has switched forwarding 
   await t.resolves(untilReached(lab, `${NODE}/named`, INET), 'also after the gateway was deleted')
 })
 
+lab.test('with 100,000 routes, subnets avoid them, and what tapmesh needs is still repaired', async t => {
+  const client = lab.client(NODE)
+  // From 10.64.0.0 to 10.65.134.159.
+  await lab.sh(NODE,
+    `seq 0 99999 | awk '{ print "route add 10." 64 + int($1 / 65536) "." int($1 / 256) % 256 "." $1 % 256,
+    "via 192.168.56.1 table", 100 + $1 % 2 }' | ip -batch -`)
+  await t.rejects(client.createNetwork({ name: 'a', subnet: '10.65.134.128/26' }),
+    /overlaps route 10\.65\.134\.128\/32 dev eth1/)
+  await client.createNetwork({ name: 'beside', subnet: '10.65.134.160/27' })
+  for (const change of ['ip route del 0.0.0.0/8 dev tm-ingress table local', 'ip link set tm-ingress down']) {
+    await client.hostPlan() // the second reading is the first that is kept
+    await lab.sh(NODE, change)
+    await untilEchoed('client', HOST)
+  }
+  await lab.sh(NODE, 'ip route add 10.65.134.170 via 192.168.56.1')
+  t.match((await lab.run(NODE, 'tapmesh', 'doctor')).stdout, /network beside \S+ overlaps route 10\.65\.134\.170/)
+  await client.removeNetwork('beside')
+})
+
 lab.test('after a stop, clients are refused, and another program can serve the port', async t => {
   await lab.daemon(NODE, 'stop')
   t.match((await lab.run('client', 'bash', '-c', `exec 3<>/dev/tcp/${HOST}/7000`)).stderr, /Connection refused/)
@@ -163,6 +207,8 @@ lab.test('after a stop, clients are refused, and another program can serve the p
 lab.test('--reset-host removes what a killed daemon has left, and the next daemon restores it', async t => {
   await lab.daemon(NODE, 'start')
   await untilEchoed('client', HOST)
+  await untilPlanned()
+  t.equal(await askBound(lab, NODE, 'tcp', HOST, 7000, 1, 'eth1'), '1', 'the rules of the stop were replaced')
   t.match(await lab.run(NODE, 'tapmesh', 'daemon', '--reset-host'), { code: 1, stderr: /daemon/ }, 'not while it runs')
   await lab.daemon(NODE, 'hand-over')
   t.match(await lab.run(NODE, 'tapmesh', 'daemon', '--reset-host'), { code: 1, stderr: /standby/ })
@@ -170,6 +216,7 @@ lab.test('--reset-host removes what a killed daemon has left, and the next daemo
   await lab.daemon(NODE, 'kill')
   await lab.tapmesh(NODE, 'daemon', '--reset-host')
   const left = `nft list tables; ls /sys/class/net | grep -v '^eth\\|^lo$'
+    for family in -4 -6; do ip $family route show table all proto static; done
     grep -l 1 /proc/sys/net/ipv?/conf/*/*forwarding; ls /var/lib/tapmesh | grep host.json || :`
   t.equal((await lab.run(NODE, 'bash', '-c', left)).stdout, '')
   await lab.daemon(NODE, 'start')

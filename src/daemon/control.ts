@@ -124,7 +124,12 @@ export function makeControl(parts: Parts) {
       const network = networks.find(which)
       return { ...networks.view(network), lacks: networkLacks(parts, network, clock) }
     },
-    createNetwork: (spec: NetworkSpec) => parts.exposures.create(spec),
+    createNetwork: async (spec: NetworkSpec) => {
+      const view = await parts.exposures.create(spec)
+      if (view.mtu >= (spec.mtu ?? 0)) return view
+      const warning = `the MTU is ${view.mtu}, the largest that tapmesh supports on this node`
+      return { ...view, warnings: [warning, ...view.warnings ?? []] }
+    },
     exposeNetwork: async (which: string, route: boolean | undefined, pods = false) => {
       const view = await parts.exposures.expose(which, route)
       await (pods ? parts.obstacles.expectPods(view.id) : parts.obstacles.look())

@@ -272,7 +272,10 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     failed: tunnel.failed,
     alive: () => tunnel.datapath.alive(),
     statusText: () => plane.underlayFault === null ? '' : `waiting for the underlay address: ${plane.underlayFault}`,
-    reload: fresh => reload(config, log, tasks, fresh),
+    reload: fresh => {
+      reload(config, log, tasks, fresh)
+      reconciler.request()
+    },
     confirmStart: () => machine.forwarding?.confirmStart(),
     async prepareRestart() {
       machine.forwarding?.planRestart(config.timers.restartSeconds)
@@ -287,7 +290,8 @@ function reload(config: Config, log: Log, tasks: Tasks, fresh: Config): void {
     log.warn({ settings: waiting.join(' ') }, 'changed settings require a daemon restart')
   }
   log.level = fresh.log.level
-  Object.assign(config, { log: { ...config.log, level: fresh.log.level }, tasks: fresh.tasks, images: fresh.images })
+  Object.assign(config, { log: { ...config.log, level: fresh.log.level }, tasks: fresh.tasks, images: fresh.images,
+    egress: { ...config.egress, mtu: fresh.egress.mtu } })
   tasks.streams.applyLogLimit()
   log.info('configuration reloaded')
 }

@@ -2,6 +2,7 @@
 import { systemClock } from '../base/clock.ts'
 import { ConflictError, messageOf, TapmeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import { MAIN_TABLE } from '../kernel/netlink/route.ts'
 import { openRtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import type { Config } from './common/config.ts'
 import { CLUSTER_PORTS_TABLE } from './network/cluster-ports/rules.ts'
@@ -25,6 +26,7 @@ const REMOVALS: readonly HostFeature[] = [
   {
     name: 'egress',
     plan: (host, family) => ({
+      loops: { destination: null, table: MAIN_TABLE },
       obsolete: {
         devices: [...host.deviceNames].filter(isOwnDevice),
         tables: [EGRESS_TABLES[family], EXPOSURE_TABLES[family], POLICY_TABLE, CLUSTER_PORTS_TABLE],

@@ -8,11 +8,12 @@ import { DELAY_FACTOR, HALF_LIFE_MS, STARTUP_FACTOR, WATCHDOG_MS_MAX } from '../
 import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
 import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { VTEPS_MAX } from '../../../src/daemon/network/underlay/vteps.ts'
-import { CANDIDATES, WAY_OUT_MTU_OCTETS } from '../../../src/daemon/network/networks/gateway-subnet.ts'
+import { CANDIDATES } from '../../../src/daemon/network/networks/gateway-subnet.ts'
+import { ROUTES_LISTED_MAX } from '../../../src/daemon/network/networks/route-subnets.ts'
 import { UNIT_WAIT_MS } from '../../../src/daemon/runtime/tasks/tasks-unit.ts'
 import { EXPOSURES_MAX } from '../../../src/daemon/network/exposure/conflicts.ts'
 import { WAITING_MAX } from '../../../src/daemon/common/exclusive.ts'
-import { MTU_MIN_OCTETS } from '../../../src/daemon/network/endpoints/mtu.ts'
+import { EGRESS_MTU_MAX, MTU_MIN_OCTETS } from '../../../src/daemon/network/endpoints/mtu.ts'
 import { BACKUP_BYTES_MAX } from '../../../src/daemon/orchestrator/backup/unpack.ts'
 import { STATE_OCTETS_MAX } from '../../../src/daemon/store/state-file.ts'
 import { ROOM_MIN_OCTETS } from '../../../src/daemon/store/store-keeper.ts'
@@ -31,7 +32,8 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['VTEPs multiplied by their networks', count(MEMBERS_MAX), 'Error; add VTEPs to single networks.'],
   ['Name of a network or task', `${longest(name)} characters`, ERROR],
   ['VNI', `1 to ${count(VNI_MAX)}, except ${VNI_INGRESS}`, ERROR],
-  ['MTU of a network', `${bytes(MTU_MIN_OCTETS)} to the underlay's MTU minus the encapsulation`, ERROR],
+  ['MTU of a network', `${bytes(MTU_MIN_OCTETS)} to the underlay's MTU minus the encapsulation`,
+    'Error; a larger `com.docker.network.driver.mtu` is lowered, with a warning.'],
   ['Subnet size', `/${POOL_PREFIX_MIN} to /${POOL_PREFIX_MAX}`, ERROR],
   ['Automatically chosen subnets', `${FIRST_SUBNET} to ${LAST_SUBNET}`,
     'Error; specify `--subnet`.'],
@@ -40,7 +42,9 @@ export const HOST_LIMITS: readonly Limit[] = [
     'Until it expires, a released address is allocated only on request (`ip=`).'],
   ['Automatically chosen egress subnets', `${count(CANDIDATES.length)}, from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)}`,
     'Tasks have no egress; set `egress.subnet`.'],
-  ['MTU of the egress interface', bytes(WAY_OUT_MTU_OCTETS), 'The sender gets an ICMP error.'],
+  ['MTU of the egress interface (`egress.mtu`)', `${bytes(MTU_MIN_OCTETS)} to ${bytes(EGRESS_MTU_MAX)}`, ERROR],
+  ["Host routes in the range of a new network's subnet", count(ROUTES_LISTED_MAX),
+    'Each further IPv4 route takes the whole /24 that it touches.'],
   ['Time for an nftables change', duration(NFT_TIMEOUT_MS), 'Tasks have no egress until a retry succeeds.'],
   ["Size of other firewalls' rules", bytes(NFT_LIST_OCTETS_MAX), 'The daemon does not check them, and logs this.'],
   ['Published ports, and nodes, checked against the host firewall', count(CHECKED_MAX),

@@ -3,6 +3,8 @@ import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
 import type { Bridge } from '../../cluster/networks/bridge.ts'
+import { MTU_OPTION, mtuOptionOf } from '../../cluster/networks/mtu-option.ts'
+import { DOCKER_NAME } from '../../daemon/network/networks/gateway.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
 import { isEmpty } from '../options/codecs.ts'
@@ -11,7 +13,6 @@ import { check } from '../server/http.ts'
 import { decode } from './body.ts'
 import { Fields } from './fields.ts'
 
-const MTU_OPTION = 'com.docker.network.driver.mtu'
 const VNI_OPTION = 'com.docker.network.driver.overlay.vxlanid_list'
 const COMPOSE_LABEL = 'com.docker.compose.project'
 /** Ignoring another value of these options would allow traffic that the user meant to block. */
@@ -23,6 +24,8 @@ const RESTRICTIONS = [
 
 const strings = z.record(z.string(), z.string()).default({})
 const NO_CONFIG_NETWORKS = 'configuration-only networks are not supported; specify the subnet on the network itself'
+const NO_GATEWAY_BRIDGE = `a network named ${DOCKER_NAME} does not configure egress; set egress.mtu or egress.subnet in `
+  + 'the configuration file of each node'
 
 const request = z.object({
   Name: networkCreate.shape.name,
@@ -63,12 +66,12 @@ export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkS
   const { driver: _, ...spec } = check(networkCreate, {
     name: given.Name, labels: given.Labels, attachable: given.Attachable || bridge !== undefined, internal: given.Internal,
     ...pools, ...given.EnableIPv6 && { ipv6: true },
-    mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
+    ...mtuOf(mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
     ...defaultDeny && { defaultDeny }, ...given.Ingress && { ingress: true },
   })
   return { spec: { ...spec, ...bridge && { bridge }, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
     warnings: [...Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`),
-      ...unknownFields(body)] }
+      ...given.Name === DOCKER_NAME ? [NO_GATEWAY_BRIDGE] : [], ...unknownFields(body)] }
 }
 
 /** Docker's default is "bridge". Clients of 0.1.0 rely on getting an overlay from a manager, but Compose did not work. */
@@ -97,7 +100,9 @@ function bridgeOf(given: Request, isManager: boolean, needsOverlay: boolean): Br
   }
   for (const [option, allowed, advice] of RESTRICTIONS) {
     const value = given.Options[option]
-    if (value && !allowed.test(value)) throw new UsageError(`Options.${option}: is not supported; ${advice} instead`)
+    if (!value || allowed.test(value)) continue
+    if (given.Name === DOCKER_NAME) throw new UsageError(NO_GATEWAY_BRIDGE)
+    throw new UsageError(`Options.${option}: is not supported; ${advice} instead`)
   }
   const { AuxiliaryAddresses: reserved = {}, IPRange: ipRange } = divided[0] ?? {}
   return { ...ipRange && { ipRange }, ...!isEmpty(reserved) && { reserved } }
@@ -119,6 +124,12 @@ function isEnabled(option: string, text: string | undefined): boolean {
   const value = text === undefined ? false : encryptedOf(text.replace(/^(?:yes|on)$/i, 'true'))
   if (value === null) throw new UsageError(`Options.${option}: must be "", "true" or "false"`)
   return value
+}
+
+function mtuOf(text = '0'): object {
+  const fields = mtuOptionOf(text)
+  if (fields === null) throw new UsageError(`Options.${MTU_OPTION}: must be one whole number`)
+  return fields
 }
 
 function numberOf(option: string, text: string | undefined): number | undefined {

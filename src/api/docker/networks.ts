@@ -93,8 +93,7 @@ const isManager = (control: Control): boolean => control.cluster.view()?.role ==
 async function create({ body, control }: Context): Promise<object> {
   const { spec, warnings } = networkSpecOf(body, isManager(control))
   if (spec.bridge === undefined) control.cluster.checkManager('create overlay networks')
-  const { id, mtu, warnings: more = [] } = await control.applied(control.createNetwork(spec))
-  if (mtu < (spec.mtu ?? 0)) warnings.push(`the MTU is ${mtu}, the largest that tapmesh supports on this node`)
+  const { id, warnings: more = [] } = await control.applied(control.createNetwork(spec))
   return { Id: id, Warning: [...warnings, ...more].join('; ') }
 }
 

@@ -53,7 +53,9 @@ export const networkCreate = z.strictObject({
     + "`ipv6`. Default: a /64 of the cluster's unique local prefix"),
   gateway6: ipv6.optional().describe('Must have the same host number as `gateway`'),
   vni: whole(1, VNI_MAX).optional().describe('Default: the next free VNI from 4097'),
-  mtu: whole(MTU_MIN, MTU_MAX).optional().describe('Default: derived from the path MTU between nodes'),
+  mtu: whole(MTU_MIN, MTU_MAX).optional()
+    .describe("Also limits the tasks' egress interfaces. Default: derived from the path MTU between nodes"),
+  lowerMtu: z.boolean().optional().describe('Lower an `mtu` that the underlay cannot carry, instead of refusing it'),
   labels: labels.default({}),
   attachable: z.boolean().default(true).describe('Allow standalone tasks (POST /v1/tasks) to attach'),
   internal: z.boolean().default(false).describe('Provide no egress to tasks on this network'),

@@ -13,12 +13,12 @@ export type Bridge = Readonly<{
 }>
 
 /** Docker's ranges. The search starts in the middle, because Docker and the egress network start at the bottom. */
-const POOL: SubnetPool = { ranges: ['172.26.0.0/15', '172.16.0.0/12', '192.168.0.0/16'], subnetSize: 22 }
+export const BRIDGE_POOL: SubnetPool = { ranges: ['172.26.0.0/15', '172.16.0.0/12', '192.168.0.0/16'], subnetSize: 22 }
 
 /** @throws LimitError */
 export function chooseBridgeSubnet(taken: readonly Taken[], clusterPool?: SubnetPool): ChosenSubnet {
   const ofCluster = (clusterPool?.ranges ?? []).map(cidr => ({ cidr, reason: "the cluster's default address pool" }))
-  return chooseFromPool(POOL, [...taken, ...ofCluster])
+  return chooseFromPool(BRIDGE_POOL, [...taken, ...ofCluster])
 }
 
 /** @throws UsageError */

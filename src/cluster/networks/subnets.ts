@@ -18,7 +18,7 @@ export const LAST_SUBNET = parsePrefix('10.255.255.0/24')
  * A route wider than this means "all the rest", as 0.0.0.0/0 does, or its two halves 0.0.0.0/1 and
  * 128.0.0.0/1 that some VPNs set instead. It takes nothing. In IPv6, 2000::/3 and fd00::/8 are such routes.
  */
-const TAKEN_PREFIX_MIN = { 4: 8, 6: 16 } as const
+export const TAKEN_PREFIX_MIN = { 4: 8, 6: 16 } as const
 
 /** Subnets of its own that a node tells to the others: as many as its row holds. */
 export const SUBNETS_TOLD_MAX = 32

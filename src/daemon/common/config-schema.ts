@@ -100,12 +100,17 @@ const section = <Shape extends z.ZodRawShape>(shape: Shape) => {
   return object.prefault({} as z.input<typeof object>)
 }
 
-const egress = section({
+const wayOut = {
   enabled: yesNo.default(true).describe('Give tasks an egress interface, through which they reach addresses outside '
     + 'the cluster via their host.'),
   subnet: z.string().refine(isWayOutSubnet, `not a subnet such as 172.20.0.0/16, from /8 to /${WAY_OUT_PREFIX_MAX}`)
     .optional().meta({ defaultText: 'first unused of 172.18.0.0/16, 172.19.0.0/16, …' })
     .describe(`Subnet of the gateway network between the tasks and their host, /8 to /${WAY_OUT_PREFIX_MAX}.`),
+}
+const egress = section({
+  ...wayOut,
+  mtu: z.int().min(576).max(65_535).optional().meta({ ...RELOADS, defaultText: "that of the host's default route" })
+    .describe("MTU of the tasks' egress interfaces. A network that was created with a lower MTU lowers it for its tasks."),
 })
 const coalesceAcks = yesNo.default(true)
   .describe('Merge TCP ACKs and FINs that carry no data into an adjacent segment of the same connection.')
@@ -222,7 +227,7 @@ export const configSchema = z.strictObject({
       .describe('Minimum time between two key rotations. Every node must receive a new key within this time.'),
   }),
   egress,
-  wayOut: egress,
+  wayOut: section(wayOut),
   docker: section({
     plugin: path.regex(/\/[\w-]+\.sock$/, 'the file name must consist of letters, digits, "_" and "-", plus ".sock"')
       .optional().describe('Socket on which the daemon serves its Docker network driver, such as '

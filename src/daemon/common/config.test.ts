@@ -190,9 +190,9 @@ test('a reload says what waits for a restart', t => {
   t.deepEqual(needsRestart(before, before), [])
 })
 
-test('a reload applies the log level, the log size of tasks, image removal and the metrics address, and nothing else', t => {
+test('a reload applies the log level, the egress MTU, the log size of tasks, image removal and the metrics address, and nothing else', t => {
   t.deepEqual(DEFINED.filter(({ reloads }) => reloads).map(({ name }) => name),
-    ['log.level', 'tasks.logMaxBytes', 'images.pruneAbovePercent', 'images.keepUnusedSeconds', 'metrics.listen'])
+    ['log.level', 'egress.mtu', 'tasks.logMaxBytes', 'images.pruneAbovePercent', 'images.keepUnusedSeconds', 'metrics.listen'])
   const after = parseConfig('{log: {format: json}, wayOut: {enabled: false}, metrics: {listen: ":9464"}}', 'x')
   t.deepEqual(needsRestart(parseConfig('', 'x'), after), ['log.format', 'egress.enabled'])
 })

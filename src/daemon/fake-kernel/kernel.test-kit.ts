@@ -87,6 +87,7 @@ const KERNEL: Record<string, object> = {
   'netlink/netlink-socket': { openNetlinkSocket: absent('netlink') },
   'netlink/network-watch': { watchNetwork: () => nothing },
   'netlink/route': { deviceTowards: async () => 2 },
+  'netlink/route-scan': { scanRoutes: async () => {} },
   'netlink/rtnetlink': { openRtnetlink: openNetlink },
   'process/adopted': { untilEnded: async (pid: number) => void await processes.get(pid)?.ended },
   'process/cgroup': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },

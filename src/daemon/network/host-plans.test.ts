@@ -161,6 +161,18 @@ test('notifications start a pass at once, except those about tasks and single ro
   t.is(passes, 3)
 })
 
+test('ports work on a kernel that lacks the modules for clients that are bound to an interface', async t => {
+  const host = new ModelHost('ipv4')
+  const { changeNft } = host.kernel
+  host.kernel.changeNft = async commands => {
+    if (!JSON.stringify(commands).includes('"dup"')) return changeNft(commands)
+    throw new Error('nft failed: Error: Could not process rule: No such file or directory')
+  }
+  await host.apply(PUBLISHED)
+  t.true(host.kernel.nft.has('ip tapmesh_ports'))
+  t.deepEqual((await host.reconciler.view()).objects.filter(({ state }) => state !== 'ok'), [])
+})
+
 test('the view shows differences and changes nothing', async t => {
   const host = new ModelHost('ipv4')
   await host.apply(PUBLISHED)

@@ -18,7 +18,7 @@ test('a network, a VTEP and an endpoint reach the forwarding tables and DNS, and
   const log = pino({ level: 'silent' })
   const tunnel = { ...node.tunnel, datapath: new node.tunnel.datapath.constructor() }
   const parts = { clock: new FakeClock(), config, log, state, plane: new DataPlane({ config, log, state, tunnel }) }
-  const networks = new Networks(parts, { dump: async () => [] })
+  const networks = new Networks(parts, { dump: async () => [] }, async () => {})
   /** What the packet worker has once the current run has ended. Nothing here asks for a publication. */
   const forwarding = async () => {
     await Promise.resolve()

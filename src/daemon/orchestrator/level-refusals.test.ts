@@ -15,7 +15,7 @@ const PORTS = { hostIp: '127.0.0.1', family: 'ipv6', allow: ['192.0.2.0/24'] }
 
 function setUp() {
   const all = bench(true, 3)
-  const { link } = all.parts.state
+  const link = Object.assign(all.parts.state.link, { identity: { cluster: { id: 'cluster' } } })
   const parts = {
     ...all.parts,
     state: memoryState({ link }),
@@ -26,7 +26,7 @@ function setUp() {
   }
   return {
     ...all,
-    networks: new Networks(parts, { dump: async () => [] }),
+    networks: new Networks(parts, { dump: async () => [] }, async () => {}),
     policies: new Policies(parts),
     secrets: new Secrets(parts),
     /** It is down, and still counts. */

@@ -16,6 +16,8 @@ const network = z.object({
   gateway: z.string(),
   vni: z.int(),
   mtu: z.int(),
+  /** As it was specified, even if the tunnels carry less. It limits the egress interfaces too. */
+  requestedMtu: z.int().optional(),
   labels: z.record(z.string(), z.string()),
   /** Tasks of `tapmesh run` may join, not only those of services. */
   attachable: z.boolean().default(true),
@@ -76,6 +78,8 @@ const wayOut = z.object({
   hasIpv6: z.boolean().optional(),
   /** Former addresses of tasks that may still have conntrack entries. */
   freedAddresses: z.array(z.string()).optional(),
+  /** The setting egress.mtu, or that of the uplink. */
+  mtu: z.int().optional(),
 })
 
 /** The IPv6 part of network/host/record.ts, in the form that 0.1.0 has. */

@@ -1,7 +1,8 @@
 // Which device carries the underlay, asked in the ways in which people name it.
 import { addresses } from './address.ts'
 import { type Link, linkByIndex } from './link.ts'
-import { routes } from './route.ts'
+import type { Route } from './route.ts'
+import { scanRoutes } from './route-scan.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 /** Loopback and link-local. */
@@ -40,11 +41,16 @@ export function deviceOfAddress(
   return found.find(({ isUp }) => isUp) ?? found[0] ?? null
 }
 
-/** The device by which this host reaches the rest of the world, null when it does not. */
-export async function defaultRouteDevice(rt: Rtnetlink, family: 4 | 6 = 4): Promise<string | null> {
-  const [best] = (await routes(rt, family))
-    .filter(route => route.destination.endsWith('/0') && route.table === RT_TABLE_MAIN)
-    .sort((a, b) => a.metric - b.metric)
+/**
+ * The device by which this host reaches the rest of the world, null when it does not.
+ * @param scan of the same namespace as `rt`
+ */
+export async function defaultRouteDevice(rt: Rtnetlink, family: 4 | 6 = 4, scan = scanRoutes): Promise<string | null> {
+  const defaults: Route[] = []
+  await scan(family, route => {
+    if (route.length === 0 && route.table === RT_TABLE_MAIN) defaults.push(route.parse())
+  })
+  const [best] = defaults.sort((a, b) => a.metric - b.metric)
   if (best === undefined || best.device === null) return null
   return (await linkByIndex(rt, best.device))?.name ?? null
 }

@@ -6,6 +6,7 @@ import {
   AF_NETLINK, EPERM, NETLINK_NO_ENOBUFS, O_CLOEXEC, O_RDONLY, SO_RCVBUFFORCE, SOL_NETLINK, SOL_SOCKET,
 } from '../constants.ts'
 import { checkResult, kernelErrorOf } from '../node-error.ts'
+import { attachFilter, type Instruction } from '../socket/filter.ts'
 import * as sys from '../syscalls.ts'
 
 const RECEIVE_BUFFER_OCTETS = 4 << 20
@@ -18,9 +19,11 @@ export const SOCKADDR_NL_BYTES = 12
  * The package does not say which descriptor it opened; but the kernel takes the lowest one that is
  * free. Only another thread that opens something in this moment makes that wrong: then it is tried
  * again.
+ * @param filter selects the messages that it receives
  * @throws KernelError as the kernel refuses
  */
-export function openNetlinkSocket(protocol: number = netlink.Protocol.ROUTE): RawNetlinkSocket {
+export function openNetlinkSocket(protocol: number = netlink.Protocol.ROUTE,
+  filter?: readonly Instruction[]): RawNetlinkSocket {
   for (let tries = 0; tries < OPEN_TRIES_MAX; tries += 1) {
     const fd = checkResult('open', sys.open('/', O_RDONLY | O_CLOEXEC), { path: '/' })
     sys.close(fd)
@@ -28,6 +31,7 @@ export function openNetlinkSocket(protocol: number = netlink.Protocol.ROUTE): Ra
     try {
       if (portOf(fd) === socket.address().port) {
         makeOverflowSafe(fd)
+        if (filter !== undefined) attachFilter(fd, filter)
         return socket
       }
     } catch (error) {

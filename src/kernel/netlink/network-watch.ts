@@ -1,7 +1,9 @@
 // Reports changes of links, addresses, routes, rules and forwarding settings, from the groups of rtnetlink(7).
 import netlink from 'netlink'
+import { withoutLearnedRoutes } from '../socket/filter.ts'
 import { parseAttributes, u32Of } from './message.ts'
 import { openNetlinkSocket } from './netlink-socket.ts'
+import { WIDE_PREFIX_MAX } from './route-scan.ts'
 
 // linux/rtnetlink.h: RTNLGRP_LINK, and for each family _IFADDR, _ROUTE, _RULE and _NETCONF.
 const GROUPS = [1, 5, 7, 8, 24, 9, 11, 19, 25]
@@ -11,8 +13,8 @@ const NETCONF_TYPES = [80, 81]
 const INDEX_AT = 4
 /** In struct rtmsg. */
 const PREFIX_LENGTH_AT = 1
-/** A route with a prefix up to this length may serve as a default route, as 0.0.0.0/1 and 2000::/3 do. */
-const WIDE_PREFIX_MAX = 3
+const TYPE_AT = 7
+const RTN_LOCAL = 2
 const RTA_OIF = 4
 const NETCONFA_IFINDEX = 1
 /** struct netconfmsg, padded. */
@@ -21,7 +23,7 @@ const NETCONF_HEADER_BYTES = 4
 /** Indexes of devices; null stands for a change that names none. */
 export type NetworkChanges = Readonly<{
   changed: ReadonlySet<number | null>
-  /** These have gained or lost a route to a subnet, which a routing daemon causes all the time. */
+  /** These have gained or lost a route to a subnet. Routes through a gateway are not reported. */
   routed: ReadonlySet<number | null>
 }>
 
@@ -31,7 +33,7 @@ export type NetworkChanges = Readonly<{
  * @throws KernelError as the kernel refuses
  */
 export function watchNetwork(onChange: (changes: NetworkChanges) => void): () => void {
-  const socket = openNetlinkSocket()
+  const socket = openNetlinkSocket(netlink.Protocol.ROUTE, withoutLearnedRoutes(WIDE_PREFIX_MAX))
   socket.unref()
   for (const group of GROUPS) socket.addMembership(group)
   socket.on('error', () => {})
@@ -49,6 +51,7 @@ export function watchNetwork(onChange: (changes: NetworkChanges) => void): () =>
     try {
       for (const { data, type } of netlink.parseMessages(datagram)) {
         const isSubnet = (type === NEWROUTE || type === DELROUTE) && data[PREFIX_LENGTH_AT]! > WIDE_PREFIX_MAX
+          && data[TYPE_AT] !== RTN_LOCAL
         // The settings for `all` and `default` have negative indexes.
         const index = indexIn(type, data) | 0
         pending[isSubnet ? 'routed' : 'changed'].add(index > 0 ? index : null)

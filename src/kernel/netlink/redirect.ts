@@ -24,40 +24,46 @@ const TCA_ACT_OPTIONS = 2
 const TCA_MIRRED_PARMS = 2
 const TC_ACT_STOLEN = 4
 const TCA_INGRESS_REDIR = 3
-/** Priority 1 in the upper half, and ETH_P_IPV6 in network byte order in the lower. */
-const FILTER_INFO = 0x0001dd86
-const IPV6_DESTINATION_AT = 24
+/** `info` has the priority in the upper half, and ETH_P_IPV6 in network byte order in the lower. */
+const FILTERS = [{ info: 0x0001dd86, addressAt: 24 }, { info: 0x0002dd86, addressAt: 8 }] as const
 
 const { NEWQDISC, NEWTFILTER, GETTFILTER } = netlink.rt.MessageType
 const { CREATE, EXCL } = netlink.FlagsNew
 
 /**
- * Redirects the IPv6 packets for `destination`, unless the device has such a filter already. The filter disappears with
+ * Redirects the IPv6 packets to and from `address`, unless the device has such filters already. They disappear with
  * the device.
  * @param from index of the device that receives them
  * @throws KernelError ENOENT if the kernel lacks sch_ingress, cls_u32 or act_mirred
  */
-export async function redirectIpv6(rt: Rtnetlink, destination: string, from: number, to: number): Promise<void> {
-  if (await hasRedirect(rt, from)) return
+export async function redirectIpv6(rt: Rtnetlink, address: string, from: number, to: number): Promise<void> {
+  const missing = await missingFilters(rt, from)
+  if (missing.length === 0) return
   const qdisc = formatBody(headerOf(from, INGRESS_HANDLE, TC_H_INGRESS, 0), [[TCA_KIND, text('ingress')]])
   await rt.change(NEWQDISC, CREATE | EXCL, qdisc, { link: from }).catch(ignoring(EEXIST))
   // struct tc_mirred { u32 index, capab; int action, refcnt, bindcnt, eaction; u32 ifindex; }
   const mirred = words(0, 0, TC_ACT_STOLEN, 0, 0, TCA_INGRESS_REDIR, to)
   const action = nested([TCA_ACT_KIND, text('mirred')], [TCA_ACT_OPTIONS, nested([TCA_MIRRED_PARMS, mirred])])
-  const options = nested([TCA_U32_SEL, selectorOf(destination)], [TCA_U32_ACT, nested([FIRST_ACTION, action])])
-  await rt.change(NEWTFILTER, CREATE | EXCL, formatBody(headerOf(from, 0, INGRESS_FILTERS, FILTER_INFO),
-    [[TCA_KIND, text('u32')], [TCA_OPTIONS, options]]), { link: from })
+  for (const { addressAt, info } of missing) {
+    const options = nested([TCA_U32_SEL, selectorOf(address, addressAt)], [TCA_U32_ACT, nested([FIRST_ACTION, action])])
+    await rt.change(NEWTFILTER, CREATE | EXCL, formatBody(headerOf(from, 0, INGRESS_FILTERS, info),
+      [[TCA_KIND, text('u32')], [TCA_OPTIONS, options]]), { link: from })
+  }
 }
 
 export async function hasRedirect(rt: Rtnetlink, device: number): Promise<boolean> {
-  const filters = await rt.dump(GETTFILTER, formatBody(headerOf(device, 0, INGRESS_FILTERS, 0), []))
-  return filters.some(filter => filter.readUInt32LE(INFO_AT) === FILTER_INFO)
+  return (await missingFilters(rt, device)).length === 0
+}
+
+async function missingFilters(rt: Rtnetlink, device: number): Promise<typeof FILTERS[number][]> {
+  const present = await rt.dump(GETTFILTER, formatBody(headerOf(device, 0, INGRESS_FILTERS, 0), []))
+  return FILTERS.filter(({ info }) => !present.some(filter => filter.readUInt32LE(INFO_AT) === info))
 }
 
 /** struct tc_u32_sel { u8 flags, offshift, nkeys; … }, 16 bytes, then struct tc_u32_key { be32 mask, val; int off, offmask; } */
-function selectorOf(destination: string): Buffer {
-  const address = octetsOfIp(destination)
-  const keys = [0, 4, 8, 12].map(at => words(0xffffffff, address.readUInt32LE(at), IPV6_DESTINATION_AT + at, 0))
+function selectorOf(address: string, addressAt: number): Buffer {
+  const bytes = octetsOfIp(address)
+  const keys = [0, 4, 8, 12].map(at => words(0xffffffff, bytes.readUInt32LE(at), addressAt + at, 0))
   return Buffer.concat([words(TC_U32_TERMINAL | keys.length << 16, 0, 0, 0), ...keys])
 }
 

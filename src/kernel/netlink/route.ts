@@ -19,6 +19,10 @@ export type Route = Readonly<{
   source: string | null
   /** The lowest of several routes to one destination counts. */
   metric: number
+  /** Only if the route has its own. */
+  mtu?: number
+  /** Of type local: its packets are delivered to this host. */
+  isLocal?: true
 }>
 
 export type RouteSpec = Readonly<{
@@ -29,6 +33,8 @@ export type RouteSpec = Readonly<{
   table?: number | undefined
   source?: string | null | undefined
   metric?: number | undefined
+  mtu?: number | undefined
+  isLocal?: true | undefined
 }>
 
 type RouteHeader = Parameters<typeof netlink.rt.formatRoute>[0]
@@ -39,9 +45,11 @@ const RTA_OIF = 4
 const RTA_GATEWAY = 5
 const RTA_PRIORITY = 6
 const RTA_PREFSRC = 7
+const RTA_METRICS = 8
 const RTA_MULTIPATH = 9
 const RTA_TABLE = 15
 const RTA_VIA = 18
+const RTAX_MTU = 2
 export const MAIN_TABLE = 254
 export const LOCAL_TABLE = 255
 // struct rtnexthop { u16 len; u8 flags; u8 hops; int ifindex; } and its attributes.
@@ -57,11 +65,11 @@ const HEADER_OCTETS = netlink.rt.__LENGTH_Route
 const IPV6_DEFAULT_METRIC = 1024
 
 /** What makes two routes the same. */
-const ROUTE_KEYS = ['destination', 'gateway', 'device', 'table', 'source', 'metric'] as const
+const ROUTE_KEYS = ['destination', 'gateway', 'device', 'table', 'source', 'metric', 'mtu', 'isLocal'] as const
 
 /**
  * The routes of all tables; of `local`, which repeats the addresses, only those from putRoute(). Of a route with several
- * next hops, the first. A kernel without IPv6 has no IPv6 routes.
+ * next hops, the first. A kernel without IPv6 has no IPv6 routes. The host may have too many for this: see route-scan.ts.
  */
 export async function routes(rt: Rtnetlink, version: Family = 4): Promise<Route[]> {
   const family = version === 4 ? AF_INET : AF_INET6
@@ -86,7 +94,7 @@ export async function setRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void> {
  */
 export async function putRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void> {
   const wanted = routeOf(spec)
-  const scope = wanted.gateway === null ? 'LINK' : 'UNIVERSE'
+  const scope = wanted.isLocal === true ? 'HOST' : wanted.gateway === null ? 'LINK' : 'UNIVERSE'
   const body = formatRoute(wanted, { protocol: 'STATIC', scope })
   await rt.change(NEWROUTE, CREATE | REPLACE, body, spec)
 }
@@ -119,13 +127,15 @@ function routeOf(spec: RouteSpec): Route {
     table: spec.table ?? MAIN_TABLE,
     source: spec.source ?? null,
     metric: spec.metric || (familyOf(octets) === AF_INET6 ? IPV6_DEFAULT_METRIC : 0),
+    ...spec.mtu !== undefined && { mtu: spec.mtu },
+    ...spec.isLocal === true && { isLocal: true },
   }
 }
 
 function formatRoute(route: Route, kind: Pick<RouteHeader, 'protocol' | 'scope'>): Buffer {
   const { octets, prefix } = parseIpPrefix(route.destination)
   const fixed: RouteHeader = { family: familyOf(octets), dstLen: prefix, ...kind,
-    type: route.device === null ? 'UNREACHABLE' : 'UNICAST' }
+    type: route.device === null ? 'UNREACHABLE' : route.isLocal === true ? 'LOCAL' : 'UNICAST' }
   const header = netlink.rt.formatRoute(fixed)
   const attributes: Attribute[] = [[RTA_TABLE, u32(route.table)]]
   if (prefix > 0) attributes.push([RTA_DST, octets])
@@ -133,10 +143,12 @@ function formatRoute(route: Route, kind: Pick<RouteHeader, 'protocol' | 'scope'>
   if (route.device !== null) attributes.push([RTA_OIF, u32(route.device)])
   if (route.source !== null) attributes.push([RTA_PREFSRC, octetsOfIp(route.source)])
   if (route.metric > 0) attributes.push([RTA_PRIORITY, u32(route.metric)])
+  if (route.mtu !== undefined) attributes.push([RTA_METRICS, formatBody(new Uint8Array(), [[RTAX_MTU, u32(route.mtu)]])])
   return formatBody(header, attributes)
 }
 
-function parseRoute(message: Buffer, family: number): Route | null {
+/** @param message without its struct nlmsghdr */
+export function parseRoute(message: Buffer, family: number): Route | null {
   const header = netlink.rt.parseRoute(message.subarray(0, HEADER_OCTETS))
   const attributes = parseAttributes(message.subarray(HEADER_OCTETS))
   const table = u32Of(attributes, RTA_TABLE) || (header.table ?? 0)
@@ -144,6 +156,7 @@ function parseRoute(message: Buffer, family: number): Route | null {
   const listed = header.flags?.cloned !== true && (table !== LOCAL_TABLE || header.protocol === 'STATIC')
   if (!listed || header.family !== family) return null
   const hop = firstHop(attributes)
+  const mtu = u32Of(parseAttributes(attributes.get(RTA_METRICS) ?? Buffer.alloc(0)), RTAX_MTU)
   return Object.freeze({
     destination: `${ipOf(attributes, RTA_DST) ?? (family === AF_INET ? '0.0.0.0' : '::')}/${header.dstLen ?? 0}`,
     gateway: ipOf(hop, RTA_GATEWAY) ?? viaOf(hop),
@@ -151,6 +164,8 @@ function parseRoute(message: Buffer, family: number): Route | null {
     table,
     source: ipOf(attributes, RTA_PREFSRC),
     metric: u32Of(attributes, RTA_PRIORITY),
+    ...mtu > 0 && { mtu },
+    ...header.type === 'LOCAL' && { isLocal: true },
   })
 }
 

@@ -25,7 +25,7 @@ const BPF_TAX = 0x07
 const FIND_NETLINK_ATTRIBUTE = 0xfffff00c
 
 /** struct sock_filter, linux/filter.h */
-type Instruction = readonly [code: number, ifTrue: number, ifFalse: number, value: number]
+export type Instruction = readonly [code: number, ifTrue: number, ifFalse: number, value: number]
 
 /** Nothing is let in. */
 export const REFUSE_ALL: readonly Instruction[] = [[BPF_RET_K, 0, 0, 0]]
@@ -110,6 +110,38 @@ export function conntrackEvents(prefixes: readonly number[]): readonly Instructi
     [BPF_JMP_JSET_K, 1, 0, 4], // IPS_ASSURED?
     [BPF_RET_K, 0, 0, 0xffff],
     [BPF_RET_K, 0, 0, 0],
+  ]
+}
+
+/**
+ * For rtnetlink's notifications: drops those that a routing daemon causes all the time. Of the routes with a prefix
+ * longer than `widePrefixMax`, only those pass that the kernel or an administrator attaches directly to an interface.
+ */
+export function withoutLearnedRoutes(widePrefixMax: number): readonly Instruction[] {
+  const pass: Instruction = [BPF_RET_K, 0, 0, 0xffffffff]
+  const drop: Instruction = [BPF_RET_K, 0, 0, 0]
+  return [
+    [BPF_LD_B_ABS, 0, 0, 4], // nlmsg_type
+    [BPF_JMP_JEQ_K, 2, 0, 24], // RTM_NEWROUTE?
+    [BPF_JMP_JEQ_K, 1, 0, 25], // RTM_DELROUTE?
+    pass,
+    [BPF_LD_B_ABS, 0, 0, 17], // rtm_dst_len
+    [BPF_JMP_JGT_K, 1, 0, widePrefixMax],
+    pass,
+    [BPF_LD_B_ABS, 0, 0, 21], // rtm_protocol
+    [BPF_JMP_JGT_K, 2, 0, 4], // above RTPROT_STATIC?
+    [BPF_LD_B_ABS, 0, 0, 23], // rtm_type
+    [BPF_JMP_JGT_K, 0, 1, 5], // blackhole, unreachable, prohibit or throw?
+    drop,
+    // RTA_GATEWAY, RTA_MULTIPATH, RTA_VIA and RTA_NH_ID
+    ...[5, 9, 18, 30].flatMap((type): Instruction[] => [
+      [BPF_LD_IMM, 0, 0, 28], // after struct nlmsghdr and struct rtmsg
+      [BPF_LDX_IMM, 0, 0, type],
+      [BPF_LD_W_ABS, 0, 0, FIND_NETLINK_ATTRIBUTE],
+      [BPF_JMP_JEQ_K, 1, 0, 0],
+      drop,
+    ]),
+    pass,
   ]
 }
 

@@ -9,8 +9,8 @@ type Options = Readonly<{ check?: true; config?: string; exportState?: true; res
 export function define(command: Command): void {
   command
     .description('Run the daemon in the foreground until SIGTERM. SIGUSR2 stops it for a restart: a standby process '
-      + 'keeps forwarding. SIGHUP reloads log.level, tasks, images and metrics from the configuration file, and '
-      + 'logs which other changes require a restart.')
+      + 'keeps forwarding. SIGHUP reloads log.level, egress.mtu, tasks, images and metrics from the configuration '
+      + 'file, and logs which other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
     .addOption(new Option('--check', 'validate the configuration file, and exit; it does not check that the addresses '
       + 'and directories exist').conflicts(['exportState', 'resetHost', 'stopTasks']))

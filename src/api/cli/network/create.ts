@@ -1,5 +1,7 @@
 // tapmesh network create: prints the id of the new network, as Docker does.
 import type { Command } from 'commander'
+import { UsageError } from '../../../base/errors.ts'
+import { MTU_OPTION } from '../../../cluster/networks/mtu-option.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
@@ -39,10 +41,10 @@ export function define(command: Command): void {
     .option('--ipv6', 'give tasks and VIPs an IPv6 address as well, with the host number of their IPv4 address')
     .option('--vni <n>', 'VXLAN network identifier, 1 to 16777215 (default: the next free one from 4097)',
       wholeNumber('--vni', 0, NUMBER_MAX))
-    .option('--mtu <n>', 'MTU of task interfaces (default: the underlay MTU minus 50, or minus 84 if encrypted)',
-      wholeNumber('--mtu', 0, NUMBER_MAX))
-    .option('-o, --opt <option>', 'driver option; "encrypted" encrypts traffic between nodes, and "default-deny" is '
-      + '--default-deny', collect)
+    .option('--mtu <n>', 'MTU of task interfaces, and the largest of their egress interfaces (default: the underlay MTU '
+      + 'minus 50, or minus 84 if encrypted)', wholeNumber('--mtu', 0, NUMBER_MAX))
+    .option('-o, --opt <option>', 'driver option; "encrypted" encrypts traffic between nodes, "default-deny" is '
+      + `--default-deny, and "${MTU_OPTION}=N" is --mtu, lowered if the underlay cannot carry it`, collect)
     .option('--label <key=value>', 'set a label (repeatable)', collect)
     .option('--attachable', 'allow tasks started by `tapmesh run` to attach (default)')
     // An option with a value that may be left out would take the name of the network for it.
@@ -59,9 +61,12 @@ export function define(command: Command): void {
       const [gateway, gateway6] = byFamily('--gateway', options.gateway)
       const attachable = options['attachable=false'] !== true
       const labels = labelsOf(label ?? [])
-      const { defaultDeny, encrypted } = driverOptionsOf(options.opt ?? [])
+      const { defaultDeny, encrypted, ...ofOption } = driverOptionsOf(options.opt ?? [])
+      if (mtu !== undefined && mtu !== (ofOption.mtu ?? mtu)) {
+        throw new UsageError(`--mtu ${mtu} conflicts with --opt ${MTU_OPTION}=${ofOption.mtu}; specify only one of them`)
+      }
       const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
-        ...options.expose === true && { expose: true }, ...options.ingress === true && { ingress: true },
+        ...ofOption, ...options.expose === true && { expose: true }, ...options.ingress === true && { ingress: true },
         ...encrypted && { encrypted }, ...(defaultDeny || options.defaultDeny === true) && { defaultDeny: true } }
       const { id, warnings = [] } = await clientOf(command).createNetwork(body)
       for (const warning of warnings) complain(warning)

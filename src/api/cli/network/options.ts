@@ -1,6 +1,7 @@
 // Options of the overlay driver, as `network create --opt` and `driver_opts` of stack files have them.
 import { UsageError } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
+import { MTU_OPTION, mtuOptionOf } from '../../../cluster/networks/mtu-option.ts'
 
 /** The driver option for `network create --default-deny`. */
 export const DEFAULT_DENY = 'default-deny'
@@ -13,19 +14,28 @@ export function encryptedOf(value: string): boolean | null {
   return YES.includes(value.toLowerCase()) ? true : NO.includes(value.toLowerCase()) ? false : null
 }
 
+type DriverOptions = Readonly<{ encrypted: boolean; defaultDeny: boolean; mtu?: number; lowerMtu?: true }>
+
 /** @param words "KEY" or "KEY=VALUE" each @throws UsageError that says what is allowed */
-export function driverOptionsOf(words: readonly string[]): Readonly<Record<'encrypted' | 'defaultDeny', boolean>> {
+export function driverOptionsOf(words: readonly string[]): DriverOptions {
   const options = { encrypted: false, defaultDeny: false }
+  let mtu = {}
   for (const word of words) {
+    if (word.split('=')[0] === MTU_OPTION) {
+      const fields = mtuOptionOf(word.slice(MTU_OPTION.length + 1))
+      if (fields === null) throw new UsageError(`--opt ${JSON.stringify(word)}: expected a whole number of bytes`)
+      mtu = fields
+      continue
+    }
     const [, key, value = ''] = /^(encrypted|default-deny)(?:=(.*))?$/.exec(word) ?? []
     const isWanted = key === undefined ? null : encryptedOf(value)
     if (isWanted === null) {
       throw new UsageError(`--opt ${JSON.stringify(word)}: expected encrypted, encrypted=true or encrypted=false, `
-        + `or the same with ${DEFAULT_DENY}`)
+        + `or the same with ${DEFAULT_DENY}, or ${MTU_OPTION}=BYTES`)
     }
     options[key === DEFAULT_DENY ? 'defaultDeny' : 'encrypted'] = isWanted
   }
-  return options
+  return { ...options, ...mtu }
 }
 
 /**

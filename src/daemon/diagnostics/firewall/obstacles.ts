@@ -8,7 +8,8 @@ import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
 import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
-import { addressedDevices, defaultRouteDevice, deviceOfAddress } from '../../../kernel/netlink/device.ts'
+import { addressedDevices, deviceOfAddress } from '../../../kernel/netlink/device.ts'
+import { uplinkName } from '../../network/host/routes.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { ExposureRecord } from '../../store/state.ts'
 import { address6Of } from '../../network/networks/gateway-subnet.ts'
@@ -99,7 +100,7 @@ export class Obstacles {
 
   async #passing(family: Family): Promise<Passing> {
     const { config, plane: { underlay }, state, host, published } = this.#parts
-    const uplinks = [...new Set([underlay.device, await defaultRouteDevice(host, family) ?? underlay.device])]
+    const uplinks = [...new Set([underlay.device, await uplinkName(host, family) ?? underlay.device])]
     const gossipDevice = await this.#gossipDevice() ?? underlay.device
     const { link, wayOut } = state
     const inFamily = (one: Readonly<{ network: string; address: string }> | undefined): string | undefined => {

@@ -17,7 +17,7 @@ export class Drift {
   readonly #watched = new Map<string, Watched>()
   #host: ChangeCounter | null = null
 
-  constructor(open: Open = netns => netns === null ? openChangeCounter() : withNetns(netns, openChangeCounter)) {
+  constructor(open: Open = netns => netns === null ? openChangeCounter(true) : withNetns(netns, openChangeCounter)) {
     this.#open = open
   }
 

@@ -7,14 +7,15 @@ import { openNetns, withNetns } from '../../../kernel/namespace/netns.ts'
 import { setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, type Link, linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import { setNeighbour } from '../../../kernel/netlink/neighbour.ts'
-import { deleteRoute, deviceTowards, putRoute, routes } from '../../../kernel/netlink/route.ts'
+import { deleteRoute, deviceTowards, putRoute, type Route, routes } from '../../../kernel/netlink/route.ts'
 import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { makeVeth } from '../../../kernel/netlink/veth.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import { withRtnetlink } from '../endpoints/endpoints.ts'
-import { PRIVATE_RANGES } from './reach.ts'
+import { PRIVATE_RANGES } from '../host/routes.ts'
 import { DEFAULT_ROUTES } from '../endpoints/destinations.ts'
 import { restoreSubnetRoute } from '../endpoints/subnet-route.ts'
-import { type GatewayAddress, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
+import type { GatewayAddress } from '../networks/gateway-subnet.ts'
 
 /** A network of the task that is as wide as a private range keeps its own route. */
 const PRIVATE_METRIC = 2048
@@ -22,27 +23,33 @@ const PRIVATE_METRIC = 2048
 /** What a task routes to its host: every address, only the private ranges, or nothing new. */
 export type Reach = 'all' | 'private' | 'none'
 export type Plug = Readonly<{ address: string; mac: string; interface: string; device: string }>
+type SizedPlug = Plug & Readonly<{ mtu: number; isDualStack: boolean }>
 
 /**
  * The pair of a task, and the host's way to it.
  * @param reach with "none", the task gets no default route, so its connections fail at once
  */
-export async function setPlug(host: Rtnetlink, netns: string, plug: Plug, gateway: GatewayAddress,
+export async function setPlug(host: Rtnetlink, netns: string, plug: SizedPlug, gateway: GatewayAddress,
   reach: Reach): Promise<void> {
+  // An interface below the minimum would lose IPv6, so only the IPv4 routes get such an MTU.
+  const mtu = plug.isDualStack ? Math.max(plug.mtu, IPV6_MTU_MIN_OCTETS) : plug.mtu
   await withRtnetlink(netns, async rt => {
     let [near, far] = await bothEnds(host, rt, plug)
     if (near === null || far === null) {
-      await makePair(host, rt, netns, plug, gateway);
+      await makePair(host, rt, netns, plug, gateway, mtu);
       [near, far] = await bothEnds(host, rt, plug)
     }
     if (near === null || far === null) return // taken away this moment; the next look makes it
     // Packets of the task are passed on, but only from the address that leads back to it.
     writeSysctl(['ipv4', 'conf', plug.device, 'forwarding'], 1)
     writeSysctl(['ipv4', 'conf', plug.device, 'rp_filter'], 1)
-    await setEnd(host, near, gateway.mac)
-    await setEnd(rt, far, plug.mac)
+    // The task may have lowered its own MTU. Only then is it below that of the host's end, which is therefore lowered
+    // first and raised last.
+    const ownMtu = far.mtu < near.mtu ? Math.min(far.mtu, mtu) : mtu
+    const ends = [() => setEnd(host, near, gateway.mac, mtu), () => setEnd(rt, far, plug.mac, ownMtu, netns)]
+    for (const set of mtu > near.mtu ? ends.reverse() : ends) await set()
     await setAddresses(host, rt, [near, far], plug, gateway)
-    await setRoutes(rt, far.index, gateway.address, 4, reach)
+    await setRoutes(rt, far.index, gateway.address, 4, reach, plug.mtu < mtu ? plug.mtu : undefined)
   })
 }
 
@@ -56,7 +63,7 @@ export async function setPlugIpv6(host: Rtnetlink, netns: string, plug: Plug, ga
   if (isDeclined || !withNetns(netns, () => isIpv6Enabled())) return
   await withRtnetlink(netns, async rt => {
     const [near, far] = await bothEnds(host, rt, plug)
-    if (near === null || far === null) return
+    if (near === null || far === null || far.mtu < IPV6_MTU_MIN_OCTETS) return
     switchIpv6On(plug.device)
     withNetns(netns, () => switchIpv6On(plug.interface, false))
     await setAddresses(host, rt, [near, far], plug, gateway)
@@ -92,16 +99,22 @@ async function setAddresses(host: Rtnetlink, rt: Rtnetlink, [near, far]: readonl
     source: gateway.address })
 }
 
-async function setRoutes(rt: Rtnetlink, device: number, gateway: string, family: Family, reach: Reach): Promise<void> {
+async function setRoutes(rt: Rtnetlink, device: number, gateway: string, family: Family, reach: Reach,
+  mtu?: number): Promise<void> {
   if (reach === 'none') return
   const present = (await routes(rt, family)).filter(route => route.device === device && route.gateway === gateway)
-  const isPresent = (wanted: { destination: string }): boolean =>
-    present.some(({ destination }) => destination === wanted.destination)
+  const find = (wanted: { destination: string }): Route | undefined =>
+    present.find(({ destination }) => destination === wanted.destination)
   const all = [{ destination: DEFAULT_ROUTES[family], device, gateway }]
   const some = PRIVATE_RANGES[family].map(destination => ({ destination, device, gateway, metric: PRIVATE_METRIC }))
   const [wanted, unwanted] = reach === 'all' ? [all, some] : [some, all]
-  for (const route of wanted) if (!isPresent(route)) await putRoute(rt, route)
-  for (const route of unwanted) if (isPresent(route)) await deleteRoute(rt, route)
+  for (const route of wanted) {
+    const found = find(route)
+    // Any other MTU of the route is the task's own.
+    const isOutdated = found?.mtu !== mtu && (mtu !== undefined || found!.mtu! < IPV6_MTU_MIN_OCTETS)
+    if (found === undefined || isOutdated) await putRoute(rt, { ...route, mtu })
+  }
+  for (const route of unwanted) if (find(route) !== undefined) await deleteRoute(rt, route)
 }
 
 function cidrOf(address: string, { subnet }: GatewayAddress): string {
@@ -121,11 +134,11 @@ async function bothEnds(host: Rtnetlink, rt: Rtnetlink, plug: Plug,
 
 /** Of a pair that somebody took apart, what is still there goes first. */
 async function makePair(host: Rtnetlink, rt: Rtnetlink, netns: string, plug: Plug,
-  gateway: GatewayAddress): Promise<void> {
+  gateway: GatewayAddress, mtu: number): Promise<void> {
   await deleteLink(host, plug.device)
   await deleteLink(rt, plug.interface)
-  const near = { name: plug.device, mac: gateway.mac, mtu: WAY_OUT_MTU_OCTETS }
-  const far = { name: plug.interface, mac: plug.mac, mtu: WAY_OUT_MTU_OCTETS }
+  const near = { name: plug.device, mac: gateway.mac, mtu }
+  const far = { name: plug.interface, mac: plug.mac, mtu }
   const fd = openNetns(netns)
   try {
     await makeVeth(host, near, far, fd)
@@ -136,7 +149,12 @@ async function makePair(host: Rtnetlink, rt: Rtnetlink, netns: string, plug: Plu
   withNetns(netns, () => switchIpv6Off(plug.interface))
 }
 
-async function setEnd(rt: Rtnetlink, link: Link, mac: string): Promise<void> {
-  if (link.up && link.mtu === WAY_OUT_MTU_OCTETS && link.mac === mac) return
-  await setLink(rt, link.name, { mac, mtu: WAY_OUT_MTU_OCTETS, up: true })
+/** @param netns of the task's end */
+async function setEnd(rt: Rtnetlink, link: Link, mac: string, mtu: number, netns?: string): Promise<void> {
+  if (link.up && link.mtu === mtu && link.mac === mac) return
+  await setLink(rt, link.name, { mac, mtu, up: true })
+  if (link.mtu >= IPV6_MTU_MIN_OCTETS) return
+  // An interface that reaches the minimum again gets the default IPv6 settings.
+  if (netns === undefined) switchIpv6Off(link.name)
+  else withNetns(netns, () => switchIpv6Off(link.name))
 }

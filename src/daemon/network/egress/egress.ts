@@ -14,16 +14,20 @@ import type { HostFacts } from '../host/facts.ts'
 import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
+import { RouteCache } from '../host/route-cache.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
+import type { SelectedRoutes } from '../networks/route-subnets.ts'
 import type { Needs } from '../parts.ts'
 import { clearPlugIpv6, leadsElsewhere, type Reach, removePlug, setPlug, setPlugIpv6 } from './devices.ts'
 import { WayOutFaults } from './faults.ts'
+import { uplinkMtu } from './mtu.ts'
 import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
 import { hasPublicRoute } from './reach.ts'
 import { StaleFlows } from './stale-flows.ts'
-import { address6Of, chooseWayOutSubnet, gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
+import { address6Of, CANDIDATES, chooseWayOutSubnet, egressMtuOf, gateway6Of,
+  gatewayOf } from '../networks/gateway-subnet.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes'> & Readonly<{
   reconciler: HostReconciler
@@ -46,6 +50,7 @@ export class Egress implements HostFeature {
   readonly #faults: Readonly<Record<Family, WayOutFaults>>
   readonly #attached: Index<TaskRecord>
   readonly #flows: StaleFlows
+  readonly #routes = new RouteCache<SelectedRoutes>()
   #pool: AddressPool | null = null
   #phase: 'created' | 'running' | 'stopped' = 'created'
   #isPending = false
@@ -83,7 +88,7 @@ export class Egress implements HostFeature {
   }
 
   prepare(host: HostFacts): void {
-    const { state } = this.#parts
+    const { config, state } = this.#parts
     const hasDualStack = [...this.#attached('').values()].some(task => this.hasIpv6(task))
     this.#isUsed = { 4: this.#hasTasks(), 6: hasDualStack }
     this.#hasIpv6 = host.hasIpv6
@@ -92,7 +97,8 @@ export class Egress implements HostFeature {
     this.isPublic = { 4: hasIpv4, 6: (hasDualStack || !hasIpv4) && hasPublicRoute(host, 6) }
     if (hasDualStack && !host.hasIpv6) this.#faults[6].tell('host', IPV6_DISABLED)
     else this.#faults[6].heal('host')
-    if (state.wayOut !== null) this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined })
+    if (state.wayOut === null) return
+    this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined, mtu: config.egress.mtu ?? uplinkMtu(host) })
   }
 
   plan(host: HostFacts, family: Family): HostPlan | null {
@@ -180,7 +186,8 @@ export class Egress implements HostFeature {
     try {
       await policy.protect(task)
       const isIpv6Only = isDualStack && this.isPublic[6] && !this.isPublic[4]
-      await setPlug(host, netns, plug, gatewayOf(network), await reach(4, !isIpv6Only))
+      const mtu = egressMtuOf(state.wayOut, task.endpoints.flatMap(one => state.networks.get(one.network) ?? []))
+      await setPlug(host, netns, { ...plug, mtu, isDualStack }, gatewayOf(network), await reach(4, !isIpv6Only))
       if (task.boundPorts !== undefined && isOpen(4)) writeSysctl(['ipv4', 'conf', plug.device, 'route_localnet'], 1)
     } catch (error) {
       return this.#faults[4].tell('devices', error)
@@ -241,7 +248,9 @@ export class Egress implements HostFeature {
     try {
       if (config.wayOut.enabled) {
         const networks = state.networks.list().map(one => takenByNetwork(one.subnet, one.name))
-        subnet = chooseWayOutSubnet([...await hostSubnets(host, GATEWAY_DEVICE), ...networks], config.wayOut.subnet)
+        const ranges = config.wayOut.subnet === undefined ? CANDIDATES : [config.wayOut.subnet]
+        const ofHost = await hostSubnets(host, ranges, { exceptDevice: GATEWAY_DEVICE, cache: this.#routes })
+        subnet = chooseWayOutSubnet([...ofHost, ...networks], config.wayOut.subnet)
       }
       this.#faults[4].heal('subnet')
     } catch (error) {

@@ -1,15 +1,17 @@
 // What egress needs on the host, besides the veth pair of each task. Pure.
 import type { Family } from '../../../base/ip.ts'
+import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { WayOutRecord } from '../../store/state.ts'
 import { GATEWAY_DEVICE } from '../host/names.ts'
 import { type HostPlan, IPV6_OFF, IPV6_ON } from '../host/plan.ts'
 import { gateway6Of, gatewayOf, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
-import { containerPortRules, type ForwardedPort } from './port-rules.ts'
+import { boundClientRules, containerPortRules, type ForwardedPort } from './port-rules.ts'
 import { EGRESS_TABLES, egressRules } from './rules.ts'
 
 export type EgressState = Readonly<{
   /** null: there is no gateway network. */
-  network: Pick<WayOutRecord, 'id' | 'subnet'> | null
+  network: Pick<WayOutRecord, 'id' | 'subnet' | 'mtu'> | null
   /** Whether a task has egress in each family. */
   isUsed: Readonly<Record<Family, boolean>>
   tunnelPort: number
@@ -19,22 +21,29 @@ export type EgressState = Readonly<{
 
 export function planEgress({ forwarded = [], isUsed, network, ...ports }: EgressState, family: Family): HostPlan {
   const table = EGRESS_TABLES[family]
-  if (network === null) return { obsolete: { devices: family === 4 ? [GATEWAY_DEVICE] : [], tables: [table] } }
+  const hasPorts = family === 4 && network !== null && forwarded.length > 0
+  const loops = family === 4 && { loops: { destination: hasPorts ? network.subnet : null, table: MAIN_TABLE } }
+  if (network === null)
+    return { ...loops, obsolete: { devices: family === 4 ? [GATEWAY_DEVICE] : [], tables: [table] } }
   const device = { name: GATEWAY_DEVICE, why: 'has the gateway address of the tasks' }
   if (family === 6 && !isUsed[6]) return { devices: [{ ...device, sysctls: IPV6_OFF }], obsolete: { tables: [table] } }
 
   const { address, mac, subnet } = family === 4 ? gatewayOf(network) : gateway6Of(network)
   const portRules = family === 4 ? containerPortRules(table, forwarded, { address, subnet }) : []
+  // Below that, the device would lose its IPv6 address.
+  const mtu = Math.max(network.mtu ?? WAY_OUT_MTU_OCTETS, IPV6_MTU_MIN_OCTETS)
   return {
+    ...loops,
     tables: [{
       table,
       commands: egressRules({ subnet, isUsed: isUsed[family], portRules, ...ports }, family),
+      ...hasPorts && { optional: boundClientRules(table) },
       role: 'filter',
       why: `masquerades ${subnet}, admits only replies to it, and isolates its tasks from each other`,
     }],
     devices: [{
       ...device,
-      ...family === 4 ? { link: { up: true, mac, mtu: WAY_OUT_MTU_OCTETS }, isPlaceholder: true }
+      ...family === 4 ? { link: { up: true, mac, mtu }, isPlaceholder: true }
         : { sysctls: IPV6_ON },
       addresses: [address + subnet.slice(subnet.indexOf('/'))],
     }],

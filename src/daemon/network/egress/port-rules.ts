@@ -2,8 +2,9 @@
 // running daemon. IPv4 only. Pure.
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { BoundPort } from '../../store/container-record.ts'
+import { resendReplies, resendRequest } from '../host/bound-clients.ts'
 import { HOST_END_PREFIX } from '../host/names.ts'
-import { ACCEPT, COUNTED, device, DROP, field, goto, match, type NftTable, PRIORITY_DESTINATION_NAT,
+import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, type NftTable, PRIORITY_DESTINATION_NAT,
   PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
 
 /** `address`: that of the container in the gateway network. */
@@ -18,12 +19,20 @@ export function containerPortRules(table: NftTable, ports: readonly ForwardedPor
   gateway: Readonly<{ address: string; subnet: string }>): NftCommand[] {
   if (ports.length === 0) return []
   const [fromTask, toTask] = [device('iifname', `${HOST_END_PREFIX}*`), device('oifname', `${HOST_END_PREFIX}*`)]
+  const isToSubnet = table.address('daddr', '==', gateway.subnet)
   return [
     // The host's end has route_localnet for the host's own clients, which would also open the host's loopback services.
     ...(['saddr', 'daddr'] as const).map(name =>
       table.rule('untracked-prerouting', 'drop loopback addresses from tasks', fromTask,
         table.address(name, '==', LOOPBACK), COUNTED, DROP)
     ),
+    table.regularChain('looped'),
+    table.regularChain('bound-client'),
+    table.rule('untracked-prerouting', 'from a client that is bound to an interface', device('iifname', 'lo'),
+      isToSubnet,
+      table.address('daddr', '!=', gateway.address), goto('looped')),
+    table.rule('looped', 'pass it on', jump('bound-client')),
+    table.rule('looped', 'it is not for the host', COUNTED, DROP),
     table.regularChain('container-ports'),
     ...ports.map(({ address, hostIp, protocol, published, target }) =>
       table.rule('container-ports', 'published port', ...hostIp ? [table.address('daddr', '==', hostIp)] : [],
@@ -37,8 +46,17 @@ export function containerPortRules(table: NftTable, ports: readonly ForwardedPor
     table.rule('forward', 'allow published ports', toTask, IS_TRANSLATED, ACCEPT),
     table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT, 'ports-postrouting'),
     ...[LOOPBACK, gateway.subnet].map(source =>
-      table.rule('ports-postrouting', 'replies to local clients return through the host', toTask, IS_TRANSLATED,
+      table.rule('ports-postrouting', 'replies to local clients return through the host', isToSubnet, IS_TRANSLATED,
         table.address('saddr', '==', source), { snat: { addr: gateway.address } })
     ),
+  ]
+}
+
+/** They complete containerPortRules() for clients that are bound to an interface. */
+export function boundClientRules(table: NftTable): NftCommand[] {
+  const isReply = match('==', { ct: { key: 'direction' } }, 'reply')
+  return [
+    resendRequest(table, 'bound-client'),
+    ...resendReplies(table, device('iifname', `${HOST_END_PREFIX}*`), IS_TRANSLATED, isReply),
   ]
 }

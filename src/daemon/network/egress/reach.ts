@@ -3,19 +3,15 @@
 import { type Family, Prefix } from '../../../base/ip.ts'
 import type { HostFacts } from '../host/facts.ts'
 import { isOwnDevice } from '../host/names.ts'
-
-export const PRIVATE_RANGES = {
-  4: ['10.0.0.0/8', '100.64.0.0/10', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16'],
-  6: ['fc00::/7'],
-} as const
-const UNROUTABLE = { 4: ['127.0.0.0/8', '224.0.0.0/4'], 6: ['fe80::/10', 'ff00::/8'] } as const
+import { NON_PUBLIC_RANGES } from '../host/routes.ts'
 
 /** Whether the host has a route, in any table, to addresses outside the private ranges. */
 export function hasPublicRoute(host: HostFacts, family: Family): boolean {
-  const local = [...PRIVATE_RANGES[family], ...UNROUTABLE[family]].map(range => Prefix.tryParse(range)!)
-  return host.routes[family].some(({ destination, deviceName: device }) => {
+  const local = NON_PUBLIC_RANGES[family].map(range => Prefix.tryParse(range)!)
+  return host.routes[family].some(({ destination, deviceName: device, isLocal }) => {
     // IPv6 routes of type unreachable name lo.
-    const prefix = device === null || device === 'lo' || isOwnDevice(device) ? null : Prefix.tryParse(destination)
+    const isOutward = device !== null && device !== 'lo' && !isOwnDevice(device) && isLocal !== true
+    const prefix = isOutward ? Prefix.tryParse(destination) : null
     return prefix !== null && !local.some(range => range.length <= prefix.length && range.contains(prefix.first))
   })
 }

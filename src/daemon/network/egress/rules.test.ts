@@ -26,11 +26,13 @@ const OURS = '"tmg*"'
 const PLAN = {
   subnet: '172.18.0.0/16', tunnelPort: 4789, gossipPort: 7946, isUsed: true,
 }
+/** Without the first rule, which clamps the MSS. */
+const filtersOf = commands => rulesOf(commands, 'forward').slice(1)
 const SUBNET = '{"prefix":{"addr":"172.18.0.0","len":16}}'
 
 test('tasks get out, answers come back, and that is all', t => {
   const rules = egressRules(PLAN)
-  t.deepEqual(rulesOf(rules, 'forward'), [
+  t.deepEqual(filtersOf(rules), [
     `iifname == ${OURS}, oifname == ${OURS}, counter, drop`,
     `iifname == ${OURS}, saddr != ${SUBNET}, counter, drop`,
     `oifname == ${OURS}, state in ["established","related"], accept`,
@@ -44,7 +46,7 @@ test('tasks get out, answers come back, and that is all', t => {
 
 test('without tasks nobody comes in, and no connection is followed', t => {
   const commands = egressRules({ ...PLAN, isUsed: false })
-  t.deepEqual(rulesOf(commands, 'forward'), [
+  t.deepEqual(filtersOf(commands), [
     `iifname == ${OURS}, oifname == ${OURS}, counter, drop`,
     `iifname == ${OURS}, saddr != ${SUBNET}, counter, drop`,
     `oifname == ${OURS}, counter, drop`,

@@ -1,14 +1,18 @@
 // The nftables tables that let tasks out and change nothing else, one for each address family. Pure.
 import type { Family } from '../../../base/ip.ts'
-import { HOST_END_PREFIX } from '../host/names.ts'
+import { HOST_END_PREFIX, INGRESS_DEVICE } from '../host/names.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import {
-  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, NftTable,
-  otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
+  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, jump, MASQUERADE, masqueradeFromOtherPort, match,
+  NftTable, otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
 
 export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
+
+const IS_SYN = match('!=', { '&': [field('flags', 'tcp'), 'syn'] }, 0)
+/** To what fits the routes to both the source and the destination. The kernel never raises it. */
+const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: { rt: { key: 'mtu' } } } }
 
 export type EgressRulesPlan = Readonly<{
   /** Of the gateway network. */
@@ -41,6 +45,10 @@ export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules 
     ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, IS_SPOOFED].map(test =>
       table.rule('prerouting', 'drop spoofed source addresses', fromTask, test, COUNTED, DROP))],
     table.chain('forward', 'filter', PRIORITY_FILTER),
+    table.regularChain('clamp-mss'),
+    table.rule('forward', 'new TCP connections', IS_SYN, jump('clamp-mss')),
+    ...[ours, INGRESS_DEVICE].flatMap(name => [device('iifname', name), device('oifname', name)])
+      .map(test => table.rule('clamp-mss', 'TCP works without ICMP errors', test, CLAMP_MSS, { return: null })),
     ...portRules,
     table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],

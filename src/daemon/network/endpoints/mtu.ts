@@ -6,6 +6,8 @@ import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
 
 /** What every IPv4 host must be able to receive: RFC 791 section 3.1. */
 export const MTU_MIN_OCTETS = 576
+/** Of a veth pair. */
+export const EGRESS_MTU_MAX = 65_535
 
 /**
  * MTU of a network's tasks, octets. Never below MTU_MIN_OCTETS: on a path that is narrower still,

@@ -5,6 +5,7 @@ import { obstaclesOf, type Taken, takenByNetwork, VNI_INGRESS } from '../../../c
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import { hostPrefix } from '../endpoints/destinations.ts'
+import { subnetsOf } from '../networks/host-subnets.ts'
 
 /** Their rules must fit one nftables transaction. */
 export const EXPOSURES_MAX = 16
@@ -31,21 +32,17 @@ export function checkNoOverlap(state: NodeState, network: NetworkRecord, ofHost:
   const taken = [
     ...ofHost,
     ...state.networks.list().filter(({ id }) => id !== network.id && state.exposures.get(id) !== undefined)
-      .flatMap(other => subnetsOf(other).map(subnet => takenByNetwork(subnet, other.name))),
+      .flatMap(other => subnetsOf([other]).map(subnet => takenByNetwork(subnet, other.name))),
     ...[...state.link?.records.nodes.values() ?? [], ...state.vteps.list()]
       .map(({ address }) => ({ cidr: hostPrefix(address), reason: `underlay address ${address}` })),
   ]
   const { name } = network
-  for (const subnet of subnetsOf(network)) {
+  for (const subnet of subnetsOf([network])) {
     const reason = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(parseIpPrefix(subnet)))?.reason
     if (reason === undefined) continue
     throw new ConflictError(`cannot expose network "${name}": its subnet ${subnet} overlaps ${reason} on this host; `
       + 'remove that, or recreate the network with another --subnet', { network: name, reason })
   }
-}
-
-function subnetsOf({ subnet, subnet6 }: NetworkRecord): string[] {
-  return subnet6 === undefined ? [subnet] : [subnet, subnet6]
 }
 
 /** @throws ConflictError if tasks on this node depend on the network's rules */

@@ -12,7 +12,7 @@ import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { openHostTap } from '../host/tap.ts'
 import type { AddressClient } from '../leases/client.ts'
-import { hostSubnets } from '../networks/host-subnets.ts'
+import { hostSubnets, subnetsOf } from '../networks/host-subnets.ts'
 import type { Networks } from '../networks/networks.ts'
 import type { Attachment, NetworkSpec, NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
@@ -140,7 +140,7 @@ export class Exposures implements HostFeature {
       checkExposable(state, network, route === true)
       const known = state.exposures.get(network.id)
       const hasAddress = known !== undefined && fits(known, network)
-      if (!hasAddress) checkNoOverlap(state, network, await hostSubnets(host))
+      if (!hasAddress) checkNoOverlap(state, network, await hostSubnets(host, subnetsOf([network])))
       await addresses.with(hasAddress ? [] : [{ network: network.id }], ([given = { network: network.id }]) =>
         changes.run(() => change(given)))
     })().finally(() => this.#requests.delete(network.id))
@@ -239,7 +239,9 @@ export class Exposures implements HostFeature {
     for (const { exposure, isOpen, network } of this.#exposed()) {
       if (isOpen || !fits(exposure, network)) continue
       try {
-        if (await linkByName(host, exposure.interface) === null) checkNoOverlap(state, network, await hostSubnets(host))
+        if (await linkByName(host, exposure.interface) === null) {
+          checkNoOverlap(state, network, await hostSubnets(host, subnetsOf([network])))
+        }
         const tap = await openHostTap(host, exposure.interface, plane.tapKind)
         if (state.exposures.has(exposure)) state.taps.set(exposure.portId, tap)
         else closeTap(tap)

@@ -16,7 +16,7 @@ export type HostFacts = Readonly<{
   /** The devices that the addresses and routes name, by index. */
   links: ReadonlyMap<number, Link>
   addresses: readonly HostAddress[]
-  /** Without the routes to single tasks, whose many devices are not looked up. */
+  /** A sample (routes.ts), without the routes to single tasks, whose many devices are not looked up. */
   routes: Readonly<Record<Family, readonly HostRoute[]>>
   rules: Readonly<Record<Family, readonly Rule[]>>
   /** False if IPv6 is disabled by sysctl, or missing from the kernel. */

@@ -133,15 +133,13 @@ export class ModelKernel {
     this.addressList = this.addressList.filter(one => one.index !== index || `${one.address}/${one.prefix}` !== cidr)
     this.routeList = this.routeList.filter(({ source }) => source !== cidr.split('/')[0])
   })
-  putRoute = async ({ destination, device, source = null, table = 254 }) => this.#change(`route ${destination}`, () => {
-    if (!this.#linkAt(device).up) throw new Error('ENETDOWN')
-    this.#checkFamily(device, destination)
-    const others = this.routeList.filter(one => one.destination !== destination || one.table !== table)
-    this.routeList = [...others, { destination, device, source, table }]
+  putRoute = async ({ source = null, table = 254, ...route }) => this.#change(`route ${route.destination}`, () => {
+    if (!this.#linkAt(route.device).up) throw new Error('ENETDOWN')
+    this.#checkFamily(route.device, route.destination)
+    this.#removeRoute({ ...route, table })
+    this.routeList.push({ ...route, source, table })
   })
-  deleteRoute = async ({ destination, table }) => this.#change(`no route ${destination}`, () => {
-    this.routeList = this.routeList.filter(one => one.destination !== destination || one.table !== table)
-  })
+  deleteRoute = async route => this.#change(`no route ${route.destination}`, () => this.#removeRoute(route))
   addRule = async rule => this.#change(`rule ${ruleText(rule)}`, () => this.ruleList.push({ ...ANY_PACKET, ...rule }))
   deleteRule = async rule => this.#change(`no rule ${ruleText(rule)}`, () => {
     this.ruleList = this.ruleList.filter(one => one.family !== rule.family || ruleText(one) !== ruleText(rule))
@@ -163,6 +161,11 @@ export class ModelKernel {
     this.beforeChange(what)
     make()
     this.afterChange(what)
+  }
+
+  #removeRoute({ destination, metric, table }) {
+    this.routeList = this.routeList
+      .filter(one => one.destination !== destination || one.table !== table || one.metric !== metric)
   }
 
   #linkAt(index: number) {

@@ -13,10 +13,12 @@ import { type Address, addresses, deleteAddress, setAddress } from '../../../ker
 import { deleteLink, type Link, linkByIndex, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
 import { type NetworkChanges, watchNetwork } from '../../../kernel/netlink/network-watch.ts'
 import { hasRedirect, redirectIpv6 } from '../../../kernel/netlink/redirect.ts'
-import { deleteRoute, putRoute, type Route, routes, type RouteSpec } from '../../../kernel/netlink/route.ts'
+import { deleteRoute, putRoute, type Route, type RouteSpec } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, type Rule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
 import { TABLE_PREFIX } from './names.ts'
+import { RouteCache } from './route-cache.ts'
+import { sampleRoutes } from './routes.ts'
 
 const LOOPBACK_INDEX = 1
 
@@ -31,6 +33,7 @@ export type HostKernel = Readonly<{
   addresses(): Promise<readonly Address[]>
   addAddress(device: number, cidr: string): Promise<void>
   deleteAddress(device: number, cidr: string): Promise<void>
+  /** As sampleRoutes() selects them. */
   routes(family: Family): Promise<readonly Route[]>
   putRoute(route: RouteSpec): Promise<void>
   deleteRoute(route: RouteSpec): Promise<void>
@@ -53,6 +56,7 @@ export type HostKernel = Readonly<{
 /** @param host a netlink socket in the host's namespace */
 export function openHostKernel(host: Rtnetlink): HostKernel {
   const tables = new NftTables(TABLE_PREFIX)
+  const routes = { 4: new RouteCache<Route[]>(), 6: new RouteCache<Route[]>() }
   return {
     deviceNames,
     link: which => typeof which === 'string' ? linkByName(host, which) : linkByIndex(host, which),
@@ -68,7 +72,7 @@ export function openHostKernel(host: Rtnetlink): HostKernel {
     addresses: () => addresses(host),
     addAddress: (device, cidr) => setAddress(host, device, cidr, { noDad: cidr.includes(':') }),
     deleteAddress: (device, cidr) => deleteAddress(host, device, cidr),
-    routes: family => routes(host, family),
+    routes: family => routes[family].read(null, scan => sampleRoutes(scan, family)),
     putRoute: route => putRoute(host, route),
     deleteRoute: route => deleteRoute(host, route),
     rules: family => rules(host, family),
@@ -94,6 +98,8 @@ export function openHostKernel(host: Rtnetlink): HostKernel {
       }
       return () => cancels.forEach(cancel => cancel())
     },
-    close: () => tables.close(),
+    close() {
+      for (const one of [tables, routes[4], routes[6]]) one.close()
+    },
   }
 }

@@ -91,6 +91,10 @@ export function goto(target: string): NftCommand {
   return { goto: { target } }
 }
 
+export function jump(target: string): NftCommand {
+  return { jump: { target } }
+}
+
 export function meta(key: string): object {
   return { meta: { key } }
 }

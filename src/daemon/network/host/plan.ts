@@ -3,6 +3,7 @@ import type { Family } from '../../../base/ip.ts'
 import type { DeviceKnob } from '../../../kernel/device/sysctl.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
+import type { LoopPlan } from './bound-clients.ts'
 import type { HostFacts, HostRoute } from './facts.ts'
 import type { LinkPlan } from './kernel.ts'
 import type { NftTable } from './nft-rules.ts'
@@ -14,6 +15,8 @@ export type TablePlan = Explained & Readonly<{
   table: NftTable
   /** One transaction that replaces the table's rules. */
   commands: readonly NftCommand[]
+  /** Appended to that transaction, unless the kernel then refuses it, because it lacks a module. */
+  optional?: readonly NftCommand[]
   /** Appended to that transaction, to delete what only the earlier rules used. It does not cause a write. */
   cleanup?: readonly NftCommand[]
   /** `commands` start with table.flush(). While the table is intact, only the chains that differ are written. */
@@ -39,7 +42,7 @@ export type DevicePlan = Explained & Readonly<{
   /** With prefix lengths. The device loses all its other addresses of the family. */
   addresses?: readonly string[]
   routes?: readonly (Explained & Readonly<{ destination: string; table?: number; source?: string }>)[]
-  /** The packets that it receives for ::1 arrive on lo instead. */
+  /** The packets that it receives for or from ::1 arrive on lo instead. */
   redirectsLoopback?: true
 }>
 
@@ -58,6 +61,7 @@ export type HostPlan = Readonly<{
   tables?: readonly TablePlan[]
   devices?: readonly DevicePlan[]
   rules?: readonly RulePlan[]
+  loops?: LoopPlan
   obsolete?: Obsolete
   /** The host must forward packets from its own interfaces to tapmesh's. */
   needsForwarding?: boolean

@@ -73,7 +73,8 @@ export class HostReconciler {
 
   /**
    * Calls `watcher` when a pass enables forwarding, or adds an address that routes to tasks have as their source.
-   * Whatever had removed these has removed the settings and routes of the tasks' devices too.
+   * Whatever had removed these has removed the settings and routes of the tasks' devices too. Likewise when the
+   * gateway's device gets another MTU.
    */
   watchHostSide(watcher: () => void): void {
     this.#watchers.push(watcher)
@@ -296,7 +297,8 @@ export class HostReconciler {
 }
 
 function affectsTasks({ feature, kind, stage }: Step): boolean {
-  return stage === 'open' || (kind === 'address' && (feature === 'egress' || feature === 'host access'))
+  return stage === 'open' || (kind === 'device' && feature === 'egress')
+    || (kind === 'address' && (feature === 'egress' || feature === 'host access'))
 }
 
 function ofWhole({ name }: HostFeature, error: unknown): Failure {

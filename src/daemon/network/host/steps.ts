@@ -1,11 +1,15 @@
 // Turns the plan of a feature into steps.
-import { NotFoundError } from '../../../base/errors.ts'
+import { messageOf, NotFoundError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
 import { type DeviceKnob, sysctlName, type SysctlPath } from '../../../kernel/device/sysctl.ts'
+import { ENETDOWN, ENODEV } from '../../../kernel/constants.ts'
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { Link } from '../../../kernel/netlink/link.ts'
-import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
+import { MAIN_TABLE, type RouteSpec } from '../../../kernel/netlink/route.ts'
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
+import { ignoring } from '../../../kernel/node-error.ts'
+import { isLoopRoute, type LoopPlan, loopRoutes } from './bound-clients.ts'
 import type { HostFacts, HostRoute } from './facts.ts'
 import type { HostKernel, LinkPlan } from './kernel.ts'
 import { type ChainDigests, chainDigests, changedChains } from './nft-changes.ts'
@@ -25,6 +29,8 @@ export type StepContext = Readonly<{
 export type Owner = Readonly<{ feature: FeatureName; family: Family }>
 
 const OBSOLETE = 'no longer needed'
+/** How nft reports an expression that the kernel does not have. */
+const LACKS_MODULE = /No such file or directory|not supported/
 
 /** @returns all steps, and those among them that write filters */
 export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { steps: Step[]; filters: Step[] } {
@@ -55,13 +61,15 @@ export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { s
     ...tableSteps,
     ...deviceSteps,
     ...ruleSteps,
+    ...plan.loops === undefined ? [] : [setLoopRoutes(context, owner, plan.loops, tableSteps)],
     ...removeObsolete(context, owner, obsolete, [...tableSteps, ...ruleSteps]),
   ]
   return { steps, filters }
 }
 
 export function writeTable({ kernel, written }: StepContext, owner: Owner, plan: TablePlan): Step {
-  const { cleanup = [], commands, role, table, why } = plan
+  const { cleanup = [], optional = [], role, table, why } = plan
+  const commands = [...plan.commands, ...optional]
   const chains = chainDigests(commands)
   const text = [...chains.values()].join()
   /** The last write, unless another program has changed the table since. */
@@ -77,13 +85,19 @@ export function writeTable({ kernel, written }: StepContext, owner: Owner, plan:
     after: [],
     isDone: async () => written.get(table.label)?.text === text && await intact() !== undefined,
     async run() {
-      const writeAll = (): Promise<void> => kernel.changeNft([...commands, ...cleanup])
+      let accepted: readonly NftCommand[] = commands
+      const writeAll = (): Promise<void> =>
+        kernel.changeNft([...commands, ...cleanup]).catch((error: unknown) => {
+          if (optional.length === 0 || !LACKS_MODULE.test(messageOf(error))) throw error
+          accepted = plan.commands
+          return kernel.changeNft([...accepted, ...cleanup])
+        })
       const last = plan.isIncremental === true ? await nextTurn().then(intact) : undefined
       if (last === undefined) await writeAll()
       else await kernel.changeNft([...changedChains(table, commands, last.chains, chains), ...cleanup]).catch(writeAll)
       const state = (await kernel.tables()).get(table.label)
       // Another program may have flushed the table meanwhile.
-      const isWhole = state?.rules === commands.filter(({ add }) => 'rule' in Object(add)).length
+      const isWhole = state?.rules === accepted.filter(({ add }) => 'rule' in Object(add)).length
       if (isWhole) written.set(table.label, { text, chains, fingerprint: state.fingerprint })
       else written.delete(table.label)
     },
@@ -180,7 +194,7 @@ function configureDevice(context: StepContext, owner: Owner, plan: DevicePlan, f
     add({
       kind: 'tc filter',
       name: `to ::1 dev ${device}`,
-      why: 'redirects replies for ::1 to lo, the only device on which the kernel accepts them',
+      why: 'redirects replies for or from ::1 to lo, the only device on which the kernel accepts them',
       isDone: async () => {
         const link = await kernel.link(device)
         return link !== null && kernel.hasRedirect(link.index)
@@ -189,6 +203,35 @@ function configureDevice(context: StepContext, owner: Owner, plan: DevicePlan, f
     })
   }
   return steps
+}
+
+/** One step for all interfaces, because the host is read again after each step. */
+function setLoopRoutes(context: StepContext, owner: Owner, plan: LoopPlan, tables: readonly Step[]): Step {
+  const { destination, table } = plan
+  const difference = async (): Promise<Record<'missing' | 'obsolete', RouteSpec[]>> => {
+    const host = await context.host()
+    const wanted = loopRoutes(host, owner.family, plan)
+    const present = host.routes[owner.family].filter(route => route.table === table && isLoopRoute(route))
+    const without = (routes: readonly RouteSpec[], others: readonly RouteSpec[]): RouteSpec[] => {
+      const keys = new Set(others.map(one => `${one.destination} ${one.device}`))
+      return routes.filter(one => !keys.has(`${one.destination} ${one.device}`))
+    }
+    return { missing: without(wanted, present), obsolete: without(present, wanted) }
+  }
+  return {
+    ...owner,
+    kind: 'route',
+    name: `local ${routeText({ destination: destination ?? 'routes', table, deviceName: null })} on each interface`,
+    ...destination === null
+      ? { stage: 'removals', why: OBSOLETE, isRemoval: true, after: [] }
+      : { stage: 'rules', why: 'serves clients on this host that are bound to an interface', after: tables },
+    isDone: async () => Object.values(await difference()).every(routes => routes.length === 0),
+    async run() {
+      const { missing, obsolete } = await difference()
+      for (const route of obsolete) await context.kernel.deleteRoute(route).catch(ignoring(ENODEV))
+      for (const route of missing) await context.kernel.putRoute(route).catch(ignoring(ENODEV, ENETDOWN))
+    },
+  }
 }
 
 function hasSettings(link: Link | null, { mac, mtu, noArp, up }: LinkPlan): boolean {

@@ -33,7 +33,8 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
   const isAvailable = family === 4
     || (addresses.length > 0 && host.sysctl(['ipv6', 'conf', 'all', 'disable_ipv6']) !== null)
   const ports = state.kind !== 'none' && isAvailable ? portsOfFamily(state.ports, family) : []
-  const aliases = aliasesOf(state.kind === 'serving' && ports.length > 0 ? addresses : [], family)
+  const isServed = state.kind === 'serving' && ports.length > 0
+  const aliases = aliasesOf(isServed ? addresses : [], family)
   const copies = family === 4 ? sourceRules(host, aliases) : []
   const staleCopies = host.rules[family].filter(({ priority, source, table: number }) =>
     source !== null && source !== '0.0.0.0' && isAlias(source)
@@ -42,13 +43,15 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
   const old = state.kind === 'serving' && !state.isComplete ? null : withoutOldRules(host, family)
   const rules = [...old?.restored ?? [], ...copies]
   const obsolete = { routes: old?.routes ?? [], rules: [...old?.rules ?? [], ...staleCopies] }
+  const loops = { destination: isServed ? ALIAS_RANGES[family] : null, table: LOCAL_TABLE }
 
   if (state.kind !== 'serving') {
     const held = ports.filter(({ protocol }) => protocol === 'tcp')
     const devices = family === 6 || (state.kind === 'stopped' && state.isOpen) ? [] : [INGRESS_DEVICE]
-    if (held.length === 0) return { rules, obsolete: { ...obsolete, devices, tables: [table] } }
+    if (held.length === 0) return { rules, loops, obsolete: { ...obsolete, devices, tables: [table] } }
     const why = `keeps the host from resetting open connections to ${portsText(held)}`
-    return { tables: [{ table, commands: holdingRules(family, held), why }], rules, obsolete: { ...obsolete, devices } }
+    const tables = [{ table, commands: holdingRules(family, held), why }]
+    return { tables, rules, loops, obsolete: { ...obsolete, devices } }
   }
 
   const route = { destination: ALIAS_RANGES[family], table: LOCAL_TABLE,
@@ -67,14 +70,15 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
       ? { sysctls: IPV6_OFF }
       : { sysctls: IPV6_FORWARDING, routes: [route], ...addresses.includes('::1') && { redirectsLoopback: true } },
   }
-  if (ports.length === 0) return { devices: [device], rules, obsolete: { ...obsolete, tables: [table] } }
+  if (ports.length === 0) return { devices: [device], rules, loops, obsolete: { ...obsolete, tables: [table] } }
   const devices = new Set(host.addresses.filter(({ address }) => aliases.has(address)).map(one => one.device))
   const bridges = bridgesOf(host).filter(name => devices.has(name))
   const why = `replaces the host's address with an alias while a packet for ${portsText(ports)} is routed`
   return {
-    tables: [{ table, commands: portRules(family, ports, aliases, bridges), role: 'entry', why }],
+    tables: [{ table, ...portRules(family, ports, aliases, bridges), role: 'entry', why }],
     devices: [device],
     rules,
+    loops,
     obsolete,
     needsForwarding: ports.some(port => !isLoopback(port)) && addresses.some(address => address !== '::1'),
   }

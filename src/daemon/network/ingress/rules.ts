@@ -5,9 +5,11 @@
 import { type Family, parseIp, parseIpPrefix } from '../../../base/ip.ts'
 import { mergeRanges } from '../../../base/ranges.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import { resendReplies, resendRequest } from '../host/bound-clients.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
-import { ACCEPT, COUNTED, device, DROP, field, goto, match, meta, NftTable, otherDevice,
+import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, meta, NftTable, otherDevice,
   PRIORITY_FILTER } from '../host/nft-rules.ts'
+import type { TablePlan } from '../host/plan.ts'
 import { ALIAS_RANGES, LOOPBACK } from './aliases.ts'
 import type { SteeredRange } from './steered-ports.ts'
 
@@ -37,7 +39,7 @@ export function portRules(
   ports: readonly SteeredRange[],
   aliases: ReadonlyMap<string, string>,
   bridges: readonly string[],
-): NftCommand[] {
+): Pick<TablePlan, 'commands' | 'optional'> {
   const table = PORT_TABLES[family]
   const daddr = field('daddr', table.family)
   const isAlias = table.address('daddr', '==', ALIAS_RANGES[family])
@@ -49,18 +51,19 @@ export function portRules(
     return { mangle: { key, value: { map: { key, data: { set } } } } }
   }
   const ifAny = (...commands: NftCommand[]): NftCommand[] => aliases.size === 0 ? [] : commands
-  const flipLoopback = (chain: string, range: string): NftCommand[] =>
+  const flipLoopback = (chain: string, range: string, verdict = ACCEPT): NftCommand[] =>
     family === 6 ? [] : [
       table.rule(chain, 'loopback', table.address('daddr', '==', range), {
         mangle: { key: daddr, value: { '^': [daddr, LOOPBACK.difference] } },
-      }, ACCEPT),
+      }, verdict),
     ]
   const steer = (hook: string, target: string): NftCommand[] =>
     portTests(table, ports).map(tests => table.rule(hook, 'published', ...tests, goto(target)))
 
-  return [
+  const commands = [
     ...table.flush(),
-    ...['from-this-host', 'alias', 'restore', 'errors'].map(name => table.regularChain(name)),
+    ...['from-this-host', 'alias', 'restore', 'errors', 'other-route', 'for-alias', 'bound-client']
+      .map(name => table.regularChain(name)),
     table.chain('prerouting', 'filter', PRIORITY_LAST),
     table.chain('output', 'route', PRIORITY_LAST),
     table.chain('forward', 'filter', PRIORITY_FIRST),
@@ -73,8 +76,10 @@ export function portRules(
       table.rule('replies', 'the route back leads to the ingress device', isReply, translate('saddr', pairs)),
       table.rule('prerouting', 'restore the source', isReply, translate('saddr', reversed)),
     ),
-    table.rule('prerouting', 'aliases are not for other hosts', match('==', daddr, { range: usable(family) }), COUNTED,
-      DROP),
+    table.rule('prerouting', 'for an alias', match('==', daddr, { range: usable(family) }), goto('for-alias')),
+    table.rule('for-alias', 'from a client that is bound to an interface', device('iifname', 'lo'),
+      jump('bound-client')),
+    table.rule('for-alias', 'aliases are not for other hosts', COUNTED, DROP),
     ...steer('prerouting', 'alias'),
     ...steer('output', 'from-this-host'),
     table.rule('output', 'errors from routing', ERRORS[family], goto('errors')),
@@ -88,13 +93,23 @@ export function portRules(
     ...ifAny(table.rule('alias', 'route it to the ingress device', translate('daddr', pairs))),
 
     ...['forward', 'postrouting'].map(hook => table.rule(hook, 'routed', isAlias, goto('restore'))),
-    table.rule('restore', 'the route is missing', ...otherDevice('oifname', [INGRESS_DEVICE]), COUNTED, DROP),
+    table.rule('restore', 'not routed to the ingress device', ...otherDevice('oifname', [INGRESS_DEVICE]),
+      goto('other-route')),
+    table.rule('other-route', 'from a client that is bound to an interface', device('oifname', 'lo'), ACCEPT),
+    table.rule('other-route', 'the route is missing', COUNTED, DROP),
     ...ifAny(table.rule('restore', 'restore the address', translate('daddr', reversed), ACCEPT)),
     ...flipLoopback('restore', LOOPBACK.aliases),
     ...pairs.map(([address, alias]) =>
       table.rule('errors', `quote ${address}`, ...replaceQuoted(family, alias, address), ACCEPT)
     ),
   ]
+  const optional = [
+    ...ifAny(table.rule('bound-client', 'restore the address', translate('daddr', reversed))),
+    ...flipLoopback('bound-client', LOOPBACK.aliases, { continue: null }),
+    resendRequest(table, 'bound-client'),
+    ...resendReplies(table, isReply),
+  ]
+  return { commands, optional }
 }
 
 /**

@@ -33,7 +33,7 @@ function bench() {
   const parts = { state: memoryState({ link }), clock: new FakeClock(0), log: pino({ level: 'silent' }),
     config: { addresses: { restSeconds: 0 } },
     plane: { underlay: { mtu: 1500 }, hasIpv6Vteps: () => false, inUse: (network: unknown) => network } }
-  const networks = new Networks(parts, { dump: async () => [] } as unknown as Rtnetlink)
+  const networks = new Networks(parts, { dump: async () => [] } as unknown as Rtnetlink, async () => {})
   const shared = new SharedNetworks(parts, networks)
   const arrive = (name: string, isEncrypted = false): void => apply({ table: TABLE_NETWORK, key: networkIdOf(name),
     value: encodeRow(isEncrypted ? { sealed: { ...ROW, name } } : { ...ROW, name }) })

@@ -3,13 +3,15 @@
 import { ConflictError, LimitError } from '../../../base/errors.ts'
 import { macOf, parsePrefix, Prefix } from '../../../base/ip.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { MTU_OPTION } from '../../../cluster/networks/mtu-option.ts'
 import { obstaclesOf, type Taken } from '../../../cluster/networks/subnets.ts'
 import { uniqueLocalPrefix } from '../../../cluster/networks/subnets6.ts'
-import type { WayOutRecord } from '../../store/state.ts'
+import type { NetworkRecord, WayOutRecord } from '../../store/state.ts'
+import { chosenOf } from '../endpoints/outside.ts'
 
 export type GatewayAddress = Readonly<{ subnet: string; address: string; mac: string }>
 
-/** As docker_gwbridge has it. */
+/** On a host without routes. */
 export const WAY_OUT_MTU_OCTETS = 1500
 
 /** 172.18.0.0/16 to 172.31.0.0/16, and then 192.168.0.0/16 in sixteen parts. */
@@ -38,6 +40,17 @@ export function chooseWayOutSubnet(taken: readonly Taken[], wanted: string | und
   if (free !== undefined) return free
   throw new LimitError(`no subnet from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)} is available on this host; `
     + 'set egress.subnet to an unused subnet')
+}
+
+/** Of a task in these networks: the host's, unless one that gives it egress was created with a lower MTU. */
+export function egressMtuOf({ mtu = WAY_OUT_MTU_OCTETS }: Pick<WayOutRecord, 'mtu'>,
+  networks: readonly NetworkRecord[]): number {
+  return Math.min(mtu, ...chosenOf(networks).filter(({ internal }) => !internal).map(one => requestedMtuOf(one) ?? mtu))
+}
+
+/** Local networks of earlier releases have only the driver option. */
+function requestedMtuOf({ driverOptions, requestedMtu }: NetworkRecord): number | undefined {
+  return requestedMtu ?? (Number(driverOptions?.[MTU_OPTION]) || undefined)
 }
 
 export function gatewayOf({ subnet }: Pick<WayOutRecord, 'subnet'>): GatewayAddress {

@@ -2,11 +2,12 @@
 import { ConflictError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import { leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import type { PlugView } from '../endpoints/views.ts'
 import type { Needs } from '../parts.ts'
-import { address6Of, gateway6Of, gatewayOf, WAY_OUT_MTU_OCTETS } from './gateway-subnet.ts'
+import { address6Of, egressMtuOf, gateway6Of, gatewayOf } from './gateway-subnet.ts'
 import type { NetworkView } from './views.ts'
 
 type Parts = Needs<'state'>
@@ -14,19 +15,20 @@ type Parts = Needs<'state'>
 /** As Docker's docker_gwbridge, but ours. No other network may have the name. */
 const GATEWAY_NETWORK = 'tapmesh_gwbridge'
 /** It is found by this name, too, unless a network has it. */
-const DOCKER_NAME = 'docker_gwbridge'
+export const DOCKER_NAME = 'docker_gwbridge'
 const PREFIX6 = 64
 
 /** @param networks of the task */
 export function plugView(plug: PlugRecord, wayOut: WayOutRecord, networks: readonly NetworkRecord[]): PlugView {
+  const hasIpv6 = wayOut.hasIpv6 === true && leadOutsideByIpv6(networks)
   return {
     ...plug,
     network: GATEWAY_NETWORK,
     prefix: parsePrefix(wayOut.subnet).length,
     gateway: gatewayOf(wayOut).address,
-    ...wayOut.hasIpv6 === true && leadOutsideByIpv6(networks)
+    ...hasIpv6
       && { address6: address6Of(wayOut, plug.address), prefix6: PREFIX6, gateway6: gateway6Of(wayOut).address },
-    mtu: WAY_OUT_MTU_OCTETS,
+    mtu: Math.max(egressMtuOf(wayOut, networks), hasIpv6 ? IPV6_MTU_MIN_OCTETS : 0),
   }
 }
 
@@ -44,7 +46,7 @@ export function gatewayNetworks({ state }: Parts): NetworkView[] {
     gateway: gatewayOf(wayOut).address,
     ...wayOut.hasIpv6 === true && { subnet6: gateway6Of(wayOut).subnet, gateway6: gateway6Of(wayOut).address },
     vni: 0,
-    mtu: WAY_OUT_MTU_OCTETS,
+    mtu: egressMtuOf(wayOut, []),
     labels: {},
     attachable: false,
     internal: false,

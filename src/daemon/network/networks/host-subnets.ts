@@ -10,28 +10,41 @@ import {
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import { addresses } from '../../../kernel/netlink/address.ts'
 import { linkByIndex } from '../../../kernel/netlink/link.ts'
-import { routes } from '../../../kernel/netlink/route.ts'
+import { type RouteScan, scanRoutes } from '../../../kernel/netlink/route-scan.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import {
-  GATEWAY_DEVICE, GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOverlayDevice, isRoutedTable,
+  GATEWAY_DEVICE, GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOverlayDevice,
 } from '../host/names.ts'
+import { RouteCache } from '../host/route-cache.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, type SubnetsRow, TABLE_SUBNETS } from '../../store/records/shapes.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
+import { type SelectedRoutes, selectRoutes } from './route-subnets.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
 
 /** Every interface has these IPv6 addresses and routes, and no network can: link-local, multicast and loopback. */
 const OF_EVERY_LINK = /^(?:fe[89ab][0-9a-f]:|ff[0-9a-f]{2}:|::1(?:\/|$))/
 
+type Options = Readonly<{
+  /** Its addresses and routes are left out. */
+  exceptDevice?: string
+  /** Also the widest routes outside the ranges. */
+  withWidest?: boolean
+  /** For periodic callers. */
+  cache?: RouteCache<SelectedRoutes>
+  /** For the others. */
+  scan?: RouteScan
+}>
+
 /**
- * What this machine uses: its addresses and routes, each with the reason. A route to a single task
- * is no subnet of its own: it lies in that of the gateway's device.
- * @param exceptDevice what this one has is left out
+ * What this machine uses: its addresses, and its routes that overlap `ranges`, each with the reason. A route to a single
+ * task is no subnet of its own: it lies in that of the gateway's device.
  */
-export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promise<Taken[]> {
+export async function hostSubnets(host: Rtnetlink, ranges: readonly string[],
+  { cache, exceptDevice, scan = scanRoutes, withWidest = false }: Options = {}): Promise<Taken[]> {
   const names = new Map<number | null, string | undefined>([[null, undefined]])
   const lookUp = async (indexes: readonly (number | null)[]): Promise<void> => {
     for (const index of indexes) if (!names.has(index)) names.set(index, (await linkByIndex(host, index!))?.name)
@@ -43,22 +56,27 @@ export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promi
     .filter(one => !inOverlay.includes(one)
       && ![exceptDevice, INGRESS_DEVICE, GSO_DEVICE].includes(names.get(one.index)))
     .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
-  // Those to tasks are known without the names of their hundreds of devices.
-  const gateways = all.filter(({ index }) => names.get(index) === GATEWAY_DEVICE)
-    .map(({ address, prefix }) => Prefix.tryParse(`${address}/${prefix}`)!)
-  const leadsToTask = (destination: Prefix): boolean =>
-    destination.size === 1n && gateways.some(gateway => gateway.contains(destination.address))
-  const others = [...await routes(host), ...await routes(host, 6)].filter(({ destination, table }) =>
-    !isRoutedTable(table) && !OF_EVERY_LINK.test(destination) && !leadsToTask(Prefix.tryParse(destination)!))
+  const isOwn = (device: string): boolean =>
+    device === exceptDevice || device === INGRESS_DEVICE || device.startsWith(HOST_END_PREFIX) || isOverlayDevice(device)
+  const search = { ranges, withWidest,
+    exceptDevices: all.map(({ index }) => index).filter(index => isOwn(names.get(index) ?? '')),
+    // Those to tasks are known without the names of their hundreds of devices.
+    taskSubnets: all.filter(({ index }) => names.get(index) === GATEWAY_DEVICE)
+      .map(({ address, prefix }) => `${address}/${prefix}`) }
+  const { blocks, routes } = await (cache?.read(search, one => selectRoutes(one, search)) ?? selectRoutes(scan, search))
+  const others = routes.filter(({ destination }) => !OF_EVERY_LINK.test(destination))
   await lookUp(others.map(({ device }) => device))
   const hostRoutes = others
     .map(({ destination, device }) => ({ destination, device: names.get(device) ?? null }))
-    .filter(({ device }) => device === null || !(device === exceptDevice
-      || device === INGRESS_DEVICE || device.startsWith(HOST_END_PREFIX) || isOverlayDevice(device)))
+    .filter(({ device }) => device === null || !isOwn(device))
     // A host has an unreachable route for the IPv6 prefix that was delegated to it, which is meant to be subnetted.
     .filter(({ destination, device }) => familyOf(destination) === 4 || device !== 'lo')
     .map(({ destination, device }) => takenByRoute(destination, device))
-  return [...hostAddresses, ...hostRoutes]
+  return [...hostAddresses, ...hostRoutes, ...blocks]
+}
+
+export function subnetsOf(networks: readonly Pick<NetworkRecord, 'subnet' | 'subnet6'>[]): string[] {
+  return networks.flatMap(({ subnet, subnet6 }) => subnet6 === undefined ? [subnet] : [subnet, subnet6])
 }
 
 /** What other nodes have told, those that are away among them: they may come back. */
@@ -92,6 +110,7 @@ export class HostSubnets {
   readonly #parts: Parts
   readonly #host: Rtnetlink
   readonly #once = new LogOnce()
+  readonly #cache = new RouteCache<SelectedRoutes>()
   #own: Taken[] = []
   #link: ClusterLink | null = null
   #cancel: Cancel | undefined
@@ -117,7 +136,8 @@ export class HostSubnets {
     if (this.#isLooking) return
     this.#isLooking = true
     try {
-      const all = await hostSubnets(this.#host)
+      const all = await hostSubnets(this.#host, subnetsOf(this.#parts.state.networks.list()),
+        { withWidest: true, cache: this.#cache })
       if (this.#parts.state.link !== link) return
       this.#own = widestSubnets(all)
       this.#tell(link)
@@ -131,8 +151,8 @@ export class HostSubnets {
 
   #tell(link: ClusterLink): void {
     const row = subnetsRowOf(this.#own)
-    const left = this.#own.length - row.subnets.length - (row.subnets6?.length ?? 0)
-    if (left > 0) this.#say(`too many host routes: ${left} are not advertised to other nodes`)
+    const told = row.subnets.length + (row.subnets6?.length ?? 0)
+    if (told < this.#own.length) this.#say(`too many host routes: only the widest ${told} are advertised to other nodes`)
     const known = link.records.subnets.get(link.nodeId)
     if (known !== undefined && isDeepStrictEqual([known.subnets, known.subnets6], [row.subnets, row.subnets6])) return
     link.write([{ table: TABLE_SUBNETS, key: nodeKey(link.nodeId), value: encodeRow(row) }])

@@ -5,13 +5,13 @@ import { makeObjectId } from '../../../base/ids.ts'
 import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
-import { checkBridge, chooseBridgeSubnet } from '../../../cluster/networks/bridge.ts'
+import { BRIDGE_POOL, checkBridge, chooseBridgeSubnet } from '../../../cluster/networks/bridge.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { reservedRanges } from '../../../cluster/networks/permitted.ts'
-import { chooseFromPool } from '../../../cluster/networks/subnet-pool.ts'
+import { chooseFromPool, DEFAULT_POOL } from '../../../cluster/networks/subnet-pool.ts'
 import {
   checkSubnet, checkVni, chooseIngressSubnet, chooseSubnet, INGRESS_NETWORK, nextVni, type Taken,
   takenByNetwork, VNI_INGRESS,
@@ -20,6 +20,7 @@ import { checkSubnet6, chooseSubnet6, uniqueLocalPrefix } from '../../../cluster
 import { hasCipher } from '../../../cluster/features/node-labels.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { type Holder, parseLeaseKey } from '../../../cluster/services/rows.ts'
+import { scanRoutes } from '../../../kernel/netlink/route-scan.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { NETWORKS_MAX } from '../../../path/fib/image.ts'
 import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
@@ -46,13 +47,13 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
 export class Networks {
   readonly #parts: Parts
-  readonly #host: Rtnetlink
+  readonly #hostSubnets: (spec: Partial<NetworkSpec>) => Promise<Taken[]>
   readonly #pools = new Map<string, AddressPool>()
 
   /** @param host a netlink socket in the machine's own namespace */
-  constructor(parts: Parts, host: Rtnetlink) {
+  constructor(parts: Parts, host: Rtnetlink, scan = scanRoutes) {
     this.#parts = parts
-    this.#host = host
+    this.#hostSubnets = spec => hostSubnets(host, this.#rangesOf(spec), { scan })
     for (const network of parts.state.networks.list()) {
       if (network.scope === 'local') this.#pools.set(network.id, poolOf(parts, network))
     }
@@ -77,7 +78,7 @@ export class Networks {
   }
 
   async create(asked: NetworkSpec): Promise<NetworkView> {
-    const ofHost = await hostSubnets(this.#host)
+    const ofHost = await this.#hostSubnets(asked)
     const { state } = this.#parts
     const spec = asked.ingress === true ? ingressSpecOf(asked, state.link !== null) : asked
     const warnings = [`the ingress network is always named "${spec.name}"; "${asked.name}" is an alias for it`]
@@ -137,7 +138,7 @@ export class Networks {
   /** The network of published ports, which the first one of a cluster brings with it. */
   async makeIngress(): Promise<void> {
     if (!lacksIngress(this.#parts.state.link)) return
-    const ofHost = await hostSubnets(this.#host)
+    const ofHost = await this.#hostSubnets({})
     const { log, state: { link: cluster } } = this.#parts
     await cluster?.change(() => {
       if (!lacksIngress(cluster)) return { writes: [] } // created meanwhile, possibly encrypted
@@ -250,7 +251,7 @@ export class Networks {
     const { state } = this.#parts
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
-    const { lastGiven: _, isHiddenHere: __, bridge, subnet6, ...shown } = network
+    const { lastGiven: _, isHiddenHere: __, requestedMtu: ___, bridge, subnet6, ...shown } = network
     return {
       ...shown,
       ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },
@@ -289,7 +290,7 @@ export class Networks {
     const mtuMax = underlay.mtu - overheadOctets
     // The default stays that of IPv4, so that it applies again when the last IPv6 VTEP is gone.
     const mtu = spec.mtu === undefined ? underlay.mtu - tunnelOverheadOctets(spec.encrypted)
-      : bridge === undefined ? spec.mtu : Math.min(spec.mtu, mtuMax)
+      : spec.lowerMtu === true ? Math.min(spec.mtu, mtuMax) : spec.mtu
     if (mtu < MTU_MIN_OCTETS || (spec.mtu !== undefined && mtu > mtuMax)) {
       throw new UsageError(`invalid --mtu ${mtu}: must be from ${MTU_MIN_OCTETS} to ${mtuMax}, because underlay `
         + `interface ${underlay.device} has MTU ${underlay.mtu} and `
@@ -318,6 +319,7 @@ export class Networks {
       vni: isIngress ? VNI_INGRESS : spec.vni
         ?? (derived || bridge ? deriveVni(bridge ? id : spec.name, vni => vnis.includes(vni)) : nextVni(vnis)),
       mtu,
+      ...spec.mtu !== undefined && { requestedMtu: spec.mtu },
       labels: spec.labels,
       attachable: spec.attachable,
       internal: spec.internal,
@@ -342,6 +344,13 @@ export class Networks {
     checkIpv6Mtu(spec, this.#parts.plane.underlay, this.#parts.state.pathMtu, this.#willUseIpv6(spec))
     return { subnet6: subnet6 === undefined ? chooseSubnet6(this.#site(), { name, subnet }, taken)
       : checkSubnet6(subnet6, taken) }
+  }
+
+  /** Where the subnets of a new network can lie. */
+  #rangesOf({ bridge, ipv6, subnet, subnet6 }: Partial<NetworkSpec>): string[] {
+    const pool = bridge !== undefined ? BRIDGE_POOL
+      : this.#parts.state.link?.records.settings.get(KEY_SETTINGS)?.pool ?? DEFAULT_POOL
+    return [...subnet === undefined ? pool.ranges : [subnet], ...ipv6 === true ? [subnet6 ?? String(this.#site())] : []]
   }
 
   /** The unique local prefix of the cluster, or of this node outside a cluster. */

@@ -29,7 +29,7 @@ test('none is made while a manager could not serve it', async t => {
   const nodes = new Map([['id', { name: 'fips', role: 'manager', level: 4, labels: { 'tapmesh.sealing': '0' } }]])
   const records = { nodes, facts: { nodes }, settings: new Map() }
   const parts = { state: memoryState({ link: { ...directWrites(() => {}), identity: { cluster: { insecure: false } }, records } }) }
-  await t.throwsAsync(new Networks(parts, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
+  await t.throwsAsync(new Networks(parts, { dump: async () => [] }, async () => {}).create({ name: 'private', encrypted: true }),
     { message: /these managers: fips; run their daemons outside FIPS mode/ })
 })
 

@@ -83,6 +83,7 @@ export class SharedNetworks {
       ...isDenying || known?.defaultDeny === true ? { defaultDeny: isDenying } : {},
       ...(claim.driverOptions ?? known?.driverOptions) && { driverOptions: claim.driverOptions },
       skipped: known?.skipped ?? [], mtu: Math.min(claim.mtu ?? mtuMax, mtuMax),
+      ...(claim.mtu ?? known?.requestedMtu) !== undefined && { requestedMtu: claim.mtu ?? undefined },
       ...encrypted || known?.encrypted === true ? { encrypted } : {},
     }
   }

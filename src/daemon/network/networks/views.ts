@@ -102,6 +102,8 @@ export type NetworkSpec = {
   gateway6?: string | undefined
   vni?: number | undefined
   mtu?: number | undefined
+  /** An `mtu` that the underlay cannot carry is lowered instead of refused. */
+  lowerMtu?: boolean | undefined
   labels: Record<string, string>
   attachable: boolean
   internal: boolean

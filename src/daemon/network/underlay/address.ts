@@ -3,10 +3,11 @@
 import { AbsentError, ConfigError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
 import {
-  addressedDevices, type AddressedDevice, defaultRouteDevice, deviceOfAddress,
+  addressedDevices, type AddressedDevice, deviceOfAddress,
 } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { isOverlayDevice } from '../host/names.ts'
+import { uplinkName } from '../host/routes.ts'
 import { addressesText, hostAddresses } from './host-addresses.ts'
 import type { UnderlayAddress } from '../workers/underlay.ts'
 
@@ -77,7 +78,7 @@ async function detect(rt: Rtnetlink, all: readonly AddressedDevice[], named: Nam
     throw absent(`the advertised address ${advertised.address} is not assigned to any interface on this host`, all)
   }
   for (const family of families) {
-    const device = await defaultRouteDevice(rt, family)
+    const device = await uplinkName(rt, family)
     if (device !== null) return onDevice(device, `default route interface ${device}`)
   }
   throw absent('cannot detect the underlay interface without a default route', all)

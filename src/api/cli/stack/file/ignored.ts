@@ -1,4 +1,5 @@
 // The keys of a stack that have no effect, each with the reason.
+import { MTU_OPTION } from '../../../../cluster/networks/mtu-option.ts'
 import { loggingOf } from '../../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes.ts'
 import { NO_QUOTA } from '../../../../cluster/services/spec/volume-options.ts'
@@ -99,8 +100,9 @@ export function ignoredKeys(stack: Stack,
     }
   }
   check('networks', stack.networks, used.networks, ({ driver_opts: options = {} }) => [...NETWORK_RULES,
-    ...Object.keys(options).filter(option => option !== 'encrypted' && option !== DEFAULT_DENY).map((option): Rule<Definition<'networks'>> =>
-      [`driver_opts.${option}`, () => true, `only "encrypted" and "${DEFAULT_DENY}" are supported`])])
+    ...Object.keys(options).filter(option => !['encrypted', DEFAULT_DENY, MTU_OPTION].includes(option))
+      .map((option): Rule<Definition<'networks'>> =>
+        [`driver_opts.${option}`, () => true, `only "encrypted", "${DEFAULT_DENY}" and "${MTU_OPTION}" are supported`])])
   check('volumes', stack.volumes, used.volumes, () => [['driver_opts.size',
     ({ driver, driver_opts: options }) => (driver || 'local') === 'local' && has(options?.['size']), NO_QUOTA]])
   check('secrets', stack.secrets, null, () => CONTENT_RULES)

@@ -21,6 +21,12 @@ for (const [options, encrypted] of rows) {
   test(`driver_opts {${options}}`, t => t.is(networkWith(t, options).encrypted, encrypted))
 }
 
+test("Docker's MTU option sets the MTU", t => {
+  t.like(networkWith(t, 'com.docker.network.driver.mtu: 1300'), { mtu: 1300, lowerMtu: true })
+  t.is(networkWith(t, 'com.docker.network.driver.mtu: "0"').mtu, undefined)
+  t.throws(() => networkWith(t, 'com.docker.network.driver.mtu: large'), { message: /driver.mtu.*must be a whole number/ })
+})
+
 test('a value that says neither is refused', t => {
   t.throws(() => networkWith(t, 'encrypted: maybe'),
     { message: /networks.back.driver_opts.encrypted.*must be "", "true" or "false"/ })

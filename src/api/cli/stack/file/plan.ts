@@ -1,6 +1,7 @@
 // What a stack file asks of the daemon: networks, secrets, configs, policies and services, all with the name of
 // the stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
+import { MTU_OPTION, mtuOptionOf } from '../../../../cluster/networks/mtu-option.ts'
 import { DOCKER_API_LABEL, isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
 import { STORAGE_LABEL } from '../../../../cluster/services/spec/volume-storage.ts'
 import { HOST_NETWORK } from '../../../../cluster/networks/host-network.ts'
@@ -211,9 +212,11 @@ function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCr
     if (isSet === undefined) names.reject([...where, 'driver_opts', option], 'must be "", "true" or "false"')
     return isSet
   })
+  const mtu = mtuOptionOf(options[MTU_OPTION] ?? '0')
+  if (mtu === null) names.reject([...where, 'driver_opts', MTU_OPTION], 'must be a whole number')
   const body: NetworkCreate = { name: names.of('networks', key), driver: 'overlay', attachable, internal,
     ...pools, ...ipv6 === true && { ipv6 }, labels: { ...labels, [STACK_LABEL]: names.stack },
-    ...encrypted && { encrypted }, ...defaultDeny && { defaultDeny } }
+    ...mtu, ...encrypted && { encrypted }, ...defaultDeny && { defaultDeny } }
   if (checkRequest(networkCreate, body, where, names)) return [{ body, place: names.locate(where) }]
   names.refused.network.push(body.name)
   return []

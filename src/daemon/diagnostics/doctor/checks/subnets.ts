@@ -1,7 +1,7 @@
 // Addresses of networks that mean something else on this host.
 import { familyOf } from '../../../../base/ip.ts'
 import { INGRESS_NETWORK } from '../../../../cluster/networks/subnets.ts'
-import { hostSubnets, overlapsWith } from '../../../network/networks/host-subnets.ts'
+import { hostSubnets, overlapsWith, subnetsOf } from '../../../network/networks/host-subnets.ts'
 import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'subnets'
@@ -11,7 +11,8 @@ export const subnets: Check = {
   ...described(NAME),
   run: async parts => {
     const { state: { networks }, host } = parts
-    return findingsOf(NAME, parts, overlapsWith(await hostSubnets(host), networks.list()).map(({ name, reason, subnet }) => ({
+    const taken = await hostSubnets(host, subnetsOf(networks.list()))
+    return findingsOf(NAME, parts, overlapsWith(taken, networks.list()).map(({ name, reason, subnet }) => ({
       text: `network ${name} (${subnet}) overlaps ${reason}: its tasks cannot reach those addresses`,
       mend: name === INGRESS_NETWORK ? moveIngress(networks.named(name)!.encrypted === true) : reason.startsWith(ROUTE)
         ? `ip${familyOf(subnet) === 6 ? ' -6' : ''} route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
