@@ -185,8 +185,8 @@ async function idleCpuMsPerSecond(lab: Lab): Promise<number> {
   return 1000 * median(await idleLoads(lab, 3, IDLE_WINDOW_MS)) / lab.nodes.length
 }
 
-export function residentMegabytes(lab: Lab): number {
-  return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`${procOf(lab, 'node1')}/status`, 'utf8'))![1]) * 1024 / 1e6
+export function residentMegabytes(lab: Lab, node = 'node1'): number {
+  return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`${procOf(lab, node)}/status`, 'utf8'))![1]) * 1024 / 1e6
 }
 
 export const idle: Measurement = {

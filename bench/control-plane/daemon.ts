@@ -17,12 +17,13 @@ import { type Figures, type Measurement, median } from './measurement.ts'
 import { packagedPause, pause } from './pause.ts'
 import { policies } from './policies.ts'
 import { removal } from './removal.ts'
+import { routes } from './routes.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
 import { waiting } from './waiting.ts'
 
 const MEASUREMENTS = [tasks, deploy, writes, policies, nodeLoss, idle, start, restart, pause, packagedPause, change, spread,
-  waiting, footprint, removal]
+  waiting, footprint, removal, routes]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 
