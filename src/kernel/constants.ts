@@ -119,6 +119,7 @@ export const MSG_NOSIGNAL = 0x4000
 // linux/socket.h, linux/netlink.h
 export const SOL_NETLINK = 270
 export const NETLINK_NO_ENOBUFS = 5
+export const NETLINK_GET_STRICT_CHK = 12
 
 // linux/in.h
 export const IPPROTO_IP = 0

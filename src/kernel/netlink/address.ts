@@ -1,6 +1,6 @@
 // IP addresses of the devices of a network namespace.
 import netlink from 'netlink'
-import { AF_INET, AF_INET6, EADDRNOTAVAIL } from '../constants.ts'
+import { AF_INET, AF_INET6, EADDRNOTAVAIL, ENODEV } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
 import { type Family, familyOf, ipOfOctets, parseIpPrefix } from '../ip-octets.ts'
 import { type Attribute, formatBody, parseAttributes } from './message.ts'
@@ -53,9 +53,11 @@ export async function setAddress(
 ): Promise<void> {
   const { octets, prefix } = parseIpPrefix(cidr)
   const address = ipOfOctets(octets)
-  const present = await addresses(rt)
-  for (const other of present) {
-    if (other.index !== linkIndex || other.address !== address) continue
+  // Listing those of all links would make the setup of a task quadratic in its networks.
+  const filter = formatBody(netlink.rt.formatAddress({ family: familyOf(octets), index: linkIndex }), [])
+  const present = await rt.dump(GETADDR, filter, true).catch(ignoring(ENODEV)) ?? []
+  for (const other of present.map(parseAddress)) {
+    if (other?.index !== linkIndex || other.address !== address) continue
     if (other.prefix === prefix) return
     await deleteAddress(rt, linkIndex, `${address}/${other.prefix}`)
   }

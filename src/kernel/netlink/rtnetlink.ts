@@ -7,7 +7,8 @@ import netlink from 'netlink'
 import type { NetlinkMessage } from 'netlink'
 import { type Facts, KernelError, LimitError, TapmeshError } from '../../base/errors.ts'
 import {
-  AF_NETLINK, EINTR, EMSGSIZE, EPERM, MSG_TRUNC, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW,
+  AF_NETLINK, EINTR, EMSGSIZE, EPERM, MSG_TRUNC, NETLINK_GET_STRICT_CHK, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW,
+  SOL_NETLINK,
 } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
@@ -31,6 +32,8 @@ export type RequestSocket = Readonly<{
   send(request: Buffer): number
   /** The next datagram from the kernel. */
   receive(): Buffer | number
+  /** Whether the kernel applies the filters in a dump request. Before Linux 4.20 it has no effect. */
+  setStrict?(isStrict: boolean): void
   close(): void
 }>
 
@@ -51,9 +54,18 @@ export class Rtnetlink {
     return message
   }
 
-  /** Ask for all of them, as they were at one moment. */
-  async dump(type: number, body: Buffer): Promise<Buffer[]> {
-    return this.#request(type, REQUEST | DUMP, body, {})
+  /**
+   * Ask for all of them, as they were at one moment.
+   * @param isFiltered only those that match the fields of `body`; the caller must still filter, for older kernels
+   */
+  async dump(type: number, body: Buffer, isFiltered = false): Promise<Buffer[]> {
+    const isStrict = isFiltered && !this.#isClosed
+    if (isStrict) this.#socket.setStrict?.(true)
+    try {
+      return this.#request(type, REQUEST | DUMP, body, {})
+    } finally {
+      if (isStrict) this.#socket.setStrict?.(false)
+    }
   }
 
   /** Change something. @throws KernelError as the kernel refuses, `facts` named in it */
@@ -128,6 +140,7 @@ export function openRequestSocket(protocol: number): RequestSocket & Readonly<{ 
     fd,
     send: request => sys.send(fd, request, 0),
     receive: () => receiveFromKernel(fd),
+    setStrict: isStrict => void sys.setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, netlink.putU32(Number(isStrict))),
     close: () => void sys.close(fd),
   }
 }

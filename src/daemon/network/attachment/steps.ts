@@ -1,4 +1,5 @@
 // The steps that all tasks with a named network namespace share, in the order that they must have. Each is idempotent.
+import { nextTurn } from '../../../base/next-turn.ts'
 import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { deleteNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
@@ -23,6 +24,11 @@ export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
   policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
   reconciler: HostReconciler
 }>
+
+/** Netlink requests block the main thread, which also answers DNS queries and the probes of other nodes. */
+const INTERFACES_PER_TURN = 8
+
+const startsTurn = (index: number): boolean => index > 0 && index % INTERFACES_PER_TURN === 0
 
 /** The steps that differ between kinds. */
 export type Steps = Readonly<{
@@ -74,7 +80,8 @@ async function repairIfNeeded(parts: AttachmentParts, task: TaskRecord, repair: 
 async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRecord): Promise<void> {
   const { plane, state } = parts
   plane.queueDrops.look(task, task.endpoints)
-  for (const endpoint of task.endpoints) {
+  for (const [index, endpoint] of task.endpoints.entries()) {
+    if (startsTurn(index)) await nextTurn()
     const network = state.networks.get(endpoint.network)
     if (network === undefined || !state.taps.has(endpoint.portId)) continue
     await steps.configure(parts, { task, endpoint, network: plane.inUse(network) })
@@ -98,6 +105,7 @@ export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskR
   try {
     for (const endpoint of task.endpoints) {
       if (state.taps.has(endpoint.portId)) continue
+      if (startsTurn(opened.size)) await nextTurn()
       const port = { task, endpoint, network: plane.inUse(networks.find(endpoint.network)) }
       const tap = await steps.open(parts, port)
       opened.set(endpoint.portId, tap)
