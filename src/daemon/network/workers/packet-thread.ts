@@ -11,6 +11,7 @@ import { familyOf } from '../../../base/ip.ts'
 import { makeArena } from '../../../kernel/io/arena.ts'
 import { DualStackPort } from '../../../kernel/io/dual-stack-port.ts'
 import { Epoll } from '../../../kernel/io/epoll.ts'
+import { wake } from '../../../kernel/io/eventfd.ts'
 import { GsoTunPort } from '../../../kernel/io/gso-tun-port.ts'
 import { Ipv6Vteps, isUnknownSender } from '../../../kernel/io/ipv6-vteps.ts'
 import type { Underlay } from '../../../kernel/io/port.ts'
@@ -84,6 +85,8 @@ const epoll = new Epoll(ring, spec.spinMicros)
 /** The TAPs that this worker owns, by descriptor, and those of them that are in use, by slot. */
 const taps = new Map<number, TapPort>()
 const ports = new Map<number, { portId: number; tap: TapPort }>()
+/** TAPs that are no longer in use, but still open. */
+const closing: TapPort[] = []
 let uring: Uring | null = null
 
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
@@ -161,6 +164,12 @@ function takePriority(): number {
 function takeMessages(): boolean {
   epoll.drain(spec.wakeFd)
   for (;;) {
+    // A close can take milliseconds, and a task can have over 100 TAPs, so packets are served between two of them.
+    if (closing.length > 0) {
+      closing.pop()!.close()
+      wake(spec.wakeFd)
+      return true
+    }
     const received = receiveMessageOnPort(control) as { message: ToWorker } | undefined
     if (received === undefined) return true
     const { message } = received
@@ -216,7 +225,7 @@ function adopt(update: TableUpdate, { attached, closed, detached }: WorkerTaps, 
   const vnis = changed.filter(n => n < before.networkCount).map(n => networkWord(before, n, NETWORK_VNI))
   for (const slot of detached) detach(slot)
   for (const fd of closed) {
-    taps.get(fd)?.close()
+    if (taps.has(fd)) closing.push(taps.get(fd)!)
     taps.delete(fd)
   }
   for (const { fd, isRead, portId, slot } of attached) {
