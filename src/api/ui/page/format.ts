@@ -40,3 +40,6 @@ export function timeText(time: string | number): string {
   // Swedish formats follow ISO 8601.
   return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString('sv') : date.toLocaleString('sv')
 }
+
+/** Of a task or service in more networks, only the first address is shown at once. */
+export const PLACES_SHOWN_MAX = 8

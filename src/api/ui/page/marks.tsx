@@ -1,7 +1,7 @@
 // Small things that several parts of the page show: tasks, colours, commands.
 import { useState } from 'preact/hooks'
 import type { TaskItem, View } from '../model.ts'
-import { compareNames } from './format.ts'
+import { compareNames, PLACES_SHOWN_MAX } from './format.ts'
 import type { PacketState } from './following.ts'
 import type { Words } from './words.ts'
 
@@ -21,11 +21,13 @@ export function serviceColour(services: View['services'], name: string): string 
 export function Chip({ packet, task, view, words }: { task: TaskItem; view: View; packet: PacketState; words: Words }) {
   const { form } = packet
   const mark = form.from === task.label ? words.from : form.to === task.label ? words.to : ''
+  const places = task.places.length > PLACES_SHOWN_MAX ? task.places.slice(0, 1) : task.places
   return <button class="chip" aria-pressed={mark !== ''} style={{ '--c': serviceColour(view.services, task.service) }}
     onClick={() => packet.pick(task.label)}>
     <span>{task.label}</span>
-    {task.places.flatMap(({ address, address6, network }) => [address, address6].map(one =>
+    {places.flatMap(({ address, address6, network }) => [address, address6].map(one =>
       one && <small key={`${network} ${one}`} title={network}>{one}</small>))}
+    {places !== task.places && <small>+{task.places.length - 1}</small>}
     {mark !== '' && <em>{mark}</em>}</button>
 }
 

@@ -2,7 +2,7 @@
 import { type ComponentChildren, Fragment } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Place, TaskItem } from '../model.ts'
-import { addressesText, compareNames } from './format.ts'
+import { addressesText, compareNames, PLACES_SHOWN_MAX } from './format.ts'
 import { hrefOf, type ViewName } from './route.ts'
 import type { Words } from './words.ts'
 
@@ -25,11 +25,16 @@ export function linksTo(to: ViewName, names: readonly string[]) {
 }
 
 export function placesList(places: readonly Place[]) {
-  return places.length === 0 ? null : places.map(place => (
+  const lines = places.map(place => (
     <div key={place.network}>
       <code>{addressesText(place)}</code> <Link to="networks" name={place.network} />
     </div>
   ))
+  if (lines.length <= PLACES_SHOWN_MAX) return lines.length === 0 ? null : lines
+  return [lines[0], <details key="">
+    <summary>+{lines.length - 1}</summary>
+    {lines.slice(1)}
+  </details>]
 }
 
 export function Panel({ children, title }: { title: ComponentChildren; children: ComponentChildren }) {
