@@ -1,6 +1,7 @@
 // The library export "./client": everything that can be asked of a daemon over its socket, typed,
 // bounded in time, with the errors that the daemon itself threw.
 import { text as textOf } from 'node:stream/consumers'
+import type { HoldLevel } from '../cluster/features/level.ts'
 import type { DnsNameView, DnsWhySpec, DnsWhyView } from '../daemon/network/dns/views.ts'
 import type { Diagnosis, Finding } from '../daemon/diagnostics/doctor/views.ts'
 import type { FaultView } from '../daemon/diagnostics/faults/views.ts'
@@ -212,7 +213,7 @@ export function makeClient(options: ClientOptions = {}) {
     joinToken: (role: NodeRole): Promise<TokenView> => call('joinToken', role),
     rotateJoinToken: (role: NodeRole): Promise<TokenView> => call('rotateJoinToken', role),
     featureLevel: (): Promise<FeatureLevelView> => call('featureLevel'),
-    setFeatureLevel: (body: { max: 3 | null }): Promise<FeatureLevelView> => call('setFeatureLevel', body),
+    setFeatureLevel: (body: { max: HoldLevel | null }): Promise<FeatureLevelView> => call('setFeatureLevel', body),
     /** A compressed tar archive, which is complete only if the iteration ends without an error. */
     backup: () => call('backup'),
     rotateKeys: (): Promise<ClusterView> => call('rotateKeys'),

@@ -179,7 +179,7 @@ export const ROUTES = {
   featureLevel: { method: 'GET', path: '/v1/cluster/feature-level', json: 'featureLevelShape',
     summary: 'Get the feature level' },
   setFeatureLevel: { method: 'POST', path: '/v1/cluster/feature-level', body: 'featureLevelSet', json: 'featureLevelShape',
-    summary: 'Hold the feature level', description: 'Returns 409 if a service needs a higher level.' },
+    summary: 'Hold the feature level', description: 'Returns 409 if a service, task or policy needs a higher level.' },
   clusterVolumes: { method: 'GET', path: '/v1/cluster/volumes', query: 'clusterVolumesQuery', list: 'clusterVolumeShape',
     summary: 'List the named volumes of all nodes',
     description: 'Includes nodes that are down, but not nodes below feature level 4.' },

@@ -34,7 +34,7 @@ import { POD_WAIT_MS } from '../../../src/daemon/network/kubernetes/sync.ts'
 import { APPLY_WAIT_MS } from '../../../src/daemon/orchestrator/policies/acknowledgements.ts'
 import { LINE_BYTES_MAX } from '../../../src/daemon/orchestrator/services/log-lines.ts'
 import { LOG_ORDER_WAIT_MS } from '../../../src/daemon/orchestrator/services/logs.ts'
-import { PORT_CHOSEN_MAX, PORT_CHOSEN_MIN, SERVICE_NETWORKS_MAX } from '../../../src/daemon/orchestrator/services/plan.ts'
+import { PORT_CHOSEN_MAX, PORT_CHOSEN_MIN } from '../../../src/daemon/orchestrator/services/plan.ts'
 import { LEARN_MS, READY_REST_MS, READY_WAIT_MS } from '../../../src/daemon/orchestrator/services/readiness.ts'
 import { PUBLISHED_MAX } from '../../../src/path/fib/published.ts'
 import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
@@ -45,7 +45,6 @@ const namedSlots = (length: number): string => count(Math.floor(NAMED_SLOTS_BYTE
 export const SERVICES_LIMITS: readonly Limit[] = [
   ['Replicas of a service', count(REPLICAS_MAX), ERROR],
   ['Name of a service', `${count(SERVICE_NAME_MAX)} characters`, ERROR],
-  ['Networks of a service', count(SERVICE_NETWORKS_MAX), ERROR],
   ['Published ports of a service', `${count(PUBLISHED_PORTS_MAX)}; fewer if they are not consecutive`, ERROR],
   ['CIDRs in `allow` of a published port', count(ALLOWED_CIDRS_MAX), ERROR],
   ['Network policies', `${count(POLICIES_MAX)}, with ${bytes(POLICIES_BYTES_MAX)} in total`, ERROR],

@@ -3,7 +3,7 @@ import { LAST_INPUT_MS } from '../../../src/api/attach-client.ts'
 import { ENV_FILE_BYTES_MAX } from '../../../src/api/cli/env-file.ts'
 import { GRACE_MS_MAX, TAIL_LINES_MAX } from '../../../src/api/limits.ts'
 import { IN_FLIGHT_OCTETS_MAX } from '../../../src/api/outflow.ts'
-import { NETWORKS_PER_TASK_MAX } from '../../../src/api/schema/schema.ts'
+import { FEW_NETWORKS_MAX } from '../../../src/cluster/services/spec/levels.ts'
 import { COPY_STALL_MS_MAX } from '../../../src/api/docker/archive.ts'
 import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
 import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
@@ -35,7 +35,7 @@ import { CHECKS_AT_ONCE } from '../../../src/daemon/runtime/tasks/health.ts'
 import { OVERRUN_BYTES_MAX, ROTATED_KEPT_MS, TEXT_BYTES_MAX } from '../../../src/daemon/runtime/tasks/log-writer.ts'
 import { MIRRORED_ENTRIES_MAX } from '../../../src/daemon/runtime/tasks/mount-sources.ts'
 import { BESIDE_OUTPUT_OCTETS_MAX, KILL_TIMEOUT_MS } from '../../../src/daemon/runtime/tasks/processes.ts'
-import { SETUP_MS_MAX } from '../../../src/cluster/services/spec/limits.ts'
+import { NETWORKS_PER_TASK_MAX, SETUP_MS_MAX } from '../../../src/cluster/services/spec/limits.ts'
 import { STARTS_AT_ONCE } from '../../../src/daemon/runtime/tasks/tasks.ts'
 import {
   FILE_OCTETS_MAX, LINKS_MAX, PATH_COMPONENTS_MAX, SEARCHED_DIRECTORIES_MAX,
@@ -56,7 +56,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['`--log-opt`', `\`max-size\` from ${count(LOG_FILE_BYTES_MIN)} to ${count(LOG_FILE_BYTES_MAX)} bytes, \`max-file\` up to `
     + `${count(LOG_FILES_MAX)}; with one file, the rotated one stays for ${duration(ROTATED_KEPT_MS)}`, ERROR],
   ['Placement preferences of a service', count(PLACEMENT_PREFS_MAX), ERROR],
-  ['Networks of a task', count(NETWORKS_PER_TASK_MAX), ERROR],
+  ['Networks of a task, container or service', `${count(NETWORKS_PER_TASK_MAX)}, plus \`ingress\`; for a service `
+    + `below feature level 5, ${FEW_NETWORKS_MAX} including \`ingress\``, ERROR],
   ['Hostname; interface name', 'as in Linux: `HOST_NAME_MAX`; `IFNAMSIZ`', ERROR],
   ['Stop grace period', `${duration(GRACE_MS)} by default, at most ${duration(GRACE_MS_MAX)}`,
     'The task gets SIGKILL.'],

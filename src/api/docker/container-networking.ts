@@ -1,10 +1,10 @@
 // The networks and published ports of a new container.
 import { isIPv4 } from 'node:net'
 import { isHostNetwork } from '../../cluster/networks/host-network.ts'
+import { NETWORKS_PER_TASK_MAX } from '../../cluster/services/spec/limits.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ImageFacts } from '../../daemon/runtime/images/image-config.ts'
 import type { ContainerNetwork, PortRequest } from '../../daemon/store/container-record.ts'
-import { NETWORKS_PER_TASK_MAX } from '../schema/schema.ts'
 import { endpointSpecOf } from './endpoint-spec.ts'
 import type { Fields } from './fields.ts'
 

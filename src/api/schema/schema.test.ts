@@ -25,7 +25,7 @@ const refusals: Refusal[] = [
   ['a VTEP that is a name', vtepAdd, { address: 'node2' }, /^address: invalid address "node2"/],
   ['a VTEP with port 0', vtepAdd, { address: '192.168.56.12:0' }, /^address: /],
   ['a task without network', taskRun, { networks: [] }, /^networks: .*--network/],
-  ['a ninth network', taskRun, { networks: Array(9).fill({ network: 'a' }) }, /^networks: /],
+  ['too many networks', taskRun, { networks: Array(129).fill({ network: 'a' }) }, /^networks: /],
   ['a wrong address', taskRun, { networks: [{ network: 'a', address: '10.0.0.256' }] },
     /^networks\[0\]\.address: invalid IPv4 address "10\.0\.0\.256"/],
   ['an environment entry without =', taskRun, { ...task, env: ['A'] }, /^env\[0\]: .*KEY=VALUE/],

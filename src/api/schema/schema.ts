@@ -11,13 +11,13 @@ import { parseAddress6 } from '../../cluster/networks/dual-stack.ts'
 import { parseSubnet6 } from '../../cluster/networks/subnets6.ts'
 import { packetQuestion } from '../../cluster/packets/question.ts'
 import { templateDriver } from '../../cluster/secrets/rows.ts'
-import { GRACE_MS_MAX } from '../../cluster/services/spec/limits.ts'
+import { GRACE_MS_MAX, NETWORKS_PER_TASK_MAX } from '../../cluster/services/spec/limits.ts'
 import { requestedResources } from '../../cluster/services/spec/resources.ts'
 import { optionsOf, taskOptions } from '../../cluster/services/spec/task-options.ts'
 import { hasProcess, orImage, taskTemplate } from '../../cluster/services/spec/task-template.ts'
 import { requestedVolumeOptions } from '../../cluster/services/spec/volume-options.ts'
 import { DNS_TYPES, FLOWS_LISTED, FLOWS_LISTED_MAX, PING_COUNT, PING_COUNT_MAX, TAIL_LINES_MAX } from '../limits.ts'
-import { DOWNGRADE_LEVEL } from '../../cluster/features/level.ts'
+import { HOLD_LEVELS } from '../../cluster/features/level.ts'
 
 const VNI_MAX = 16_777_215
 /** Every IPv4 host takes in as much: RFC 791 section 3.2. */
@@ -25,7 +25,6 @@ const MTU_MIN = 576
 /** The largest IPv4 packet less 50 octets of headers: RFC 7348 section 5. */
 const MTU_MAX = 65_485
 const NODES_ASKED_MAX = 1000
-export const NETWORKS_PER_TASK_MAX = 8
 /** What is somewhat longer than allowed is to be told by its length. */
 const DATA_LETTERS_MAX = 3 << 20
 /** The UDP port of VXLAN: RFC 7348 section 5. */
@@ -128,7 +127,8 @@ const processOptions = taskOptions.pick({ init: true, stopSignal: true, capAdd: 
 export const taskRun = taskTemplate.omit({ hostNetwork: true }).extend({
   name: name.optional(),
   networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), address6, interface: device }))
-    .min(1, 'at least one network is required; specify --network').max(NETWORKS_PER_TASK_MAX),
+    .min(1, 'at least one network is required; specify --network')
+    .max(NETWORKS_PER_TASK_MAX, `at most ${NETWORKS_PER_TASK_MAX} networks are allowed`),
   netns: absolutePath.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '
     + '"/proc/7/ns/net". The task connects it to its networks and ends when it is removed. Cannot be combined with a '
     + 'command'),
@@ -291,7 +291,7 @@ export type NodeUpdate = z.input<typeof nodeUpdate>
 
 /** POST /v1/cluster/feature-level */
 export const featureLevelSet = z.strictObject({
-  max: z.literal(DOWNGRADE_LEVEL).nullable().describe('The level at which to hold the cluster; null: none'),
+  max: z.literal(HOLD_LEVELS).nullable().describe('The level at which to hold the cluster; null: none'),
 })
 
 /** DELETE /v1/nodes/:node */

@@ -14,8 +14,9 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  */
 export const FEATURE_LEVEL = 5
 
-/** The level of 0.1.0, at which a cluster can be held. */
-export const DOWNGRADE_LEVEL = 3
+/** The levels of the earlier releases at which a cluster can be held. */
+export const HOLD_LEVELS = [3, 4] as const
+export type HoldLevel = typeof HOLD_LEVELS[number]
 
 /** The level that introduced each feature. */
 export const FEATURES = {

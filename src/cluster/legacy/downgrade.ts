@@ -1,39 +1,41 @@
-// Rewrites services in the layout of feature level 3, so that nodes can return to that release. No task is replaced.
+// Rewrites services in the layout of a lower feature level, so that nodes can return to that release. No task is replaced.
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../base/errors.ts'
-import { DOWNGRADE_LEVEL } from '../features/level.ts'
+import { FEATURES, type HoldLevel } from '../features/level.ts'
 import { type OuterNeeds, withIdentity } from '../services/identity.ts'
 import { existingRow, serviceOfKey } from '../services/removals.ts'
 import { previousKey, type ServiceRow, type ServiceSpec, type ServiceTemplate } from '../services/rows.ts'
 import { partsOf } from '../services/shown-spec.ts'
 import { hasSameTasks } from '../services/spec/effect.ts'
-import { isLegacy, newerOptions } from './template.ts'
+import { laterFeatures } from '../services/spec/levels.ts'
+import { newerOptions } from './template.ts'
 
 /**
  * @param rows the service table
- * @returns the rows to write, by key; null for a previous specification that level 3 cannot hold
- * @throws ConflictError that names the services that level 3 cannot hold
+ * @returns the rows to write, by key; null for a previous specification that the level cannot hold
+ * @throws ConflictError that names the services that the level cannot hold
  */
-export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>,
+export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel,
   needsOf: (spec: ServiceSpec) => OuterNeeds): Map<string, ServiceRow | null> {
+  const hasFields = level >= FEATURES.serviceFields
   // The progress of a job is recorded under its template ID, so with another ID it would run again.
-  const obstaclesOf = (
-    { spec: { task } }: ServiceRow,
-  ): string[] => [...newerOptions(task), ...(task.job ? ['a job'] : [])]
+  const obstaclesOf = ({ spec: { task } }: ServiceRow): string[] =>
+    hasFields ? [...laterFeatures(task).keys()] : [...newerOptions(task), ...(task.job ? ['a job'] : [])]
   const converted = (row: ServiceRow): ServiceRow => {
     const { task } = row.spec
-    return { ...row, spec: { ...row.spec, task: withIdentity(task, task, needsOf(row.spec), DOWNGRADE_LEVEL) } }
+    return { ...row, spec: { ...row.spec, task: withIdentity(task, task, needsOf(row.spec), level) } }
   }
-  const own = [...rows].filter(([, row]) => !isLegacy(row.spec.task))
+  const own = [...rows].filter(([, row]) => (row.spec.task.identity?.level ?? 1) > level)
   const refused = own.filter(([key, row]) =>
     existingRow(rows, key) && key === serviceOfKey(key) && obstaclesOf(row).length > 0
   )
   if (refused.length > 0) {
     const names = refused.map(([, row]) => `${row.spec.name} (${obstaclesOf(row).join(', ')})`).sort()
-    throw new ConflictError(`these services cannot return to feature level ${DOWNGRADE_LEVEL}: ${names.join(', ')}; `
+    throw new ConflictError(`these services cannot return to feature level ${level}: ${names.join(', ')}; `
       + 'remove the options or the services first')
   }
   const changed = new Map(own.map(([key, row]) => [key, obstaclesOf(row).length > 0 ? null : converted(row)]))
+  if (hasFields) return changed
   for (const id of new Set([...changed.keys()].map(serviceOfKey))) {
     const [current, previous] = [id, previousKey(id)].map(key => (changed.has(key) ? changed : rows).get(key))
     if (!current || !previous || !hasUncountedChange(current.spec.task, previous.spec.task)) continue

@@ -8,6 +8,7 @@ import { permittedList } from '../networks/permitted.ts'
 import { FEATURE_LEVEL } from '../features/level.ts'
 import { contentFile, contentPin } from '../secrets/rows.ts'
 import type { TableSpec } from '../tables/events.ts'
+import { NETWORKS_PER_TASK_MAX } from './spec/limits.ts'
 import { MOUNTS_MAX, taskMount } from './spec/mounts.ts'
 import { portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
 import { taskResources } from './spec/resources.ts'
@@ -143,7 +144,8 @@ export const storedTemplate = z.object({
   mounts: z.array(taskMount).max(MOUNTS_MAX).optional(),
   readOnly: z.boolean().optional(),
   tty: z.boolean().default(false),
-  networks: z.array(z.object({ id, aliases: z.array(z.string().max(63)) })).max(8),
+  /** With the ingress network. */
+  networks: z.array(z.object({ id, aliases: z.array(z.string().max(63)) })).max(NETWORKS_PER_TASK_MAX + 1),
   restart: z.object({
     condition: z.enum(['any', 'on-failure', 'none']),
     delayMs: ms,

@@ -2,6 +2,7 @@
 // `service`. Older nodes look for `spec`, so they cannot mistake such a row for a service without its options.
 import { z } from 'zod'
 import { LimitError } from '../../base/errors.ts'
+import { FEATURES } from '../features/level.ts'
 import { legacySpec, legacySpecOf } from '../legacy/service-layout.ts'
 import { isLegacy } from '../legacy/template.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
@@ -24,6 +25,17 @@ export const serviceRow = z.union([
 
 /** Whether the value of a service's row needs feature level 4. */
 export const hasFields = (value: Uint8Array): boolean => FIELDS_PREFIX.equals(value.subarray(0, FIELDS_PREFIX.length))
+
+const storedLevel = z.object({ service: z.object({ task: z.object({ identity: z.object({ level: z.int() }) }) }) })
+
+/** The feature level of a row that hasFields(), also if this release cannot read the rest of it. */
+export function levelOfFields(value: Uint8Array): number {
+  try {
+    return storedLevel.parse(JSON.parse(new TextDecoder().decode(value))).service.task.identity.level
+  } catch {
+    return FEATURES.serviceFields
+  }
+}
 
 /** The value of a service's row. The lineage is left out if it would take the row over a size limit. */
 export function encodeService(row: ServiceRow): Uint8Array {

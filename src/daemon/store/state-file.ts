@@ -12,8 +12,10 @@ import { ConfigError, ConflictError, LimitError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { errnoName, isThere, storageText, unwritable } from '../../base/storage-error.ts'
 import { newerOptionsIn } from '../../cluster/legacy/ignored-options.ts'
+import { laterFeatures } from '../../cluster/services/spec/levels.ts'
 import { rowsOfStateJson, stateJson, stateJsonOf } from '../../cluster/legacy/state-json.ts'
 import { damagedStateName } from './damaged-states.ts'
+import { RowFormats } from './row-formats.ts'
 import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
 import { emptyState, type NetworkRecord, settings, type State, TABLES, type TaskRecord } from './state.ts'
@@ -29,7 +31,8 @@ const MARKER = JSON.stringify({ format: 2, note: 'The state is in state.db. Do n
 const STATE_DB: DatabaseKind = {
   applicationId: 0x544d534c, // "TMSL"
   // Format 2: it has a record that an older daemon would not adopt, or whose options it would ignore: see isNewer().
-  formatMax: 2,
+  // Format 3: the same for options of feature level 5.
+  formatMax: 3,
   schema:
     'CREATE TABLE records (kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, UNIQUE (kind, key)) STRICT;',
   remedy: path => `move it, ${path}-wal and ${JSON_FILE} aside to start with an empty state`,
@@ -61,8 +64,7 @@ export class StateFile implements StateWriter {
   #damaged: string | null = null
   readonly #sizes = new Map<string, number>()
   #size = 0
-  /** The keys of the records that make it format 2. */
-  #newerKeys: ReadonlySet<string>
+  #formats = new RowFormats()
 
   /**
    * Reads the state, and changes nothing.
@@ -78,7 +80,7 @@ export class StateFile implements StateWriter {
       this.#database = new Database(this.#path, STATE_DB, { mustExist: true })
     }
     this.loaded = this.#load(json?.format === 1 ? rowsOfStateJson(json, TABLES, settings.shape) : this.#readRows(), log)
-    this.#newerKeys = new Set(newerRecords(this.loaded).map(({ id }) => id))
+    for (const record of newerRecords(this.loaded)) this.#formats.set(record.id, formatOf(record))
   }
 
   /** Migrates the state of an older release: now, or as soon as the disk has room. */
@@ -203,18 +205,17 @@ export class StateFile implements StateWriter {
     // What happens to an existing task needs no fsync: a power failure ends the task anyway.
     const isSynced = request !== null || !this.#isMarked
       || writes.some(one => one.kind !== 'tasks' || one.json === null)
-    const newer = new Set(this.#newerKeys)
+    const formats = new RowFormats(this.#formats)
     database.transaction(() => {
       for (const { json, key, kind } of writes) {
         if (json === null) remove.run(kind, key)
         else put.run(kind, key, json)
         if (kind !== 'tasks' && kind !== 'networks') continue
-        if (json !== null && isNewer(JSON.parse(json))) newer.add(key)
-        else newer.delete(key)
+        formats.set(key, json === null ? 1 : formatOf(JSON.parse(json)))
       }
-      if (newer.size + this.#newerKeys.size > 0) database.setFormat(newer.size > 0 ? 2 : 1)
+      if (formats.highest() > 1 || this.#formats.highest() > 1) database.setFormat(formats.highest())
     }, isSynced)
-    this.#newerKeys = newer
+    this.#formats = formats
     this.#pending.clear()
   }
 
@@ -232,12 +233,17 @@ export class StateFile implements StateWriter {
   }
 }
 
-/** A bridge network, a container in any state, or a running task that is paused or has options of feature level 4. */
+/** A bridge network, a container in any state, or a running task that is paused or has options above feature level 3. */
 function isNewer(record: TaskRecord | NetworkRecord): boolean {
   if ('vni' in record) return record.bridge !== undefined
   if (record.container !== undefined) return true
-  return !hasEnded(record) && (record.paused === true || newerOptionsIn(record).length > 0)
+  return !hasEnded(record) && (record.paused === true || newerOptionsIn(record).length > 0 || hasLaterOption(record))
 }
+
+/** Level 4 adopts a task with any number of networks. */
+const hasLaterOption = (record: TaskRecord | NetworkRecord): boolean => !('vni' in record) && laterFeatures(record).size > 0
+
+const formatOf = (record: TaskRecord | NetworkRecord): number => !isNewer(record) ? 1 : hasLaterOption(record) ? 3 : 2
 
 const newerRecords = ({ networks, tasks }: State): (TaskRecord | NetworkRecord)[] => [...networks, ...tasks].filter(isNewer)
 

@@ -224,7 +224,7 @@ test('a log with a wrong octet anywhere gives a state that was committed before'
   }
 })
 
-test('the file has a format that older releases refuse exactly while it holds rows of feature level 4', t => {
+test('the file has a format that older releases refuse exactly while it holds rows above feature level 3', t => {
   const directory = mkdtempSync(join(tmpdir(), 'tapmesh-store-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'cluster.db')
@@ -239,6 +239,9 @@ test('the file has a format that older releases refuse exactly while it holds ro
   const [OLD, NEW] = ['{"spec":{"labels":{"service":"a"}}}', '{"service":{}}']
   t.is(formatAfter({ rows: [service('a', OLD), stored('a', NEW)] }), 1)
   t.is(formatAfter({ rows: ['a', 'b', 'c'].map(key => service(key, NEW)) }), 2)
+  const ofLevel = (level: number): string => JSON.stringify({ service: { task: { identity: { level } } } })
+  t.is(formatAfter({ rows: [service('a', ofLevel(5))] }), 3)
+  t.is(formatAfter({ rows: [service('b', ofLevel(4))] }), 3)
   t.is(formatAfter({ rows: [service('a', OLD), service('b', null)] }), 2)
   t.is(formatAfter({ removed: [{ table: 'service', key: 'c' }] }), 1)
   const policy = (peer: object) => {

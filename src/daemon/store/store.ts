@@ -6,19 +6,22 @@ import { crc32 } from 'node:zlib'
 import { z } from 'zod'
 import { ConfigError } from '../../base/errors.ts'
 import { StorageError } from '../../base/storage-error.ts'
+import { FEATURES } from '../../cluster/features/level.ts'
 import { isFqdnPolicy, TABLE_POLICY } from '../../cluster/policy/rows.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
-import { hasFields } from '../../cluster/services/service-codec.ts'
+import { hasFields, levelOfFields } from '../../cluster/services/service-codec.ts'
 import type { Persist, ReplicaMeta, Restored, StoredRow } from '../../cluster/tables/events.ts'
 import { OctetReader, OctetWriter } from '../../cluster/tables/octets.ts'
 import { readRow, writeRow } from '../../cluster/tables/row-codec.ts'
 import { EPOCH_MAX, type Row } from '../../cluster/tables/rows.ts'
+import { RowFormats } from './row-formats.ts'
 import { Database, type DatabaseKind } from './sqlite.ts'
 
 const CLUSTER_DB: DatabaseKind = {
   applicationId: 0x544d5348, // "TMSH"
   // Format 2: it holds services or policies of feature level 4. An older daemon would take them for removed.
-  formatMax: 2,
+  // Format 3: the same for level 5.
+  formatMax: 3,
   schema: `
     CREATE TABLE rows (
       name TEXT NOT NULL, key TEXT NOT NULL, row BLOB NOT NULL, born_run_ms REAL NOT NULL,
@@ -30,8 +33,11 @@ const CLUSTER_DB: DatabaseKind = {
   remedy: path => `move it and ${path}-wal aside and rejoin the cluster to fetch the shared state from other nodes`,
 }
 
-/** By table, whether a value makes the store format 2. */
-const IS_NEW = new Map([[TABLE_SERVICE, hasFields], [TABLE_POLICY, isFqdnPolicy]])
+/** By table, the format that the store needs for a value. */
+const FORMAT_OF = new Map<string, (value: Uint8Array) => number>([
+  [TABLE_SERVICE, value => !hasFields(value) ? 1 : levelOfFields(value) > FEATURES.serviceFields ? 3 : 2],
+  [TABLE_POLICY, value => isFqdnPolicy(value) ? 2 : 1],
+])
 
 const EPOCH_PIECE = 'boot-epoch'
 const REPLICA_PIECE = 'replica'
@@ -80,8 +86,7 @@ export class Store {
   readonly #deleteRow: StatementSync
   readonly #putPiece: StatementSync
   readonly #getPiece: StatementSync
-  /** The keys of the rows that make it format 2. */
-  readonly #newRows = new Set<string>()
+  readonly #formats = new RowFormats()
 
   constructor(database: Database, wallMs: number) {
     this.#database = database
@@ -110,9 +115,9 @@ export class Store {
       for (const { key, table } of removed) this.#deleteRow.run(table, key)
       this.#putJson(REPLICA_PIECE, meta)
       if (votes !== undefined) this.#putJson(VOTES_PIECE, votes)
-      const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => IS_NEW.has(table))
+      const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => FORMAT_OF.has(table))
       for (const row of noted) this.#note(row)
-      if (noted.length > 0) this.#database.setFormat(this.#newRows.size > 0 ? 2 : 1)
+      if (noted.length > 0) this.#database.setFormat(this.#formats.highest())
     })
   }
 
@@ -126,10 +131,8 @@ export class Store {
   }
 
   #note({ key, table, value }: Pick<Row, 'key' | 'table'> & Partial<Pick<Row, 'value'>>): void {
-    const isNew = IS_NEW.get(table)
-    if (isNew === undefined) return
-    if (value != null && isNew(value)) this.#newRows.add(`${table} ${key}`)
-    else this.#newRows.delete(`${table} ${key}`)
+    const formatOf = FORMAT_OF.get(table)
+    if (formatOf !== undefined) this.#formats.set(`${table} ${key}`, value == null ? 1 : formatOf(value))
   }
 
   /** The piece of that name, or null. @throws ConfigError when it is damaged */

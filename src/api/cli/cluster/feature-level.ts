@@ -1,5 +1,6 @@
 // tapmesh cluster feature-level: which release's features the cluster can use.
 import { type Command, Option } from 'commander'
+import { HOLD_LEVELS } from '../../../cluster/features/level.ts'
 import type { FeatureLevelView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
@@ -11,18 +12,18 @@ export function define(command: Command): void {
   command
     .description('Display the feature level of the cluster, which is the lowest among its nodes. A feature of a higher '
       + 'level is refused until those nodes are upgraded.')
-    .addOption(new Option('--max <level>', 'hold the cluster at level 3 and convert its services, so that nodes of '
-      + '0.1.0 can join or return; none ends that').choices(['3', 'none']))
+    .addOption(new Option('--max <level>', 'hold the cluster at the level of an earlier release and convert its '
+      + 'services, so that its nodes can join or return; none ends that').choices([...HOLD_LEVELS.map(String), 'none']))
   addViewOptions(command, '{{.level}}')
-  command.action(async ({ max, ...options }: ViewOptions & { max?: '3' | 'none' }) => {
+  command.action(async ({ max, ...options }: ViewOptions & { max?: string }) => {
     const show = viewPrinter(options, textOf)
     const client = clientOf(command)
-    const view =
-      await (max === undefined ? client.featureLevel() : client.setFeatureLevel({ max: max === '3' ? 3 : null }))
+    const held = HOLD_LEVELS.find(level => String(level) === max) ?? null
+    const view = await (max === undefined ? client.featureLevel() : client.setFeatureLevel({ max: held }))
     for (const line of view.warnings) complain(line)
     show(view)
   })
-  addExample(command, 'tapmesh cluster feature-level', 'tapmesh cluster feature-level --max 3')
+  addExample(command, 'tapmesh cluster feature-level', 'tapmesh cluster feature-level --max 4')
 }
 
 function textOf({ level, max, nodes }: FeatureLevelView): string {

@@ -59,6 +59,19 @@ test('network connect and disconnect', async t => {
   t.regex(unknown.stderr, /^tapmesh: task "none" not found.*\n$/)
 })
 
+test('a task is connected to up to 128 networks, and the table of ps shows the first address', async t => {
+  const { client, run } = await lab(t)
+  for (let n = 2; n <= 129; n++) await client.createNetwork({ name: `app${n}` })
+  const networks = Array.from({ length: 127 }, (_, n) => ({ network: `app${n + 2}` }))
+  await client.runTask({ name: 'proxy', command: ['app'], networks })
+  t.like(await run('network', 'connect', 'mynet', 'proxy'), { code: 0 })
+  t.regex((await run('network', 'connect', 'app129', 'proxy')).stderr, /has reached the limit of 128 networks/)
+  t.regex((await run('ps')).stdout, / 10\.0\.\d+\.2\/24 and 127 more\n/)
+  for (const flag of ['--no-trunc', '--format={{.Addresses}}']) {
+    t.is((await run('ps', '--filter=name=proxy', flag)).stdout.match(/\/24/g)!.length, 128)
+  }
+})
+
 test('network prune: with --force there is no question', async t => {
   const { client, lastInput, run } = await lab(t)
   await client.createNetwork({ name: 'old', labels: { team: 'blue' } })

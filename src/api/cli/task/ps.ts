@@ -13,6 +13,7 @@ import { taskStatus } from './status.ts'
 
 /** Docker cuts commands to this many characters. */
 const COMMAND_LENGTH_MAX = 20
+const CELL_ADDRESSES_MAX = 8
 
 /** Docker's, but that names stand second and addresses last, as in the table that scripts read. */
 const COLUMNS = ['ID', 'Names', 'Command', 'RunningFor', 'Status', 'Ports', 'Netns', 'Addresses', 'Addresses6']
@@ -35,10 +36,10 @@ export const LISTING: Listing<TaskView> = {
     State: { heading: 'STATE', of: ({ state }) => state },
     Netns: { heading: 'NETNS', of: ({ hostNetwork, netns }) => hostNetwork === true ? HOST_NETWORK : netns },
     Networks: { heading: 'NETWORKS', of: task => networksOf(task).join(',') },
-    Addresses: { heading: 'ADDRESSES', of: ({ endpoints }) =>
-      endpoints.map(({ address, prefix }) => `${address}/${prefix}`).join(', ') },
-    Addresses6: { heading: 'IPV6 ADDRESSES', of: ({ endpoints }) =>
-      endpoints.flatMap(({ address6, prefix6 }) => address6 === undefined ? [] : `${address6}/${prefix6}`).join(', ') },
+    Addresses: { heading: 'ADDRESSES', of: ({ endpoints }, look) =>
+      addressesText(endpoints.map(({ address, prefix }) => `${address}/${prefix}`), look) },
+    Addresses6: { heading: 'IPV6 ADDRESSES', of: ({ endpoints }, look) => addressesText(
+      endpoints.flatMap(({ address6, prefix6 }) => address6 === undefined ? [] : `${address6}/${prefix6}`), look) },
   },
   aliases: { Name: 'Names' }, // as all other lists have it; Docker has Names here
   table: ['ID', 'Names', 'Command', 'Status', 'Netns', 'Addresses'],
@@ -88,6 +89,11 @@ function isAll({ all, filter = [] }: Options): boolean {
 /** A daemon from before an upgrade does not tell of any. Memory has no name. */
 function mountsIn({ mounts = [] }: Partial<TaskView>): TaskView['mounts'] {
   return mounts.filter(({ type }) => type !== 'tmpfs')
+}
+
+/** One proxy in many networks would otherwise make the column too wide for every row. */
+function addressesText(all: readonly string[], { isCell, isWhole }: Readonly<{ isCell: boolean; isWhole: boolean }>): string {
+  return isCell && !isWhole && all.length > CELL_ADDRESSES_MAX ? `${all[0]} and ${all.length - 1} more` : all.join(', ')
 }
 
 function networksOf({ endpoints, hostNetwork }: TaskView): string[] {

@@ -10,7 +10,8 @@ const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {
   permittedAddresses: FEATURES.permittedAddresses,
 }
 
-type Template = ServiceOptions & Readonly<{ networks?: readonly unknown[] }>
+/** Also a task record, whose signal is a number. */
+type Template = Omit<ServiceOptions, 'stopSignal'> & Readonly<{ networks?: readonly unknown[] }>
 
 /** The features that nodes of level 4 lack, by name, each with the level that it needs. */
 export function laterFeatures(task: Template): Map<string, number> {

@@ -1,5 +1,7 @@
-// Limits of times in task templates. They are apart from the schemas, so that commands need not load zod.
+// Limits of task templates. They are apart from the schemas, so that commands need not load zod.
 
+/** Networks of a task, container or service. The ingress network does not count. */
+export const NETWORKS_PER_TASK_MAX = 128
 /** The longest time from SIGTERM to SIGKILL: a day. */
 export const GRACE_MS_MAX = 86_400_000
 /** The longest delay or monitoring period: a week. */

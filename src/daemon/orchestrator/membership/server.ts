@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
-import { DOWNGRADE_LEVEL, FEATURES } from '../../../cluster/features/level.ts'
+import { FEATURES, HOLD_LEVELS } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { type Candidate, JoinAuthority, type Objection, type RoleGrant } from '../../../cluster/identity/join-authority.ts'
 import { levelOfJoinVersion } from '../../../cluster/legacy/capabilities.ts'
@@ -100,7 +100,7 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
   const { address: own, health } = cluster
   const [level, needed] = [levelOfJoinVersion(candidate.version), levelToJoin(cluster)]
   if (!candidate.isRenewal && level < needed) {
-    const hold = level === DOWNGRADE_LEVEL ? `, or run \`tapmesh cluster feature-level --max ${level}\` on a manager` : ''
+    const hold = level >= HOLD_LEVELS[0] ? `, or run \`tapmesh cluster feature-level --max ${level}\` on a manager` : ''
     return { reason: 'not-admitted', retryAfterMs: null, text: `${candidate.nodeName} runs an older release, and this `
       + `cluster uses feature level ${needed}; upgrade the node${hold}, then join again` }
   }

@@ -1,9 +1,11 @@
 // Holding the cluster at the level of the previous release.
 import test from 'ava'
+import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { levelProblems } from '../../diagnostics/doctor/checks/versions.ts'
 import { levelInUse } from '../../store/records/facts.ts'
+import { TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { bench, input, putNode, WEB } from './services.test-kit.ts'
 import { directWrites } from '../../store/records/link.test-kit.ts'
 
@@ -30,7 +32,7 @@ test('services return to level 3 with their tasks, versions and rollback', async
   t.is(levelInUse(records), 3)
   t.regex(levelProblems(records)[0]!.text, /held at feature level 3/)
 
-  t.like(await services.setMaxLevel(null), { level: 4, max: null })
+  t.like(await services.setMaxLevel(null), { level: FEATURE_LEVEL, max: null })
   t.is((await services.update('web', { replicas: 3 })).service.generation, shown.generation)
   t.true(isCurrent({ template: templateOf(before[0]!) }, rows()[0]!))
   t.deepEqual([levelInUse(records), levelProblems(records)], [4, []])
@@ -67,6 +69,63 @@ test('a node that went back too early gets no task, and the doctor names it', as
   for (const n of [1, 2, 3]) putNode(put, n, true, 3)
   t.regex(services.tasks('web')[0]!.error, /feature level below 4 on 3 nodes/)
   t.like(levelProblems(records)[0], { node: 'node1', severity: 'error' })
+})
+
+/** A manager with the networks app0 to app128. */
+function withNetworks(level?: number) {
+  const lab = bench(true, level)
+  const all = Array.from({ length: 129 }, (_, n) => {
+    lab.put(TABLE_NETWORK, `id${n}`, { name: `app${n}`, subnet: `10.1.${n}.0/24`, gateway: `10.1.${n}.1`, vni: 5000 + n,
+      mtu: null, labels: {}, createdAt: '2026-01-01' })
+    return { network: `app${n}`, aliases: [] }
+  })
+  return { ...lab, networks: (count: number) => all.slice(0, count) }
+}
+
+const PORTS = [{ protocol: 'tcp', mode: 'ingress', published: 8080, target: 80, source: 'node' } as const]
+
+test('a service has up to 128 networks besides ingress', async t => {
+  const { networks, records, services } = withNetworks()
+  await t.throwsAsync(services.create(input({ networks: networks(129) })), {
+    message: /129 networks; the limit is 128/,
+  })
+  await services.create(input({ networks: networks(128), ports: PORTS }))
+  t.is(records.facts.rows.get(WEB)!.spec.task.networks.length, 129)
+})
+
+test('level 4 has 8 networks, including ingress', async t => {
+  const { networks, services } = withNetworks(4)
+  await services.create(input({ networks: networks(8) }))
+  for (const change of [{ networksAdd: networks(9).slice(8) }, { portsAdd: PORTS }]) {
+    await t.throwsAsync(services.update('web', change), { message: /"more than 8 networks" .* needs feature level 5/ })
+  }
+})
+
+test('only a service with more networks has level 5, and it keeps the cluster there', async t => {
+  const { networks, records, services } = withNetworks()
+  await services.create(input({ networks: networks(8) }))
+  await services.create(input({ name: 'batch', mode: 'replicated-job' }))
+  t.is(levelInUse(records), 4)
+  const id = templateOf(records.facts.rows.get(WEB)!)
+  await services.update('web', { networksAdd: networks(9).slice(8) })
+  t.is(levelInUse(records), 5)
+  for (const level of [3, 4] as const) {
+    await t.throwsAsync(services.setMaxLevel(level), { message: /web \(more than 8 networks\); remove/ })
+  }
+  await services.update('web', { networksRemove: ['app8'] })
+  t.like(await services.setMaxLevel(4), { level: 4, max: 4 })
+  t.deepEqual([levelInUse(records), templateOf(records.facts.rows.get(WEB)!)], [4, id])
+  t.regex(levelProblems(records)[0]!.text, /held at feature level 4/)
+  await t.throwsAsync(services.update('web', { networksAdd: networks(9).slice(8) }), { message: /--max none/ })
+})
+
+test('level 4 drops a previous specification with more networks', async t => {
+  const { networks, records, services } = withNetworks()
+  await services.create(input({ networks: networks(9) }))
+  await services.update('web', { networksRemove: ['app8'] })
+  t.is(levelInUse(records), 5)
+  t.regex((await services.setMaxLevel(4)).warnings.join(), /web can no longer be rolled back/)
+  t.is(levelInUse(records), 4)
 })
 
 test('a worker cannot hold the level', async t => {

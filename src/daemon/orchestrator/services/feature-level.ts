@@ -1,7 +1,7 @@
-// Shows the feature level of the cluster, and holds it at that of 0.1.0.
+// Shows the feature level of the cluster, and holds it at that of an earlier release.
 import { ConflictError } from '../../../base/errors.ts'
 import { compareText } from '../../../base/text.ts'
-import { clusterLevel, type DOWNGRADE_LEVEL, levelOf } from '../../../cluster/features/level.ts'
+import { clusterLevel, FEATURES, type HoldLevel, levelOf } from '../../../cluster/features/level.ts'
 import { downgradedRows } from '../../../cluster/legacy/downgrade.ts'
 import { hasFqdnRule } from '../../../cluster/policy/select.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
@@ -23,9 +23,9 @@ export function featureLevelView({ records }: ClusterLink, warnings: string[] = 
 }
 
 /** It can be repeated. @param max null: the cluster follows its nodes again @throws ConflictError, LimitError */
-export async function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null, facts: () => PlanFacts,
+export async function setMaxLevel(link: ClusterLink, max: HoldLevel | null, facts: () => PlanFacts,
   wallMs: number): Promise<FeatureLevelView> {
-  // Two steps, because all services together may exceed one agreed change. At the lower level, managers write directly.
+  // Two steps, because all services together may exceed one agreed change. At level 3, managers write directly.
   await link.change(() => {
     conversion(link, max, facts())
     link.checkDisk()
@@ -37,16 +37,23 @@ export async function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL
   })
 }
 
-/** @throws ConflictError, LimitError if a service or a policy does not fit the level */
-function conversion(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null,
+/** @throws ConflictError, LimitError if a service, task or policy does not fit the level */
+function conversion(link: ClusterLink, max: HoldLevel | null,
   facts: PlanFacts): { warnings: string[]; writes: Write[] } {
   const { records } = link
   const named = [...records.policies.values()].flatMap(({ spec }) => hasFqdnRule(spec) ? spec.name : []).sort()
-  if (max !== null && named.length > 0) {
+  if (max !== null && max < FEATURES.fqdn && named.length > 0) {
     throw new ConflictError(`these policies cannot return to feature level ${max}: ${named.join(', ')}; `
       + 'replace their fqdn= peers with cidr=, or remove them')
   }
-  const rows = max === null ? [] : [...downgradedRows(records.facts.rows, spec => outerNeeds(spec, facts))]
+  const rows = max === null ? [] : [...downgradedRows(records.facts.rows, max, spec => outerNeeds(spec, facts))]
+  const tasks = new Set(
+    [...records.endpoints.values()].flatMap(row => 'permitted' in row && row.permitted ? row.task : []),
+  )
+  if (max !== null && tasks.size > 0) {
+    throw new ConflictError(`these tasks cannot return to feature level ${max}, because they have permitted addresses: `
+      + `${[...tasks].sort().join(', ')}; remove them first`)
+  }
   const writes = rows.map(([key, row]): Write => {
     if (row === null) return { table: TABLE_SERVICE, key, value: null }
     const value = encodeService(key === serviceIdOf(row.spec.name) ? withPolicyMarks(row, records) : row)

@@ -32,7 +32,9 @@ test('"wait" needs feature level 4', t => {
   t.throws(() => create(WAIT, 3), { message })
   t.throws(() => update(create({}, 3), WAIT, 3), { message })
   t.deepEqual(create({ onNodeLoss: 'replace' }, 3), create({}, 3))
-  t.throws(() => downgradedRows(new Map([['db', firstVersion(create(WAIT), 1)]]), () => []), { message: /onNodeLoss/ })
+  t.throws(() => downgradedRows(new Map([['db', firstVersion(create(WAIT), 1)]]), 3, () => []), {
+    message: /onNodeLoss/,
+  })
 })
 
 test('start-first, and the label where it has no effect, are refused', t => {

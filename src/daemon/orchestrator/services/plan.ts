@@ -17,6 +17,7 @@ import type { NodeFact } from '../../../cluster/services/facts.ts'
 import { addedFeatures, type OuterNeeds, withIdentity } from '../../../cluster/services/identity.ts'
 import { givenHealth, storedHealth } from '../../../cluster/services/spec/given-health.ts'
 import { shownMode } from '../../../cluster/services/jobs.ts'
+import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
 import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/spec/modes.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
@@ -50,8 +51,6 @@ import { checkJob, plannedJob, restartOf } from './job-plan.ts'
 import { hostNetworkEdits, hostNetworkPorts } from './host-network.ts'
 import { afterRemoval, withAddedPorts, withFamilies } from './port-families.ts'
 
-/** Of a task: the kernel's devices are eth0 to eth7. */
-export const SERVICE_NETWORKS_MAX = 8
 /** A label of a host name: RFC 1035 section 2.3.1, with "_" as Docker allows it. */
 const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 
@@ -282,7 +281,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const ports = withFamilies(isOnHost ? hostNetworkPorts(draft.ports) : draft.ports, before?.ports)
   const networks = withIngress(task, isOnHost ? [] : ports)
   if (isOnHost) checkHostNetwork({ ...task, networks })
-  checkNetworks(name, networks)
+  checkNetworks(name, withIngress(task, []))
   if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {
     throw new ConflictError('a port published in ingress mode requires a VIP and cannot be used with '
       + '--endpoint-mode dnsrr; publish it as host,PORT:TARGET', { name })
@@ -361,9 +360,9 @@ function withIngress({ networks }: ServiceTemplate, ports: readonly PortInput[],
 }
 
 function checkNetworks(name: string, networks: ServiceTemplate['networks']): void {
-  if (networks.length > SERVICE_NETWORKS_MAX) {
+  if (networks.length > NETWORKS_PER_TASK_MAX) {
     throw new LimitError(`service "${name}" is attached to ${networks.length} networks; `
-      + `the limit is ${SERVICE_NETWORKS_MAX}`, { name })
+      + `the limit is ${NETWORKS_PER_TASK_MAX}`, { name })
   }
   if (new Set(networks.map(({ id }) => id)).size < networks.length) {
     throw new UsageError(`a network is specified more than once for service "${name}"`, { name })

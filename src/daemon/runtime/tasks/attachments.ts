@@ -5,6 +5,7 @@ import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../b
 import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
+import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
 import { leadOutside } from '../../network/endpoints/outside.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -20,8 +21,6 @@ import { routeMulticast } from '../../network/endpoints/multicast.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
-
-const NETWORKS_PER_TASK_MAX = 8
 
 export class Attachments {
   readonly #parts: Parts

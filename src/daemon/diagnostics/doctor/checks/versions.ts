@@ -1,6 +1,6 @@
 // Nodes of another release: they work together, but what is new works only where all have it.
 import { compareVersions } from '../../../../base/version.ts'
-import { FEATURE_LEVEL, levelOf } from '../../../../cluster/features/level.ts'
+import { levelOf } from '../../../../cluster/features/level.ts'
 import type { NodeView } from '../../../orchestrator/membership/views.ts'
 import { clusterLevels, levelInUse } from '../../../store/records/facts.ts'
 import type { ClusterRecords } from '../../../store/records/records.ts'
@@ -26,7 +26,7 @@ export function olderNodes(nodes: readonly Pick<NodeView, 'name' | 'status' | 'v
 export function levelProblems(records: ClusterRecords): Problem[] {
   const { maxLevel, nodes } = clusterLevels(records)
   const needed = levelInUse(records)
-  const isHeld = maxLevel !== undefined && nodes.every(node => levelOf(node) >= FEATURE_LEVEL)
+  const isHeld = maxLevel !== undefined && nodes.every(node => levelOf(node) > maxLevel)
   return [
     ...nodes.filter(node => levelOf(node) < needed).map((node): Problem => ({ node: node.name, severity: 'error',
       text: `the node has feature level ${levelOf(node)}, so it cannot run the services that need level ${needed}`,
