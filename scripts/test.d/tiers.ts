@@ -220,7 +220,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/ features/ legacy/'),
       ...under('src/api', 'schema/ client')],
     jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'cluster/old-release-77db80c0',
-      'services/jobs',
+      'cluster/old-release-cd140290', 'services/jobs',
       'services/logs', 'conversations/upgrade', 'cluster/old-release-9bc6fe53'],
   },
   {
@@ -267,7 +267,7 @@ const subjects: readonly Subject[] = [
   {
     name: 'Docker API',
     paths: ['src/api/docker/', 'src/daemon/runtime/containers/'],
-    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/run',
+    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/run', 'docker-api/many-networks',
       'docker-api/task-socket docker-api/discovery docker-api/agents'],
   },
   {
