@@ -149,6 +149,15 @@ lab.test('on an overlay, an address that is not listed is dropped, and doctor pr
   t.equal(await findings('node1'), '')
 })
 
+lab.test('trace --what-if follows a packet to the holder of the floating address', async t => {
+  const holder = await untilServed('node1', 'client', FLOATING)
+  const whatIf = async (to: string) =>
+    (await lab.run('node1', 'tapmesh', 'trace', '--what-if', `tcp client > ${to}:80`)).stdout
+  for (const to of ['10.30.0.200', '[fd00:30::c8]'])
+    t.match(await whatIf(to), new RegExp(`would reach[^]*tunnel to ${holder}`))
+  t.match(await whatIf('10.30.0.201'), /would be flooded[^]*sends an ARP request for 10\.30\.0\.201/)
+})
+
 lab.test('a task reaches VIPs from the floating address, including its own', async t => {
   await lab.tapmesh('node1', 'service', 'create', '--name', 'web', '--network', 'plain',
     '--constraint', 'node.hostname==node1', '--', 'tapmesh', 'whoami')

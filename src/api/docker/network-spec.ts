@@ -2,9 +2,8 @@
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
-import type { Bridge } from '../../cluster/networks/bridge.ts'
+import { type Bridge, DOCKER_GATEWAY } from '../../cluster/networks/bridge.ts'
 import { MTU_OPTION, mtuOptionOf } from '../../cluster/networks/mtu-option.ts'
-import { DOCKER_NAME } from '../../daemon/network/networks/gateway.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
 import { isEmpty } from '../options/codecs.ts'
@@ -24,8 +23,8 @@ const RESTRICTIONS = [
 
 const strings = z.record(z.string(), z.string()).default({})
 const NO_CONFIG_NETWORKS = 'configuration-only networks are not supported; specify the subnet on the network itself'
-const NO_GATEWAY_BRIDGE = `a network named ${DOCKER_NAME} does not configure egress; set egress.mtu or egress.subnet in `
-  + 'the configuration file of each node'
+const NO_GATEWAY_BRIDGE = `of a network named ${DOCKER_GATEWAY}, only the MTU applies to egress, until the network is removed; `
+  + 'set egress.mtu or egress.subnet in the configuration file of each node instead'
 
 const request = z.object({
   Name: networkCreate.shape.name,
@@ -71,7 +70,8 @@ export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkS
   })
   return { spec: { ...spec, ...bridge && { bridge }, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
     warnings: [...Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`),
-      ...given.Name === DOCKER_NAME ? [NO_GATEWAY_BRIDGE] : [], ...unknownFields(body)] }
+      ...given.Ingress && given.Attachable ? ['the ingress network is never attachable, so that option is ignored'] : [],
+      ...given.Name === DOCKER_GATEWAY ? [NO_GATEWAY_BRIDGE] : [], ...unknownFields(body)] }
 }
 
 /** Docker's default is "bridge". Clients of 0.1.0 rely on getting an overlay from a manager, but Compose did not work. */
@@ -101,7 +101,7 @@ function bridgeOf(given: Request, isManager: boolean, needsOverlay: boolean): Br
   for (const [option, allowed, advice] of RESTRICTIONS) {
     const value = given.Options[option]
     if (!value || allowed.test(value)) continue
-    if (given.Name === DOCKER_NAME) throw new UsageError(NO_GATEWAY_BRIDGE)
+    if (given.Name === DOCKER_GATEWAY) throw new UsageError(NO_GATEWAY_BRIDGE)
     throw new UsageError(`Options.${option}: is not supported; ${advice} instead`)
   }
   const { AuxiliaryAddresses: reserved = {}, IPRange: ipRange } = divided[0] ?? {}

@@ -39,8 +39,10 @@ test("Swarm's recipe replaces the ingress network, and its name becomes an alias
   t.regex((await create('ingress')).body.message, /reserved.*specify --ingress/)
   t.is((await create('mynet', { Ingress: true })).status, 409)
   t.is((await create('my-ingress', { Ingress: true, Internal: true })).status, 400)
+  t.regex((await create('small', { Ingress: true, IPAM: { Config: [{ Subnet: '10.11.0.0/30' }] } })).body.message, /too small/)
   const IPAM = { Config: [{ Subnet: '10.11.0.0/16', Gateway: '10.11.0.2' }] }
-  const { body } = await create('my-ingress', { Ingress: true, IPAM, Options: { 'com.docker.network.driver.mtu': '1200' } })
+  const { body } = await create('my-ingress', { Ingress: true, Attachable: true, IPAM, Options: { 'com.docker.network.driver.mtu': '1200' } })
+  t.regex(body.Warning, /never attachable/)
   t.regex(body.Warning, /always named "ingress"; "my-ingress" is an alias/)
   t.like(await docker.get('/networks/my-ingress'), { Id: body.Id, Name: 'ingress', Ingress: true, Mtu: 1200, IPAM })
   t.is((await create('my-ingress')).status, 409)

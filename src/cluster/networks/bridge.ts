@@ -32,3 +32,6 @@ export function checkBridge({ ipRange, reserved = {} }: Bridge, subnet: string):
   if (outside === undefined) return
   throw new UsageError(`auxiliary address ${outside} is not a host address in subnet ${subnet}; correct or remove it`)
 }
+
+/** Docker's gateway network. That of a node is found by this name, too, unless a network has it. */
+export const DOCKER_GATEWAY = 'docker_gwbridge'

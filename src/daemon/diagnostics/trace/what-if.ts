@@ -3,17 +3,21 @@
 import { z } from 'zod'
 import { NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { addressBytes } from '../../../base/ip-bytes.ts'
-import { familyOf, IpAddress, isIp } from '../../../base/ip.ts'
+import { familyOf, IpAddress, isIp, parseIp } from '../../../base/ip.ts'
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../../base/text.ts'
+import { neighbours } from '../../../kernel/netlink/neighbour.ts'
 import { foldIpv6 } from '../../../path/conntrack/addresses.ts'
 import { copyFlows } from '../../../path/conntrack/copy.ts'
 import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import { PORT_GUARDED, PORT_WORDS } from '../../../path/fib/image.ts'
+import { hasPermits } from '../../../path/fib/permits.ts'
+import { findNetwork } from '../../../path/fib/tables.ts'
 import { flowHash, makeFrame as makeParsed, parseFrame } from '../../../path/frame.ts'
 import { workerOf } from '../../../path/steering.ts'
 import { HOPS, type PacketRecord, type PolicyCheck } from '../../../path/trace/reader.ts'
 import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import { VXLAN_HEADER_OCTETS, vxlanVni } from '../../../wire/vxlan.ts'
+import { netnsOf, withRtnetlink } from '../../network/endpoints/endpoints.ts'
 import type { Lookups } from '../../network/fqdn/lookups.ts'
 import type { Needs } from '../../network/parts.ts'
 import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/cluster-ports/rules.ts'
@@ -232,6 +236,7 @@ async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Quest
   const mac = parseMac(endpoint.mac)
   const worker = tap.isMultiQueue ? steeredTo(parts, makeFrame(packet, mac, NO_MAC))
     : endpoint.portId % parts.plane.datapath.workers
+  const known = isFromHost ? null : await neighborMac(parts, endpoint.portId, packet.to)
   const learned = await parts.plane.datapath.learned()
   // A host reaches its own pods through their veth pairs, where policies exempt it.
   const exposure = parts.state.exposureAt(endpoint.portId)
@@ -244,6 +249,10 @@ async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Quest
   const { mac: target, rehearsed } = rehearsal.macOf(endpoint.slot, makeQuestion(mac, packet.from, packet.to))
   if (target !== null) return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, target))
   const isAskedOn = rehearsed.records.every(({ hop }) => hop !== 'dropped')
+  // Only its holder can tell where a second address is now, so the request is as far as this can follow.
+  if (isAskedOn && hasPermits(rehearsal.tables, findNetwork(rehearsal.tables, vni))) {
+    return known === null ? { ...rehearsed, onward: [] } : rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, known))
+  }
   if (isAskedOn) {
     // Somebody elsewhere may answer: a task of tapmesh has a MAC that follows from its address.
     return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, parseMac(macOfAddress(ends[1]!))))
@@ -252,6 +261,15 @@ async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Quest
   const head = makeFrame(packet, mac, NO_MAC)
   return { onward: [], records: rehearsed.records.map((record): PacketRecord =>
     ({ ...record, lengthOctets: head.length, head })) }
+}
+
+/** The MAC that the task with this port has learned for an address, or null. */
+async function neighborMac({ state }: Parts, portId: number, to: string): Promise<Mac | null> {
+  const task = state.tasks.list().find(({ endpoints }) => endpoints.some(one => one.portId === portId))
+  if (task === undefined) return null
+  const all = await withRtnetlink(netnsOf(task), neighbours).catch(() => []) // the task may just have ended
+  const mac = all.find(one => one.mac !== null && parseIp(one.address).equals(parseIp(to)))?.mac
+  return mac == null ? null : parseMac(mac)
 }
 
 /** The 32 bits that stand for an address in a flow. */

@@ -6,6 +6,7 @@ import { messageOf } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { type Family, IpAddress, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
 import type { Index } from '../../../base/watched-map.ts'
+import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { takenByNetwork } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
@@ -64,6 +65,9 @@ export class Egress implements HostFeature {
     this.#attached = parts.state.tasks.index(task => task.wayOut === null ? null : '')
     this.#flows = new StaleFlows({ ...parts, hostAddresses: () => this.#hostAddresses })
     this.#faults = { 4: new WayOutFaults(parts.log), 6: new WayOutFaults(parts.log, 'IPv6 egress') }
+    parts.state.networks.watch((_, after, before) => {
+      if ((after ?? before)?.name === DOCKER_GATEWAY) parts.reconciler.request()
+    })
     parts.state.tasks.watch((_, after, before) => {
       if (before === undefined || (after?.boundPorts ?? before.boundPorts) === undefined) return
       if (after?.wayOut !== before.wayOut) parts.reconciler.request()
@@ -98,7 +102,10 @@ export class Egress implements HostFeature {
     if (hasDualStack && !host.hasIpv6) this.#faults[6].tell('host', IPV6_DISABLED)
     else this.#faults[6].heal('host')
     if (state.wayOut === null) return
-    this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined, mtu: config.egress.mtu ?? uplinkMtu(host) })
+    // Docker's users set the MTU by creating that network.
+    const dockers = state.networks.list().filter(({ name }) => name === DOCKER_GATEWAY)
+    const mtu = config.egress.mtu ?? egressMtuOf({ mtu: uplinkMtu(host) }, dockers)
+    this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined, mtu })
   }
 
   plan(host: HostFacts, family: Family): HostPlan | null {

@@ -10,7 +10,8 @@ export async function ipv6Obstacle(host: Rtnetlink, mtu: number): Promise<string
     return 'IPv6 is disabled on this host; check net.ipv6.conf.all.disable_ipv6 and the kernel option ipv6.disable'
   }
   return mtu >= IPV6_MTU_MIN_OCTETS ? null
-    : `the MTU of the ingress network is ${mtu}, and IPv6 requires ${IPV6_MTU_MIN_OCTETS}; raise the MTU between the nodes`
+    : `the MTU of the ingress network is ${mtu}, and IPv6 requires ${IPV6_MTU_MIN_OCTETS}; raise the MTU between the nodes, `
+      + 'or recreate ingress if you gave it that MTU'
 }
 
 /** Whether clients other than the host itself can reach it over IPv6. */

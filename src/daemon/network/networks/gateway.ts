@@ -2,6 +2,7 @@
 import { ConflictError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
+import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import { leadOutsideByIpv6 } from '../endpoints/outside.ts'
@@ -14,8 +15,6 @@ type Parts = Needs<'state'>
 
 /** As Docker's docker_gwbridge, but ours. No other network may have the name. */
 const GATEWAY_NETWORK = 'tapmesh_gwbridge'
-/** It is found by this name, too, unless a network has it. */
-export const DOCKER_NAME = 'docker_gwbridge'
 const PREFIX6 = 64
 
 /** @param networks of the task */
@@ -68,7 +67,7 @@ function containerOf(state: Parts['state'], task: TaskRecord, wayOut: WayOutReco
 
 /** The gateway network when it is what `which` names: its name, its id, or twelve digits of it. */
 export function gatewayNetwork(parts: Parts, which: string): NetworkView | undefined {
-  const isDockers = which === DOCKER_NAME && !parts.state.networks.list().some(({ name }) => name === which)
+  const isDockers = which === DOCKER_GATEWAY && !parts.state.networks.list().some(({ name }) => name === which)
   return gatewayNetworks(parts).find(({ id, name }) =>
     name === which || isDockers
     || (which.length >= HOSTNAME_DIGITS && id.startsWith(which))

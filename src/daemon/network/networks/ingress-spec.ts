@@ -1,23 +1,33 @@
 // An ingress network that a user creates. Policies and every node know it as "ingress", so another name is an alias.
 import { ConflictError, UsageError } from '../../../base/errors.ts'
+import { Prefix } from '../../../base/ip.ts'
 import { INGRESS_NETWORK, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { checkNetworkName } from './gateway.ts'
 import type { NetworkSpec } from './views.ts'
 
 const ALIAS_LABEL = 'tapmesh.alias'
+/** Besides those of the nodes: the first, the last, the gateway, one VIP and one task. */
+const OTHER_ADDRESSES = 5
 
 export function ingressAliasOf({ labels, name }: Pick<NetworkSpec, 'labels' | 'name'>): string | undefined {
   return name === INGRESS_NETWORK ? labels[ALIAS_LABEL] : undefined
 }
 
-/** @throws ConflictError or UsageError */
-export function ingressSpecOf({ vni = VNI_INGRESS, ...spec }: NetworkSpec, isInCluster: boolean): NetworkSpec {
-  if (!isInCluster) {
+/** @param nodes of the cluster; 0 outside of one @throws ConflictError or UsageError */
+export function ingressSpecOf({ vni = VNI_INGRESS, ...spec }: NetworkSpec, nodes: number): NetworkSpec {
+  if (nodes === 0) {
     throw new ConflictError('the ingress network requires a cluster, and this node is not part of one; run '
       + '`tapmesh init` first')
   }
   if (vni !== VNI_INGRESS) throw new UsageError(`the ingress network always has the VNI ${VNI_INGRESS}; omit it`)
   if (spec.internal) throw new UsageError('the ingress network cannot be internal; omit --internal')
+  const size = Prefix.tryParse(spec.subnet ?? '')?.size
+  if (size !== undefined && size < nodes + OTHER_ADDRESSES) {
+    throw new UsageError(
+      `the subnet ${spec.subnet} is too small for the ingress network, which needs an address for each node, `
+        + 'and for each service and task with a published port; specify a larger one, such as a /24',
+    )
+  }
   if (spec.name === INGRESS_NETWORK) return spec
   checkNetworkName(spec.name)
   return { ...spec, name: INGRESS_NETWORK, labels: { ...spec.labels, [ALIAS_LABEL]: spec.name } }

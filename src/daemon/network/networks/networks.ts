@@ -80,7 +80,7 @@ export class Networks {
   async create(asked: NetworkSpec): Promise<NetworkView> {
     const ofHost = await this.#hostSubnets(asked)
     const { state } = this.#parts
-    const spec = asked.ingress === true ? ingressSpecOf(asked, state.link !== null) : asked
+    const spec = asked.ingress === true ? ingressSpecOf(asked, state.link === null ? 0 : Math.max(1, state.link.records.nodes.size)) : asked
     const warnings = [`the ingress network is always named "${spec.name}"; "${asked.name}" is an alias for it`]
     const cluster = this.#clusterOf(spec)
     if (cluster !== null) {

@@ -176,8 +176,10 @@ export class Attachments {
 export function checkAttachable(networks: Networks, which: string): void {
   const network = networks.find(which)
   if (network.attachable && !networks.view(network).ingress) return
-  throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it; `
-    + 'recreate it with --attachable, or with "attachable: true" in the stack file', { network: network.name })
+  const next = networks.view(network).ingress ? 'choose another network'
+    : 'recreate it with --attachable, or with "attachable: true" in the stack file'
+  throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it; ${next}`,
+    { network: network.name })
 }
 
 /** The IDs of the networks that a task has, or gets at its next start. */

@@ -81,7 +81,7 @@ function permissionFix({ state }: DoctorParts, { endpoint, task }: TaskPort, add
     return 'remove the address, or run the program as a tapmesh task with --permit-address'
   }
   const service = state.link?.records.services.get(task.service?.service ?? '')?.spec.name
-  const hint = '   # or specify a prefix that contains it'
+  const hint = '   # or specify a prefix, but not the whole subnet'
   if (service !== undefined) return `tapmesh service update --permit-address-add ${address} ${service}${hint}`
   if (task.container === undefined) return `run the task again with --permit-address ${address}${hint}`
   return `recreate the container with the label ${PERMITTED_LABEL}=${[...task.permittedAddresses ?? [],
