@@ -197,7 +197,8 @@ lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", 
   t.equal(await mtuOf('web'), 1500)
   for (const hop of hops) await lab.sh(NODE, `ip route del ${hop}`)
 
-  await lab.sh(NODE, 'ip link set eth0 mtu 1340')
+  await lab.sh(NODE, `ip link add unplugged up mtu 600 type veth peer unplugged-peer
+    ip route add default dev unplugged metric 9000; ip link set eth0 mtu 1340`)
   await untilMtu('web', 1340)
   t.equal((await lab.task(NODE, 'web')).wayOut?.mtu, 1340)
   t.equal(await mtuOf('narrow'), 1300)
@@ -210,7 +211,7 @@ lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", 
   await transfer('a VPN below the minimum of IPv6')
 
   await lab.sh(`${NODE}/narrow`, 'ip link set eth1 mtu 1000')
-  await lab.sh(NODE, 'ip link del vpn; ip link set eth0 mtu 1500')
+  await lab.sh(NODE, 'ip link del vpn; ip link del unplugged; ip link set eth0 mtu 1500')
   await untilMtu('web', 1500)
   await until('the route is as before', async () => !(await lab.sh(`${NODE}/web`, 'ip route')).includes('mtu'))
   const { device } = (await lab.task(NODE, 'narrow')).wayOut!
