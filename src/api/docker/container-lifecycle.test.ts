@@ -81,6 +81,19 @@ test('containers get their addresses back after a restart, a crash and a reboot'
   await check('reboot')
 })
 
+test('a container leaves the addresses that stopped containers have requested', async t => {
+  const { addresses, create, docker, run, status } = await addressLab(t)
+  const request = (name: string, IPv4Address: string) =>
+    create(name, {}, { NetworkingConfig: { EndpointsConfig: { near: { IPAMConfig: { IPv4Address } } } } })
+  await request('b', '10.8.0.2')
+  await run('a', { NetworkMode: 'near' })
+  t.deepEqual(await addresses('a'), [['10.8.0.3']])
+  await status('a/stop')
+  await request('c', '10.8.0.3')
+  for (const name of ['a', 'b', 'c']) await docker.post(`/containers/${name}/start`)
+  t.deepEqual(await addresses('a'), [['10.8.0.4']])
+})
+
 test('a container starts even if its address was taken', async t => {
   const { addresses, client, create, docker, run, status } = await addressLab(t)
   await run('a', { NetworkMode: 'near' })

@@ -235,9 +235,11 @@ export class Networks {
     }
     const { clock, state } = this.#parts
     const range = network.bridge?.ipRange
-    const remembered = new Set(state.tasks.list()
-      .flatMap(({ container }) => container?.networks.find(one => one.network === network.id)?.last?.address ?? []))
-    const address = pool.allocatePreferring(clock.nowMs(), wanted.last?.address, remembered,
+    const ofContainers = state.tasks.list()
+      .flatMap(({ container }) => container?.networks.find(one => one.network === network.id) ?? [])
+    const isRequested = ofContainers.some(one => one.address === wanted.last?.address)
+    const address = pool.allocatePreferring(clock.nowMs(), isRequested ? undefined : wanted.last?.address,
+      new Set(ofContainers.flatMap(one => one.address ?? one.last?.address ?? [])),
       range ? parsePrefix(range) : undefined)
     state.networks.update(network, { lastGiven: toUint32(pool.last) })
     return { address: address.toString(), lease: null }
