@@ -20,6 +20,7 @@ export const ROWS: readonly Row[] = [
   row('http64', 'HTTP 600 B, 64 connections', WEB, wrk('small', 64)),
   row('http4', 'HTTP 600 B, 4 connections', WEB, wrk('small', 4)),
   row('http-large', 'HTTP 100 kB, 16 connections', WEB, wrk('large', 16)),
+  row('http-new', 'HTTP 600 B, new connections', WEB, wrk('small', 32, '-H', 'Connection: close')),
   row('port64', 'HTTP 600 B, 64 connections, published port', PUBLISHED, wrk('small', 64)),
   row('port-large', 'HTTP 100 kB, 16 connections, published port', PUBLISHED, wrk('large', 16)),
   row('port-new', 'HTTP 600 B, new connections, published port', PUBLISHED,
