@@ -9,6 +9,7 @@ import { until } from '../harness/wait.ts'
 import { fieldsOf, TASKS } from './balancing.ts'
 import { ask, publish, untilPublished6, WEB } from './ingress-lab.ts'
 import { updateUnderLoad } from './rolling-update.ts'
+import { narrowPath } from './narrow-path.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: '3', timers: { reconcileSeconds: 3 },
   needs: { rawSocket: true, tools: ['curl', 'perl', 'ip', 'ss', 'nft', 'nginx', 'sysctl'] } })
@@ -43,9 +44,9 @@ lab.test('an IPv6 client reaches an IPv4-only nginx on every node during a rolli
 })
 
 lab.test('Packet Too Big reaches the task', async t => {
-  await lab.out('node1', 'ip', '-6', 'route', 'add', IPV6.client, 'dev', 'eth1', 'mtu', 'lock', '1300')
+  const restore = await narrowPath(lab, 'node1', IPV6.client, 1300)
   t.equal((await curl(lab, 'client', `http://${hostOf('node1')}:8080/large`)).length, LARGE_BYTES)
-  await lab.out('node1', 'ip', '-6', 'route', 'del', IPV6.client, 'dev', 'eth1')
+  await restore()
 })
 
 lab.test('a port survives restarts of the daemon, and a stop removes its route', async t => {

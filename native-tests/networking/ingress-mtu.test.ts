@@ -11,6 +11,7 @@ import { curl } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { TASKS } from './balancing.ts'
 import { addressOf, ingressAddressOf, linksOf, publish } from './ingress-lab.ts'
+import { narrowPath } from './narrow-path.ts'
 
 const OCTETS = 100_000
 const NARROW = 1400
@@ -35,13 +36,13 @@ async function untilMeasured(): Promise<void> {
 lab.test('of a path to a client that is narrower than the tunnels tasks hear', async t => {
   await publish(lab, { name: 'wide', replicas: TASKS, ports: BOTH_MODES, command: streamServer(80) })
   const node = 'node1'
-  await lab.out(node, 'ip', 'route', 'add', '192.168.56.1/32', 'dev', 'eth1', 'mtu', 'lock', '1200')
+  const restore = await narrowPath(lab, node, '192.168.56.1', 1200)
   for (const port of [8083, 8084]) {
     const sums = await Promise.all(Array.from({ length: TASKS }, () =>
       download(lab, 'client', `http://${addressOf(node)}:${port}`, OCTETS)))
     t.same(new Set(sums), new Set([streamHash(OCTETS)]), `port ${port}`)
   }
-  await lab.out(node, 'ip', 'route', 'del', '192.168.56.1/32', 'dev', 'eth1')
+  await restore()
   await undeploy(lab, 'wide')
 })
 

@@ -7,6 +7,7 @@ import { download, streamHash, streamServer, upload } from '../harness/stream-se
 import { type Tcpdump, tcpdump } from '../harness/tcpdump.ts'
 import { until } from '../harness/wait.ts'
 import { ingressAddressOf, type Link, linksOf, publish, untilPublished6 } from './ingress-lab.ts'
+import { narrowPath } from './narrow-path.ts'
 
 const BYTES = 5_000_000
 const NARROW = 1400
@@ -117,10 +118,10 @@ lab.test(`5 MB pass in both directions when the path to the client is narrowed t
   const own = (await ingressLink()).addr_info.find(({ family }) => family === 'inet')!.local
   for (const node of lab.nodes) {
     await lab.sh(task, 'ip -4 route flush cache && ip -6 route flush cache')
-    await lab.sh(node, `ip -6 route add ${CLIENT}/128 dev eth1 mtu lock ${NARROW}`)
+    const restore = await narrowPath(lab, node, CLIENT, NARROW)
     await exchangeStreams(t, node, BYTES)
     t.match(await lab.sh(task, `ip route get ${await ingressAddressOf(lab, node)} from ${own}`), `mtu ${NARROW - 20}`)
     for (const port of [TRANSLATED, PRESERVED]) t.match(await ask(node, port, 10, 20_000), ' 10 20000', `${node}:${port}`)
-    await lab.sh(node, `ip -6 route del ${CLIENT}/128 dev eth1`)
+    await restore()
   }
 })
