@@ -155,6 +155,7 @@ const ENTRIES: Readonly<Record<string, unknown>> = {
   networksRemove: 'other',
   nodes: 'self',
   peers: { service: 'a#' },
+  permittedAddresses: '10.9.0.1',
   placementPrefs: 'spread=node.labels.a#',
   ports: { target: 80 },
   portsRemove: { target: 1 },
