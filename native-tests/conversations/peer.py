@@ -26,7 +26,7 @@ control = socket.socket(socket.AF_UNIX)
 control_lock = allocate_lock()
 
 
-def tell(**message):
+def report(**message):
     with control_lock:
         control.sendall(json.dumps(message).encode() + b'\n')
 
@@ -74,9 +74,9 @@ def receive_datagrams(key, udp):
                     head, _, body = data.partition(b'\n')
                     udp.sendmsg([response_to(head, body, source)], destination, 0, source)
                 elif data:
-                    tell(event='datagram', key=key, source=dict(address=source[0], port=source[1]), **parse_response(data))
+                    report(event='datagram', key=key, source=dict(address=source[0], port=source[1]), **parse_response(data))
             except OSError as error:
-                tell(event='error', key=key, error=errno.errorcode[error.errno])
+                report(event='error', key=key, error=errno.errorcode[error.errno])
 
 
 def wait(key, events):
@@ -87,7 +87,7 @@ def wait(key, events):
     while not poll.poll(POLL_MS):
         count = tcp.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)[TCPI_RETRANSMITS]
         if count > reported:
-            tell(event='retransmission', key=key, count=count)
+            report(event='retransmission', key=key, count=count)
         reported = count
 
 
@@ -170,9 +170,9 @@ def do_crash():
 
 def run(call, action, **arguments):
     try:
-        tell(call=call, result=globals()[f'do_{action}'](**arguments))
+        report(call=call, result=globals()[f'do_{action}'](**arguments))
     except Exception as error:
-        tell(call=call, error=errno.errorcode.get(getattr(error, 'errno', None), repr(error)))
+        report(call=call, error=errno.errorcode.get(getattr(error, 'errno', None), repr(error)))
 
 
 def own_addresses():
@@ -195,7 +195,7 @@ if group == host:
     # A node's route to its tasks has another source address than the one that they call.
     sockets['server4'].setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
     sockets['server6'].setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
-tell(name=name, group=group, host=host, addresses=list(own_addresses()))
+report(name=name, group=group, host=host, addresses=list(own_addresses()))
 for line in control.makefile():
     command = json.loads(line)
     if command['action'] in ('exchange', 'finish'):

@@ -20,6 +20,7 @@ import { WAITING_OCTETS_MAX } from '../../../src/path/faults/waiting.ts'
 import { AGEING_SECONDS, FDB_NETWORK_MAX, LEARNED_MAX } from '../../../src/path/fdb/fdb.ts'
 import { MEMBERS_MAX } from '../../../src/path/fib/image.ts'
 import { SERVICES_MAX } from '../../../src/path/fib/services.ts'
+import { PORT_TRIES } from '../../../src/path/lb/relayed.ts'
 import { PORT_TRIES_MAX } from '../../../src/path/lb/source-port.ts'
 import { TURNS_MAX } from '../../../src/path/lb/round-robin.ts'
 import { ICMP_PER_SECOND } from '../../../src/path/plane.ts'
@@ -59,7 +60,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['VIPs and backends on a node', `${count(SERVICES_MAX)} and ${count(BACKENDS_MAX)}`, OMITTED],
   ['Fragmented datagrams in flight through VIPs', `${count(FRAGMENTS_MAX)}, for ${seconds(FRAGMENT_SECONDS)} each`,
     'Drop `vip_fragment`.'],
-  ['Source ports tried for a new flow', count(PORT_TRIES_MAX), 'Drop `vip_ports`.'],
+  ['Source ports tried for a new flow', `${count(PORT_TRIES_MAX)}; ${count(PORT_TRIES)} on the backend's node with \`source=preserve\``, 'Drop `vip_ports`.'],
   ['Length of a `wrr` round', count(TURNS_MAX), 'Weights are rounded.'],
   ['Replay window of an encrypted network', `${count(REPLAY_WINDOW_RECORDS)} records`, 'Drop `sealed_replayed`.'],
   ['Replay windows kept across a restart', `${count(LEDGER_DOUBLES - FIRST_MARK)}; one per key, peer and lane`,

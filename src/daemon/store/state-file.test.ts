@@ -228,5 +228,9 @@ test('older releases refuse the file exactly while a task with options of featur
   t.is(formatAfter(file => file.commit('tasks', task.id, { ...task, state: 'exited' })), 1)
   t.is(formatAfter(file => file.commit('tasks', task.id, { ...OLD_TASK, devices: ['/dev/fuse'] })), 2)
   t.throws(() => open(directory).file.export(), { message: /cannot adopt these tasks: web;/ })
+  const permitted = { ...OLD_TASK, permittedAddresses: ['10.0.1.200'] }
+  t.is(formatAfter(file => file.commit('tasks', task.id, permitted)), 3, 'an option of level 5 excludes level 4 too')
+  t.is(formatAfter(() => {}), 3)
+  t.is(formatAfter(file => file.commit('tasks', task.id, task)), 2)
   t.is(formatAfter(file => file.note('tasks', task.id, undefined)), 1)
 })

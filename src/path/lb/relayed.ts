@@ -19,7 +19,7 @@ import { destinationKey, findByReply, kindOf, quotedPorts, quotedTransport, setP
 import { candidatePorts } from './source-port.ts'
 
 /** A flow is found by trying its possible ports in turn, so there are few. */
-const PORT_TRIES = 5
+export const PORT_TRIES = 5
 
 /**
  * plane.frame comes from the node frame.sourceStation, with the address of a client. Returns false if it needs another

@@ -7,8 +7,8 @@ import { type RouteMessage, type RouteScan, RTPROT_BOOT, RTPROT_STATIC, scanRout
 import { isRoutedTable } from './names.ts'
 
 /** A smaller table is read every time. */
-export const CACHED_ROUTES_MIN = 1000
-export const CACHE_MS_PER_ROUTE = 10
+const CACHED_ROUTES_MIN = 1000
+const CACHE_MS_PER_ROUTE = 10
 
 /**
  * A result is dropped early when a default route, an interface's own subnet or one of tapmesh's routes changes, when
