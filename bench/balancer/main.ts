@@ -11,7 +11,7 @@ import {
 } from './report.ts'
 import { compile } from '../common/compile.ts'
 import { type Call, openMany, sendBulk } from './connect.ts'
-import { closeOnSignals, enter, pick, roundsOf } from '../common/entry.ts'
+import { closeOnSignals, enter, pick, roundsOf } from '../common/runner.ts'
 import { BenchError, fileIn, type Hosts, openHosts, waitUntil } from '../common/hosts.ts'
 import { takeLock } from '../common/lock.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'

@@ -5,7 +5,7 @@ import { ROOT } from '../../scripts/test.d/program.ts'
 import { failuresText, resultLine, totals } from '../../scripts/test.d/report.ts'
 import type { Result } from '../../scripts/test.d/tap.ts'
 import { AbsentError, UsageError } from '../../src/base/errors.ts'
-import { enter } from '../common/entry.ts'
+import { enter } from '../common/runner.ts'
 import { takeLock } from '../common/lock.ts'
 
 const CHECK_TIMEOUT_SECONDS = 1500

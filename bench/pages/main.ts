@@ -1,5 +1,5 @@
 // Entry of bench/report: regenerates the result pages without measuring.
-import { enter } from '../common/entry.ts'
+import { enter } from '../common/runner.ts'
 import { writePages } from './pages.ts'
 
 await enter('bench/report', async () => {
