@@ -1,7 +1,6 @@
 // How long the packet path takes to find a flow, by both of its keys, in a table that is nearly
 // full: 200,000 flows, asked in random order, and as many that are not there.
 import { mkdtempSync, rmSync } from 'node:fs'
-import { parseArgs } from 'node:util'
 import { systemClock } from '../../src/base/clock.ts'
 import { makeRandom } from '../../src/base/prng.ts'
 import {
@@ -13,6 +12,8 @@ import {
   enterFlow, findForward, findReply, type Flows, makeFlows, NO_FLOW, takeRow,
 } from '../../src/path/conntrack/table.ts'
 import { makeCounters } from '../../src/path/counters.ts'
+import { pick, runCommand } from '../common/runner.ts'
+import { median } from '../common/statistics.ts'
 
 const FLOWS = 200_000
 const KIND = 17 << 24 | 4097
@@ -21,18 +22,21 @@ const BACKEND = 0x0a000109
 const ROUNDS = 50
 const SEED = 0x5eed
 
-const { values } = parseArgs({ options: {
-  json: { type: 'boolean', default: false },
-  /** "file", as the daemon has it, or "private", in huge pages */
-  memory: { type: 'string', default: 'file' },
-} })
+const COMMAND = {
+  name: 'bench/flows',
+  summary: `measure the CPU time of a lookup among ${FLOWS} flows.`,
+  options: {
+    memory: { value: 'KIND', help: '"file", as in the daemon (default), or "private", in huge pages' },
+    json: { help: 'print JSON instead of a table' },
+  },
+} as const
 
 /** Flow `n`: of one of 200 clients, from a port of its own. */
 const clientOf = (n: number): number => 0x0a000200 + n % 200
 const portOf = (n: number): number => 10_000 + Math.floor(n / 200)
 
-function makeTable(): Flows {
-  const directory = values.memory === 'file' ? mkdtempSync('/dev/shm/tapmesh-flows-') : null
+function makeTable(memory: string): Flows {
+  const directory = memory === 'file' ? mkdtempSync('/dev/shm/tapmesh-flows-') : null
   const { capacity, memories } = openFlowStore({ directory, workers: 1, senders: 1, flowsMax: FLOWS_DEFAULT, seed: SEED,
     nowMs: 0, monotonicOffsetMs: 0, clock: systemClock, onWarning: console.error })
   if (directory !== null) rmSync(directory, { recursive: true })
@@ -63,13 +67,8 @@ function measure(asked: Int32Array, find: (n: number) => number, found: boolean)
   return (user + system) * 1000 / asked.length
 }
 
-/** The middle one, and the least: on a busy machine others push our rows out of its caches. */
-function middleAndLeast(values: readonly number[]): [number, number] {
-  const sorted = values.toSorted((a, b) => a - b)
-  return [sorted[sorted.length >> 1]!, sorted[0]!]
-}
-
-const flows = makeTable()
+await runCommand(COMMAND, async values => {
+const flows = makeTable(pick('memory', values.memory ?? 'file', ['file', 'private'], String))
 const random = makeRandom(1)
 const asked = Int32Array.from({ length: FLOWS }, () => random() % FLOWS)
 const kinds: [name: string, find: (n: number) => number, found: boolean][] = [
@@ -80,8 +79,11 @@ const kinds: [name: string, find: (n: number) => number, found: boolean][] = [
   // What any look-up must do, and what the machine takes for that alone.
   ['one memory read', n => flows.own.rows[((1 + n) << FLOW_SHIFT) + FLOW_KIND]!, true],
 ]
-const report = Object.fromEntries(kinds.map(([name, find, found]) =>
-  [name, middleAndLeast(Array.from({ length: ROUNDS }, () => measure(asked, find, found)))] as const))
+const report = Object.fromEntries(kinds.map(([name, find, found]) => {
+const times = Array.from({ length: ROUNDS }, () => measure(asked, find, found))
+// The minimum too, because on a busy machine other processes evict the rows from the caches.
+return [name, [median(times), Math.min(...times)]] as const
+}))
 if (values.json) console.log(JSON.stringify(report))
 else {
   console.log(`CPU time per lookup among ${FLOWS} flows in random order, in ns`)
@@ -90,3 +92,5 @@ else {
     console.log(name.padEnd(20), ...ns.map(one => one.toFixed(1).padStart(6)))
   }
 }
+return 0
+})

@@ -2,7 +2,6 @@
 // kernel's own VXLAN device. Words of the command line -> rounds -> report.
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseArgs } from 'node:util'
 import { tapmeshBalancer } from './tapmesh.ts'
 import { type Balancer, direct, haproxy, nftables, type Way, WAYS } from './balancers.ts'
 import {
@@ -11,11 +10,12 @@ import {
 } from './report.ts'
 import { compile } from '../common/compile.ts'
 import { type Call, openMany, sendBulk } from './connect.ts'
-import { closeOnSignals, enter, pick, roundsOf } from '../common/runner.ts'
+import { closeOnSignals, roundsOf, runCommand, select } from '../common/runner.ts'
 import { BenchError, fileIn, type Hosts, openHosts, waitUntil } from '../common/hosts.ts'
 import { takeLock } from '../common/lock.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'
 import { leastDisturbed } from '../common/quiet.ts'
+import { takeTurns } from '../common/turns.ts'
 import { writePages } from '../pages/pages.ts'
 import { leaveUnpaced } from '../tunnel/subjects.ts'
 
@@ -40,40 +40,20 @@ const EFFORTS: Readonly<Record<'full' | 'quick' | 'smoke', Effort>> = {
   smoke: { rounds: 1, manySeconds: 0.5, bulkSeconds: 0.3, warmSeconds: 0.2, repeatsMax: 0 },
 }
 
-const HELP = `bench/balance: compare tapmesh's load balancing with nftables and HAProxy.
-
-Usage: bench/balance [options]
-
-  -q, --quick            one round, about a minute and a half
-      --smoke            check that each balancer gives plausible values (under a minute)
-  -n, --rounds N         number of rounds (default 5)
-  -w, --ways LIST        paths to measure: any of ${WAYS.join(', ')}
-  -p, --subjects LIST    any of ${BALANCERS.map(({ name }) => name).join(', ')}
-      --json             print JSON instead of tables
-      --write            update bench/BALANCE.md and bench/results/balance-latest.json
-  -h, --help
-
-Example: bench/balance --quick -w vip -p nftables,tapmesh
-`
-
-function readOptions(words: readonly string[]) {
-  const { values } = parseArgs({
-    args: [...words],
-    options: {
-      quick: { type: 'boolean', short: 'q' }, smoke: { type: 'boolean' },
-      rounds: { type: 'string', short: 'n' }, ways: { type: 'string', short: 'w' },
-      subjects: { type: 'string', short: 'p' }, json: { type: 'boolean', default: false },
-      write: { type: 'boolean', default: false }, help: { type: 'boolean', short: 'h' },
-    },
-  })
-  const mode = values.smoke ? 'smoke' : values.quick ? 'quick' : 'full'
-  const effort = { ...EFFORTS[mode], rounds: roundsOf(values.rounds, EFFORTS[mode].rounds) }
-  const ways = values.ways?.split(',').map(word => pick('path', word, WAYS, way => way)) ?? WAYS
-  const balancers = values.subjects?.split(',')
-    .map(word => pick('subject', word, BALANCERS, ({ name }) => name)) ?? BALANCERS
-  const { json, write, help = false } = values
-  return { mode, effort, ways, balancers, json, write, help } as const
-}
+const COMMAND = {
+  name: 'bench/balance',
+  summary: "compare tapmesh's load balancing with nftables and HAProxy.",
+  options: {
+    quick: { short: 'q', help: 'one round, about a minute and a half' },
+    smoke: { help: 'check that each balancer gives plausible values (under a minute)' },
+    rounds: { short: 'n', value: 'N', help: 'number of rounds (default 5)' },
+    ways: { short: 'w', value: 'LIST', help: `paths to measure: any of ${WAYS.join(', ')}` },
+    subjects: { short: 'p', value: 'LIST', help: `any of ${BALANCERS.map(({ name }) => name).join(', ')}` },
+    json: { help: 'print JSON instead of tables' },
+    write: { help: 'update bench/BALANCE.md and bench/results/balance-latest.json' },
+  },
+  notes: 'Example: bench/balance --quick -w vip -p nftables,tapmesh',
+} as const
 
 class Rounds {
   readonly samples: BalanceSample[] = []
@@ -87,15 +67,10 @@ class Rounds {
     this.#effort = effort
   }
 
-  /** Balancers take turns, and the first one changes from round to round. */
   async measure(ways: readonly Way[], balancers: readonly Balancer[]): Promise<void> {
-    for (let round = 0; round < this.#effort.rounds; round++) {
-      for (const way of ways) {
-        const here = balancers.filter(balancer => balancer.ways.includes(way))
-        for (let turn = 0; turn < here.length; turn++) {
-          await this.#visit(way, here[(turn + round) % here.length]!, round)
-        }
-      }
+    for (const way of ways) {
+      const here = balancers.filter(balancer => balancer.ways.includes(way))
+      await takeTurns(here, this.#effort.rounds, (balancer, round) => this.#visit(way, balancer, round))
     }
   }
 
@@ -189,12 +164,11 @@ function store(report: BalanceReport, write: boolean): void {
   writePages()
 }
 
-async function main(): Promise<number> {
-  const { mode, effort, ways, balancers, json, write, help } = readOptions(process.argv.slice(2))
-  if (help) {
-    process.stdout.write(HELP)
-    return 0
-  }
+await runCommand(COMMAND, async ({ json, write, ...values }) => {
+  const mode = values.smoke ? 'smoke' : values.quick ? 'quick' : 'full'
+  const effort = { ...EFFORTS[mode], rounds: roundsOf(values.rounds, EFFORTS[mode].rounds) }
+  const ways = select('path', values.ways, WAYS, String)
+  const balancers = select('subject', values.subjects, BALANCERS, ({ name }) => name)
   checkMachine(balancers)
   await compile('balancer/connect')
   const loadBefore = loadNow()
@@ -217,6 +191,4 @@ async function main(): Promise<number> {
   for (const fault of faults) process.stderr.write(`bench/balance: ${fault}\n`)
   if (mode === 'smoke' && faults.length === 0) process.stderr.write('smoke: all values are plausible\n')
   return faults.length === 0 ? 0 : 1
-}
-
-await enter('bench/balance', main)
+})

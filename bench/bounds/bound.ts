@@ -17,7 +17,3 @@ export async function durationMs(action: () => unknown): Promise<number> {
   await action()
   return performance.now() - startMs
 }
-
-export function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN
-}

@@ -5,7 +5,8 @@ import { stateOf, tokenOf, untilEqual, untilWhole } from '../../native-tests/har
 import { useLab } from '../../native-tests/harness/lab.ts'
 import { untilReached } from '../../native-tests/harness/traffic.ts'
 import { until } from '../../native-tests/harness/wait.ts'
-import { checkBound, durationMs, median } from './bound.ts'
+import { median } from '../common/statistics.ts'
+import { checkBound, durationMs } from './bound.ts'
 
 const ROUNDS = 3
 const CHANGES = 20

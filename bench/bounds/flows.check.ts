@@ -13,6 +13,8 @@ const lab = useLab({ nodes: 2, peers: 'cluster', timers: false, needs: { tools: 
 const RATIOS_MIN = { 'TCP throughput': 0.95, 'new connections': 0.85 }
 const WAYS = (process.env['WAYS'] ?? 'direct,VIP,published,egress').split(',')
 const LEASE_SECONDS = 2
+/** A turn must include a poll, and the lease must expire before each turn without one. */
+const PACE = { turns: 7, seconds: 1 }
 const targets: Record<string, string> = { published: FAMILIES[0].ofNode('node1'), egress: FAMILIES[0].client }
 let poller: NodeJS.Timeout | undefined
 
@@ -38,13 +40,14 @@ for (const way of WAYS) {
   for (const { measure, name, unit } of LOADS) {
     lab.test(`${name}, ${way}`, async t => {
       let isSeen = false
-      const under = (isWanted: boolean) => async () => {
+      const under = (isWanted: boolean) => async (seconds: number) => {
         await watch(isWanted)
-        const value = await measure(lab, targets[way], way === 'published' ? 'client' : CLIENT)
+        const value = await measure(lab, targets[way], seconds, way === 'published' ? 'client' : CLIENT)
         if (isWanted) isSeen ||= (await poll()).flows.some(({ verdict }) => verdict === 'answered')
         return value
       }
-      await compare(t, `${name}, ${way}, watched / not`, { min: RATIOS_MIN[name], unit }, under(true), under(false))
+      await compare(t, `${name}, ${way}, watched / not`, { min: RATIOS_MIN[name], unit, ...PACE }, under(true),
+        under(false))
       await watch(false)
       t.ok(isSeen, 'the watcher saw the traffic')
     })

@@ -15,6 +15,6 @@ lab.test('a client, and a service on the other node', async () => {
 for (const way of ['direct', 'VIP'] as const) {
   for (const { measure, name, unit } of LOADS) {
     lab.test(`${name}, ${way}`, t => compare(t, `${name}, ${way}, IPv6 / IPv4`, { min: RATIO_MIN, unit },
-      () => measure(lab, ipv6Of(NETWORK, targets[way])!), () => measure(lab, targets[way])))
+      seconds => measure(lab, ipv6Of(NETWORK, targets[way])!, seconds), seconds => measure(lab, targets[way], seconds)))
   }
 }

@@ -8,7 +8,8 @@ import { translatePolicy } from '../../src/api/kubernetes/policy/translate.ts'
 import { Turns } from '../../src/base/turns.ts'
 import { KUBERNETES_CHANGES_MAX, type KubernetesChange } from '../../src/cluster/policy/kubernetes.ts'
 import { POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from '../../src/cluster/policy/pods.ts'
-import { checkBound, durationMs, median } from './bound.ts'
+import { median } from '../common/statistics.ts'
+import { checkBound, durationMs } from './bound.ts'
 
 const PODS = Number(process.env['PODS'] ?? 1000)
 const LOCAL_PODS = Math.round(PODS * 0.11)

@@ -5,18 +5,25 @@ import { ROOT } from '../../scripts/test.d/program.ts'
 import { failuresText, resultLine, totals } from '../../scripts/test.d/report.ts'
 import type { Result } from '../../scripts/test.d/tap.ts'
 import { AbsentError, UsageError } from '../../src/base/errors.ts'
-import { enter } from '../common/runner.ts'
+import { runCommand } from '../common/runner.ts'
 import { takeLock } from '../common/lock.ts'
 
 const CHECK_TIMEOUT_SECONDS = 1500
 const MEASURED = /(?<=^# measured ).*/gm
 
-async function main(): Promise<number> {
-  const filters = process.argv.slice(2)
+const COMMAND = {
+  name: 'bench/run --check',
+  summary: 'check the latency and throughput bounds in bench/bounds.',
+  operands: '[FILE…]',
+  options: {},
+  notes: 'FILE is any part of a file name. Without one, all files run.',
+} as const
+
+await runCommand(COMMAND, async (_, filters) => {
   const all = globSync('bench/bounds/*.check.ts', { cwd: ROOT }).sort()
   const unmatched = filters.find(filter => !all.some(file => file.includes(filter)))
   if (unmatched !== undefined) {
-    throw new UsageError(`no file in bench/bounds matches "${unmatched}"; see bench/run --help`)
+    throw new UsageError(`no file in bench/bounds matches "${unmatched}"; see bench/run --check --help`)
   }
   if (process.getuid?.() !== 0) throw new AbsentError('the checks create network namespaces; run them with sudo')
   const unlock = await takeLock()
@@ -36,6 +43,4 @@ async function main(): Promise<number> {
   if (failed.length > 0) console.log(failuresText(failed))
   console.log(`\n${totals(results)}`)
   return failed.length > 0 ? 1 : 0
-}
-
-await enter('bench/run', main)
+})

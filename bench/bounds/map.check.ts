@@ -4,6 +4,7 @@ import t from 'tap'
 import { lacking } from '../../native-tests/harness/needs.ts'
 import { openMap, serveMap } from '../../native-tests/observability/map-page.ts'
 import { makeLargeMap } from '../../src/api/ui/map.test-kit.ts'
+import { median } from '../common/statistics.ts'
 import { checkBound } from './bound.ts'
 
 const ROUNDS = 11
@@ -16,8 +17,6 @@ const ACTIONS: readonly Readonly<{ name: string; maxMs: number; key?: string; qu
   { name: 'focus on a stack', maxMs: 200, query: 'stack=shop' },
   { name: 'back to the whole map', maxMs: 200, query: '' },
 ]
-
-const median = (all: readonly number[]): number => all.toSorted((a, b) => a - b)[all.length >> 1]!
 
 void t.test('a large service map', { skip: lacking({ tools: ['chromium'] }), timeout: 600_000 }, async t => {
   const { browser, close, url } = await serveMap(makeLargeMap())

@@ -13,7 +13,8 @@ import { useLab } from '../../native-tests/harness/lab.ts'
 import { PER_SECOND } from '../../native-tests/harness/request-load.ts'
 import { iperf } from '../../native-tests/harness/traffic.ts'
 import { until } from '../../native-tests/harness/wait.ts'
-import { checkBound, durationMs, median } from './bound.ts'
+import { median } from '../common/statistics.ts'
+import { checkBound, durationMs } from './bound.ts'
 
 const CHANGES = 9
 const QUERIES = 20

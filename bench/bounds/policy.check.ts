@@ -3,13 +3,14 @@
 import type { PolicyRule, TaskSelector } from '../../src/cluster/policy/spec.ts'
 import { useLab } from '../../native-tests/harness/lab.ts'
 import { PORT } from '../balancer/connect.ts'
-import { median } from './bound.ts'
+import { median } from '../common/statistics.ts'
 import { compare, createServer, LOADS } from './load.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', timers: false, needs: { tools: ['cc', 'ss', 'ping'] } })
 const RULES = 1000
 /** The daemons collect the garbage of a change up to several seconds later. A median leaves those seconds out. */
 const SAMPLES = 5
+const PACE = { turns: 7, seconds: 5 }
 const RATIOS_MIN = { 'TCP throughput': 0.95, 'new connections': 0.85 }
 const EVERY_TASK: TaskSelector = { network: 'dual' }
 const SELECTION = process.env['SERVER_ONLY'] === '1' ? 'server' : 'both'
@@ -47,13 +48,13 @@ lab.test('the rules are enforced', async t => {
 
 for (const way of ['direct', 'VIP'] as const) {
   for (const { measure, name, unit } of LOADS) {
-    const under = (isWanted: boolean) => async () => {
+    const under = (isWanted: boolean) => async (seconds: number) => {
       if (isWanted !== isEnforced) await enforce(isWanted)
       const values: number[] = []
-      while (values.length < SAMPLES) values.push(await measure(lab, targets[way]))
+      while (values.length < SAMPLES) values.push(await measure(lab, targets[way], seconds / SAMPLES))
       return median(values)
     }
     lab.test(`${name}, ${way}`, t =>
-      compare(t, `${name}, ${way}, ${RULES} rules / no policy`, { min: RATIOS_MIN[name], unit }, under(true), under(false)))
+      compare(t, `${name}, ${way}, ${RULES} rules / no policy`, { min: RATIOS_MIN[name], unit, ...PACE }, under(true), under(false)))
   }
 }

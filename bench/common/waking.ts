@@ -2,6 +2,7 @@
 // a system call takes, and how long a thread that sleeps does not know that it is wanted.
 import { Worker } from 'node:worker_threads'
 import { close } from '../../src/kernel/syscalls.ts'
+import { median } from './statistics.ts'
 
 const CALLS = 20_000
 const CALL_ROUNDS = 5
@@ -49,7 +50,7 @@ export async function wakeMicros(): Promise<number> {
   }
   ask(turns, END)
   await ended
-  return Math.round(took.sort((a, b) => a - b)[WAKES / 2] ?? NaN)
+  return Math.round(median(took))
 }
 
 function ask(turns: Int32Array, turn: number): void {

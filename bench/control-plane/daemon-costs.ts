@@ -4,7 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { pushImage } from '../../native-tests/harness/images.ts'
 import { Lab } from '../../native-tests/harness/lab.ts'
 import { waitUntil } from '../common/hosts.ts'
-import { type Figures, type Measurement, median } from './measurement.ts'
+import { median } from '../common/statistics.ts'
+import type { Figures, Measurement } from './measurement.ts'
 
 const IDLE_SERVICES = 300
 const DEPLOYED_SERVICES = 200

@@ -5,7 +5,8 @@ import { Lab } from '../../native-tests/harness/lab.ts'
 import { listOrEmpty, readOrEmpty } from '../../src/base/read-file.ts'
 import { BenchError, waitUntil } from '../common/hosts.ts'
 import { proportionalBytes } from '../common/memory.ts'
-import { type Figures, type Measurement, median } from './measurement.ts'
+import { median } from '../common/statistics.ts'
+import type { Figures, Measurement } from './measurement.ts'
 import { asPackaged } from './start.ts'
 
 const TASKS_PER_NODE = 10

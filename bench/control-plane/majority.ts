@@ -8,7 +8,8 @@ import { Lab } from '../../native-tests/harness/lab.ts'
 import { untilConverged } from '../../native-tests/harness/services.ts'
 import { until } from '../../native-tests/harness/wait.ts'
 import { killNodeUntilMoved } from '../../native-tests/services/kill-node.ts'
-import { type Figures, type Measurement, median } from './measurement.ts'
+import { median } from '../common/statistics.ts'
+import type { Figures, Measurement } from './measurement.ts'
 import { asPackaged } from './start.ts'
 
 const DEPLOYED_SERVICES = 200

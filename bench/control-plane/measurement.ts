@@ -15,8 +15,3 @@ export type Measurement = Readonly<{
   /** Given the medians of this tree and, with --against, of the other one. */
   targets: (own: Figures, other: Figures | undefined) => Readonly<{ what: string; value: number; max: number }>[]
 }>
-
-export function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b)
-  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2
-}

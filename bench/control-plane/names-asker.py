@@ -1,6 +1,6 @@
 # Looks a name up at a steady rate. usage: names-asker.py NAME PER_SECOND SECONDS
-# Prints how many were asked and answered, and how long an answer took.
-import selectors, socket, struct, sys, time
+# Prints JSON: the number of queries, and the microseconds until each response.
+import json, selectors, socket, struct, sys, time
 
 name, rate, seconds = sys.argv[1], float(sys.argv[2]), float(sys.argv[3])
 labels = b''.join(bytes([len(part)]) + part.encode() for part in name.split('.')) + b'\0'
@@ -24,6 +24,4 @@ while (now := time.monotonic()) < began + seconds + 1:
         except BlockingIOError:
             break
         took.append(time.monotonic() - sent.pop(struct.unpack('>H', octets[:2])[0]))
-took.sort()
-print(f'         {asked} queries, {len(took)} responses, p50 {took[len(took) // 2] * 1e6:.0f} us, '
-      f'p99 {took[len(took) * 99 // 100] * 1e6:.0f} us')
+print(json.dumps({'queries': asked, 'timesUs': [round(one * 1e6) for one in took]}))

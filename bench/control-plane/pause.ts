@@ -8,7 +8,8 @@ import { Lab } from '../../native-tests/harness/lab.ts'
 import { FLOW_PEER } from '../../native-tests/harness/open-flows.ts'
 import type { Running } from '../../native-tests/harness/running.ts'
 import { until } from '../../native-tests/harness/wait.ts'
-import { type Figures, type Measurement, median } from './measurement.ts'
+import { median } from '../common/statistics.ts'
+import type { Figures, Measurement } from './measurement.ts'
 import { asPackaged } from './start.ts'
 
 const RESTARTS = 7

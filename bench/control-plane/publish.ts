@@ -1,14 +1,10 @@
 // How long a change of the cluster's tables takes to rule packets: from rows in the main thread to
 // the first datagram that the packet worker judges by them.
 //
-//   bench/publish [--rounds 500] [--rows 100,1000,10000] [--json]
-//
 // A real packet worker listens on a loopback address. In each round one endpoint moves from another
 // VTEP to the one that sends, or back, and a datagram from it is sent again and again
 // until the worker's verdict changes. The time is taken where the tables are made, so it holds all:
 // decoding the rows, editing the tables, handing over, waking up, and the datagram's own way.
-import { parseArgs } from 'node:util'
-import { UsageError } from '../../src/base/errors.ts'
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../src/base/text.ts'
 import { PacketWorker } from '../../src/daemon/network/workers/packet-worker.ts'
 import { makeArena } from '../../src/kernel/io/arena.ts'
@@ -22,6 +18,8 @@ import { makeTraffic } from '../../src/path/traffic.ts'
 import { writeEtherHeader } from '../../src/wire/ether.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../../src/wire/vxlan.ts'
 import { takeLock } from '../common/lock.ts'
+import { integerOf, runCommand } from '../common/runner.ts'
+import { quantile } from '../common/statistics.ts'
 import { applyRow, makeForwardingNode, networkRecord, nodeRow, type Row } from './forwarding-node.ts'
 
 const WORKER = '127.0.83.1'
@@ -37,6 +35,17 @@ const LATE_MS = 50
 const WARM_UP_ROUNDS = 50
 const FLOWS = 1024
 const ROUNDS_MAX = 100_000
+const ROWS_MAX = 60_000
+
+const COMMAND = {
+  name: 'bench/publish',
+  summary: 'measure how long a changed endpoint takes to reach the packet worker.',
+  options: {
+    rounds: { value: 'N', help: 'number of changes (default 500)' },
+    rows: { value: 'LIST', help: 'numbers of endpoints (default 100,1000,10000)' },
+    json: { help: 'print JSON instead of a table' },
+  },
+} as const
 
 type Round = { editedMs: number; adoptedMs: number; packetMs: number }
 
@@ -141,11 +150,6 @@ function measure(bench: Bench, rowCount: number, rounds: number): Round[] {
   return results
 }
 
-function quantile(values: readonly number[], share: number): number {
-  const sorted = values.toSorted((a, b) => a - b)
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))]!
-}
-
 function reportOf(results: readonly Round[]): Record<string, string> {
   const of = (key: keyof Round) => {
     const values = results.map(one => one[key]).filter(value => !Number.isNaN(value))
@@ -154,21 +158,10 @@ function reportOf(results: readonly Round[]): Record<string, string> {
   return { edited: of('editedMs'), adopted: of('adoptedMs'), 'first packet': of('packetMs') }
 }
 
-function readWords(): { rounds: number; rows: number[]; json: boolean } {
-  const { values } = parseArgs({ options: { rounds: { type: 'string' }, rows: { type: 'string' },
-    json: { type: 'boolean' } } })
-  const rounds = Number(values.rounds ?? 500)
-  const rows = (values.rows ?? '100,1000,10000').split(',').map(Number).sort((a, b) => a - b)
-  if (!Number.isInteger(rounds) || rounds < 1 || rounds > ROUNDS_MAX) {
-    throw new UsageError(`--rounds ${values.rounds}: must be an integer from 1 to ${ROUNDS_MAX}`)
-  }
-  if (!rows.every(count => Number.isInteger(count) && count >= NODES && count <= 60_000)) {
-    throw new UsageError(`--rows ${values.rows}: must be comma-separated integers from ${NODES} to 60000`)
-  }
-  return { rounds, rows, json: values.json ?? false }
-}
-
-const { rounds, rows, json } = readWords()
+await runCommand(COMMAND, async ({ json, ...values }) => {
+const rounds = integerOf('--rounds', values.rounds, 500, ROUNDS_MAX)
+const rows = (values.rows ?? '100,1000,10000').split(',').map(text => integerOf('--rows', text, NaN, ROWS_MAX, NODES))
+.sort((a, b) => a - b)
 const giveBack = await takeLock()
 const sockets = openSockets(WORKER, PORT)
 const bench = new Bench(await PacketWorker.start({ sockets, spinMicros: 20, nice: 0,
@@ -189,3 +182,5 @@ try {
   closeUnderlay(sockets)
   await giveBack()
 }
+return 0
+})

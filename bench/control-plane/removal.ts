@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Lab } from '../../native-tests/harness/lab.ts'
 import { exec } from '../../src/base/exec.ts'
 import { BenchError } from '../common/hosts.ts'
-import { quantile } from '../tunnel/ratios.ts'
+import { median, quantile } from '../common/statistics.ts'
 import { procOf, residentMegabytes } from './daemon-costs.ts'
 import type { Figures, Measurement } from './measurement.ts'
 
@@ -57,8 +57,8 @@ async function measure(lab: Lab, scaled: (size: number) => number): Promise<Figu
   const peakKibibytes = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`${procOf(lab, NODE)}/status`, 'utf8'))![1])
   return {
     removalSeconds: (performance.now() - beganMs) / 1000,
-    idleMedianMs: quantile(idle, 0.5),
-    busyMedianMs: quantile(busy, 0.5),
+    idleMedianMs: median(idle),
+    busyMedianMs: median(busy),
     idleP99Ms: quantile(idle, 0.99),
     busyP99Ms: quantile(busy, 0.99),
     idleMaxMs: idle.at(-1)!,

@@ -1,7 +1,8 @@
 // How soon a change reaches nearly all nodes of a large simulated cluster, in virtual time.
 import { join } from 'node:path'
 import type * as Simulation from '../../src/cluster/tables/simulation.test-kit.ts'
-import { type Measurement, median } from './measurement.ts'
+import { median } from '../common/statistics.ts'
+import type { Measurement } from './measurement.ts'
 
 const NODES = 500
 const CHANGES = 20

@@ -6,8 +6,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Lab, ROOT } from '../../native-tests/harness/lab.ts'
 import { exec } from '../../src/base/exec.ts'
 import { BenchError } from '../common/hosts.ts'
+import { median } from '../common/statistics.ts'
 import { cpuMs, residentMegabytes } from './daemon-costs.ts'
-import { type Figures, type Measurement, median } from './measurement.ts'
+import type { Figures, Measurement } from './measurement.ts'
 
 const STARTS = 3
 /** The daemon does some of its startup work after its API responds. */

@@ -5,8 +5,9 @@ import { Lab } from '../../native-tests/harness/lab.ts'
 import type { Client } from '../../src/api/client.ts'
 import { NotFoundError } from '../../src/base/errors.ts'
 import { waitUntil } from '../common/hosts.ts'
+import { median } from '../common/statistics.ts'
 import { cpuMs } from './daemon-costs.ts'
-import { type Figures, type Measurement, median } from './measurement.ts'
+import type { Figures, Measurement } from './measurement.ts'
 
 const FEW = 20
 const MANY = 2000

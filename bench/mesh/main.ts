@@ -1,32 +1,31 @@
 // Entry of bench/gossip: groups of real processes, one after the other, and a table of what they
 // took to know of a change and of a death, and of what they use when nothing happens.
 import { setTimeout as pause } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
-import { TapmeshError, UsageError } from '../../src/base/errors.ts'
 import { GossipGroup, type Idle } from './group.ts'
 import { type Kind, KINDS, type Starter, starterOf } from './kinds.ts'
 import { takeLock } from '../common/lock.ts'
+import { integerOf, runCommand, select, type Values } from '../common/runner.ts'
+import { median, quantile } from '../common/statistics.ts'
 
-const HELP = `bench/gossip: compare tapmesh's gossip with HashiCorp's memberlist, using real processes.
-
-Usage: bench/gossip [options]
-
-  -m, --members LIST     cluster sizes (default 3,10,25,50)
-  -k, --kinds LIST       any of ${KINDS.join(', ')} (default all)
-  -c, --changes N        number of consecutive changes (default 60)
-      --kills N          number of members to kill and restart (default 3)
-  -i, --idle-seconds N   duration of the idle measurement (default 20)
-      --clear            disable encryption (default: AES-128)
-  -q, --quick            3 and 10 members, few changes, one kill
-      --json             print JSON instead of a table
-  -h, --help
-
-Kinds: "memberlist" is Debian's Go package, "mesh" is tapmesh's membership protocol alone, and
+const COMMAND = {
+  name: 'bench/gossip',
+  summary: "compare tapmesh's gossip with HashiCorp's memberlist, using real processes.",
+  options: {
+    members: { short: 'm', value: 'LIST', help: 'cluster sizes (default 3,10,25,50)' },
+    kinds: { short: 'k', value: 'LIST', help: `any of ${KINDS.join(', ')} (default all)` },
+    changes: { short: 'c', value: 'N', help: 'number of consecutive changes (default 60)' },
+    kills: { value: 'N', help: 'number of members to kill and restart (default 3)' },
+    'idle-seconds': { short: 'i', value: 'N', help: 'duration of the idle measurement (default 20)' },
+    clear: { help: 'disable encryption (default: AES-128)' },
+    quick: { short: 'q', help: '3 and 10 members, few changes, one kill' },
+    json: { help: 'print JSON instead of a table' },
+  },
+  notes: `Kinds: "memberlist" is Debian's Go package, "mesh" is tapmesh's membership protocol alone, and
 "cluster" adds keepalives, replicated tables and the store on disk.
 A change is one memberlist user message or one table row. It counts as undelivered after 15 s.
 
-Example: bench/gossip --quick --json | jq .results
-`
+Example: bench/gossip --quick --json | jq .results`,
+} as const
 const KEY = '00112233445566778899aabbccddeeff'
 /** Members end after this time, whatever happens to us. */
 const LIFE_SECONDS = 3600
@@ -44,10 +43,9 @@ type Plan = Readonly<{
   kills: number
   idleSeconds: number
   keys: string
-  json: boolean
 }>
 
-/** Of each repetition. `all` is when the last of the others knew, `half` the one in the middle. */
+/** Of each repetition. `all` is when the last of the others knew, `half` the median. */
 type Result = Readonly<{
   kind: Kind
   members: number
@@ -62,44 +60,16 @@ type Result = Readonly<{
   falseDeaths: number
 }>
 
-function readPlan(words: readonly string[]): Plan | null {
-  const { values } = parseArgs({
-    args: [...words],
-    options: {
-      members: { type: 'string', short: 'm' }, kinds: { type: 'string', short: 'k' },
-      changes: { type: 'string', short: 'c' }, kills: { type: 'string' },
-      'idle-seconds': { type: 'string', short: 'i' }, clear: { type: 'boolean' },
-      quick: { type: 'boolean', short: 'q' }, json: { type: 'boolean' },
-      help: { type: 'boolean', short: 'h' },
-    },
-  })
-  if (values.help === true) return null
-  const quick = values.quick === true
-  const kinds = (values.kinds ?? KINDS.join(',')).split(',')
+function readPlan({ quick, ...values }: Values<typeof COMMAND.options>): Plan {
   return {
     members: (values.members ?? (quick ? '3,10' : '3,10,25,50')).split(',')
-      .map(text => count('members', text, 2, MEMBERS_MAX)),
-    kinds: kinds.map(kindOf),
-    changes: count('changes', values.changes ?? (quick ? '20' : '60'), 0, 10_000),
-    kills: count('kills', values.kills ?? (quick ? '1' : '3'), 0, 100),
-    idleSeconds: count('idle-seconds', values['idle-seconds'] ?? (quick ? '10' : '20'), 1, 600),
-    keys: values.clear === true ? '' : KEY,
-    json: values.json === true,
+      .map(text => integerOf('--members', text, NaN, MEMBERS_MAX, 2)),
+    kinds: select('kind', values.kinds, KINDS, String),
+    changes: integerOf('--changes', values.changes, quick ? 20 : 60, 10_000, 0),
+    kills: integerOf('--kills', values.kills, quick ? 1 : 3, 100, 0),
+    idleSeconds: integerOf('--idle-seconds', values['idle-seconds'], quick ? 10 : 20, 600),
+    keys: values.clear ? '' : KEY,
   }
-}
-
-function count(name: string, text: string, min: number, max: number): number {
-  const value = Number(text)
-  if (Number.isInteger(value) && value >= min && value <= max) return value
-  throw new UsageError(`--${name}: "${text}" is not an integer from ${min} to ${max}`)
-}
-
-function kindOf(name: string): Kind {
-  const found = KINDS.find(kind => kind === name)
-  if (found === undefined) {
-    throw new UsageError(`--kinds: unknown kind "${name}"; use ${KINDS.join(', ')}`)
-  }
-  return found
 }
 
 async function measure(starter: Starter, members: number, plan: Plan): Promise<Result> {
@@ -128,7 +98,7 @@ async function measure(starter: Starter, members: number, plan: Plan): Promise<R
     const last = (delays: readonly number[]) => delays.at(-1) ?? 0
     return {
       kind: starter.kind, members, idle, untold, falseDeaths,
-      changeHalfMs: changes.map(delays => quantile(delays, 0.5)), changeAllMs: changes.map(last),
+      changeHalfMs: changes.map(median), changeAllMs: changes.map(last),
       killFirstMs: kills.map(delays => delays[0] ?? 0), killAllMs: kills.map(last),
       restartAllMs: restarts.map(last),
     }
@@ -137,12 +107,6 @@ async function measure(starter: Starter, members: number, plan: Plan): Promise<R
     process.off('SIGTERM', stop)
     await group.stop()
   }
-}
-
-/** The smallest value that so large a part is not above. */
-function quantile(values: readonly number[], part: number): number {
-  const sorted = [...values].sort((a, b) => a - b)
-  return sorted[Math.max(0, Math.ceil(sorted.length * part) - 1)] ?? NaN
 }
 
 const HEADINGS = [
@@ -162,7 +126,7 @@ function rowOf(result: Result): string[] {
     isTold ? [0.5, 0.99, 1].map(part => ms(changeAllMs, part)).join(' / ') : '-',
     killAllMs.length === 0 ? '-'
       : `${seconds(killFirstMs, 0.5)} / ${seconds(killAllMs, 0.5)} (${seconds(killAllMs, 1)})`,
-    restartAllMs.length === 0 ? '-' : quantile(restartAllMs, 0.5).toFixed(0),
+    restartAllMs.length === 0 ? '-' : median(restartAllMs).toFixed(0),
     idle.cpuMs.toFixed(1), idle.octets.toFixed(0), idle.packets.toFixed(1),
     idle.residentMiB.toFixed(0), String(result.untold), String(result.falseDeaths),
   ]
@@ -173,12 +137,8 @@ function tableOf(results: readonly Result[]): string {
   return rows.map(row => `| ${row.join(' | ')} |\n`).join('')
 }
 
-async function main(): Promise<number> {
-  const plan = readPlan(process.argv.slice(2))
-  if (plan === null) {
-    process.stdout.write(HELP)
-    return 0
-  }
+await runCommand(COMMAND, async values => {
+  const plan = readPlan(values)
   const unlock = await takeLock()
   const results: Result[] = []
   try {
@@ -192,14 +152,6 @@ async function main(): Promise<number> {
     await unlock()
   }
   const sealed = plan.keys !== ''
-  process.stdout.write(plan.json ? `${JSON.stringify({ sealed, results })}\n` : tableOf(results))
+  process.stdout.write(values.json ? `${JSON.stringify({ sealed, results })}\n` : tableOf(results))
   return 0
-}
-
-try {
-  process.exitCode = await main()
-} catch (error) {
-  const text = error instanceof TapmeshError ? error.message : String((error as Error).stack)
-  process.stderr.write(`bench/gossip: ${text}\n`)
-  process.exitCode = error instanceof UsageError ? 2 : 1
-}
+})

@@ -1,8 +1,10 @@
 // Entry of bench/report: regenerates the result pages without measuring.
-import { enter } from '../common/runner.ts'
+import { runCommand } from '../common/runner.ts'
 import { writePages } from './pages.ts'
 
-await enter('bench/report', async () => {
+const summary = 'regenerate the result pages from bench/results, without measuring.'
+
+await runCommand({ name: 'bench/report', summary, options: {} }, async () => {
   writePages()
   return 0
 })

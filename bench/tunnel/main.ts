@@ -1,10 +1,9 @@
 // Entry of bench/run: words of the command line -> session -> report.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { UsageError } from '../../src/base/errors.ts'
 import { compile } from '../common/compile.ts'
-import { closeOnSignals, enter, pick, roundsOf } from '../common/runner.ts'
+import { closeOnSignals, roundsOf, runCommand, select, type Values } from '../common/runner.ts'
 import type { Setting } from '../common/hosts.ts'
 import { limit } from './limit.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'
@@ -30,39 +29,40 @@ const ENCRYPTING_PEERS: readonly Subject[] = [tincCipher, nebula, wireguardGo]
 const SETTINGS: readonly Setting[] = ['A', 'B', 'C']
 const RESULTS = join(import.meta.dirname, '..', 'results')
 
-const HELP = `bench/run: compare tapmesh with kernel VXLAN and other tunnels.
-
-Usage: bench/run [options]
-       bench/run --check [FILE…]   check the latency and throughput bounds in bench/bounds
-
-  -q, --quick            repeat only the main metrics (about five minutes)
-      --smoke            check that the reference subjects give plausible values (seconds)
-  -s, --settings LIST    A: veth with offloads; B: veth without; C: a link that carries single frames
-                         (default A, or A,B,C with --quick or --write)
-  -n, --rounds N         number of rounds (default 5)
-  -p, --subjects LIST    any of ${knownSubjects().map(({ name }) => name).join(', ')}
-  -m, --metrics LIST     measure "all" or only these in every round: ${Object.keys(PROBES).join(', ')}
-      --peers            also measure other userspace tunnels; needs tinc, quicktun, nebula,
-                         wireguard-go and openvswitch-switch
-      --tree TREE        measure the daemon of this working tree or unpacked package
-      --before TREE      also measure the daemon of another working tree
-      --json             print JSON instead of tables
-      --write            update bench/results/latest.json, bench/RESULTS.md, its chart and the README
-  -h, --help
-
-Subjects: "veth" is the underlay alone, "kvxlan" the kernel VXLAN device, "kvxlan-br" the same behind
+const COMMAND = {
+  name: 'bench/run',
+  summary: 'compare tapmesh with kernel VXLAN and other tunnels.',
+  options: {
+    quick: { short: 'q', help: 'repeat only the main metrics (about five minutes)' },
+    smoke: { help: 'check that the reference subjects give plausible values (seconds)' },
+    settings: { short: 's', value: 'LIST',
+      help: 'A: veth with offloads; B: veth without; C: a link that carries single frames\n'
+        + '(default A, or A,B,C with --quick or --write)' },
+    rounds: { short: 'n', value: 'N', help: 'number of rounds (default 5)' },
+    subjects: { short: 'p', value: 'LIST', help: `any of ${knownSubjects().map(({ name }) => name).join(', ')}` },
+    metrics: { short: 'm', value: 'LIST',
+      help: `measure "all" or only these in every round: ${Object.keys(PROBES).join(', ')}` },
+    peers: {
+      help: 'also measure other userspace tunnels; needs tinc, quicktun, nebula,\nwireguard-go and openvswitch-switch',
+    },
+    tree: { value: 'TREE', help: 'measure the daemon of this working tree or unpacked package' },
+    before: { value: 'TREE', help: 'also measure the daemon of another working tree' },
+    json: { help: 'print JSON instead of tables' },
+    write: { help: 'replace bench/results/latest.json, bench/RESULTS.md and its chart with this run' },
+  },
+  notes: `Subjects: "veth" is the underlay alone, "kvxlan" the kernel VXLAN device, "kvxlan-br" the same behind
 a bridge and a veth pair as in Docker, "tapmesh-wN" tapmesh with N packet workers, "sealed" tapmesh on
 an encrypted network, and "limit" a C program that only copies packets.
 
-Example: bench/run --quick --json | jq .ratios
-`
+bench/run --check [FILE…] checks the latency and throughput bounds in bench/bounds.
+
+Example: bench/run --quick --json | jq .ratios`,
+} as const
 
 type Options = Readonly<{
   plan: Plan
   settings: readonly Setting[]
   subjects: readonly Subject[]
-  json: boolean
-  write: boolean
 }>
 
 function knownSubjects(tree?: string): Subject[] {
@@ -70,39 +70,23 @@ function knownSubjects(tree?: string): Subject[] {
     ...[2, 4].map(workers => plainSubject(`tapmesh-w${workers}`, tree, workers)), ...PEERS, ...ENCRYPTING_PEERS]
 }
 
-function readOptions(words: readonly string[]): Options | null {
-  const { values } = parseArgs({
-    args: [...words],
-    options: {
-      quick: { type: 'boolean', short: 'q' }, smoke: { type: 'boolean' },
-      settings: { type: 'string', short: 's' }, rounds: { type: 'string', short: 'n' },
-      subjects: { type: 'string', short: 'p' }, peers: { type: 'boolean' }, before: { type: 'string' },
-      metrics: { type: 'string', short: 'm' }, tree: { type: 'string' },
-      json: { type: 'boolean' }, write: { type: 'boolean' }, help: { type: 'boolean', short: 'h' },
-    },
-  })
-  if (values.help) return null
+function readOptions(values: Values<typeof COMMAND.options>): Options {
   if (values.smoke && values.metrics !== undefined) throw new UsageError('--smoke checks all metrics; omit --metrics')
   const mode: Mode = values.smoke ? 'smoke' : values.quick ? 'quick' : 'full'
   const plan = PLANS[mode]
   const rounds = roundsOf(values.rounds, plan.rounds)
-  const settings = (values.settings ?? (mode === 'quick' || values.write ? 'A,B,C' : 'A')).split(',').map(word => {
-    return pick('setting', word, SETTINGS, setting => setting)
-  })
+  const usualSettings = mode === 'quick' || values.write ? 'A,B,C' : 'A'
+  const settings = select('setting', values.settings ?? usualSettings, SETTINGS, String)
   const known = knownSubjects(values.tree === undefined ? undefined : resolve(values.tree))
-  const names = values.subjects?.split(',')
-    ?? [...REFERENCES.map(({ name }) => name), ...mode === 'smoke' ? [] : ['limit', 'tapmesh', 'sealed']]
-  const named = names.map(word => pick('subject', word, known, subject => subject.name))
+  const usual = [...REFERENCES.map(({ name }) => name), ...mode === 'smoke' ? [] : ['limit', 'tapmesh', 'sealed']]
+  const named = select('subject', values.subjects ?? usual.join(), known, ({ name }) => name)
   const before = values.before === undefined ? [] : [plainSubject('before', resolve(values.before)),
-    ...names.includes('sealed') ? [encryptedSubject('sealed-before', resolve(values.before))] : []]
-  const metrics = values.metrics === 'all' ? Object.keys(PROBES) : values.metrics?.split(',')
-  const only = metrics?.map(word => pick('metric', word, Object.entries(PROBES), ([name]) => name)[1])
+    ...named.some(({ name }) => name === 'sealed') ? [encryptedSubject('sealed-before', resolve(values.before))] : []]
+  const metrics = values.metrics === 'all' ? undefined : values.metrics
+  const only = select('metric', metrics, Object.keys(PROBES), String).map(name => PROBES[name]!)
   const subjects = [...new Set([...named, ...before, ...values.peers ? [...PEERS, ...ENCRYPTING_PEERS] : []])]
   const roundsMin = values.rounds === undefined ? plan.roundsMin : rounds
-  return {
-    plan: { ...plan, rounds, roundsMin, ...only && { only } }, settings: [...new Set(settings)], subjects,
-    json: values.json ?? false, write: values.write ?? false,
-  }
+  return { plan: { ...plan, rounds, roundsMin, ...values.metrics !== undefined && { only } }, settings, subjects }
 }
 
 async function measure(options: Options): Promise<Report> {
@@ -132,21 +116,15 @@ function store(report: Report, write: boolean): void {
   writePages()
 }
 
-async function main(): Promise<number> {
-  const options = readOptions(process.argv.slice(2))
-  if (options === null) {
-    process.stdout.write(HELP)
-    return 0
-  }
+await runCommand(COMMAND, async values => {
+  const options = readOptions(values)
   const report = await measure(options)
-  store(report, options.write)
-  process.stdout.write(options.json ? `${JSON.stringify(report, null, 1)}\n` : textOf(report) + targetsOf(report))
+  store(report, values.write)
+  process.stdout.write(values.json ? `${JSON.stringify(report, null, 1)}\n` : textOf(report) + targetsOf(report))
   if (options.plan.mode !== 'smoke') return report.failures.length === 0 ? 0 : 1
   const failures = report.failures.map(failure => failure.message)
   const faults = failures.length > 0 ? failures : insaneValues(report)
   for (const fault of faults) process.stderr.write(`smoke: ${fault}\n`)
   process.stderr.write(faults.length === 0 ? 'smoke: all values are plausible\n' : 'smoke: failed\n')
   return faults.length === 0 ? 0 : 1
-}
-
-await enter('bench/run', main)
+})

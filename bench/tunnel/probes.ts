@@ -3,6 +3,7 @@ import type { Snapshot } from '../common/cpu.ts'
 import { machineSeconds, takeSnapshot, treeSeconds } from '../common/cpu.ts'
 import { BenchError, waitUntil } from '../common/hosts.ts'
 import { memoryBytes, processesOf } from '../common/memory.ts'
+import { median, quantile } from '../common/statistics.ts'
 import { askForAnswers, sendDatagrams, startEchoes } from './load.ts'
 import type { RowKey } from './rows.ts'
 import type { DataPath } from './subjects.ts'
@@ -145,25 +146,21 @@ export async function requestsApart(path: DataPath, effort: Effort): Promise<Rea
 export async function pingIdle(path: DataPath, effort: Effort): Promise<Readings> {
   const times = await pingTimesUs(path, effort.pings, IDLE_INTERVAL_S)
   const mean = times.reduce((sum, time) => sum + time, 0) / times.length
-  return { ping: quantile(times, 0.5), ping_avg: mean, ping_p99: quantile(times, 0.99) }
+  return { ping: median(times), ping_avg: mean, ping_p99: quantile(times, 0.99) }
 }
 
 export async function pingBusy(path: DataPath, effort: Effort): Promise<Readings> {
-  return { ping_1ms: quantile(await pingTimesUs(path, effort.pings, BUSY_INTERVAL_S), 0.5) }
+  return { ping_1ms: median(await pingTimesUs(path, effort.pings, BUSY_INTERVAL_S)) }
 }
 
-/** Round-trip times in microseconds, shortest first. @throws BenchError when one in 20 is lost */
+/** Round-trip times in microseconds. @throws BenchError when one in 20 is lost */
 async function pingTimesUs(path: DataPath, count: number, intervalS: number): Promise<number[]> {
   const [from, to] = path.ends
   const output = await from.host.run(['ping', '-c', String(count), '-i', String(intervalS),
     '-W', '1', to.address], from.netns)
   const times = [...output.matchAll(/time=([\d.]+) ms/g)].map(found => Number(found[1]) * 1e3)
   if (times.length < count * 0.95) throw new BenchError(`ping: ${times.length} of ${count} replies received`)
-  return times.sort((a, b) => a - b)
-}
-
-function quantile(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? NaN
+  return times
 }
 
 /** All of the tunnel's processes, on the host where they are larger. */

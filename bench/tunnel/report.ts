@@ -3,6 +3,7 @@ import type { Setting } from '../common/hosts.ts'
 import type { Machine } from '../common/machine.ts'
 import type { Mode } from './plan.ts'
 import { FOREIGN_CORES_MAX } from '../common/quiet.ts'
+import { median } from '../common/statistics.ts'
 import { type RoundRatio, roundRatiosOf } from './ratios.ts'
 import type { RowKey } from './rows.ts'
 import { ROWS } from './rows.ts'
@@ -108,7 +109,7 @@ export function figureOf(
   const values = taken.map(sample => round(sample.value))
   const foreignCores = taken.map(sample => round(sample.foreignCores))
   const [min, max] = [Math.min(...values), Math.max(...values)]
-  return { unit, median: median(values), min, max, values, foreignCores }
+  return { unit, median: round(median(values)), min, max, values, foreignCores }
 }
 
 function ratiosOf(figures: Report['figures'], peers: readonly string[], encryptingPeers: readonly string[],
@@ -116,11 +117,11 @@ function ratiosOf(figures: Report['figures'], peers: readonly string[], encrypti
   const ratios: Record<string, number> = {}
   for (const [setting, bySubject] of Object.entries(figures)) {
     for (const row of ROWS) {
-      const median = (subject: string) => bySubject[subject]?.[row.key]?.median
+      const medianOf = (subject: string) => bySubject[subject]?.[row.key]?.median
       const compare = (suffix: string, ours: string, others: readonly string[]): void => {
-        const theirs = others.map(median).filter(value => value !== undefined)
+        const theirs = others.map(medianOf).filter(value => value !== undefined)
         const best = row.better === 'higher' ? Math.max(...theirs) : Math.min(...theirs)
-        const ratio = theirs.length === 0 ? undefined : ratioOf(median(ours), best)
+        const ratio = theirs.length === 0 ? undefined : ratioOf(medianOf(ours), best)
         if (ratio !== undefined) ratios[`${row.key}_${setting}${suffix}`] = ratio
       }
       for (const [suffix, other] of Object.entries(COMPARED)) compare(suffix, OURS, [other])
@@ -135,13 +136,6 @@ function ratiosOf(figures: Report['figures'], peers: readonly string[], encrypti
 export function ratioOf(ours: number | undefined, theirs: number | undefined): number | undefined {
   if (ours === undefined || theirs === undefined || theirs <= 0) return undefined
   return round(ours / theirs)
-}
-
-function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b)
-  const middle = sorted.length >> 1
-  const upper = sorted[middle] ?? NaN
-  return sorted.length % 2 === 1 ? upper : round(((sorted[middle - 1] ?? NaN) + upper) / 2)
 }
 
 /** Four digits say more than any of these measurements is good for. */

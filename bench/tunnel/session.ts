@@ -8,6 +8,7 @@ import { takeLock } from '../common/lock.ts'
 import type { Probe } from './probes.ts'
 import { prepare } from './probes.ts'
 import { leastDisturbed } from '../common/quiet.ts'
+import { takeTurns } from '../common/turns.ts'
 import type { RowKey } from './rows.ts'
 import type { DataPath, Subject } from './subjects.ts'
 
@@ -61,10 +62,7 @@ export class Session {
       if (round >= this.#plan.roundsMin && endMs > this.#plan.budgetS * 1000) break
       roundMs = 0
       for (const setting of settings) {
-        for (let turn = 0; turn < subjects.length; turn++) {
-          const subject = subjects[(turn + round) % subjects.length]
-          if (subject !== undefined) roundMs += await this.#visit(setting, subject, round)
-        }
+        await takeTurns(subjects, 1, async subject => roundMs += await this.#visit(setting, subject, round))
       }
     }
     const seconds = (performance.now() - startMs) / 1000

@@ -46,6 +46,8 @@ export function textOf(report: Report): string {
     ...ratioSection(report.byRound ?? []),
     '## Subjects and metrics', '',
     ...report.subjects.map(subject => `- ${labelOf(subject)}: ${SUBJECTS[subject] ?? subject}.`),
+    ...report.subjects.some(subject => OTHER_TUNNELS.has(subject))
+      ? ['- The figures of other tunnels apply to the versions listed above. Newer releases may be much faster.'] : [],
     '- Setting B disables tso, gso, gro, tx and rx on the veth pair.',
     ...report.settings.includes('C')
       ? ['- In setting C a program copies every frame between two TAPs, and shares the CPUs with the subjects.'] : [],
