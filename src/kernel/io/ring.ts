@@ -52,7 +52,7 @@ export function makeRing(source: WebAssembly.Memory, base: number): Ring {
     words: new Int32Array(memory),
     base,
     // strings first, so that the numbers stay objects
-    addresses: new Array<unknown>(memory.byteLength / ADDRESS_STEP_OCTETS).fill('none'),
+    addresses: new Array<unknown>(1).fill('none'),
     at: new Int32Array(FRAMES_MAX),
     length: new Int32Array(FRAMES_MAX),
     source: new Int32Array(FRAMES_MAX),
@@ -72,6 +72,10 @@ export function makeRoom(ring: Ring, octets: number): number {
   const end = (at + octets + 63) & ~63
   if (end > ring.octets.length) throw new RangeError('the ring is too small for its regions')
   ring.reserved[0] = end
+  // The array covers only the rooms: for the whole memory it would take 2 MB.
+  const covered = ring.addresses.length
+  ring.addresses.length = Math.max(covered, end / ADDRESS_STEP_OCTETS)
+  ring.addresses.fill('none', covered)
   return at
 }
 
