@@ -3,7 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { build, type BuildOptions, type Metafile, type OutputFile } from 'esbuild'
+import { build, type BuildOptions, type Metafile, type OutputFile, transformSync } from 'esbuild'
 import { toChunkFunction } from './chunk-function.ts'
 import { type Chunk, type Extent, type Index, INDEX_OFFSET } from './format.ts'
 import { encodeLines } from './source-lines.ts'
@@ -14,7 +14,11 @@ import { adaptSources } from './sources.ts'
 const EXTERNAL = ['koffi', 'pino-pretty']
 const LICENSE = /^(?:licen[cs]e|notice|copying)/i
 const NOTICES = 'third-party-notices.txt'
+/** Node prints the line of an uncaught exception, and source-lines.ts limits the columns. */
+const LINE_LENGTH = 200
 const COMMON = { bundle: true, platform: 'node', target: 'node24', logLevel: 'silent' } satisfies BuildOptions
+
+type SourceMap = Readonly<{ mappings: string; sources: readonly string[] }>
 
 export type BundleOptions = Readonly<{
   /** The directory with src/ and node_modules/. */
@@ -65,9 +69,9 @@ function pack(entryPoint: string, { outputs }: Metafile, files: readonly OutputF
   const chunks = modules.map((file): Chunk => {
     const imports = new Map(outputs[file]!.imports.map(({ external, path }) =>
       external ? [path, path] : [`./${path}`, String(modules.indexOf(path))]))
-    const code = Buffer.from(toChunkFunction(texts.get(file)!, imports))
-    const map = JSON.parse(texts.get(`${file}.map`)!) as { mappings: string; sources: string[] }
+    const { code, map } = removeWhitespace(toChunkFunction(texts.get(file)!, imports), texts.get(`${file}.map`)!)
     const mappings = decodeMappings(map.mappings, map.sources.map(source => sources.indexOf(source)))
+      .filter(({ source }) => source >= 0) // a chunk that only imports has no source
     return { code: add(code), checksum: crc32(code), lines: add(encodeLines(mappings)) }
   })
   const index = Buffer.from(JSON.stringify({
@@ -78,6 +82,15 @@ function pack(entryPoint: string, { outputs }: Metafile, files: readonly OutputF
   const header = Buffer.alloc(INDEX_OFFSET)
   header.writeUInt32LE(index.length)
   return Buffer.concat([header, index, ...parts])
+}
+
+/** V8 keeps the text of each loaded chunk in memory. Names are not shortened, because stack traces show them. */
+function removeWhitespace(text: string, sourceMap: string): Readonly<{ code: Buffer; map: SourceMap }> {
+  const { code, map } = transformSync(`${text}\n//# sourceMappingURL=data:application/json;base64,${
+    Buffer.from(sourceMap).toString('base64')}`, {
+    target: COMMON.target, minifyWhitespace: true, lineLimit: LINE_LENGTH, sourcemap: 'external', sourcesContent: false,
+  })
+  return { code: Buffer.from(code), map: JSON.parse(map) as SourceMap }
 }
 
 function noticesOf(root: string, inputs: readonly string[]): string {
