@@ -21,7 +21,7 @@ import { hostPath, hostProgram } from './rootfs.ts'
 import { ordinarySchedule } from '../../../kernel/process/schedule.ts'
 
 const MAIN = fileURLToPath(new URL('./log-copier-main.ts', import.meta.url))
-const NODE_FLAGS = ['--max-semi-space-size=1', '--single-threaded', '--v8-pool-size=1', '--disable-sigusr1']
+const NODE_FLAGS = ['--max-semi-space-size=1', '--single-threaded-gc', '--v8-pool-size=1', '--disable-sigusr1']
 /** The descriptors by which task-shim.sh keeps the pipes open for reading. */
 const STREAMS = [{ stream: 'stdout', shimFd: 6 }, { stream: 'stderr', shimFd: 7 }] as const
 /** How long the copier may take for the rest after a task has ended. */
