@@ -5,6 +5,7 @@ import { componentLog, type Log } from '../base/log.ts'
 import { ownManifest } from '../base/version.ts'
 import { RpcHandlers } from '../cluster/rpc/handlers.ts'
 import { addressedDevices } from '../kernel/netlink/device.ts'
+import { startHeapCompaction } from '../kernel/process/heap-compaction.ts'
 import { startMallocTrim } from '../kernel/process/malloc-trim.ts'
 import { type Component, Components } from './common/components.ts'
 import { type Config, needsRestart } from './common/config.ts'
@@ -254,6 +255,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     connections,
     flows,
     faults,
+    { stop: startHeapCompaction() },
     { stop: startMallocTrim() },
     resumption,
     { stop: () => plane.publisher.freeze() },

@@ -3,7 +3,7 @@
 import { M_TRIM_THRESHOLD } from '../constants.ts'
 import { mallocTrim, mallopt } from '../syscalls.ts'
 
-const TRIM_INTERVAL_MS = 30_000
+const TRIM_INTERVAL_MS = 10_000
 /** Of the top of a thread's arena, which malloc_trim(3) leaves alone. Unless it is set, it rises: mallopt(3). */
 const FREE_TOP_OCTETS_MAX = 512 << 10
 

@@ -1,0 +1,68 @@
+// When the main thread's heap is compacted, and that the request reaches V8.
+import { setTimeout as delay } from 'node:timers/promises'
+import test from 'ava'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { bindCollector, startHeapCompaction } from './heap-compaction.ts'
+
+const MIB = 1 << 20
+
+function start() {
+  const clock = new FakeClock()
+  const heap = { bytes: 30 * MIB, isBusy: false }
+  let [collections, activeMs] = [0, 0]
+  const stop = startHeapCompaction({
+    clock,
+    collect: () => void collections++,
+    readHeap: () => ({ residentBytes: heap.bytes, usedBytes: heap.bytes, activeMs, nowMs: clock.nowMs() }),
+  })
+  function collectionsInMinute(): number {
+    collections = 0
+    for (let second = 0; second < 60; second++) {
+      if (heap.isBusy) activeMs += 1000
+      clock.advance(1000)
+    }
+    return collections
+  }
+  return { heap, stop, collectionsInMinute }
+}
+
+test('seven collections follow the start, and then one follows each growth', t => {
+  const { collectionsInMinute, heap, stop } = start()
+  t.is(collectionsInMinute(), 7)
+  heap.bytes += 2 * MIB
+  t.is(collectionsInMinute(), 0)
+  heap.bytes += 2 * MIB
+  t.is(collectionsInMinute(), 1, 'not repeated, although it freed nothing')
+  stop()
+  heap.bytes += 4 * MIB
+  t.is(collectionsInMinute(), 0)
+})
+
+test('collections wait until the process is idle', t => {
+  const { collectionsInMinute, heap } = start()
+  heap.isBusy = true
+  t.is(collectionsInMinute(), 0)
+  heap.isBusy = false
+  t.is(collectionsInMinute(), 7)
+})
+
+test('a large heap is left to V8', t => {
+  const { collectionsInMinute, heap } = start()
+  heap.bytes = 100 * MIB
+  t.is(collectionsInMinute(), 0)
+  heap.bytes *= 2
+  t.is(collectionsInMinute(), 0)
+})
+
+test('this Node collects on request', async t => {
+  const garbage = new WeakRef({})
+  await delay(1)
+  bindCollector()!()
+  // Reading the reference keeps its target alive during a collection that is under way, so it is requested again.
+  for (let tries = 0; tries < 10; tries++) {
+    await delay(500)
+    if (garbage.deref() === undefined) break
+    bindCollector()!()
+  }
+  t.is(garbage.deref(), undefined)
+})
