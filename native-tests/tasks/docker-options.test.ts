@@ -101,7 +101,8 @@ lab.test('the init forwards the stop signal', async t => {
 lab.test('capabilities change the default set, and a container has IPC parameters of its own', async t => {
   const bounding = async (options: Partial<TaskRun>) =>
     BigInt(`0x${await output(options, 'grep CapBnd /proc/self/status | cut -f2')}`)
-  const [all, chown, netAdmin, mknod] = [await bounding({}), 1n, 1n << 12n, 1n << 27n]
+  const [all, chown, netAdmin, sysNice, mknod] = [await bounding({ capAdd: ['ALL'] }), 1n, 1n << 12n, 1n << 23n, 1n << 27n]
+  t.equal(await bounding({}), all & ~sysNice)
   t.equal(await bounding({ capDrop: ['CHOWN'], user: 'nobody' }), all & ~chown)
   t.equal(await bounding({ ...KINDS.rootfs, capAdd: ['NET_ADMIN'], capDrop: ['CHOWN'] }),
     0xa00425fbn & ~chown | netAdmin)

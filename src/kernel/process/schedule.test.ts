@@ -13,6 +13,8 @@ function stat(nice: number, policy: number): string {
 
 const status = (list: string) => `Name:\ta\nCpus_allowed:\tf\nCpus_allowed_list:\t${list}\nX:\t1\n`
 
+const limits = hard => `Max nice priority  0  0\nMax realtime priority     0      ${hard}     \n`
+
 const rows: [name: string, nice: number, policy: number, allowed: string, words: string][] = [
   ['an ordinary daemon', 0, 0, '0-3', ''],
   ['one that comes first', -10, 0, '0-3', 'nice -n 10'],
@@ -23,5 +25,9 @@ const rows: [name: string, nice: number, policy: number, allowed: string, words:
 ]
 for (const [name, nice, policy, allowed, words] of rows) {
   test(`the schedule of tasks of ${name}`, t =>
-    t.is(scheduleWords(stat(nice, policy), status(allowed), '0-3\n').join(' '), words))
+    t.is(scheduleWords(stat(nice, policy), status(allowed), '0-3\n', limits(0)).join(' '), words))
 }
+
+test("tasks do not inherit the daemon's right to real-time priorities", t => {
+  t.deepEqual(scheduleWords(stat(0, 0), status('0'), '0', limits(10)), ['prlimit', '--rtprio=0'])
+})

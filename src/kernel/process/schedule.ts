@@ -10,16 +10,17 @@ const FIELD_POLICY = 41 - 3
 export function ordinarySchedule(): string[] {
   const text = (path: string) => readFileSync(path, 'utf8')
   return scheduleWords(text('/proc/self/stat'), text('/proc/self/status'),
-    text('/sys/devices/system/cpu/online'))
+    text('/sys/devices/system/cpu/online'), text('/proc/self/limits'))
 }
 
 /**
- * nice(1), chrt(1) and taskset(1), as far as they are needed.
+ * nice(1), chrt(1), taskset(1) and prlimit(1), as far as they are needed.
  * @param stat   /proc/self/stat
  * @param status /proc/self/status
  * @param online processors of the machine, "0-3"
+ * @param limits /proc/self/limits
  */
-export function scheduleWords(stat: string, status: string, online: string): string[] {
+export function scheduleWords(stat: string, status: string, online: string, limits: string): string[] {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const nice = Number(fields[FIELD_NICE])
   const allowed = /^Cpus_allowed_list:\s*(\S+)$/m.exec(status)?.[1]
@@ -28,5 +29,6 @@ export function scheduleWords(stat: string, status: string, online: string): str
     ...fields[FIELD_POLICY] === '0' ? [] : ['chrt', '--other', '0'],
     ...nice === 0 ? [] : ['nice', '-n', String(-nice)],
     ...allowed === processors ? [] : ['taskset', '--cpu-list', processors],
+    .../^Max realtime priority +0 +0\b/m.test(limits) ? [] : ['prlimit', '--rtprio=0'],
   ]
 }

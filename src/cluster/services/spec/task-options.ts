@@ -2,6 +2,7 @@
 // cluster/legacy or levels.ts lists it. An absent field means the default. Its other forms are in api/options/table.ts.
 import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
+import { LINUX_CAPABILITIES } from '../../../base/linux-capabilities.ts'
 import { oneOf, text, whole } from '../../../base/schemas.ts'
 import { parseSignal } from '../../../base/signals.ts'
 import { permittedList } from '../../networks/permitted.ts'
@@ -14,15 +15,6 @@ export const OPTION_ENTRIES_MAX = 256
 export const PLACEMENT_PREFS_MAX = 8
 export const DOCKER_API_LEVELS = ['read-only', 'full', 'host'] as const
 export const NODE_LOSS_ACTIONS = ['wait', 'replace'] as const
-
-/** In the order of their numbers: capabilities(7). */
-export const LINUX_CAPABILITIES: readonly string[] = [
-  'CHOWN', 'DAC_OVERRIDE', 'DAC_READ_SEARCH', 'FOWNER', 'FSETID', 'KILL', 'SETGID', 'SETUID', 'SETPCAP',
-  'LINUX_IMMUTABLE', 'NET_BIND_SERVICE', 'NET_BROADCAST', 'NET_ADMIN', 'NET_RAW', 'IPC_LOCK', 'IPC_OWNER', 'SYS_MODULE',
-  'SYS_RAWIO', 'SYS_CHROOT', 'SYS_PTRACE', 'SYS_PACCT', 'SYS_ADMIN', 'SYS_BOOT', 'SYS_NICE', 'SYS_RESOURCE', 'SYS_TIME',
-  'SYS_TTY_CONFIG', 'MKNOD', 'LEASE', 'AUDIT_WRITE', 'AUDIT_CONTROL', 'SETFCAP', 'MAC_OVERRIDE', 'MAC_ADMIN', 'SYSLOG',
-  'WAKE_ALARM', 'BLOCK_SUSPEND', 'AUDIT_READ', 'PERFMON', 'BPF', 'CHECKPOINT_RESTORE',
-].map(name => `CAP_${name}`)
 
 /** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
 const SYSCTL =

@@ -1,12 +1,14 @@
 // The Linux capabilities of a task: a default set, changed by --cap-add and --cap-drop as in Docker.
 import { readFileSync } from 'node:fs'
 import { AbsentError, UsageError } from '../../../base/errors.ts'
-import { LINUX_CAPABILITIES, type TaskOptions } from '../../../cluster/services/spec/task-options.ts'
+import { LINUX_CAPABILITIES } from '../../../base/linux-capabilities.ts'
+import type { TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 
 type Changes = Pick<TaskOptions, 'capAdd' | 'capDrop'>
 
 /** In Docker it is harmless only because a cgroup refuses devices, and our cgroups do not. */
 const MKNOD = 'CAP_MKNOD'
+const SYS_NICE = 'CAP_SYS_NICE'
 /** Docker's default set without MKNOD. */
 const CONTAINER_DEFAULTS = [
   'CHOWN', 'DAC_OVERRIDE', 'FSETID', 'FOWNER', 'NET_RAW', 'SETGID', 'SETUID', 'SETFCAP', 'SETPCAP',
@@ -17,9 +19,22 @@ export function containerCapabilities(task: Changes): string[] {
   return changed(CONTAINER_DEFAULTS, task).filter(name => name !== MKNOD)
 }
 
-/** null: all of the daemon's, which a host process inherits. */
-export function hostCapabilities(task: Changes): string[] | null {
-  return (task.capDrop ?? []).length === 0 ? null : changed(ownCapabilities(), task)
+/**
+ * By default the daemon's. Root does not get SYS_NICE, because with real-time scheduling it could starve the host. For
+ * other users this is only the bounding set.
+ * null: all of the daemon's, which a host process inherits.
+ */
+export function hostCapabilities(task: Changes, uid: number): string[] | null {
+  const own = ownCapabilities()
+  // Dropping a capability needs SETPCAP.
+  const kept = changed(own.filter(name => name !== SYS_NICE || uid !== 0 || !own.includes('CAP_SETPCAP')), task)
+  return own.every(name => kept.includes(name)) ? null : kept
+}
+
+/** Whether a host program that runs as root gets RLIMIT_NICE instead of SYS_NICE, so that it can lower its nice value. */
+export function mayLowerNice({ capDrop = [] }: Changes): boolean {
+  const own = ownCapabilities()
+  return own.includes(SYS_NICE) && own.includes('CAP_SYS_RESOURCE') && !capDrop.includes(SYS_NICE) && !capDrop.includes('ALL')
 }
 
 /** @throws UsageError or AbsentError when the task cannot have a capability that it names */

@@ -12,7 +12,7 @@ import { userOf } from './user.ts'
  */
 export function execPlaceOf(task: TaskRecord, user = task.user): ExecPlaceView {
   const who = userOf({ ...task, user })
-  const capabilities = task.rootfs === null ? hostCapabilities(task) : null
+  const capabilities = task.rootfs === null ? hostCapabilities(task, who.uid) : null
   const env = { ...environmentOf({ ...task, tty: false }, who.home), PATH: searchPathOf(task) }
   return {
     env: Object.entries(env).map(([name, value]) => `${name}=${value}`),

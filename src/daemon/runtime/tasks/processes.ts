@@ -21,7 +21,7 @@ import { type Ran, runProgram, spawnProgram, type Streams } from '../../../kerne
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import { rootIn } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { hostCapabilities } from './capabilities.ts'
+import { hostCapabilities, mayLowerNice } from './capabilities.ts'
 import { applyDevices } from './devices.ts'
 import { openDockerSocket } from './docker-socket.ts'
 import { mountedAmong } from './files.ts'
@@ -184,14 +184,16 @@ function mountedCommand(task: TaskRecord, directory: string, mounts: readonly Ow
 /** A command as the host runs it, with the task's limits, user and capabilities. */
 function hostCommand(task: TaskRecord, command: readonly string[]): Launch {
   const user = userOf(task)
-  const capabilities = hostCapabilities(task)
+  const capabilities = hostCapabilities(task, user.uid)
   const ulimits = (task.resources?.ulimits ?? []).map(({ name, soft, hard }) =>
     `--${name}=${[soft, hard].map(value => value === -1 ? 'unlimited' : value).join(':')}`)
+  const setsNice = ulimits.some(option => option.startsWith('--nice='))
+  if (user.uid === 0 && !setsNice && mayLowerNice(task)) ulimits.push('--nice=40')
   const limited = ulimits.length === 0 ? [] : [hostProgram('prlimit'), ...ulimits, '--']
   const isPlain = task.user === null && user.groups.length === 1 && capabilities === null
   const lowered = isPlain ? [] : [hostProgram('setpriv'), ...setprivArguments(user, capabilities)]
   // Raising a limit needs a capability, but a process limit that is set first can make the change of user fail.
-  const dropPrivileges = capabilities === null ? [...lowered, ...limited] : [...limited, ...lowered]
+  const dropPrivileges = (task.capDrop ?? []).length === 0 ? [...lowered, ...limited] : [...limited, ...lowered]
   const env = { ...environmentOf(task, user.home), PATH: searchPathOf(task) }
   return launchOf({ command, env, workdir: task.workdir ?? '/', uid: user.uid, dropPrivileges })
 }
