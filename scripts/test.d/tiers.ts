@@ -29,7 +29,7 @@ const gate = [
   'conversations/random',
   'tasks/lifecycle tasks/image-load',
   'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
-  + 'kernel/udp-ipv6 kernel/tap',
+  + 'kernel/udp-ipv6 kernel/udp-parts kernel/tap',
   'tooling/test-runner',
 ]
 

@@ -20,6 +20,9 @@ export const TOKEN_FIRST_PORT = 3
 /** Entries that may age out in one breath, so that it stays short. */
 const AGED_PER_BREATH = 256
 
+/** For fewer frames from the tunnel, a yield costs more than it gains. */
+const YIELD_FRAMES_MIN = 8
+
 const AGING_WAIT_MS = 1000
 const IDLE_WAIT_MS = 60_000
 
@@ -30,28 +33,46 @@ export function longestWaitMs(plane: Plane): number {
   return needsTick ? AGING_WAIT_MS : IDLE_WAIT_MS
 }
 
-/** Answers true when the wake token was among the ready ones. */
+/**
+ * Returns true if the wake token is ready and no frames are left from the last read.
+ *
+ * A task that shares the worker's CPU would handle all requests that have arrived before the worker sent any reply, and
+ * the two hosts would work in turn. So the worker delivers a large batch in parts, yields after each, and sends the
+ * replies with the next. The other host works on those meanwhile.
+ */
 export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolean {
-  const ready = waiter.wait(timeoutMs)
+  const { backlog, separateFrames } = plane.ring
+  const hadBacklog = backlog[0] !== 0
+  const ready = waiter.wait(hadBacklog ? 0 : timeoutMs)
   tick(plane)
   hear(plane)
   if (plane.flows.sweep[0] !== 0) sweepFlows(plane.flows, plane.tables)
   let woken = false
   let received = 0
-  for (let i = 0; i < ready; i++) {
+  separateFrames[0] = 0
+  if (hadBacklog) fromUnderlay(plane, plane.isSecondBacklog)
+  for (let i = 0; i < ready && !hadBacklog; i++) {
     const token = waiter.ready[i]!
-    if (token === TOKEN_UNDERLAY || token === TOKEN_SECOND_UNDERLAY) fromUnderlay(plane, token !== TOKEN_UNDERLAY)
+    if (token === TOKEN_UNDERLAY || token === TOKEN_SECOND_UNDERLAY) fromSocket(plane, token !== TOKEN_UNDERLAY)
   }
   for (let i = 0; i < ready; i++) {
     const token = waiter.ready[i]!
     if (token === TOKEN_WAKE) woken = true
     else if (token < TOKEN_FIRST_PORT) continue
-    else if (ready === 1 && plane.hasCache) fromOnlyPort(plane, token - TOKEN_FIRST_PORT)
+    else if (ready === 1 && !hadBacklog && plane.hasCache) fromOnlyPort(plane, token - TOKEN_FIRST_PORT)
     else received += fromPort(plane, token - TOKEN_FIRST_PORT)
   }
   if (received > 0) flushAll(plane)
   plane.counters[COUNT_BREATHS]! += 1
-  return woken
+  if (separateFrames[0]! >= YIELD_FRAMES_MIN) waiter.yield?.()
+  return woken && backlog[0] === 0
+}
+
+/** The two sockets of a dual-stack node read into the same memory, so the backlog of the other one comes first. */
+function fromSocket(plane: Plane, isSecond: boolean): void {
+  while (plane.ring.backlog[0] !== 0) fromUnderlay(plane, plane.isSecondBacklog)
+  plane.isSecondBacklog = isSecond
+  fromUnderlay(plane, isSecond)
 }
 
 /** The clock is read once a breath. What is too much to age in one breath goes on in the next. */

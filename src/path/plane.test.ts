@@ -3,7 +3,7 @@
 import test from 'ava'
 import { MemoryQueue } from '../kernel/io/memory-wire.ts'
 import type { DropName } from './counters.ts'
-import { breathe, longestWaitMs, TOKEN_WAKE } from './engine.ts'
+import { breathe, longestWaitMs, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE } from './engine.ts'
 import { payloadOf, station, udpFrame } from './frames.test-kit.ts'
 import { Lab } from './lab.test-kit.ts'
 import { connect, serviceLab } from './lb/services.test-kit.ts'
@@ -154,4 +154,30 @@ test('a worker ticks each second only while it has flows', t => {
   t.is(longestWaitMs(one.plane), 1000)
   lab.advance(7 * 86_400_000)
   t.is(longestWaitMs(one.plane), 60_000)
+})
+
+/** An underlay that hands out each read in three parts of `frames`, and records the calls of the engine. */
+function partedHost(frames: number, tokens: number[]) {
+  const { plane } = new Lab({ hosts: 1 }).host(0)
+  const calls: string[] = []
+  plane.underlay.receive = isSecond => {
+    calls.push(isSecond ? 'IPv6' : 'IPv4')
+    plane.ring.backlog[0] = (plane.ring.backlog[0] || 3) - 1
+    plane.ring.separateFrames[0] = frames
+    return 0
+  }
+  const waiter = { ready: Int32Array.from(tokens), yield: () => calls.push('yield'),
+    wait: timeoutMs => calls.push(`wait ${timeoutMs}`) && tokens.length }
+  return () => [breathe(plane, waiter, 1000), ...calls.splice(0)].join()
+}
+
+test('a large batch is delivered in parts, without sleeping or handling messages in between', t => {
+  const step = partedHost(20, [TOKEN_UNDERLAY, TOKEN_WAKE])
+  t.deepEqual([step(), step(), step()], ['false,wait 1000,IPv4,yield', 'false,wait 0,IPv4,yield', 'true,wait 0,IPv4,yield'])
+  t.is(partedHost(7, [TOKEN_UNDERLAY])(), 'false,wait 1000,IPv4')
+})
+
+test('the second socket is read only after the whole backlog of the first', t => {
+  const step = partedHost(1, [TOKEN_UNDERLAY, TOKEN_SECOND_UNDERLAY])
+  t.deepEqual([step(), step()], ['false,wait 1000,IPv4,IPv4,IPv4,IPv6', 'false,wait 0,IPv6'])
 })

@@ -117,6 +117,8 @@ export type Plane = CacheState & {
   icmpLeft: number
   refusedSeen: number
   refusedOctetsSeen: number
+  /** Whether `ring.backlog` is that of the IPv6 socket of a dual-stack node. */
+  isSecondBacklog: boolean
   /** A port whose device is gone, for the caller of breathe() to close, or -1. */
   deadSlot: number
   deadErrno: number
@@ -149,6 +151,7 @@ export function makePlane(parts: PlaneParts): Plane {
     hasCache: parts.hasCache ?? false,
     cacheRows: makeRoom(parts.ring, CACHE_WORDS * 4) >> 2,
     isCacheEmpty: false,
+    isSecondBacklog: false,
     isSingle: false,
     lastHit: NO_HIT,
     stamp: parts.stamp ?? ((timesMs, index) => { timesMs[index] = parts.clock.nowMs() }),

@@ -61,6 +61,10 @@ export class Epoll implements Waiter {
     return found !== 0 ? found : this.#look(timeoutMs)
   }
 
+  yield(): void {
+    schedYield()
+  }
+
   /**
    * Look again and again for a bounded time, for a wake-up from sleep costs more than it. Whether
    * it is worth it is learned: spins that find nothing use credit up, spins that find something

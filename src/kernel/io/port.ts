@@ -121,4 +121,6 @@ export interface Waiter {
   readonly ready: Int32Array
   /** Wait at most `timeoutMs`, 0 for a look only. */
   wait(timeoutMs: number): number
+  /** Lets other threads that are waiting for this CPU run first. */
+  yield?(): void
 }

@@ -41,6 +41,10 @@ export type Ring = Readonly<{
   reserved: Int32Array
   /** Octets of the room of local ports that hold frames which are still needed, at index 0. */
   taken: Int32Array
+  /** Messages that the underlay has read from its socket, and keeps for its next receive(); at index 0. */
+  backlog: Int32Array
+  /** The frames of the underlay's last receive(), with all segments of a bulk transfer as one; at index 0. */
+  separateFrames: Int32Array
 }>
 
 /** @param base address of the memory, or 0 when no system call will see it */
@@ -60,6 +64,8 @@ export function makeRing(source: WebAssembly.Memory, base: number): Ring {
     sum: makeSum(source),
     reserved: new Int32Array(1),
     taken: new Int32Array(1),
+    backlog: new Int32Array(1),
+    separateFrames: new Int32Array(1),
   }
 }
 

@@ -35,6 +35,11 @@ const BROADCAST = -1
 
 /** Messages of one receive; with UDP_GRO each is a whole train. */
 export const RECEIVE_BATCH = 32
+/** A part of a receive ends after this many separate frames: see engine.ts. There are at most PARTS_MAX parts. */
+const PART_FRAMES = 20
+const PARTS_MAX = 4
+/** Datagrams of this size that arrive together are taken for segments of one transfer. */
+const BULK_BYTES_MIN = 1200
 /** A slot holds the largest train; the odd stride keeps slots off the same cache sets. */
 export const SLOT_OCTETS = 65_536 + 576
 /** A frame inside VXLAN then begins at a slot's 10th octet, and its IP header is 4-aligned. */
@@ -121,6 +126,8 @@ export class UdpPort implements Underlay {
   readonly #alone = new Int32Array(DESTINATIONS_MAX)
   /** By destination: its address or handle. */
   readonly #addresses = new Int32Array(DESTINATIONS_MAX)
+  /** Of the last recvmmsg(). */
+  #messages = 0
 
   /** @param receiver which of the receiving sockets this worker reads */
   constructor(ring: Ring, sockets: UnderlaySockets, receiver = 0, area = makeUdpArea(ring)) {
@@ -139,19 +146,32 @@ export class UdpPort implements Underlay {
     this.#segmentMax = sockets.segmentMax
   }
 
+  /** Returns a part of what one system call has read. The rest stays in `ring.backlog`. */
   receive(): number {
     const ring = this.#ring
     const view = ring.view
-    const address = ring.addresses[this.#in.messages / ADDRESS_STEP_OCTETS] as number
-    const messages = recvmmsg(this.#receiver, address, RECEIVE_BATCH, MSG_DONTWAIT)
+    if (ring.backlog[0] === 0) {
+      const address = ring.addresses[this.#in.messages / ADDRESS_STEP_OCTETS] as number
+      ring.backlog[0] = this.#messages = Math.max(0, recvmmsg(this.#receiver, address, RECEIVE_BATCH, MSG_DONTWAIT))
+    }
+    const messages = this.#messages
+    const start = messages - ring.backlog[0]!
+    // After a full read the socket's queue may be growing, so nothing else gets a turn.
+    const isBehind = messages === RECEIVE_BATCH
     let count = 0
-    for (let i = 0; i < messages; i++) {
+    let separate = 0
+    let i = start
+    for (; i < messages && (separate < PART_FRAMES || (i - start) * PARTS_MAX < messages || isBehind); i++) {
       const message = this.#in.messages + i * MESSAGE_OCTETS
       const octets = view.getInt32(message + RECEIVED_OCTETS, true)
       const cut = (view.getInt32(message + FLAGS, true) & MSG_TRUNC) !== 0
+      const first = count
       count = this.#cutApart(i, octets, cut, count)
+      separate += ring.length[first]! < BULK_BYTES_MIN ? count - first : 1
       view.setInt32(message + CONTROL_OCTETS, RECEIVE_CONTROL_OCTETS, true)
     }
+    ring.backlog[0] = messages - i
+    ring.separateFrames[0] = isBehind ? 0 : separate
     return count
   }
 
