@@ -164,7 +164,7 @@ const rows = (values.rows ?? '100,1000,10000').split(',').map(text => integerOf(
 .sort((a, b) => a - b)
 const giveBack = await takeLock()
 const sockets = openSockets(WORKER, PORT)
-const bench = new Bench(await PacketWorker.start({ sockets, spinMicros: 20, nice: 0,
+const bench = new Bench(await PacketWorker.start({ sockets, spinMicros: 20, nice: 0, realtimePercent: 0,
   inheritDscp: false, uring: { reads: true, writes: true }, offload: { tcp: true, udp: true }, folds: true, seed: 1,
   hasCache: true, worker: 0, workers: 1, directory: null, isResumed: false,
   news: [], traffic: makeTraffic(), trace: { control: makeTraceControl(), ring: makeTraceRing() },

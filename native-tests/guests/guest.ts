@@ -18,7 +18,7 @@ import type { BootOptions } from '../../scripts/guest.d/qemu.ts'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
 import { within } from '../harness/wait.ts'
 
-export type Target = '5.10' | '6.1' | '6.12' | 'arm64' | 'arm64-16k' | 'systemd'
+export type Target = '5.10' | '6.1' | '6.12' | 'arm64' | 'arm64-16k' | 'systemd' | 'systemd-6.12'
 
 /** Of eth1 in the systemd guest. Nothing else is on its network. */
 export const SYSTEMD_ADDRESS = '192.168.56.11'

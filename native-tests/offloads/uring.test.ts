@@ -23,7 +23,7 @@ for n in range(${BURST}): s.sendto(bytes(1 + n), ('${to}', 9))`))
 /** Plain reads and writes of node1's packet worker, which is the thread that comes before others. */
 async function plainCalls(): Promise<number> {
   const { pid } = await lab.status('node1')
-  return Number(await lab.sh('node1', `thread=$(ps -Lo nice=,tid= -p ${pid} | sort -n | awk 'NR == 1 { print $2 }')
+  return Number(await lab.sh('node1', `thread=$(awk '$19 < 0 { print $1 }' /proc/${pid}/task/*/stat)
     awk '/^sysc/ { sum += $2 } END { print sum }' /proc/${pid}/task/$thread/io`))
 }
 

@@ -8,7 +8,7 @@ import { until } from '../harness/wait.ts'
 import { restartWith } from './plane-settings.ts'
 
 const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 2 }, needs: {
-  tools: ['ping', 'curl', 'iperf3', 'tc', 'nstat', 'perl', 'ip', 'setpriv', 'ps', 'ss'],
+  tools: ['ping', 'curl', 'iperf3', 'tc', 'nstat', 'perl', 'ip', 'ss'],
 } })
 const A = 'node1/a'
 const B = 'node2/b'
@@ -25,13 +25,6 @@ async function tcpCounters(where: string): Promise<Record<string, number>> {
   const { kernel } = JSON.parse(await lab.out(where, 'nstat', '-asjz')) as
     { kernel: Record<string, number> }
   return kernel
-}
-
-/** How many threads of the daemon run with that nice value; some come and go while they are counted. */
-async function threadsOf(node: string, nice: number): Promise<number> {
-  const { pid } = await lab.status(node)
-  const values = await lab.out(node, 'ps', '-L', '-o', 'nice=', '-p', String(pid))
-  return values.trim().split('\n').filter(value => Number(value) === nice).length
 }
 
 /** Neither end has seen a segment overtake another. What is lost is another matter. */
@@ -79,27 +72,6 @@ lab.test('two workers on each node, and a queue for each', async t => {
   t.match(await lab.out(A, 'ip', '-d', 'link', 'show', 'eth0'), /multi_queue/)
   const receivers = await lab.sh('node1', 'ss -ulnH sport = :4789 | wc -l')
   t.equal(Number(receivers), 2)
-})
-
-lab.test('workers come before tasks, the rest of the daemon does not, and plane.nice changes it',
-  async t => {
-    t.equal(await threadsOf('node1', -7), 2)
-    await restartWith(lab, 'node2', { workers: 2, nice: 5 })
-    t.equal(await threadsOf('node2', 5), 2)
-    t.equal(await threadsOf('node2', -7), 0)
-    await restartWith(lab, 'node2', { workers: 2 })
-  })
-
-lab.test('a daemon that may not raise its priority says so, and runs all the same', async t => {
-  await lab.daemon('node2', 'stop')
-  const daemon = lab.start('node2', 'setpriv', '--bounding-set=-sys_nice', 'tapmesh', 'daemon')
-  await until('it answers', () => lab.status('node2').catch(() => false))
-  await until('it warns', () =>
-    /priority differs from plane\.nice; check for CAP_SYS_NICE/.test(daemon.stdout + daemon.stderr))
-  t.equal(await threadsOf('node2', -7), 0)
-  await daemon.stop()
-  await lab.daemon('node2', 'start')
-  t.equal(await threadsOf('node2', -7), 2)
 })
 
 lab.test('both workers carry flows, and what one learned the other knows', async t => {

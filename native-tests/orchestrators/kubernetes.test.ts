@@ -62,6 +62,8 @@ cluster.setUp('the manifest installs the network on both nodes, which makes them
   await installManifest(t, cluster, image)
   t.equal((await lab.client('node2').status()).metrics?.fault, 'address already in use', 'a taken port stops nothing')
   await exporter.stop()
+  t.equal((await lab.client('node2').status()).plane.scheduling?.policy === 'realtime',
+    (await lab.run('node2', 'chrt', '--fifo', '1', 'true')).code === 0, 'the worker is real-time if the host allows it')
   await cluster.until('NetworkUnavailable is cleared', async () =>
     (await cluster.api.call<{ status: Status }>('GET', '/api/v1/nodes/node2')).status.conditions!
       .some(({ status, type }) => type === 'NetworkUnavailable' && status === 'False'))

@@ -48,6 +48,7 @@ const subjects: readonly Subject[] = [
       'src/path/garbage.long',
       'src/path/garbage-variants.long',
       'offloads/workers',
+      'offloads/priority',
       'forwarding/wire-format',
       'offloads/back-pressure offloads/packet-sockets offloads/differential offloads/uring',
       'offloads/ack-coalescing',
@@ -457,6 +458,14 @@ const subjects: readonly Subject[] = [
     paths: ['packaging/systemd/', 'src/kernel/process/cgroup', 'src/api/server/stop-tasks',
       ...under('src/daemon/runtime/tasks', 'cgroup stop-all tasks-unit')],
     jobs: ['guests/systemd'],
+  },
+  {
+    name: 'priority under systemd',
+    isReleaseOnly: true,
+    paths: ['packaging/systemd/',
+      ...under('src/kernel', 'io/priority io/cpu-alarm process/realtime-guard process/thread-schedule'),
+      'src/daemon/runtime/tasks/capabilities'],
+    jobs: under('guests', 'priority-6.1 priority-6.12'),
   },
   {
     name: 'volumes on NFS',

@@ -238,6 +238,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
       ports: state.taps.size,
       workers: datapath.workers,
       multiQueuePorts: [...state.taps.values()].filter(tap => tap.isMultiQueue).length,
+      scheduling: { ...datapath.scheduling, realtimePercent: config.plane.realtimePercent },
       learned: datapath.learnedCount(),
       flows: flowsInUse(datapath.flows).used,
       features: {

@@ -70,11 +70,12 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
     log.warn({ portId, errno }, 'endpoint device disappeared')
     state.taps.delete(portId)
   }
-  const { nice, uringFault } = tunnel.datapath
+  const { scheduling: { nice, refusal }, uringFault } = tunnel.datapath
   if (nice !== config.plane.nice) {
     log.warn({ nice, wanted: config.plane.nice },
       'packet worker priority differs from plane.nice; check for CAP_SYS_NICE')
   }
+  if (refusal !== null) log.info({ reason: refusal }, 'packet workers are not real-time')
   if (uringFault !== null) onLack('io_uring', new AbsentError(uringFault))
   file.start() // only now is it certain that no other daemon runs
   return { state, host, addressWatch, tapKind, tunnel, forwarding, underlayFault: fault }

@@ -195,3 +195,4 @@ export const POSIX_SPAWN_SETSID = 0x80
 // linux/time.h
 export const CLOCK_REALTIME = 0
 export const CLOCK_MONOTONIC = 1
+export const CLOCK_THREAD_CPUTIME_ID = 3

@@ -117,6 +117,30 @@ export function schedYield(): void {
   cSchedYield()
 }
 
+// glibc has functions for these only since 2.41.
+const [SCHED_SETATTR_NUMBER, SCHED_GETATTR_NUMBER] = process.arch === 'arm64' ? [274, 275] : [314, 315]
+const cSchedAttr = libc.func('int syscall(long, int, void *, unsigned int, unsigned int)')
+/** @param thread its ID; 0: this one */
+export const schedSetattr = (thread: number, attributes: Int32Array): number =>
+  answer(cSchedAttr(SCHED_SETATTR_NUMBER, thread, attributes, 0, 0))
+export const schedGetattr = (thread: number, attributes: Int32Array): number =>
+  answer(cSchedAttr(SCHED_GETATTR_NUMBER, thread, attributes, attributes.byteLength, 0))
+
+// The kernel's own timers, whose IDs are small integers that every thread of the process can use.
+const [TIMER_CREATE_NUMBER, TIMER_SETTIME_NUMBER, TIMER_GETTIME_NUMBER, TIMER_DELETE_NUMBER, GETTID_NUMBER] =
+  process.arch === 'arm64' ? [107, 110, 108, 111, 178] : [222, 223, 224, 226, 186]
+const cTimer = libc.func('int syscall(long, int, void *, void *)')
+const cTimerSettime = libc.func('int syscall(long, int, int, void *, void *)')
+/** Fills `id`. @param event a struct sigevent */
+export const timerCreate = (clock: number, event: Int32Array, id: Int32Array): number =>
+  answer(cTimer(TIMER_CREATE_NUMBER, clock, event, id))
+/** Fills `previous`. Both are a struct itimerspec. */
+export const timerSettime = (id: number, value: Int32Array, previous: Int32Array): number =>
+  answer(cTimerSettime(TIMER_SETTIME_NUMBER, id, 0, value, previous))
+export const timerGettime = (id: number, value: Int32Array): number => answer(cTimer(TIMER_GETTIME_NUMBER, id, value, null))
+export const timerDelete = (id: number): number => answer(cTimer(TIMER_DELETE_NUMBER, id, null, null))
+export const gettid = (): number => cTimer(GETTID_NUMBER, 0, null, null) as number
+
 const cClockGettime = libc.func('int clock_gettime(int, uintptr_t)')
 /** Fills a struct timespec, of two words of 64 bits: seconds, nanoseconds. */
 export function clockGettime(clock: number, address: number): void {

@@ -40,12 +40,14 @@ export function isAdvertisable(text: string): boolean {
 const MULTI_CPU_SPIN_MICROS = 50
 const SPIN_MICROS = availableParallelism() > 1 ? MULTI_CPU_SPIN_MICROS : 0
 
-/**
- * The kernel's own network code comes before every process, so a path in a process is to come
- * before those that wait for it. More than this takes too much from whoever reads what has arrived:
- * docs/explanation/architecture.md.
- */
 const NICE = -7
+const REALTIME_PERCENT = 50
+/** A flood must exceed it, although the kernel and interrupts take a part of the CPU. */
+const REALTIME_PERCENT_MAX = 80
+
+export function defaultRealtimePercent(nice: number): number {
+  return nice < 0 ? REALTIME_PERCENT : 0
+}
 
 /** Frames of one port share system calls and trains: docs/explanation/architecture.md. */
 export const SOURCE_PORTS_PER_WORKER = 4
@@ -187,10 +189,14 @@ export const configSchema = z.strictObject({
         + 'It takes memory only once a task on the node is selected.'),
     spinMicros: z.int().min(0).max(1000).default(SPIN_MICROS)
       .meta({ defaultText: `\`${MULTI_CPU_SPIN_MICROS}\`, or \`0\` with one CPU` })
-      .describe('Microseconds that an idle packet worker busy-polls before it sleeps.'),
+      .describe('Microseconds that an idle packet worker busy-polls before it sleeps, unless it is real-time.'),
     nice: z.int().min(-20).max(19).default(NICE)
-      .describe('Nice value of the packet workers. A negative value, which needs `CAP_SYS_NICE`, lets them preempt '
-        + 'applications as kernel forwarding does. From about -10, a flood starves the tasks that receive it.'),
+      .describe('Nice value of a packet worker while it is not real-time. It counts only against threads in the same '
+        + 'cgroup or session, so usually not against tasks. A negative value needs `CAP_SYS_NICE`.'),
+    realtimePercent: z.int().min(0).max(REALTIME_PERCENT_MAX).optional()
+      .meta({ defaultText: `\`${REALTIME_PERCENT}\`, or \`0\` if \`plane.nice\` is not negative` })
+      .describe('Share of a CPU up to which a packet worker is a real-time thread, which preempts tasks. Above it, the '
+        + 'worker competes with them. `0` disables real-time scheduling. `tapmesh status` shows what is in effect.'),
     flowCache: yesNo.default(true)
       .describe('Reuse forwarding decisions for frames that arrive singly, which lowers latency.'),
     coalesceAcks,

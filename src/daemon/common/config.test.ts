@@ -248,3 +248,9 @@ test('both names of a section can be mixed, and values are compared after parsin
   t.deepEqual(config.wayOut, config.egress)
   t.is(parseConfig('tasks: {logMaxBytes: "70000", logOctetsMax: 70000}', 'x').tasks.logMaxBytes, 70_000)
 })
+
+test('a nice value that is not negative turns real-time scheduling off, unless that is set too', t => {
+  const percentOf = plane => parseConfig(JSON.stringify({ plane }), 'x.yaml').plane.realtimePercent
+  t.deepEqual([{}, { nice: -1 }, { nice: 0 }, { nice: 5, realtimePercent: 20 }].map(percentOf), [50, 50, 0, 20])
+  t.throws(() => percentOf({ realtimePercent: 100 }), { message: /plane\.realtimePercent/ })
+})

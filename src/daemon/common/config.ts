@@ -8,7 +8,7 @@ import { codePointOf, encodingOf, UNUSUAL_SPACE } from '../../base/encoding.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { storageText } from '../../base/storage-error.ts'
 import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
-import { ALIASES, configSchema, SETTINGS, SOURCE_PORTS, SOURCE_PORTS_PER_WORKER } from './config-schema.ts'
+import { ALIASES, configSchema, defaultRealtimePercent, SETTINGS, SOURCE_PORTS, SOURCE_PORTS_PER_WORKER } from './config-schema.ts'
 
 export const DEFAULT_CONFIG_PATH = '/etc/tapmesh/tapmesh.yaml'
 
@@ -18,6 +18,7 @@ type Sections = Record<string, Record<string, unknown> | undefined>
 export type Config = Readonly<File & {
   node: { name: string }
   underlay: { sourcePorts: number }
+  plane: { realtimePercent: number }
   paths: { socket: string; pidFile: string }
   /** The absolute path of the file, if one was named. */
   path?: string
@@ -61,6 +62,7 @@ export function parseConfig(text: string, where: string): Config {
     ...file,
     node: { name: node.name ?? hostname() },
     underlay: { ...underlay, sourcePorts: sourcePortsOf(file, where) },
+    plane: { ...file.plane, realtimePercent: file.plane.realtimePercent ?? defaultRealtimePercent(file.plane.nice) },
     paths: { ...paths, socket: `${paths.run}/tapmesh.sock`, pidFile: `${paths.run}/tapmesh.pid` },
   }
 }

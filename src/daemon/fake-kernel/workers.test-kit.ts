@@ -33,7 +33,8 @@ export class FakeWorker extends EventEmitter {
     counters[GAUGE_GENERATION] = Number.MAX_SAFE_INTEGER // it is never behind
     // A joining node watches this counter for the datagrams with which a manager tests its VXLAN port.
     this.#socket = createSocket(`udp${familyOf(address)}`).on('message', () => void counters[COUNT_JOIN_PROBES]!++)
-      .bind(port, address, () => this.#send({ type: 'ready', nice, uringFault: null }))
+      .bind(port, address, () => this.#send(
+        { type: 'ready', scheduling: { policy: 'normal', nice, refusal: null }, guarded: null, uringFault: null }))
   }
 
   postMessage(message: ToWorker): void {

@@ -19,6 +19,8 @@ const DATA_AT = EVENT_OCTETS - 8
 
 export class Epoll implements Waiter {
   readonly ready = new Int32Array(READY_MAX)
+  /** A real-time thread must not spin: it would keep the CPU from the task that is about to reply. */
+  maySpin = true
   readonly #fd: number
   readonly #ring: Ring
   readonly #events: number
@@ -56,7 +58,7 @@ export class Epoll implements Waiter {
   }
 
   wait(timeoutMs: number): number {
-    if (this.#spinMicros === 0 || timeoutMs === 0) return this.#look(timeoutMs)
+    if (!this.maySpin || this.#spinMicros === 0 || timeoutMs === 0) return this.#look(timeoutMs)
     const found = this.#spin()
     return found !== 0 ? found : this.#look(timeoutMs)
   }

@@ -194,6 +194,7 @@ export class UdpPort implements Underlay {
     const sender = flow & (this.#sockets.senders.length - 1)
     const row = sender * STATE_WORDS
     const octets = headOctets + bodyOctets
+    this.#ring.flowBits[0]! |= 1 << flow
     if (state[row + PAIRS] === SEND_PAIRS) this.#flushSender(sender)
     if (!this.#joinTrain(sender, destination, tos, octets)) {
       this.#beginMessage(sender, destination, tos, octets)
@@ -221,6 +222,7 @@ export class UdpPort implements Underlay {
     const { names, single } = this.#out
     const vector = single + MESSAGE_OCTETS
     const lateErrors = this.lateErrors[0]
+    this.#ring.flowBits[0]! |= 1 << flow
     view.setInt32(single + NAME, this.#low + names + destination * this.#nameBytes, true)
     view.setInt32(vector, this.#low + headAt, true)
     view.setInt32(vector + IOVEC_LENGTH, headBytes, true)

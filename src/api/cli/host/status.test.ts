@@ -38,3 +38,12 @@ test('drops are explained, and marked if a healthy node has them too', async t =
     'newer            1',
   ])
 })
+
+test('the priority of the packet workers, and why it is not the configured one', async t => {
+  const status = await (await lab(t)).client.status()
+  const lineOf = scheduling => /^Priority +(.*)/m.exec(statusText({ ...status, plane: { ...status.plane, scheduling } }, 0))?.[1]
+  const granted = { policy: 'realtime', realtimePercent: 50, nice: -7, refusal: null }
+  t.is(lineOf(granted), 'real-time up to 50% of a CPU, then nice -7')
+  t.is(lineOf({ ...granted, policy: 'short-slice', refusal: 'why' }), 'nice -7 with a short time slice; not real-time: why')
+  t.is(lineOf(undefined), undefined, 'an older daemon')
+})

@@ -46,6 +46,7 @@ function factsText(status: StatusView, nowMs: number, columns: number): string {
     ['Underlay', underlayText(underlay)],
     ['Data plane', `${plural(plane.networks, 'network')}, ${plural(plane.ports, 'TAP device')}, `
       + `${plural(plane.learned, 'learned MAC')}${workersText(plane)}`],
+    ...priorityRows(plane),
     ['Features', featuresText(plane.features)],
     ...tunnelGsoRows(plane),
     ['DNS', `serving ${plural(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
@@ -57,6 +58,14 @@ function factsText(status: StatusView, nowMs: number, columns: number): string {
       ['Not saved', `${error}; retrying every second, failing for ${elapsedText(since, nowMs).toLowerCase()}`]),
   ]
   return rows.map(([name, value]) => wrapLine(`${name.padEnd(11)}${value}`, columns, ' '.repeat(11))).join('\n')
+}
+
+function priorityRows({ scheduling }: StatusView['plane']): [string, string][] {
+  if (scheduling === undefined) return []
+  const { nice, policy, realtimePercent, refusal } = scheduling
+  if (policy === 'realtime') return [['Priority', `real-time up to ${realtimePercent}% of a CPU, then nice ${nice}`]]
+  const slice = policy === 'short-slice' ? ' with a short time slice' : ''
+  return [['Priority', `nice ${nice}${slice}${refusal === null ? '' : `; not real-time: ${refusal}`}`]]
 }
 
 function tunnelGsoRows({ tunnelGso }: StatusView['plane']): [string, string][] {

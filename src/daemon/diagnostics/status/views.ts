@@ -29,6 +29,12 @@ export const statusShape = z.strictObject({
     ports: count,
     workers: count.describe('Packet workers'),
     multiQueuePorts: count.describe('Ports with a separate queue for each packet worker'),
+    scheduling: z.strictObject({
+      policy: z.enum(['realtime', 'short-slice', 'normal']),
+      realtimePercent: count.describe('The setting `plane.realtimePercent`'),
+      nice: z.int().describe('Nice value in effect while a worker is not real-time'),
+      refusal: z.string().nullable().describe('Why real-time scheduling is configured but not in effect'),
+    }).optional().describe('How the kernel schedules the packet workers'),
     learned: count,
     flows: count.describe('Flows to VIPs'),
     features: z.strictObject({

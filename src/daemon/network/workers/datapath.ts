@@ -1,6 +1,7 @@
 // All packet workers as one: what is told to it goes to each of them, what is asked of it is their
 // sum.
 import { type Clock, monotonicOffsetMs, systemClock } from '../../../base/clock.ts'
+import type { Scheduling } from '../../../kernel/io/priority.ts'
 import { closeUnderlay, receiveQueueDrops, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import type { Shard } from '../../../path/conntrack/memory.ts'
 import {
@@ -98,9 +99,9 @@ export class Datapath {
     return this.#workers.length
   }
 
-  /** The nice value that the workers have got. */
-  get nice(): number {
-    return this.#workers[0]!.nice
+  /** Of a worker that was refused real-time scheduling, if there is one. */
+  get scheduling(): Scheduling {
+    return (this.#workers.find(({ scheduling }) => scheduling.refusal !== null) ?? this.#workers[0]!).scheduling
   }
 
   /** Why a worker has no io_uring, though all were to. */

@@ -2,7 +2,6 @@
 // told to stop. It never returns to its event loop; messages are taken when the wake descriptor is
 // ready.
 import { flushCompileCache } from 'node:module'
-import { getPriority, setPriority } from 'node:os'
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../base/assert.ts'
 import { monotonicOffsetMs, sharedClockOffsetMicros, systemClock } from '../../../base/clock.ts'
@@ -15,6 +14,7 @@ import { wake } from '../../../kernel/io/eventfd.ts'
 import { GsoTunPort } from '../../../kernel/io/gso-tun-port.ts'
 import { Ipv6Vteps, isUnknownSender } from '../../../kernel/io/ipv6-vteps.ts'
 import type { Underlay } from '../../../kernel/io/port.ts'
+import { Priority } from '../../../kernel/io/priority.ts'
 import { makeRoom } from '../../../kernel/io/ring.ts'
 import { makeStamp } from '../../../kernel/io/stamp.ts'
 import { makeTapArea, TapPort } from '../../../kernel/io/tap.ts'
@@ -23,6 +23,7 @@ import { makeSenderAddress, makeUdpArea, makeUdpArea6, UdpPort } from '../../../
 import { Uring, URING_ENTRIES } from '../../../kernel/io/uring.ts'
 import { openUringQueues } from '../../../kernel/io/uring-queues.ts'
 import { AesOcb } from '../../../kernel/libcrypto.ts'
+import { COUNT_TAP_IN, COUNT_UNDERLAY_IN } from '../../../path/counters.ts'
 import {
   breathe, longestWaitMs, TOKEN_FIRST_PORT, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE,
 } from '../../../path/engine.ts'
@@ -54,7 +55,7 @@ const udpArea = makeUdpArea(ring)
 flushCompileCache() // the next start need not load the TypeScript compiler
 if (workerData === undefined) say({ type: 'loaded' })
 const spec = (workerData ?? awaitMessage()) as WorkerSpec
-const nice = takePriority()
+const priority = new Priority(spec, scheduling => say({ type: 'scheduling', scheduling }))
 const vteps = new Ipv6Vteps()
 const udpArea6 = familyOf((spec.sockets.second ?? spec.sockets).address) === 6 ? makeUdpArea6(ring, udpArea, vteps) : null
 
@@ -92,7 +93,7 @@ let uring: Uring | null = null
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
 epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
 if (spec.sockets.second !== undefined) epoll.makeWatched(spec.sockets.second.receivers[spec.worker]!, TOKEN_SECOND_UNDERLAY)
-say({ type: 'ready', nice, uringFault: openUring() })
+say({ type: 'ready', scheduling: priority.scheduling, guarded: priority.guarded, uringFault: openUring() })
 if (!spec.isResumed || resume()) run()
 
 function openPorts(): Underlay {
@@ -104,7 +105,9 @@ function openPorts(): Underlay {
 
 function run(): void {
   for (;;) {
-    const woken = breathe(plane, epoll, faults.waitMs(longestWaitMs(plane)))
+    const woken = breathe(plane, epoll, faults.waitMs(priority.waitMs(longestWaitMs(plane))))
+    priority.update(plane.nowMs, plane.counters[COUNT_TAP_IN]! + plane.counters[COUNT_UNDERLAY_IN]! | 0, ring.flowBits)
+    epoll.maySpin = !priority.isRealtime
     faults.letGo()
     if (plane.deadSlot >= 0) buryPort(plane.deadSlot, plane.deadErrno)
     if (plane.probes.count > 0) tellProbes()
@@ -148,16 +151,6 @@ function openUring(): string | null {
   }
   if (spec.uring.reads) tapArea.reads = new BatchedReads(ring, uring)
   return null
-}
-
-/** The nice value that this thread has got: for Linux a thread is what others call a process. */
-function takePriority(): number {
-  try {
-    setPriority(spec.nice)
-  } catch {
-    // Without CAP_SYS_NICE it stays as it is, which the daemon logs.
-  }
-  return getPriority()
 }
 
 /** Answers false when it is time to stop. */
@@ -272,6 +265,7 @@ function stop(): false {
   uring?.close()
   plane.sealing?.adopt(plane.tables, [])
   epoll.close()
+  priority.close()
   control.close()
   return false
 }

@@ -5,7 +5,9 @@ import type { TapFeatures } from '../../../kernel/device/features.ts'
 import { makeWake, wake } from '../../../kernel/io/eventfd.ts'
 import type { GsoTunSpec } from '../../../kernel/io/gso-tun-port.ts'
 import type { HandleChange } from '../../../kernel/io/ipv6-vteps.ts'
+import type { Scheduling } from '../../../kernel/io/priority.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
+import { type GuardedThread, guardThread, listenForAlarms } from '../../../kernel/process/realtime-guard.ts'
 import type { FlowShards } from '../../../path/conntrack/table.ts'
 import { type Counters, makeCounters } from '../../../path/counters.ts'
 import type { FaultRule } from '../../../path/faults/rules.ts'
@@ -36,6 +38,7 @@ export type PlaneSpec = {
   spinMicros: number
   /** Nice value of the worker's thread. */
   nice: number
+  realtimePercent: number
   seed: number
   /** For the files that outlive the process; null: nothing is kept. */
   directory: string | null
@@ -84,7 +87,8 @@ export type ToWorker =
 
 export type FromWorker =
   | { type: 'loaded' }
-  | { type: 'ready'; nice: number; uringFault: string | null }
+  | { type: 'ready'; scheduling: Scheduling; guarded: GuardedThread | null; uringFault: string | null }
+  | { type: 'scheduling'; scheduling: Scheduling }
   | { type: 'answer'; ask: number; rows: LearnedRow[] }
   | { type: 'port-dead'; portId: number; fd: number; errno: number }
   | HeardProbes & { type: 'probes' }
@@ -140,8 +144,7 @@ export class PacketThread {
 
 export class PacketWorker {
   readonly counters: Counters
-  /** The nice value that its thread has got. */
-  nice = 0
+  scheduling: Scheduling = { policy: 'normal', nice: 0, refusal: null }
   /** Why it has no io_uring, though it was to. */
   uringFault: string | null = null
   onProbes: (heard: HeardProbes) => void = () => {}
@@ -168,16 +171,19 @@ export class PacketWorker {
   static async start(given: Omit<WorkerSpec, 'wakeFd' | 'counters'>,
     onPortDead: OnPortDead, waiting?: PacketThread): Promise<PacketWorker> {
     const spec = { ...given, wakeFd: makeWake(), counters: makeCounters() }
+    listenForAlarms()
     const started = waiting ?? new PacketThread(spec)
     const worker = new PacketWorker(started, spec)
     waiting?.thread.postMessage(spec)
     const ready = new Promise<void>(resolve => {
       started.thread.on('message', (message: FromWorker) => {
         if (message.type === 'ready') {
-          worker.nice = message.nice
+          worker.scheduling = message.scheduling
           worker.uringFault = message.uringFault
+          if (message.guarded !== null) void started.exited.then(guardThread(message.guarded))
           resolve()
-        } else if (message.type === 'port-dead') onPortDead({ ...message, worker: spec.worker })
+        } else if (message.type === 'scheduling') worker.scheduling = message.scheduling
+        else if (message.type === 'port-dead') onPortDead({ ...message, worker: spec.worker })
         else if (message.type === 'probes') worker.onProbes(message)
         else if (message.type === 'answer') worker.#answer(message.ask, message.rows)
       })

@@ -1,15 +1,17 @@
 // What the sockets and packet workers are started with. Forwarding is resumed only if all of it is unchanged.
 import type { TapFeatures } from '../../../kernel/device/features.ts'
 import type { Config } from '../../common/config.ts'
+import { defaultRealtimePercent } from '../../common/config-schema.ts'
 import type { UringUse } from './packet-worker.ts'
 
-const PLANE = ['flowCache', 'flows', 'foldSegments', 'multiQueue', 'nice', 'policyConnections', 'recorderOctets',
-  'spinMicros', 'udpGro', 'udpSegment', 'workers'] as const
+const PLANE = ['flowCache', 'flows', 'foldSegments', 'multiQueue', 'nice', 'policyConnections',
+  'recorderOctets', 'spinMicros', 'udpGro', 'udpSegment', 'workers'] as const
 const UNDERLAY = ['dscp', 'port', 'sourcePorts', 'ttl', 'udpChecksum'] as const
 
 export type TunnelSettings = Readonly<{
   config: Readonly<{
-    plane: Pick<Config['plane'], (typeof PLANE)[number]>
+    /** The default `realtimePercent` is omitted, because 0.2.0 does not resume with a setting that it does not know. */
+    plane: Pick<Config['plane'], (typeof PLANE)[number]> & { realtimePercent?: number }
     underlay: Pick<Config['underlay'], (typeof UNDERLAY)[number]>
   }>
   offload: TapFeatures
@@ -17,13 +19,20 @@ export type TunnelSettings = Readonly<{
 }>
 
 export function tunnelConfigOf({ plane, underlay }: Config): TunnelSettings['config'] {
-  return { plane: pick(plane, PLANE), underlay: pick(underlay, UNDERLAY) }
+  const { nice, realtimePercent } = plane
+  return { plane: { ...pick(plane, PLANE), ...realtimePercent !== defaultRealtimePercent(nice) && { realtimePercent } },
+    underlay: pick(underlay, UNDERLAY) }
+}
+
+export function realtimePercentOf({ plane }: TunnelSettings['config']): number {
+  return plane.realtimePercent ?? defaultRealtimePercent(plane.nice)
 }
 
 /** `saved`, completed with the settings that the release which saved it did not have. */
 export function withNewSettings(saved: TunnelSettings, { config }: TunnelSettings): TunnelSettings {
+  const { realtimePercent: _, ...plane } = config.plane
   return { ...saved, config: {
-    plane: { ...config.plane, ...saved.config.plane }, underlay: { ...config.underlay, ...saved.config.underlay },
+    plane: { ...plane, ...saved.config.plane }, underlay: { ...config.underlay, ...saved.config.underlay },
   } }
 }
 

@@ -13,7 +13,7 @@ import type { HeardProbes, OnPortDead, PacketThread, UringUse } from './packet-w
 import type { OpenPort } from './taps.ts'
 import type { Origin, Snapshot } from './snapshot.ts'
 import { TrafficTable } from './traffic.ts'
-import type { TunnelSettings } from './tunnel-settings.ts'
+import { realtimePercentOf, type TunnelSettings } from './tunnel-settings.ts'
 import { Watches } from './watches.ts'
 
 export type TunnelSpec = TunnelSettings & Pick<Origin, 'configPath' | 'stateDirectory'> & Readonly<{
@@ -172,7 +172,7 @@ export class Tunnel {
     const observed = { traces: this.watches.memories, traffics: this.traffic.tables }
     const datapath = await Datapath.start({
       sockets, offload, uring, spinMicros: config.plane.spinMicros, nice: config.plane.nice,
-      hasCache: config.plane.flowCache,
+      realtimePercent: realtimePercentOf(config), hasCache: config.plane.flowCache,
       inheritDscp: config.underlay.dscp === 'inherit', folds: config.plane.foldSegments, seed,
       directory, isResumed: resumed !== undefined, onWarning, clock,
     }, config.plane, observed, dead => this.onPortDead(dead), threads).catch(error => {
