@@ -2,7 +2,7 @@
 import test from 'ava'
 import { RealtimeBudget } from './realtime-budget.ts'
 
-const [FEW, MANY, LOCAL] = [0b111_1111, 0xf000_000f | 0, 0]
+const [FEW, MANY, ONE, LOCAL] = [0b111_1111, 0xf000_000f | 0, 0b100, 0]
 
 /** Returns a function that accounts for one window of 10 ms, and returns whether the worker is then real-time. */
 function realtimeWorker() {
@@ -15,9 +15,9 @@ function realtimeWorker() {
   return window
 }
 
-test('a worker is real-time up to its budget, which is half as large with many flows or only local ones', t => {
+test('a worker is real-time up to its budget, which is halved with many flows, one, or only local ones', t => {
   t.deepEqual([50, 51].map(percent => realtimeWorker()(percent, 9000)), [true, false])
-  for (const flows of [MANY, LOCAL])
+  for (const flows of [MANY, ONE, LOCAL])
     t.deepEqual([25, 26].map(percent => realtimeWorker()(percent, 9000, flows)), [true, false])
 })
 

@@ -1,8 +1,10 @@
 // hot: decides whether a packet worker should be a real-time thread, from its load in consecutive windows of time.
 //
-// A real-time worker preempts a task for each frame. A normal one lets frames accumulate, which delays them but costs a
-// fraction of the CPU time. Frames accumulate only if several flows are active, so that case gets half the budget.
+// A real-time worker preempts a task for each frame, and sleeps in between. Under load a normal one does better in two
+// cases, which get half the budget. With many flows it lets frames accumulate, which costs a fraction of the CPU time.
+// With a single flow it spins until the reply arrives, which can double the rate.
 
+const FEW_FLOWS_MIN = 2
 const FEW_FLOWS_MAX = 7
 /** A normal worker must be within this many tenths of its budget, so that it does not change in every window. */
 const RETURN_TENTHS = 7
@@ -29,7 +31,8 @@ export class RealtimeBudget {
    *   hashed, so without any bit their number is unknown.
    */
   account(elapsedMicros: number, usedMicros: number, framesPerSecond: number, flowBits: number): void {
-    const hasFewFlows = flowBits !== 0 && countBits(flowBits) <= FEW_FLOWS_MAX
+    const flows = countBits(flowBits)
+    const hasFewFlows = flows >= FEW_FLOWS_MIN && flows <= FEW_FLOWS_MAX
     const allowed = elapsedMicros * this.#percent
     const used = usedMicros * (hasFewFlows ? 100 : 200)
     this.#microsUntilRetry = Math.max(0, this.#microsUntilRetry - elapsedMicros)
