@@ -3,14 +3,16 @@ import { readdirSync } from 'node:fs'
 import { BenchError, fileIn, type Host, type Hosts, type Running, waitUntil } from '../common/hosts.ts'
 import { leaveUnpaced, type Subject } from '../tunnel/subjects.ts'
 import type { Target } from './programs.ts'
-import type { Service } from './rows.ts'
+import type { Access, Service } from './rows.ts'
 
 export type Platform = Pick<Subject, 'name' | 'needs' | 'version'> & Readonly<{
+  /** The kinds of service that it can run. */
+  accesses: readonly Access[]
   start(hosts: Hosts['pair'], services: readonly Service[]): Promise<Cluster>
 }>
 
 export type Cluster = Readonly<{
-  /** The tapmesh daemons, if any */
+  /** The processes that forward, unless the kernel does. */
   daemons: readonly Running[]
   serve(service: Service, command: readonly string[]): Promise<Target>
 }>
@@ -37,7 +39,7 @@ export async function deploy(platform: Platform, hosts: Hosts['pair'],
   }
   for (const [service, target] of targets) await prepare(platform, service, target)
   for (const host of hosts) {
-    for (const netns of readdirSync(fileIn(host, '/run/netns'))) await leaveUnpaced(host, netns)
+    for (const netns of [null, ...readdirSync(fileIn(host, '/run/netns'))]) await leaveUnpaced(host, netns)
   }
   return { subject: platform.name, hosts, daemons: cluster.daemons, targets }
 }
@@ -51,8 +53,8 @@ function withSessions(host: Host): Host {
 }
 
 /** The host's own address, called from a namespace that stands for another machine. */
-export function fromOutside(host: Host): Target {
-  return { host, netns: 'outside', address: host.address }
+export function fromOutside(host: Host, backend: string): Target {
+  return { host, netns: 'outside', address: host.address, backend }
 }
 
 async function addOutsideClient(host: Host): Promise<void> {

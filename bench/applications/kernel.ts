@@ -1,7 +1,6 @@
-// The reference: kernel VXLAN, a bridge, veth pairs and DNAT, as in Docker. Encrypted, the same over wireguard-go.
-import { type Host, type Hosts, UNDERLAY_MTU } from '../common/hosts.ts'
-import { wireguardGo } from '../tunnel/peers/wireguard.ts'
-import { type DataPath, TUNNEL_MTU, veth, VXLAN_PORT } from '../tunnel/subjects.ts'
+// The leanest kernel path: VXLAN, a bridge and veth pairs, with DNAT in the client's own namespace.
+import { type Host, type Hosts } from '../common/hosts.ts'
+import { TUNNEL_MTU, VXLAN_PORT } from '../tunnel/subjects.ts'
 import { fromOutside, type Platform } from './deployment.ts'
 import { HTTP_PORT } from './programs.ts'
 import type { Access } from './rows.ts'
@@ -9,18 +8,16 @@ import type { Access } from './rows.ts'
 /** @property prefix the first three bytes of its addresses */
 type Overlay = Readonly<{ bridge: string; prefix: string; mtu: number }>
 
-const VNIS: Readonly<Record<Access, number>> = { vip: 1, encrypted: 2, port: 3 }
-
 export const kernelPlatform: Platform = {
   name: 'kernel',
+  accesses: ['vip', 'port'],
   needs: { nft: 'nftables', sysctl: 'procps' },
   version: async () => '',
   async start(hosts, services) {
     const [one, two] = hosts
     const overlays = new Map<Access, Overlay>()
     for (const access of new Set(services.map(service => service.access))) {
-      const underlay = await (access === 'encrypted' ? wireguardGo : veth).raise(hosts)
-      overlays.set(access, await addOverlay(hosts, underlay, VNIS[access]))
+      overlays.set(access, await addOverlay(hosts, overlays.size + 1))
     }
     return {
       daemons: [],
@@ -32,23 +29,23 @@ export const kernelPlatform: Platform = {
         await two.start(command, service.name)
         if (service.access === 'port') {
           await publish(one, overlay, backend)
-          return fromOutside(one)
+          return fromOutside(one, backend)
         }
         await addContainer(one, overlay, service.name, client)
         await one.run(['nft', `table ip vip {
           chain calls { type nat hook output priority -100; ip daddr ${vip} dnat to ${backend}; }
         }`], service.name)
-        return { host: one, netns: service.name, address: vip }
+        return { host: one, netns: service.name, address: vip, backend }
       },
     }
   },
 }
 
-async function addOverlay(hosts: Hosts['pair'], underlay: DataPath, vni: number): Promise<Overlay> {
+async function addOverlay(hosts: Hosts['pair'], vni: number): Promise<Overlay> {
   const bridge = `br${vni}`
-  const mtu = underlay.mtu - (UNDERLAY_MTU - TUNNEL_MTU)
+  const mtu = TUNNEL_MTU
   for (const [index, host] of hosts.entries()) {
-    const [local, remote] = [underlay.ends[index]!.address, underlay.ends[1 - index]!.address]
+    const [local, remote] = [host.address, hosts[1 - index]!.address]
     // Docker's overlay bridges have their own namespace, so bridged frames must not pay for the host's NAT rules.
     await host.run(['sh', '-ec', `
       sysctl -qew net.bridge.bridge-nf-call-iptables=0

@@ -1,82 +1,65 @@
 // Entry of bench/apps: reads the options, measures, and prints and stores the report.
 import { existsSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { UsageError } from '../../src/base/errors.ts'
-import { closeOnSignals, enter, pick, roundsOf } from '../common/runner.ts'
+import { compile } from '../common/compile.ts'
+import { takeLock } from '../common/lock.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'
 import { FOREIGN_CORES_MAX } from '../common/quiet.ts'
+import { closeOnSignals, integerOf, roundsOf, runCommand, select, type Values } from '../common/runner.ts'
 import { BENCH, writePages } from '../pages/pages.ts'
-import { wireguardGo } from '../tunnel/peers/wireguard.ts'
 import { commandOf, ROOT } from '../tunnel/tapmesh.ts'
+import { LAYOUTS } from './conditions.ts'
 import { kernelPlatform } from './kernel.ts'
-import { type AppsReport, appsTextOf } from './report.ts'
+import { PEER_PLATFORMS } from './peers.ts'
+import { appsTextOf } from './report.ts'
+import type { AppsReport } from './results.ts'
 import { ROWS } from './rows.ts'
 import { type Plan, Session } from './session.ts'
+import { swarmPlatform } from './swarm.ts'
 import { tapmeshPlatform } from './tapmesh.ts'
 
-const SAMPLE_SECONDS_MAX = 120
+const TURNS_MAX = 1000
+const TURN_SECONDS_MAX = 10
 
-const HELP = `bench/apps: run nginx, Redis and PostgreSQL over tapmesh and over Docker's kind of kernel path.
+const OPTIONS = {
+  rows: { short: 'r', value: 'LIST', help: 'only these rows' },
+  subjects: { short: 'p', value: 'LIST', help: 'any of tapmesh, swarm, kernel, nebula, wireguard-go (default all)' },
+  layouts: { short: 'l', value: 'LIST',
+    help: 'separate: one core for each host; shared: all cores for both (default both)' },
+  rounds: { short: 'n', value: 'N', help: 'number of deployments on new hosts (default 2)' },
+  turns: { short: 't', value: 'N', help: 'turns of each subject in a row and round (default 20)' },
+  seconds: { short: 's', value: 'N', help: 'duration of a turn (default 0.08)' },
+  tree: { value: 'TREE', help: 'measure this working tree or unpacked package as "tapmesh"' },
+  before: { value: 'TREE', help: 'also measure another one' },
+  smoke: { help: 'check that every row works: one turn without a warm-up' },
+  json: { help: 'print every turn as JSON instead of tables' },
+  write: { help: 'update bench/results/apps-latest.json and the generated pages' },
+} as const
 
-Usage: bench/apps [options]
-
-  -r, --rows LIST        only these rows
-  -p, --subjects LIST    any of tapmesh, kernel (default both)
-  -n, --rounds N         number of rounds (default 5)
-  -s, --seconds N        duration of each sample (default 2)
-      --tree TREE        measure this working tree or unpacked package as "tapmesh"
-      --before TREE      also measure another one
-      --smoke            check that every row works: one short round without a warm-up
-      --json             print every sample as JSON instead of tables
-      --write            update bench/results/apps-latest.json and the generated pages
-  -h, --help
-
-Rows:
-${ROWS.map(({ key, title }) => `  ${key.padEnd(23)}${title}`).join('\n')}
-
-Example: bench/apps -r http4,port-large -p tapmesh --before ../main
-`
-
-type Options = Plan & Readonly<{ tree: string; json: boolean; write: boolean }>
-
-function readOptions(args: string[]): Options | null {
-  const { values } = parseArgs({
-    args,
-    options: {
-      rows: { type: 'string', short: 'r' },
-      subjects: { type: 'string', short: 'p' },
-      rounds: { type: 'string', short: 'n' },
-      seconds: { type: 'string', short: 's' },
-      tree: { type: 'string', default: ROOT },
-      before: { type: 'string' },
-      smoke: { type: 'boolean', default: false },
-      json: { type: 'boolean', default: false },
-      write: { type: 'boolean', default: false },
-      help: { type: 'boolean', short: 'h' },
-    },
-  })
-  if (values.help) return null
-  const { json, smoke, tree, write } = values
-  const rounds = roundsOf(values.rounds, smoke ? 1 : 5)
-  const sampleSeconds = Number(values.seconds ?? (smoke ? 1 : 2))
-  if (!Number.isInteger(sampleSeconds) || sampleSeconds < 1 || sampleSeconds > SAMPLE_SECONDS_MAX) {
-    throw new UsageError(`--seconds ${values.seconds}: must be an integer from 1 to ${SAMPLE_SECONDS_MAX}`)
+function planOf(values: Values<typeof OPTIONS>): Plan {
+  const { before, smoke, tree = ROOT } = values
+  const turnMs = Math.round(Number(values.seconds ?? 0.08) * 1000)
+  if (!(turnMs >= 20 && turnMs <= TURN_SECONDS_MAX * 1000)) {
+    throw new UsageError(`--seconds ${values.seconds}: must be from 0.02 to ${TURN_SECONDS_MAX}`)
   }
-  if (write && (smoke || rounds === 1 || values.rows !== undefined || values.subjects !== undefined)) {
-    throw new UsageError(
-      '--write needs a complete run of several rounds; omit --smoke, --rows, --subjects and --rounds 1',
-    )
+  if (values.write && (smoke || (values.rows ?? values.subjects ?? values.layouts) !== undefined)) {
+    throw new UsageError('--write needs a complete run; omit --smoke, --rows, --subjects and --layouts')
   }
-  const known = [tapmeshPlatform('tapmesh', treeOf('--tree', tree)), kernelPlatform]
-  const platforms = select('subject', values.subjects, known, ({ name }) => name)
-  if (values.before !== undefined) platforms.push(tapmeshPlatform('before', treeOf('--before', values.before)))
-  return { rows: select('row', values.rows, ROWS, ({ key }) => key), platforms, rounds, sampleSeconds, smoke, tree,
-    json, write }
-}
-
-function select<T>(what: string, list: string | undefined, known: readonly T[], nameOf: (one: T) => string): T[] {
-  return [...new Set(list?.split(',').map(name => pick(what, name, known, nameOf)) ?? known)]
+  const layouts = select('layout', values.layouts, LAYOUTS, String)
+  if (layouts.includes('separate') && availableParallelism() < 2) {
+    throw new UsageError('the layout "separate" needs two CPUs; specify --layouts shared')
+  }
+  const known = [tapmeshPlatform('tapmesh', treeOf('--tree', tree)), swarmPlatform, kernelPlatform, ...PEER_PLATFORMS]
+  const named = select('subject', values.subjects, known, ({ name }) => name)
+  if (before !== undefined) named.push(tapmeshPlatform('before', treeOf('--before', before)))
+  const rows = select('row', values.rows, ROWS, ({ key }) => key)
+    .filter(({ service }) => named.some(({ accesses }) => accesses.includes(service.access)))
+  if (rows.length === 0) throw new UsageError('none of the subjects has any of the rows; see bench/apps --help')
+  return { rows, layouts, turnMs, smoke, rounds: roundsOf(values.rounds, smoke ? 1 : 2),
+    turns: integerOf('--turns', values.turns, smoke ? 1 : 20, TURNS_MAX),
+    platforms: named.filter(({ accesses }) => rows.some(({ service }) => accesses.includes(service.access))) }
 }
 
 function treeOf(option: string, path: string): string {
@@ -84,54 +67,58 @@ function treeOf(option: string, path: string): string {
   throw new UsageError(`${option} ${path}: bin/tapmesh not found; specify a working tree or an unpacked package`)
 }
 
-async function measure(plan: Options): Promise<AppsReport> {
-  const { platforms, rounds, rows, sampleSeconds } = plan
-  const usesWireguard = platforms.includes(kernelPlatform) && rows.some(row => row.service.access === 'encrypted')
-  const software = [...platforms, ...new Set(rows.map(row => row.service.server)),
-    ...usesWireguard ? [wireguardGo] : []]
+async function measure(plan: Plan, tree: string): Promise<AppsReport> {
+  const { platforms, rounds, rows, turnMs, turns } = plan
+  const software = [...platforms, ...new Set(rows.map(row => row.service.server))]
   checkMachine(software)
+  await compile('applications/client')
+  const unlock = await takeLock()
   const loadBefore = loadNow()
   const { iperf3: _, ...versions } = await versionsOf(software)
   const when = new Date().toISOString()
   const session = new Session(plan, line => void process.stderr.write(`${line}\n`))
   closeOnSignals(() => session.close())
-  await session.measure().finally(() => session.close())
-  const { failures, memory, samples } = session
+  await session.measure().finally(() => session.close().then(unlock))
+  const results = session.results.summarize()
   return {
     when,
-    form: existsSync(join(plan.tree, 'src/api/cli/main.ts')) ? 'run from source' : 'packaged',
+    form: existsSync(join(tree, 'src/api/cli/main.ts')) ? 'run from source' : 'packaged',
     rounds,
-    sampleSeconds,
+    turns,
+    turnMs,
     seconds: Math.round(process.uptime()),
     subjects: platforms.map(({ name }) => name),
     machine: await machineNow(loadBefore),
     versions,
-    disturbed: samples.filter(sample => sample.foreignCores > FOREIGN_CORES_MAX).length,
-    samples,
-    memory,
-    failures,
+    disturbed: results.filter(result => result.foreignCores > FOREIGN_CORES_MAX).length,
+    results,
+    memory: session.memory,
+    failures: session.failures,
   }
 }
 
-function rounded(_: string, value: unknown): unknown {
-  return typeof value === 'number' ? Number(value.toFixed(3)) : value
+/** With one line for each list of numbers. */
+function jsonOf(report: AppsReport): string {
+  const json = JSON.stringify(report, (_, value) => typeof value === 'number' ? Number(value.toFixed(3)) : value, 1)
+  return `${json.replaceAll(/\[[\d.,\s]+\]/g, list => list.replaceAll(/\s/g, ''))}\n`
 }
 
-async function main(): Promise<number> {
-  const options = readOptions(process.argv.slice(2))
-  if (options === null) {
-    process.stdout.write(HELP)
-    return 0
-  }
-  const report = await measure(options)
-  const json = `${JSON.stringify(report, rounded, 1)}\n`
-  process.stdout.write(options.json ? json : appsTextOf(report))
-  if (!options.smoke) writeFileSync(join(BENCH, 'results', `${report.when.replaceAll(/[:.]/g, '-')}-apps.json`), json)
-  if (options.write) {
+await runCommand({
+  name: 'bench/apps',
+  summary: "run nginx, Redis and PostgreSQL over tapmesh, a model of Swarm's path, and other networks.",
+  options: OPTIONS,
+  notes: `Rows:\n${ROWS.map(({ key, title }) => `  ${key.padEnd(23)}${title}`).join('\n')}\n\n`
+    + 'nebula and wireguard-go have only the encrypted rows, and swarm and kernel only the others.\n\n'
+    + 'Example: bench/apps -r http4,port-large -p tapmesh --before ../main',
+}, async values => {
+  const report = await measure(planOf(values), values.tree ?? ROOT)
+  const json = jsonOf(report)
+  process.stdout.write(values.json ? json : appsTextOf(report))
+  if (!values.smoke) writeFileSync(join(BENCH, 'results', `${report.when.replaceAll(/[:.]/g, '-')}-apps.json`), json)
+  if (report.failures.length > 0) return 1
+  if (values.write) {
     writeFileSync(join(BENCH, 'results', 'apps-latest.json'), json)
     writePages()
   }
-  return report.failures.length === 0 ? 0 : 1
-}
-
-await enter('bench/apps', main)
+  return 0
+})

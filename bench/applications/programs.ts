@@ -1,15 +1,14 @@
-// The servers and their load generators. Every subject runs the same commands.
+// The servers. Every subject runs the same commands.
 import { randomBytes } from 'node:crypto'
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { AbsentError } from '../../src/base/errors.ts'
 import { fileIn, type Host, type Netns } from '../common/hosts.ts'
 import { firstMatch } from '../common/machine.ts'
 import type { Subject } from '../tunnel/subjects.ts'
-import { type Load, parsePgbench, parseRedis, parseWrk } from './parsers.ts'
 
-/** Where a client runs, and the address that it connects to. */
-export type Target = Readonly<{ host: Host; netns: Netns; address: string }>
+/** Where a client runs, the address that it connects to, and the server's own address. */
+export type Target = Readonly<{ host: Host; netns: Netns; address: string; backend: string }>
 
 export type Server = Pick<Subject, 'name' | 'needs' | 'version'> & Readonly<{
   /** Writes the server's files to an empty directory, and returns its command. */
@@ -18,25 +17,19 @@ export type Server = Pick<Subject, 'name' | 'needs' | 'version'> & Readonly<{
   prepare(target: Target): Promise<unknown>
 }>
 
-/**
- * Generates load. The result is a function, so that parsing is not part of the measured CPU time.
- * @param expectedPerSecond sizes the run of a program that has no time limit
- */
-export type Client = (target: Target, seconds: number, expectedPerSecond: number) => Promise<() => Load>
-
 export const HTTP_PORT = 8080
-const FILE_BYTES = { small: 600, large: 100_000 } as const
-const CLIENT_MARGIN_MS = 60_000
+export const FILE_BYTES = { small: 600, large: 100_000, download: 8_000_000 } as const
+const PREPARE_TIMEOUT_MS = 60_000
 const NOBODY = 65_534
 const UNPRIVILEGED = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
 
-function run({ host, netns }: Target, argv: readonly string[], seconds = 0): Promise<string> {
-  return host.run(argv, netns, seconds * 1000 + CLIENT_MARGIN_MS)
+function run({ host, netns }: Target, argv: readonly string[]): Promise<string> {
+  return host.run(argv, netns, PREPARE_TIMEOUT_MS)
 }
 
 export const nginx: Server = {
   name: 'nginx',
-  needs: { nginx: 'nginx-light', wrk: 'wrk', curl: 'curl' },
+  needs: { nginx: 'nginx-light', curl: 'curl' },
   version: () => firstMatch(['nginx', '-v'], /nginx\/(\S+)/),
   async install(host, directory) {
     for (const [name, bytes] of Object.entries(FILE_BYTES)) {
@@ -46,7 +39,7 @@ export const nginx: Server = {
       daemon off; master_process off; pid ${directory}/pid; error_log stderr;
       events { worker_connections 4096; }
       http {
-        access_log off; keepalive_requests 100000000; open_file_cache max=10;
+        access_log off; keepalive_requests 100000000; keepalive_timeout 1h; open_file_cache max=10;
         server { listen ${HTTP_PORT} backlog=4096; root ${directory}; }
       }`)
     return ['nginx', '-c', `${directory}/nginx.conf`]
@@ -58,30 +51,12 @@ function urlOf({ address }: Target, file: string): string {
   return `http://${address}:${HTTP_PORT}/${file}`
 }
 
-export function wrk(file: keyof typeof FILE_BYTES, connections: number, ...options: string[]): Client {
-  return async (target, seconds) => {
-    const argv = ['wrk', '--latency', '-t1', `-c${connections}`, `-d${seconds}`, ...options, urlOf(target, file)]
-    const output = await run(target, argv, seconds)
-    return () => parseWrk(output, FILE_BYTES[file])
-  }
-}
-
 export const redis: Server = {
   name: 'redis-server',
-  needs: { 'redis-server': 'redis-server', 'redis-benchmark': 'redis-tools' },
+  needs: { 'redis-server': 'redis-server', 'redis-cli': 'redis-tools' },
   version: () => firstMatch(['redis-server', '--version'], /v=(\S+)/),
   install: async (_, directory) => ['redis-server', '--dir', directory, '--save', '', '--protected-mode', 'no'],
-  // Without -r, redis-benchmark reads this literal key.
-  prepare: target => run(target, ['redis-cli', '-e', '-h', target.address, 'set', 'key:__rand_int__', 'xxx']),
-}
-
-export function redisGet(connections: number): Client {
-  return async (target, seconds, expectedPerSecond) => {
-    const requests = Math.ceil(seconds * expectedPerSecond)
-    const options = ['--csv', '-t', 'get', '-c', String(connections), '-n', String(requests)]
-    const output = await run(target, ['redis-benchmark', '-h', target.address, ...options], seconds)
-    return () => parseRedis(output, requests)
-  }
+  prepare: target => run(target, ['redis-cli', '-e', '-h', target.address, 'set', 'key', 'xxx']),
 }
 
 /** Debian keeps these programs outside PATH. */
@@ -99,28 +74,14 @@ export const postgres: Server = {
     await host.run(['chown', String(NOBODY), directory])
     await host.run([...UNPRIVILEGED, postgresProgram('initdb'), '--no-sync', '--no-locale', '-U', 'postgres',
       directory],
-      null, CLIENT_MARGIN_MS)
+      null, PREPARE_TIMEOUT_MS)
     writeFileSync(fileIn(host, `${directory}/pg_hba.conf`), 'host all all all trust\n')
     // With mmap, a killed server leaves nothing in the machine's /dev/shm.
     const settings = ['--listen_addresses=*', '--unix_socket_directories=', '--autovacuum=off',
       '--dynamic_shared_memory_type=mmap']
     return [...UNPRIVILEGED, postgresProgram('postgres'), '-D', directory, ...settings]
   },
-  prepare: target => run(target, pgbenchCommand(target, ['--initialize', '--quiet'])),
-}
-
-function pgbenchCommand({ address }: Target, options: readonly string[]): string[] {
-  return [postgresProgram('pgbench'), '-h', address, '-U', 'postgres', ...options, 'postgres']
-}
-
-/** Read-only transactions, because writes would measure the disk and row locks. */
-export function pgbench(connections: number): Client {
-  return async (target, seconds) => {
-    const prefix = '/run/pgbench'
-    const logs = (): string[] => globSync(fileIn(target.host, `${prefix}.*`))
-    for (const log of logs()) rmSync(log)
-    const options = ['--select-only', '--no-vacuum', '--protocol=prepared', '--log', `--log-prefix=${prefix}`]
-    const output = await run(target, pgbenchCommand(target, [...options, `-c${connections}`, `-T${seconds}`]), seconds)
-    return () => parsePgbench(output, logs().map(log => readFileSync(log, 'utf8')).join(''))
-  }
+  prepare: target =>
+    run(target, [postgresProgram('pgbench'), '-h', target.address, '-U', 'postgres', '--initialize', '--quiet',
+      'postgres']),
 }

@@ -1,110 +1,91 @@
-// The report of bench/apps: every sample, and the Markdown tables derived from them.
-import { conditionLines, type Conditions, ratioCell, tableOf } from '../common/markdown.ts'
-import { pairedRatios, quartilesOf } from '../tunnel/ratios.ts'
-import type { Load } from './parsers.ts'
-import { ROWS } from './rows.ts'
+// The Markdown tables of bench/apps.
+import { conditionLines, tableOf } from '../common/markdown.ts'
+import { estimate, median, ratios } from '../common/statistics.ts'
+import { type Layout, LAYOUTS } from './conditions.ts'
+import { newerRelease } from './peers.ts'
+import { type AppsReport, type Result, resultOf } from './results.ts'
+import { type Row, ROWS } from './rows.ts'
 
-type Turn = Readonly<{ subject: string; round: number }>
-export type Reading = Load & Readonly<{ cpuUs: number }>
-export type Sample = Turn & Reading & Readonly<{ row: string; foreignCores: number }>
-export type MemorySample = Turn & Readonly<{ host: 1 | 2; megabytes: number; programs: string }>
-export type Failure = Turn & Readonly<{ row: string; message: string }>
-/** The values of one metric in one row, for all subjects and rounds. */
-export type Series = readonly (Turn & Readonly<{ value: number }>)[]
-
-export type AppsReport = Conditions & Readonly<{
-  when: string
-  /** Run from source, a daemon needs more memory. */
-  form: 'packaged' | 'run from source'
-  rounds: number
-  sampleSeconds: number
-  seconds: number
-  subjects: readonly string[]
-  samples: readonly Sample[]
-  memory: readonly MemorySample[]
-  failures: readonly Failure[]
-}>
-
-const METRICS = [
-  { key: 'perSecond', title: 'Requests per second', better: 'higher' },
-  { key: 'p99Ms', title: 'p99 latency, ms', better: 'lower' },
-  { key: 'cpuUs', title: 'CPU time per request, µs', better: 'lower' },
-] as const
-
-const METHOD = `## Subjects and metrics
-
-- Servers run on host 2: one nginx process, Redis and PostgreSQL. wrk, redis-benchmark and \`pgbench --select-only\`
-  run with one thread on host 1, and call a virtual IP. A published port is called on host 1 from outside it.
-- kernel: VXLAN, a bridge, veth pairs and nftables DNAT, as in Docker, but without Swarm's IPVS and extra hops. In the
-  encrypted rows it runs over wireguard-go, not over kernel WireGuard or Docker's IPsec.
-- Each subject keeps its own two hosts for the whole run. A failed request fails its sample.
-- Clients send as fast as responses arrive, so each latency is at that subject's own rate.
-- CPU time is that of the whole machine, including the client, the server and interrupts.
-- Memory is read after each round, and covers all of a node's processes except the tasks' own programs. Pages that
-  they share count once, and are not divided with other hosts.`
-
-export function seriesOf({ samples }: AppsReport, row: string, metric: keyof Reading): Series {
-  return samples.filter(sample => sample.row === row).map(sample => ({ ...sample, value: sample[metric] }))
-}
-
-export function memorySeriesOf({ memory }: AppsReport, host: 1 | 2): Series {
-  return memory.filter(sample => sample.host === host).map(sample => ({ ...sample, value: sample.megabytes }))
-}
-
-export function valuesOf(series: Series, subject: string): number[] {
-  return series.filter(sample => sample.subject === subject).map(({ value }) => value)
-}
+const LAYOUT_TITLES: Readonly<Record<Layout, string>> = { separate: 'One core for each host', shared: 'Shared cores' }
 
 export function threeDigits(value: number): string {
   return value.toLocaleString('en-US', { minimumSignificantDigits: 3, maximumSignificantDigits: 3 })
 }
 
 export function appsTextOf(report: AppsReport): string {
+  const { failures, rounds, turnMs, turns, versions, when } = report
   return [
     `Measured on ${
-      report.when.slice(0, 10)
-    }. Alternating rounds: ${report.rounds}, with ${report.sampleSeconds} s for each sample.`,
-    'Cells show the median and quartiles; * marks a single sample. Ratios are taken round by round.',
+      when.slice(0, 10)
+    }. Rounds: ${rounds}, each with ${turns} turns of ${turnMs} ms for a row and subject.`,
+    "A ratio is the median of the turns' ratios, with its [95% confidence interval]. For ping, lower is better.",
     '',
     ...conditionLines(report),
+    ...Object.entries(versions).flatMap(([name, version]) => {
+      const newest = newerRelease(name, version)
+      return newest === null ? [] : [`- **${name} ${version} is outdated.** Put ${newest} or later first in PATH.`]
+    }),
+    ...failures.map(({ layout, message, round, row }) => `- FAILED: ${layout} ${row}, round ${round + 1}: ${message}`),
     '',
-    ...METRICS.flatMap(({ better, key, title }) =>
-      sectionOf(report, title, better, ROWS.map(row => [row.title, seriesOf(report, row.key, key)]))
-    ),
-    ...sectionOf(report, `Proportional memory of a node (${report.form}), MB`, 'lower', [
-      ['Host 1: manager', memorySeriesOf(report, 1)],
-      ['Host 2: worker that runs the servers', memorySeriesOf(report, 2)],
-    ]),
-    METHOD,
-    ...report.failures.map(({ message, round, row, subject }) =>
-      `- FAILED: ${row} ${subject}, round ${round + 1}: ${message}`
-    ),
-    '',
+    ...LAYOUTS.flatMap(layout => sectionOf(report, layout)),
+    ...memorySectionOf(report),
   ].join('\n')
 }
 
-function sectionOf(report: AppsReport, title: string, better: 'higher' | 'lower', rows: [string, Series][]): string[] {
-  const subjects = report.subjects.filter(subject => rows.some(([, series]) => valuesOf(series, subject).length > 0))
-  if (subjects.length === 0) return []
-  const references = subjects.includes('tapmesh') ? subjects.filter(subject => subject !== 'tapmesh') : []
-  const heading = ['', ...subjects, ...references.map(reference => `tapmesh ÷ ${reference}`)]
-  const lines = rows.filter(([, series]) => series.length > 0).map(([name, series]) => [
-    name,
-    ...subjects.map(subject => cellOf(valuesOf(series, subject), threeDigits)),
-    ...references.map(reference =>
-      cellOf(pairedRatios(series, 'tapmesh', reference), ratio => ratio.toFixed(2),
-        (ratio, spread) => ratioCell(ratio, better, spread))
-    ),
-  ])
-  return [`## ${title}`, '', ...tableOf([heading, ...lines]), '']
+/** The median memory of a subject on one host, in MB. */
+export function megabytesOf({ memory }: AppsReport, subject: string,
+  host: 1 | 2): readonly [own: number, files: number] {
+  const samples = memory.filter(sample => sample.subject === subject && sample.host === host)
+  return [median(samples.map(one => one.privateBytes)) / 1e6, median(samples.map(one => one.fileBytes)) / 1e6]
 }
 
-function cellOf(
-  values: readonly number[],
-  format: (value: number) => string,
-  formatMedian: (median: number, spread: readonly [number, number]) => string = format,
-): string {
-  if (values.length === 0) return ''
-  const [lower, median, upper] = quartilesOf(values)
-  return formatMedian(median, [lower, upper]) + (values.length === 1 ? '*' : ` [${format(lower)}–${format(upper)}]`)
+function sectionOf(report: AppsReport, layout: Layout): string[] {
+  const rows = ROWS.filter(({ key }) => report.results.some(result => result.layout === layout && result.row === key))
+  if (rows.length === 0) return []
+  // The encrypted rows have other subjects.
+  const groups = [...Map.groupBy(rows, ({ service }) => service.access === 'encrypted').values()]
+  return [
+    `## ${LAYOUT_TITLES[layout]}`,
+    '',
+    ...groups.flatMap(group => [...comparisonOf(report, layout, group), '']),
+    'The p99 latency, and the CPU time of the whole machine for each request, in µs:',
+    '',
+    ...tableOf([['', ...report.subjects], ...rows.map(row => [
+      row.title,
+      ...report.subjects.map(subject => costsOf(row, resultOf(report, layout, row.key, subject))),
+    ])]),
+    '',
+  ]
+}
+
+function comparisonOf(report: AppsReport, layout: Layout, rows: readonly Row[]): string[] {
+  const subjects = report.subjects.filter(subject => resultOf(report, layout, rows[0]!.key, subject) !== undefined)
+  const references = subjects.includes('tapmesh') ? subjects.filter(subject => subject !== 'tapmesh') : []
+  return tableOf([['', ...subjects, ...references.map(reference => `tapmesh ÷ ${reference}`)], ...rows.map(row => {
+    const valuesOf = (subject: string): readonly number[] => resultOf(report, layout, row.key, subject)!.values
+    return [
+      row.title,
+      ...subjects.map(subject => `${threeDigits(median(valuesOf(subject)))}${row.unit === '/s' ? '' : ' '}${row.unit}`),
+      ...references.map(reference => {
+        const { high, low, median: middle } = estimate(ratios(valuesOf('tapmesh'), valuesOf(reference)))
+        return `${middle.toFixed(2)} [${low.toFixed(2)}–${high.toFixed(2)}]`
+      }),
+    ]
+  })])
+}
+
+/** The CPU time means nothing where the machine is kept busy, or is almost idle. */
+function costsOf({ isBusy, unit }: Row, result: Result | undefined): string {
+  if (result === undefined) return ''
+  return [result.p99Us, ...isBusy === true || unit === 'µs' ? [] : [result.cpuUs]].map(threeDigits).join('; ')
+}
+
+function memorySectionOf(report: AppsReport): string[] {
+  const subjects = report.subjects.filter(subject => report.memory.some(sample => sample.subject === subject))
+  if (subjects.length === 0) return []
+  const lineOf = (title: string,
+    host: 1 | 2): string[] => [title,
+    ...subjects.map(subject => megabytesOf(report, subject, host).map(threeDigits).join('; '))]
+  return ['## Memory', '', `Private memory and mapped files after the load, in MB. tapmesh is ${report.form}.`, '',
+    ...tableOf([['', ...subjects], lineOf('Host 1: manager, clients', 1), lineOf('Host 2: worker, servers', 2)]), '']
 }

@@ -1,120 +1,133 @@
-// The rounds of bench/apps. All subjects stay deployed, so that the samples of one ratio are only seconds apart.
-import { machineSeconds, takeSnapshot, treeSeconds } from '../common/cpu.ts'
+// The rounds of bench/apps. A round deploys all subjects on new hosts, and measures each row in short alternating turns.
+import { busyMicros, foreignCores, takeSnapshot } from '../common/cpu.ts'
 import { BenchError, type Hosts, openHosts } from '../common/hosts.ts'
-import { takeLock } from '../common/lock.ts'
-import { memoryBytes, processesOf, programName } from '../common/memory.ts'
-import { leastDisturbed } from '../common/quiet.ts'
+import { memoryOf, processesOf, programName } from '../common/memory.ts'
+import { median } from '../common/statistics.ts'
+import { takeTurns } from '../common/turns.ts'
+import { type Client, type Load, startClient } from './client.ts'
+import { keepBusy, type Layout, limitLink, placeHost } from './conditions.ts'
 import { deploy, type Deployment, type Platform } from './deployment.ts'
-import type { Failure, MemorySample, Reading, Sample } from './report.ts'
-import type { Row } from './rows.ts'
+import { type Failure, type MemorySample, Results } from './results.ts'
+import type { Row, Unit } from './rows.ts'
 
 export type Plan = Readonly<{
   rows: readonly Row[]
+  layouts: readonly Layout[]
   platforms: readonly Platform[]
   rounds: number
-  sampleSeconds: number
-  /** Omits the warm-up, and does not repeat disturbed samples. */
+  turns: number
+  turnMs: number
+  /** Omits the warm-up. */
   smoke: boolean
 }>
 
-/** For each daemon, divided among the rows: V8 needs this long to compile the packet path. */
-const WARM_UP_SECONDS = 8
-/** The part of the planned measuring time that may be added to repeat disturbed samples. */
-const REPEAT_SHARE = 0.1
-const FIRST_GUESS_PER_SECOND = 20_000
+/** Load before the measured part of a turn, in which caches and the scheduler adapt to the subject. */
+const LEAD_MS = 30
+/** Pings are 10 ms apart, and a busy CPU runs each process for milliseconds, so these rows need longer turns. */
+const SLOW_ROW_FACTOR = 3
+/** For each subject with daemons, divided among the rows: V8 needs this long to compile the packet path. */
+const WARM_UP_MS = 8000
 
 export class Session {
-  readonly samples: Sample[] = []
+  readonly results = new Results()
   readonly memory: MemorySample[] = []
   readonly failures: Failure[] = []
   readonly #plan: Plan
   readonly #log: (line: string) => void
   readonly #hosts: Hosts[] = []
-  readonly #deployments: Deployment[] = []
-  readonly #lastRates = new Map<string, number>()
-  #repeatsLeft: number
 
   constructor(plan: Plan, log: (line: string) => void) {
     this.#plan = plan
     this.#log = log
-    this.#repeatsLeft = plan.smoke ? 0
-      : Math.floor(plan.rounds * plan.rows.length * plan.platforms.length * REPEAT_SHARE)
   }
 
   async measure(): Promise<void> {
-    const { platforms, rounds, rows } = this.#plan
-    for (const platform of platforms) await locked(() => this.#deploy(platform))
+    const { layouts, platforms, rounds, rows } = this.#plan
     for (let round = 0; round < rounds; round++) {
-      const first = round % platforms.length
-      const order = [...this.#deployments.slice(first), ...this.#deployments.slice(0, first)]
-      for (const row of rows) {
-        await locked(async () => {
-          for (const deployment of order) await this.#sample(deployment, row, round)
-        })
+      const deployments: Deployment[] = []
+      // Two deployments of one tree can differ by a few percent, depending on which came first.
+      for (const platform of round % 2 === 0 ? platforms : platforms.toReversed()) {
+        deployments.push(await this.#deploy(platform))
       }
-      for (const deployment of order) this.#sampleMemory(deployment, round)
+      for (const layout of layouts) {
+        for (const row of rows) await this.#measureRow(deployments, row, layout, round)
+      }
+      for (const deployment of deployments) this.#sampleMemory(deployment)
+      await this.close()
     }
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#hosts.map(hosts => hosts.close()))
+    await Promise.all(this.#hosts.splice(0).map(hosts => hosts.close()))
   }
 
-  async #deploy(platform: Platform): Promise<void> {
-    const { rows, smoke } = this.#plan
+  async #deploy(platform: Platform): Promise<Deployment> {
+    const rows = this.#plan.rows.filter(row => platform.accesses.includes(row.service.access))
     const hosts = await openHosts('A')
     this.#hosts.push(hosts)
     const deployment = await deploy(platform, hosts.pair, [...new Set(rows.map(row => row.service))])
-    this.#deployments.push(deployment)
     const pids = deployment.daemons.map(daemon => daemon.pid())
-    const seconds = pids.length === 0 ? 1 : Math.ceil(WARM_UP_SECONDS / rows.length)
-    if (!smoke) { for (const row of rows) await this.#read(deployment, row, seconds) }
+    for (const row of this.#plan.smoke || pids.length === 0 ? [] : rows) {
+      const client = clientOf(deployment, row)
+      await client.turn(Math.round(WARM_UP_MS / rows.length), 0).finally(client.close)
+    }
     this.#log(`${platform.name}: ready${pids.length === 0 ? '' : `, daemon PIDs ${pids.join(',')}`}`)
+    return deployment
   }
 
-  async #sample(deployment: Deployment, row: Row, round: number): Promise<void> {
-    const at = { subject: deployment.subject, row: row.key, round }
-    const label = `round ${round + 1} ${row.key} ${deployment.subject}`
+  async #measureRow(all: readonly Deployment[], row: Row, layout: Layout, round: number): Promise<void> {
+    const deployments = all.filter(({ targets }) => targets.has(row.service))
+    const measuredMs = this.#plan.turnMs * (row.isBusy === true || row.unit === 'µs' ? SLOW_ROW_FACTOR : 1)
+    const sides = deployments.map(one => ({ subject: one.subject, client: clientOf(one, row) }))
+    const label = `round ${round + 1} ${layout} ${row.key}`
+    const takeTurn = async ({ client, subject }: (typeof sides)[number]): Promise<Load & { cpuUs: number }> => {
+      const startUs = busyMicros()
+      const load = await client.turn(LEAD_MS, measuredMs).catch((error: Error) => {
+        throw new BenchError(`${subject}: ${error.message}`)
+      })
+      return { ...load, cpuUs: busyMicros() - startUs }
+    }
+    const stopBusy = row.isBusy === true ? await keepBusy(deployments[0]!.hosts, layout) : null
+    if (row.linkGbits !== undefined) { for (const { hosts } of deployments) await limitLink(hosts, row.linkGbits) }
     try {
-      const { value, foreignCores } = await leastDisturbed(
-        () => this.#read(deployment, row, this.#plan.sampleSeconds),
-        repeats => repeats === 0 && this.#repeatsLeft-- > 0,
-      )
-      this.samples.push({ ...at, ...value, foreignCores })
-      this.#log(`${label}: ${Math.round(value.perSecond)}/s`)
+      // After its first turn a client has connected, so the server has started all its processes.
+      await takeTurns(sides, 1, takeTurn)
+      for (const host of deployments.flatMap(({ hosts }) => hosts)) await placeHost(host, layout)
+      const before = takeSnapshot()
+      const loads = await takeTurns(sides, this.#plan.turns, takeTurn)
+      const foreign = foreignCores(before, takeSnapshot())
+      const medians = sides.map(({ subject }, n) => {
+        const turns = loads[n]!.map(load => ({ ...load, value: valueOf(load, row.unit, measuredMs) }))
+        this.results.add({ layout, row: row.key, subject }, turns, foreign)
+        return `${subject} ${Number(median(turns.map(({ value }) => value)).toPrecision(3))}`
+      })
+      this.#log(`${label}: ${medians.join(', ')} ${row.unit}`)
     } catch (error) {
       if (!(error instanceof BenchError)) throw error
-      this.failures.push({ ...at, message: error.message })
+      this.failures.push({ layout, row: row.key, round, message: error.message })
       this.#log(`${label}: ${error.message}`)
     }
+    await stopBusy?.()
+    if (row.linkGbits !== undefined) { for (const { hosts } of deployments) await limitLink(hosts, undefined) }
+    await Promise.all(sides.map(({ client }) => client.close()))
   }
 
-  async #read(deployment: Deployment, { client, key, service }: Row, seconds: number): Promise<Reading> {
-    const idle = this.#deployments.filter(other => other !== deployment)
-      .flatMap(({ daemons, hosts }) => [...daemons.map(daemon => daemon.pid()), ...hosts.map(host => host.pid)])
-    const rateKey = `${deployment.subject} ${key}`
-    const expectedPerSecond = this.#lastRates.get(rateKey) ?? FIRST_GUESS_PER_SECOND
-    const before = takeSnapshot()
-    const parse = await client(deployment.targets.get(service)!, seconds, expectedPerSecond)
-    const after = takeSnapshot()
-    const load = parse()
-    this.#lastRates.set(rateKey, load.perSecond)
-    const cpuSeconds = machineSeconds(before, after) - treeSeconds(before, after, idle)
-    return { ...load, cpuUs: cpuSeconds * 1e6 / load.requests }
-  }
-
-  #sampleMemory({ daemons, hosts, subject }: Deployment, round: number): void {
+  #sampleMemory({ daemons, hosts, subject }: Deployment): void {
     if (daemons.length === 0) return
     const servers = this.#plan.rows.map(row => row.service.server.name)
     for (const host of hosts) {
       const pids = processesOf(host, daemons, servers)
-      const programs = pids.map(programName).join(', ')
-      this.memory.push({ subject, round, host: host.index, megabytes: memoryBytes(pids) / 1e6, programs })
+      this.memory.push({ subject, host: host.index, ...memoryOf(pids), programs: pids.map(programName).join(', ') })
     }
   }
 }
 
-async function locked(work: () => Promise<void>): Promise<void> {
-  const unlock = await takeLock()
-  await work().finally(unlock)
+function clientOf({ targets }: Deployment, row: Row): Client {
+  const target = targets.get(row.service)!
+  return startClient(target, row.client(target))
+}
+
+function valueOf({ bytes, latenciesUs }: Load, unit: Unit, measuredMs: number): number {
+  if (unit === 'µs') return median(latenciesUs)
+  return (unit === 'Gbit/s' ? bytes * 8 / 1e9 : latenciesUs.length) * 1000 / measuredMs
 }

@@ -39,6 +39,13 @@ export function takeSnapshot(): Snapshot {
   return { atMs: performance.now(), busyTicks, stolenTicks, processes }
 }
 
+/** A clock of the time that all CPUs spend neither idle nor stolen. Idle time is exact, and busy time only sampled. */
+export function busyMicros(): number {
+  const lines = readFileSync('/proc/stat', 'utf8').split('\n').filter(line => line.startsWith('cpu'))
+  const [, , , idle = 0, iowait = 0, , , stolen = 0] = lines[0]!.split(/\s+/).slice(1).map(Number)
+  return performance.now() * 1000 * (lines.length - 1) - (idle + iowait + stolen) * 1e6 / TICKS_PER_SECOND
+}
+
 /** Busy processor seconds of the machine, interrupts too, less those of other people. */
 export function machineSeconds(before: Snapshot, after: Snapshot): number {
   const busyTicks = after.busyTicks - before.busyTicks

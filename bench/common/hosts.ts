@@ -1,7 +1,7 @@
 // Two hosts in miniature: each has a network, mount, UTS, IPC and PID namespace of its own, a private
 // /run, and one end of a veth pair (eth1, MTU 1500). Process 1 of a host reads a pipe that this
 // process holds, so a host ends with all that runs in it even when this process is killed with -9.
-import { spawn, type ChildProcess } from 'node:child_process'
+import { spawn, type ChildProcess, type ChildProcessWithoutNullStreams } from 'node:child_process'
 import { exec } from '../../src/base/exec.ts'
 import { compile, programOf } from './compile.ts'
 import { takeSnapshot } from './cpu.ts'
@@ -46,6 +46,8 @@ export type Host = Readonly<{
   run(argv: readonly string[], netns?: Netns, timeoutMs?: number): Promise<string>
   /** Go on when `ready` is in the output. @throws BenchError when it ends before or is late */
   start(argv: readonly string[], netns?: Netns, ready?: RegExp): Promise<Running>
+  /** Starts a command whose pipes the caller uses. */
+  spawn(argv: readonly string[], netns: Netns): ChildProcessWithoutNullStreams
 }>
 
 export type Hosts = Readonly<{ pair: readonly [Host, Host]; close(): Promise<void> }>
@@ -114,6 +116,7 @@ async function openHost(index: 1 | 2, holders: ChildProcess[]): Promise<Host> {
       if (ready !== undefined) await started.until(ready, `${name}: ${argv.join(' ')}`)
       return started
     },
+    spawn: (argv, netns) => spawn('nsenter', [...enter(netns).slice(1), ...argv]),
   }
 }
 

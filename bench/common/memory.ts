@@ -20,8 +20,16 @@ export function programName(pid: number): string {
   return readOrEmpty(`/proc/${pid}/comm`).trim()
 }
 
+/** `privateBytes`: anonymous and shared memory. `fileBytes`: executables and libraries, which the kernel can reclaim. */
+export type Memory = Readonly<{ privateBytes: number; fileBytes: number }>
+
+export function memoryOf(pids: readonly number[]): Memory {
+  return proportionalMemory(pids.map(pid => readOrEmpty(`/proc/${pid}/smaps`)))
+}
+
 export function memoryBytes(pids: readonly number[]): number {
-  return proportionalBytes(pids.map(pid => readOrEmpty(`/proc/${pid}/smaps`)))
+  const { fileBytes, privateBytes } = memoryOf(pids)
+  return privateBytes + fileBytes
 }
 
 /**
@@ -30,24 +38,24 @@ export function memoryBytes(pids: readonly number[]): number {
  * each file counts once, for the process that has most of it resident.
  * @param smaps the contents of /proc/PID/smaps for each process
  */
-export function proportionalBytes(smaps: readonly string[]): number {
-  let totalKib = 0
+export function proportionalMemory(smaps: readonly string[]): Memory {
+  let privateKib = 0
   const largestKib = new Map<string, number>()
   for (const text of smaps) {
     const filesKib = new Map<string, number>()
     for (const mapping of text.split(/^(?=[\da-f]+-[\da-f]+ )/m)) {
-      const [, , , device, inode] = mapping.split(/\s+/, 5)
+      const [, permissions = '', , device, inode] = mapping.split(/\s+/, 5)
       const kib = (field: string): number => Number(new RegExp(`^${field}: +(\\d+) kB`, 'm').exec(mapping)?.[1] ?? 0)
-      if (inode === '0') {
-        totalKib += kib('Pss')
+      if (inode === '0' || permissions.endsWith('s')) {
+        privateKib += kib('Pss')
         continue
       }
       const file = `${device} ${inode}`
-      totalKib += kib('Anonymous')
+      privateKib += kib('Anonymous')
       filesKib.set(file, (filesKib.get(file) ?? 0) + kib('Rss') - kib('Anonymous'))
     }
     for (const [file, kib] of filesKib) largestKib.set(file, Math.max(kib, largestKib.get(file) ?? 0))
   }
-  for (const kib of largestKib.values()) totalKib += kib
-  return totalKib * 1024
+  const fileKib = [...largestKib.values()].reduce((sum, kib) => sum + kib, 0)
+  return { privateBytes: privateKib * 1024, fileBytes: fileKib * 1024 }
 }

@@ -44,9 +44,10 @@ export function parseCommand<const T extends Options>(
   { name, operands, options }: Command<T>,
   args: string[],
 ): { values: Values<T>; operands: string[] } | null {
-  const declared = Object.entries(withHelp(options)).map(([key, { short, value }]) =>
-    [key, { ...value === undefined ? { type: 'boolean', default: false } : { type: 'string' }, ...short && { short } }]
-  )
+  const declared = Object.entries(withHelp(options)).map(([key, { short, value }]) => {
+    const kind = value === undefined ? { type: 'boolean', default: false } : { type: 'string' }
+    return [key, { ...kind, ...short && { short } }]
+  })
   try {
     const parsed = parseArgs({ args, allowPositionals: operands !== undefined, options: Object.fromEntries(declared) })
     const values = parsed.values as Values<T>
@@ -84,7 +85,8 @@ export function pick<T>(what: string, name: string, known: readonly T[], nameOf:
 }
 
 /** Those of `known` that a comma-separated list names; all of them without a list. */
-export function select<T>(what: string, list: string | undefined, known: readonly T[], nameOf: (one: T) => string): T[] {
+export function select<T>(what: string, list: string | undefined, known: readonly T[],
+  nameOf: (one: T) => string): T[] {
   return [...new Set(list?.split(',').map(name => pick(what, name, known, nameOf)) ?? known)]
 }
 
@@ -97,12 +99,4 @@ export function integerOf(option: string, text: string | undefined, usual: numbe
 
 export function roundsOf(text: string | undefined, usual: number): number {
   return integerOf('--rounds', text, usual, ROUNDS_MAX)
-}
-
-/** For the entry points that do not use runCommand yet. */
-export async function enter(name: string, main: () => Promise<number>): Promise<void> {
-  process.exitCode = await main().catch((error: Error) => {
-    process.stderr.write(`${name}: ${error.message}\n`)
-    return error instanceof UsageError ? 2 : 1
-  })
 }

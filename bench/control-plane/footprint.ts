@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Lab } from '../../native-tests/harness/lab.ts'
 import { listOrEmpty, readOrEmpty } from '../../src/base/read-file.ts'
 import { BenchError, waitUntil } from '../common/hosts.ts'
-import { proportionalBytes } from '../common/memory.ts'
+import { proportionalMemory } from '../common/memory.ts'
 import { median } from '../common/statistics.ts'
 import type { Figures, Measurement } from './measurement.ts'
 import { asPackaged } from './start.ts'
@@ -34,10 +34,8 @@ function cpuMsOf(processes: readonly string[]): number {
 
 /** The PSS that the processes would have on a machine of their own, in megabytes. */
 function memoryOf(processes: readonly string[]): Record<'anonymous' | 'file', number> {
-  const smaps = processes.map(path => readOrEmpty(`${path}/smaps`))
-  const lines = [...smaps.join('').matchAll(/^Anonymous: +(\d+)/gm)]
-  const anonymous = lines.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0)
-  return { anonymous: anonymous / 1e6, file: (proportionalBytes(smaps) - anonymous) / 1e6 }
+  const { fileBytes, privateBytes } = proportionalMemory(processes.map(path => readOrEmpty(`${path}/smaps`)))
+  return { anonymous: privateBytes / 1e6, file: fileBytes / 1e6 }
 }
 
 async function startTasks(lab: Lab): Promise<void> {

@@ -1,55 +1,42 @@
 import test from 'ava'
 import { ROWS } from '../applications/rows.ts'
-import { DOCKER_COMPARISONS } from '../tunnel/ratios.ts'
-import { reportOf } from '../tunnel/report.ts'
 import { headlineOf, withHeadline } from './headline.ts'
 
-const machine = { cores: 2, processor: 'Example' }
-const turns = (subject, values) => values.map((value, round) => ({ subject, round, value, foreignCores: 0 }))
+const VALUES = { tapmesh: 2.004, swarm: 3.996, nebula: 1, 'wireguard-go': 0.5 }
+const SCALES = { '/s': 10_000, 'Gbit/s': 1, µs: 100 }
 
-function apps({ kernel = [1000, 8000, 6000], memory = [100, 120, 110] } = {}) {
-  const rates = [...turns('tapmesh', [2000, 4000, 9000]), ...turns('kernel', kernel)]
+function report({ nebula = '1.11.1', turns = 20 } = {}) {
+  const subjects = Object.entries(VALUES)
   return {
-    machine,
-    form: 'packaged',
-    samples: ROWS.flatMap(({ key }) => rates.map(turn => ({ ...turn, row: key, perSecond: turn.value }))),
-    memory: turns('tapmesh', memory).map(turn => ({ ...turn, host: 2, megabytes: turn.value })),
+    machine: { processor: 'Example' },
+    versions: { nebula, 'wireguard-go': '0.0.20250522' },
+    results: ROWS.flatMap(({ key, unit }) =>
+      subjects.map(([subject, value]) => ({ layout: 'separate', row: key, subject,
+        values: Array(turns).fill(value * SCALES[unit]), p99Us: 1000 / value })
+      )
+    ),
+    memory: subjects.map(([subject, value]) => ({ subject, host: 2, privateBytes: value * 40e6, fileBytes: 6e6 })),
   }
 }
 
-function tunnel(bridged = [100, 100]) {
-  const values = [...turns('tapmesh', [300, 500]), ...turns('kvxlan', [1, 1]), ...turns('kvxlan-br', bridged)]
-  const samples = DOCKER_COMPARISONS.flatMap(({ row, setting }) => values.map(turn => ({ ...turn, row, setting })))
-  const subjects = ['tapmesh', 'kvxlan', 'kvxlan-br']
-  const run = { machine, subjects, settings: ['A', 'C'], peers: [], encryptingPeers: [] }
-  return reportOf(run, { samples, seconds: 1, waitedSeconds: 0 })
-}
-
-test('the table leads with applications, pairs rounds, and compares with the bridged path', t => {
-  const lines = headlineOf(apps(), tunnel()).split('\n')
-  t.is(lines[2], '| HTTP 600 B, 64 connections | 4,000/s | 6,000/s | 1.50× [1.00–1.75] |')
-  t.false(lines.some(line => line.includes('encrypted')))
-  t.deepEqual(lines.slice(6, -4), [
-    '| Ping every 10 ms, p50 | 400 µs | 100 µs | 4.00× (worse) [3.50–4.50] |',
-    '| TCP, 1 stream | 400 Gbit/s | 100 Gbit/s | 4.00× (better) [3.50–4.50] |',
-    '| TCP, 1 stream, link that carries single frames | 400 Gbit/s | 100 Gbit/s | 4.00× (better) [3.50–4.50] |',
+test('the table has six rows, and each ratio follows from the figures beside it', t => {
+  t.deepEqual(headlineOf(report()).split('\n').slice(2, -2).map(line => line.split(' | ').slice(1).join(' | ')), [
+    "2.00 and 2.00 Gbit/s | Swarm's path: 4.00 and 4.00 Gbit/s | 0.50× and 0.50× |",
+    "0.20 and 0.50 ms | Swarm's path: 0.40 and 0.25 ms | -0.20 and +0.25 ms |",
+    "20,000/s | Swarm's path: 40,000/s | 0.50× |",
+    "20,000/s | Swarm's path: 40,000/s | 0.50× |",
+    '20,000/s | Nebula 1.11.1: 10,000/s<br>wireguard-go 0.0.20250522: 5,000/s | 2.00×<br>4.00× |',
+    '80 and 6 MB | Nebula 1.11.1: 40 and 6 MB<br>wireguard-go 0.0.20250522: 20 and 6 MB |  |',
   ])
-  t.regex(lines.at(-3), /3 rounds of `bench\/apps`, and 2 of `bench\/run`/)
-  t.regex(lines.at(-1), /\(packaged\) use 110 MB\.$/)
 })
 
-test('the table includes the application row that tapmesh loses by most', t => {
-  const report = apps()
-  t.notRegex(headlineOf(report, tunnel()), /Redis/)
-  for (const sample of report.samples) if (sample.row === 'redis' && sample.subject === 'kernel') sample.perSecond *= 10
-  t.regex(headlineOf(report, tunnel()), /^\| Redis .* 0\.15× \(worse\)/m)
+test('an outdated peer stays out of the table', t => {
+  for (const nebula of ['1.6.1', '1.9.3', 'unknown']) t.notRegex(headlineOf(report({ nebula })), /Nebula/)
+  t.regex(headlineOf(report({ nebula: '1.12.0' })), /Nebula 1\.12\.0/)
 })
 
-test('a single sample or a missing figure is refused', t => {
-  t.throws(() => headlineOf(apps({ kernel: [1] }), tunnel()), { message: /"HTTP.* single sample; run bench\/apps/ })
-  t.throws(() => headlineOf(apps({ memory: [1] }), tunnel()), { message: /"Memory.* single sample/ })
-  t.throws(() => headlineOf(apps(), tunnel([1])), { message: /"Ping.* single sample; run bench\/run/ })
-  t.throws(() => headlineOf(apps(), tunnel([])), { message: /no stored result/ })
+test('too few turns are refused', t => {
+  t.throws(() => headlineOf(report({ turns: 19 })), { message: /fewer than 20 turns; run bench\/apps --write/ })
 })
 
 test('only the marked part of the README is replaced', t => {

@@ -1,7 +1,8 @@
 // The result pages of bench/ and the table of the README, generated from the reports that --write stored in bench/results.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type AppsReport, appsTextOf } from '../applications/report.ts'
+import { appsTextOf } from '../applications/report.ts'
+import type { AppsReport } from '../applications/results.ts'
 import { direct, haproxy, nftables } from '../balancer/balancers.ts'
 import { type BalanceReport, balanceTextOf } from '../balancer/report.ts'
 import { tapmeshBalancer } from '../balancer/tapmesh.ts'
@@ -31,7 +32,7 @@ export function pages(): Record<string, string> {
 
 /** The README with the stored figures in its table. */
 export function readme(): string {
-  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), stored<Report>('latest.json'))
+  const headline = headlineOf(stored<AppsReport>('apps-latest.json'))
   return withHeadline(readFileSync(README, 'utf8'), headline)
 }
 

@@ -12,7 +12,7 @@ const AUTHORITY = ['/run/ca.crt', '/run/ca.key'] as const
 export const nebula: Subject = {
   name: 'nebula',
   needs: { nebula: 'nebula', 'nebula-cert': 'nebula' },
-  version: () => firstMatch(['dpkg-query', '-W', '-f', '${Version}', 'nebula'], /(\S+)/),
+  version: () => firstMatch(['nebula', '-version'], /Version: (\S+)/),
   async raise(hosts) {
     const [one, two] = hosts
     await one.run(['nebula-cert', 'ca', '-name', 'bench', '-out-crt', AUTHORITY[0], '-out-key', AUTHORITY[1]])
