@@ -12,6 +12,7 @@ import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
 import { FLOWS_DEFAULT, FLOWS_MAX } from '../../path/conntrack/memory.ts'
 import { CONNECTIONS_DEFAULT, CONNECTIONS_MAX } from '../../path/policy/connections.ts'
 import { WORKERS_MAX } from '../../path/steering.ts'
+import { REALTIME_PERCENT } from '../../base/realtime-default.ts'
 
 /** A gateway, one address that is kept, and at least one for a task. */
 const WAY_OUT_PREFIX_MAX = 29
@@ -41,13 +42,8 @@ const MULTI_CPU_SPIN_MICROS = 50
 const SPIN_MICROS = availableParallelism() > 1 ? MULTI_CPU_SPIN_MICROS : 0
 
 const NICE = -7
-const REALTIME_PERCENT = 50
 /** A flood must exceed it, although the kernel and interrupts take a part of the CPU. */
 const REALTIME_PERCENT_MAX = 80
-
-export function defaultRealtimePercent(nice: number): number {
-  return nice < 0 ? REALTIME_PERCENT : 0
-}
 
 /** Frames of one port share system calls and trains: docs/explanation/architecture.md. */
 export const SOURCE_PORTS_PER_WORKER = 4

@@ -8,7 +8,8 @@ import { codePointOf, encodingOf, UNUSUAL_SPACE } from '../../base/encoding.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { storageText } from '../../base/storage-error.ts'
 import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
-import { ALIASES, configSchema, defaultRealtimePercent, SETTINGS, SOURCE_PORTS, SOURCE_PORTS_PER_WORKER } from './config-schema.ts'
+import { ALIASES, configSchema, SETTINGS, SOURCE_PORTS, SOURCE_PORTS_PER_WORKER } from './config-schema.ts'
+import { defaultRealtimePercent } from '../../base/realtime-default.ts'
 
 export const DEFAULT_CONFIG_PATH = '/etc/tapmesh/tapmesh.yaml'
 

@@ -1,7 +1,7 @@
 // What the sockets and packet workers are started with. Forwarding is resumed only if all of it is unchanged.
 import type { TapFeatures } from '../../../kernel/device/features.ts'
 import type { Config } from '../../common/config.ts'
-import { defaultRealtimePercent } from '../../common/config-schema.ts'
+import { defaultRealtimePercent } from '../../../base/realtime-default.ts'
 import type { UringUse } from './packet-worker.ts'
 
 const PLANE = ['flowCache', 'flows', 'foldSegments', 'multiQueue', 'nice', 'policyConnections',
