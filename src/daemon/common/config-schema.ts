@@ -188,11 +188,13 @@ export const configSchema = z.strictObject({
       .describe('Microseconds that an idle packet worker busy-polls before it sleeps, unless it is real-time.'),
     nice: z.int().min(-20).max(19).default(NICE)
       .describe('Nice value of a packet worker while it is not real-time. It counts only against threads in the same '
-        + 'cgroup or session, so usually not against tasks. A negative value needs `CAP_SYS_NICE`.'),
+        + 'cgroup or session, so usually not against tasks; where it does, a flood starves them from about -10. '
+        + 'A negative value needs `CAP_SYS_NICE`.'),
     realtimePercent: z.int().min(0).max(REALTIME_PERCENT_MAX).optional()
       .meta({ defaultText: `\`${REALTIME_PERCENT}\`, or \`0\` if \`plane.nice\` is not negative` })
       .describe('Share of a CPU up to which a packet worker is a real-time thread, which preempts tasks. Above it, the '
-        + 'worker competes with them. `0` disables real-time scheduling. `tapmesh status` shows what is in effect.'),
+        + 'worker competes with them. Only half of it applies unless two to seven flows use the tunnel. '
+        + '`0` disables real-time scheduling. `tapmesh status` shows what is in effect.'),
     flowCache: yesNo.default(true)
       .describe('Reuse forwarding decisions for frames that arrive singly, which lowers latency.'),
     coalesceAcks,
