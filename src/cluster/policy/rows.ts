@@ -3,13 +3,11 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { z } from 'zod'
 import { LimitError } from '../../base/errors.ts'
 import { idFromName } from '../../base/ids.ts'
-import type { TableSpec } from '../tables/events.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
 import { hasFqdnRule } from './select.ts'
 import { type PolicySpec, policySpec } from './spec.ts'
 
 export const TABLE_POLICY = 'policy'
-export const POLICY_TABLE: TableSpec = { name: TABLE_POLICY, owned: false, allowsLarge: true }
 
 export const POLICIES_MAX = 4096
 /** Of one policy as JSON. Compressed, it must also fit into a row. */

@@ -3,12 +3,7 @@
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { idFromName } from '../../base/ids.ts'
-import type { TableSpec } from '../tables/events.ts'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX, type ContentKind } from './limits.ts'
-
-/** Rows of these only managers write, and every node checks that. Each kind has the table of its name. */
-export const SIGNED_CONTENT_TABLES: readonly string[] = CONTENT_KINDS
-export const CONTENT_TABLES: readonly TableSpec[] = CONTENT_KINDS.map(name => ({ name, owned: false }))
 
 export const CONTENT_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$/
 const name = z.string().regex(CONTENT_NAME)

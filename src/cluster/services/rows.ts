@@ -7,7 +7,6 @@ import { isAddress, isIp, Prefix } from '../../base/ip.ts'
 import { permittedList } from '../networks/permitted.ts'
 import { FEATURE_LEVEL } from '../features/level.ts'
 import { contentFile, contentPin } from '../secrets/rows.ts'
-import type { TableSpec } from '../tables/events.ts'
 import { NETWORKS_PER_TASK_MAX } from './spec/limits.ts'
 import { MOUNTS_MAX, taskMount } from './spec/mounts.ts'
 import { portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
@@ -22,15 +21,6 @@ export const TABLE_NODE_SPEC = 'node-spec'
 export const TABLE_LEASE = 'lease'
 export const TABLE_TASK = 'task'
 export const TABLE_REQUEST = 'request'
-
-/** Rows of these only managers write, and every node checks that. */
-export const SIGNED_SERVICE_TABLES = [TABLE_SERVICE, TABLE_ROLLOUT, TABLE_NODE_SPEC, TABLE_LEASE]
-
-export const SERVICE_TABLES: readonly TableSpec[] = [
-  ...SIGNED_SERVICE_TABLES.map(name => ({ name, owned: false, allowsLarge: name === TABLE_SERVICE })),
-  { name: TABLE_TASK, owned: true },
-  { name: TABLE_REQUEST, owned: true },
-]
 
 /** Tasks of one service that may be wanted. */
 export const REPLICAS_MAX = 1024

@@ -1,11 +1,9 @@
 // Which node has which named volume. A node writes its rows from its volumes directory. The table is not owned, because
 // a new boot voids owned rows, and a slot must not start elsewhere while they are written again.
 import { z } from 'zod'
-import type { TableSpec } from '../tables/events.ts'
 import { STORAGE_KINDS } from './spec/volume-storage.ts'
 
 export const TABLE_VOLUME = 'volume'
-export const VOLUME_TABLE: TableSpec = { name: TABLE_VOLUME, owned: false }
 
 /** A volume remembers this many slots: those that used it last. */
 export const VOLUME_USES_MAX = 32

@@ -3,10 +3,11 @@ import test from 'ava'
 import { ConflictError } from '../../../base/errors.ts'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
 import * as changes from './changes.ts'
+import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { planRebalance } from './rebalance.ts'
 import { TOMBSTONE_KEEP_MS } from '../removals.ts'
 import {
-  previousKey, type RolloutRow, SERVICE_TABLES, type ServiceSpec, TABLE_SERVICE, type ServiceTemplate, type UpdatePolicy,
+  previousKey, type RolloutRow, type ServiceSpec, TABLE_SERVICE, type ServiceTemplate, type UpdatePolicy,
 } from '../rows.ts'
 import { BAD_COMMAND, CRASHING_COMMAND, NETWORK, ServiceHost } from '../simulation/service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'

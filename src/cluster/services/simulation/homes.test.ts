@@ -1,11 +1,9 @@
 // Data of a task lie on its node: whatever is done to the service, its slots stay where they are.
 import test from 'ava'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
-import {
-  previousKey, SERVICE_TABLES, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_SERVICE,
-} from '../rows.ts'
+import { previousKey, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_SERVICE } from '../rows.ts'
+import { SERVICE_TABLES, VOLUME_TABLE } from '../tables.test-kit.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
-import { VOLUME_TABLE } from '../volume-rows.ts'
 import { rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 

@@ -1,8 +1,9 @@
 // A cluster with services whose daemons restart, in virtual time, with the real membership and tables.
 import { RESTARTS_TABLE } from '../../tables/restarts.ts'
+import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { MeshWorld } from './mesh-world.test-kit.ts'
 import {
-  previousKey, type RolloutRow, SERVICE_TABLES, type ServiceRow, type ServiceSpec, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
+  previousKey, type RolloutRow, type ServiceRow, type ServiceSpec, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
 } from '../rows.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
 import { type LocalTask, NETWORK, rowWrite, ServiceHost } from './service-host.test-kit.ts'

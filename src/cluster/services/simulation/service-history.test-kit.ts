@@ -6,8 +6,9 @@ import { decide } from '../placement/decide.ts'
 import type { ServiceFact } from '../facts.ts'
 import { HISTORY_TASKS } from '../placement/restarts.ts'
 import {
-  leaseKey, previousKey, SERVICE_TABLES, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE,
+  leaseKey, previousKey, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE,
 } from '../rows.ts'
+import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
 import {
   BAD_COMMAND, type LocalTask, NETWORK, rowWrite, ServiceHost,

@@ -4,13 +4,14 @@ import { makeRandom, pick, type Random32 } from '../../../base/prng.ts'
 import type { Change, Write } from '../../tables/events.ts'
 import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
 import { OWN_LABELS } from '../../features/node-labels.ts'
+import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { makeDrainCounters } from '../tasks/drains.ts'
 import type { NodeFact, PartitionRule, ServiceFact, TaskFact } from '../facts.ts'
 import type { LocalEvent, Orders, RestoredTask, StartOrder } from '../orders.ts'
 import { existingServices } from '../removals.ts'
 import {
-  type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, SERVICE_TABLES,
-  type ServiceTaskRow, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
+  type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceTaskRow, TABLE_LEASE,
+  TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
 } from '../rows.ts'
 import { encodeService, serviceRow } from '../service-codec.ts'
 import { slotKey } from '../placement/vacancies.ts'

@@ -4,6 +4,7 @@ import test from 'ava'
 import { makeRandom, pick } from '../../../base/prng.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
+import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { decodeDrain, DRAINED_TOLD_MAX, type DrainMessage, encodeDrain } from './drain-message.ts'
 import {
   DRAIN_ASK_MS, DRAIN_LEAST_MS, DRAIN_MOST_MS, type DrainCounters, Drains,
@@ -11,7 +12,7 @@ import {
 } from './drains.ts'
 import type { TaskFact } from '../facts.ts'
 import { OwnTasks } from './own-tasks.ts'
-import { SERVICE_TABLES, TABLE_SERVICE } from '../rows.ts'
+import { TABLE_SERVICE } from '../rows.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
 import { rowWrite, ServiceHost } from '../simulation/service-host.test-kit.ts'
 import { nodeOf, serviceOf, specOf, taskOf } from '../services.test-kit.ts'

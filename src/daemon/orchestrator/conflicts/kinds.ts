@@ -2,23 +2,22 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { z } from 'zod'
 import { type RoleRow, roleRow } from '../../../cluster/identity/roles.ts'
-import { type PolicyRow, policyRow, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
+import { type PolicyRow, policyRow } from '../../../cluster/policy/rows.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'
 import { pinnedContents } from '../../../cluster/secrets/pins.ts'
 import { type ContentRow, contentRow } from '../../../cluster/secrets/rows.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
 import { deletions } from '../../../cluster/services/removals.ts'
 import { newRollout, rolloutWrite } from '../../../cluster/services/rollout/changes.ts'
-import { type NodeSpecRow, nodeSpecRow, type ServiceRow, TABLE_NODE_SPEC,
-  TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { type NodeSpecRow, nodeSpecRow, type ServiceRow } from '../../../cluster/services/rows.ts'
 import { serviceRow } from '../../../cluster/services/service-codec.ts'
 import { hasSameTasks } from '../../../cluster/services/spec/effect.ts'
 import { descendsFrom } from '../../../cluster/services/versions.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { KEY_SETTINGS, ROLE_PREFIX, type SettingsRow, settingsRow } from '../../store/records/cluster-rows.ts'
+import { kindAt, type KindName } from '../../store/records/kinds.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { KEY_SECRETS, type LostRow, type NetworkRow, networkRow, secretsRow, TABLE_CLUSTER,
-  TABLE_NETWORK } from '../../store/records/shapes.ts'
+import { type LostRow, type NetworkRow, networkRow, secretsRow } from '../../store/records/shapes.ts'
 import { changedFields } from '../services/conflicts.ts'
 
 export const JOIN_TOKENS = 'join tokens'
@@ -117,16 +116,13 @@ const tokens: ObjectKind<z.output<typeof secretsRow>> = {
   differences: (a, b) => a.digest === b.digest ? [] : ['tokens'],
 }
 
-const BY_TABLE = new Map<string, ObjectKind>([
-  [TABLE_SERVICE, service], [TABLE_POLICY, policy], [TABLE_NETWORK, network], [TABLE_NODE_SPEC, nodeSpec],
-  ['secret', content('secret')], ['config', content('config')],
-])
-const BY_CLUSTER_KEY = new Map<string, ObjectKind>([[KEY_SETTINGS, settings], [KEY_SECRETS, tokens]])
+const BY_KIND: Partial<Record<KindName, ObjectKind>> = { services: service, policies: policy, networks: network,
+  nodeSpecs: nodeSpec, secrets: content('secret'), configs: content('config'), roles: role, settings, joinTokens: tokens }
 
-/** Undefined for a row that holds no such object. */
-export function kindOf({ key, table }: Pick<Write, 'key' | 'table'>): ObjectKind | undefined {
-  if (table === TABLE_CLUSTER) return key.startsWith(ROLE_PREFIX) ? role : BY_CLUSTER_KEY.get(key)
-  return key.includes('/') ? undefined : BY_TABLE.get(table)
+/** Undefined for a row that holds no such object, such as the previous version of a service. */
+export function kindOf(place: Pick<Write, 'key' | 'table'>): ObjectKind | undefined {
+  const kind = kindAt(place)
+  return kind === undefined || (kind.key === undefined && place.key.includes('/')) ? undefined : BY_KIND[kind.name]
 }
 
 /** @param id or its start */

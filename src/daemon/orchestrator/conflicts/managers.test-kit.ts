@@ -3,8 +3,9 @@ import { pino } from 'pino'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import { type NetworkSpec, QUIET_NETWORK, type SimNode, World } from '../../../cluster/tables/simulation.test-kit.ts'
+import { SHARED_TABLES } from '../../store/records/kinds.ts'
 import { ClusterRecords, recordOf } from '../../store/records/records.ts'
-import { encodeRow, nodeKey, SHARED_TABLES, TABLE_NODE } from '../../store/records/shapes.ts'
+import { encodeRow, nodeKey, TABLE_NODE } from '../../store/records/shapes.ts'
 import { ConflictResolver } from './resolver.ts'
 
 const SETTLE_MS = 15_000

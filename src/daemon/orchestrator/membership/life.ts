@@ -21,12 +21,10 @@ import type { Change, Write } from '../../../cluster/tables/events.ts'
 import type { Plan } from '../../../cluster/tables/plan.ts'
 import { type AddressPair, meshAddressFor, meshAddressOf } from '../../store/records/addresses.ts'
 import { tasksOf } from '../../store/records/facts.ts'
+import { isManagers, SHARED_TABLES, writerOf } from '../../store/records/kinds.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords, recordOf } from '../../store/records/records.ts'
-import {
-  encodeRow, nodeKey, type NodeRow, SHARED_TABLES, TABLE_NETWORK,
-  TABLE_NODE,
-} from '../../store/records/shapes.ts'
+import { encodeRow, nodeKey, type NodeRow, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
 import { PeerMarker } from '../../store/peer-marker.ts'
@@ -40,7 +38,6 @@ import { ManagerWrites } from './manager-writes.ts'
 import { ClusterNode, type Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
-import { isForManagers } from './row-verification.ts'
 import { settingsView, updateSettings } from './settings.ts'
 import { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
@@ -304,7 +301,7 @@ export class ClusterLife implements ClusterLink {
 
   /** @throws ConflictError if this node was demoted after the caller checked: no other node would accept the rows */
   write(writes: readonly Write[]): void {
-    if (!this.isManager && writes.some(({ table }) => isForManagers(table))) this.checkManager('change the cluster')
+    if (!this.isManager && writes.some(write => isManagers(writerOf(write)))) this.checkManager('change the cluster')
     this.#writes.write(this.#conflicts.prepare(writes, 'background'))
   }
 

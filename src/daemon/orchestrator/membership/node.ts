@@ -31,7 +31,7 @@ import type { Row } from '../../../cluster/tables/rows.ts'
 import { Tables } from '../../../cluster/tables/tables.ts'
 import { reusedGcm } from '../../../kernel/aes-gcm.ts'
 import type { Needs } from '../../network/parts.ts'
-import { SHARED_TABLES } from '../../store/records/shapes.ts'
+import { SHARED_TABLES } from '../../store/records/kinds.ts'
 import type { Store } from '../../store/store.ts'
 
 /** What SWIM knows of another member. */

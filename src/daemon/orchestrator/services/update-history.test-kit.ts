@@ -8,10 +8,11 @@ import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { pick } from '../../../base/prng.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import {
-  previousKey, SERVICE_TABLES, serviceIdOf, type ServiceRow, type ServiceTaskRow, TABLE_ROLLOUT, TABLE_SERVICE,
-  TABLE_TASK, type UpdatePolicy,
+  previousKey, serviceIdOf, type ServiceRow, type ServiceTaskRow, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
+  type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import { BAD_COMMAND, CRASHING_COMMAND, decode, ServiceHost } from '../../../cluster/services/simulation/service-host.test-kit.ts'
+import { SERVICE_TABLES } from '../../../cluster/services/tables.test-kit.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import { QUIET_NETWORK, World } from '../../../cluster/tables/simulation.test-kit.ts'
 import type { Config } from '../../common/config.ts'

@@ -1,36 +1,25 @@
 // What the shared tables say, understood: nodes, networks and endpoints by their keys. It follows
 // every change of a row and is never written to by anything else.
 import { isDeepStrictEqual } from 'node:util'
+import type { z } from 'zod'
 import type { Family } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { type VotersRow, votersRow } from '../../../cluster/agreement/messages.ts'
 import { levelOf } from '../../../cluster/features/level.ts'
-import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../cluster/identity/roles.ts'
+import { activeRole, type RoleState } from '../../../cluster/identity/roles.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
-import { type PolicyRow, policyRow, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
+import { type PolicyRow, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { TargetIndex } from '../../../cluster/policy/target-index.ts'
-import { type SealingRow, sealingRow, TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
-import { CONTENT_KINDS, type ContentKind } from '../../../cluster/secrets/limits.ts'
-import { contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
+import type { ContentKind } from '../../../cluster/secrets/limits.ts'
+import type { ContentRow } from '../../../cluster/secrets/rows.ts'
 import { ClusterFacts, type NodeFact } from '../../../cluster/services/facts.ts'
 import { existingRow, serviceOfKey } from '../../../cluster/services/removals.ts'
-import {
-  type LeaseRow, leaseRow, type NodeSpecRow, nodeSpecRow, previousKey, type RequestRow, requestRow,
-  type RolloutRow, rolloutRow, type ServiceRow, type ServiceTaskRow, TABLE_LEASE,
-  TABLE_NODE_SPEC, TABLE_REQUEST, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK, taskRow,
-} from '../../../cluster/services/rows.ts'
-import { serviceRow } from '../../../cluster/services/service-codec.ts'
-import { TABLE_VOLUME, volumeFactOf, type VolumeRow, volumeRow } from '../../../cluster/services/volume-rows.ts'
+import { previousKey } from '../../../cluster/services/rows.ts'
+import { volumeFactOf } from '../../../cluster/services/volume-rows.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
 import { type DataAddresses, dataAddressesOf } from './addresses.ts'
-import { KEY_SETTINGS, KEY_VOTERS, ROLE_PREFIX, type SettingsRow, settingsRow } from './cluster-rows.ts'
-import {
-  decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
-  ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
-  LOST_PREFIX, type LostRow, lostRow, TABLE_CLUSTER, TABLE_NODE, TABLE_PORTS, TABLE_SUBNETS,
-  removedKey, type RemovedRow, removedRow,
-} from './shapes.ts'
+import { kindAt, type KindName, KINDS } from './kinds.ts'
+import { decodeRow, type EndpointRow, type NodeRow, ownerOf } from './shapes.ts'
 
 /** A row as it is taken up: null when it was deleted. */
 type TableRow = Readonly<{
@@ -56,53 +45,31 @@ export function recordOf(
 
 export type Known<T> = T & Readonly<{ key: string; hidden: boolean; stamp: bigint; writer: string }>
 
-export class ClusterRecords {
+type ShapeOf<Name extends KindName> = typeof KINDS[Name] extends { shape: infer Shape } ? z.output<Shape> : never
+type Maps = {
+  readonly [Name in keyof typeof KINDS as [ShapeOf<Name>] extends [never] ? never : Name]: WatchedMap<Known<ShapeOf<Name>>>
+}
+
+/** One map for each kind that has a shape. */
+const KindMaps = class {
+  constructor() {
+    for (const [name, kind] of Object.entries(KINDS)) if ('shape' in kind) Object.assign(this, { [name]: new WatchedMap() })
+  }
+} as new () => Maps
+
+export class ClusterRecords extends KindMaps {
   /** By node id. `role` is the one in which the node acts: see activeRole(). */
   readonly nodes = new WatchedMap<Known<NodeRow>>()
-  /** By node id: promotions and demotions. */
-  readonly roles = new WatchedMap<Known<RoleRow>>()
   /** By node id, for every entry of `nodes`. An entry is updated before other watchers of `nodes` are called. */
   readonly dataAddresses = new WatchedMap<DataAddresses>()
   /** By node id: the nodes that are waited for. Their rows are shown, but their daemons may not answer. */
   readonly restarting = new WatchedMap<true>()
-  /** By network id. */
-  readonly networks = new WatchedMap<Known<NetworkRow>>()
-  /** By node id. */
-  readonly subnets = new WatchedMap<Known<SubnetsRow>>()
-  /** By node id. */
-  readonly ports = new WatchedMap<Known<PortsRow>>()
-  /** By "NODE/PORT". */
-  readonly endpoints = new WatchedMap<Known<EndpointRow>>()
-  /** By "NODE/NETWORK". */
-  readonly sealings = new WatchedMap<Known<SealingRow>>()
-  /** By service id, and by previousKey() of it. */
-  readonly services = new WatchedMap<Known<ServiceRow>>()
-  /** By service id. */
-  readonly rollouts = new WatchedMap<Known<RolloutRow>>()
-  /** By lostKey(). */
-  readonly lostChanges = new WatchedMap<Known<LostRow>>()
-  /** By removedKey(). */
-  readonly removed = new WatchedMap<Known<RemovedRow>>()
-  /** Has only KEY_SETTINGS. */
-  readonly settings = new WatchedMap<Known<SettingsRow>>()
   /** IDs of this node's tasks that only a restored backup lists, until the node has the changes that it missed. */
   readonly absentTasks = new Set<string>()
-  /** Has only KEY_VOTERS. */
-  readonly voters = new WatchedMap<Known<VotersRow>>()
-  /** By node id. */
-  readonly nodeSpecs = new WatchedMap<Known<NodeSpecRow>>()
-  /** By leaseKey(). */
-  readonly leases = new WatchedMap<Known<LeaseRow>>()
-  /** By taskKey(). */
-  readonly tasks = new WatchedMap<Known<ServiceTaskRow>>()
-  /** By "NODE/REQUEST". */
-  readonly requests = new WatchedMap<Known<RequestRow>>()
-  /** By policy id. */
-  readonly policies = new WatchedMap<Known<PolicyRow>>()
   readonly policyTargets = new TargetIndex<Known<PolicyRow>>()
   /** Secrets and configs by id, without their content. */
   readonly contents: Readonly<Record<ContentKind, WatchedMap<Known<ContentRow>>>> = {
-    secret: new WatchedMap(), config: new WatchedMap(),
+    secret: this.secrets, config: this.configs,
   }
   /** Rows that do not have the shape of their table. */
   misshapen = 0
@@ -111,15 +78,13 @@ export class ClusterRecords {
   /** Updated after `policies`. */
   readonly policyStamps: WatchedMap<bigint> = this.facts.policyStamps
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
-  /** As the nodes wrote them, with the roles of their certificates. */
-  readonly #nodeRows = new WatchedMap<Known<NodeRow>>()
-  readonly #volumeRows = new WatchedMap<Known<VolumeRow>>()
   #family: Family = 4
   #localPaths: ReadonlyMap<string, string> = new Map()
 
   constructor() {
+    super()
     const { facts } = this
-    for (const table of [this.#nodeRows, this.roles]) table.watch(id => this.#updateNode(id))
+    for (const table of [this.nodeRows, this.roles]) table.watch(id => this.#updateNode(id))
     this.nodes.watch(id => this.#updateAddresses(id))
     for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
       table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
@@ -129,7 +94,7 @@ export class ClusterRecords {
     this.rollouts.watch((id, row) => facts.rollouts.put(id, row && plainRow(row)))
     this.tasks.watch((key, row) => facts.tasks.put(key, row && { ...plainRow(row),
       id: key.slice(key.indexOf('/') + 1), node: ownerOf(key), isHidden: row.hidden }))
-    this.#volumeRows.watch((key, row) => facts.volumes.put(key, row && volumeFactOf(key, row)))
+    this.volumeRows.watch((key, row) => facts.volumes.put(key, row && volumeFactOf(key, row)))
     this.services.watch((key, row) => {
       facts.rows.put(key, row && plainRow(row))
       const id = serviceOfKey(key)
@@ -142,36 +107,12 @@ export class ClusterRecords {
 
   /** Take up a change; answers whether anything that the daemon acts on is different now. */
   apply(row: TableRow): boolean {
-    switch (row.table) {
-      case TABLE_NODE: return this.#put(this.#nodeRows, ownerOf(row.key), row, nodeRow)
-      case TABLE_NETWORK: return this.#put(this.networks, row.key, row, networkRow)
-      case TABLE_SUBNETS:
-        return this.#put(this.subnets, ownerOf(row.key), row, subnetsRow)
-      case TABLE_PORTS: return this.#put(this.ports, ownerOf(row.key), row, portsRow)
-      case TABLE_ENDPOINT: return this.#put(this.endpoints, row.key, row, endpointRow)
-      case TABLE_SEALING: return this.#put(this.sealings, row.key, row, sealingRow)
-      case TABLE_SERVICE: return this.#put(this.services, row.key, row, serviceRow)
-      case TABLE_ROLLOUT: return this.#put(this.rollouts, row.key, row, rolloutRow)
-      case TABLE_NODE_SPEC: return this.#put(this.nodeSpecs, row.key, row, nodeSpecRow)
-      case TABLE_LEASE: return this.#put(this.leases, row.key, row, leaseRow)
-      case TABLE_TASK: return this.#put(this.tasks, row.key, row, taskRow)
-      case TABLE_VOLUME: return this.#put(this.#volumeRows, row.key, row, volumeRow)
-      case TABLE_REQUEST: return this.#put(this.requests, row.key, row, requestRow)
-      case TABLE_POLICY:
-        this.#put(this.policies, row.key, row, policyRow)
-        this.policyStamps.put(row.key, row.stamp === 0n ? undefined : row.stamp)
-        return true
-      case TABLE_CLUSTER:
-        if (row.key.startsWith(ROLE_PREFIX)) return this.#put(this.roles, row.key.slice(ROLE_PREFIX.length), row, roleRow)
-        if (row.key.startsWith(removedKey(''))) return this.#put(this.removed, row.key, row, removedRow)
-        if (row.key === KEY_VOTERS) return this.#put(this.voters, row.key, row, votersRow)
-        if (row.key === KEY_SETTINGS) return this.#put(this.settings, row.key, row, settingsRow)
-        return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
-      default: {
-        const kind = CONTENT_KINDS.find(one => one === row.table)
-        return kind !== undefined && this.#put(this.contents[kind], row.key, row, contentRow)
-      }
-    }
+    const { idOf, name, shape } = kindAt(row) ?? {}
+    if (shape === undefined) return false
+    const isChanged = this.#put(this[name as keyof Maps] as Map<string, Known<object>>, idOf?.(row.key) ?? row.key, row, shape)
+    if (row.table !== TABLE_POLICY) return isChanged
+    this.policyStamps.put(row.key, row.stamp === 0n ? undefined : row.stamp)
+    return true
   }
 
   setRestarting(nodes: ReadonlySet<string>): void {
@@ -197,12 +138,12 @@ export class ClusterRecords {
   }
 
   roleOf(nodeId: string): RoleState {
-    const { isCopying = false, role = 'worker' } = this.#nodeRows.get(nodeId) ?? {}
+    const { isCopying = false, role = 'worker' } = this.nodeRows.get(nodeId) ?? {}
     return { certified: role, decision: this.roles.get(nodeId), isCopying }
   }
 
   #updateNode(id: string): void {
-    const row = this.#nodeRows.get(id)
+    const row = this.nodeRows.get(id)
     if (row === undefined) this.nodes.delete(id)
     else this.nodes.set(id, { ...row, role: activeRole(this.roleOf(id)) })
   }

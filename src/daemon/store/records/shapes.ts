@@ -5,13 +5,7 @@ import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { isAddress, Prefix, tryPrefix } from '../../../base/ip.ts'
 import { permittedList } from '../../../cluster/networks/permitted.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
-import { POLICY_TABLE } from '../../../cluster/policy/rows.ts'
-import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
-import { CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
-import { SERVICE_TABLES, TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
-import { VOLUME_TABLE } from '../../../cluster/services/volume-rows.ts'
-import type { TableSpec } from '../../../cluster/tables/events.ts'
-import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
+import { TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
 
 export const TABLE_NODE = 'node'
 export const TABLE_NETWORK = 'network'
@@ -32,22 +26,6 @@ export const KEY_FORGOTTEN = 'forgotten'
 export const LOST_PREFIX = 'lost/'
 export const lostKey = (object: string): string => LOST_PREFIX + object
 export const removedKey = (nodeId: string): string => `removed/${nodeId}`
-
-/** Of owned tables each node writes its own rows, which are hidden while it is not there. */
-export const SHARED_TABLES: readonly TableSpec[] = [
-  { name: TABLE_NODE, owned: true },
-  { name: TABLE_NETWORK, owned: false },
-  { name: TABLE_ENDPOINT, owned: true },
-  { name: TABLE_SUBNETS, owned: true },
-  { name: TABLE_PORTS, owned: true },
-  { name: TABLE_CLUSTER, owned: false },
-  VOLUME_TABLE,
-  ...SERVICE_TABLES,
-  ...CONTENT_TABLES,
-  POLICY_TABLE,
-  { name: TABLE_SEALING, owned: true },
-  { name: RESTARTS_TABLE, owned: true },
-]
 
 /** What the kernel takes: __NEW_UTS_LEN of linux/utsname.h. */
 export const HOSTNAME_MAX = 64
@@ -113,7 +91,7 @@ const plainNetwork = z.object({
  * Key: the network's id. Written by managers, signed. A sealed one is wrapped, so that releases which would carry it
  * in clear do not understand its row.
  */
-export const networkRow = z.union([
+export const networkRow: z.ZodType<NetworkRow> = z.union([
   z.object({ sealed: plainNetwork }).transform(({ sealed }) => ({ ...sealed, encrypted: true })), plainNetwork,
 ])
 
