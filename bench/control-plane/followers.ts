@@ -18,6 +18,7 @@ import { daemonFollowers, Followers } from '../../src/daemon/orchestrator/member
 import { ServiceAgent } from '../../src/daemon/orchestrator/services/agent.ts'
 import { Services } from '../../src/daemon/orchestrator/services/services.ts'
 import { SecretKeeper } from '../../src/daemon/runtime/secrets/keeper.ts'
+import { replicaIn } from '../../src/daemon/store/replica/replica.test-kit.ts'
 import type { ForwardingNode } from './forwarding-node.ts'
 
 export type RunningFollowers = Readonly<{
@@ -57,7 +58,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
   const followers = new Followers(link, [{ follow: () => publisher.publish() },
     ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })])
   Object.assign(link, {
-    isManager: true, isCaughtUp: true, isFollowed: true, restoredTasks: new Map(), drainCounters: makeDrainCounters(),
+    isManager: true, replica: replicaIn(), isFollowed: true, restoredTasks: new Map(), drainCounters: makeDrainCounters(),
     identity: { authorityKey: null }, contact: () => null, send() {}, callAll() {},
     write(writes: Parameters<typeof write>[0]) {
       write(writes)

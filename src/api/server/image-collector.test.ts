@@ -1,6 +1,7 @@
 // The automatic removal of images, on a daemon with services and tasks.
 import { rmSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
+import { replicaIn } from '../../daemon/store/replica/replica.test-kit.ts'
 import { startTestDaemon } from './daemon.test-kit.ts'
 import { ImageCollector } from '../../daemon/runtime/images/collector.ts'
 
@@ -13,7 +14,7 @@ async function setUp(t: ExecutionContext) {
   const collect = async (percent: number, laterMs = 3_600_000): Promise<string[]> => {
     const unsubscribe = control.events.subscribe(({ action }) => percent -= action === 'delete' ? 10 : 0)
     const parts = { config, log, clock: { wallMs: () => Date.now() + laterMs },
-      state: { link: { hasOldTables: false } } }
+      state: { link: { replica: replicaIn() } } }
     await new ImageCollector(parts as never, control.tasks.images, () => percent).collect()
     unsubscribe()
     return (await control.images.list()).map(({ names }) => names[0]!.replace(/.*\/|:.*/g, '')).sort()

@@ -22,9 +22,9 @@ test('a manager that had peers accepts no change until one of them has sent the 
   await worker.restart(async () => {
     await loseTables(manager)
     // This takes longer than a node with its tables waits for the others.
-    await t.throwsAsync(client.createNetwork({ name: 'net' }), { message: /restored or lost.*--force-new-cluster/ })
+    await t.throwsAsync(client.createNetwork({ name: 'net' }), { message: /has lost cluster.db.*--force-new-cluster/ })
     const findings = (await client.doctor()).checks.find(({ name }) => name === 'tables')!.findings
-    t.regex(findings[0]!.text, /^cluster\.db was lost/)
+    t.regex(findings[0]!.text, /has lost cluster\.db/)
   })
   await until(async () => (await client.nodes()).length === 2, 'the tables')
   await client.createService({ name: 'db', constraints: ['node.hostname==node1'], command: ['app'] })
@@ -73,9 +73,10 @@ test('a node whose last peer has left needs no other node after it loses the tab
   const { client } = manager
   await client.initCluster({})
   const worker = await addWorker(t, manager)
-  await until(() => filesOf(manager, /has-peers$/).length === 1, 'the marker')
+  const marker = () => readFileSync(filesOf(manager, /has-peers$/)[0], 'utf8')
+  await until(() => marker().includes('synced'), 'the marker')
   await worker.client.leaveCluster()
-  await until(() => filesOf(manager, /has-peers$/).length === 0, 'the removal of the marker')
+  await until(() => marker().includes('alone'), 'the change of the marker')
   await loseTables(manager)
   await client.createService({ name: 'db', command: ['app'] })
   await manager.processOf('db.1')

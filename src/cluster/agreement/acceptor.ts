@@ -43,7 +43,7 @@ export class Acceptor {
 
   /** @throws if this node cannot vote now */
   async handle(from: string, request: Request): Promise<Reply> {
-    if (this.#parts.hasStaleRows()) throw new ConflictError('it is still comparing its tables after a long absence')
+    if (!this.#parts.mayVote()) throw new ConflictError('it is still comparing its tables after a long absence')
     switch (request.type) {
       case 'prepare':
         if (compareBallots(request.ballot, this.votes.promised) > 0) {

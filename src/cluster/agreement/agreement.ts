@@ -7,8 +7,10 @@ import { pick } from '../../base/prng.ts'
 import type { Write } from '../tables/events.ts'
 import type { Plan, Planned } from '../tables/plan.ts'
 import { Acceptor } from './acceptor.ts'
-import { describeDelay, describeDismissal, describeShortfall, describeStall, notChanged, notForced, outcomeUnknown,
-  type Shortfall } from './errors.ts'
+import {
+  describeDelay, describeDismissal, describeShortfall, describeStall, notAlone, notChanged, notForced, outcomeUnknown,
+  type Shortfall,
+} from './errors.ts'
 import { chosenAt, compareBallots, type Copyable, type Entry, type Head, type Reply, type Request, type Voters,
   VOTERS_MIN } from './messages.ts'
 import { type AgreementParts, randomId } from './parts.ts'
@@ -223,6 +225,8 @@ export class Agreement {
   }
 
   #writeDirectly<T>(plan: Plan<T>): T {
+    const obstacle = this.#parts.isManager() ? this.#parts.whyNotAlone() : null
+    if (obstacle !== null) throw notAlone(obstacle)
     const { result, writes } = plan()
     if (writes.length > 0) {
       this.#parts.checkManager()
@@ -251,7 +255,7 @@ export class Agreement {
       // On a node that is no manager, the plan or the write is refused.
       if (proposal === null && !(this.isRequired && this.#parts.isManager())) return this.#writeDirectly(plan)
       let outcome: Outcome
-      if (this.#parts.hasStaleRows() || head.voters.length === 0) outcome = await this.#findVoters(deadlineMs)
+      if (!this.#parts.mayVote() || head.voters.length === 0) outcome = await this.#findVoters(deadlineMs)
       else if (!this.#proposer.isPrepared) {
         outcome = await this.#proposer.prepare(deadlineMs)
         isCurrent ||= outcome === 'done'

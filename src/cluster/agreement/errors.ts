@@ -80,6 +80,10 @@ export function notChanged(reason: string): NoMajorityError {
   return new NoMajorityError(`the change was not made: ${reason}`, 'unchanged')
 }
 
+export function notAlone(reason: string): NoMajorityError {
+  return notChanged(`${reason}; start another node, or if all are gone for good, run \`tapmesh init --force-new-cluster\``)
+}
+
 export function outcomeUnknown(reason: string): NoMajorityError {
   return new NoMajorityError(
     `the outcome of the change is unknown, and it may still take effect, so check before you repeat it: ${reason}`,

@@ -110,7 +110,8 @@ export class Manager {
       isDown,
       isUp: other => !isDown(other),
       nameOf: other => cluster.byId(other).node.name,
-      hasStaleRows: () => tables.hasStaleRows,
+      mayVote: () => !tables.hasStaleRows && !tables.wasAway,
+      whyNotAlone: () => null,
     })
     this.background = new BackgroundWrites({ agreement, rows, clock, closing: new AbortController().signal,
       onError() {} })

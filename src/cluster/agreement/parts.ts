@@ -48,8 +48,10 @@ export type AgreementParts = Readonly<{
   /** Unlike `!isDown()`, false for a node that this daemon has not heard since it started, and still waits for. */
   isUp: (node: string) => boolean
   nameOf: (node: string) => string
-  /** After a long absence, the tables may have rows whose deletion no tombstone records any more. */
-  hasStaleRows: () => boolean
+  /** False while the tables may have rows that the cluster has deleted. */
+  mayVote: () => boolean
+  /** Why the tables are no base for a change without voters; null if they are. */
+  whyNotAlone: () => string | null
 }>
 
 export function randomId(random: Random32): string {

@@ -12,10 +12,10 @@ export type Surroundings = Readonly<{
   isFollowed: boolean
   /** Why a lease is not given, by leaseKey(); null: it is about to be. */
   lackOf?: (network: string, key: string) => string | null
-  /** The tables have been found equal with those of another node, or there is no other. */
-  isCaughtUp: boolean
-  /** This node is still fetching the tables, so it does not know where the tasks and volumes of a slot are. */
-  lacksTables?: boolean
+  /** The tables have the rows of the other nodes, so a slot without a task row is free. */
+  mayJudge: boolean
+  /** The tables are incomplete or stale, so this node does not know where the tasks and volumes of a slot are. */
+  mustNotClaim?: boolean
   /** false while the host boots or shuts down, when it can start no task. It is called only before a claim. */
   acceptsTasks?: () => boolean
   /**

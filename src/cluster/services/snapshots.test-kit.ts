@@ -13,9 +13,9 @@ export type Snapshot = OrchestrationFacts & Readonly<{
   rows: ReadonlyMap<string, ServiceRow>
   leases: ReadonlyMap<string, LeaseRow>
   networks: ReadonlyMap<string, Readonly<{ name: string }>>
-  isCaughtUp: boolean
+  mayJudge: boolean
   isFollowed: boolean
-}> & Pick<Surroundings, 'lacksTables' | 'occupantOf' | 'unlisted'>
+}> & Pick<Surroundings, 'mustNotClaim' | 'occupantOf' | 'unlisted'>
 
 /** Makes a map equal to `entries`, changing only the keys that differ. */
 export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, V]>): void {
@@ -90,11 +90,11 @@ export class CheckedOrchestrator {
   }
 
   step(now: Now, snapshot: Snapshot, events: readonly LocalEvent[]): Orders {
-    const { isCaughtUp, isFollowed, lacksTables, nodes, occupantOf, unlisted } = snapshot
+    const { mayJudge, isFollowed, mustNotClaim, nodes, occupantOf, unlisted } = snapshot
     const contact = (id: string) => nodes.find(node => node.id === id)?.contact ?? null
     factsOf(snapshot, this.facts, this.#last)
     this.#last = snapshot
-    const surroundings = { isCaughtUp, isFollowed, contact, lacksTables, occupantOf, unlisted }
+    const surroundings = { mayJudge, isFollowed, contact, mustNotClaim, occupantOf, unlisted }
     const orders = this.#machine.step(now, surroundings, events)
     if (this.#twin === null) return orders
     this.#twin.recompute()

@@ -1,11 +1,10 @@
 // Who was away for longer than deletions are remembered: what it drops, and what it tells others.
 import test from 'ava'
 import { DECIDE_MS } from './away.ts'
-import { STEADY } from './codec.ts'
+import { INCOMPLETE, STEADY } from './codec.ts'
 import { encodeRoots } from './item-codec.ts'
 import { acquainted, peer, rowOf } from './pair.test-kit.ts'
 import { ENDPOINTS, SPECS } from './simulation.test-kit.ts'
-import { STALE_MAX_MS } from './stale-rows.ts'
 
 const HOUR_MS = 3_600_000
 const [b, c] = [peer('b'), peer('c')]
@@ -25,7 +24,15 @@ test('a node that was away for more than a day drops what others may have delete
   a.step({ type: 'message', from: 'b', octets: a.wrap(b, encodeRoots([]), STEADY) })
   a.pass(1000)
   t.like(a.notices, [{ what: 'stale', rows: 4 }])
-  a.pass(STALE_MAX_MS)
+  const matches = (flags: number) => {
+    const digest = a.tables.digest(SPECS)
+    const [high, low] = [digest.slice(0, 8), digest.slice(8)].map(half => Number.parseInt(half, 16))
+    a.step({ type: 'message', from: 'b', octets: a.wrap(b, encodeRoots([{ table: SPECS, high, low, count: 2 }]), flags) })
+  }
+  a.pass(600_000)
+  matches(INCOMPLETE)
+  t.is([...a.tables.rows(SPECS)].length, 4, 'neither time nor a peer that lacks rows itself proves a deletion')
+  matches(0)
   const kept = [...a.tables.rows(SPECS)].map(({ key }) => key).sort()
   t.deepEqual(kept, ['fresh', 'while-away'], 'the last minutes may not have got to them')
   t.is(a.text(ENDPOINTS, 'a-id/1'), 'x')

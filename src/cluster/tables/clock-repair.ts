@@ -5,10 +5,9 @@ import type { Entry } from './merkle-tree.ts'
 import type { OwnRows } from './own-rows.ts'
 import type { Parts } from './parts.ts'
 import { compareStamps } from './rows.ts'
-import { STALE_MAX_MS } from './stale-rows.ts'
 
 export function repairClock(parts: Parts, own: OwnRows): void {
-  const { agreedMs, clock, horizonMs, node, nowMs, peerClocks, replica, replicated, stale, timers } = parts
+  const { agreedMs, clock, horizonMs, node, nowMs, peerClocks, replica, replicated, stale } = parts
   if (clock.last.ms <= horizonMs || !peerClocks.isConfirmed(nowMs, parts.wallMs) || !own.canRestamp()) return
   const aheadMs = Math.round(clock.last.ms - agreedMs)
   const future: Entry[] = []
@@ -26,7 +25,6 @@ export function repairClock(parts: Parts, own: OwnRows): void {
   future.sort((a, b) => compareStamps(a.row.stamp, b.row.stamp))
   // With the right time, this node would not have accepted those of other writers.
   for (const entry of future) if (entry.row.stamp.node !== node) stale.add(entry)
-  if (!stale.isEmpty) timers.soon('stale', nowMs + STALE_MAX_MS)
   own.restamp(future.map(({ row }) => row).filter(({ stamp }) => stamp.node === node))
   parts.notice({ what: 'clock-repaired', aheadMs })
 }

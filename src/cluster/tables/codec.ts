@@ -22,6 +22,8 @@ export const ITEM_OCTETS_MAX = STREAM_OCTETS_MAX - HEADER_OCTETS
 export const STEADY = 0x01
 /** The sender may be sent any number of rows that it lacks. */
 export const WANTS_BULK = 0x02
+/** The sender lacks rows, so tables that equal its own prove nothing. Earlier releases neither set nor read it. */
+export const INCOMPLETE = 0x04
 
 export type Header = Readonly<{
   flags: number

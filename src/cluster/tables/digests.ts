@@ -25,13 +25,22 @@ const GREETED = 3
 /** A peer that is sending many rows is waited for so long, before another may. */
 const BULK_SILENCE_MS = 1_000
 
+/** What a peer's digests have shown since it came up. Busy tables are rarely all equal at once, so each counts alone. */
+export type Match = Readonly<{
+  /** True until it reports otherwise. */
+  isComplete: boolean
+  /** Every table without owners has been equal at this time or later. */
+  sharedEqualMs: number
+  allEqualMs: number
+}>
+
 export class Digests {
   readonly #parts: Parts
   readonly #antiEntropy: AntiEntropy
   readonly #gossiper: Gossiper
   readonly #equal = new Map<string, boolean>()
-  /** Peers whose digest has been ours at least once since they were last forgotten. */
-  readonly #matched = new Set<string>()
+  /** By peer: when each of its tables last equalled ours. Null if its copy is incomplete. */
+  readonly #equalMs = new Map<string, Map<string, number> | null>()
   /** rounds that follow each other quickly */
   #hotRounds = 0
   #lastMs = Infinity
@@ -50,12 +59,16 @@ export class Digests {
     return this.#equal.get(peer) ?? null
   }
 
-  get hasMatched(): boolean {
-    return this.#matched.size > 0
+  matchOf(peer: string): Match {
+    const times = this.#equalMs.get(peer)
+    const since = (owned: boolean): number => times == null ? -Infinity
+      : Math.min(...[...times].map(([name, ms]) => this.#parts.replica.table(name)!.owned === owned ? ms : Infinity))
+    const sharedEqualMs = since(false)
+    return { isComplete: times !== null, sharedEqualMs, allEqualMs: Math.min(sharedEqualMs, since(true)) }
   }
 
   forget(peer: string): void {
-    this.#matched.delete(peer)
+    this.#equalMs.delete(peer)
     this.#equal.delete(peer)
     this.#antiEntropy.forget(peer)
     if (this.#bulkFrom === peer) this.#bulkUntilMs = -1
@@ -111,11 +124,17 @@ export class Digests {
   }
 
   /** A peer's digest came. */
-  compare(peer: string, roots: readonly Root[]): void {
+  compare(peer: string, roots: readonly Root[], isComplete: boolean): void {
+    const { nowMs, replica } = this.#parts
     const isEqual = this.#antiEntropy.isEqual(roots)
     this.#equal.set(peer, isEqual)
-    if (isEqual) this.#matched.add(peer)
-    else this.hurry()
+    if (!isEqual) this.hurry()
+    if (!isComplete) return void this.#equalMs.set(peer, null)
+    const times = this.#equalMs.get(peer) ?? new Map<string, number>()
+    for (const root of roots.filter(({ table }) => replica.table(table) !== undefined)) {
+      times.set(root.table, this.#antiEntropy.isEqual([root]) ? nowMs : times.get(root.table) ?? -Infinity)
+    }
+    if (times.size > 0) this.#equalMs.set(peer, times)
   }
 
   /** Rows came that were missing here. */

@@ -34,6 +34,10 @@ export type TablesEvent =
   | Readonly<{ type: 'agreed'; rows: readonly AgedRow[]; isNews: boolean }>
   /** Persists the rows that wait for that. */
   | Readonly<{ type: 'flush' }>
+  /** Asks these peers for their digests. */
+  | Readonly<{ type: 'ask'; peers: readonly string[] }>
+  /** No peer will confirm the stale rows: `trust` keeps them, and `settle` drops them. */
+  | Readonly<{ type: 'trust' | 'settle' }>
   /** `from` is null when it came over a stream from where several members may be. */
   | Readonly<{ type: 'message'; from: string | null; octets: Uint8Array }>
   /** Everybody but this node; who is missing here is taken for failed. */
@@ -132,6 +136,8 @@ export type TablesOptions = Readonly<{
   /** the proof of a row that is about to be written here */
   prove?: (row: Row) => Uint8Array
   restored?: Restored
+  /** False while this node lacks rows that it once had, or has never had. Default: true. */
+  isComplete?: (() => boolean) | undefined
   /**
    * A restart changes nothing for readers: the own rows are written again in the new boot, so their writers must delete
    * those that are outdated, and the rows of nodes that were present are shown from the start.

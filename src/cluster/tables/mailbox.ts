@@ -4,7 +4,7 @@ import { forgetOldest } from '../../base/lru.ts'
 import { ReplayWindow } from '../mesh/replay-window.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 import { AWAY_MAX_MS, DECIDE_MS } from './away.ts'
-import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, STEADY, WANTS_BULK } from './codec.ts'
+import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
 import type { Digests } from './digests.ts'
 import type { Gossiper } from './gossip.ts'
 import { hashText } from './hash.ts'
@@ -141,20 +141,20 @@ export class Mailbox {
     else this.#digests.differed(from)
   }
 
-  #compare(from: string, roots: readonly Root[]): void {
+  #compare(from: string, roots: readonly Root[], isComplete: boolean): void {
     const peer = this.#membership.peer(from)!
-    this.#digests.compare(from, roots)
+    this.#digests.compare(from, roots, isComplete)
     const owner = this.#parts.replica.owners.get(peer.node)
     if (owner !== undefined && this.#antiEntropy.isEqual(roots)) owner.equalEpoch = peer.epoch
-    this.#noteEqualTables(peer.node, roots)
+    this.#noteEqualTables(peer.node, roots, isComplete)
     const announcements = roots.filter(({ table }) => table === RESTARTS_TABLE)
     if (this.#antiEntropy.isEqual(announcements)) this.#membership.restarts.agreed(peer)
   }
 
-  #noteEqualTables(node: string, roots: readonly Root[]): void {
+  #noteEqualTables(node: string, roots: readonly Root[], isComplete: boolean): void {
     const { agreedMs, nowMs, replica, replicated, stale, timers } = this.#parts
     const equal = new Set(roots.filter(root => this.#antiEntropy.isEqual([root])).map(({ table }) => table))
-    stale.drop(table => equal.has(table))
+    if (isComplete) stale.drop(table => equal.has(table))
     // A row that is written later must have a stamp above the mark.
     if (replica.newestUnownedMs <= replicated.ms || replica.newestUnownedMs >= agreedMs) return
     if (![...replica.tables()].every(({ name, owned }) => owned || equal.has(name))) return
@@ -164,7 +164,7 @@ export class Mailbox {
   }
 
   #answer(from: string, { flags }: Header, items: readonly Item[]): void {
-    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots)
+    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots, (flags & INCOMPLETE) === 0)
     const rest = items.filter(item => item.kind !== 'rows' || !item.isNews)
     if (rest.length === 0) return
     // Only who saw a difference says more than its roots. What follows may be lost: ask again soon.

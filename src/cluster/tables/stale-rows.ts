@@ -1,13 +1,10 @@
 // Rows that the cluster may no longer have. They are not sent to anybody, but readers still see them: hiding a service
 // until it is fetched again would stop its tasks. A row stays if a peer sends it, and is dropped once its table equals
-// that of a peer without it.
+// that of a complete peer without it. Time alone drops none.
 import type { TablesCounters } from './counters.ts'
 import type { Entry } from './merkle-tree.ts'
 import type { Replica } from './replica.ts'
 import type { Row } from './rows.ts'
-
-/** A table that changes all the time may never be found equal. */
-export const STALE_MAX_MS = 60_000
 
 export class StaleRows {
   readonly #replica: Replica
@@ -35,7 +32,11 @@ export class StaleRows {
 
   /** A peer has sent the same row. */
   confirm(entry: Entry, runMs: number): void {
-    if (this.#rows.delete(entry)) this.#replica.fade(entry, runMs)
+    if (this.#rows.delete(entry) && this.#replica.get(entry.row.table, entry.row.key) === entry) this.#replica.fade(entry, runMs)
+  }
+
+  confirmAll(runMs: number): void {
+    for (const entry of this.#rows.keys()) this.confirm(entry, runMs)
   }
 
   drop(isSettled: (table: string) => boolean): void {

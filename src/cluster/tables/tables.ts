@@ -7,7 +7,7 @@ import { CONTACT_MARGIN_MS, TOMBSTONE_MS } from './away.ts'
 import { Bulk } from './bulk.ts'
 import { repairClock } from './clock-repair.ts'
 import type { TablesCounters } from './counters.ts'
-import { Digests, DIGEST_MS } from './digests.ts'
+import { DIGEST_MS, Digests, type Match } from './digests.ts'
 import { isDead } from './epochs.ts'
 import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions, Write } from './events.ts'
 import { Gossiper } from './gossip.ts'
@@ -20,7 +20,6 @@ import { Parts } from './parts.ts'
 import { Post } from './post.ts'
 import type { AgedRow } from './row-codec.ts'
 import { ownerOfKey, type Row } from './rows.ts'
-import { STALE_MAX_MS } from './stale-rows.ts'
 
 /** Between two looks for graces that are over and tombstones that may go. */
 const UPKEEP_MS = 10_000
@@ -37,7 +36,7 @@ const INFORM_MS = 100
 const STALL_MS = 250
 
 /** How a peer looks from here. */
-type PeerView = Readonly<{
+export type PeerView = Match & Readonly<{
   name: string
   node: string
   state: Peer['state']
@@ -87,6 +86,7 @@ export class Tables {
     this.#post = new Post({
       name: options.name, epoch: () => parts.epoch, wallMs: options.wallMs,
       isSteady: () => parts.away.isSteady(parts.nowMs) && parts.runMs >= TOMBSTONE_MS,
+      isComplete: () => this.#absence === null && options.isComplete?.() !== false,
     }, counters)
     this.#gossiper = new Gossiper(this.#post, timers, random)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
@@ -159,14 +159,14 @@ export class Tables {
     return row.stamp.ms > this.#parts.horizonMs
   }
 
-  /** The tables have been equal with those of a peer that has been up since. Changes in flight do not end this. */
-  get hasMatched(): boolean {
-    return this.#digests.hasMatched
+  /** See stale-rows.ts. */
+  get hasStaleRows(): boolean {
+    return !this.#parts.stale.isEmpty
   }
 
-  /** After a long absence, it may have rows that the others have deleted. */
-  get hasStaleRows(): boolean {
-    return this.#parts.away.state !== 'here' || !this.#parts.stale.isEmpty
+  /** It may have missed deletions, and does not know yet: see away.ts. */
+  get wasAway(): boolean {
+    return this.#parts.away.state !== 'here'
   }
 
   /** The rows of a table that are to be seen, in no order. */
@@ -197,7 +197,7 @@ export class Tables {
   peers(): PeerView[] {
     const { nowMs, peerClocks, wallMs } = this.#parts
     return [...this.#membership.peers()].map(({ name, node, state }) => ({
-      name, node, state, isEqual: this.#digests.isEqual(name),
+      name, node, state, isEqual: this.#digests.isEqual(name), ...this.#digests.matchOf(name),
       clockAheadMs: peerClocks.aheadMs(nowMs, wallMs, name),
     }))
   }
@@ -222,11 +222,6 @@ export class Tables {
   get confirmedMs(): number | null {
     const { agreedMs, nowMs, peerClocks, wallMs } = this.#parts
     return peerClocks.isConfirmed(nowMs, wallMs) ? agreedMs : null
-  }
-
-  /** No other node's rows are shown. */
-  get isAlone(): boolean {
-    return this.#membership.present().length === 0
   }
 
   /** This node has left, or was taken out: it writes nothing any more. */
@@ -254,6 +249,11 @@ export class Tables {
         this.#digests.noteNews(event.writes.length)
         return this.#own.write(event.writes)
       case 'agreed': return this.#adopt(event.rows, event.isNews)
+      case 'ask':
+        for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
+        return
+      case 'trust': return this.#parts.stale.confirmAll(this.#parts.runMs)
+      case 'settle': return this.#parts.stale.drop(() => true)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
       case 'awake': return this.#digests.advance()
@@ -319,7 +319,6 @@ export class Tables {
   #runTimers(): void {
     const { nowMs, stale, timers } = this.#parts
     if (timers.take('decide', nowMs)) this.#decide()
-    if (timers.take('stale', nowMs)) stale.drop(() => true)
     if (this.#absence !== null && stale.isEmpty) {
       this.#absence = null
       this.#mustPersist = true
@@ -377,7 +376,7 @@ export class Tables {
 
   /** Others may have deleted rows while this node was away; they know what is left. */
   #markStale(awayMs: number): void {
-    const { away, counters, node, nowMs, replica, replicated, stale, timers } = this.#parts
+    const { away, counters, node, replica, replicated, stale } = this.#parts
     const knownMs = Math.max(away.contactMs - CONTACT_MARGIN_MS, replicated.ms)
     const entries: Entry[] = []
     for (const { owned, tree } of replica.tables()) {
@@ -394,7 +393,6 @@ export class Tables {
       }
     }
     this.#absence = { awayMs, contactMs: away.contactMs }
-    timers.soon('stale', nowMs + STALE_MAX_MS)
     this.#parts.notice({ what: 'stale', awayMs, rows: entries.length })
   }
 

@@ -22,15 +22,6 @@ const committedDirectory = (stateDirectory: string): string => `${stateDirectory
 
 export const isRestored = (stateDirectory: string): boolean => isThere(`${stateDirectory}/${RESTORED_FILE}`)
 
-/** The tables are those of a backup: their services may have been removed or moved, and their jobs finished. */
-export function awaitsChanges({ isCaughtUp }: Readonly<{ isCaughtUp: boolean }>, stateDirectory: string): boolean {
-  return !isCaughtUp && isRestored(stateDirectory)
-}
-
-export function forgetRestore(stateDirectory: string): void {
-  if (isRestored(stateDirectory)) rmSync(`${stateDirectory}/${RESTORED_FILE}`)
-}
-
 /** @param prepared has all of RESTORED_NAMES, on disk */
 export function commitRestore(stateDirectory: string, prepared: string): void {
   renameSync(prepared, committedDirectory(stateDirectory))

@@ -1,6 +1,8 @@
 // What a node must still know after the power was off: the rows of its tables, how far its clocks
 // had come, and its boot epoch. SQLite in one file, one transaction per
 // change set, on disk when the call returns (decision 0015).
+import { statSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { StatementSync } from 'node:sqlite'
 import { crc32 } from 'node:zlib'
 import { z } from 'zod'
@@ -53,7 +55,12 @@ const replicaMeta = z.object({
   contactMs: z.number().min(0),
   replicatedMs: z.number().min(0).optional(),
   present: z.array(z.string()).optional(),
+  /** See birthOf(). Earlier releases drop it. */
+  birthMs: z.number().optional(),
 }) satisfies z.ZodType<ReplicaMeta>
+
+/** Of a file that records no birth time: it is a copy if it was created this long after its last change. */
+const COPY_MARGIN_MS = 60_000
 
 const utf8 = new TextEncoder()
 
@@ -79,6 +86,10 @@ export class Store {
   readonly epoch: number
   /** What the tables had, or null when they had nothing. */
   readonly restored: Restored | null
+  /** The file is not the one that was last written: it was restored with tar, or moved to another file system. */
+  readonly isCopy: boolean
+  /** False if an earlier release wrote it last, and `isCopy` is an estimate. */
+  readonly recordsBirth: boolean
   /** See votes.ts. */
   readonly votes: unknown
   readonly #database: Database
@@ -86,6 +97,7 @@ export class Store {
   readonly #deleteRow: StatementSync
   readonly #putPiece: StatementSync
   readonly #getPiece: StatementSync
+  readonly #birthMs: number
   readonly #formats = new RowFormats()
 
   constructor(database: Database, wallMs: number) {
@@ -94,7 +106,13 @@ export class Store {
     this.#deleteRow = database.prepare('DELETE FROM rows WHERE name = ? AND key = ?')
     this.#putPiece = database.prepare('INSERT OR REPLACE INTO pieces VALUES (?, ?, ?)')
     this.#getPiece = database.prepare('SELECT octets, checksum FROM pieces WHERE name = ?')
-    const meta = this.#readMeta()
+    const stored = this.#readMeta()
+    const { birthMs, ...known } = stored ?? {}
+    const meta = stored && known as ReplicaMeta
+    this.#birthMs = birthOf(database.path)
+    this.recordsBirth = birthMs !== undefined
+    this.isCopy = meta !== null && this.#birthMs > 0 && birthMs !== 0
+      && (birthMs === undefined ? this.#birthMs > meta.wallMs + COPY_MARGIN_MS : birthMs !== this.#birthMs)
     const rows = this.#readRows()
     for (const { row } of rows) this.#note(row)
     this.restored = meta === null ? null : { meta, rows }
@@ -113,7 +131,7 @@ export class Store {
         this.#putRow.run(table, key, octets, bornRunMs, sum)
       }
       for (const { key, table } of removed) this.#deleteRow.run(table, key)
-      this.#putJson(REPLICA_PIECE, meta)
+      this.#putJson(REPLICA_PIECE, { ...meta, birthMs: this.#birthMs })
       if (votes !== undefined) this.#putJson(VOTES_PIECE, votes)
       const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => FORMAT_OF.has(table))
       for (const row of noted) this.#note(row)
@@ -151,7 +169,7 @@ export class Store {
     this.#putPiece.run(name, octets, checksum(name, octets))
   }
 
-  #readMeta(): ReplicaMeta | null {
+  #readMeta(): z.output<typeof replicaMeta> | null {
     const octets = this.#piece(REPLICA_PIECE)
     if (octets === null) return null
     const result = replicaMeta.safeParse(JSON.parse(new TextDecoder().decode(octets)))
@@ -195,6 +213,12 @@ export class Store {
     }
     return epoch
   }
+}
+
+/** When the file was created; 0 if that is unknown. Without statx(2), Node reports the time of the last change instead. */
+function birthOf(path: string): number {
+  const { birthtimeMs, ctimeMs } = statSync(dirname(path))
+  return birthtimeMs === ctimeMs ? 0 : statSync(path).birthtimeMs
 }
 
 function rowOctets(row: Row): Uint8Array {

@@ -40,6 +40,7 @@ function factsText(status: StatusView, nowMs: number, columns: number): string {
     ['Node', `${node} (tapmesh ${version}, pid ${pid}, up ${up.toLowerCase()})`],
     ['Cluster', clusterText(cluster)],
     ...partitionRows(cluster),
+    ...cluster?.waitsFor === undefined ? [] : [['State', `${cluster.state}: ${cluster.waitsFor}`] as [string, string]],
     ...(cluster?.addressFaults ?? []).map((fault): [string, string] => ['Addresses', fault]),
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),

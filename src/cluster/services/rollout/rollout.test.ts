@@ -58,7 +58,7 @@ class Rollout {
 
   #facts(tasks: readonly TaskFact[]) {
     return { nodes: NODES, services: [this.web], tasks, rollouts: new Map([['web', this.row]]),
-      rows: this.rows, leases: new Map(), networks: new Map(), isCaughtUp: true,
+      rows: this.rows, leases: new Map(), networks: new Map(), mayJudge: true,
       isFollowed: true }
   }
 }
@@ -208,7 +208,7 @@ for (const [name, count, away, state] of sides) {
       stateAt: 5 })]
     const facts = { nodes, services: [web], tasks, rollouts: new Map([['web', rollout]]),
       rows: new Map([['web', row], ['web/previous', row]]), leases: new Map(),
-      networks: new Map(), isCaughtUp: true, isFollowed: true }
+      networks: new Map(), mayJudge: true, isFollowed: true }
     const written = nodes.filter(node => node.isAlive)
       .flatMap(({ id }) => stepOf(new RolloutDriver(id), id, { nowMs: 100, wallMs: 100 }, facts))
       .find(write => write.table === TABLE_ROLLOUT)

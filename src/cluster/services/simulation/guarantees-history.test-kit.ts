@@ -91,7 +91,7 @@ class GuaranteesHistory {
     const replaceDisk = (backup: Backup | null) => (): void => {
       cluster.kill(host, false)
       cluster.restore(host, backup)
-      if (this.#without === 'wait for tables') host.lacksTables = false
+      if (this.#without === 'wait for tables') host.mustNotClaim = false
       this.#damagedMs = cluster.world.nowMs
       cluster.boot(host)
     }
@@ -117,7 +117,7 @@ class GuaranteesHistory {
       [`its clock is ${stepMs / 1000} s ahead`]: () => cluster.setClock(host, stepMs),
       'its tasks fail': () => host.local.forEach(task => host.end(task, 1)),
       'its job tasks complete': () => host.local.forEach(task => JOBS.includes(task.service) && host.end(task, 0)),
-      'is backed up': () => host.lacksTables || this.#backups.set(host, cluster.backUp(host)),
+      'is backed up': () => host.mustNotClaim || this.#backups.set(host, cluster.backUp(host)),
       ...(mayDamage && {
         'loses its tables': replaceDisk(null),
         'is restored': replaceDisk(this.#backups.get(host)!),
@@ -158,7 +158,7 @@ class GuaranteesHistory {
     const { cluster } = this
     const manager = cluster.up.find(({ isManager }) => isManager)
     // Another node must be left that has the tables.
-    const mayRemove = manager !== undefined && cluster.members.every(({ lacksTables }) => !lacksTables)
+    const mayRemove = manager !== undefined && cluster.members.every(({ mustNotClaim }) => !mustNotClaim)
     return mayRemove && cluster.members.length > 2 && this.#chance(4) === 0
       ? { 'is switched off and removed': () => cluster.removeNode(manager, host) }
       : { starts: () => cluster.boot(host) }

@@ -62,7 +62,7 @@ export class RecordedCluster implements History {
     for (const host of this.hosts) this.boot(host)
     this.hosts[0]!.write(rowWrite(TABLE_SETTINGS, 'settings', { onPartition }))
     this.until(() =>
-      this.hosts.every(({ facts }) => facts.isCaughtUp && facts.nodes.length === nodes && facts.onPartition)
+      this.hosts.every(({ facts }) => facts.mayJudge && facts.nodes.length === nodes && facts.onPartition)
     )
   }
 
@@ -170,7 +170,7 @@ export class RecordedCluster implements History {
   /** Replaces the tables on the disk of a node that is stopped. @param backup null: they are lost */
   restore(host: ServiceHost, backup: Backup | null): void {
     host.node.disk = { meta: backup?.disk.meta ?? null, rows: new Map(backup?.disk.rows) }
-    host.lacksTables ||= backup === null
+    host.mustNotClaim ||= backup === null
     if (backup !== null) this.restores.push({ node: host.node.name, backupMs: backup.atMs, atMs: this.world.nowMs })
   }
 

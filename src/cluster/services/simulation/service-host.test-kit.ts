@@ -119,7 +119,7 @@ export class ServiceHost {
   /** As in releases before 0.2, which stop a task before another takes its place, but for updates. */
   isStoppingFirst = false
   /** Set when its disk is lost, as the daemon does when it finds its peer marker. */
-  lacksTables = false
+  mustNotClaim = false
   /** See remove(). */
   isRemoved = false
   /** Of all its lives together. */
@@ -253,14 +253,14 @@ export class ServiceHost {
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
       .map(([key, row]) => taskFactOf(key, row))
       .filter(task => !task.isHidden || !this.#hosts.some(({ isRemoved, node }) => isRemoved && node.id === task.node)))
-    const isCaughtUp = this.node.tables!.peers().some(peer => peer.isEqual)
+    const mayJudge = this.node.tables!.peers().some(peer => peer.isEqual)
     return {
       nodes: this.#nodes(), services, tasks, rows: this.rows<ServiceRow>(TABLE_SERVICE),
       rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), leases: this.rows<LeaseRow>(TABLE_LEASE),
       volumes: this.#made('volumes', TABLE_VOLUME, rows =>
         new Map([...rows].map(([key, { value }]) => [key, volumeFactOf(key, value as VolumeRow)]))),
       onPartition: this.rows<{ onPartition: PartitionRule }>(TABLE_SETTINGS).get('settings')?.onPartition,
-      networks: NETWORKS, isCaughtUp, isFollowed: true, lacksTables: this.lacksTables &&= !isCaughtUp,
+      networks: NETWORKS, mayJudge, isFollowed: true, mustNotClaim: this.mustNotClaim &&= !mayJudge,
       unlisted: () => this.#hosts.filter(({ isRemoved, node }) => !isRemoved && this.node.peers.has(node.name)
         && this.#tables.get(TABLE_NODE)?.has(`${node.id}/node`) === false).map(({ node }) => node.id),
       occupantOf: (service, slot) => this.#orphans.some(task =>

@@ -23,7 +23,7 @@ const NODES = [nodeOf('n1'), nodeOf('n2'), nodeOf('n3')]
 
 function factsOf(over: Partial<Snapshot> = {}): Snapshot {
   return { nodes: NODES, services: [serviceOf('web', 1)], tasks: [], rollouts: new Map(),
-    rows: new Map(), leases: new Map(), networks: new Map(), isCaughtUp: true, isFollowed: true,
+    rows: new Map(), leases: new Map(), networks: new Map(), mayJudge: true, isFollowed: true,
     ...over }
 }
 

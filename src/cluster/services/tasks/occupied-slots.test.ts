@@ -20,7 +20,7 @@ function setUp(restored: readonly RestoredTask[]) {
     { node: 'n1', facts, makeId: () => 'new', restored, drainCounters: makeDrainCounters() }, { nowMs, wallMs: 0 },
   )
   return (occupant: string | null, ...events: LocalEvent[]) => {
-    const surroundings = { isCaughtUp: true, isFollowed: true, contact: () => null, occupantOf: () => occupant }
+    const surroundings = { mayJudge: true, isFollowed: true, contact: () => null, occupantOf: () => occupant }
     const orders = Array.from({ length: 10 },
       () => machine.step({ nowMs: nowMs += 1000, wallMs: nowMs }, surroundings, events.splice(0)))
     const { value } = orders.flatMap(({ writes }) => writes).at(-1)!

@@ -20,7 +20,7 @@ test('a task says that it lacks an address 5 s after the last one that was claim
     const leases = new Map(given.map(slot => [leaseKey('net', { kind: 'slot', service: 'web', slot }),
       { address: `10.0.0.${slot}`, apart: false, turn: 1, freed: false }]))
     const { writes } = machine.step({ nowMs, wallMs: nowMs }, { nodes: [nodeOf('n1')], services: [service], tasks: [],
-      rollouts: new Map(), rows: new Map(), leases, networks: new Map([['net', { name: 'mynet' }]]), isCaughtUp: true,
+      rollouts: new Map(), rows: new Map(), leases, networks: new Map([['net', { name: 'mynet' }]]), mayJudge: true,
       isFollowed: true }, [])
     return writes.map(({ value }) => JSON.parse(new TextDecoder().decode(value!)) as ServiceTaskRow)
       .find(({ slot }) => slot === '3')!.error
@@ -49,7 +49,7 @@ function readsForOneStart(services: number, replicas: number): number {
   const machine = new Orchestrator({ node: 'n1', facts, makeId: () => 'new', restored: [],
     drainCounters: makeDrainCounters() }, { nowMs: 0, wallMs: 0 })
   const step = (nowMs: number, ...events: LocalEvent[]) =>
-    machine.step({ nowMs, wallMs: nowMs }, { isCaughtUp: true, isFollowed: true, contact: () => null }, events)
+    machine.step({ nowMs, wallMs: nowMs }, { mayJudge: true, isFollowed: true, contact: () => null }, events)
   equal(step(0).wakeAtMs, Infinity)
   reads = 0
   facts.services.set('s0', serviceOf('s0', replicas + 1))
@@ -82,7 +82,7 @@ test('a rebalance counts the task of a slot whose history is pruned in the same 
   const now = { nowMs: 0, wallMs: 0 }
   const machine = new Orchestrator(
     { node: 'n1', facts, makeId: () => 'new', restored, drainCounters: makeDrainCounters() }, now)
-  const { forgets, writes } = machine.step(now, { isCaughtUp: true, isFollowed: true, contact: () => null }, [])
+  const { forgets, writes } = machine.step(now, { mayJudge: true, isFollowed: true, contact: () => null }, [])
   t.deepEqual(forgets, ['shutdown'])
   t.deepEqual(writes.filter(({ table }) => table === TABLE_ROLLOUT), [])
 })
@@ -96,7 +96,7 @@ test('a task starts only when the version of the policy that its service awaits 
   const machine = new Orchestrator({ node: 'n1', facts, makeId: () => 'new', restored: [],
     drainCounters: makeDrainCounters() }, { nowMs: 0, wallMs: 0 })
   const step = (nowMs: number) =>
-    machine.step({ nowMs, wallMs: nowMs }, { isCaughtUp: true, isFollowed: true, contact: () => null }, [])
+    machine.step({ nowMs, wallMs: nowMs }, { mayJudge: true, isFollowed: true, contact: () => null }, [])
   t.deepEqual(step(0).starts, [])
   facts.policyStamps.set('db', 6n)
   const { starts, writes } = step(60_000)
@@ -115,7 +115,7 @@ test('a member whose node row is missing counts toward the size of the cluster',
   const machine = new Orchestrator({ node: 'n1', facts, makeId: () => 'new', restored: [],
     drainCounters: makeDrainCounters() }, { nowMs: 0, wallMs: 0 })
   const step = (nowMs: number, unlisted: string[]) => machine.step({ nowMs, wallMs: nowMs },
-    { isCaughtUp: true, isFollowed: true, contact: () => null, unlisted: () => unlisted }, [])
+    { mayJudge: true, isFollowed: true, contact: () => null, unlisted: () => unlisted }, [])
   t.deepEqual(step(0, ['n3']).writes, [])
   t.is(step(1000, []).starts.length, 1)
 })

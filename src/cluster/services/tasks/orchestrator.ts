@@ -71,7 +71,7 @@ export class Orchestrator {
   readonly #evacuation = new Evacuation(this.#due.tasks)
   #decider = new Decider()
   #unwatch: (() => void)[] = []
-  #isCaughtUp = false
+  #mayJudge = false
   #hasNodeChanged = false
 
   constructor(options: OrchestratorOptions, now: Now) {
@@ -184,12 +184,12 @@ export class Orchestrator {
     const ids = this.#due.tasks.take(nowMs)
     const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
     for (const own of tasks) this.#judge(step, own)
-    const termIds = this.#isCaughtUp ? this.#terms.begin(step.majority, facts.awayCount > 0, nowMs) : []
+    const termIds = this.#mayJudge ? this.#terms.begin(step.majority, facts.awayCount > 0, nowMs) : []
     for (const id of [...termIds, ...this.#claim(step, slots)]) ids.add(id)
     // Before own tasks are published: the placement does not count a changed slot until the next step.
     const managed = [...services].sort().flatMap(id => this.#manage(step, id))
     const orders = this.#advanceAll(step, ids)
-    let wakeAtMs = nowMs + (this.#isCaughtUp ? this.#terms.lookInMs : APART_LOOK_MS)
+    let wakeAtMs = nowMs + (this.#mayJudge ? this.#terms.lookInMs : APART_LOOK_MS)
     const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
     words.push(...this.#permits.takeWords(step))
     return { ...orders, writes: [...orders.writes, ...managed], words,
@@ -205,14 +205,14 @@ export class Orchestrator {
   }
 
   /** Updates the plans, and marks the own tasks that are affected. Returns the services and the slots to look at. */
-  #takeChanges({ isCaughtUp, now: { nowMs } }: Step): { services: Set<string>; slots: SlotPlan[] } {
+  #takeChanges({ mayJudge, now: { nowMs } }: Step): { services: Set<string>; slots: SlotPlan[] } {
     const due = this.#due
-    if (this.#hasNodeChanged || (isCaughtUp && !this.#isCaughtUp)) {
+    if (this.#hasNodeChanged || (mayJudge && !this.#mayJudge)) {
       for (const own of this.#own) due.tasks.mark(own.id)
       for (const id of this.#driver.driven) due.services.mark(id)
     }
     this.#hasNodeChanged = false
-    this.#isCaughtUp ||= isCaughtUp
+    this.#mayJudge ||= mayJudge
     for (const { group, slot, tasks } of this.#decider.update()) {
       due.slots.mark(slotKey(group.id, slot))
       due.services.mark(group.id)
@@ -266,7 +266,7 @@ export class Orchestrator {
     if (!isWanted) return ''
     const isDrained = self?.availability === 'drain'
     if (hasLost) return isDrained || isOutdated(own.fact, service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
-    const informedMs = this.#isCaughtUp ? -Infinity : this.#beganMs + START_PATIENCE_MS
+    const informedMs = this.#mayJudge ? -Infinity : this.#beganMs + START_PATIENCE_MS
     const whyKept = isDrained ? this.#evacuation.whyKept(step, plan, own, informedMs) : ''
     if (whyKept === null) return ''
     if (own.state.phase === 'running') own.apply({ type: 'delayed', error: whyKept }, step.now)
@@ -300,7 +300,7 @@ export class Orchestrator {
     const { facts, majority, now: { nowMs, wallMs }, self } = step
     const waitsLong = ({ service }: SlotPlan): boolean => isJob(service) ? facts.nodes.size > 1
       : isExclusive(service) && [...facts.nodes.values()].some(node => node !== self && isRunning(node))
-    const patientUntilMs = (plan: SlotPlan): number => this.#isCaughtUp ? nowMs
+    const patientUntilMs = (plan: SlotPlan): number => this.#mayJudge ? nowMs
       : this.#beganMs + (waitsLong(plan) ? LONG_PATIENCE_MS : START_PATIENCE_MS)
     const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
       .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
@@ -311,9 +311,9 @@ export class Orchestrator {
       // When a majority returns, the slot's node gets its time again.
       const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
         plan.node === this.#node ? freeAtMs : Math.max(freeAtMs, this.#gate.refusedMs) + OTHERS_WAIT_MS)
-      if (atMs > nowMs || step.lacksTables === true || !this.#gate.mayClaim(step, plan)) {
+      if (atMs > nowMs || step.mustNotClaim === true || !this.#gate.mayClaim(step, plan)) {
         const key = slotKey(plan.service.id, plan.slot)
-        const isPolled = !this.#isCaughtUp || atMs <= nowMs
+        const isPolled = !this.#mayJudge || atMs <= nowMs
         if (isPolled) this.#due.slots.mark(key)
         if (isPolled) this.#due.slots.markAt(key, nowMs + CAUGHT_UP_LOOK_MS)
         if (atMs > nowMs) this.#due.slots.markAt(key, atMs)
@@ -336,7 +336,7 @@ export class Orchestrator {
     const forgets: string[] = []
     for (const own of [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)) {
       const plan = this.#decider.planOf(own.row)
-      if (this.#isCaughtUp) this.#terms.step(own, plan, majority, now.nowMs)
+      if (this.#mayJudge) this.#terms.step(own, plan, majority, now.nowMs)
       const start = plan === undefined ? null : this.#starts.launch(step, own, plan)
       if (start !== null) starts.push(start)
       if (plan !== undefined) this.#starts.release(step, own, plan)
@@ -345,7 +345,7 @@ export class Orchestrator {
       const unheard = this.#stop(step, own, plan)
       if (unheard !== null) stops.set(own.id, unheard)
       // A node that was away for long fetches the services again, and must still know what it has completed.
-      const mayReturn = own.row.isJob && plan === undefined && !this.#isCaughtUp
+      const mayReturn = own.row.isJob && plan === undefined && !this.#mayJudge
         && !facts.rows.has(tombstoneKey(own.row.service))
       if (!mayReturn && this.#own.forget(own, plan, now)) forgets.push(own.id)
       if (!own.isLive) this.#due.tasks.awaited.delete(own.id)

@@ -19,7 +19,7 @@ function forgottenOf(replicas: number, state: ServiceTaskState, container: strin
     { nowMs: 0, wallMs: 0 })
   return machine.step({ nowMs: 10, wallMs: 10 }, { nodes: [nodeOf('n1')], tasks: [task],
     services: [serviceOf('web', replicas)], rollouts: new Map(), rows: new Map(), leases: new Map(),
-    networks: new Map(), isCaughtUp: true, isFollowed: true }, []).forgets
+    networks: new Map(), mayJudge: true, isFollowed: true }, []).forgets
 }
 
 const rows: [name: string, ...Parameters<typeof forgottenOf>, forgotten: string[]][] = [
@@ -48,7 +48,7 @@ function nodeWith(restored: RestoredTask[] = []) {
       nowMs += afterMs
       const orders = machine.step({ nowMs, wallMs: nowMs }, { nodes: [nodeOf('n1')], tasks,
         services: [serviceOf('web', replicas)], rollouts: new Map(), rows: new Map(), leases: new Map(),
-        networks: new Map(), isCaughtUp: true, isFollowed: true }, events)
+        networks: new Map(), mayJudge: true, isFollowed: true }, events)
       const rows = orders.writes.flatMap(({ key, value }) => value === null ? []
         : [[key.slice(3), JSON.parse(new TextDecoder().decode(value))] as const])
       const written = new Set(rows.map(([id]) => id))
@@ -142,7 +142,7 @@ for (const [name, others, order, atMs] of rests) {
     const nodes = [nodeOf('n1', { availability: 'drain' }), ...others.map(other => nodeOf(other))]
     for (let nowMs = 0; nowMs <= atMs; nowMs += 500) {
       const { writes } = machine.step({ nowMs, wallMs: nowMs }, { nodes, tasks: [], services: [service],
-        rollouts: new Map(), rows: new Map(), leases: new Map(), networks: new Map(), isCaughtUp: true,
+        rollouts: new Map(), rows: new Map(), leases: new Map(), networks: new Map(), mayJudge: true,
         isFollowed: true }, [])
       const { state } = JSON.parse(new TextDecoder().decode(writes[0]!.value!))
       t.is(state, nowMs < atMs ? 'running' : 'draining', `after ${nowMs} ms`)

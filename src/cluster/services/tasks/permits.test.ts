@@ -16,13 +16,13 @@ class Node {
   readonly facts = new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
   readonly orders: Orders[] = []
   readonly #machine: Orchestrator
-  readonly #isCaughtUp: boolean
+  readonly #mayJudge: boolean
   isSaved = true
   unlisted: readonly string[] = []
   #nowMs = 0
 
-  constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = [], isCaughtUp = true) {
-    this.#isCaughtUp = isCaughtUp
+  constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = [], mayJudge = true) {
+    this.#mayJudge = mayJudge
     let ids = 0
     this.facts.nodes.set('n1', nodeOf('n1'))
     this.facts.nodes.set('n2', nodeOf('n2', { availability: 'pause' }))
@@ -54,7 +54,7 @@ class Node {
   }
 
   run(...events: LocalEvent[]): void {
-    const surroundings = { isCaughtUp: this.#isCaughtUp, isFollowed: true, contact: () => null,
+    const surroundings = { mayJudge: this.#mayJudge, isFollowed: true, contact: () => null,
       isSaved: () => this.isSaved, unlisted: () => this.unlisted }
     for (let n = 0; n < 10; n += 1) {
       this.#nowMs += 1000

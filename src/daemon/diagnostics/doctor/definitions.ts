@@ -81,7 +81,7 @@ export const DOCTOR_CHECKS = [
       + 'state.' },
   { id: 'tables', severity: 'error', scope: 'node', title: 'cluster state is consistent across nodes',
     description: 'Reports pairs of nodes whose replicated tables do not converge, and a node that waits for them after '
-      + 'losing cluster.db.' },
+      + 'cluster.db was lost or restored.' },
   { id: 'generation', label: 'workers', severity: 'error', scope: 'node',
     title: 'packet workers have current forwarding tables',
     description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },

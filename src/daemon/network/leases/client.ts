@@ -10,6 +10,7 @@ import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { leaseKey, parseLeaseKey, TABLE_REQUEST } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
+import { WAITS_FOR } from '../../store/replica/state.ts'
 import type { Networks } from '../networks/networks.ts'
 import { followSubnets6, renumber } from './renumber.ts'
 import { requireFeature } from '../../store/records/facts.ts'
@@ -46,7 +47,6 @@ export class AddressClient {
   readonly #moved = new Set<string>()
   #link: ClusterLink | null = null
   #isSettling = false
-  #caughtUpWith: ClusterLink | null = null
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -85,7 +85,6 @@ export class AddressClient {
     const link = this.#parts.state.link
     if (link === null) return
     if (link !== this.#link) this.#watch(link)
-    if (link !== this.#caughtUpWith && link.isCaughtUp) this.#caughtUpWith = link
     const keys = this.#changed
     this.#changed = new Set()
     for (const key of keys) {
@@ -155,7 +154,7 @@ export class AddressClient {
     if (parsed?.holder.kind !== 'ask' || parsed.holder.node !== link.nodeId) return false
     if (!isHeld(link.records.leases.get(key))) return true
     const allocator = link.records.leaseBook.allocatorOf(parsed.network)
-    return allocator === link.nodeId || (allocator !== null && (link.isCaughtUp || link === this.#caughtUpWith))
+    return allocator === link.nodeId || (allocator !== null && link.replica.may('reuse a lease'))
   }
 
   /** Requests a lease until withdraw() is called. @throws ConflictError if the allocator does not respond */
@@ -237,10 +236,12 @@ export class AddressClient {
   }
 }
 
-function lateError({ records }: ClusterLink, networkId: string, name: string, waitMs: number): ConflictError {
+function lateError({ nodeId, records, replica }: ClusterLink, networkId: string, name: string, waitMs: number,
+): ConflictError {
   const allocator = records.leaseBook.allocatorOf(networkId)
   const node = records.nodes.get(allocator ?? '')?.name ?? 'the allocator'
+  const reason = allocator === nodeId ? WAITS_FOR[replica.state] : undefined
   return new ConflictError(`timed out after ${waitMs / 1000} s waiting for node ${node} to allocate an address on `
-    + `network "${name}"; check \`tapmesh peers\` and try again`,
+    + `network "${name}"${reason === undefined ? '' : `: ${reason}`}; check \`tapmesh peers\` and try again`,
   { network: name, allocator: node })
 }

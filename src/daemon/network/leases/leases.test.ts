@@ -11,6 +11,7 @@ import { TABLE_LEASE, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { Exclusive } from '../../common/exclusive.ts'
+import { replicaIn } from '../../store/replica/replica.test-kit.ts'
 import type { Networks } from '../networks/networks.ts'
 import type { Attachment } from '../networks/views.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -79,14 +80,13 @@ class World {
 class Node {
   readonly leases: Leases
   readonly state = memoryState()
-  isCaughtUp = true
+  readonly replica = replicaIn()
 
   constructor(world: World, nodeId: string, role: string) {
-    const node = this
     const link = {
       nodeId, records: { ...world.records, leaseBook: new LeaseBook(world.records.facts, world.records) },
       isManager: role === 'manager',
-      get isCaughtUp() { return node.isCaughtUp },
+      replica: this.replica,
       write: (writes: readonly Write[]) => world.write(nodeId, writes),
     } as unknown as ClusterLink
     this.state.set({ link })
@@ -229,7 +229,7 @@ test('a container keeps its address while a manager is missing, but not in anoth
 test('a node that has not caught up does not rely on a lease that it has stored', async t => {
   const world = new World(t, '10.0.1.0/24', MANAGERS)
   const node = world.nodes.get('w')!
-  node.isCaughtUp = false
+  node.replica.state = 'unconfirmed'
   await node.run()
   const last = node.stop()
   const again = node.run(undefined, last)
@@ -254,7 +254,7 @@ test('a full network says so on every node, and has room again after the rest', 
 
 test('who gives addresses and does not answer is named, and so is that nobody does', async t => {
   const world = new World(t, '10.0.1.0/24', { m: 'manager', w: 'worker' })
-  world.nodes.get('m')!.isCaughtUp = false
+  world.nodes.get('m')!.replica.state = 'unconfirmed'
   await t.throwsAsync(world.nodes.get('w')!.run(),
     { message: /^timed out after .* waiting for node node-m to allocate an address on network "mynet"/ })
   const { nodes } = world.records

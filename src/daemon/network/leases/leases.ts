@@ -4,17 +4,12 @@ import { Throttle } from '../../../base/throttle.ts'
 import { TABLE_LEASE } from '../../../cluster/services/rows.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Networks } from '../networks/networks.ts'
-import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
 import { AddressClient, REQUEST_WAIT_MS } from './client.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
-/** How often a manager that has just started looks whether it has heard what the others have. */
-const CATCH_UP_MS = 100
-/** A manager that finds nobody after a start goes on by what it has itself. */
-const PATIENCE_MS = 5000
 /** Of one step, beside those that people wait for: each is signed here and verified by every node, in one go. */
 export const LEASE_WRITES_MAX = 64
 
@@ -22,10 +17,6 @@ export class Leases {
   readonly client: AddressClient
   readonly #parts: Parts
   readonly #steps: Throttle
-  /** The cluster that it has heard enough of to act. */
-  #known: ClusterLink | null = null
-  #seen: ClusterLink | null = null
-  #patientUntilMs = 0
   #isClosed = false
 
   constructor(parts: Parts, networks: Networks, changes: Exclusive, waitMs = REQUEST_WAIT_MS) {
@@ -34,7 +25,7 @@ export class Leases {
     this.#steps = new Throttle(parts.clock, () => this.#allocate())
   }
 
-  /** Rows have changed. */
+  /** Rows, or the state of the tables, have changed. */
   follow(): void {
     this.#allocate()
     this.client.follow()
@@ -48,8 +39,7 @@ export class Leases {
   /** On a manager: steps the lease book for the networks whose addresses it gives, and writes the result. */
   #allocate(): void {
     const { clock, config, log, state: { link } } = this.#parts
-    if (this.#isClosed || link === null || !link.isManager) return
-    if (!this.#knows(link)) return this.#steps.callIn(CATCH_UP_MS)
+    if (this.#isClosed || link === null || !link.isManager || !link.replica.may('allocate')) return
     const wallMs = clock.wallMs()
     const { failures, moved, nextMs, writes } =
       link.records.leaseBook.step(link.nodeId, wallMs, config.addresses.restSeconds * 1000, LEASE_WRITES_MAX)
@@ -60,16 +50,5 @@ export class Leases {
     this.#steps.callIn(nextMs - wallMs)
     if (writes.length === 0) return
     link.write(writes.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value && encodeRow(value) })))
-  }
-
-  /** Until a start is over, rows that are missing here may be there elsewhere. */
-  #knows(link: ClusterLink): boolean {
-    const nowMs = this.#parts.clock.nowMs()
-    if (link !== this.#seen) {
-      this.#seen = link
-      this.#patientUntilMs = nowMs + PATIENCE_MS
-    }
-    if (link.isCaughtUp || nowMs >= this.#patientUntilMs) this.#known = link
-    return this.#known === link
   }
 }

@@ -21,6 +21,7 @@ import { tryLockDirectory } from '../../../kernel/file-lock.ts'
 import { Vault } from '../../runtime/secrets/vault.ts'
 import { ArchiveError } from '../../runtime/volumes/archive.ts'
 import { TABLE_NODE } from '../../store/records/shapes.ts'
+import { readMarker, writeMarker } from '../../store/replica/history.ts'
 import { commitRestore, finishRestore, FROM_BACKUP, RESTORED_FILE, stagingDirectory } from '../../store/restored.ts'
 import { openStore } from '../../store/store.ts'
 import { copyTables, unpackBackup } from './unpack.ts'
@@ -29,7 +30,7 @@ export type RestoreSpec = Readonly<{
   stateDirectory: string
   /** The setting `node.name`. */
   nodeName: string
-  /** Roll back a cluster of one node. */
+  /** The cluster has no other node, and is to be rolled back. */
   force: boolean
   wallMs: number
 }>
@@ -154,7 +155,11 @@ function mergeTables(directory: string, { certificate }: Identity, spec: Restore
     const replicatedMs = Math.max(meta.replicatedMs ?? 0, Math.min(meta.hlcMs, meta.wallMs + FUTURE_MAX_MS, wallMs))
     store.save({ meta: { ...meta, epoch, replicatedMs }, rows: others, removed: [] })
     if (hasNode([...others, ...ofOthers(rows)])) return []
-    return [`the backup has no other node, so changes since ${new Date(meta.wallMs).toISOString()} may be lost`]
+    const loss = `the backup has no other node, so changes since ${new Date(meta.wallMs).toISOString()} may be lost`
+    const marker = readMarker(stateDirectory, certificate.nodeId)
+    if (force && marker === undefined) writeMarker(stateDirectory, certificate.nodeId, 'alone')
+    return marker === 'alone' || (force && marker === undefined) ? [loss] : [`${loss}; the node waits for nodes that have `
+      + 'joined since; if there are none, start the daemon and run `tapmesh init --force-new-cluster`']
   } finally {
     store.close()
   }

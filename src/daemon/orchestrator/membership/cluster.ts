@@ -14,6 +14,7 @@ import { formatMeshAddress, shellWordOf } from '../../../cluster/mesh/address.ts
 import { subnetPoolOf } from '../../../cluster/networks/subnet-pool.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import { notInCluster } from '../../store/records/link.ts'
+import { writeMarker } from '../../store/replica/history.ts'
 import { namedServices, serviceTaskViews } from '../services/show.ts'
 import type { ServiceTaskView } from '../services/views.ts'
 import { peerSealing } from '../../network/sealing/show.ts'
@@ -140,7 +141,7 @@ export class Cluster {
   get rowsLoaded(): Promise<void> {
     const life = this.#life
     if (life === null) return Promise.resolve()
-    return life.node.until(() => life.isCaughtUp || life.node.tables.isAlone, ROWS_TIMEOUT_MS).then(() => nextTurn())
+    return life.replica.until('replace resumed forwarding', ROWS_TIMEOUT_MS).then(() => nextTurn())
   }
 
   /** The underlay may have another address now. */
@@ -414,6 +415,7 @@ export class Cluster {
     this.#checkRunning()
     removeStore(this.#stateDirectory)
     removeVault(this.#stateDirectory)
+    writeMarker(this.#stateDirectory, identity.certificate.nodeId, seeds === undefined ? 'alone' : 'fetching')
     createIdentity(this.#stateDirectory, identity)
     this.#host.state.set({ lastCluster: null })
     try {

@@ -5,6 +5,7 @@ import { noticeOf } from '../../../cluster/identity/keyring.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import type { Row } from '../../../cluster/tables/rows.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
+import { WAITS_FOR } from '../../store/replica/state.ts'
 import type { ClusterLife } from './life.ts'
 import { isPresent } from './show.ts'
 import { tunnelSentence } from './tunnel-words.ts'
@@ -16,6 +17,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const role = life.isManager ? 'manager' : 'worker'
   const { address, address6, addressFaults, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
+  const { state } = life.replica
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
   const namesOf = (ids: readonly string[]): string[] => ids.map(id => life.records.nodes.get(id)?.name ?? id).sort()
@@ -36,6 +38,8 @@ export function clusterView(life: ClusterLife): ClusterView {
     onPartition,
     ...voters.length > 0 && { voters: namesOf(voters) },
     ...votersDown.length > 0 && { votersDown: namesOf(votersDown) },
+    state,
+    ...WAITS_FOR[state] !== undefined && { waitsFor: WAITS_FOR[state] },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),
       fingerprint: Buffer.from(digestOf(certificate.octets)).toString('hex'),

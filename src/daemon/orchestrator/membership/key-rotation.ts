@@ -101,8 +101,7 @@ export class KeyRotation {
     const { revocations } = this.#parts
     if (isReplacementDue(ring, revocations.removedMembers)) return this.replace()
     // After a restore, the other nodes may have rotated these keys already.
-    const { isCaughtUp, records } = this.#parts.cluster
-    const isCurrent = (isCaughtUp || records.nodes.size <= 1) && announcedOrder(this.#node.tables, ring) <= 0
+    const isCurrent = this.#parts.cluster.replica.may('rotate keys') && announcedOrder(this.#node.tables, ring) <= 0
     const isDue = (isCurrent && this.#clock.wallMs() >= rotationDueMs(ring)) || revocations.isOpenToAny(ring)
     if (isDue && this.#rotationWaitMs() === 0) this.rotate()
   }
@@ -154,7 +153,7 @@ export class KeyRotation {
     if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) {
       // The join tokens were rotated after the backup from which the only manager was restored.
       const isOutdated = (): boolean => !areInForce(this.#node.tables, this.#identity.secrets!)
-      if (cluster.isManager && cluster.isCaughtUp && isOutdated()) {
+      if (cluster.isManager && cluster.replica.may('repair records') && isOutdated()) {
         await cluster.change(() => ({ writes: isOutdated() ? [this.rotateSecrets([])] : [] }))
       }
       return this.#fetchFromWorker()

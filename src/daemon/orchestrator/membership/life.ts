@@ -6,7 +6,7 @@ import { messageOf, NoMajorityError, NotManagerError } from '../../../base/error
 import { type Family, familyOf } from '../../../base/ip.ts'
 import { componentLog } from '../../../base/log.ts'
 import type { Agreement } from '../../../cluster/agreement/agreement.ts'
-import { notChanged } from '../../../cluster/agreement/errors.ts'
+import { notForced } from '../../../cluster/agreement/errors.ts'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
@@ -27,7 +27,9 @@ import { ClusterRecords, recordOf } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, type NodeRow, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
-import { PeerMarker } from '../../store/peer-marker.ts'
+import { History } from '../../store/replica/history.ts'
+import { Replica } from '../../store/replica/replica.ts'
+import { WAITS_FOR } from '../../store/replica/state.ts'
 import { openStore, type Store } from '../../store/store.ts'
 import { StoreKeeper } from '../../store/store-keeper.ts'
 import { ConflictResolver } from '../conflicts/resolver.ts'
@@ -39,9 +41,9 @@ import { ClusterNode, type Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
 import { settingsView, updateSettings } from './settings.ts'
+import { isPresent } from './show.ts'
 import { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
-import { awaitsChanges, forgetRestore } from '../../store/restored.ts'
 import { VoteStore } from '../../store/votes.ts'
 
 type RowAddresses = Pick<NodeRow, 'address' | 'localAddress' | 'meshAddress' | 'localMeshAddress'>
@@ -55,6 +57,7 @@ export class ClusterLife implements ClusterLink {
   readonly trust: ClusterTrust
   readonly sealing: NetworkKeys
   readonly node: ClusterNode
+  readonly replica: Replica
   readonly health: PeerHealth
   readonly restoredTasks: Map<string, ServiceTaskRow>
   readonly drainCounters = makeDrainCounters()
@@ -65,7 +68,6 @@ export class ClusterLife implements ClusterLink {
   readonly #host: ClusterHost
   readonly #store: Store
   readonly #keeper: StoreKeeper
-  readonly #peerMarker: PeerMarker
   readonly #followers: Followers
   readonly #writes: ManagerWrites
   readonly #conflicts: ConflictResolver
@@ -78,8 +80,6 @@ export class ClusterLife implements ClusterLink {
   /** Why gossip does not listen at the second address. */
   #listenFault: string | null = null
   #loggedFaults: readonly string[] = []
-  #isFirst = false
-  #staleDropped = 0
   #isClosed = false
 
   constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void,
@@ -93,8 +93,10 @@ export class ClusterLife implements ClusterLink {
     const path = `${config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
     this.#keeper = new StoreKeeper(this.#store, { path, unsaved: host.state.unsaved, clock, log })
-    this.#peerMarker = new PeerMarker(config.paths.state, identity.certificate.nodeId,
-      err => log.warn({ err }, 'failed to record whether this node has peers'))
+    const votes = new VoteStore(config.paths.state, this.#store.votes,
+      stored => this.#keeper.saveVotes(stored, () => this.node.step({ type: 'flush' })))
+    const history = new History({ directory: config.paths.state, nodeId: identity.certificate.nodeId, store: this.#store,
+      isRolledBack: false, onError: err => log.warn({ err }, 'failed to record whether cluster.db is complete') })
     this.rpc = new RpcClient(this, host)
     const handlers = new RpcHandlers(host.handlers)
     handlers.register('network-key', this.sealing.give)
@@ -106,6 +108,7 @@ export class ClusterLife implements ClusterLink {
       log: componentLog(log, 'cluster'),
       failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
+      isComplete: () => history.state === 'intact', onStep: ({ type }) => this.replica.follow(type === 'peers'),
       onTls: socket => this.trust.server.accept(socket),
       onOther: (octets, from) => this.reachCaller.hear(octets, from),
       onPaths: () => this.records.setLocalPaths(this.node.mesh.paths.inUse()),
@@ -116,8 +119,11 @@ export class ClusterLife implements ClusterLink {
       onRemoved, onDrain: (from, octets) => host.onDrain(this, from, octets),
       onEvent: (what, name, detail) => host.notify({ what, name, detail }),
     })
-    const votes = new VoteStore(config.paths.state, this.#store.votes,
-      stored => this.#keeper.saveVotes(stored, () => this.node.step({ type: 'flush' })))
+    this.replica = new Replica({
+      clock, history, nodeId: this.nodeId, records: this.records, tables: this.node.tables,
+      step: event => this.node.step(event), save: async () => this.node.step({ type: 'flush' }), peerIds: () => this.peerIds,
+      onChange: () => this.#replicaChanged(),
+    })
     this.#writes = new ManagerWrites(host, this, votes, handlers)
     this.health = new PeerHealth(host, this, identity.certificate.nodeName)
     const { state } = host
@@ -127,7 +133,6 @@ export class ClusterLife implements ClusterLink {
         where(state.endpoints, (_, after, before) =>
           after === undefined && state.endpointsIn(before!.endpoint.network).size === 0)] },
       { follow: () => this.#publish() },
-      { follow: () => this.#markPeers() },
       ...host.followers,
       { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
       { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
@@ -234,26 +239,6 @@ export class ClusterLife implements ClusterLink {
       || this.health.members().some(member => member.state === 'dead' && member.id !== null)
   }
 
-  get isCaughtUp(): boolean {
-    return this.#isFirst || this.node.tables.peers().some(peer => peer.isEqual === true)
-  }
-
-  get mayMissChanges(): boolean {
-    // A manager that is up may itself be outdated, or restored.
-    const others = (all: boolean): number => this.managers(all).filter(({ id }) => id !== this.nodeId).length
-    return others(true) > 0 && (others(false) < others(true) || !this.node.tables.hasMatched)
-  }
-
-  get lacksTables(): boolean {
-    const { tables } = this.node
-    const marker = this.#peerMarker
-    // A node that was away for too long discards its rows, and fetches them again.
-    if (tables.counters.staleDropped > this.#staleDropped) marker.set('fetching')
-    this.#staleDropped = tables.counters.staleDropped
-    if (marker.state === 'fetching' && tables.peers().some(peer => peer.isEqual === true)) marker.set('synced')
-    return marker.state === 'fetching'
-  }
-
   get peerIds(): string[] {
     return this.node.tables.peers().flatMap(({ node, state }) => state === 'left' || this.isRemoved(node) ? [] : node)
   }
@@ -265,8 +250,6 @@ export class ClusterLife implements ClusterLink {
   /** Starts nothing if `close` is called meanwhile. @throws ConflictError when the address cannot be had */
   async open({ behindNat, seeds }: Seeds = NO_SEEDS): Promise<void> {
     const known = this.#knownSeeds()
-    this.#isFirst = seeds.length + known.seeds.length === 0 && this.#peerMarker.state === 'alone'
-    if (known.seeds.length === 0 && !this.#isFirst) this.#peerMarker.set('fetching')
     await this.node.open([...seeds, ...known.seeds], [...behindNat, ...known.behindNat], () => this.#listenOnIpv6())
     if (this.#isClosed) return
     this.#writeOwnNode()
@@ -314,30 +297,22 @@ export class ClusterLife implements ClusterLink {
   }
 
   async change<T = void>(plan: Plan<T>): Promise<T> {
-    const mayWrite = (): boolean => !this.isManager || this.agreement.isRequired || !this.hasOldTables
-    if (!mayWrite() && !await this.node.until(mayWrite, TABLES_WAIT_MS)) {
-      throw notChanged('no other node has sent the cluster state since this node joined or returned after a long absence, '
-        + 'or since cluster.db was restored or lost; start another node, or if all are gone for good, run '
-        + '`tapmesh init --force-new-cluster`')
-    }
+    const isAlone = this.isManager && !this.agreement.isRequired
+    if (isAlone && !this.replica.may('change alone')) await this.replica.until('change alone', TABLES_WAIT_MS)
     return this.agreement.change(this.#withHistory(plan))
   }
 
-  /** See Agreement.force(). If no other node is up, this node's tables are complete from now on. */
+  /** See Agreement.force(). The new cluster discards what this node lacks, so it first gets what is reachable. */
   async force<T>(plan: Plan<T>): Promise<T> {
-    const result = await this.agreement.force(this.#withHistory(plan))
-    if (this.node.tables.peers().every(({ state }) => state !== 'alive')) {
-      this.#isFirst = true
-      this.#peerMarker.set('alone')
-      forgetRestore(this.#host.config.paths.state)
-      this.#followers.schedule()
+    await this.replica.until('repair records', this.node.members().some(isPresent) ? TABLES_WAIT_MS : 0)
+    const sources = this.node.tables.peers().filter(({ isComplete, state }) => state === 'alive' && isComplete)
+    if (!this.replica.may('repair records') && sources.length > 0) {
+      throw notForced(`${WAITS_FOR[this.replica.state]}; check the connection to `
+        + `${sources.map(({ name }) => name).sort().join(', ')} with \`tapmesh doctor\`, or stop the daemon there`)
     }
+    const result = await this.agreement.force(this.#withHistory(plan))
+    this.replica.trust()
     return result
-  }
-
-  /** A direct write would be based on rows that may be outdated, and this node may not know yet that managers vote. */
-  get hasOldTables(): boolean {
-    return this.lacksTables || awaitsChanges(this, this.#host.config.paths.state)
   }
 
   /** A change() whose plan may rotate the join secrets. The majority then has those too. */
@@ -414,6 +389,7 @@ export class ClusterLife implements ClusterLink {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#followers.stop()
+    this.replica.close()
     this.#writes.close()
     this.trust.close()
     this.sealing.close()
@@ -441,9 +417,10 @@ export class ClusterLife implements ClusterLink {
     this.#listenFault = await this.node.moveIpv6(this.own.address6).then(() => null, messageOf)
   }
 
-  #markPeers(): void {
-    if (this.lacksTables) return
-    this.#peerMarker.set(this.records.nodes.size > 1 || this.peerIds.length > 0 ? 'synced' : 'alone')
+  #replicaChanged(): void {
+    this.#host.log.debug({ state: this.replica.state }, 'state of the cluster tables changed')
+    this.#followers.schedule()
+    this.trust.followDepartures()
   }
 
   #logFaults(): void {

@@ -12,6 +12,7 @@ import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
 import { AGREED_TABLES, needsMajority } from '../../store/records/kinds.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { WAITS_FOR } from '../../store/replica/state.ts'
 import type { VoteStore } from '../../store/votes.ts'
 import { AgreementCalls } from './agreement-calls.ts'
 import { electorateOf } from './electorate.ts'
@@ -24,7 +25,7 @@ const MAINTAIN_MS = 1000
 const IDLE_MAINTAIN_MS = 10_000
 
 type Membership =
-  & Pick<ClusterLink, 'checkManager' | 'isManager' | 'nodeId' | 'records' | 'rpc'>
+  & Pick<ClusterLink, 'checkManager' | 'isManager' | 'nodeId' | 'records' | 'replica' | 'rpc'>
   & Readonly<{ node: ClusterNode; trust: ClusterTrust }>
 
 export class ManagerWrites {
@@ -87,7 +88,8 @@ export class ManagerWrites {
       isDown,
       isUp: id => !isDown(id) && node.tables.restarts(clock.nowMs()).get(id)?.isAssumed !== true,
       nameOf: id => records.nodes.get(id)?.name ?? id,
-      hasStaleRows: () => node.tables.hasStaleRows,
+      mayVote: () => cluster.replica.may('vote'),
+      whyNotAlone: () => cluster.replica.may('change alone') ? null : WAITS_FOR[cluster.replica.state]!,
     })
     this.#background = new BackgroundWrites({
       agreement: this.agreement,
@@ -108,7 +110,8 @@ export class ManagerWrites {
   /** See ClusterLink.write(). */
   write(writes: readonly Write[]): void {
     const { node } = this.#cluster
-    if (!writes.some(needsMajority) || !this.agreement.isRequired) return node.write(writes)
+    const isDirect = !this.agreement.isRequired && this.#cluster.replica.may('change alone')
+    if (isDirect || !writes.some(needsMajority)) return node.write(writes)
     node.write(writes.filter(write => !needsMajority(write)))
     this.#background.add(writes.filter(needsMajority))
   }

@@ -71,6 +71,10 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   /** Why a row that came from elsewhere is not taken; null when it is. */
   check: (row: Row) => string | null
   prove: (row: Row) => Uint8Array
+  /** See TablesOptions. */
+  isComplete?: () => boolean
+  /** After each step of the tables. */
+  onStep?: (event: TablesEvent) => void
   /** A connection that begins with TLS: somebody wants to join, or asks for keys. */
   onTls: (socket: Socket) => void
   /** A datagram of another protocol, perhaps; false: it is for the mesh. */
@@ -141,7 +145,7 @@ export class ClusterNode {
     })
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
-      check: parts.check, prove: parts.prove, keepsRows: true,
+      check: parts.check, prove: parts.prove, isComplete: parts.isComplete, keepsRows: true,
       failureDetectionMultiplier: parts.failureDetectionMultiplier,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
@@ -341,6 +345,7 @@ export class ClusterNode {
       for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
         if (next.type === 'write' && this.tables.hasLeft) continue // by who has not heard of it
         for (const effect of this.tables.step(clock.nowMs(), next)) this.#do(effect)
+        this.#parts.onStep?.(next)
       }
     } finally {
       this.#isBusy = false

@@ -19,6 +19,7 @@ import type { Write } from '../../../cluster/tables/events.ts'
 import { roleKey } from '../../store/records/cluster-rows.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, TABLE_NODE } from '../../store/records/shapes.ts'
+import { replicaIn } from '../../store/replica/replica.test-kit.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { RoleChanges } from './role-changes.ts'
 import { roleWrite } from './role-decisions.ts'
@@ -78,7 +79,7 @@ class SimulatedNode {
     } }
     const tables = { tableNames: () => [], get: () => null, hasLeft: false }
     const cluster = {
-      records: this.records, isCaughtUp: true, address: { host: '192.168.56.12', port: 7946 }, checkDisk: () => {},
+      records: this.records, replica: replicaIn(), address: { host: '192.168.56.12', port: 7946 }, checkDisk: () => {},
       node: { tables, write: (writes: Write[]) => this.write(writes) },
       write: (writes: Write[]) => this.write(writes),
       publishRole: (isCopying: boolean) => this.#publish(isCopying),

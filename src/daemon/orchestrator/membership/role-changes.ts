@@ -113,11 +113,11 @@ export class RoleChanges {
   }
 
   #isLastManager(): boolean {
-    const { cluster: { isCaughtUp, node, records }, host: { clock }, identity } = this.#parts
+    const { cluster: { records, replica }, host: { clock }, identity } = this.#parts
     const others = [...records.nodes.keys()].filter(id => id !== identity.current.certificate.nodeId)
     if (!mustRemain(this.own, others.map(id => records.roleOf(id)))) this.#noManagerSinceMs = null
     else this.#noManagerSinceMs ??= clock.nowMs()
-    return clock.nowMs() - (this.#noManagerSinceMs ?? Infinity) >= NO_MANAGER_MS && (isCaughtUp || node.tables.isAlone)
+    return clock.nowMs() - (this.#noManagerSinceMs ?? Infinity) >= NO_MANAGER_MS && replica.may('repair records')
   }
 
   async #take(role: Role): Promise<void> {

@@ -6,6 +6,7 @@ import type { RpcClient } from '../../../cluster/rpc/client.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Plan } from '../../../cluster/tables/plan.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
+import type { ReplicaView } from '../../store/replica/replica.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'
 import type { OwnIdentity } from './own-identity.ts'
@@ -22,7 +23,7 @@ export interface ClusterAccess {
   /** The second gossip address of a dual-stack node. */
   readonly address6: MeshAddress | undefined
   readonly records: ClusterRecords
-  readonly isCaughtUp: boolean
+  readonly replica: ReplicaView
   /** False from the moment that this node reads its demotion. */
   readonly isManager: boolean
   readonly health: Pick<PeerHealth, 'members'>

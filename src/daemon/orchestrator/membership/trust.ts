@@ -50,7 +50,6 @@ export class ClusterTrust {
   #cancelSoon: Cancel | undefined
   #isBusy = false
   #sweepAfterMs = 0
-  #hasCaughtUp = false
 
   /** @param onRemoved the cluster says that this node is none of it any more; said once */
   constructor(host: ClusterHost, identity: Identity, cluster: ClusterAccess, handlers: RpcHandlers,
@@ -94,7 +93,7 @@ export class ClusterTrust {
   /** A row of ours or of others has changed. */
   follow({ table, key, new: row }: Pick<Change, 'table' | 'key' | 'new'>): void {
     // One that has left is seen to when all changes are taken up, for it may have been a manager.
-    if (table === EPOCHS_TABLE) this.#cancelSoon ??= this.#host.clock.after(0, () => this.#endDeparted(false))
+    if (table === EPOCHS_TABLE) this.followDepartures()
     if (table !== TABLE_CLUSTER || row === null) return
     if (key === KEY_RING || key === KEY_SECRETS) {
       if (row.value === null) return
@@ -106,6 +105,10 @@ export class ClusterTrust {
       if (this.revocations.has(this.identity.certificate.nodeId)) this.#removed(row.stamp.node)
     }
     if (this.keys.isPending) this.#reconcile()
+  }
+
+  followDepartures(): void {
+    this.#cancelSoon ??= this.#host.clock.after(0, () => this.#endDeparted(false))
   }
 
   /** @throws ConflictError on a worker */
@@ -160,7 +163,8 @@ export class ClusterTrust {
 
   async #attend(): Promise<void> {
     const { certificate: { nodeId }, cluster } = this.identity
-    if (this.#cluster.isManager && isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) {
+    const { isManager, replica } = this.#cluster
+    if (isManager && replica.may('change alone') && isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) {
       this.#forgetEnded(this.#host.clock.wallMs())
       try {
         if (!cluster.insecure) this.keys.rotateIfDue()
@@ -207,9 +211,7 @@ export class ClusterTrust {
     this.#cancelSoon?.()
     this.#cancelSoon = undefined
     const { nodeId } = this.identity.certificate
-    // Before that others may have written it down already.
-    this.#hasCaughtUp ||= this.#cluster.isCaughtUp
-    if (!this.#cluster.isManager || !this.#hasCaughtUp) return
+    if (!this.#cluster.isManager || !this.#cluster.replica.may('repair records')) return
     if (!isLate && !isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) return
     try {
       this.#cluster.write([...this.#cluster.node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))

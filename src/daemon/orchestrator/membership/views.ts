@@ -5,6 +5,7 @@ import type { SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import { peerSealingShape } from '../../store/records/views.ts'
 import { count, counters, labels, time } from '../../common/view-parts.ts'
 import { ON_PARTITION, type OnPartition } from '../../store/records/cluster-rows.ts'
+import { REPLICA_STATES } from '../../store/replica/state.ts'
 
 export const role = z.enum(['manager', 'worker'])
 export type NodeRole = z.output<typeof role>
@@ -31,6 +32,8 @@ export const clusterShape = z.strictObject({
   voters: z.array(z.string()).optional()
     .describe('Names of the managers of which a majority must store each change; absent if one manager is enough'),
   votersDown: z.array(z.string()).optional().describe('Those of the voters that are down; absent if there are none'),
+  state: z.enum(REPLICA_STATES).describe("How far this node trusts its copy of the cluster's tables"),
+  waitsFor: z.string().optional().describe('Why this node holds back work in that state; absent if it does not'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),

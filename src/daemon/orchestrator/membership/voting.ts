@@ -15,6 +15,6 @@ export async function untilVoting(life: ClusterLife, manager: string): Promise<v
     return isEnabled && managers.includes(manager) && (voters.length === 0 ? canBegin : voters.length < VOTERS_MAX)
       && !voters.some(voter => voter.node === manager)
   }
-  if (manager === life.nodeId) await node.until(() => life.isCaughtUp, VOTING_WAIT_MS)
+  if (manager === life.nodeId) await life.replica.until('allocate', VOTING_WAIT_MS)
   await node.until(() => !isExpected(), VOTING_WAIT_MS)
 }

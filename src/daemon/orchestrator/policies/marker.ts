@@ -97,9 +97,7 @@ export class ServiceMarker {
     const { link } = this.#parts.state
     if (link !== null && isResponsible(link)) {
       const { records } = link
-      if (!link.isCaughtUp && records.facts.nodes.size - records.facts.awayCount > 1) {
-        return this.#repairs.callIn(REPAIR_DELAY_MS)
-      }
+      if (!link.replica.may('repair records')) return this.#repairs.callIn(REPAIR_DELAY_MS)
       const ids = this.#areAllDue ? [...records.facts.services.keys()]
         : [...this.#due, ...affectedServices(records, this.#duePolicies)]
       this.mark(link, ids).catch(err => this.#parts.log.error({ err }, 'failed to record the policies of services'))

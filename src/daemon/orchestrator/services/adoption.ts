@@ -1,4 +1,4 @@
-// What a node does with its tasks after a restore. It starts and stops none until it has the changes that it missed. A
+// What a node does with its tasks after it has lost or restored its tables. It starts and stops none until it has them. A
 // task with a volume keeps running although its row is lost, and the task of a job keeps its result: such a row is
 // rebuilt from the claim that the task's record holds.
 import { isJob } from '../../../cluster/services/jobs.ts'
@@ -9,7 +9,6 @@ import { ENDED_STATES, taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { awaitsChanges, forgetRestore } from '../../store/restored.ts'
 import { hasEnded } from '../../store/task-record.ts'
 
 /** How long a start waits for the other nodes to send the services of such tasks. */
@@ -36,19 +35,17 @@ export class Adoption {
    * Adds the lost rows to `link.restoredTasks`. While the tables are too old to judge the tasks by, it returns false and
    * calls `retry` later: a service that is missing would count as removed.
    */
-  restoreRows(link: ClusterLink, { clock, config, state }: Needs<'clock' | 'config' | 'state'>,
-    retry: () => void): boolean {
+  restoreRows(link: ClusterLink, { clock, state }: Needs<'clock' | 'state'>, retry: () => void): boolean {
     this.#cancelRetry()
     link.records.absentTasks.clear()
-    if (awaitsChanges(link, config.paths.state)) {
+    if (!link.replica.may('run tasks')) {
       const present = new Set(state.tasks.list().filter(task => !hasEnded(task)).map(task => task.service?.taskId))
-      for (const [id, row] of link.restoredTasks) {
+      for (const [id, row] of link.replica.state === 'restored' ? link.restoredTasks : []) {
         if (!ENDED_STATES.includes(row.state) && !present.has(id)) link.records.absentTasks.add(id)
       }
       this.#cancelRetry = clock.after(POLL_MS, retry)
       return false
     }
-    forgetRestore(config.paths.state)
     const { rows, services } = link.records.facts
     const orphans = state.tasks.list().filter(
       task =>
@@ -56,13 +53,12 @@ export class Adoption {
         && !link.restoredTasks.has(task.service!.taskId),
     )
     if (orphans.length === 0) return true
-    if (link.lacksTables) this.#deadlines.delete(link)
     const untilMs = this.#deadlines.get(link) ?? clock.nowMs() + PATIENCE_MS
     this.#deadlines.set(link, untilMs)
     const isKnown = orphans.every(({ service }) =>
       services.has(service!.service) || rows.has(tombstoneKey(service!.service))
     )
-    if (!(link.isCaughtUp && isKnown) && clock.nowMs() < untilMs) {
+    if (!(link.replica.may('judge slots') && isKnown) && clock.nowMs() < untilMs) {
       this.#cancelRetry = clock.after(POLL_MS, retry)
       return false
     }

@@ -195,8 +195,8 @@ export class ServiceAgent {
     let unlisted: readonly string[] | undefined
     let occupants: ReadonlyMap<string, string> | undefined
     return {
-      isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
-      lacksTables: link.lacksTables,
+      mayJudge: link.replica.may('judge slots'), isFollowed: link.isFollowed && plane.publisher.isCurrent,
+      mustNotClaim: !link.replica.may('claim slots'),
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
       unlisted: () => unlisted ??= link.peerIds.filter(id => !link.records.nodes.has(id)),

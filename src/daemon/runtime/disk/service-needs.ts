@@ -12,7 +12,7 @@ import type { Needs } from '../../network/parts.ts'
 type Parts = Needs<'config' | 'state'>
 
 export function knowsServices({ config, state: { link } }: Parts): boolean {
-  return link === null ? !isThere(`${config.paths.state}/identity`) : !link.hasOldTables
+  return link === null ? !isThere(`${config.paths.state}/identity`) : link.replica.may('prune')
 }
 
 /** @throws ConflictError */
@@ -28,7 +28,7 @@ export function checkKnowsServices(parts: Parts, objects: 'images' | 'volumes'):
  * @throws ConflictError
  */
 export function checkHasLatestServices({ state: { link } }: Parts, volume: string): void {
-  if (link?.mayMissChanges !== true) return
+  if (link === null || link.replica.may('prune used volumes')) return
   throw new ConflictError(
     `cannot prune volumes: a service has used volume "${volume}", and this node may have missed a `
       + 'deploy that needs it; try again when it has reached all managers, or remove the volumes by name',

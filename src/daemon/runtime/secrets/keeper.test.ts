@@ -22,6 +22,7 @@ import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
+import { replicaIn } from '../../store/replica/replica.test-kit.ts'
 import { KEPT_LOG_DELAY_MS, SecretKeeper, SURPLUS_MS } from './keeper.ts'
 import { Vault } from './vault.ts'
 
@@ -35,7 +36,7 @@ function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterRecords
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-keeper-'))
   createIdentity(state, identity)
   const { nodeId, role } = identity.certificate
-  const link = { identity, nodeId, records, isManager: role === 'manager', isCaughtUp: true,
+  const link = { identity, nodeId, records, isManager: role === 'manager', replica: replicaIn(),
     managers: () => managers, rpc: clientOf(identity, [], { managers: () => managers }) } as unknown as ClusterLink
   const handlers = new RpcHandlers()
   const parts = { state: { link }, handlers, config: { paths: { state } }, log: pino({ level: 'silent' }) }

@@ -231,7 +231,7 @@ export class SecretKeeper {
   #sweep(link: ClusterLink, vault: Vault, wanted: ReadonlySet<string>): void {
     const nowMs = this.#parts.clock.nowMs()
     for (const entry of vault.entries) {
-      if (wanted.has(entry) || !link.isCaughtUp) {
+      if (wanted.has(entry) || !link.replica.may('delete secrets')) {
         this.#surplus.delete(entry)
         continue
       }
@@ -244,7 +244,7 @@ export class SecretKeeper {
     }
     const due = Math.min(...this.#surplus.values()) + SURPLUS_MS
     if (due < Infinity) this.#looks.callIn(due - nowMs)
-    else if (!link.isCaughtUp) this.#looks.callIn(AGAIN_MS)
+    else if (!link.replica.may('delete secrets')) this.#looks.callIn(AGAIN_MS)
   }
 
   #logKept({ records }: ClusterLink): void {

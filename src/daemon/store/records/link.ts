@@ -11,6 +11,7 @@ import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Plan } from '../../../cluster/tables/plan.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import type { ReplicaView } from '../replica/replica.ts'
 import type { AddressPair } from './addresses.ts'
 import type { SealingView } from './views.ts'
 import type { ClusterRecords } from './records.ts'
@@ -39,14 +40,8 @@ export interface ClusterLink {
   readonly isManager: boolean
   /** A member is missing: it may live on, and decide things on its side of a split. */
   readonly isSplit: boolean
-  /** The tables were found equal with those of another node, or this one begins the cluster. */
-  readonly isCaughtUp: boolean
-  /** This node has joined, or has lost or discarded its rows, and has not yet received all tables from another node. */
-  readonly lacksTables: boolean
-  /** It lacks the tables, or has those of a backup without the later changes. */
-  readonly hasOldTables: boolean
-  /** Another manager is down, or this node has not compared its tables since it started or was cut off. */
-  readonly mayMissChanges: boolean
+  /** What this node may do with its copy of the tables. */
+  readonly replica: ReplicaView
   /** The other nodes of the cluster that gossip knows, including those that are down. */
   readonly peerIds: readonly string[]
   /** The packet path was given all that the rows say. */

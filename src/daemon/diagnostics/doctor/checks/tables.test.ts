@@ -1,5 +1,6 @@
 // Why the tables of two nodes differ.
 import test from 'ava'
+import { replicaIn } from '../../../store/replica/replica.test-kit.ts'
 import { tables } from './tables.ts'
 
 async function fixFor(clockAheadMs: number | null): Promise<string> {
@@ -7,7 +8,7 @@ async function fixFor(clockAheadMs: number | null): Promise<string> {
     cluster: { peers: () => [{ name: 'b', clockAheadMs }] },
     config: { node: { name: 'a' }, mesh: { port: 7946 }, paths: {} },
     history: { apartFor: () => ['b'] },
-    state: { link: { isCaughtUp: true } },
+    state: { link: { replica: replicaIn() } },
   }
   return JSON.stringify(await tables.run(parts as never, new AbortController().signal))
 }

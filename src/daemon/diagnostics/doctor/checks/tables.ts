@@ -1,5 +1,6 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
+import { WAITS_FOR } from '../../../store/replica/state.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tables'
@@ -11,10 +12,10 @@ export const tables: Check = {
   run: async parts => {
     const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
-    if (state.link.hasOldTables && cluster.peers().every(peer => peer.state !== 'alive')) {
+    const { replica } = state.link
+    if (!replica.may('claim slots') && cluster.peers().every(peer => peer.state !== 'alive')) {
       return findingsOf(NAME, parts, [{
-        text: 'cluster.db was lost or restored, or this node has just joined or was away for long; it starts no service '
-          + 'task until another node has sent the cluster state',
+        text: `${WAITS_FOR[replica.state]}; until then it starts no new service task and allocates no address`,
         mend: 'start or reconnect another node, which then finds this one\nif all others are gone for good, run: '
           + (state.link.isManager ? 'tapmesh init --force-new-cluster' : 'tapmesh leave --force'),
       }])
