@@ -14,6 +14,9 @@ export class Acceptor {
   /** The rows of the last entries, up to the head. */
   #recent: string[] = []
   #savedPosition: number
+  /** How many votes were saved, and how many of them are known to be on disk. */
+  #saves = 0
+  #synced = 0
   /** Since when another manager has had a promise that it has not used for an entry of its own. */
   turnSinceMs: number | null = null
 
@@ -28,6 +31,7 @@ export class Acceptor {
     const { accepted, head } = this.#votes
     // The proposer of the first voters accepts last: see Proposer.activate().
     const isLast = head.voters.length === 0 && accepted?.entry.proposer === this.#parts.node
+      && this.#synced === this.#saves
     if (accepted !== null && (isLast || this.#parts.rows.hasAny(accepted.entry.rows))) {
       this.#learnQuietly(head, accepted.entry, isLast)
     }
@@ -50,15 +54,16 @@ export class Acceptor {
           this.#save({ promised: request.ballot })
           this.turnSinceMs = from === this.#parts.node ? null : this.#parts.clock.nowMs()
         }
-        return this.#votes
+        return this.#whenSynced(this.#votes)
       case 'accept':
-        return this.#accept(from, request)
+        return this.#whenSynced(await this.#accept(from, request))
       case 'rows':
         return this.#rows(request)
       case 'copy':
         await this.catchUp(from, request.base)
         await this.#parts.copy(from, request.what)
         this.saveHead()
+        await this.#parts.syncVotes()
         return { ...this.#votes, accepted: null }
     }
   }
@@ -114,7 +119,18 @@ export class Acceptor {
 
   /** Stores a head that was only learned. */
   saveHead(): void {
-    if (this.votes.head.position !== this.#savedPosition) this.#save({})
+    if (this.votes.head.position === this.#savedPosition) return
+    this.#parts.save(this.#votes)
+    this.#savedPosition = this.#votes.head.position
+    this.#parts.syncVotes().catch(() => {}) // the next vote reports it
+  }
+
+  /** A reply shows no vote that a power failure could take back. */
+  async #whenSynced(reply: Reply): Promise<Reply> {
+    const saves = this.#saves
+    if (this.#synced < saves) await this.#parts.syncVotes()
+    this.#synced = Math.max(this.#synced, saves)
+    return reply
   }
 
   async #accept(from: string, { ballot, base, entry }: Extract<Request, { type: 'accept' }>): Promise<Reply> {
@@ -153,5 +169,6 @@ export class Acceptor {
     this.#parts.save(votes)
     this.#votes = votes
     this.#savedPosition = votes.head.position
+    this.#saves += 1
   }
 }

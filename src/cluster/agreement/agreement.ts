@@ -179,7 +179,9 @@ export class Agreement {
       // One write, so that a crash cannot end the voting and leave the other managers in office.
       write([votersWrite({ position, voters: [] }), ...writes])
       this.#acceptor.saveHead()
-      return result?.() as T
+      const value = result?.() as T
+      await this.#parts.syncVotes()
+      return value
     }, false)
   }
 
@@ -224,7 +226,7 @@ export class Agreement {
     return result
   }
 
-  #writeDirectly<T>(plan: Plan<T>): T {
+  async #writeDirectly<T>(plan: Plan<T>): Promise<T> {
     const obstacle = this.#parts.isManager() ? this.#parts.whyNotAlone() : null
     if (obstacle !== null) throw notAlone(obstacle)
     const { result, writes } = plan()
@@ -232,7 +234,9 @@ export class Agreement {
       this.#parts.checkManager()
       this.#parts.write(writes)
     }
-    return result?.() as T
+    const value = result?.() as T
+    if (writes.length > 0) await this.#parts.syncRows()
+    return value
   }
 
   async #agree<T>(plan: Plan<T>, stalls: StallMeter): Promise<T> {

@@ -93,6 +93,8 @@ export class Manager {
         if (votes.head.position > 0) this.wasVoter = votes.head.voters.length > 0
         cluster.noteHead(votes.head)
       }),
+      syncVotes: async () => {},
+      syncRows: async () => {},
       call: async (to, request) => alive(() => cluster.call(this, to, request))(),
       copy: async () => {},
       write: writes => step({ type: 'write', writes }),

@@ -30,8 +30,12 @@ export type AgreementParts = Readonly<{
   votes: Votes | null
   /** This node has been a voter, according to a record that survives the loss of its votes. */
   wasVoter: boolean
-  /** Stores the votes, and all rows that the tables have now, before it returns. @throws if the disk refuses */
+  /** Stores the votes, and all rows that the tables have now, in one transaction. @throws if the disk refuses */
   save: (votes: Votes) => void
+  /** Resolves when the last save() would survive a power failure, and its loss would be noticed. */
+  syncVotes: () => Promise<void>
+  /** The same for the last write(). */
+  syncRows: () => Promise<void>
   /** `to` may be this node. @throws DismissedError, UnreachableError, or any error if there is no reply */
   call: (to: string, request: Request) => Promise<Reply>
   copy: (from: string, what: Copyable) => Promise<void>

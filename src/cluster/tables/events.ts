@@ -96,8 +96,8 @@ export type Change = Readonly<{
 }>
 
 export type TablesEffect =
-  /** Comes before every other effect of its step, and must be on disk before they are done. */
-  | Readonly<{ type: 'persist'; change: Persist }>
+  /** Comes before every other effect of its step. With `hasOwnRows`, it must be on disk before more is sent. */
+  | Readonly<{ type: 'persist'; change: Persist; hasOwnRows: boolean }>
   /** `reliable`: over a stream, up to MESSAGE_OCTETS_MAX; else it fits into a datagram. */
   | Readonly<{ type: 'send'; to: string; octets: Uint8Array; reliable: boolean }>
   | Readonly<{ type: 'changed'; changes: readonly Change[] }>

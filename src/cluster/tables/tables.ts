@@ -112,8 +112,7 @@ export class Tables {
     this.#handle(event)
     this.#runTimers()
     if (this.#hadLargeRows !== this.hasLargeRows) this.#setPeers(this.#peers)
-    this.#tellOwn()
-    return this.#effects()
+    return this.#effects(this.#tellOwn())
   }
 
   /** When the next tick is due. */
@@ -396,19 +395,21 @@ export class Tables {
     this.#parts.notice({ what: 'stale', awayMs, rows: entries.length })
   }
 
-  #tellOwn(): void {
+  /** @returns whether this step has written rows */
+  #tellOwn(): boolean {
     const written = this.#own.take()
-    if (written.length === 0) return
+    if (written.length === 0) return false
     this.#mustPersist = true
     for (const row of written) this.counters.newsDropped += this.#gossiper.put(row, 0, true)
     this.#gossiper.flush(this.#parts.nowMs, null)
+    return true
   }
 
-  #effects(): TablesEffect[] {
+  #effects(hasOwnRows: boolean): TablesEffect[] {
     const { effects, nowMs, replica, timers } = this.#parts
     this.#parts.effects = []
     const all: TablesEffect[] = []
-    if (this.#mustPersist) all.push({ type: 'persist', change: this.#persist() })
+    if (this.#mustPersist) all.push({ type: 'persist', change: this.#persist(), hasOwnRows })
     else if (replica.dirty > 0) timers.soon('persist', nowMs + PERSIST_MS)
     this.#mustPersist = false
     const { restarts } = this.#membership

@@ -3,15 +3,17 @@
 import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ConflictError } from '../../base/errors.ts'
+import type { Latency } from '../../base/latency.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import type { Persist, StoredRow } from '../../cluster/tables/events.ts'
+import { FileSync } from './file-sync.ts'
 import { Saver, type SaverParts } from './saver.ts'
 import type { Store } from './store.ts'
 
 /** Commands that change the cluster leave this much to what must be written without being asked. */
 export const ROOM_MIN_OCTETS = 262_144
 
-type Saved = Pick<Store, 'epoch' | 'restored' | 'save'>
+type Saved = Pick<Store, 'checkpoint' | 'epoch' | 'restored' | 'save'>
 type Removed = Persist['removed'][number]
 
 export class StoreKeeper {
@@ -24,12 +26,34 @@ export class StoreKeeper {
   readonly #removed = new Map<string, Removed>()
   #meta: Persist['meta'] | null = null
   #votes: unknown
+  readonly #log: FileSync
+  /** Linux forgets what a failed sync did not write, so the log has a gap that only a checkpoint closes. */
+  #hasSyncFailed = false
+  #isClosed = false
 
   constructor(store: Saved, parts: Omit<SaverParts, 'write'>) {
     this.epoch = store.epoch
     this.restored = store.restored
     this.#path = parts.path
     this.#saver = new Saver({ ...parts, write: () => this.#write(store) })
+    this.#log = new FileSync(`${parts.path}-wal`, parts.clock)
+  }
+
+  get syncLatency(): Latency {
+    return this.#log.latency
+  }
+
+  /** Resolves when the transactions so far would survive a power failure. @throws StorageError, ConflictError */
+  async sync(): Promise<void> {
+    try {
+      if (this.#hasSyncFailed && !this.#isClosed) this.#saver.save()
+      await this.#log.sync()
+    } catch (error) {
+      this.#hasSyncFailed = true
+      this.#saver.saveSurely()
+      if (!this.#isClosed) throw error
+    }
+    if (this.#isClosed) throw new ConflictError('the daemon is stopping')
   }
 
   save({ meta, removed, rows }: Persist): void {
@@ -73,9 +97,12 @@ export class StoreKeeper {
 
   close(): void {
     this.#saver.close()
+    this.#isClosed = true
   }
 
   #write(store: Saved): void {
+    if (this.#hasSyncFailed) store.checkpoint()
+    this.#hasSyncFailed = false
     if (this.#meta === null) return
     store.save({
       rows: [...this.#rows.values()], removed: [...this.#removed.values()], meta: this.#meta,
@@ -84,6 +111,8 @@ export class StoreKeeper {
     this.#rows.clear()
     this.#removed.clear()
     this.#meta = null
+    this.#log.noteWrite()
+    this.sync().catch(() => {}) // the saver reports a disk that keeps failing
   }
 }
 

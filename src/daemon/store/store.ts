@@ -1,6 +1,6 @@
 // What a node must still know after the power was off: the rows of its tables, how far its clocks
 // had come, and its boot epoch. SQLite in one file, one transaction per
-// change set, on disk when the call returns (decision 0015).
+// change set. A transaction survives the process at once, and a power failure when its log is synced: see StoreKeeper.
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { StatementSync } from 'node:sqlite'
@@ -121,7 +121,7 @@ export class Store {
     this.epoch = this.#nextEpoch(wallMs, meta)
   }
 
-  /** All of it or nothing, and on disk when this returns. @throws StorageError */
+  /** All of it or nothing. @throws StorageError */
   save({ meta, removed, rows }: Persist, votes?: unknown): void {
     this.#database.transaction(() => {
       for (const { bornRunMs, row } of rows) {
@@ -136,7 +136,12 @@ export class Store {
       const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => FORMAT_OF.has(table))
       for (const row of noted) this.#note(row)
       if (noted.length > 0) this.#database.setFormat(this.#formats.highest())
-    })
+    }, false)
+  }
+
+  /** Moves the log into the file, and syncs both. @throws StorageError */
+  checkpoint(): void {
+    this.#database.all('PRAGMA wal_checkpoint(TRUNCATE)')
   }
 
   /** A consistent copy of the file. */

@@ -1,42 +1,67 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import test from 'ava'
+import { systemClock } from '../../base/clock.ts'
 import { emptyVotes } from '../../cluster/agreement/messages.ts'
 import { removeVoterFile, VoteStore } from './votes.ts'
 
 const votesAt = position => ({ ...emptyVotes('t'), head: { position, voters: [{ node: 'n', token: 't' }], ids: [] } })
 
 function diskOf(t) {
-  const disk = { directory: mkdtempSync(`${tmpdir()}/votes-`), stored: null, isCrashing: false }
+  const disk = { directory: mkdtempSync(`${tmpdir()}/votes-`), stored: null }
   t.teardown(() => rmSync(disk.directory, { recursive: true }))
-  disk.open = (stored = disk.stored) =>
-    new VoteStore(disk.directory, stored, next => {
-      if (disk.isCrashing !== 'before') disk.stored = next
-      if (disk.isCrashing) throw new Error('crash')
-    })
+  disk.open = (stored = disk.stored, isCopy = false) =>
+    new VoteStore({ directory: disk.directory, clock: systemClock, stored, isCopy, save: next => disk.stored = next,
+      sync: async () => {} })
+  disk.vote = async (position, store = disk.open()) => {
+    store.save(votesAt(position))
+    await store.sync()
+    return disk.stored
+  }
   return disk
 }
 
-test('votes survive a crash before or after any write', t => {
-  for (const [when, position] of [['before', 1], ['after', 2]]) {
-    const disk = diskOf(t)
-    disk.open().save(votesAt(1))
-    disk.isCrashing = when
-    t.throws(() => disk.open().save(votesAt(2)))
-    t.deepEqual(disk.open().votes, votesAt(position))
+test('votes survive a power failure before the sync, whether or not cluster.db has the last one', async t => {
+  const disk = diskOf(t)
+  const synced = await disk.vote(1)
+  disk.open().save(votesAt(2))
+  t.deepEqual([disk.open(synced).votes, disk.open().votes], [votesAt(1), votesAt(2)])
+})
+
+test('votes are discarded if cluster.db lacks one that was synced, also within one run', async t => {
+  const disk = diskOf(t)
+  const store = disk.open()
+  const earlier = await disk.vote(1, store)
+  await disk.vote(2, store)
+  for (const copy of [earlier, null]) t.like(disk.open(copy), { votes: null, wasVoter: true, isRolledBack: true })
+  t.like(disk.open(), { votes: votesAt(2), isRolledBack: false })
+  removeVoterFile(disk.directory)
+  t.like(disk.open(), { votes: null, wasVoter: true })
+})
+
+test('no damaged byte of the voter file lets older votes pass, or hides that the node voted', async t => {
+  const disk = diskOf(t)
+  const earlier = await disk.vote(1)
+  await disk.vote(2)
+  const path = `${disk.directory}/voter`
+  const text = readFileSync(path, 'utf8')
+  for (let at = 0; at < text.length; at += 1) {
+    writeFileSync(path, `${text.slice(0, at)}X${text.slice(at + 1)}`)
+    t.like(disk.open(earlier), { votes: null, wasVoter: true }, `byte ${at}`)
   }
 })
 
-test('a copy from an earlier run, or from before a stop, is discarded', t => {
+test('a copy of both files is discarded for good', async t => {
   const disk = diskOf(t)
-  disk.open().save(votesAt(1))
-  const earlier = disk.stored
-  const store = disk.open()
-  store.save(votesAt(2))
-  const running = disk.stored
-  store.endRun()
-  for (const copy of [earlier, running, null]) t.like(disk.open(copy), { votes: null, wasVoter: true })
+  await disk.vote(1)
+  for (const isCopy of [true, false]) t.like(disk.open(disk.stored, isCopy), { votes: null, wasVoter: true })
+})
+
+test('the votes of release 0.2.0 stay valid', async t => {
+  const disk = diskOf(t)
+  writeFileSync(`${disk.directory}/voter`, '{"runs":["a"],"isVoter":true}\n')
+  disk.stored = { run: 'a', votes: votesAt(1) }
+  t.deepEqual(disk.open().votes, votesAt(1))
+  await disk.vote(2)
   t.deepEqual(disk.open().votes, votesAt(2))
-  removeVoterFile(disk.directory)
-  t.like(disk.open(), { votes: null, wasVoter: true })
 })

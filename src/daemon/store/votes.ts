@@ -1,82 +1,117 @@
-// A manager's votes on disk. They are in cluster.db, so that one transaction stores them with the rows. A restored copy of
-// that file would have forgotten promises, so each run marks its votes with a random ID, which it also writes to the file
-// `voter`. That file is in no backup, and votes whose ID it does not list are discarded.
+// A manager's votes on disk. They are in cluster.db, so that one transaction stores them with the rows. That file can
+// forget them: when it is restored, or when its log loses a byte, which SQLite takes for a transaction that never ended.
+// So the votes are numbered, and a vote counts only when its number is also in the file `voter`, which is in no backup.
+// That file is written second: after a power failure it may be behind, but it is ahead only if votes were lost.
 import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { z } from 'zod'
-import { replaceFile } from '../../base/atomic-files.ts'
+import { overwriteFile, replaceFile } from '../../base/atomic-files.ts'
+import type { Clock } from '../../base/clock.ts'
 import { parseJson } from '../../base/parse-json.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import { type Votes, votesShape } from '../../cluster/agreement/messages.ts'
+import { FileSync } from './file-sync.ts'
 
 const VOTER_FILE = 'voter'
+/** Fixed, and less than a sector, so that it can be overwritten in place. */
+const VOTER_BYTES = 128
 
-/** It lists two IDs while cluster.db may have either. */
-const voterShape = z.object({ runs: z.array(z.string()), isVoter: z.boolean() })
+/** `runs` identifies a series of votes. Release 0.2.0 begins one at each start, and has no `count`. */
+const voterShape = z.strictObject({ runs: z.array(z.string()), isVoter: z.boolean(), count: z.int().default(0) })
 type VoterFile = z.output<typeof voterShape>
 
-const storedShape = z.object({ run: z.string(), votes: votesShape })
+const storedShape = z.object({ run: z.string(), count: z.int().default(0), votes: votesShape })
+
+type Parts = Readonly<{
+  directory: string
+  clock: Clock
+  /** What `save` was last given. */
+  stored: unknown
+  /** cluster.db is a copy, and `voter` may have been copied with it. */
+  isCopy: boolean
+  save: (stored: z.output<typeof storedShape>) => void
+  /** Resolves when that is on disk. */
+  sync: () => Promise<void>
+}>
 
 export class VoteStore {
   /** Null if there are none, or they cannot be trusted. */
   readonly votes: Votes | null
   /** The cluster had voters when this node last stored its votes. */
   readonly wasVoter: boolean
-  readonly #directory: string
-  readonly #save: (stored: z.output<typeof storedShape>) => void
-  #file: VoterFile
-  #run: string | null = null
-  #last: Votes | null = null
+  /** cluster.db lacks votes that it had, and so may lack rows too. */
+  readonly isRolledBack: boolean
+  readonly #parts: Parts
+  readonly #fileSync: FileSync
+  /** What `voter` must have for the last votes. */
+  #wanted: VoterFile | null
+  #writtenCount = 0
+  #isPrepared: boolean
 
-  /** @param stored what `save` was last given */
-  constructor(stateDirectory: string, stored: unknown, save: (stored: unknown) => void) {
-    this.#directory = stateDirectory
-    this.#save = save
-    const { run = '', votes = null } = storedShape.safeParse(stored).data ?? {}
-    const file = parseJson(readOrEmpty(`${stateDirectory}/${VOTER_FILE}`), voterShape)
-    this.votes = file?.runs.includes(run) === true ? votes : null
-    this.wasVoter = file?.isVoter ?? (votes?.head.voters.length ?? 0) > 0
-    this.#file = { runs: this.votes === null ? [] : [run], isVoter: this.wasVoter }
+  /** @throws StorageError */
+  constructor(parts: Parts) {
+    const { clock, directory, isCopy, stored } = parts
+    this.#parts = parts
+    this.#fileSync = new FileSync(`${directory}/${VOTER_FILE}`, clock)
+    const { count = 0, run = '', votes = null } = storedShape.safeParse(stored).data ?? {}
+    const text = readOrEmpty(`${directory}/${VOTER_FILE}`)
+    const file = parseJson(text, voterShape)
+    const isValid = !isCopy && file?.runs.includes(run) === true && count >= file.count
+    this.votes = isValid ? votes : null
+    this.wasVoter = isValid ? isVoterBy(votes!, file.isVoter) : file?.isVoter === true || isVoterBy(votes, false)
+    this.isRolledBack = !isValid && file !== null && file.runs.length > 0 && file.count > 0
+    this.#wanted = isValid ? { runs: [run], isVoter: this.wasVoter, count } : null
+    this.#isPrepared = isValid && text.length === VOTER_BYTES
+    this.#writtenCount = isValid ? file.count : 0
+    // The next save of any row would make the copy pass for the original.
+    if (isCopy) discardVotes(directory)
+  }
+
+  /** They survive the process, and after sync() a power failure. @throws StorageError */
+  save(votes: Votes): void {
+    const { directory, save } = this.#parts
+    const before = this.#wanted ?? { runs: [randomBytes(12).toString('hex')], isVoter: this.wasVoter, count: 0 }
+    if (!this.#isPrepared) writeVoterFile(directory, { ...before, count: this.#writtenCount }, replaceVoterFile)
+    this.#isPrepared = true
+    this.#wanted = before
+    save({ run: before.runs[0]!, count: before.count + 1, votes })
+    this.#wanted = { runs: before.runs, isVoter: isVoterBy(votes, before.isVoter), count: before.count + 1 }
   }
 
   /** @throws StorageError */
-  save(votes: Votes): void {
-    if (this.#run === null) {
-      const run = randomBytes(12).toString('hex')
-      this.#write({ ...this.#file, runs: [...this.#file.runs, run] })
-      this.#run = run
+  async sync(): Promise<void> {
+    const wanted = this.#wanted
+    if (wanted !== null && wanted.count > this.#writtenCount) await this.#parts.sync()
+    if (wanted !== null && wanted.count > this.#writtenCount) {
+      writeVoterFile(this.#parts.directory, wanted, (directory, text) => overwriteFile(`${directory}/${VOTER_FILE}`, text, 0o600))
+      this.#writtenCount = wanted.count
+      this.#fileSync.noteWrite()
     }
-    this.#save({ run: this.#run, votes })
-    this.#last = votes
-    const { position, voters } = votes.head
-    const isVoter = position === 0 ? this.wasVoter : voters.length > 0
-    if (this.#file.runs.length > 1 || this.#file.isVoter !== isVoter) this.#write({ runs: [this.#run], isVoter })
+    await this.#fileSync.sync()
   }
+}
 
-  /** Before a stop: copies of cluster.db from this run become invalid too. @throws StorageError */
-  endRun(): void {
-    this.#run = null
-    if (this.#last !== null) this.save(this.#last)
-  }
-
-  #write(file: VoterFile): void {
-    writeVoterFile(this.#directory, file)
-    this.#file = file
-  }
+/** Votes that begin anew show nothing until they have a head. */
+function isVoterBy(votes: Votes | null, otherwise: boolean): boolean {
+  return votes === null || votes.head.position === 0 ? otherwise : votes.head.voters.length > 0
 }
 
 /** Makes every copy of the votes invalid. The file still shows whether this node has been a voter. */
 export function discardVotes(stateDirectory: string): void {
   const file = parseJson(readOrEmpty(`${stateDirectory}/${VOTER_FILE}`), voterShape)
-  if (file !== null) writeVoterFile(stateDirectory, { ...file, runs: [] })
+  if (file !== null) writeVoterFile(stateDirectory, { ...file, runs: [] }, replaceVoterFile)
 }
 
-function writeVoterFile(stateDirectory: string, file: VoterFile): void {
+function replaceVoterFile(directory: string, text: string): void {
+  replaceFile(directory, { name: VOTER_FILE, text, mode: 0o600 })
+}
+
+function writeVoterFile(directory: string, file: VoterFile, write: typeof replaceVoterFile): void {
   try {
-    replaceFile(stateDirectory, { name: VOTER_FILE, text: `${JSON.stringify(file)}\n`, mode: 0o600 })
+    write(directory, `${JSON.stringify(file).padEnd(VOTER_BYTES - 1)}\n`)
   } catch (error) {
-    throw unwritable(`${stateDirectory}/${VOTER_FILE}`, error)
+    throw unwritable(`${directory}/${VOTER_FILE}`, error)
   }
 }
 

@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib'
 import test, { type ExecutionContext } from 'ava'
 import { emptyLab, start } from '../../../api/cli/cli.test-kit.ts'
 import { startNode } from '../../../api/server/daemon.test-kit.ts'
-import { MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
+import { AUTHORITY_LIFE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { Vault } from '../../runtime/secrets/vault.ts'
 import { finishRestore } from '../../store/restored.ts'
 import { backUp, configFileOf, restore } from './backup.test-kit.ts'
@@ -154,10 +154,10 @@ test('a restore that would do harm, or of a bad archive, changes nothing', async
     t.is(files(), before)
     sh('rm -r identity')
     await refused(ofNode, /this host is named node1/)
-    const later = { ...spec, nodeName: 'node2', wallMs: Date.now() + 2 * MEMBER_LIFE_MS }
+    const later = { ...spec, nodeName: 'node2', wallMs: Date.now() + AUTHORITY_LIFE_MS + MEMBER_LIFE_MS }
     await t.throwsAsync(restoreBackup(fs.createReadStream(ofNode), later), {
       message: /certificate in the backup expired/,
-    }, 'a worker cannot renew it')
+    }, 'no manager can renew it')
     t.like(await restore(daemon, written(gunzipSync(whole))), { code: 0 })
   })
 })
@@ -176,12 +176,14 @@ test('as a process of its own, a restore that fails early reports that', async t
 test.serial('a restore that is killed at any change of a file leaves the old state or the new one', async t => {
   const { client, file, folder, restart, secrets, sh, spec, state } = await backedUp(t)
   await client.createSecret({ name: 'late', data: btoa('two') })
-  await restart(() => sh(`${VOTE}; cp -a . ${folder}/before`))
+  await restart(() => sh(`${VOTE}; cp -a . ${folder}/before; ln cluster.db ${folder}/original`))
   const real = { renameSync: fs.renameSync, rmSync: fs.rmSync }
   const outcomes = new Set<string>()
   for (let limit = 0, isKilled = true; isKilled; limit += 1) {
     await restart(async () => {
       sh(`rm -rf ./*; cp -a ${folder}/before/. .`)
+      // A copy of cluster.db would count as restored.
+      sh(`cat cluster.db >${folder}/original; ln -f ${folder}/original cluster.db`)
       let calls = 0
       const mortal = (call: (...args: any[]) => void) => (...args: any[]): void => {
         // Until the commit, the work on the copy is all alike.

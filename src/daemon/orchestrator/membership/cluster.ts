@@ -175,6 +175,7 @@ export class Cluster {
         nodeName: config.node.name, address: own.mesh.advertised,
       }, clock.wallMs())))
       writeFirstSettings(life, spec, pool, clock.wallMs())
+      await life.sync()
       return { cluster: clusterView(life), worker: life.trust.token('worker'),
         ...noticesField([...notices, ...localNetworkNotices(this.#host.state)]) }
     })

@@ -4,6 +4,7 @@ import { cpus, totalmem } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf, NoMajorityError, NotManagerError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
+import type { Latency } from '../../../base/latency.ts'
 import { componentLog } from '../../../base/log.ts'
 import type { Agreement } from '../../../cluster/agreement/agreement.ts'
 import { notForced } from '../../../cluster/agreement/errors.ts'
@@ -93,10 +94,14 @@ export class ClusterLife implements ClusterLink {
     const path = `${config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
     this.#keeper = new StoreKeeper(this.#store, { path, unsaved: host.state.unsaved, clock, log })
-    const votes = new VoteStore(config.paths.state, this.#store.votes,
-      stored => this.#keeper.saveVotes(stored, () => this.node.step({ type: 'flush' })))
+    const votes = new VoteStore({
+      directory: config.paths.state, clock, stored: this.#store.votes,
+      isCopy: this.#store.isCopy && this.#store.recordsBirth, sync: () => this.#keeper.sync(),
+      save: stored => this.#keeper.saveVotes(stored, () => this.node.step({ type: 'flush' })),
+    })
     const history = new History({ directory: config.paths.state, nodeId: identity.certificate.nodeId, store: this.#store,
-      isRolledBack: false, onError: err => log.warn({ err }, 'failed to record whether cluster.db is complete') })
+      isRolledBack: votes.isRolledBack,
+      onError: err => log.warn({ err }, 'failed to record whether cluster.db is complete') })
     this.rpc = new RpcClient(this, host)
     const handlers = new RpcHandlers(host.handlers)
     handlers.register('network-key', this.sealing.give)
@@ -121,7 +126,7 @@ export class ClusterLife implements ClusterLink {
     })
     this.replica = new Replica({
       clock, history, nodeId: this.nodeId, records: this.records, tables: this.node.tables,
-      step: event => this.node.step(event), save: async () => this.node.step({ type: 'flush' }), peerIds: () => this.peerIds,
+      step: event => this.node.step(event), save: () => this.save(), peerIds: () => this.peerIds,
       onChange: () => this.#replicaChanged(),
     })
     this.#writes = new ManagerWrites(host, this, votes, handlers)
@@ -342,7 +347,7 @@ export class ClusterLife implements ClusterLink {
   }
 
   send(to: string, octets: Uint8Array): void {
-    this.node.send(this.records.nodes.get(to)?.name ?? '', octets)
+    this.node.sendWhenSaved(this.records.nodes.get(to)?.name ?? '', octets)
   }
 
   contact(nodeId: string): Contact | null {
@@ -376,6 +381,21 @@ export class ClusterLife implements ClusterLink {
 
   updateSettings(change: SettingsChange): Promise<void> {
     return updateSettings(this, change, this.#host.clock.wallMs())
+  }
+
+  /** Resolves when the tables are on disk as they are now. @throws StorageError */
+  save(): Promise<void> {
+    this.node.step({ type: 'flush' })
+    return this.#keeper.sync()
+  }
+
+  /** Resolves when this node's own rows are on disk, unless the disk has refused them. */
+  sync(): Promise<void> {
+    return this.#keeper.sync()
+  }
+
+  get syncLatency(): Latency {
+    return this.#keeper.syncLatency
   }
 
   checkDisk(): void {

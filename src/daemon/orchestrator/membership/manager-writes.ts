@@ -26,13 +26,12 @@ const IDLE_MAINTAIN_MS = 10_000
 
 type Membership =
   & Pick<ClusterLink, 'checkManager' | 'isManager' | 'nodeId' | 'records' | 'replica' | 'rpc'>
-  & Readonly<{ node: ClusterNode; trust: ClusterTrust }>
+  & Readonly<{ node: ClusterNode; trust: ClusterTrust; sync(): Promise<void> }>
 
 export class ManagerWrites {
   readonly agreement: Agreement
   readonly #host: ClusterHost
   readonly #cluster: Membership
-  readonly #store: VoteStore
   readonly #background: BackgroundWrites
   readonly #closing = new AbortController()
   readonly #once = new LogOnce()
@@ -45,7 +44,6 @@ export class ManagerWrites {
     const closing = this.#closing.signal
     this.#host = host
     this.#cluster = cluster
-    this.#store = store
     this.#soon = new Throttle(clock, () => void this.#maintain())
     const calls = new AgreementCalls({ nodeId, rpc, closing,
       handle: (from, request) => this.agreement.handle(from, request).finally(() => this.#wake()) })
@@ -68,6 +66,8 @@ export class ManagerWrites {
         this.#wake()
         store.save(votes)
       },
+      syncVotes: () => store.sync(),
+      syncRows: () => cluster.sync(),
       call: (...request) => {
         this.#wake()
         return calls.call(...request)
@@ -125,11 +125,6 @@ export class ManagerWrites {
     this.#soon.close()
     this.#closing.abort()
     this.agreement.close()
-    try {
-      this.#store.endRun()
-    } catch (err) {
-      this.#host.log.warn({ err }, 'failed to save the votes of this manager')
-    }
   }
 
   /** The delay is random, so that the managers do not all complete the same entry at once. */

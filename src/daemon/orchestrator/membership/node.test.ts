@@ -18,7 +18,7 @@ async function start(t, name, address, epoch) {
     label: '',
     keys: { primary: null, all: [] },
     isAddressAbsent: false,
-    store: { epoch, restored: null, save: ignore },
+    store: { epoch, restored: null, save: ignore, sync: async () => {} },
     clock: systemClock,
     log: pino({ level: 'silent' }),
     check: () => null,

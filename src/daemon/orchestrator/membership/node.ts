@@ -32,7 +32,7 @@ import { Tables } from '../../../cluster/tables/tables.ts'
 import { reusedGcm } from '../../../kernel/aes-gcm.ts'
 import type { Needs } from '../../network/parts.ts'
 import { SHARED_TABLES } from '../../store/records/kinds.ts'
-import type { Store } from '../../store/store.ts'
+import type { StoreKeeper } from '../../store/store-keeper.ts'
 
 /** What SWIM knows of another member. */
 export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'heardMs' | 'roundTripMs'> & Readonly<{
@@ -65,7 +65,7 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   /** The address is not this machine's yet: `move` says when it is. */
   isAddressAbsent: boolean
   /** It keeps rows also while the disk does not take them: saving never fails. */
-  store: Pick<Store, 'epoch' | 'restored' | 'save'>
+  store: Pick<StoreKeeper, 'epoch' | 'restored' | 'save' | 'sync'>
   /** See `failureDetectionTimings`; absent: 1. */
   failureDetectionMultiplier?: number
   /** Why a row that came from elsewhere is not taken; null when it is. */
@@ -95,6 +95,9 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   onEvent: (what: string, name: string, detail: unknown) => void
 }>
 
+/** Of the messages that wait for one sync. Gossip repeats what is dropped. */
+const HELD_MESSAGES_MAX = 4096
+
 export class ClusterNode {
   readonly tables: Tables
   readonly mesh: Mesh
@@ -111,6 +114,8 @@ export class ClusterNode {
   readonly #crowded: RateLimitedLog
   readonly #conflicts: RateLimitedLog
   readonly #twins: RateLimitedLog
+  /** The messages that wait until the last rows of this node are on disk. */
+  #held: Parameters<ClusterNode['send']>[] | null = null
   #isBusy = false
   #joinFailure = 'no node responded'
   #epoch: number
@@ -236,6 +241,12 @@ export class ClusterNode {
     this.#driver.handle({ type: 'send', to, octets, reliable: isReliable })
   }
 
+  /** As send(), for a message that relies on this node's rows: a power failure must not take those back. */
+  sendWhenSaved(...message: Parameters<ClusterNode['send']>): void {
+    if (this.#held === null) this.send(...message)
+    else if (this.#held.length < HELD_MESSAGES_MAX) this.#held.push(message)
+  }
+
   /** Ping all members. */
   callAll(): void {
     this.#driver.handle({ type: 'call' })
@@ -267,6 +278,7 @@ export class ClusterNode {
    */
   async leave(timeoutMs: number, isHeard?: () => Promise<unknown>): Promise<void> {
     this.#step({ type: 'leave' })
+    await settlesWithin(this.#parts.store.sync().catch(() => {}), timeoutMs, this.#parts.clock)
     await isHeard?.()
     this.#driver.handle({ type: 'leave' })
     if (this.members().length > 0) await settlesWithin(this.#gone.promise, timeoutMs, this.#parts.clock)
@@ -357,8 +369,10 @@ export class ClusterNode {
   #do(effect: TablesEffect): void {
     const { log, onRestarting, onRows, store } = this.#parts
     switch (effect.type) {
-      case 'persist': return store.save(effect.change)
-      case 'send': return this.send(effect.to, effect.octets, effect.reliable)
+      case 'persist':
+        store.save(effect.change)
+        return void (effect.hasOwnRows && this.#holdMessages())
+      case 'send': return this.sendWhenSaved(effect.to, effect.octets, effect.reliable)
       case 'changed': return onRows(effect.changes)
       case 'restarting': return onRestarting(effect.nodes)
       case 'epoch':
@@ -368,6 +382,13 @@ export class ClusterNode {
       case 'notice': return this.#notice(effect.notice)
       default: return log.warn({ effect }, 'unknown table effect')
     }
+  }
+
+  async #holdMessages(): Promise<void> {
+    const held: Parameters<ClusterNode['send']>[] = this.#held = []
+    await this.#parts.store.sync().catch(() => {}) // the other nodes keep the rows while this disk fails
+    if (this.#held === held) this.#held = null
+    for (const message of held) this.send(...message)
   }
 
   #notice(notice: Notice): void {
