@@ -36,7 +36,9 @@ export class Acceptor {
       this.#learnQuietly(head, accepted.entry, isLast)
     }
     const row = this.#parts.votersRow()
-    if (row?.voters.length === 0 && row.position > this.#votes.head.position) this.jump({ ...row, ids: [] })
+    if (row?.voters.length === 0 && row.position > this.#votes.head.position) {
+      this.jump({ position: row.position, voters: [], ids: [] })
+    }
     return this.#votes
   }
 
@@ -138,6 +140,8 @@ export class Acceptor {
     if (from !== this.#parts.node) await (base.voters.length === 0 ? this.fetch(from) : this.catchUp(from, base))
     const { head, promised } = this.votes
     const isAccepted = head.position === base.position && compareBallots(ballot, promised) >= 0
+      // A change that this node has written directly since the proposer fetched its rows must stay valid.
+      && !(base.voters.length === 0 && this.#parts.rows.wouldVoid(entry.rows))
     if (isAccepted) {
       this.#parts.rows.check(entry.rows)
       this.#save({ promised: ballot, accepted: { ballot, entry } })

@@ -17,14 +17,12 @@ import { type AgreementParts, randomId } from './parts.ts'
 import { latestAccepted, type Outcome, Proposer } from './proposer.ts'
 import { majorityOf, type Round, runRound, votersWhere } from './round.ts'
 import { measuringStalls, type StallMeter } from './stalls.ts'
-import { checkRemaining, nextVoters } from './voters.ts'
+import { checkRemaining, newEpoch, nextStarts, nextVoters } from './voters.ts'
 
 /** How long a change tries to reach managers that are not known to be down. */
 export const CHANGE_TIMEOUT_MS = 8000
 export const CHANGES_WAITING_MAX = 1024
 const BACKOFF_MS = { min: 10, max: 1000 }
-/** A forced new cluster continues this far ahead, so that no entry of the lost majority is newer. */
-const FORCED_POSITIONS = 2 ** 32
 /** How long a manager that is down must be silent before a forced new cluster. Stalls of this node do not count. */
 const FORCE_SILENCE_MS = 3000
 /** Including stalls. */
@@ -73,6 +71,7 @@ export class Agreement {
   /** Whether the voters are not what the managers and the settings call for. */
   get isUnsettled(): boolean {
     const { head } = this.#acceptor.known
+    if (this.#changesOrder(head, head.voters, [])) return true
     if (head.voters.length === 0) return this.isRequired || this.#founders().length > 0
     return !isDeepStrictEqual(this.#nextVoters(head, []), head.voters) || !isDeepStrictEqual(this.voters, head.voters)
   }
@@ -149,9 +148,10 @@ export class Agreement {
   /**
    * Ends the voting without a majority, and writes directly. First it takes what the reachable managers have accepted,
    * since a lost manager may have acknowledged that.
+   * @param hasHistory without one, this node cannot tell which rows the deposed managers wrote too late
    * @throws ConflictError if a majority is reachable, or a missing manager may be up
    */
-  force<T>(plan: Plan<T>): Promise<T> {
+  force<T>(plan: Plan<T>, hasHistory = true): Promise<T> {
     return this.#enqueue(async stalls => {
       const { clock, rows, votersRow, votersWrite, write } = this.#parts
       for (let isCurrent = !this.isRequired; !isCurrent;) {
@@ -175,9 +175,9 @@ export class Agreement {
       }
       this.#parts.checkManager()
       const { result, writes } = plan()
-      const position = Math.max(this.#acceptor.known.head.position, votersRow()?.position ?? 0) + FORCED_POSITIONS
+      const known = Math.max(this.#acceptor.known.head.position, votersRow()?.position ?? 0, rows.newestPosition)
       // One write, so that a crash cannot end the voting and leave the other managers in office.
-      write([votersWrite({ position, voters: [] }), ...writes])
+      write([votersWrite(newEpoch(this.#parts, known, hasHistory ? known : null)), ...writes])
       this.#acceptor.saveHead()
       const value = result?.() as T
       await this.#parts.syncVotes()
@@ -230,9 +230,11 @@ export class Agreement {
     const obstacle = this.#parts.isManager() ? this.#parts.whyNotAlone() : null
     if (obstacle !== null) throw notAlone(obstacle)
     const { result, writes } = plan()
-    if (writes.length > 0) {
+    const { head } = this.#acceptor.votes
+    const endsOrder = this.#parts.isManager() && this.#changesOrder(head, [], writes)
+    if (writes.length > 0 || endsOrder) {
       this.#parts.checkManager()
-      this.#parts.write(writes)
+      this.#parts.write(endsOrder ? [this.#parts.votersWrite({ position: head.position + 1, voters: [] }), ...writes] : writes)
     }
     const value = result?.() as T
     if (writes.length > 0) await this.#parts.syncRows()
@@ -291,11 +293,13 @@ export class Agreement {
     try {
       const planned = plan()
       const voters = this.#nextVoters(base, planned.writes)
-      const isSame = isDeepStrictEqual(voters, base.voters)
+      const isSame = isDeepStrictEqual(voters, base.voters) && !this.#changesOrder(base, voters, planned.writes)
       if (planned.writes.length > 0 || !isSame) checkManager()
       checkRemaining(this.#parts, base.voters, voters)
-      const writes = isSame ? planned.writes : [...planned.writes, votersWrite({ position: base.position + 1, voters })]
-      const entry = { id: randomId(random), proposer: node, voters, rows: rows.encode(writes) }
+      const position = base.position + 1
+      const starts = nextStarts(this.#parts, this.#parts.electorate(planned.writes), position, voters)
+      const writes = isSame ? planned.writes : [votersWrite({ position, voters, starts }), ...planned.writes]
+      const entry = { id: randomId(random), proposer: node, voters, rows: rows.encode(writes, position) }
       return entry.rows === '' && !isCurrent && planned.isPreliminary !== true ? null : { base, entry, planned }
     } catch (error) {
       if (isCurrent) throw error
@@ -343,6 +347,11 @@ export class Agreement {
     const { electorate, node } = this.#parts
     return nextVoters(voters, electorate(writes), node,
       this.#isLeaving ? null : { node, token: this.#acceptor.known.token })
+  }
+
+  #changesOrder({ position }: Head, voters: Voters, writes: readonly Write[]): boolean {
+    const { electorate, votersRow } = this.#parts
+    return nextStarts(this.#parts, electorate(writes), position + 1, voters) !== votersRow()?.starts
   }
 
   /** The managers, if they should begin to vote and can. */

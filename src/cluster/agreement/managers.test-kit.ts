@@ -104,6 +104,7 @@ export class Manager {
       },
       electorate: alive(writes => ({
         isEnabled: cluster.isEnabled,
+        allowsPositions: cluster.allowsPositions,
         managers: cluster.all.map(one => one.id).filter(one => this.roleOf(one, writes) === 'manager'),
         isExcluded: one => this.roleOf(one, writes) !== 'manager',
       })),
@@ -137,6 +138,7 @@ export class Manager {
 
 export class Managers {
   isEnabled = true
+  allowsPositions = true
   /** Returns true for a message that is lost. */
   drops = () => false
   /** The first two entries that were chosen for one position. */
@@ -146,6 +148,8 @@ export class Managers {
 
   constructor(seed, managers, workers = 0, network = QUIET_NETWORK) {
     this.world = new World(seed, managers + workers, network)
+    const isManagers = ({ table }) => table === SPECS
+    this.world.order = { table: SPECS, key: 'voters', needsMajority: isManagers, isManagers }
     this.all = this.world.nodes.map(node => new Manager(this, node))
     this.firstRoles = new Map(this.all.map(({ id }, n) => [id, n < managers ? 'manager' : 'worker']))
   }

@@ -2,6 +2,7 @@
 // "Paxos Made Simple", section 3, with one open instance at a time: the entry that is chosen for position N names the
 // voters of position N + 1.
 import { z } from 'zod'
+import { orderShape } from '../tables/log-order.ts'
 
 /** With fewer managers, no majority survives a failure, and they write directly. */
 export const VOTERS_MIN = 3
@@ -42,8 +43,8 @@ export const votesShape = z.object({
 })
 export type Votes = z.output<typeof votesShape>
 
-/** The row that tells all nodes who votes. An entry that changes the voters includes it. */
-export const votersRow = head.omit({ ids: true })
+/** The row that tells all nodes who votes. An entry that changes the voters or the order includes it. */
+export const votersRow = orderShape.extend({ voters: voters.readonly() })
 export type VotersRow = z.output<typeof votersRow>
 
 export const requestShape = z.discriminatedUnion('type', [

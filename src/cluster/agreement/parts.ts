@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Random32 } from '../../base/prng.ts'
 import type { Write } from '../tables/events.ts'
-import type { Copyable, Reply, Request, Voters, Votes, VotersRow } from './messages.ts'
+import type { Copyable, Reply, Request, Votes, VotersRow } from './messages.ts'
 import type { AgreedRows } from './rows.ts'
 
 /** The other manager has a row by which this node is no longer a manager. */
@@ -15,6 +15,8 @@ export class UnreachableError extends Error {}
 export type Electorate = Readonly<{
   /** The cluster's settings and its managers' releases allow majority writes. */
   isEnabled: boolean
+  /** Every node can read rows with positions; null: the release of some node is not known. */
+  allowsPositions: boolean | null
   /** IDs of the known managers. A node's own row may be missing, so absence from this list does not end a vote. */
   managers: readonly string[]
   /** The node was demoted or removed. */
@@ -46,7 +48,7 @@ export type AgreementParts = Readonly<{
   checkManager: () => void
   electorate: (writes: readonly Write[]) => Electorate
   votersRow: () => VotersRow | null
-  votersWrite: (row: Readonly<{ position: number; voters: Voters }>) => Write
+  votersWrite: (row: VotersRow) => Write
   /** Failure detection has given up on the node. */
   isDown: (node: string) => boolean
   /** Unlike `!isDown()`, false for a node that this daemon has not heard since it started, and still waits for. */

@@ -7,6 +7,7 @@ import type { Shortfall } from './errors.ts'
 import { type Ballot, compareBallots, type Entry, type Head, type Reply, VOTERS_MAX } from './messages.ts'
 import { type AgreementParts, randomId } from './parts.ts'
 import { majorityOf, type Round, type RoundSpec, runRound, votersWhere } from './round.ts'
+import { nextStarts } from './voters.ts'
 
 /**
  * Phase 1 holds for all later positions, so a series of changes needs it once. After this pause it is repeated, so that
@@ -110,7 +111,7 @@ export class Proposer {
    * so last. Thus nothing is chosen without its proposer knowing, and an entry that was only accepted can be ignored.
    */
   async activate(managers: readonly string[], deadlineMs: number): Promise<Outcome> {
-    const { node: self, random, rows, votersWrite } = this.#parts
+    const { electorate, node: self, random, rows, votersWrite } = this.#parts
     const { head: base } = this.#acceptor.votes
     const asked = managers.map(node => ({ node }))
     const prepared = await this.ask(managers, deadlineMs)
@@ -130,8 +131,9 @@ export class Proposer {
     const voters = [self, ...others].slice(0, VOTERS_MAX).sort().map(node => ({ node,
       token: replies.get(node)!.token })
     )
-    const row = votersWrite({ position: base.position + 1, voters })
-    const entry = { id: randomId(random), proposer: self, voters, rows: rows.encode([row]) }
+    const position = base.position + 1
+    const row = votersWrite({ position, voters, starts: nextStarts(this.#parts, electorate([]), position, voters, true) })
+    const entry = { id: randomId(random), proposer: self, voters, rows: rows.encode([row], position) }
     const request = { type: 'accept', ballot, base, entry } as const
     const round = await runRound(this.#parts, { nodes: others, request, deadlineMs, isEnough: () => false })
     shortfall = { ...shortfall, asked: others.map(node => ({ node })), round }

@@ -1,5 +1,5 @@
 // The replicated tables as the state that managers agree on. An entry carries ordinary signed rows. They enter the tables,
-// and so gossip, only when the entry is chosen, and there the later stamp wins as for any other row.
+// and so gossip, only when the entry is chosen. There its position orders them: see tables/log-order.ts.
 import { ConflictError, LimitError } from '../../base/errors.ts'
 import { compareText } from '../../base/text.ts'
 import type { TablesEvent, Write } from '../tables/events.ts'
@@ -33,20 +33,38 @@ export class AgreedRows {
   }
 
   /**
-   * Stamps and signs rows without writing them.
+   * Stamps and signs the rows of the entry at this position, without writing them.
    * @returns an empty string if they would change nothing
    * @throws what the tables throw for these writes; LimitError; as check()
    */
-  encode(writes: readonly Write[]): string {
+  encode(writes: readonly Write[], position?: number): string {
     const bytes = entryBytes(writes)
     if (bytes > ENTRY_BYTES_MAX) {
       throw new LimitError(`the change takes ${bytes} bytes (maximum ${ENTRY_BYTES_MAX}); make it in several steps`)
     }
     const { nowMs, tables } = this.#parts
-    return encodeRows(this.#checked(tables.stamp(nowMs(), writes).map(row => ({ row, ageMs: 0 }))))
+    return encodeRows(this.#checked(tables.stamp(nowMs(), writes, position).map(row => ({ row, ageMs: 0 }))))
   }
 
-  /** @throws ConflictError if the tables would hold a row back, because its stamp is in the future */
+  /** The latest position that a row has shown. */
+  get newestPosition(): number {
+    return this.#parts.tables.order.newest
+  }
+
+  /** For the start of an order: no row that it must keep has a later stamp. */
+  get latestStampMs(): number {
+    return this.#parts.tables.latestStampMs(this.#parts.nowMs())
+  }
+
+  /** Whether a voters row among these would make a row void that is valid now. */
+  wouldVoid(encoded: string): boolean {
+    const { names, tables, tables: { order } } = this.#parts
+    const next = decodeRows(encoded).find(({ row }) => order.isOrderRow(row))?.row
+    return next !== undefined && names.some(name => [...tables.allRows(name)]
+      .some(({ row }) => !order.isOrderRow(row) && order.isVoid(row, next) && !order.isVoid(row)))
+  }
+
+  /** @throws ConflictError if the tables would hold back a row without a position, because its stamp is in the future */
   check(encoded: string): void {
     this.#checked(decodeRows(encoded))
   }
@@ -78,8 +96,9 @@ export class AgreedRows {
   /** All rows and tombstones, in pages. @param after the `next` of the previous page */
   page(after: string | null): { rows: string[]; next: string | null } {
     const { names, tables } = this.#parts
+    // The voters row comes first, because it decides which of the others are valid.
     const rest = names.flatMap(name =>
-      Array.from(tables.allRows(name), ({ row }) => ({ row, id: `${name}/${row.key}` }))
+      Array.from(tables.allRows(name), ({ row }) => ({ row, id: tables.order.isOrderRow(row) ? '' : `${name}/${row.key}` }))
     )
       .filter(({ id }) => after === null || compareText(id, after) > 0)
       .sort((a, b) => compareText(a.id, b.id))
@@ -108,6 +127,10 @@ function encodeRows(rows: readonly AgedRow[]): string {
     writeRow(writer, row, ageMs)
   }
   return Buffer.from(writer.done()).toString('base64')
+}
+
+export function joinRows(parts: readonly string[]): string {
+  return Buffer.concat(parts.map(part => Buffer.from(part, 'base64'))).toString('base64')
 }
 
 export function decodeRows(encoded: string): AgedRow[] {

@@ -1,6 +1,8 @@
-// How the set of voters follows the managers.
+// How the voters row follows the managers and their releases.
 import { ConflictError } from '../../base/errors.ts'
-import { type Voters, VOTERS_MAX, VOTERS_MIN } from './messages.ts'
+import { pick } from '../../base/prng.ts'
+import { EPOCH_POSITIONS, STARTS_MAX } from '../tables/log-order.ts'
+import { type Voters, VOTERS_MAX, VOTERS_MIN, type VotersRow } from './messages.ts'
 import type { AgreementParts, Electorate } from './parts.ts'
 import { majorityOf } from './round.ts'
 
@@ -29,4 +31,32 @@ export function checkRemaining(
     `without manager ${nameOf(leaving.node)}, the others would have no majority; first start or remove `
       + down.map(({ node }) => nameOf(node)).join(', '),
   )
+}
+
+type Starts = VotersRow['starts']
+
+/** The starts of the order for an entry that names these voters: see tables/log-order.ts. */
+export function nextStarts(parts: AgreementParts, { allowsPositions }: Electorate, position: number, voters: Voters,
+  beginsVoting = false): Starts {
+  const starts = parts.votersRow()?.starts
+  if (allowsPositions === false) return undefined
+  const isStart = starts === undefined ? allowsPositions === true && voters.length > 0 : beginsVoting
+  return isStart ? withStart(parts, position, position - 1) : starts
+}
+
+/**
+ * The row of a forced new cluster. The time only makes the later of two such clusters win if they know nothing of each
+ * other, and chance keeps their positions distinct.
+ * @param after the last position that stays valid; null: all do
+ */
+export function newEpoch(parts: AgreementParts, known: number, after: number | null): VotersRow {
+  const { electorate, random, rows } = parts
+  const position = Math.max(known + 2 * EPOCH_POSITIONS, Math.min(rows.latestStampMs * 1024, 2 ** 52))
+    + pick(random, EPOCH_POSITIONS / 4)
+  const isOrdered = electorate([]).allowsPositions !== false
+  return { position, voters: [], ...isOrdered && { starts: withStart(parts, position, after ?? position - 1) } }
+}
+
+function withStart({ rows, votersRow }: AgreementParts, position: number, after: number): Starts {
+  return [...votersRow()?.starts ?? [], { position, after, ms: rows.latestStampMs }].slice(-STARTS_MAX)
 }

@@ -11,8 +11,9 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  * 3. The third build of 0.1.0.
  * 4. 0.2.0: the options of a service are stored as fields.
  * 5. More than 8 networks for a service, and permitted addresses.
+ * 6. The managers' rows carry their position in the log.
  */
-export const FEATURE_LEVEL = 5
+export const FEATURE_LEVEL = 6
 
 /** The levels of the earlier releases at which a cluster can be held. */
 export const HOLD_LEVELS = [3, 4] as const
@@ -53,6 +54,10 @@ export const FEATURES = {
   manyNetworks: 5,
   /** Source addresses that a task may use besides its own. */
   permittedAddresses: 5,
+  /** See tables/log-order.ts. */
+  positions: 6,
+  /** A manager proposes the entries of others. */
+  forwarding: 6,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -4,7 +4,7 @@
 import { sign, verify } from 'node:crypto'
 import { putLast } from '../../base/lru.ts'
 import { signedOctets } from '../tables/row-codec.ts'
-import { NO_OCTETS, type Row } from '../tables/rows.ts'
+import { isAgreed, MARK_BYTES, markOf, NO_OCTETS, type Row } from '../tables/rows.ts'
 import { BACKDATE_MS } from './ca.ts'
 import {
   CERTIFICATE_OCTETS_MAX, ED25519_SIGNATURE_OCTETS, readNodeCertificate, validityFault,
@@ -12,7 +12,8 @@ import {
 } from './certificates.ts'
 import type { Identity } from './identity.ts'
 
-export type UnprovenRow = Omit<Row, 'proof'>
+/** Its proof is at most a mark. */
+export type UnprovenRow = Omit<Row, 'proof'> & Partial<Pick<Row, 'proof'>>
 
 export type RowFault =
   | CertificateFault
@@ -26,6 +27,8 @@ export type Trust = Readonly<{
   removedAtMs: (nodeId: string) => number | null
   /** When the demotion of `nodeId` was confirmed; null: it is not demoted, or is still handing over. */
   retiredAtMs: (nodeId: string) => number | null
+  /** The position of the row that records that removal or confirmation; -1 if it has none. */
+  positionOf: (nodeId: string, end: 'removed' | 'retired') => number
   verified: Map<string, NodeCertificate>
 }>
 
@@ -35,13 +38,13 @@ const PROOF_HEADER_OCTETS = 3
 
 export function makeTrust(
   authority: AuthorityCertificate, removedAtMs: (nodeId: string) => number | null,
-  retiredAtMs: Trust['retiredAtMs'] = () => null,
+  retiredAtMs: Trust['retiredAtMs'] = () => null, positionOf: Trust['positionOf'] = () => -1,
 ): Trust {
-  return { authority, removedAtMs, retiredAtMs, verified: new Map() }
+  return { authority, removedAtMs, retiredAtMs, positionOf, verified: new Map() }
 }
 
 /**
- * The proof of a row that this node writes: one octet of version, two for the certificate's
+ * The proof of a row that this node writes, after any mark: one octet of version, two for the certificate's
  * length, the certificate, 64 octets of signature; 549 at most.
  */
 export function signRow(
@@ -50,13 +53,13 @@ export function signRow(
   const header = Buffer.alloc(PROOF_HEADER_OCTETS)
   header.writeUInt8(PROOF_VERSION)
   header.writeUInt16BE(certificate.octets.length, 1)
-  const signature = sign(null, signedOctets({ ...row, proof: NO_OCTETS }), privateKey)
+  const signature = sign(null, signedOctets({ proof: NO_OCTETS, ...row }), privateKey)
   return Buffer.concat([header, certificate.octets, signature])
 }
 
 /**
  * Whether a manager wrote this row. Its certificate must have been valid when the row was stamped,
- * not now: specs outlive certificates.
+ * not now: specs outlive certificates. For an agreed row, its position counts instead of its stamp.
  * @returns null, or why not
  */
 export function verifyRow(trust: Trust, row: Row): RowFault | null {
@@ -65,7 +68,7 @@ export function verifyRow(trust: Trust, row: Row): RowFault | null {
 
 /** Whose proof a row has that was verified before, or null where it has none. */
 export function signerOf(trust: Trust, row: Row): NodeCertificate | null {
-  const proof = splitProof(row.proof)
+  const proof = splitProof(row)
   if (typeof proof === 'string') return null
   const signer = verifiedCertificate(trust, proof.certificate)
   return typeof signer === 'string' ? null : signer
@@ -84,37 +87,41 @@ export function checkOwner(trust: Trust, row: Row, needsProof = false): RowFault
   const isOwn = owner === row.stamp.node
   if (needsProof || row.proof.length > 0) return proofFault(trust, row, isOwn)
   if (!isOwn) return 'wrong-owner'
-  return isRemoved(trust, owner, row.stamp.ms) ? 'removed-member' : null
+  return isRemoved(trust, owner, row) ? 'removed-member' : null
 }
 
 function proofFault(trust: Trust, row: Row, mayBeWorker: boolean): RowFault | null {
-  const proof = splitProof(row.proof)
+  const proof = splitProof(row)
   if (typeof proof === 'string') return proof
   const signer = verifiedCertificate(trust, proof.certificate)
   if (typeof signer === 'string') return signer
-  if (!mayBeWorker && !isManagerAt(trust, signer, row.stamp.ms)) return 'not-a-manager'
+  if (!mayBeWorker && !wasManager(trust, signer, row)) return 'not-a-manager'
   if (signer.nodeId !== row.stamp.node) return 'wrong-signer'
-  const fault = validityFault(signer, row.stamp.ms)
+  const fault = isAgreed(row) ? null : validityFault(signer, row.stamp.ms)
   if (fault !== null) return fault
-  if (isRemoved(trust, signer.nodeId, row.stamp.ms)) return 'removed-member'
+  if (isRemoved(trust, signer.nodeId, row)) return 'removed-member'
   const isSigned = verify(null, signedOctets(row), signer.publicKey, proof.signature)
   return isSigned ? null : 'wrong-signature'
 }
 
 /** A certificate from after a demotion shows a new promotion, whose row may itself be signed with it. */
-function isManagerAt(trust: Trust, { nodeId, notBeforeMs, role }: NodeCertificate, atMs: number): boolean {
-  const retiredAtMs = trust.retiredAtMs(nodeId) ?? Infinity
-  return role === 'manager' && (atMs < retiredAtMs || notBeforeMs + BACKDATE_MS > retiredAtMs)
+function wasManager(trust: Trust, { nodeId, notBeforeMs, role }: NodeCertificate, row: Row): boolean {
+  const retiredAtMs = trust.retiredAtMs(nodeId)
+  return role === 'manager' && (retiredAtMs === null || notBeforeMs + BACKDATE_MS > retiredAtMs
+    || !isAfter(row, retiredAtMs, trust.positionOf(nodeId, 'retired')))
 }
 
-function isRemoved(trust: Trust, nodeId: string, atMs: number): boolean {
+function isRemoved(trust: Trust, nodeId: string, row: Row): boolean {
   const removedAtMs = trust.removedAtMs(nodeId)
-  return removedAtMs !== null && atMs >= removedAtMs
+  return removedAtMs !== null && isAfter(row, removedAtMs, trust.positionOf(nodeId, 'removed'))
 }
 
-function splitProof(
-  proof: Uint8Array,
-): { certificate: Uint8Array; signature: Uint8Array } | 'no-proof' | 'damaged-proof' {
+function isAfter(row: Row, endMs: number, endPosition: number): boolean {
+  return (markOf(row)?.position ?? -1) > endPosition || (!isAgreed(row) && row.stamp.ms >= endMs)
+}
+
+function splitProof(row: Row): { certificate: Uint8Array; signature: Uint8Array } | 'no-proof' | 'damaged-proof' {
+  const proof = row.proof.subarray(markOf(row) === null ? 0 : MARK_BYTES)
   if (proof.length === 0) return 'no-proof'
   if (proof.length < PROOF_HEADER_OCTETS || proof[0] !== PROOF_VERSION) return 'damaged-proof'
   const lengthOctets = proof[1]! * 256 + proof[2]!

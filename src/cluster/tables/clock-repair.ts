@@ -4,7 +4,7 @@
 import type { Entry } from './merkle-tree.ts'
 import type { OwnRows } from './own-rows.ts'
 import type { Parts } from './parts.ts'
-import { compareStamps } from './rows.ts'
+import { compareStamps, isAgreed } from './rows.ts'
 
 export function repairClock(parts: Parts, own: OwnRows): void {
   const { agreedMs, clock, horizonMs, node, nowMs, peerClocks, replica, replicated, stale } = parts
@@ -19,7 +19,7 @@ export function repairClock(parts: Parts, own: OwnRows): void {
       if (stamp.ms <= horizonMs) {
         clock.observe(stamp)
         if (!owned) replica.newestUnownedMs = Math.max(replica.newestUnownedMs, stamp.ms)
-      } else if (!owned) future.push(entry)
+      } else if (!owned && !isAgreed(entry.row)) future.push(entry)
     }
   }
   future.sort((a, b) => compareStamps(a.row.stamp, b.row.stamp))

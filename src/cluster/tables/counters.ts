@@ -4,7 +4,7 @@ import { zeroCounters } from '../swim/context.ts'
 const NAMES = [
   'messagesIn', 'messagesOut', 'octetsIn', 'octetsOut', 'malformed', 'misdirected', 'replayed',
   'accepted', 'known', 'unknownTable', 'notOwner', 'oldEpoch', 'ownerGone', 'expiredTombstone', 'refusedByCheck',
-  'overtaken', 'twin', 'rowsFull', 'ownerFull', 'quarantined', 'quarantineFull',
+  'notAgreed', 'overtaken', 'twin', 'rowsFull', 'ownerFull', 'quarantined', 'quarantineFull',
   'newsDropped', 'exchanges', 'throttled', 'bulkRefused', 'crowded',
   'tombstonesPurged', 'tombstonesCut', 'staleDropped', 'epochRaises', 'restampsFull', 'clockSteps',
 ] as const

@@ -1,5 +1,6 @@
 // What goes into the tables and what comes out of them.
 import type { Random32 } from '../../base/prng.ts'
+import type { OrderOptions } from './log-order.ts'
 import type { AgedRow } from './row-codec.ts'
 import type { Row } from './rows.ts'
 
@@ -24,7 +25,13 @@ export type Peer = Readonly<{
 }>
 
 /** `value` null deletes; deleting what is not there does nothing. */
-export type Write = Readonly<{ table: string; key: string; value: Uint8Array | null }>
+export type Write = Readonly<{
+  table: string
+  key: string
+  value: Uint8Array | null
+  /** It repeats a stored row, which may be a tombstone or in the table `epochs`. */
+  isRewrite?: true
+}>
 
 export type TablesEvent =
   /** First of all, once: the own boot epoch is announced, own rows of earlier boots are dropped or kept. */
@@ -74,6 +81,8 @@ export type ReplicaMeta = Readonly<{
   replicatedMs?: number | undefined
   /** ids of the other nodes whose rows were shown */
   present?: readonly string[] | undefined
+  /** Some rows carry positions. */
+  hasMarks?: boolean | undefined
 }>
 
 export type Restored = Readonly<{ meta: ReplicaMeta; rows: Iterable<StoredRow> }>
@@ -111,6 +120,8 @@ export type TablesEffect =
 export type Notice =
   /** Back after more than AWAY_MAX_MS: so many rows are dropped unless another node still has them. */
   | Readonly<{ what: 'stale'; awayMs: number; rows: number }>
+  /** These rows were not agreed, or are of a deposed manager. They are replaced by what the other nodes have. */
+  | Readonly<{ what: 'void'; rows: number; keys: readonly string[] }>
   /** Somebody has taken this node out of the cluster. */
   | Readonly<{ what: 'removed'; by: string }>
   /** Rows of this node came that it never wrote: another node runs with its id. */
@@ -133,7 +144,9 @@ export type TablesOptions = Readonly<{
   wallMs: () => number
   /** null accepts a row that came from elsewhere, a text says why not */
   check?: (row: Row) => string | null
-  /** the proof of a row that is about to be written here */
+  /** Absent: no row carries a position. */
+  order?: OrderOptions | undefined
+  /** the rest of the proof of a row that is about to be written here, which has only its mark so far */
   prove?: (row: Row) => Uint8Array
   restored?: Restored
   /** False while this node lacks rows that it once had, or has never had. Default: true. */

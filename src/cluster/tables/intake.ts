@@ -9,7 +9,7 @@ import type { Parts } from './parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { RESTARTS_TABLE } from './restarts.ts'
 import type { AgedRow } from './row-codec.ts'
-import { compareRows, ownerOfKey, type Row } from './rows.ts'
+import { compareRows, isAgreed, ownerOfKey, type Row } from './rows.ts'
 
 /** Ages that differ by less are the same: they travel in whole seconds. */
 const RENEW_MIN_MS = 1_000
@@ -17,7 +17,7 @@ const RENEW_MIN_MS = 1_000
 /** What became of a row: taken, not new, or a counter's name that says why not. */
 type Verdict = 'accepted' | keyof Pick<TablesCounters,
   'known' | 'malformed' | 'unknownTable' | 'notOwner' | 'oldEpoch' | 'ownerGone' | 'expiredTombstone'
-  | 'refusedByCheck' | 'overtaken' | 'twin' | 'rowsFull' | 'ownerFull' | 'quarantined'
+  | 'refusedByCheck' | 'notAgreed' | 'overtaken' | 'twin' | 'rowsFull' | 'ownerFull' | 'quarantined'
   | 'quarantineFull'>
 
 export class Intake {
@@ -43,6 +43,7 @@ export class Intake {
     const table = replica.table(row.table)
     if (table === undefined) return 'unknownTable'
     if ((row.value?.length ?? 0) > table.valueOctetsMax) return 'malformed'
+    if (this.#parts.order.isVoid(row)) return 'notAgreed'
     if (table.owned) {
       const refused = this.#judgeOwner(row)
       if (refused === 'oldEpoch' && this.#own.isBehind(row) && !this.#isForbidden(row)) {
@@ -54,9 +55,7 @@ export class Intake {
     const order = entry === undefined ? 1 : compareVersions(row, entry.row)
     if (order === 0) stale.confirm(entry!, runMs)
     if (order === 0 && isDead(row)) this.#renew(entry!, ageMs)
-    // See clock-repair.ts.
-    const isOutdated = order < 0 && stale.has(entry!) && entry!.row.stamp.ms > this.#parts.horizonMs
-    if (order <= 0 && !isOutdated) return 'known'
+    if (order === 0 || (order < 0 && !this.#yields(entry!))) return 'known'
     if (replica.largeOctets + replica.growth(row) > 2 * LARGE_TOTAL_OCTETS_MAX) return 'rowsFull'
     const isExpired = isDead(row) && ageMs >= TOMBSTONE_MS
     if (isExpired && entry === undefined && !this.#membership.isMissingAny()) {
@@ -64,6 +63,13 @@ export class Intake {
     }
     return this.#judgeContent({ row, ageMs }, table.owned && ownerOfKey(row.key) === node)
       ?? (entry === undefined ? this.#judgeRoom(row, table.owned) : null) ?? 'accepted'
+  }
+
+  /** Whether any valid row replaces this one: see log-order.ts and clock-repair.ts. */
+  #yields(entry: Entry): boolean {
+    const { horizonMs, order, stale } = this.#parts
+    const { row } = entry
+    return order.isVoid(row) || (stale.has(entry) && row.stamp.ms > horizonMs && !isAgreed(row))
   }
 
   /** Only the owner writes, in its current boot; only `check` can allow others to end it. */
@@ -92,7 +98,7 @@ export class Intake {
     if (this.#isForbidden(row)) return 'refusedByCheck'
     const met = isOwn ? this.#own.meet(row) : 'accepted'
     if (met !== 'accepted') return met
-    if (row.stamp.ms <= horizonMs) return null
+    if (row.stamp.ms <= horizonMs || isAgreed(row)) return null
     return held.quarantine(aged, nowMs) ? 'quarantined' : 'quarantineFull'
   }
 
@@ -123,8 +129,8 @@ export class Intake {
   }
 
   #merge({ row, ageMs }: AgedRow): void {
-    const { clock, held, node, replica, runMs } = this.#parts
-    clock.observe(row.stamp)
+    const { held, node, replica, runMs } = this.#parts
+    this.#parts.observe(row)
     if (row.table === EPOCHS_TABLE && ownerOfKey(row.key) === node) this.#own.end(row)
     const before = row.table === EPOCHS_TABLE ? this.#membership.epochOf(row) : null
     const entry = replica.put(row, bornRunMs(runMs, ageMs), this.#parts)

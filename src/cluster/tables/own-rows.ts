@@ -10,7 +10,10 @@ import type { Parts } from './parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { RESTARTS_TABLE } from './restarts.ts'
 import { isKey } from './row-codec.ts'
-import { compareRows, EPOCH_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row, VALUE_OCTETS_MAX } from './rows.ts'
+import {
+  compareRows, compareStamps, COUNTER_MAX, encodeMark, EPOCH_MAX, isAgreed, type Mark, NO_OCTETS, ownerOfKey,
+  PROOF_OCTETS_MAX, type Row, VALUE_OCTETS_MAX,
+} from './rows.ts'
 
 /** How often an earlier boot is overtaken; then somebody else must be running with our id. */
 const EPOCH_RAISES_MAX = 16
@@ -83,17 +86,19 @@ export class OwnRows {
     for (const row of this.stamp(writes)) this.#store(row)
   }
 
-  /** The rows that write() would store. @throws as write() */
-  stamp(writes: readonly Write[]): Row[] {
+  /** The rows that write() would store. @param agreedAt the position of their entry @throws as write() */
+  stamp(writes: readonly Write[], agreedAt?: number): Row[] {
     if (this.#hasLeft) throw new ConflictError('this node has left the cluster; run `tapmesh join` first')
     for (const write of writes) this.#check(write)
     this.#checkRoom(writes)
     this.#checkLarge(writes)
     const written = new Set<string>()
-    return writes.flatMap(({ table, key, value }) => {
+    const markOf = this.#parts.order.marksOf(writes, agreedAt)
+    return writes.flatMap(write => {
+      const { table, key, value } = write
       if (value !== null) written.add(`${table}/${key}`)
       const exists = written.has(`${table}/${key}`) || (this.#parts.replica.get(table, key)?.row.value ?? null) !== null
-      return exists ? this.#stamped(table, key, value) : []
+      return exists || write.isRewrite === true ? this.#stamped(write, markOf(write)) : []
     })
   }
 
@@ -215,15 +220,23 @@ export class OwnRows {
   }
 
   #put(table: string, key: string, value: Uint8Array | null): void {
-    this.#store(this.#stamped(table, key, value))
+    const write = { table, key, value }
+    this.#store(this.#stamped(write, this.#parts.order.marksOf([write])(write)))
   }
 
-  #stamped(table: string, key: string, value: Uint8Array | null): Row {
-    const { agreedMs, clock, epoch, node, options } = this.#parts
-    const stamp = { ...clock.next(agreedMs), node, epoch }
+  #stamped({ table, key, value }: Write, mark: Mark | null): Row {
+    const { agreedMs, clock, epoch, node, options, replica } = this.#parts
+    let stamp = { ...clock.next(agreedMs), node, epoch }
+    // The clock does not follow an agreed row from the future, but the stamps of one key keep their order.
+    const before = replica.get(table, key)?.row
+    if (before !== undefined && isAgreed(before) && compareStamps(before.stamp, stamp) >= 0) {
+      const { counter, ms } = before.stamp
+      stamp = { ...stamp, ms: ms + Number(counter === COUNTER_MAX), counter: (counter + 1) & COUNTER_MAX }
+    }
     const octets = value === null ? null : Uint8Array.from(value)
-    const bare = { table, key, value: octets, proof: NO_OCTETS, stamp }
-    const proof = options.prove?.(bare) ?? NO_OCTETS
+    const bare = { table, key, value: octets, proof: mark === null ? NO_OCTETS : encodeMark(mark), stamp }
+    const rest = options.prove?.(bare) ?? NO_OCTETS
+    const proof = mark === null ? rest : Buffer.concat([bare.proof, rest])
     if (proof.length > PROOF_OCTETS_MAX) {
       throw new LimitError(`proof is too large: ${proof.length} bytes (maximum ${PROOF_OCTETS_MAX})`)
     }
@@ -239,7 +252,8 @@ export class OwnRows {
     this.#written.push(row)
   }
 
-  #check({ table, key, value }: Write): void {
+  #check({ isRewrite, table, key, value }: Write): void {
+    if (isRewrite === true) return
     const { node, replica } = this.#parts
     const spec = replica.table(table)
     if (spec === undefined || table === EPOCHS_TABLE) {

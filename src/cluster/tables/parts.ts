@@ -5,10 +5,11 @@ import { makeCounters, type TablesCounters } from './counters.ts'
 import type { Notice, TablesEffect, TablesOptions } from './events.ts'
 import { Held } from './held.ts'
 import { HybridClock } from './hlc.ts'
+import { LogOrder } from './log-order.ts'
 import { PeerClocks } from './peer-clocks.ts'
 import { Replica } from './replica.ts'
 import { ReplicatedMark } from './replicated-mark.ts'
-import type { Row } from './rows.ts'
+import { isAgreed, type Row } from './rows.ts'
 import { StaleRows } from './stale-rows.ts'
 import { Timers } from './timers.ts'
 
@@ -22,6 +23,7 @@ export class Parts {
   readonly node: string
   readonly random: Random32
   readonly counters: TablesCounters = makeCounters()
+  readonly order: LogOrder
   readonly replica: Replica
   readonly held = new Held()
   readonly timers = new Timers()
@@ -52,7 +54,8 @@ export class Parts {
     this.wallMs = options.wallMs()
     const meta = options.restored?.meta
     this.#earlierRunMs = meta?.runMs ?? 0
-    this.replica = new Replica(options.node, options.tables, this.runMs)
+    this.order = new LogOrder(options.order)
+    this.replica = new Replica(options.node, options.tables, this.runMs, this.order)
     this.stale = new StaleRows(this.replica, this.counters)
     this.replicated = new ReplicatedMark(meta?.replicatedMs ?? 0)
     this.clock = new HybridClock({ ms: meta?.hlcMs ?? 0, counter: meta?.hlcCounter ?? 0 })
@@ -60,7 +63,7 @@ export class Parts {
     this.away = new Away(nowMs, (meta?.awayMs ?? 0) + this.downMs, meta?.contactMs ?? 0)
     for (const stored of options.restored?.rows ?? []) {
       this.replica.restore(stored, this)
-      this.clock.observe(stored.row.stamp)
+      this.observe(stored.row)
     }
   }
 
@@ -86,6 +89,11 @@ export class Parts {
   /** Later stamps are in the future. If all clocks are set back together, the cluster's stamps go on from where they are. */
   get horizonMs(): number {
     return Math.max(this.agreedMs, this.replicated.ms) + FUTURE_MAX_MS
+  }
+
+  /** Later stamps of this node follow the row's. An agreed row may be from the future, and must not drag the clock there. */
+  observe(row: Row): void {
+    if (!isAgreed(row) || row.stamp.ms <= this.horizonMs) this.clock.observe(row.stamp)
   }
 
   /** The end of a wait for another node that begins now. @param waitMs at the default speed of failure detection */

@@ -3,9 +3,10 @@
 import { TOMBSTONE_MS } from './away.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE, isDead } from './epochs.ts'
 import type { Change, StoredRow, TableSpec, Write } from './events.ts'
+import type { LogOrder } from './log-order.ts'
 import { type Entry, MerkleTree, makeEntry } from './merkle-tree.ts'
 import { type Owner, Owners } from './owners.ts'
-import { LARGE_VALUE_OCTETS_MAX, largeOctetsOf, ownerOfKey, type Row, VALUE_OCTETS_MAX } from './rows.ts'
+import { LARGE_VALUE_OCTETS_MAX, largeOctetsOf, markOf, ownerOfKey, type Row, VALUE_OCTETS_MAX } from './rows.ts'
 import { Tombstones } from './tombstones.ts'
 
 /** Rows of all tables together, tombstones included. */
@@ -37,9 +38,12 @@ export class Replica {
   readonly #dirty = new Map<string, Entry>()
   #rows = 0
   #largeOctets = 0
+  #marked = 0
+  readonly #order: LogOrder | undefined
 
-  constructor(self: string, specs: readonly TableSpec[], runMs: number) {
+  constructor(self: string, specs: readonly TableSpec[], runMs: number, order?: LogOrder) {
     this.#self = self
+    this.#order = order
     this.dead = new Tombstones(runMs)
     for (const { allowsLarge, name, owned } of [...specs, { name: EPOCHS_TABLE, owned: true }]) {
       const valueOctetsMax = allowsLarge === true ? LARGE_VALUE_OCTETS_MAX : VALUE_OCTETS_MAX
@@ -55,6 +59,11 @@ export class Replica {
   /** Of all large rows together. */
   get largeOctets(): number {
     return this.#largeOctets
+  }
+
+  /** How many rows carry a position. */
+  get marked(): number {
+    return this.#marked
   }
 
   /** By how much this value would change `largeOctets`. */
@@ -89,6 +98,8 @@ export class Replica {
     const table = this.#tables.get(row.table)!
     let entry = table.tree.get(row.key)
     this.#largeOctets += largeOctetsOf(row.value) - largeOctetsOf(entry?.row.value)
+    this.#marked += Number(markOf(row) !== null) - Number(entry !== undefined && markOf(entry.row) !== null)
+    this.#order?.note(row)
     if (entry === undefined) {
       this.#makeRoom(row)
       entry = makeEntry(row, bornRunMs)
@@ -135,6 +146,7 @@ export class Replica {
     this.#tables.get(row.table)!.tree.delete(entry)
     this.#rows -= 1
     this.#largeOctets -= largeOctetsOf(row.value)
+    this.#marked -= Number(markOf(row) !== null)
     this.#touch(entry)
     this.dead.delete(entry)
     const owner = this.ownerOf(row)

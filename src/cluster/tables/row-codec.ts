@@ -3,7 +3,8 @@
 import type { OctetReader } from './octets.ts'
 import { OctetWriter } from './octets.ts'
 import {
-  isNodeId, KEY_OCTETS_MAX, LARGE_VALUE_OCTETS_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row,
+  isNodeId, KEY_OCTETS_MAX, LARGE_VALUE_OCTETS_MAX, MARK_BYTES, markOf, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX,
+  type Row,
 } from './rows.ts'
 
 /** Always set, so that a row never begins with the octet that ends a list of rows. */
@@ -56,7 +57,7 @@ export function isKey(key: string): boolean {
   if (key === '' || key.length > KEY_OCTETS_MAX || /[\u0000-\u001f\u007f]/.test(key)) return false
   return key.isWellFormed() && Buffer.byteLength(key) <= KEY_OCTETS_MAX
 }
-/** What a proof is about: everything in the row but the proof. The same octets on every node. */
+/** What a proof is about: everything in the row but the proof, and its mark. The same octets on every node. */
 export function signedOctets(row: Row): Uint8Array {
   const { table, key, value, stamp } = row
   const writer = new OctetWriter(512)
@@ -69,5 +70,6 @@ export function signedOctets(row: Row): Uint8Array {
   writer.u32(stamp.epoch)
   writer.u8(value === null ? 0 : 1)
   writer.octets(value ?? NO_OCTETS)
+  if (markOf(row) !== null) writer.raw(row.proof.subarray(0, MARK_BYTES))
   return writer.done()
 }

@@ -25,6 +25,30 @@ export type Row = Readonly<{
   stamp: Stamp
 }>
 
+/** A row's place in the managers' log: see log-order.ts. It is the start of the proof, so the signature covers it. */
+export type Mark = Readonly<{ position: number; isAgreed: boolean }>
+
+//   u8 2 | u8 1 if agreed, else 0 | u64 position
+const MARKED = 2
+export const MARK_BYTES = 10
+
+export function markOf({ proof }: Partial<Pick<Row, 'proof'>>): Mark | null {
+  if (proof?.[0] !== MARKED || proof.length < MARK_BYTES) return null
+  return { position: proof.subarray(2, MARK_BYTES).reduce((sum, byte) => sum * 256 + byte), isAgreed: proof[1] === 1 }
+}
+
+export function encodeMark({ isAgreed, position }: Mark): Uint8Array {
+  const bytes = Buffer.alloc(MARK_BYTES, MARKED)
+  bytes[1] = Number(isAgreed)
+  bytes.writeBigUInt64BE(BigInt(position), 2)
+  return bytes
+}
+
+/** No clock decides whether such a row is valid. */
+export function isAgreed(row: Row): boolean {
+  return markOf(row)?.isAgreed === true
+}
+
 export const KEY_OCTETS_MAX = 255
 export const VALUE_OCTETS_MAX = 4096
 /** In tables that allow large rows. Older releases cannot read a message or a store that contains one. */
@@ -65,11 +89,13 @@ export function compareStamps(a: Stamp, b: Stamp): number {
 }
 
 /**
- * The total order of two rows of one key: above 0 when `a` wins. A stamp should never come twice;
- * if it does, the values decide, then the tombstone, then the proof, so that all nodes still agree.
+ * The total order of two rows of one key: above 0 when `a` wins. Positions decide if both have one, then stamps. A stamp
+ * should never come twice; if it does, the values decide, then the tombstone and the proof, so that all nodes agree.
  */
 export function compareRows(a: Row, b: Row): number {
-  return compareStamps(a.stamp, b.stamp)
+  const [first, second] = [markOf(a), markOf(b)]
+  return (first !== null && second !== null ? first.position - second.position : 0)
+    || compareStamps(a.stamp, b.stamp)
     || Buffer.compare(a.value ?? NO_OCTETS, b.value ?? NO_OCTETS)
     || Number(a.value === null) - Number(b.value === null)
     || Buffer.compare(a.proof, b.proof)

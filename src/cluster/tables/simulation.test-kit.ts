@@ -7,6 +7,7 @@ import type { Contact } from '../mesh/contact.ts'
 import { TABLES_MESSAGE } from './codec.ts'
 import type { Change, Peer, Persist, ReplicaMeta, StoredRow, TableSpec, TablesEffect, TablesEvent }
   from './events.ts'
+import type { TablesOptions } from './events.ts'
 import { rowId } from './replica.ts'
 import type { Row } from './rows.ts'
 import { Tables } from './tables.ts'
@@ -84,6 +85,8 @@ export class World {
   readonly #cuts = new Set<number>()
   readonly #tables: readonly TableSpec[]
 
+  order: TablesOptions['order']
+
   constructor(seed: number, count: number, network: NetworkSpec = QUIET_NETWORK,
     tables: readonly TableSpec[] = TABLE_SPECS, time = new FakeClock()) {
     this.#tables = tables
@@ -133,7 +136,7 @@ export class World {
     const { meta, rows } = node.disk
     node.tables = new Tables({
       name: node.name, node: node.id, epoch: node.epoch, tables: this.#tables,
-      random: makeRandom(this.random()), wallMs: () => this.wallMs(node), keepsRows: this.keepsRows,
+      random: makeRandom(this.random()), wallMs: () => this.wallMs(node), keepsRows: this.keepsRows, order: this.order,
       ...(meta === null ? {} : { restored: { meta, rows: [...rows.values()] } }),
     }, this.nowMs)
     this.step(node, { type: 'start' })

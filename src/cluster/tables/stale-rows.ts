@@ -39,9 +39,9 @@ export class StaleRows {
     for (const entry of this.#rows.keys()) this.confirm(entry, runMs)
   }
 
-  drop(isSettled: (table: string) => boolean): void {
+  drop(isSettled: (table: string, row: Row) => boolean): void {
     for (const [entry, row] of this.#rows) {
-      if (!isSettled(row.table)) continue
+      if (!isSettled(row.table, row)) continue
       this.#rows.delete(entry)
       if (entry.row !== row || this.#replica.get(row.table, row.key) !== entry) continue
       this.#replica.drop(entry)

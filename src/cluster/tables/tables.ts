@@ -12,6 +12,7 @@ import { isDead } from './epochs.ts'
 import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions, Write } from './events.ts'
 import { Gossiper } from './gossip.ts'
 import { Intake } from './intake.ts'
+import type { LogOrder } from './log-order.ts'
 import { Mailbox } from './mailbox.ts'
 import { Membership } from './membership.ts'
 import type { Entry } from './merkle-tree.ts'
@@ -19,7 +20,7 @@ import { OwnRows } from './own-rows.ts'
 import { Parts } from './parts.ts'
 import { Post } from './post.ts'
 import type { AgedRow } from './row-codec.ts'
-import { ownerOfKey, type Row } from './rows.ts'
+import { isAgreed, ownerOfKey, type Row } from './rows.ts'
 
 /** Between two looks for graces that are over and tombstones that may go. */
 const UPKEEP_MS = 10_000
@@ -29,6 +30,7 @@ const PERSIST_MS = 50
 const MARK_MS = 10 * 60_000
 /** Tombstones are kept while a member is missing, but not more than this. */
 const TOMBSTONES_MAX = 65_536
+const VOID_KEYS_LOGGED = 20
 
 /** How often peers are asked whether they have this node's announcement of a restart. */
 const INFORM_MS = 100
@@ -71,6 +73,8 @@ export class Tables {
   /** As the membership last reported them. */
   #peers: readonly Peer[] = []
   #hadLargeRows = false
+  /** Some of the stale rows are void. */
+  #hasVoidRows = false
   /** Saved until the stale rows are gone, so that a start after a crash finds them again. */
   #absence: Readonly<{ awayMs: number; contactMs: number }> | null = null
 
@@ -86,7 +90,7 @@ export class Tables {
     this.#post = new Post({
       name: options.name, epoch: () => parts.epoch, wallMs: options.wallMs,
       isSteady: () => parts.away.isSteady(parts.nowMs) && parts.runMs >= TOMBSTONE_MS,
-      isComplete: () => this.#absence === null && options.isComplete?.() !== false,
+      isComplete: () => this.#absence === null && !this.#hasVoidRows && options.isComplete?.() !== false,
     }, counters)
     this.#gossiper = new Gossiper(this.#post, timers, random)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
@@ -111,6 +115,8 @@ export class Tables {
     parts.setNow(nowMs)
     this.#handle(event)
     this.#runTimers()
+    if (parts.order.takeChange()) this.#findVoidRows()
+    this.#hasVoidRows &&= !parts.stale.isEmpty
     if (this.#hadLargeRows !== this.hasLargeRows) this.#setPeers(this.#peers)
     return this.#effects(this.#tellOwn())
   }
@@ -146,16 +152,30 @@ export class Tables {
     return this.#parts.ageMs(row)
   }
 
-  /** The rows for these writes, to be stored later by an `agreed` event. @throws as step() does for a write */
-  stamp(nowMs: number, writes: readonly Write[]): Row[] {
+  /** The rows of the entry at this position, to be stored later by an `agreed` event. @throws as step() does for a write */
+  stamp(nowMs: number, writes: readonly Write[], position?: number): Row[] {
     this.#parts.setNow(nowMs)
-    return this.#own.stamp(writes)
+    return this.#own.stamp(writes, position)
+  }
+
+  get order(): Pick<LogOrder, 'isOrderRow' | 'isVoid' | 'newest'> {
+    return this.#parts.order
+  }
+
+  get hasMarkedRows(): boolean {
+    return this.#parts.replica.marked > 0
+  }
+
+  /** No row that this node has seen, and that needs a majority, has a later stamp. */
+  latestStampMs(nowMs: number): number {
+    this.#parts.setNow(nowMs)
+    return Math.floor(Math.max(this.#parts.agreedMs, this.#parts.clock.last.ms))
   }
 
   /** Whether a row would be held back, because its stamp is in the future. */
   isEarly(nowMs: number, row: Row): boolean {
     this.#parts.setNow(nowMs)
-    return row.stamp.ms > this.#parts.horizonMs
+    return row.stamp.ms > this.#parts.horizonMs && !isAgreed(row)
   }
 
   /** See stale-rows.ts. */
@@ -251,7 +271,9 @@ export class Tables {
       case 'ask':
         for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
         return
-      case 'trust': return this.#parts.stale.confirmAll(this.#parts.runMs)
+      case 'trust':
+        this.#parts.stale.drop((_, row) => this.#parts.order.isVoid(row))
+        return this.#parts.stale.confirmAll(this.#parts.runMs)
       case 'settle': return this.#parts.stale.drop(() => true)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
@@ -395,6 +417,25 @@ export class Tables {
     this.#parts.notice({ what: 'stale', awayMs, rows: entries.length })
   }
 
+  /** They stay visible until a peer has sent the valid rows: a service that is missing meanwhile would lose its tasks. */
+  #findVoidRows(): void {
+    const { order, replica, stale } = this.#parts
+    const found: Entry[] = []
+    for (const { tree } of replica.tables()) {
+      for (const entry of tree.entries()) {
+        if (order.isOrderRow(entry.row)) continue
+        if (!order.isVoid(entry.row)) order.note(entry.row)
+        else if (!stale.has(entry)) found.push(entry)
+      }
+    }
+    if (found.length === 0) return
+    for (const entry of found) stale.add(entry)
+    this.#hasVoidRows = true
+    this.#digests.hurry()
+    this.#parts.notice({ what: 'void', rows: found.length,
+      keys: found.slice(0, VOID_KEYS_LOGGED).map(({ row }) => `${row.table}/${row.key}`) })
+  }
+
   /** @returns whether this step has written rows */
   #tellOwn(): boolean {
     const written = this.#own.take()
@@ -434,6 +475,7 @@ export class Tables {
       meta: {
         epoch, hlcMs: ms, hlcCounter: counter, runMs, wallMs,
         awayMs: away.awayMs(nowMs), contactMs: away.contactMs, ...this.#absence, replicatedMs: replicated.ms,
+        ...this.hasMarkedRows && { hasMarks: true },
         ...this.#parts.options.keepsRows === true && { present: this.#membership.present() },
       },
     }

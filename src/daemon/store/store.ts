@@ -23,7 +23,8 @@ const CLUSTER_DB: DatabaseKind = {
   applicationId: 0x544d5348, // "TMSH"
   // Format 2: it holds services or policies of feature level 4. An older daemon would take them for removed.
   // Format 3: the same for level 5.
-  formatMax: 3,
+  // Format 4: it holds rows with positions, which an older daemon can neither verify nor order.
+  formatMax: 4,
   schema: `
     CREATE TABLE rows (
       name TEXT NOT NULL, key TEXT NOT NULL, row BLOB NOT NULL, born_run_ms REAL NOT NULL,
@@ -41,6 +42,8 @@ const FORMAT_OF = new Map<string, (value: Uint8Array) => number>([
   [TABLE_POLICY, value => isFqdnPolicy(value) ? 2 : 1],
 ])
 
+const MARKS_FORMAT = 4
+
 const EPOCH_PIECE = 'boot-epoch'
 const REPLICA_PIECE = 'replica'
 const VOTES_PIECE = 'votes'
@@ -55,6 +58,7 @@ const replicaMeta = z.object({
   contactMs: z.number().min(0),
   replicatedMs: z.number().min(0).optional(),
   present: z.array(z.string()).optional(),
+  hasMarks: z.boolean().optional(),
   /** See birthOf(). Earlier releases drop it. */
   birthMs: z.number().optional(),
 }) satisfies z.ZodType<ReplicaMeta>
@@ -99,6 +103,7 @@ export class Store {
   readonly #getPiece: StatementSync
   readonly #birthMs: number
   readonly #formats = new RowFormats()
+  #hasMarks: boolean
 
   constructor(database: Database, wallMs: number) {
     this.#database = database
@@ -109,6 +114,7 @@ export class Store {
     const stored = this.#readMeta()
     const { birthMs, ...known } = stored ?? {}
     const meta = stored && known as ReplicaMeta
+    this.#hasMarks = meta?.hasMarks === true
     this.#birthMs = birthOf(database.path)
     this.recordsBirth = birthMs !== undefined
     this.isCopy = meta !== null && this.#birthMs > 0 && birthMs !== 0
@@ -123,6 +129,7 @@ export class Store {
 
   /** All of it or nothing. @throws StorageError */
   save({ meta, removed, rows }: Persist, votes?: unknown): void {
+    const hasMarks = meta.hasMarks === true
     this.#database.transaction(() => {
       for (const { bornRunMs, row } of rows) {
         const octets = rowOctets(row)
@@ -135,8 +142,10 @@ export class Store {
       if (votes !== undefined) this.#putJson(VOTES_PIECE, votes)
       const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => FORMAT_OF.has(table))
       for (const row of noted) this.#note(row)
-      if (noted.length > 0) this.#database.setFormat(this.#formats.highest())
+      if (noted.length === 0 && this.#hasMarks === hasMarks) return
+      this.#database.setFormat(hasMarks ? MARKS_FORMAT : this.#formats.highest())
     }, false)
+    this.#hasMarks = hasMarks
   }
 
   /** Moves the log into the file, and syncs both. @throws StorageError */

@@ -23,6 +23,7 @@ export const TABLES_TEXTS: CounterTexts<keyof TablesCounters> = {
   ownerGone: 'Rows rejected because their owner has left.',
   expiredTombstone: 'Tombstones rejected as expired.',
   refusedByCheck: 'Rows that failed validation, such as those without a manager\'s signature.',
+  notAgreed: 'Rows rejected because a deposed manager wrote them, or one without the majority that they need.',
   overtaken: 'Rows received in this node\'s name from an earlier boot with a higher epoch.',
   twin: 'Rows received in this node\'s name that another node with the same identity wrote.',
   rowsFull: ['Rows rejected at the total row limit.', SEE_LIMITS],

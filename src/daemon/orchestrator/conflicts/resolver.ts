@@ -17,7 +17,7 @@ import { expiredReports, lostChangeOf, reportWrite, settledReport } from './lost
 import { type Verdict, verdictOf } from './verdict.ts'
 
 type Parts = Readonly<{ clock: Pick<Clock, 'wallMs'>; log: Log }>
-type Link = Pick<ClusterLink, 'isManager' | 'records' | 'write'>
+type Link = Pick<ClusterLink, 'isManager' | 'records' | 'write'> & Readonly<{ isVoid?: (row: Row) => boolean }>
 
 export class ConflictResolver {
   readonly #parts: Parts
@@ -68,7 +68,8 @@ export class ConflictResolver {
     const writes = replaced.flatMap(([id, earlier]) => {
       const later = this.#rows.get(id)
       const kind = kindOf(earlier)!
-      const verdict = later === undefined || later === earlier ? null : verdictOf(kind, earlier, later)
+      const isSettled = later === undefined || later === earlier || this.#link.isVoid?.(earlier) === true
+      const verdict = isSettled ? null : verdictOf(kind, earlier, later)
       if (verdict === null) return []
       return [...verdict.winner.row === earlier ? this.#restoration(kind, verdict) : [],
         ...verdict.isLoss ? [this.#report(kind, verdict)] : []]

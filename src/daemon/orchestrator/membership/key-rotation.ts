@@ -185,7 +185,8 @@ export class KeyRotation {
     if (workers.length === 0) return
     const [id] = workers[this.#workerTurn++ % workers.length]!
     const answer = await rpc.node(id, line => line.call('ring', {}))
-    const ring = verifiedRing(makeTrust(this.#identity.authority, node => revocations.atMs(node)), answer)
+    const ring = verifiedRing(makeTrust(this.#identity.authority, node => revocations.atMs(node), undefined, () => Infinity),
+      answer)
     if (ring !== null && compareNotices(noticeOf(ring), noticeOf(this.#identity.ring)) > 0) {
       this.#take({ ring, secrets: null })
     }

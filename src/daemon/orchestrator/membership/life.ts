@@ -20,6 +20,7 @@ import { makeDrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import type { Plan } from '../../../cluster/tables/plan.ts'
+import type { Row } from '../../../cluster/tables/rows.ts'
 import { type AddressPair, meshAddressFor, meshAddressOf } from '../../store/records/addresses.ts'
 import { tasksOf } from '../../store/records/facts.ts'
 import { isManagers, SHARED_TABLES, writerOf } from '../../store/records/kinds.ts'
@@ -44,6 +45,7 @@ import { PeerHealth } from './peer-health.ts'
 import { settingsView, updateSettings } from './settings.ts'
 import { isPresent } from './show.ts'
 import { ClusterTrust } from './trust.ts'
+import { unmarkRows } from './unmark.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
 import { VoteStore } from '../../store/votes.ts'
 
@@ -244,6 +246,10 @@ export class ClusterLife implements ClusterLink {
       || this.health.members().some(member => member.state === 'dead' && member.id !== null)
   }
 
+  isVoid(row: Row): boolean {
+    return this.node.tables.order.isVoid(row)
+  }
+
   get peerIds(): string[] {
     return this.node.tables.peers().flatMap(({ node, state }) => state === 'left' || this.isRemoved(node) ? [] : node)
   }
@@ -315,7 +321,7 @@ export class ClusterLife implements ClusterLink {
       throw notForced(`${WAITS_FOR[this.replica.state]}; check the connection to `
         + `${sources.map(({ name }) => name).sort().join(', ')} with \`tapmesh doctor\`, or stop the daemon there`)
     }
-    const result = await this.agreement.force(this.#withHistory(plan))
+    const result = await this.agreement.force(this.#withHistory(plan), this.replica.state !== 'fetching')
     this.replica.trust()
     return result
   }
@@ -336,6 +342,10 @@ export class ClusterLife implements ClusterLink {
     })
     if (hasRotated && this.isManager) await this.agreement.replicate('keys')
     return result
+  }
+
+  unmarkRows(): Promise<void> {
+    return unmarkRows(this, this.node.tables)
   }
 
   replicateContents(): Promise<void> {

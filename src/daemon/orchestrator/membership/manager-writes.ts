@@ -19,13 +19,14 @@ import { electorateOf } from './electorate.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'
 import type { ClusterTrust } from './trust.ts'
+import { mustUnmark } from './unmark.ts'
 
 const MAINTAIN_MS = 1000
 /** While the agreement is idle, in case a change is not reported. */
 const IDLE_MAINTAIN_MS = 10_000
 
 type Membership =
-  & Pick<ClusterLink, 'checkManager' | 'isManager' | 'nodeId' | 'records' | 'replica' | 'rpc'>
+  & ClusterLink
   & Readonly<{ node: ClusterNode; trust: ClusterTrust; sync(): Promise<void> }>
 
 export class ManagerWrites {
@@ -79,11 +80,8 @@ export class ManagerWrites {
       write: writes => node.write(writes),
       isManager: () => cluster.isManager && !node.tables.hasLeft,
       checkManager: () => cluster.checkManager('change the cluster'),
-      electorate: writes => electorateOf(records, writes),
-      votersRow: () => {
-        const row = records.voters.get(KEY_VOTERS)
-        return row === undefined ? null : { position: row.position, voters: row.voters }
-      },
+      electorate: writes => electorateOf(records, writes, cluster.peerIds),
+      votersRow: () => records.voters.get(KEY_VOTERS) ?? null,
       votersWrite: row => ({ table: TABLE_CLUSTER, key: KEY_VOTERS, value: encodeRow(row) }),
       isDown,
       isUp: id => !isDown(id) && node.tables.restarts(clock.nowMs()).get(id)?.isAssumed !== true,
@@ -141,6 +139,7 @@ export class ManagerWrites {
     this.#soon.callIn(this.#isIdle ? IDLE_MAINTAIN_MS : MAINTAIN_MS)
     try {
       await maintained
+      if (isActive && mustUnmark(this.#cluster, this.#cluster.node.tables)) await this.#cluster.unmarkRows()
     } catch (err) {
       this.#wake()
       if (this.#closing.signal.aborted || !this.#once.isNew('voters', messageOf(err))) return

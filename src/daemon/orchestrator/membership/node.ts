@@ -27,11 +27,13 @@ import { TABLES_MESSAGE } from '../../../cluster/tables/codec.ts'
 import type {
   Change, Notice, Peer, TablesEffect, TablesEvent, Write,
 } from '../../../cluster/tables/events.ts'
-import type { Row } from '../../../cluster/tables/rows.ts'
+import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
 import { Tables } from '../../../cluster/tables/tables.ts'
 import { reusedGcm } from '../../../kernel/aes-gcm.ts'
 import type { Needs } from '../../network/parts.ts'
-import { SHARED_TABLES } from '../../store/records/kinds.ts'
+import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
+import { isManagers, needsMajority, SHARED_TABLES, writerOf } from '../../store/records/kinds.ts'
+import { TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import type { StoreKeeper } from '../../store/store-keeper.ts'
 
 /** What SWIM knows of another member. */
@@ -151,6 +153,8 @@ export class ClusterNode {
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, isComplete: parts.isComplete, keepsRows: true,
+      order: { table: TABLE_CLUSTER, key: KEY_VOTERS, needsMajority,
+        isManagers: place => isManagers(writerOf(place)) || ownerOfKey(place.key) !== parts.nodeId },
       failureDetectionMultiplier: parts.failureDetectionMultiplier,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
@@ -403,6 +407,7 @@ export class ClusterNode {
 /** What of the tables is said in the log. */
 const NOTICES: Readonly<Record<Notice['what'], string>> = {
   stale: 'this node was offline too long; resynchronizing the cluster tables',
+  void: 'discarding changes that the current managers have not agreed on',
   removed: 'a manager has removed this node from the cluster',
   twin: "another node is running with this node's ID",
   excluded: 'ignoring nodes of an older release, which cannot read services or policies over 4 KiB; upgrade them',

@@ -129,6 +129,7 @@ function levelToJoin(cluster: TrustParts['cluster']): number {
   const usesLevel3 = node.tables.hasLargeRows || cluster.steppingDown(true).length > 0 || records.policies.size > 0
     || records.settings.get(KEY_SETTINGS)?.pool !== undefined
     || [...records.networks.values()].some(({ defaultDeny, subnet6 }) => defaultDeny === true || subnet6 !== undefined)
+  if (node.tables.hasMarkedRows) return FEATURES.positions
   const hasVoters = (records.voters.get(KEY_VOTERS)?.voters.length ?? 0) > 0
   return Math.max(levelInUse(records), hasVoters ? FEATURES.majority : usesLevel3 ? 3 : 1)
 }

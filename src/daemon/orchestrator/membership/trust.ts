@@ -12,9 +12,9 @@ import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
-import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
+import { markOf, ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
 import { roleKey } from '../../store/records/cluster-rows.ts'
-import { KEY_RING, KEY_SECRETS, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { KEY_RING, KEY_SECRETS, removedKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { CertificateRenewal } from './certificate-renewal.ts'
 import type { ClusterHost } from './host.ts'
 import { KeyRotation } from './key-rotation.ts'
@@ -59,7 +59,9 @@ export class ClusterTrust {
     this.#cluster = cluster
     this.#identity = new OwnIdentity(host, identity)
     this.#held = makeTrust(identity.authority, nodeId => this.revocations.atMs(nodeId),
-      nodeId => cluster.records.roles.get(nodeId)?.retiredAt ?? null)
+      nodeId => cluster.records.roles.get(nodeId)?.retiredAt ?? null, (nodeId, end) =>
+        markOf(cluster.node.tables.latest(TABLE_CLUSTER, (end === 'removed' ? removedKey : roleKey)(nodeId)) ?? {})
+          ?.position ?? -1)
     const parts = { host, cluster, identity: this.#identity, revocations: this.revocations,
       closing: this.#closing.signal }
     this.keys = new KeyRotation(parts)
@@ -189,7 +191,10 @@ export class ClusterTrust {
     const { clock, log } = this.#host
     const { certificate } = this.identity
     // This refusal can come only from a manager that has presented its certificate: see RpcClient.anyManager().
-    if (error instanceof RpcError && error.reason === 'removed-member') this.#removed(String(error.facts['from'] ?? ''))
+    // Managers that a forced new cluster has deposed may have removed this node on their side.
+    const by = error instanceof RpcError && error.reason === 'removed-member' ? String(error.facts['from'] ?? '') : null
+    const { nodes } = this.#cluster.records
+    if (by !== null && !this.#cluster.steppingDown(true).some(({ id }) => nodes.get(id)?.name === by)) this.#removed(by)
     else if (clock.wallMs() < renewalDueMs(certificate) || !this.#once.isNew('renewal', error.message)) {
       log.debug({ err: error }, 'failed to fetch keys; will retry')
     } else {

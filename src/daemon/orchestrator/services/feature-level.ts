@@ -31,10 +31,12 @@ export async function setMaxLevel(link: ClusterLink, max: HoldLevel | null, fact
     link.checkDisk()
     return { writes: [settingsWrite(link, { maxLevel: max ?? undefined }, wallMs)] }
   })
-  return link.change(() => {
+  const view = await link.change(() => {
     const { warnings, writes } = conversion(link, max, facts())
     return { writes, result: () => featureLevelView(link, warnings) }
   })
+  await link.unmarkRows()
+  return view
 }
 
 /** @throws ConflictError, LimitError if a service, task or policy does not fit the level */

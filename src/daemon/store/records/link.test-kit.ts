@@ -3,6 +3,7 @@ export function directWrites(write) {
   return {
     write,
     flush: async () => {},
+    unmarkRows: async () => {},
     replicateContents: async () => {},
     change: async plan => {
       const { result, writes } = plan()

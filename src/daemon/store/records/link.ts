@@ -67,6 +67,8 @@ export interface ClusterLink {
   change<T = void>(plan: Plan<T>): Promise<T>
   /** Where managers need a majority, resolves when that many have this manager's secrets and configs. */
   replicateContents(): Promise<void>
+  /** Below feature level 6, resolves when no row carries a position any more. @throws NoMajorityError */
+  unmarkRows(): Promise<void>
   /** A message that fits into a datagram, to the node of this id. It may be lost. */
   send(to: string, octets: Uint8Array): void
   /** How well this node hears that of this id; null when it has not met it. */
