@@ -78,12 +78,17 @@ export function familiesOf(observed: Observed): Family[] {
 function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
   const { cluster, node, obstacles, plane, underlay, unsaved, version } = status
   const one = (value: number): Sample[] => [[{}, value]]
+  const seconds = (ms: number | null = null): Sample[] => ms === null ? [] : one(ms / 1000)
   return [
     gauge('tapmesh_build_info', 'Version of the running daemon, as a label.', [[{ version }, 1]]),
     gauge('tapmesh_node_info', 'Name, cluster and role of this node, as labels.',
       [[{ node, cluster: cluster?.name ?? '', role: cluster?.role ?? '' }, 1]]),
     gauge('tapmesh_manager_majority', 'Whether this node sees a majority of the voting managers (1) or not (0); absent '
       + 'if changes need no majority.', cluster?.voters === undefined ? [] : one(hasLostMajority(cluster) ? 0 : 1)),
+    gauge('tapmesh_agreement_latency_seconds', 'Median time until a majority had the last changes of this manager; '
+      + 'absent without recent changes.', seconds(cluster?.latency.agreementMs)),
+    gauge('tapmesh_disk_sync_latency_seconds', 'Median time of the last syncs of cluster.db; absent without recent syncs.',
+      seconds(cluster?.latency.diskMs)),
     gauge('tapmesh_underlay_ready', 'Whether the underlay address of this node is available (1) or not (0).',
       one(underlay.fault === null ? 1 : 0)),
     gauge('tapmesh_packet_workers', 'Number of packet worker threads.', one(plane.workers)),

@@ -7,6 +7,9 @@ import { type AgreementParts, randomId } from './parts.ts'
 /** A manager that is further behind fetches all rows. */
 const RECENT_ENTRIES_MAX = 256
 
+/** After so long without a request, another manager takes the ballot over instead of forwarding its entries. */
+const ACTIVE_MS = 3000
+
 export class Acceptor {
   readonly #parts: AgreementParts
   /** A newer head need not be saved at once: the entry remains accepted on disk, and can be learned again. */
@@ -17,8 +20,8 @@ export class Acceptor {
   /** How many votes were saved, and how many of them are known to be on disk. */
   #saves = 0
   #synced = 0
-  /** Since when another manager has had a promise that it has not used for an entry of its own. */
-  turnSinceMs: number | null = null
+  /** The other manager that has the latest ballot, and until when it counts as using it. */
+  #proposer: { readonly node: string; untilMs: number } | null = null
 
   constructor(parts: AgreementParts) {
     this.#parts = parts
@@ -47,18 +50,23 @@ export class Acceptor {
     return this.#votes
   }
 
+  get activeProposer(): string | null {
+    return this.#proposer !== null && this.#parts.clock.nowMs() < this.#proposer.untilMs ? this.#proposer.node : null
+  }
+
+  forgetProposer(node: string): void {
+    if (this.#proposer?.node === node) this.#proposer = null
+  }
+
   /** @throws if this node cannot vote now */
-  async handle(from: string, request: Request): Promise<Reply> {
+  async handle(from: string, request: Exclude<Request, { type: 'propose' | 'turn' }>): Promise<Reply> {
     if (!this.#parts.mayVote()) throw new ConflictError('it is still comparing its tables after a long absence')
     switch (request.type) {
       case 'prepare':
-        if (compareBallots(request.ballot, this.votes.promised) > 0) {
-          this.#save({ promised: request.ballot })
-          this.turnSinceMs = from === this.#parts.node ? null : this.#parts.clock.nowMs()
-        }
-        return this.#whenSynced(this.#votes)
+        if (compareBallots(request.ballot, this.votes.promised) > 0) this.#save({ promised: request.ballot })
+        return this.#vote(from, request.ballot, this.#votes)
       case 'accept':
-        return this.#whenSynced(await this.#accept(from, request))
+        return this.#vote(from, request.ballot, await this.#accept(from, request))
       case 'rows':
         return this.#rows(request)
       case 'copy':
@@ -128,9 +136,16 @@ export class Acceptor {
   }
 
   /** A reply shows no vote that a power failure could take back. */
-  async #whenSynced(reply: Reply): Promise<Reply> {
+  async #vote(from: string, ballot: Ballot, reply: Reply): Promise<Reply> {
+    const { clock, node, syncVotes } = this.#parts
+    const proposer = { node: from, untilMs: Infinity }
+    if (compareBallots(ballot, reply.promised) === 0) this.#proposer = from === node ? null : proposer
     const saves = this.#saves
-    if (this.#synced < saves) await this.#parts.syncVotes()
+    try {
+      if (this.#synced < saves) await syncVotes()
+    } finally {
+      proposer.untilMs = clock.nowMs() + ACTIVE_MS
+    }
     this.#synced = Math.max(this.#synced, saves)
     return reply
   }
@@ -145,7 +160,6 @@ export class Acceptor {
     if (isAccepted) {
       this.#parts.rows.check(entry.rows)
       this.#save({ promised: ballot, accepted: { ballot, entry } })
-      if (entry.proposer === from) this.turnSinceMs = null
     }
     return { ...this.#votes, accepted: null, isAccepted }
   }

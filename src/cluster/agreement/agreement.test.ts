@@ -178,8 +178,10 @@ test('managers that all make one change after another take turns', async t => {
   }
 })
 
-test('voters refuse a row that gossip would hold back, because it is stamped in the future', async t => {
+test('without positions, voters refuse a row that gossip would hold back as from the future', async t => {
   const cluster = await settled(3)
+  cluster.allowsPositions = false
+  await cluster.runFor(3000)
   const [one, two, three] = cluster.all
   cluster.world.cut([two.node, three.node], [one.node])
   await cluster.runFor(61_000)
@@ -192,4 +194,99 @@ test('voters refuse a row that gossip would hold back, because it is stamped in 
   t.true(await cluster.until(() => one.votes.accepted === null))
   await cluster.finish(put(one, 'b', 2))
   t.is(two.read('a'), null)
+})
+
+test('with slow disks, competing managers forward their changes, and none fails', async t => {
+  const cluster = await settled(3)
+  for (const manager of cluster.all) manager.syncMs = 5000
+  const ballots = () => cluster.all.reduce((sum, { counters }) => sum + counters.ballots, 0)
+  const before = ballots()
+  const add = manager => manager.agreement.change(() => ({ writes: [writeOf('n', (manager.read('n') ?? 0) + 1)] }))
+  const changes = Promise.all([...cluster.all, ...cluster.all, ...cluster.all].map(add))
+  t.true(await cluster.until(() => cluster.all.every(manager => manager.read('n') === 9), 70_000))
+  await cluster.finish(changes)
+  t.true(ballots() - before <= 3, `${ballots() - before} ballots`)
+})
+
+test('independent changes share an entry, and those with a common row or claim do not', async t => {
+  const cluster = await settled(3)
+  const [one] = cluster.all
+  const entriesFor = async (keys, claims = []) => {
+    const before = one.counters.entries
+    await cluster.finish(Promise.all(keys.map(key =>
+      one.agreement.change(() => ({ writes: [writeOf(key, (one.read(key) ?? 0) + 1)], claims }), { mayShare: true }))))
+    return one.counters.entries - before
+  }
+  t.deepEqual([await entriesFor(['a', 'b', 'c']), await entriesFor(['a', 'a']), await entriesFor(['b', 'c'], ['ports'])],
+    [1, 2, 2])
+  t.deepEqual(['a', 'b', 'c'].map(key => one.read(key)), [3, 2, 2])
+})
+
+test('a manager takes over from a leader that has stopped replying', async t => {
+  const cluster = await settled(3)
+  const [one, two] = cluster.all
+  await cluster.finish(put(one, 'a', 1))
+  cluster.world.pause(one.node)
+  await cluster.finish(put(two, 'a', 2))
+  t.is(two.read('a'), 2)
+})
+
+test('what deposed managers agree on after a forced new cluster has no effect, and they get the valid rows back', async t => {
+  const cluster = await settled(3)
+  const [one, two, three] = cluster.all
+  for (const key of ['app', 'db']) await cluster.finish(put(one, key, 'first'))
+  cluster.isolate(one)
+  await cluster.runFor(4000)
+  await cluster.finish(one.agreement.force(() => ({ writes: [two, three].map(({ id }) => writeOf(`role/${id}`, 'worker')) })))
+  await put(one, 'app', 'new')
+  for (const [key, value] of [['app', 'old'], ['db', null], ['other', 'old']]) await cluster.finish(put(two, key, value))
+  cluster.heal()
+  const rowsOf = manager => ['app', 'db', 'other'].map(key => manager.read(key)).join()
+  t.true(await cluster.until(() => {
+    t.is(rowsOf(one), 'new,first,')
+    return cluster.all.every(manager => rowsOf(manager) === 'new,first,' && !manager.node.tables.hasStaleRows)
+  }))
+})
+
+test('a row that a manager writes alone while the cluster has voters is refused', async t => {
+  const cluster = await settled(3)
+  const [one, two, three] = cluster.all
+  await cluster.finish(put(one, 'app', 'agreed'))
+  cluster.isolate(three)
+  three.kill()
+  three.loseVotes()
+  three.start()
+  cluster.world.step(three.node, { type: 'write', writes: [writeOf('app', 'alone'), writeOf('other', 'alone')] })
+  cluster.heal()
+  t.true(await cluster.until(() => three.read('app') === 'agreed' && three.read('other') === null))
+  t.deepEqual([two.read('app'), two.read('other')], ['agreed', null])
+})
+
+test('an agreed row from the future takes effect at once, and the next entry replaces it', async t => {
+  const cluster = await settled(3)
+  const [one, two, three] = cluster.all
+  cluster.world.cut([two.node, three.node], [one.node])
+  await cluster.runFor(61_000)
+  one.node.aheadMs = 86_400_000
+  await cluster.finish(put(one, 'a', 1))
+  one.node.aheadMs = 0
+  cluster.heal()
+  t.true(await cluster.until(() => two.read('a') === 1))
+  await cluster.finish(put(two, 'a', 2))
+  t.true(await cluster.until(() => cluster.all.every(manager => manager.read('a') === 2)))
+})
+
+test('a change that would begin the voting is not made if a manager does not reply', async t => {
+  const cluster = new Managers(1, 3)
+  cluster.isEnabled = null
+  cluster.start()
+  await cluster.runFor(2000)
+  const [one, two, three] = cluster.all
+  cluster.drops = (_, to, { type }) => to === three && type === 'accept'
+  await t.throwsAsync(cluster.finish(put(one, 'mode', 'majority')), { message: /^the change was not made/ })
+  cluster.drops = () => false
+  await cluster.finish(put(two, 'a', 1))
+  t.deepEqual([two.read('mode'), two.agreement.voters], [null, []])
+  await cluster.finish(put(one, 'mode', 'majority'))
+  t.is(one.agreement.voters.length, 3)
 })

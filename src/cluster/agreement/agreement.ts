@@ -1,47 +1,44 @@
-// Makes a manager's changes, one at a time: through a majority of the voters if the cluster has voters, and directly
-// otherwise. It also keeps the voters in line with the managers.
+// Makes a manager's changes: through a majority of the voters if the cluster has voters, and directly otherwise. It also
+// keeps the voters in line with the managers.
 import { isDeepStrictEqual } from 'node:util'
 import { sleep } from '../../base/clock.ts'
-import { ConflictError, LimitError } from '../../base/errors.ts'
+import { Latency } from '../../base/latency.ts'
 import { pick } from '../../base/prng.ts'
+import { Turns } from '../../base/turns.ts'
 import type { Write } from '../tables/events.ts'
-import type { Plan, Planned } from '../tables/plan.ts'
+import type { ChangeOptions, Plan, Planned } from '../tables/plan.ts'
 import { Acceptor } from './acceptor.ts'
-import {
-  describeDelay, describeDismissal, describeShortfall, describeStall, notAlone, notChanged, notForced, outcomeUnknown,
-  type Shortfall,
-} from './errors.ts'
-import { chosenAt, compareBallots, type Copyable, type Entry, type Head, type Reply, type Request, type Voters,
-  VOTERS_MIN } from './messages.ts'
-import { type AgreementParts, randomId } from './parts.ts'
-import { latestAccepted, type Outcome, Proposer } from './proposer.ts'
-import { majorityOf, type Round, runRound, votersWhere } from './round.ts'
+import { Commands, type Proposal } from './commands.ts'
+import { describeDelay, describeShortfall, notAlone, notChanged, outcomeUnknown, type Shortfall } from './errors.ts'
+import { beginEpoch, collectVotes } from './force.ts'
+import { Leader, type Source } from './leader.ts'
+import { chosenAt, compareBallots, type Copyable, type Head, type Reply, type Request, type Voters, VOTERS_MIN,
+  type VotersRow } from './messages.ts'
+import { type AgreementParts, CHANGE_TIMEOUT_MS } from './parts.ts'
+import { type Outcome, Proposer } from './proposer.ts'
+import { majorityOf, runRound, votersWhere } from './round.ts'
 import { measuringStalls, type StallMeter } from './stalls.ts'
-import { checkRemaining, newEpoch, nextStarts, nextVoters } from './voters.ts'
+import { checkRemaining, nextStarts, nextVoters } from './voters.ts'
 
-/** How long a change tries to reach managers that are not known to be down. */
-export const CHANGE_TIMEOUT_MS = 8000
-export const CHANGES_WAITING_MAX = 1024
+/** How long an entry is tried while a majority replies, however slowly. */
+const ENTRY_MS_MAX = 120_000
 const BACKOFF_MS = { min: 10, max: 1000 }
-/** How long a manager that is down must be silent before a forced new cluster. Stalls of this node do not count. */
-const FORCE_SILENCE_MS = 3000
-/** Including stalls. */
-const FORCE_TIMEOUT_MS = 15_000
-const FORCE_RETRY_MS = 100
 
 const NO_WRITES: Planned<void> = { writes: [] }
 
-/** An entry of this node whose position is not decided yet. It is proposed again, unchanged, until it is. */
-type Proposal<T> = Readonly<{ base: Head; entry: Entry; planned: Planned<T> }>
-
 export class Agreement {
+  /** Of the commands that a majority has stored, including their time in the queue. */
+  readonly latency: Latency
   readonly #parts: AgreementParts
   readonly #acceptor: Acceptor
   readonly #proposer: Proposer
-  #queue: Promise<unknown> = Promise.resolve()
-  #waiting = 0
-  /** The changes that were waiting then fail for the same reason, instead of each trying in turn. */
-  #lastFailure: Readonly<{ reason: string }> | null = null
+  readonly #leader: Leader
+  readonly #commands: Commands
+  /** This node works on one entry, first vote or forced cluster at a time. */
+  readonly #jobs = new Turns(1)
+  #jobCount = 0
+  #proposal: Proposal | null = null
+  #isBeginning = false
   #isLeaving = false
   #isClosed = false
   /** The accepted entry at the last call of maintain(). */
@@ -49,12 +46,16 @@ export class Agreement {
 
   constructor(parts: AgreementParts) {
     this.#parts = parts
+    this.latency = new Latency(parts.clock)
     this.#acceptor = new Acceptor(parts)
     this.#proposer = new Proposer(parts, this.#acceptor)
+    this.#leader = new Leader(parts, this.#acceptor, this.#proposer)
+    this.#commands = new Commands(parts, (base, writes) => this.#nextRow(base, writes))
   }
 
   /** Whether this node may write only through a majority. It changes nothing, so a reader of new rows may ask. */
   get isRequired(): boolean {
+    if (this.#isBeginning) return true
     const { accepted, head } = this.#acceptor.known
     const row = this.#parts.votersRow()
     if (row !== null && row.position > head.position) return row.voters.length > 0
@@ -68,26 +69,39 @@ export class Agreement {
     return row !== null && row.position > head.position ? row.voters : head.voters
   }
 
-  /** Whether the voters are not what the managers and the settings call for. */
+  /** Whether the voters row is not what the managers, their releases and the settings call for. */
   get isUnsettled(): boolean {
     const { head } = this.#acceptor.known
     if (this.#changesOrder(head, head.voters, [])) return true
-    if (head.voters.length === 0) return this.isRequired || this.#founders().length > 0
+    if (head.voters.length === 0) return this.isRequired || this.#founders([]).length > 0
     return !isDeepStrictEqual(this.#nextVoters(head, []), head.voters) || !isDeepStrictEqual(this.voters, head.voters)
   }
 
   /** After maintain(): whether it has nothing to do until a request, a vote or a row changes something. */
   get isIdle(): boolean {
-    return this.#waiting === 0 && this.#acceptor.known.accepted === null
+    return this.#jobCount === 0 && this.#acceptor.known.accepted === null
   }
 
   handle(from: string, request: Request): Promise<Reply> {
-    return this.#acceptor.handle(from, request)
+    if (request.type === 'turn') return this.#leader.grant(from)
+    return request.type === 'propose' ? this.#leader.propose(from, request) : this.#acceptor.handle(from, request)
   }
 
   /** See ClusterLink.change(). */
-  async change<T>(plan: Plan<T>): Promise<T> {
-    return this.isRequired ? this.#enqueue(stalls => this.#agree(plan, stalls)) : this.#writeDirectly(plan)
+  async change<T>(plan: Plan<T>, options: ChangeOptions = {}): Promise<T> {
+    if (!this.isRequired) return this.#writeDirectly(plan)
+    const startMs = this.#parts.clock.nowMs()
+    let hasWrites = false
+    const done = this.#commands.add(() => {
+      const planned = plan()
+      hasWrites = planned.writes.length > 0
+      return planned
+    }, options)
+    // Each job ends at least one command, if one is left.
+    void this.#run(stalls => this.#agree(stalls))
+    const value = await done
+    if (hasWrites) this.latency.add(startMs)
+    return value
   }
 
   /** Resolves when a majority has copied from this node what is in no row. @throws NoMajorityError */
@@ -117,21 +131,14 @@ export class Agreement {
     const openId = this.#acceptor.votes.accepted?.entry.id
     const isStuck = openId !== undefined && openId === this.#openId
     this.#openId = openId
-    if (this.#waiting === 0) this.#acceptor.saveHead()
-    if (this.#waiting === 0 && (isStuck || this.isUnsettled)) await this.settle()
+    if (this.#jobCount === 0) this.#acceptor.saveHead()
+    if (this.#jobCount === 0 && (isStuck || this.isUnsettled)) await this.settle()
   }
 
   /** Brings the voters in line with the managers and the settings. @throws NoMajorityError */
-  settle(): Promise<void> {
-    return this.#enqueue(async stalls => {
-      await this.#agree(() => NO_WRITES, stalls)
-      const deadlineMs = this.#parts.clock.nowMs() + CHANGE_TIMEOUT_MS
-      for (let attempt = 0; !this.isRequired && this.#founders().length > 0; attempt += 1) {
-        const outcome = await this.#proposer.activate(this.#founders(), deadlineMs)
-        if (typeof outcome === 'string' || await this.#backOff(outcome, attempt, deadlineMs)) continue
-        throw notChanged(describeShortfall(this.#parts, outcome, stalls))
-      }
-    })
+  async settle(): Promise<void> {
+    await this.change(() => NO_WRITES)
+    await this.#run(stalls => this.#beginVoting(() => NO_WRITES, stalls))
   }
 
   /** Gives up this node's vote, before it leaves the cluster. @throws NoMajorityError, ConflictError */
@@ -145,166 +152,146 @@ export class Agreement {
     }
   }
 
-  /**
-   * Ends the voting without a majority, and writes directly. First it takes what the reachable managers have accepted,
-   * since a lost manager may have acknowledged that.
-   * @param hasHistory without one, this node cannot tell which rows the deposed managers wrote too late
-   * @throws ConflictError if a majority is reachable, or a missing manager may be up
-   */
+  /** See force.ts. @throws ConflictError if a majority is reachable, or a missing manager may be up */
   force<T>(plan: Plan<T>, hasHistory = true): Promise<T> {
-    return this.#enqueue(async stalls => {
-      const { clock, rows, votersRow, votersWrite, write } = this.#parts
-      for (let isCurrent = !this.isRequired; !isCurrent;) {
-        const { head } = this.#acceptor.votes
-        const { round } = await this.#proposer.ask(this.#contacts(), clock.nowMs() + CHANGE_TIMEOUT_MS,
-          { awaitsDown: true })
-        if (await this.#proposer.follow(head, { asked: head.voters, round }) === 'moved') continue
-        if (votersWhere(head.voters, round.replies, () => true).length >= majorityOf(head.voters.length)) {
-          throw new ConflictError(
-            'a majority of the managers is reachable, so no new cluster is needed; '
-              + '`tapmesh doctor` shows how to remove lost managers',
-          )
-        }
-        if (!this.#areMissingGone(round, stalls)) {
-          await sleep(clock, FORCE_RETRY_MS)
-          continue
-        }
-        const open = latestAccepted(head, [...round.replies.values(), this.#acceptor.votes])
-        if (open !== undefined && head.voters.length > 0) rows.adopt(open.rows, true)
-        isCurrent = true
-      }
-      this.#parts.checkManager()
-      const { result, writes } = plan()
-      const known = Math.max(this.#acceptor.known.head.position, votersRow()?.position ?? 0, rows.newestPosition)
-      // One write, so that a crash cannot end the voting and leave the other managers in office.
-      write([votersWrite(newEpoch(this.#parts, known, hasHistory ? known : null)), ...writes])
-      this.#acceptor.saveHead()
-      const value = result?.() as T
-      await this.#parts.syncVotes()
-      return value
-    }, false)
+    return this.#run(stalls => this.#leader.floor.run(async () => {
+      const force = { parts: this.#parts, acceptor: this.#acceptor, proposer: this.#proposer, stalls,
+        contacts: () => this.#contacts(), isClosed: () => this.#isClosed }
+      if (this.isRequired) await collectVotes(force)
+      return beginEpoch(force, plan, hasHistory)
+    }))
   }
 
   close(): void {
     this.#isClosed = true
   }
 
-  /** @returns false if the managers must be asked again @throws ConflictError */
-  #areMissingGone({ dismissedBy, replies, unreachable }: Round, stalls: StallMeter): boolean {
-    const { isUp, nameOf, node: self } = this.#parts
-    if (this.#isClosed) throw notForced('the daemon is stopping')
-    if (dismissedBy !== undefined) throw notForced(describeDismissal(nameOf(dismissedBy)))
-    const missing = this.#contacts().filter(node => node !== self && !replies.has(node))
-    const up = missing.filter(isUp).map(nameOf).sort()
-    if (up.length > 0) {
-      throw notForced(
-        stalls.isStalled ? describeStall(stalls)
-          : `these managers did not reply, but are not down: ${
-            up.join(', ')
-          }; repair or stop them, and try again when \`tapmesh node ls\` shows them as Down`,
-      )
-    }
-    if (missing.every(node => unreachable.has(node))) return true
-    if (stalls.elapsedMs - stalls.stalledMs >= FORCE_SILENCE_MS) return true
-    if (stalls.elapsedMs >= FORCE_TIMEOUT_MS) throw notForced(describeStall(stalls))
-    return false
-  }
-
-  #enqueue<T>(run: (stalls: StallMeter) => Promise<T>, sharesFailure = true): Promise<T> {
-    if (this.#waiting >= CHANGES_WAITING_MAX) {
-      return Promise.reject(new LimitError(`${CHANGES_WAITING_MAX} changes are already queued; try again later`))
-    }
-    const earlier = this.#lastFailure
-    this.#waiting += 1
-    const result = this.#queue.then(() => {
-      if (sharesFailure && this.#lastFailure !== earlier && this.isRequired) throw notChanged(this.#lastFailure!.reason)
-      return measuringStalls(this.#parts.clock, run)
-    }).finally(() => {
-      this.#waiting -= 1
-    })
-    this.#queue = result.catch(() => {})
-    return result
+  #run<T>(job: (stalls: StallMeter) => Promise<T>): Promise<T> {
+    this.#jobCount += 1
+    return this.#jobs.run(() => measuringStalls(this.#parts.clock, job)).finally(() => this.#jobCount -= 1)
   }
 
   async #writeDirectly<T>(plan: Plan<T>): Promise<T> {
-    const obstacle = this.#parts.isManager() ? this.#parts.whyNotAlone() : null
+    const { checkManager, isManager, syncRows, votersWrite, whyNotAlone, write } = this.#parts
+    const obstacle = isManager() ? whyNotAlone() : null
     if (obstacle !== null) throw notAlone(obstacle)
     const { result, writes } = plan()
-    const { head } = this.#acceptor.votes
-    const endsOrder = this.#parts.isManager() && this.#changesOrder(head, [], writes)
-    if (writes.length > 0 || endsOrder) {
-      this.#parts.checkManager()
-      this.#parts.write(endsOrder ? [this.#parts.votersWrite({ position: head.position + 1, voters: [] }), ...writes] : writes)
+    // A change that turns the voting on is the first entry, so that it is made with the voters or not at all.
+    if (writes.length > 0 && this.#founders(writes).length > 0 && this.#founders([]).length === 0) {
+      return await this.#run(stalls => this.#beginVoting(plan, stalls)).then(made => made ? made.value : this.change(plan))
     }
+    const { head } = this.#acceptor.votes
+    const endsOrder = isManager() && this.#changesOrder(head, [], writes)
+    if (writes.length === 0 && !endsOrder) return result?.() as T
+    checkManager()
+    write(endsOrder ? [votersWrite({ position: head.position + 1, voters: [] }), ...writes] : writes)
     const value = result?.() as T
-    if (writes.length > 0) await this.#parts.syncRows()
+    await syncRows()
     return value
   }
 
-  async #agree<T>(plan: Plan<T>, stalls: StallMeter): Promise<T> {
-    const { clock, rows } = this.#parts
-    const deadlineMs = clock.nowMs() + CHANGE_TIMEOUT_MS
-    let proposal: Proposal<T> | null = null
-    // Whether a majority has confirmed, during this change, that this node has every chosen entry.
-    let isCurrent = false
+  /** @returns null if another manager has begun it, or it is no longer due @throws NoMajorityError */
+  async #beginVoting<T>(plan: Plan<T>, stalls: StallMeter): Promise<Readonly<{ value: T }> | null> {
+    const deadlineMs = this.#parts.clock.nowMs() + CHANGE_TIMEOUT_MS
+    for (let attempt = 0; !this.isRequired; attempt += 1) {
+      let planned = plan()
+      const founders = this.#founders(planned.writes)
+      if (founders.length === 0) break
+      this.#isBeginning = true
+      const outcome = await this.#leader.floor
+        .run(() => this.#proposer.activate(founders, () => (planned = plan()).writes, deadlineMs))
+        .finally(() => this.#isBeginning = false)
+      if (outcome === 'done') return { value: planned.result?.() as T }
+      if (outcome === 'moved' || await this.#backOff(outcome, attempt, deadlineMs)) continue
+      // Only the proposer's own vote chooses the entry.
+      const failure = this.#acceptor.known.accepted?.entry.proposer === this.#parts.node ? outcomeUnknown : notChanged
+      throw failure(describeShortfall(this.#parts, outcome, stalls))
+    }
+    return null
+  }
+
+  /** Returns when a command has ended. Without a majority all of them fail, instead of each trying in turn. */
+  async #agree(stalls: StallMeter): Promise<void> {
+    try {
+      const reason = await this.#tryEntry(stalls)
+      if (reason === null) return
+      for (const command of this.#commands.take())
+        command.reject(this.#proposal?.plans.has(command) === true ? outcomeUnknown(reason) : notChanged(reason))
+    } catch (error) {
+      for (const command of this.#commands.take()) command.reject(error)
+    }
+    this.#proposal = null
+  }
+
+  /** @returns why no command can go on; null if one has ended */
+  async #tryEntry(stalls: StallMeter): Promise<string | null> {
+    const { clock, isManager, mayVote } = this.#parts
+    const endMs = clock.nowMs() + ENTRY_MS_MAX
+    const { ended } = this.#commands
+    let deadlineMs = clock.nowMs() + CHANGE_TIMEOUT_MS
+    const source: Source = { confirmation: () => this.#commands.confirmation(), next: () => this.#next() }
     for (let attempt = 0;;) {
-      const { head } = this.#acceptor.votes
-      if (proposal !== null && (head.position > proposal.base.position || rows.hasAny(proposal.entry.rows))) {
-        const chosen = rows.hasAny(proposal.entry.rows) ? proposal.entry.id : chosenAt(head, proposal.base.position + 1)
-        if (chosen === undefined) throw outcomeUnknown('this manager fell too far behind the others')
-        if (chosen === proposal.entry.id) {
-          this.#acceptor.learn(proposal.base, proposal.entry)
-          return proposal.planned.result?.() as T
-        }
-        proposal = null
-      }
+      if (!this.#decide()) return 'this manager fell too far behind the others'
+      if (this.#proposal === null && (this.#commands.size === 0 || this.#commands.ended > ended)) return null
+      if (this.#isClosed) return 'the daemon is stopping'
+      if (clock.nowMs() >= endMs) return describeDelay(stalls)
       // On a node that is no manager, the plan or the write is refused.
-      if (proposal === null && !(this.isRequired && this.#parts.isManager())) return this.#writeDirectly(plan)
-      let outcome: Outcome
-      if (!this.#parts.mayVote() || head.voters.length === 0) outcome = await this.#findVoters(deadlineMs)
-      else if (!this.#proposer.isPrepared) {
-        outcome = await this.#proposer.prepare(deadlineMs)
-        isCurrent ||= outcome === 'done'
-      } else if (proposal !== null) outcome = await this.#proposer.accept(head, proposal.entry, deadlineMs)
-      else {
-        // A refusal or an empty plan is an answer too, and only phase 1 shows that it is not based on old rows.
-        const next = this.#propose(head, plan, isCurrent)
-        if (next === null) this.#proposer.unprepare()
-        else if (next.entry.rows === '') return next.planned.result?.() as T
-        proposal = next
-        outcome = next === null ? 'moved' : await this.#proposer.accept(head, next.entry, deadlineMs)
+      if (this.#proposal === null && !(this.isRequired && isManager())) {
+        for (const { plan, reject, resolve } of this.#commands.take()) this.#writeDirectly(plan).then(resolve, reject)
+        return null
       }
-      const isInTime = !this.#isClosed && clock.nowMs() < deadlineMs
-      const goesOn = typeof outcome === 'string' ? isInTime : await this.#backOff(outcome, attempt++, deadlineMs)
-      if (goesOn || (proposal !== null && rows.hasAny(proposal.entry.rows))) continue
-      const reason = this.#isClosed
-        ? 'the daemon is stopping'
-        : typeof outcome === 'string'
-        ? describeDelay(stalls)
-        : describeShortfall(this.#parts, outcome, stalls)
-      this.#lastFailure = { reason }
-      throw proposal === null ? notChanged(reason) : outcomeUnknown(reason)
+      const isLost = (): boolean => !mayVote() || this.#acceptor.votes.head.voters.length === 0
+      const leader = isLost() ? null : this.#leader.other
+      const sinceMs = clock.nowMs()
+      const outcome = leader !== null ? await this.#leader.forward(leader, source) ?? 'forwarded'
+        : await this.#leader.floor.run(async () => {
+          deadlineMs += clock.nowMs() - sinceMs
+          if (isLost()) return this.#findVoters(deadlineMs)
+          return this.#leader.other === null ? this.#leader.lead(source, deadlineMs) : 'moved'
+        })
+      if (outcome === 'forwarded') deadlineMs += clock.nowMs() - sinceMs
+      else if (typeof outcome === 'string' || outcome.isOutbid === true) deadlineMs = clock.nowMs() + CHANGE_TIMEOUT_MS
+      if (typeof outcome === 'string' || (outcome.isOutbid === true && this.#leader.other !== null)) continue
+      if (await this.#backOff(outcome, attempt++, deadlineMs)) continue
+      if (this.#proposal !== null && this.#parts.rows.hasAny(this.#proposal.entry.rows)) continue
+      return this.#isClosed ? 'the daemon is stopping' : describeShortfall(this.#parts, outcome, stalls)
     }
   }
 
-  /** @returns null if the plan refuses or changes nothing, and the rows may be old */
-  #propose<T>(base: Head, plan: Plan<T>, isCurrent: boolean): Proposal<T> | null {
-    const { checkManager, node, random, rows, votersWrite } = this.#parts
-    try {
-      const planned = plan()
-      const voters = this.#nextVoters(base, planned.writes)
-      const isSame = isDeepStrictEqual(voters, base.voters) && !this.#changesOrder(base, voters, planned.writes)
-      if (planned.writes.length > 0 || !isSame) checkManager()
-      checkRemaining(this.#parts, base.voters, voters)
-      const position = base.position + 1
-      const starts = nextStarts(this.#parts, this.#parts.electorate(planned.writes), position, voters)
-      const writes = isSame ? planned.writes : [votersWrite({ position, voters, starts }), ...planned.writes]
-      const entry = { id: randomId(random), proposer: node, voters, rows: rows.encode(writes, position) }
-      return entry.rows === '' && !isCurrent && planned.isPreliminary !== true ? null : { base, entry, planned }
-    } catch (error) {
-      if (isCurrent) throw error
-      return null
+  /** Ends the proposal if its position is decided. @returns false if this node cannot know how */
+  #decide(): boolean {
+    if (this.#proposal === null) return true
+    const { base, entry } = this.#proposal
+    const { head } = this.#acceptor.votes
+    const isShown = this.#parts.rows.hasAny(entry.rows)
+    if (!isShown && head.position <= base.position) return true
+    const chosen = isShown ? entry.id : chosenAt(head, base.position + 1)
+    if (chosen === undefined) return false
+    if (chosen === entry.id) {
+      this.#acceptor.learn(base, entry)
+      this.#parts.counters.entries += 1
+      this.#commands.complete(this.#proposal)
     }
+    this.#proposal = null
+    return true
+  }
+
+  #next(): Proposal | null {
+    if (!this.#decide()) return null
+    const { head } = this.#acceptor.votes
+    if (head.voters.length === 0) return null
+    this.#proposal ??= this.#commands.propose(head)
+    // What is left waits for phase 1.
+    if (this.#proposal === null && this.#commands.size > 0) this.#proposer.unprepare()
+    return this.#proposal
+  }
+
+  #nextRow(base: Head, writes: readonly Write[]): VotersRow | null {
+    const voters = this.#nextVoters(base, writes)
+    if (isDeepStrictEqual(voters, base.voters) && !this.#changesOrder(base, voters, writes)) return null
+    checkRemaining(this.#parts, base.voters, voters)
+    const position = base.position + 1
+    return { position, voters, starts: nextStarts(this.#parts, this.#parts.electorate(writes), position, voters) }
   }
 
   /** For a node whose head has no voters, although the cluster has, or may be about to have, some. */
@@ -354,10 +341,10 @@ export class Agreement {
     return nextStarts(this.#parts, electorate(writes), position + 1, voters) !== votersRow()?.starts
   }
 
-  /** The managers, if they should begin to vote and can. */
-  #founders(): readonly string[] {
+  /** The managers, if they should begin to vote once these rows are written, and can. */
+  #founders(writes: readonly Write[]): readonly string[] {
     const { electorate, isDown, node } = this.#parts
-    const { isEnabled, managers } = electorate([])
+    const { isEnabled, managers } = electorate(writes)
     const isReady = isEnabled && !this.#isLeaving && managers.length >= VOTERS_MIN && managers.includes(node)
       && !managers.some(isDown)
     return isReady ? managers : []

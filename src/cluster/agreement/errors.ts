@@ -17,6 +17,8 @@ export type Shortfall = Readonly<{
   round: Round
   /** Managers that have no voters yet need everybody. */
   needsAll?: boolean
+  /** Another proposer has a higher ballot. */
+  isOutbid?: boolean
 }>
 
 type Names = Pick<AgreementParts, 'isDown' | 'isUp' | 'nameOf'>

@@ -1,5 +1,6 @@
 // Managers in virtual time: the real agreement on the real tables, with simulated connections, disks and clocks.
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { sleep } from '../../base/clock.ts'
 import { NotManagerError } from '../../base/errors.ts'
 import { makeRandom } from '../../base/prng.ts'
 import { QUIET_NETWORK, SPECS, World } from '../tables/simulation.test-kit.ts'
@@ -11,6 +12,7 @@ import { AgreedRows } from './rows.ts'
 
 /** As in the daemon, a silent connection fails after this. */
 const SILENCE_MS = 4000
+const PENDING_MS = 400
 const STEP_MS = 4
 const CANCELED = Symbol('canceled')
 
@@ -27,6 +29,9 @@ export class Manager {
   votes = null
   wasVoter = false
   agreement = null
+  counters = { entries: 0, forwarded: 0, ballots: 0 }
+  /** How long a vote takes to reach the disk. */
+  syncMs = 0
 
   constructor(cluster, node) {
     this.cluster = cluster
@@ -93,9 +98,11 @@ export class Manager {
         if (votes.head.position > 0) this.wasVoter = votes.head.voters.length > 0
         cluster.noteHead(votes.head)
       }),
-      syncVotes: async () => {},
+      syncVotes: async () => this.syncMs > 0 && sleep(clock, this.syncMs),
       syncRows: async () => {},
-      call: async (to, request) => alive(() => cluster.call(this, to, request))(),
+      call: async (...request) => alive(() => cluster.call(this, ...request))(),
+      acceptsEntries: () => true,
+      counters: this.counters,
       copy: async () => {},
       write: writes => step({ type: 'write', writes }),
       isManager,
@@ -103,7 +110,7 @@ export class Manager {
         if (!isManager()) throw new NotManagerError('this node is a worker')
       },
       electorate: alive(writes => ({
-        isEnabled: cluster.isEnabled,
+        isEnabled: cluster.isEnabled ?? (writes.some(({ key }) => key === 'mode') || this.read('mode') !== null),
         allowsPositions: cluster.allowsPositions,
         managers: cluster.all.map(one => one.id).filter(one => this.roleOf(one, writes) === 'manager'),
         isExcluded: one => this.roleOf(one, writes) !== 'manager',
@@ -137,6 +144,7 @@ export class Manager {
 }
 
 export class Managers {
+  /** Null: once the row "mode" exists. */
   isEnabled = true
   allowsPositions = true
   /** Returns true for a message that is lost. */
@@ -189,8 +197,9 @@ export class Managers {
   }
 
   /** Unlike TCP, it can deliver a request whose reply has no way back, which is the harder case. */
-  call(from, id, request) {
+  call(from, id, request, onPending = () => {}) {
     const to = this.byId(id)
+    if (to === from) onPending()
     if (to === from) return Promise.resolve().then(() => from.agreement.handle(id, request))
     const { promise, reject, resolve } = Promise.withResolvers()
     const [back, later] = [from.later, to.later]
@@ -200,13 +209,24 @@ export class Managers {
       this.world.at(this.world.nowMs + this.world.delayMs() + lateMs, run)
     }
     const answer = (message, settle) => send(to, from, message, back(settle))
-    from.clock.after(SILENCE_MS, () => reject(new Error('no reply')))
+    const silence = () => from.clock.after(SILENCE_MS, () => reject(new Error('no reply')))
+    let cancelSilence = silence()
+    const reportPending = () => answer({}, () => {
+      cancelSilence()
+      cancelSilence = silence()
+      onPending()
+    })
     if (!to.isUp) answer({}, () => reject(new UnreachableError('connection refused')))
     else {
       send(from, to, request, later(() => {
         if (to.roleOf(from.id) !== 'manager') return answer({}, () => reject(new DismissedError()))
         const { life } = to.node
-        to.agreement.handle(from.id, requestShape.parse(request)).then(
+        const wait = () => to.clock.after(PENDING_MS, () => {
+          reportPending()
+          cancelPending = wait()
+        })
+        let cancelPending = wait()
+        to.agreement.handle(from.id, requestShape.parse(request)).finally(() => cancelPending()).then(
           reply => to.node.life === life && answer(reply, () => resolve(replyShape.parse(reply))),
           error => answer({}, () => reject(error)),
         )

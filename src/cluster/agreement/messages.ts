@@ -47,15 +47,23 @@ export type Votes = z.output<typeof votesShape>
 export const votersRow = orderShape.extend({ voters: voters.readonly() })
 export type VotersRow = z.output<typeof votersRow>
 
+/** With an ID, a request that takes long gets no reply at first, and `wait` asks for it. Release 0.2.0 ignores the ID. */
+const call = id.optional()
+
 export const requestShape = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('prepare'), ballot }),
-  z.object({ type: z.literal('accept'), ballot, base: head, entry }),
+  z.object({ type: z.literal('prepare'), call, ballot }),
+  z.object({ type: z.literal('accept'), call, ballot, base: head, entry }),
   /** The rows of the entries after `since`, or all rows; `after` is the `next` of the previous page. */
-  z.object({ type: z.literal('rows'), since: position.nullable(), after: z.string().max(512).nullable() }),
+  z.object({ type: z.literal('rows'), call, since: position.nullable(), after: z.string().max(512).nullable() }),
   /** Copy what is in no row from the sender: the values of secrets and configs, or the keys and join tokens. */
-  z.object({ type: z.literal('copy'), base: head, what: z.enum(['contents', 'keys']) }),
+  z.object({ type: z.literal('copy'), call, base: head, what: z.enum(['contents', 'keys']) }),
+  /** See leader.ts. Without an entry, `propose` only ends the turn. */
+  z.object({ type: z.literal('turn'), call }),
+  z.object({ type: z.literal('propose'), call, base: head, entry: entry.nullable() }),
+  z.object({ type: z.literal('wait'), call: id }),
 ])
-export type Request = z.output<typeof requestShape>
+export type WireRequest = z.output<typeof requestShape>
+export type Request = Exclude<WireRequest, { type: 'wait' }>
 export type Copyable = Extract<Request, { type: 'copy' }>['what']
 
 /** Only the reply to `prepare` includes `accepted`. */

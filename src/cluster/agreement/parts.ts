@@ -5,6 +5,11 @@ import type { Write } from '../tables/events.ts'
 import type { Copyable, Reply, Request, Votes, VotersRow } from './messages.ts'
 import type { AgreedRows } from './rows.ts'
 
+/** How long a change waits for managers that neither reply nor are known to be down. */
+export const CHANGE_TIMEOUT_MS = 8000
+
+export const AGREEMENT_COUNTERS = ['entries', 'forwarded', 'ballots'] as const
+
 /** The other manager has a row by which this node is no longer a manager. */
 export class DismissedError extends Error {}
 
@@ -38,8 +43,15 @@ export type AgreementParts = Readonly<{
   syncVotes: () => Promise<void>
   /** The same for the last write(). */
   syncRows: () => Promise<void>
-  /** `to` may be this node. @throws DismissedError, UnreachableError, or any error if there is no reply */
-  call: (to: string, request: Request) => Promise<Reply>
+  /**
+   * `to` may be this node.
+   * @param onPending that manager is up, and is still working on the request
+   * @throws DismissedError, UnreachableError, or any error if there is no reply
+   */
+  call: (to: string, request: Request, onPending?: () => void) => Promise<Reply>
+  /** That manager's release proposes the entries of others. */
+  acceptsEntries: (node: string) => boolean
+  counters: Record<typeof AGREEMENT_COUNTERS[number], number>
   copy: (from: string, what: Copyable) => Promise<void>
   /** Writes without a majority. */
   write: (writes: readonly Write[]) => void

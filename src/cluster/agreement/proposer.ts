@@ -1,10 +1,10 @@
 // The two phases of Paxos, for one position at a time.
 import { isDeepStrictEqual } from 'node:util'
-import { sleep } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
+import type { Write } from '../tables/events.ts'
 import type { Acceptor } from './acceptor.ts'
 import type { Shortfall } from './errors.ts'
-import { type Ballot, compareBallots, type Entry, type Head, type Reply, VOTERS_MAX } from './messages.ts'
+import { type Ballot, chosenAt, compareBallots, type Entry, type Head, type Reply, VOTERS_MAX } from './messages.ts'
 import { type AgreementParts, randomId } from './parts.ts'
 import { majorityOf, type Round, type RoundSpec, runRound, votersWhere } from './round.ts'
 import { nextStarts } from './voters.ts'
@@ -14,11 +14,6 @@ import { nextStarts } from './voters.ts'
  * a manager that was cut off meanwhile can report that nothing has changed, instead of an unknown outcome.
  */
 const PREPARED_MS = 250
-
-/** A turn may need two runs of each phase and a transfer of rows. */
-const TURN_ROUNDS = 8
-const TURN_MS = { min: 100, max: 1000 }
-const TURN_POLL_MS = 2
 
 /** `moved`: the head has changed, so start again. */
 export type Outcome = 'done' | 'moved' | Shortfall
@@ -30,8 +25,6 @@ export class Proposer {
   #round = 0
   /** Ballots since the last entry of this node. */
   #losses = 0
-  /** How long phase 1 took last time. */
-  #roundMs = 0
   /** Null once it may have been used for an entry that is not decided: a ballot proposes one entry per position. */
   #ballot: Ballot | null = null
   #prepared: Readonly<{ position: number; untilMs: number }> | null = null
@@ -47,10 +40,14 @@ export class Proposer {
   }
 
   /** Whether accept() may follow without prepare(). */
-  get isPrepared(): boolean {
+  get hasBallot(): boolean {
     const { head, promised } = this.#acceptor.votes
-    return this.#prepared?.position === head.position && this.#parts.clock.nowMs() < this.#prepared.untilMs
-      && compareBallots(promised, this.#ballot!) <= 0
+    return this.#prepared?.position === head.position && compareBallots(promised, this.#ballot!) <= 0
+  }
+
+  /** The same, and a majority has replied a moment ago. */
+  get isPrepared(): boolean {
+    return this.hasBallot && this.#parts.clock.nowMs() < this.#prepared!.untilMs
   }
 
   /** Phase 1. It is done when this node has every chosen entry, and may propose the next. */
@@ -68,7 +65,7 @@ export class Proposer {
     const promises = votersWhere(voters, round.replies, ({ promised }) => compareBallots(promised, ballot) === 0)
     this.#hasHadMajority = round.dismissedBy === undefined
       && votersWhere(voters, round.replies, () => true).length >= needed
-    if (promises.length < needed || !this.#hasHadMajority) return this.fail(shortfall)
+    if (promises.length < needed || !this.#hasHadMajority) return this.fail({ ...shortfall, isOutbid: this.#hasHadMajority })
     const open = latestAccepted(head, promises.map(({ node }) => round.replies.get(node)!))
     // No voter accepts an entry from the future, so it would block all others. Enough promises prove it was not chosen.
     const others = promises.filter(({ node }) => round.replies.get(node)!.accepted?.entry.id !== open?.id)
@@ -89,17 +86,20 @@ export class Proposer {
     const needed = majorityOf(voters.length)
     const count = (replies: Round['replies'], isAccepted: boolean): number =>
       votersWhere(voters, replies, reply => reply.isAccepted === isAccepted).length
+    const ballot = this.#ballot!
+    this.#ballot = this.#prepared = null
     const round = await runRound(this.#parts, {
       nodes: voters.map(({ node }) => node),
-      request: { type: 'accept', ballot: this.#ballot!, base, entry },
+      request: { type: 'accept', ballot, base, entry },
       deadlineMs,
       // After a rejection, the remaining votes may be those of nodes that are down.
       isEnough: replies => count(replies, true) >= needed || count(replies, false) > 0,
     })
-    const shortfall = { asked: voters, round }
+    const shortfall = { asked: voters, round, isOutbid: count(round.replies, false) > 0 }
     if (count(round.replies, true) < needed) return await this.follow(base, this.fail(shortfall)) ?? shortfall
     this.#acceptor.learn(base, entry, true)
-    if (entry.proposer === this.#parts.node) this.#losses = 0
+    this.#ballot = ballot
+    this.#losses = 0
     this.#prepared = isDeepStrictEqual(voters, entry.voters)
       ? { position: base.position + 1, untilMs: this.#parts.clock.nowMs() + PREPARED_MS }
       : null
@@ -109,8 +109,9 @@ export class Proposer {
   /**
    * Makes these managers the first voters. There is no earlier majority, so all of them must accept, and this node does
    * so last. Thus nothing is chosen without its proposer knowing, and an entry that was only accepted can be ignored.
+   * @param plan gives further writes for the entry, once this node has the rows of all managers
    */
-  async activate(managers: readonly string[], deadlineMs: number): Promise<Outcome> {
+  async activate(managers: readonly string[], plan: () => readonly Write[], deadlineMs: number): Promise<Outcome> {
     const { electorate, node: self, random, rows, votersWrite } = this.#parts
     const { head: base } = this.#acceptor.votes
     const asked = managers.map(node => ({ node }))
@@ -132,14 +133,17 @@ export class Proposer {
       token: replies.get(node)!.token })
     )
     const position = base.position + 1
-    const row = votersWrite({ position, voters, starts: nextStarts(this.#parts, electorate([]), position, voters, true) })
-    const entry = { id: randomId(random), proposer: self, voters, rows: rows.encode([row], position) }
+    const writes = plan()
+    const starts = nextStarts(this.#parts, electorate(writes), position, voters, true)
+    const row = votersWrite({ position, voters, starts })
+    const entry = { id: randomId(random), proposer: self, voters, rows: rows.encode([row, ...writes], position) }
     const request = { type: 'accept', ballot, base, entry } as const
     const round = await runRound(this.#parts, { nodes: others, request, deadlineMs, isEnough: () => false })
     shortfall = { ...shortfall, asked: others.map(node => ({ node })), round }
     if (!others.every(node => round.replies.get(node)?.isAccepted === true)) return shortfall
     await this.#acceptor.handle(self, request)
-    return this.#acceptor.votes.head.position > base.position ? 'moved' : shortfall
+    const { head } = this.#acceptor.votes
+    return chosenAt(head, position) === entry.id ? 'done' : head.position > base.position ? 'moved' : shortfall
   }
 
   /** Asks for promises. By default it waits for all nodes. */
@@ -148,11 +152,11 @@ export class Proposer {
     deadlineMs: number,
     until: Partial<Pick<RoundSpec, 'awaitsDown' | 'isEnough' | 'isPatient'>> = {},
   ): Promise<Readonly<{ ballot: Ballot; round: Round }>> {
-    await this.#giveWay(deadlineMs)
     const { promised } = this.#acceptor.votes
     if (this.#ballot === null || compareBallots(promised, this.#ballot) > 0) {
       // Of several managers that wait, the one that has lost most often wins.
       this.#losses += 1
+      this.#parts.counters.ballots += 1
       this.#round = Math.max(this.#round, promised.round) + this.#losses
       this.#ballot = { round: this.#round, by: this.#id }
     }
@@ -160,7 +164,6 @@ export class Proposer {
     this.#prepared = null
     const request = { type: 'prepare', ballot } as const
     const round = await runRound(this.#parts, { nodes, request, deadlineMs, isEnough: () => false, ...until })
-    if (round.replies.size > 1) this.#roundMs = round.tookMs
     return { ballot, round }
   }
 
@@ -186,14 +189,6 @@ export class Proposer {
     this.#prepared = null
     return shortfall
   }
-
-  /** Lets the manager with the latest ballot make one change, so that competing proposers take turns. */
-  async #giveWay(deadlineMs: number): Promise<void> {
-    const { clock } = this.#parts
-    const turnMs = Math.min(Math.max(TURN_ROUNDS * this.#roundMs, TURN_MS.min), TURN_MS.max)
-    const endMs = (): number => Math.min((this.#acceptor.turnSinceMs ?? -Infinity) + turnMs, deadlineMs)
-    while (clock.nowMs() < endMs()) await sleep(clock, TURN_POLL_MS)
-  }
 }
 
 /** The entry that may have been chosen for the position after `head`. */
@@ -205,5 +200,5 @@ export function latestAccepted(head: Head, replies: readonly Reply[]): Entry | u
 function withFailure(shortfall: Shortfall, node: string, failure: string): Shortfall {
   const { round } = shortfall
   const replies = new Map([...round.replies].filter(([other]) => other !== node))
-  return { ...shortfall, round: { ...round, replies, failures: new Map(round.failures).set(node, failure) } }
+  return { ...shortfall, isOutbid: false, round: { ...round, replies, failures: new Map(round.failures).set(node, failure) } }
 }

@@ -21,6 +21,7 @@ export type Round = Readonly<{
 export type RoundSpec = Readonly<{
   nodes: readonly string[]
   request: Request
+  /** It does not apply to a node that reports that it is still working. */
   deadlineMs: number
   isEnough: (replies: Round['replies']) => boolean
   /** Give the other nodes GRACE_MS to reply, even if there are enough replies. */
@@ -34,7 +35,7 @@ export function runRound({ call, clock, isDown }: AgreementParts, spec: RoundSpe
   const { awaitsDown = false, deadlineMs, isEnough, isPatient = false, nodes, request } = spec
   const { promise, resolve } = Promise.withResolvers<Round>()
   const [replies, failures] = [new Map<string, Reply>(), new Map<string, string>()]
-  const [waiting, unreachable] = [new Set(nodes), new Set<string>()]
+  const [waiting, pending, unreachable] = [new Set(nodes), new Set<string>(), new Set<string>()]
   const startMs = clock.nowMs()
   let dismissedBy: string | undefined
   let cancel = (): void => {}
@@ -45,14 +46,14 @@ export function runRound({ call, clock, isDown }: AgreementParts, spec: RoundSpe
     const nowMs = clock.nowMs()
     const isGraceOver = nowMs >= startMs + GRACE_MS
     isOver = waiting.size === 0 || dismissedBy !== undefined || (isEnough(replies) && (!isPatient || isGraceOver))
-      || (isGraceOver && (nowMs >= deadlineMs || (!awaitsDown && [...waiting].every(isDown))))
+      || (isGraceOver && [...waiting].every(node => !pending.has(node) && (nowMs >= deadlineMs || (!awaitsDown && isDown(node)))))
     if (isOver) {
       resolve({ replies: new Map(replies), failures: new Map(failures), unreachable: new Set(unreachable), dismissedBy,
         tookMs: nowMs - startMs })
     } else cancel = clock.after(POLL_MS, check)
   }
   for (const node of waiting) {
-    void call(node, request).then(reply => replies.set(node, reply), (error: unknown) => {
+    void call(node, request, () => pending.add(node)).then(reply => replies.set(node, reply), (error: unknown) => {
       if (error instanceof DismissedError) dismissedBy = node
       if (error instanceof UnreachableError) unreachable.add(node)
       failures.set(node, messageOf(error))

@@ -27,6 +27,8 @@ export type Call = Readonly<{
   isCheckedAgain?: true
   /** The connection stays open for another request. */
   isRepeatable?: true
+  /** Such a connection then ends only when it is idle for LASTING_IDLE_MS. */
+  isLasting?: true
   request: z.ZodRawShape
   response: z.ZodRawShape
   /** The `type` of the response, if it is not the name of the call. */
@@ -136,8 +138,8 @@ export const CALLS = {
   },
   /** A vote on a change, or a transfer of rows: see agreement/messages.ts. */
   'agreement': {
-    access: 'manager', action: () => 'change the cluster', isRepeatable: true, responseOctetsMax: MESSAGE_BYTES_MAX,
-    request: { message: requestShape }, response: { reply: replyShape },
+    access: 'manager', action: () => 'change the cluster', isRepeatable: true, isLasting: true,
+    responseOctetsMax: MESSAGE_BYTES_MAX, request: { message: requestShape }, response: { reply: replyShape.optional() },
   },
   /** Connect back to a node before it joins. The optional fields are only for a request with `localAddress`. */
   'reach': {

@@ -42,6 +42,8 @@ export type Line = Readonly<{
   peer: NodeCertificate
   hello: Hello
   exporter: Uint8Array
+  /** Lifts the time limit of the connection. @param onClose the other side has ended it, or it has failed */
+  keep(onClose: () => void): void
   /** @throws RpcError there is no valid response */
   exchange<K extends CallName>(name: K, request: Request<K>): Promise<Response<K> | Refused>
   /** @throws RpcError also for a refusal */
@@ -80,7 +82,12 @@ export async function dial<T>(
   signal?.addEventListener('abort', cancel)
   socket.on('error', error => faults.note(error))
   try {
-    return await talk(await greet(socket, options, faults))
+    const keep: Line['keep'] = onClose => {
+      clearTimeout(timer)
+      if (socket.destroyed) onClose()
+      else socket.once('close', onClose)
+    }
+    return await talk({ ...await greet(socket, options, faults), keep })
   } finally {
     clearTimeout(timer)
     signal?.removeEventListener('abort', cancel)
@@ -88,7 +95,7 @@ export async function dial<T>(
   }
 }
 
-async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults): Promise<Line> {
+async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults): Promise<Omit<Line, 'keep'>> {
   const { target, authorityDigest, clock, version } = options
   try {
     await once(socket, 'secureConnect')

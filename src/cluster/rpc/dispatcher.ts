@@ -57,7 +57,7 @@ export class RpcDispatcher {
     return {
       type: 'hello', protocol: RPC_PROTOCOL, version, timeMs: Math.floor(clock.wallMs()),
       clusterName: identity().cluster.name, managers: managers().slice(0, ADDRESSES_MAX), hasStoredLogs: true,
-      knowsNat: true, repeatsContent: true, knowsPins: true, ...families?.(),
+      knowsNat: true, repeatsContent: true, knowsPins: true, keepsConnections: true, ...families?.(),
     }
   }
 

@@ -21,6 +21,7 @@ export const ANSWER_OCTETS_MAX = 65_536
 export const ADDRESSES_MAX = 64
 /** From connecting to the last byte of the last response. */
 export const CONNECTION_TIMEOUT_MS = 10_000
+export const LASTING_IDLE_MS = 70_000
 const TEXT_LENGTH_MAX = 500
 const RETRY_MS_MAX = 600_000
 
@@ -53,6 +54,8 @@ export const hello = z.object({
   repeatsContent: z.boolean().optional(),
   /** The server accepts `digest` in a content request. */
   knowsPins: z.boolean().optional(),
+  /** The server does not limit the age of a connection for a call with `isLasting`. */
+  keepsConnections: z.boolean().optional(),
   /** The address families of the server, which accepts IPv6 addresses in requests. Earlier releases have only IPv4. */
   families: z.array(z.literal([4, 6])).max(2).optional(),
   /** The cluster has an IPv6-only node. */

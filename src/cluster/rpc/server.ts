@@ -9,7 +9,7 @@ import { type Call, CALLS } from './calls.ts'
 import type { RpcDispatcher } from './dispatcher.ts'
 import { LineReader } from './line-reader.ts'
 import {
-  CONNECTION_TIMEOUT_MS, EXPORTER_LABEL, EXPORTER_OCTETS, RPC_ALPN, writeLine,
+  CONNECTION_TIMEOUT_MS, EXPORTER_LABEL, EXPORTER_OCTETS, LASTING_IDLE_MS, RPC_ALPN, writeLine,
 } from './protocol.ts'
 
 /** Of more, the address that has most of them loses one: connection-limit.ts. */
@@ -36,7 +36,7 @@ export class RpcServer {
   readonly #tls: Server
   readonly #onCrowd: (source: string) => void
   /** By placeOf(), as the seats. */
-  readonly #open = new Map<string, Socket>()
+  readonly #open = new Map<string, Readonly<{ socket: Socket; limit: (ms: number) => void }>>()
   readonly #connections = new ConnectionLimit<string>(JOIN_CONNECTIONS_MAX)
 
   constructor(options: RpcServerOptions) {
@@ -68,17 +68,22 @@ export class RpcServer {
     }
     if (loser !== null) {
       this.counters.displaced += 1
-      this.#open.get(loser)?.destroy()
+      this.#open.get(loser)?.socket.destroy()
     }
     this.counters.accepted += 1
-    this.#open.set(place, socket)
-    const timer = setTimeout(() => {
-      this.counters.timedOut += 1
-      socket.destroy()
-    }, this.#timeoutMs)
+    let timer: NodeJS.Timeout | undefined
+    const limit = (ms: number): void => {
+      clearTimeout(timer)
+      timer = setTimeout(() => {
+        this.counters.timedOut += 1
+        socket.destroy()
+      }, ms)
+    }
+    this.#open.set(place, { socket, limit })
+    limit(this.#timeoutMs)
     socket.on('close', () => {
       clearTimeout(timer)
-      if (this.#open.get(place) !== socket) return
+      if (this.#open.get(place)?.socket !== socket) return
       this.#open.delete(place)
       this.#connections.free(place)
     })
@@ -91,7 +96,7 @@ export class RpcServer {
   }
 
   close(): void {
-    for (const socket of this.#open.values()) socket.destroy()
+    for (const { socket } of this.#open.values()) socket.destroy()
   }
 
   async #serve(socket: TLSSocket): Promise<void> {
@@ -116,7 +121,9 @@ export class RpcServer {
       const answer = await this.#dispatcher.answer(line, connection)
       this.counters.answered += 1
       socket.write(writeLine(answer))
-      if ((CALLS as Record<string, Call>)[answer.type]?.isRepeatable !== true) return void socket.end()
+      const call = (CALLS as Record<string, Call>)[answer.type]
+      if (call?.isRepeatable !== true) return void socket.end()
+      if (call.isLasting === true && !socket.destroyed) this.#open.get(place)?.limit(LASTING_IDLE_MS)
     }
   }
 }

@@ -7,6 +7,16 @@ export type Planned<T> = Readonly<{
   result?: () => T
   /** A later plan repeats these checks and writes, so unless they fail, a recent contact with the majority is enough. */
   isPreliminary?: boolean
+  /** See ChangeOptions. */
+  claims?: readonly string[]
+}>
+
+export type ChangeOptions = Readonly<{
+  /**
+   * The plan may share an entry with other such plans, whose writes it then does not see. It must be unaffected by them,
+   * unless they write one of its rows or have one of its `claims`.
+   */
+  mayShare?: boolean
 }>
 
 /** Validates a request against the current rows, or throws. It may be called more than once. */

@@ -1,4 +1,5 @@
 // Descriptions of the cluster counters for replicated tables, joins, drains and tunnel probes.
+import type { AGREEMENT_COUNTERS } from '../../../cluster/agreement/parts.ts'
 import type { TUNNEL_COUNTERS } from '../../../cluster/path-probing/tunnel-probe.ts'
 import type { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcServer } from '../../../cluster/rpc/server.ts'
@@ -100,4 +101,16 @@ export const TUNNEL_TEXTS: CounterTexts<(typeof TUNNEL_COUNTERS)[number]> = {
   probesOut: 'Tunnel probes sent.',
   probesIn: 'Tunnel probes received.',
   refused: 'Tunnel probes rejected as replayed, misaddressed or from an unknown node.',
+}
+
+export const AGREEMENT_TEXTS: CounterTexts<
+  (typeof AGREEMENT_COUNTERS)[number] | 'changeMilliseconds' | 'changes' | 'syncMilliseconds' | 'syncs'
+> = {
+  entries: 'Entries of this manager that were chosen; one can hold several changes.',
+  forwarded: 'Entries that this manager sent to the manager with the latest ballot.',
+  ballots: 'Ballots that this manager started, to take over from another or after a failed round.',
+  changes: 'Changes of this manager that a majority has stored.',
+  changeMilliseconds: 'Total time of those changes, including the wait for earlier ones.',
+  syncs: 'Syncs of cluster.db.',
+  syncMilliseconds: 'Total time of those syncs.',
 }

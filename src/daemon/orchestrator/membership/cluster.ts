@@ -243,7 +243,6 @@ export class Cluster {
   async updateSettings(change: SettingsChange): Promise<ClusterView> {
     const life = this.#needed()
     await life.updateSettings(change)
-    if (change.onPartition === 'majority') await life.agreement.settle()
     return clusterView(life)
   }
 

@@ -18,6 +18,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { address, address6, addressFaults, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const { state } = life.replica
+  const [agreed, synced] = [life.agreement.latency, life.syncLatency]
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
   const namesOf = (ids: readonly string[]): string[] => ids.map(id => life.records.nodes.get(id)?.name ?? id).sort()
@@ -40,6 +41,7 @@ export function clusterView(life: ClusterLife): ClusterView {
     ...votersDown.length > 0 && { votersDown: namesOf(votersDown) },
     state,
     ...WAITS_FOR[state] !== undefined && { waitsFor: WAITS_FOR[state] },
+    latency: { agreementMs: agreed.medianMs, diskMs: synced.medianMs },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),
       fingerprint: Buffer.from(digestOf(certificate.octets)).toString('hex'),
@@ -50,6 +52,8 @@ export function clusterView(life: ClusterLife): ClusterView {
       ...named('refused', mesh.refused), ...named('tables', tables.counters),
       ...named('transport', transport.counters), ...named('drains', life.drainCounters),
       ...named('joins', life.trust.counters), ...named('tunnels', life.health.tunnels.counts),
+      ...named('agreement', { ...life.agreementCounters, changes: agreed.count, changeMilliseconds: Math.round(agreed.totalMs),
+        syncs: synced.count, syncMilliseconds: Math.round(synced.totalMs) }),
     },
   }
 }

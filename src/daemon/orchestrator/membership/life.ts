@@ -19,7 +19,7 @@ import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { makeDrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
-import type { Plan } from '../../../cluster/tables/plan.ts'
+import type { ChangeOptions, Plan } from '../../../cluster/tables/plan.ts'
 import type { Row } from '../../../cluster/tables/rows.ts'
 import { type AddressPair, meshAddressFor, meshAddressOf } from '../../store/records/addresses.ts'
 import { tasksOf } from '../../store/records/facts.ts'
@@ -303,14 +303,18 @@ export class ClusterLife implements ClusterLink {
     return this.#writes.agreement
   }
 
+  get agreementCounters(): Readonly<Record<string, number>> {
+    return this.#writes.counters
+  }
+
   flush(): Promise<void> {
     return this.#writes.flush()
   }
 
-  async change<T = void>(plan: Plan<T>): Promise<T> {
+  async change<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T> {
     const isAlone = this.isManager && !this.agreement.isRequired
     if (isAlone && !this.replica.may('change alone')) await this.replica.until('change alone', TABLES_WAIT_MS)
-    return this.agreement.change(this.#withHistory(plan))
+    return this.agreement.change(this.#withHistory(plan), options)
   }
 
   /** See Agreement.force(). The new cluster discards what this node lacks, so it first gets what is reachable. */

@@ -5,8 +5,11 @@ import { LogOnce } from '../../../base/log-once.ts'
 import { Throttle } from '../../../base/throttle.ts'
 import { Agreement } from '../../../cluster/agreement/agreement.ts'
 import { BackgroundWrites } from '../../../cluster/agreement/background.ts'
+import { AGREEMENT_COUNTERS } from '../../../cluster/agreement/parts.ts'
 import { AgreedRows } from '../../../cluster/agreement/rows.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { zeroCounters } from '../../../cluster/swim/context.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
 import { AGREED_TABLES, needsMajority } from '../../store/records/kinds.ts'
@@ -31,6 +34,7 @@ type Membership =
 
 export class ManagerWrites {
   readonly agreement: Agreement
+  readonly counters = zeroCounters(AGREEMENT_COUNTERS)
   readonly #host: ClusterHost
   readonly #cluster: Membership
   readonly #background: BackgroundWrites
@@ -73,6 +77,8 @@ export class ManagerWrites {
         this.#wake()
         return calls.call(...request)
       },
+      acceptsEntries: id => supports(records.nodes.get(id), 'forwarding'),
+      counters: this.counters,
       copy: async (from, what) => {
         if (from !== nodeId)
           await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from, false))

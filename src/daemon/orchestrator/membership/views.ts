@@ -34,6 +34,9 @@ export const clusterShape = z.strictObject({
   votersDown: z.array(z.string()).optional().describe('Those of the voters that are down; absent if there are none'),
   state: z.enum(REPLICA_STATES).describe("How far this node trusts its copy of the cluster's tables"),
   waitsFor: z.string().optional().describe('Why this node holds back work in that state; absent if it does not'),
+  latency: z.strictObject({ agreementMs: z.number().nullable(), diskMs: z.number().nullable() })
+    .describe('Median time that the last changes took until a majority had them, and that the last syncs of cluster.db '
+      + 'took; null with fewer than three in five minutes'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),

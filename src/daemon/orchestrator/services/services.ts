@@ -154,13 +154,14 @@ export class Services {
         const notes = [...creation.notes, ...this.#volumeWarnings(link, spec)]
         return { ...creation, id, notes, spec, writes: this.#writesOf(link, change) }
       })
-      return { writes: planned.flatMap(({ writes }) => writes), result: () => planned.map(creation => {
+      const claims = planned.flatMap(({ spec }) => claimsOf(spec))
+      return { writes: planned.flatMap(({ writes }) => writes), claims, result: () => planned.map(creation => {
         const { id, missing, name, notes, pinned, spec, writes } = creation
         this.#parts.log.info({ service: name, id }, 'service created')
         const pending = [...notes, ...deferredStarts(link.records, spec), ...warningsOf(link.records, spec)]
         return { service: writtenView(link, id, writes)!, pending, ...missing !== null && { missing }, ...pinned && { pinned } }
       }) }
-    })
+    }, { mayShare: true })
   }
 
   async #prepareCreation(input: ForcibleInput, known: PinnedImage | undefined): Promise<Creation> {
@@ -242,13 +243,13 @@ export class Services {
       if (next !== null) link.checkDisk()
       const left = this.#volumeWarnings(link, spec)
       const writes = next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base))
-      return { writes, result: () => {
+      return { writes, claims: [service.spec, spec].flatMap(claimsOf), result: () => {
         if (isUpdate) this.#tell(service, next!.row, 'service updated')
         return { service: writtenView(link, service.id, writes) ?? serviceView(link.records, service), ...pinned && { pinned },
           pending: [...notes, ...left, ...deferredChanges(link.records, service),
             ...warningsOf(link.records, spec, service.spec)] }
       } }
-    })
+    }, { mayShare: true })
   }
 
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
@@ -501,6 +502,11 @@ function writtenView({ records }: ClusterLink, id: string, writes: readonly Writ
   const value = writes.find(({ key, table }) => table === TABLE_SERVICE && key === id)?.value
   const row = value == null ? null : decodeRow(serviceRow, value)
   return row === null ? undefined : serviceView(records, { ...row, id, name: row.spec.name })
+}
+
+/** What the checks of one service read of the others. */
+function claimsOf({ ports, task }: ServiceSpec): string[] {
+  return [...ports.length > 0 ? ['ports'] : [], ...task.mounts?.length ? ['volumes'] : []]
 }
 
 /** As long as its digest is not known. */

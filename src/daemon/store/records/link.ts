@@ -9,7 +9,7 @@ import type { SealingRow } from '../../../cluster/sealing/rows.ts'
 import type { DrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
-import type { Plan } from '../../../cluster/tables/plan.ts'
+import type { ChangeOptions, Plan } from '../../../cluster/tables/plan.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { ReplicaView } from '../replica/replica.ts'
 import type { AddressPair } from './addresses.ts'
@@ -64,7 +64,7 @@ export interface ClusterLink {
    * requires that. A plan without writes only brings this node up to date.
    * @throws what `plan` throws; NoMajorityError
    */
-  change<T = void>(plan: Plan<T>): Promise<T>
+  change<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T>
   /** Where managers need a majority, resolves when that many have this manager's secrets and configs. */
   replicateContents(): Promise<void>
   /** Below feature level 6, resolves when no row carries a position any more. @throws NoMajorityError */

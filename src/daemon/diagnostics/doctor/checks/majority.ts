@@ -11,13 +11,14 @@ import { type Check, CHECK_MS_MAX, described, type DoctorParts, findingsOf, IN_N
 
 const NAME = 'majority'
 const PROBE_MS = CHECK_MS_MAX - 1000
+const SLOW_MS = { disk: 500, agreement: 3000 }
 
 export const majority: Check = {
   ...described(NAME),
   run: async parts => {
     const { link } = parts.state
     if (link === null) return IN_NO_CLUSTER
-    return findingsOf(NAME, parts, [...await refusal(link, parts), ...notVoting(link)])
+    return findingsOf(NAME, parts, [...await refusal(link, parts), ...notVoting(link), ...slowness(parts)])
   },
 }
 
@@ -31,6 +32,17 @@ async function refusal(link: ClusterLink, { clock }: DoctorParts): Promise<Probl
   if (reason === null) return []
   const at = reason.search(/; (?=start|run|try|check)/)
   return [{ text: `this manager cannot change the cluster: ${reason.slice(0, at)}`, mend: reason.slice(at + 2) }]
+}
+
+function slowness({ cluster }: DoctorParts): Problem[] {
+  const { agreementMs = null, diskMs = null } = cluster.view()?.latency ?? {}
+  const isDiskSlow = (diskMs ?? 0) >= SLOW_MS.disk
+  if (!isDiskSlow && (agreementMs ?? 0) < SLOW_MS.agreement) return []
+  const times = [...diskMs === null ? [] : [`a sync of cluster.db takes ${Math.round(diskMs)} ms`],
+    ...agreementMs === null ? [] : [`a change takes ${Math.round(agreementMs)} ms to reach a majority`]]
+  return [{ severity: 'warning', text: times.join(', and '),
+    mend: isDiskSlow ? 'give the state directory a faster or less busy disk'
+      : 'check the disks and the load of the other managers, and the network between them' }]
 }
 
 function notVoting({ records }: ClusterLink): Problem[] {
