@@ -27,11 +27,13 @@ export type LeaseFacts = Readonly<{
   permitted?: readonly string[]
   /** null: all managers are here. Else which addresses may be given: shareOf(). */
   share: ((address: IpAddress) => boolean) | null
+  /** Most managers are here, so a fixed address, or one beyond the share if that is used up, may be given too. */
+  mayBorrow?: boolean
   /** Why a holder may not get an address, or null if it may. It keeps one that it already holds. */
   refusalOf?: (want: Want) => string | null
 }>
 
-type Permissions = Pick<LeaseFacts, 'refusalOf' | 'share'>
+type Permissions = Pick<LeaseFacts, 'mayBorrow' | 'refusalOf' | 'share'>
 
 export type LeaseWrite = Readonly<{ key: string; value: LeaseRow | null }>
 type LeaseMove = Readonly<{ key: string; before: string; address: string }>
@@ -165,7 +167,7 @@ export class NetworkLeases {
    * @param nowMs milliseconds since 1970, of the clock that the stamps are of
    * @param limit of writes, except for addresses that a command waits for; giving comes before freeing
    */
-  step({ refusalOf, share }: Permissions, nowMs: number, restMs: number, limit = Infinity): LeaseStep {
+  step({ mayBorrow = false, refusalOf, share }: Permissions, nowMs: number, restMs: number, limit = Infinity): LeaseStep {
     const network = this.#network
     if (share !== null || this.#full?.restMs !== restMs || nowMs >= this.#full.untilMs) this.#full = null
     const keys = new Set(this.#due === null ? [...this.#wants.keys(), ...this.#leases.byKey.keys()]
@@ -182,7 +184,7 @@ export class NetworkLeases {
     const deferred = new Set<string>()
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
-      gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share,
+      gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share, mayBorrow,
       reserved: this.#reserved ??= reservedRanges([...this.#permitted.values()].flat(), network),
       nowMs, restMs, full: this.#full?.error ?? null })
     for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {

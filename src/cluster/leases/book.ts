@@ -101,7 +101,7 @@ export class LeaseBook {
         continue
       }
       try {
-        const step = leases.step({ share: this.#shareOf(id, self), refusalOf: want => this.#refusalOf(id, want) },
+        const step = leases.step({ ...this.#shareOf(id, self), refusalOf: want => this.#refusalOf(id, want) },
           wallMs, restMs, room)
         steps.push(step)
         room -= step.writes.length
@@ -126,7 +126,7 @@ export class LeaseBook {
     const allocator = this.allocatorOf(networkId)
     return { ...(this.#networks.get(networkId) ?? new NetworkLeases()).facts,
       refusalOf: want => this.#refusalOf(networkId, want),
-      share: allocator === null ? null : this.#shareOf(networkId, allocator) }
+      ...allocator === null ? { share: null } : this.#shareOf(networkId, allocator) }
   }
 
   /**
@@ -152,11 +152,13 @@ export class LeaseBook {
       + 'run the command on a manager, or recreate the network with --attachable or --expose'
   }
 
-  #shareOf(networkId: string, allocator: string): LeaseFacts['share'] {
+  #shareOf(networkId: string, allocator: string): Pick<LeaseFacts, 'mayBorrow' | 'share'> {
     const network = this.#tables.networks.get(networkId)
     const managers = [...this.#facts.nodes.values()].filter(node => node.role === 'manager')
-    return network === undefined || missingManagers(managers).length === 0 ? null
-      : shareOf(networkId, parsePrefix(network.subnet), managers.map(node => node.id), allocator)
+    const missing = missingManagers(managers).length
+    if (network === undefined || missing === 0) return { share: null }
+    return { share: shareOf(networkId, parsePrefix(network.subnet), managers.map(node => node.id), allocator),
+      mayBorrow: 2 * missing < managers.length }
   }
 
   #setNodeWant(network: string, id: string, node: NodeFact | undefined): void {

@@ -53,6 +53,8 @@ type LeaseSpaceParts = Readonly<{
   /** See AddressPool.reserved. */
   reserved: readonly Range[]
   share: ((address: IpAddress) => boolean) | null
+  /** See LeaseFacts. */
+  mayBorrow: boolean
   nowMs: number
   restMs: number
   /** The error of an earlier step that found no free address, if that still holds. */
@@ -115,8 +117,8 @@ export class LeaseSpace {
 
   /** The other half of a split may give it, too. */
   #checkShare(named: string): void {
-    const { share } = this.#parts
-    if (share === null || share(parseAddress(named))) return
+    const { mayBorrow, share } = this.#parts
+    if (share === null || mayBorrow || share(parseAddress(named))) return
     throw new ConflictError(`cannot allocate address ${named}: it belongs to the range of an unreachable manager; `
       + 'choose another address, or check the managers with `tapmesh node ls`',
     { address: named })
@@ -124,14 +126,18 @@ export class LeaseSpace {
 
   #next(): LeaseRow {
     if (this.#full !== null) throw this.#full
-    this.#last = this.#firstFree(this.#last ?? this.#lastOfRows()) ?? this.#fromWholePool()
+    const { mayBorrow, share } = this.#parts
+    const after = this.#last ?? this.#lastOfRows()
+    // The other side of a partition gives from its own blocks, so those come last.
+    this.#last = this.#firstFree(after, share) ?? (mayBorrow ? this.#firstFree(after, null) : null)
+      ?? this.#fromWholePool(mayBorrow ? null : share)
     this.#turn += 1
     return { address: this.#last.toString(), apart: this.#parts.share !== null, turn: this.#turn, freed: false }
   }
 
   /** Null if there is none, or if the limit of addresses in use may have been reached. */
-  #firstFree(after: IpAddress): IpAddress | null {
-    const { inUse, leases, share, subnet } = this.#parts
+  #firstFree(after: IpAddress, share: LeaseSpaceParts['share']): IpAddress | null {
+    const { inUse, leases, subnet } = this.#parts
     if (Math.max(leases.byKey.size, inUse.byKey.size) + this.#given.size >= POOL_TAKEN_MAX) return null
     for (let n = 1n; n <= subnet.size; n += 1n) {
       const address = subnet.first.plus((after.value - subnet.first.value + n) % subnet.size)
@@ -143,8 +149,8 @@ export class LeaseSpace {
   }
 
   /** Counts all addresses, which the error needs. */
-  #fromWholePool(): IpAddress {
-    const { inUse, leases, nowMs, share } = this.#parts
+  #fromWholePool(share: LeaseSpaceParts['share']): IpAddress {
+    const { inUse, leases, nowMs } = this.#parts
     const known = [...leases.byKey.values(), ...inUse.byKey.values()].map(({ address }) => address)
     try {
       return this.#poolOf([...new Set([...known, ...this.#given.keys()])]).allocate(nowMs, share ?? undefined)

@@ -321,3 +321,15 @@ test("the host keeps its lease while the network is exposed, and follows the lea
   await world.pass(FREE_DELAY_MS)
   t.deepEqual(world.held(), {})
 })
+
+test('with most managers present, a missing one neither blocks a fixed address nor makes the subnet full', async t => {
+  const world = new World(t, '10.0.1.0/28', { m: 'manager', o: 'manager', gone: 'manager' })
+  const { nodes } = world.records
+  nodes.set('gone', { ...nodes.get('gone')!, hidden: true })
+  const node = world.nodes.get('m')!
+  const fixed = [2, 3, 4, 5, 6].map(n => `10.0.1.${n}`)
+  for (const address of fixed) t.is(await node.run(address), address)
+  for (let n = 0; n < 8; n += 1) await node.run()
+  t.is(new Set(Object.values(world.held())).size, 13)
+  await t.throwsAsync(node.run(), { message: /of 13 addresses, 13 in use(?!.*unreachable)/ })
+})
