@@ -47,7 +47,8 @@ export async function updateService(context: Context): Promise<object> {
   if (!['none', 'previous'].includes(rollback)) {
     throw new UsageError(`invalid rollback option '${rollback}': must be "previous" or "none"`)
   }
-  const service = services.get(params['id']!)
+  const known = services.get(params['id']!)
+  const service = known.version < version ? await services.latest(known.name) : known
   // From here on it is found by its name, which has precedence over an ID.
   // The merge starts from this version. The daemon checks it again when it writes.
   if (service.version !== version) throw outOfSequence(service, version)

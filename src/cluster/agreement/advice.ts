@@ -1,5 +1,8 @@
 // Two parties cannot tell a failure from a partition. `join`, `node promote` and `doctor` therefore recommend three.
 
+/** With fewer managers, no majority survives a failure, and they write directly. */
+export const VOTERS_MIN = 3
+
 export const TWO_MANAGERS = 'with two managers, each accepts changes when it cannot reach the other, and one of two '
   + 'conflicting changes is lost; three managers are recommended'
 

@@ -4,8 +4,7 @@
 import { z } from 'zod'
 import { orderShape } from '../tables/log-order.ts'
 
-/** With fewer managers, no majority survives a failure, and they write directly. */
-export const VOTERS_MIN = 3
+export { VOTERS_MIN } from './advice.ts'
 /** Further managers can make changes, but do not vote. */
 export const VOTERS_MAX = 9
 /** Of the encoded rows of one entry, and roughly of one page of a transfer. */

@@ -3,8 +3,8 @@ import type { ServiceRow, ServiceSpec } from './rows.ts'
 import { hasSameTasks } from './spec/effect.ts'
 
 /** @param wallMs when it is created, milliseconds since 1970 */
-export function firstVersion(spec: ServiceSpec, wallMs: number): ServiceRow {
-  return { spec, version: 1, generation: 1, createdAt: wallMs, updatedAt: wallMs }
+export function firstVersion(spec: ServiceSpec, wallMs: number, version = 1): ServiceRow {
+  return { spec, version, generation: 1, createdAt: wallMs, updatedAt: wallMs }
 }
 
 /**

@@ -7,6 +7,7 @@ import { complain } from '../failure.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { tableText } from '../table.ts'
 import { addExample } from '../words.ts'
+import { reportingEndOfVoting } from './voting.ts'
 
 export function define(command: Command): void {
   command
@@ -19,7 +20,8 @@ export function define(command: Command): void {
     const show = viewPrinter(options, textOf)
     const client = clientOf(command)
     const held = HOLD_LEVELS.find(level => String(level) === max) ?? null
-    const view = await (max === undefined ? client.featureLevel() : client.setFeatureLevel({ max: held }))
+    const view = await (max === undefined ? client.featureLevel()
+      : reportingEndOfVoting(client, () => client.setFeatureLevel({ max: held })))
     for (const line of view.warnings) complain(line)
     show(view)
   })

@@ -1,10 +1,12 @@
 // tapmesh leave: this node goes out of its cluster, and says so to the others.
 import type { Command } from 'commander'
+import { VOTERS_MIN } from '../../../cluster/agreement/advice.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { departureWarnings } from '../node/volumes.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
+import { VOTING_ENDED } from './voting.ts'
 
 export function define(command: Command): void {
   command
@@ -16,7 +18,9 @@ export function define(command: Command): void {
       const warnings = await departureWarnings(client, 'self')
       // A cluster of one node ends, and its volumes stay where a new one finds them.
       const hasOthers = warnings.length > 0 && (await client.nodes()).length > 1
+      const { nodeName = '', voters = [] } = await client.cluster() ?? {}
       await client.leaveCluster(force)
+      if (voters.length === VOTERS_MIN && voters.includes(nodeName)) complain(VOTING_ENDED)
       for (const warning of hasOthers ? warnings : []) complain(warning)
       print('Node left the cluster.')
       const last = (await client.status().catch(() => null))?.lastCluster

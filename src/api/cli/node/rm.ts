@@ -1,5 +1,6 @@
 // tapmesh node rm: forget nodes that will not come back. What they knew is worth nothing then.
 import type { Command } from 'commander'
+import { reportingEndOfVoting } from '../cluster/voting.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { actOnEach } from '../output.ts'
@@ -15,7 +16,7 @@ export function define(command: Command): void {
       actOnEach(names, async name => {
         const client = clientOf(command)
         const warnings = await departureWarnings(client, name)
-        await client.removeNode(name, force)
+        await reportingEndOfVoting(client, () => client.removeNode(name, force))
         for (const warning of warnings) complain(warning)
       }))
   addExample(command, 'tapmesh node rm node3')

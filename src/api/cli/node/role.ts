@@ -1,6 +1,7 @@
 // What `node promote`, `node demote` and `node update --role` share.
 import type { Command } from 'commander'
 import type { NodeView, UpdatedNodeView } from '../../client.ts'
+import { reportingEndOfVoting } from '../cluster/voting.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { forEachName } from '../output.ts'
@@ -12,7 +13,7 @@ export async function changeRoles(command: Command, names: string[], role: NodeV
   await forEachName(names, async name => {
     const before = await client.node(name)
     if (before.role === role && before.pendingRole === undefined) return `Node ${name} is already a ${role}.`
-    reportUpdate(await client.updateNode(before.id, { role }))
+    reportUpdate(await reportingEndOfVoting(client, () => client.updateNode(before.id, { role })))
     return role === 'manager' ? `Node ${name} promoted to a manager in the cluster.`
       : `Manager ${name} demoted in the cluster.`
   })

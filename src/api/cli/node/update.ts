@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { NodeUpdate } from '../../client.ts'
+import { reportingEndOfVoting } from '../cluster/voting.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
@@ -27,7 +28,9 @@ export function define(command: Command): void {
     .option('--role <role>', '"worker" or "manager": see `tapmesh node promote` and `tapmesh node demote`')
     .action(async (node: string, options: Options) => {
       const client = clientOf(command)
-      reportUpdate(await client.updateNode(node, changeOf(options)))
+      const change = changeOf(options)
+      const update = () => client.updateNode(node, change)
+      reportUpdate(await (change.role === 'worker' ? reportingEndOfVoting(client, update) : update()))
       const volumes = options.availability === 'drain' ? await volumesInUseOn(client, node) : null
       if (volumes !== null) {
         complain(`warning: tasks stop and wait for ${node}, which has their volumes: ${volumes}; `

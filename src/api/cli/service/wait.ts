@@ -50,13 +50,13 @@ export async function waitConverged(client: Client, service: ServiceView,
 /** Prints the failure, the command that shows more about it, and the last output of the failed task. */
 async function report(client: Client, service: ServiceView, { failedTask: task, failure }: Failure,
   signal: AbortSignal): Promise<void> {
-  const { job, name, spec, version } = service
+  const { createdAt, job, name, spec, updatedAt } = service
   const hasLog = task !== undefined && task.container !== null && spec.task.logDriver !== 'none'
   const lines = hasLog ? await lastOutput(client, task, signal) : []
   complain(`${job ? `job ${name} did not complete` : `service ${name} did not converge`}: ${failure}; `
     + `for details, run: tapmesh service ${lines?.length === 0 ? 'ps --no-trunc' : 'logs'} ${name}`
     // A service that was just created keeps its name in use.
-    + (version === 1 ? `; to remove it: tapmesh service rm ${name}` : ''))
+    + (createdAt === updatedAt ? `; to remove it: tapmesh service rm ${name}` : ''))
   if (task === undefined || lines === null || lines.length === 0) return
   complain(`last output of ${task.name}${task.node === null ? '' : ` on ${task.node.name}`}:`)
   process.stderr.write(lines.map(line => `  ${line}\n`).join(''))

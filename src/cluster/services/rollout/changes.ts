@@ -33,9 +33,9 @@ const INDEPENDENT = ['labels', 'replicas', 'rollback', 'scheduler', 'update', 'w
 const ENDPOINT = ['endpointMode', 'ports'] as const
 
 export function creation({ rows }: Pick<ServiceTables, 'rows'>, id: string, spec: ServiceSpec, wallMs: number,
-): RowChange {
+  version?: number): RowChange {
   const createdAt = rows.get(tombstoneKey(id))?.createdAt === wallMs ? wallMs + 1 : wallMs
-  const row = firstVersion(withNextIteration(spec, undefined, createdAt), createdAt)
+  const row = firstVersion(withNextIteration(spec, undefined, createdAt), createdAt, version)
   // A service of this name that was removed during a partition may have left rows behind.
   return { row, writes: [serviceWrite(id, row), ...deletions(id).slice(1)] }
 }

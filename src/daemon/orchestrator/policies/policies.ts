@@ -16,6 +16,7 @@ import type { KubernetesObjects } from '../../network/policy-tables/kubernetes.t
 import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
+import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 import { networkPolicyViews } from './kubernetes.ts'
 import { affectedServices, ServiceMarker } from './marker.ts'
@@ -67,7 +68,7 @@ export class Policies {
         throw new LimitError(`limit of ${POLICIES_MAX} policies reached; run \`tapmesh policy rm\` to remove some`)
       }
       const now = this.#parts.clock.wallMs()
-      const row = { spec, version: 1, createdAt: now, updatedAt: now }
+      const row = { spec, version: firstVersionIn(link.records, TABLE_POLICY), createdAt: now, updatedAt: now }
       return { writes: [policyWrite(link, id, row)], result: () => policyViewer(link.records)({ ...row, id }) }
     })
     this.#parts.log.info({ policy: name, id }, 'policy created')
@@ -97,7 +98,8 @@ export class Policies {
     const link = this.#managing('remove policies')
     const { id, name } = await link.change(() => {
       const policy = this.#findVersion(link.records, which, version)
-      return { writes: [{ table: TABLE_POLICY, key: policy.id, value: null }], result: () => policy }
+      const retired = retireVersion(link.records, TABLE_POLICY, policy.version)
+      return { writes: [{ table: TABLE_POLICY, key: policy.id, value: null }, ...retired], result: () => policy }
     })
     this.#parts.log.info({ policy: name, id }, 'policy removed')
     return { pending: await this.#settle(link, id) }

@@ -33,6 +33,7 @@ import {
   clusterLevels, contentFacts, portConflictsOf, requireFeature, serviceFacts, serviceTables,
 } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
+import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
@@ -103,6 +104,14 @@ export class Services {
     return this.#view(this.#find(which))
   }
 
+  /** As get(), with every acknowledged change. */
+  latest(which: string): Promise<ServiceView> {
+    return this.#managing('update services').change(() => {
+      const view = this.get(which)
+      return { writes: [], result: () => view }
+    })
+  }
+
   #view(service: NamedService): ServiceView {
     const { records } = this.#needed()
     return { ...serviceView(records, service), ...restartingOf(records, service, this.#clock.wallMs()) }
@@ -150,7 +159,8 @@ export class Services {
         const id = serviceIdOf(creation.name)
         const spec = planService(creation.name, creation.input, { ...facts, services })
         services.put(id, spec)
-        const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs())
+        const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs(),
+          firstVersionIn(link.records, TABLE_SERVICE))
         const notes = [...creation.notes, ...this.#volumeWarnings(link, spec)]
         return { ...creation, id, notes, spec, writes: this.#writesOf(link, change) }
       })
@@ -301,7 +311,9 @@ export class Services {
       checkVersion(service, version)
       const pending = deferredChanges(link.records, service)
       const { id, name } = service
-      return { writes: changes.removal(serviceTables(link.records), id, this.#clock.wallMs()), result: () => {
+      const writes = [...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
+        ...retireVersion(link.records, TABLE_SERVICE, service.version)]
+      return { writes, result: () => {
         this.#parts.log.info({ service: name, id }, 'service removed')
         return { pending }
       } }

@@ -15,6 +15,7 @@ import type { Needs } from '../../network/parts.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
+import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
 import type { SecretKeeper } from './keeper.ts'
 import type { ConfigView, SecretInput, SecretUpdate, SecretView } from './views.ts'
 
@@ -77,7 +78,9 @@ export class Secrets {
         requireFeature(link.records, 'templates', `the template driver of ${kind} "${name}"`)
       }
       link.checkDisk()
-      const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs() }
+      const version = Math.max(firstVersionIn(link.records, kind), before === undefined ? 1 : (before.version ?? 1) + 1)
+      const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs(),
+        ...version > 1 && { version } }
       checkRow(kind, row)
       const digest = keeper.put(link, kind, name, content)
       return { writes: [{ table: kind, key: id, value: encodeRow({ ...row, digest }) }], result: () => {
@@ -127,7 +130,8 @@ export class Secrets {
           + `${services.join(', ')}; run \`tapmesh service update --${kind}-rm ${name} ${first}\` first`,
         { name })
       }
-      return { writes: [{ table: kind, key: id, value: null }], result: () => {
+      const retired = retireVersion(link.records, kind, link.records.contents[kind].get(id)?.version)
+      return { writes: [{ table: kind, key: id, value: null }, ...retired], result: () => {
         if (!link.records.contents[kind].has(id)) this.#parts.keeper.drop(link, kind, name)
         this.#parts.log.info({ kind, name, id }, 'secret or config removed')
       } }

@@ -28,3 +28,7 @@ export const KEY_VOTERS = 'voters'
 /** See cluster/identity/roles.ts. */
 export const ROLE_PREFIX = 'role/'
 export const roleKey = (nodeId: string): string => ROLE_PREFIX + nodeId
+
+/** See versions.ts. */
+export const VERSION_PREFIX = 'removed-version/'
+export const versionRow = z.object({ version: z.int().min(1) })
