@@ -25,6 +25,8 @@ export type Call = Readonly<{
   action?: (request: { subject?: string }) => string
   /** Check the certificate again after the handler, because the client may be removed while it waits. */
   isCheckedAgain?: true
+  /** A node that is still listed may make it with an expired certificate. */
+  acceptsExpired?: true
   /** The connection stays open for another request. */
   isRepeatable?: true
   /** Such a connection then ends only when it is idle for LASTING_IDLE_MS. */
@@ -71,7 +73,7 @@ export const CALLS = {
     },
   },
   'renew': {
-    access: 'member', responseType: 'renewed',
+    access: 'member', responseType: 'renewed', acceptsExpired: true,
     request: certificateRequest,
     response: { ...keys, certificate: bytes(2048) },
   },

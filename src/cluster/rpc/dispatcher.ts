@@ -35,6 +35,8 @@ export type DispatcherOptions = Readonly<{
   managers: () => readonly MeshAddress[]
   families?: () => Pick<Hello, 'families' | 'needsIpv6'>
   isRemoved: (nodeId: string) => boolean
+  /** It has a node row. The revocation of a worker ends some time after its certificate, but that row never returns. */
+  isListed?: (nodeId: string) => boolean
   /** Such a node counts as a worker, whatever its certificate states. */
   isDemoted?: (nodeId: string) => boolean
   /** For the log; not called for routine refusals. */
@@ -106,7 +108,7 @@ export class RpcDispatcher {
   }
 
   /** @returns the client; null if the call needs no certificate */
-  #authorize({ access, action }: Call, request: object, connection: Connection): NodeCertificate | Refused | null {
+  #authorize({ acceptsExpired, access, action }: Call, request: object, connection: Connection): NodeCertificate | Refused | null {
     const { authorityKey, certificate, secrets } = this.#options.identity()
     if (access !== 'manager' && (authorityKey === null || secrets === null)) {
       return refuse('not-a-manager', 'the remote node is a worker; send the request to a manager')
@@ -115,12 +117,12 @@ export class RpcDispatcher {
       return this.#options.isDemoted?.(certificate.nodeId) !== true ? null
         : refuse('not-a-manager', 'the remote node is being demoted; specify the address of another manager')
     }
-    const member = this.#authenticate(connection)
+    const member = this.#authenticate(connection, acceptsExpired)
     if (isRefused(member) || access === 'member' || member.role === 'manager') return member
     return refuse('not-a-manager', `only managers can ${action?.(request) ?? 'make this request'}`)
   }
 
-  #authenticate({ certificate }: Connection): NodeCertificate | Refused {
+  #authenticate({ certificate }: Connection, acceptsExpired = false): NodeCertificate | Refused {
     if (certificate === null) {
       return refuse('no-certificate', 'this request requires a node certificate; join the cluster with a token first')
     }
@@ -135,7 +137,8 @@ export class RpcDispatcher {
       return refuse('removed-member', `${nodeName} was removed from the cluster; rejoin with a join token`)
     }
     const fault = validityFault(member, clock.wallMs())
-    if (fault === null) return this.#options.isDemoted?.(nodeId) === true ? { ...member, role: 'worker' } : member
+    const mayRenew = acceptsExpired && fault === 'expired-certificate' && this.#options.isListed?.(nodeId) === true
+    if (fault === null || mayRenew) return this.#options.isDemoted?.(nodeId) === true ? { ...member, role: 'worker' } : member
     const why = fault === 'expired-certificate'
       ? `expired at ${new Date(notAfterMs).toISOString()}` : 'is not yet valid'
     return refuse('expired-certificate', `the certificate of ${nodeName} ${why}; rejoin with a join token`)

@@ -41,6 +41,8 @@ export type TablesEvent =
   | Readonly<{ type: 'agreed'; rows: readonly AgedRow[]; isNews: boolean }>
   /** Persists the rows that wait for that. */
   | Readonly<{ type: 'flush' }>
+  /** Writes the rows of this node again, in a new boot epoch. */
+  | Readonly<{ type: 'rewrite' }>
   /** Asks these peers for their digests. */
   | Readonly<{ type: 'ask'; peers: readonly string[] }>
   /** No peer will confirm the stale rows: `trust` keeps them, and `settle` drops them. */

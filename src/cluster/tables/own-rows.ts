@@ -166,6 +166,14 @@ export class OwnRows {
     for (const { table, key, value } of rows) this.#put(table, key, value)
   }
 
+  /** Also those that stay in effect while this node is down. */
+  rewriteAll(): void {
+    const { node, replica } = this.#parts
+    if (this.#hasLeft) return
+    this.restamp([...replica.tables()].flatMap(({ owned, tree }) => owned ? [] : [...tree.entries()])
+      .map(({ row }) => row).filter(({ key, stamp }) => ownerOfKey(key) === node && stamp.node === node))
+  }
+
   /** Somebody who may has taken this node out of the cluster. */
   end(row: Row): void {
     this.#hasLeft = true

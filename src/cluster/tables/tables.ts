@@ -268,6 +268,7 @@ export class Tables {
         this.#digests.noteNews(event.writes.length)
         return this.#own.write(event.writes)
       case 'agreed': return this.#adopt(event.rows, event.isNews)
+      case 'rewrite': return this.#own.rewriteAll()
       case 'ask':
         for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
         return

@@ -108,16 +108,14 @@ function checkOwner({ authority, certificate, cluster }: Identity, { nodeName, s
   )
 }
 
-/** A manager has the CA key, and renews an expired certificate when it starts. */
-function checkCertificate({ authority, authorityKey, certificate }: Identity, wallMs: number): void {
-  const { notAfterMs } = authorityKey === null ? certificate : authority
+/** A node renews an expired certificate when it starts. */
+function checkCertificate({ authority: { notAfterMs }, certificate }: Identity, wallMs: number): void {
   const fault = validityFault({ notBeforeMs: certificate.notBeforeMs, notAfterMs }, wallMs)
   if (fault === null) return
   const time = (ms: number): string => new Date(ms).toISOString()
   throw new ConflictError(
     fault === 'expired-certificate'
-      ? `the certificate in the backup expired at ${time(notAfterMs)}; check this host's clock, use a newer backup, `
-        + 'or join the cluster again'
+      ? `the certificate in the backup expired at ${time(notAfterMs)}; check this host's clock`
       : `the certificate in the backup is not valid until ${time(certificate.notBeforeMs)}; set this host's clock`,
   )
 }

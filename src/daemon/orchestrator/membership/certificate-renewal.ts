@@ -54,6 +54,8 @@ export class CertificateRenewal {
     const renewed = await this.#obtain()
     if (identity.current.certificate !== certificate) return false // the role has changed meanwhile
     identity.update(renewed)
+    // The other nodes have refused what this one has signed since the certificate expired.
+    if (clock.wallMs() > certificate.notAfterMs) cluster.node.step({ type: 'rewrite' })
     log.info({ until: new Date(renewed.certificate.notAfterMs).toISOString() }, 'certificate renewed')
     return true
   }
@@ -63,7 +65,7 @@ export class CertificateRenewal {
     const { cluster: { address, rpc }, host: { clock }, identity } = this.#parts
     const { authority, authorityKey, certificate: { nodeId, nodeName, role } } = identity.current
     const member = { nodeId, nodeName, role, address: address.host }
-    if (authorityKey === null) return rpc.anyManager(line => requestRenewal(line, member, address.port))
+    if (authorityKey === null) return rpc.anyManager(line => requestRenewal(line, member, address.port), { includeDown: true })
     const { publicKey, privateKey } = makeKeyPair()
     return { certificate: await certify(authority, authorityKey, member, publicKey, clock.wallMs()), privateKey }
   }

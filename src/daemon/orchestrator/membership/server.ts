@@ -74,6 +74,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
   handlers.register('call-back', request => cluster.reachCaller.callBack(request))
   const dispatcher = new RpcDispatcher({
     clock, version, handlers, identity, isRemoved,
+    isListed: nodeId => cluster.records.nodes.has(nodeId),
     isDemoted: nodeId => cluster.records.roles.get(nodeId)?.role === 'worker',
     managers: () => cluster.managerPlaces(),
     families: () =>
