@@ -2,8 +2,9 @@
 import { REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from '../../../src/api/kubernetes/api.ts'
 import { ABSENT_MS } from '../../../src/api/kubernetes/absence.ts'
 import { MANAGERS_MAX } from '../../../src/api/kubernetes/options.ts'
-import { CHANGE_TIMEOUT_MS, CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/agreement.ts'
+import { CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/commands.ts'
 import { ENTRY_BYTES_MAX, VOTERS_MAX } from '../../../src/cluster/agreement/messages.ts'
+import { CHANGE_TIMEOUT_MS, CALL_MS_MAX } from '../../../src/cluster/agreement/parts.ts'
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
 import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
@@ -17,6 +18,7 @@ import { SUBNETS_TOLD_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
 import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
 import { TOMBSTONE_MS } from '../../../src/cluster/tables/away.ts'
+import { STARTS_MAX } from '../../../src/cluster/tables/log-order.ts'
 import { FUTURE_MAX_MS } from '../../../src/cluster/tables/parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
@@ -53,11 +55,14 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'The row is held until its time; counter `tables.quarantined`.'],
   ['Managers that vote on changes', count(VOTERS_MAX), 'Further managers make changes, but do not count toward the majority.'],
   ['Wait for a majority of the managers', duration(CHANGE_TIMEOUT_MS), 'Error that names the missing managers.'],
+  ['Wait for a manager that is up, but has a slow disk', duration(CALL_MS_MAX), 'It counts as missing for that change.'],
+  ['Starts of voting and forced new clusters that are remembered', count(STARTS_MAX),
+    'What managers wrote after an earlier one deposed them is no longer refused.'],
   ['Changes that wait for their turn on one manager', count(CHANGES_WAITING_MAX), ERROR],
   ['Rows of one change', bytes(ENTRY_BYTES_MAX), ERROR],
   ['Wait for an address', duration(REQUEST_WAIT_MS), 'Error that names the allocating node.'],
   ['Blocks into which a subnet is divided while a manager is unreachable', count(BLOCKS_MAX),
-    'Error when a manager has used up its own blocks.'],
+    'Without most managers: error when a manager has used up its own blocks.'],
   ['Default address pool', `${count(POOL_RANGES_MAX)} ranges; subnets of at least /${SUBNET_SIZE_MAX}`, ERROR],
   ['Labels of the cluster', bytes(CLUSTER_LABELS_BYTES_MAX), ERROR],
   ['Host subnets that a node reports to the cluster', `the ${count(SUBNETS_TOLD_MAX)} widest`, OMITTED],

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
+import { gunzipSync } from 'node:zlib'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
 import { clusterLab } from '../cli/cli.test-kit.ts'
@@ -145,6 +146,55 @@ test('an upgraded cluster switches, and the voters follow demotions, departures 
   await third.stop()
   await second.client.createService(service('web'))
   t.regex((await second.client.doctor()).notes.join(), /three managers are recommended/)
+})
+
+test('a version of a removed object does not match its successor', async t => {
+  const [{ client }] = await threeManagers(t)
+  const policy = { name: 'p', targets: [{ service: 'web' }], ingress: [] }
+  const create = async () => [(await client.createService(service('web'))).service.version,
+    (await client.createPolicy(policy)).policy.version, (await client.createSecret(SECRET)).version ?? 1]
+  const [web, p, key] = await create()
+  await Promise.all([client.removeService('web'), client.removePolicy('p'), client.removeSecret('key')])
+  t.deepEqual(await create(), [web + 1, p + 1, key + 1])
+  await t.throwsAsync(client.updateService('web', { version: web, replicas: 1 }), { message: /out of sequence/ })
+  await t.throwsAsync(client.removePolicy('p', { version: p }), { message: /out of sequence/ })
+})
+
+test('holding the feature level takes the positions out of all rows, and changes no object', async t => {
+  const nodes = await threeManagers(t)
+  const [first, second] = nodes
+  const formatsOf = () => Promise.all(nodes.map(async ({ client }) => {
+    const archive = gunzipSync(Buffer.concat(await Array.fromAsync(await client.backup())))
+    return archive.readUInt32BE(archive.indexOf('SQLite format 3') + 60)
+  }))
+  await first.client.createNetwork({ name: 'net' })
+  for (const name of ['web', 'gone']) await second.client.createService({ ...service(name), networks: [{ network: 'net' }] })
+  await first.client.removeService('gone')
+  await join(t, first, 'node4', 'worker')
+  await until(async () => (await first.client.nodes()).length === 4, 'the worker')
+  await second.client.removeNode('node4', true)
+  await until(async () => (await first.client.service('web')).vips.length > 0, 'the VIP')
+  const before = await first.client.service('web')
+  t.deepEqual(await formatsOf(), [4, 4, 4])
+  await first.client.setFeatureLevel({ max: 4 })
+  await until(async () => (await formatsOf()).every(format => format < 4), 'the earlier format')
+  t.deepEqual(await first.client.service('web'), before)
+  t.is(await namesOf(second), 'web')
+  await second.client.setFeatureLevel({ max: null })
+  await until(async () => (await formatsOf()).every(format => format === 4), 'positions')
+  await first.client.removeService('web')
+})
+
+test('a command that ends the voting reports it', async t => {
+  const { first, third } = await withDatabase(t)
+  for (const [end, resume] of [['cluster update --on-partition continue', 'cluster update --on-partition majority'],
+    ['cluster feature-level --max 3', 'cluster feature-level --max none'], ['node update --role worker node3', 'node promote node3'],
+    ['node rm --force node3']]) {
+    t.regex((await first.run(...end.split(' '))).stderr, /the managers no longer vote/, end)
+    if (resume === undefined) continue
+    t.notRegex((await first.run(...resume.split(' '))).stderr, /no longer vote/)
+    await votes(third, 'node1 node2 node3')
+  }
 })
 
 test('a rotated join token is on a majority when the command returns', async t => {

@@ -7,6 +7,8 @@ import type { AgreedRows } from './rows.ts'
 
 /** How long a change waits for managers that neither reply nor are known to be down. */
 export const CHANGE_TIMEOUT_MS = 8000
+/** How long a request waits for a manager that reports that it is still working. */
+export const CALL_MS_MAX = 60_000
 
 export const AGREEMENT_COUNTERS = ['entries', 'forwarded', 'ballots'] as const
 

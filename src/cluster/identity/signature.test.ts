@@ -6,7 +6,7 @@ import { certify, MEMBER_LIFE_MS } from './ca.ts'
 import { CLOCK_TOLERANCE_MS, makeKeyPair } from './certificates.ts'
 import { createCluster, type Identity } from './identity.ts'
 import type { Role } from './member.ts'
-import type { Row } from '../tables/rows.ts'
+import { encodeMark, type Row } from '../tables/rows.ts'
 import {
   checkOwner, makeTrust, signRow, verifyRow, VERIFIED_CERTIFICATES_MAX, type RowFault,
   type UnprovenRow,
@@ -186,4 +186,20 @@ test(`mutated rows are refused and never throw (seed ${SEED})`, t => {
     t.is(typeof verifyRow(trust, { ...original, proof: cut }), 'string')
   }
   t.true(trust.verified.size <= 3)
+})
+
+test('the position of an agreed row decides whether it is valid, and the signature covers it', t => {
+  const { nodeId } = manager.certificate
+  const at = (position: number, ms: number, isAgreed = true): Row => {
+    const row = { table: 'service', key: 'a', value: null, proof: encodeMark({ position, isAgreed }),
+      stamp: { ms, counter: 0, node: nodeId, epoch: 1 } }
+    return { ...row, proof: Buffer.concat([row.proof, signRow(manager, row)]) }
+  }
+  const removed = makeTrust(manager.authority, () => NOW_MS, undefined, () => 7)
+  t.deepEqual([at(7, NOW_MS + 1e11), at(8, NOW_MS - 1), at(7, NOW_MS + 1, false), at(7, NOW_MS - 1, false)]
+    .map(row => verifyRow(removed, row)), [null, 'removed-member', 'removed-member', null])
+  const { proof, ...row } = at(7, NOW_MS)
+  const signature = proof.subarray(10)
+  for (const other of [signature, Buffer.concat([encodeMark({ position: 8, isAgreed: true }), signature])])
+    t.is(verifyRow(trust, { ...row, proof: other }), 'wrong-signature')
 })

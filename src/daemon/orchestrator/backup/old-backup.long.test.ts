@@ -48,12 +48,17 @@ async function age(nodes: TestDaemon[]): Promise<void> {
   }
 }
 
-async function restoreOnNewDisk(node: TestDaemon, file: string): Promise<void> {
+async function restoreOnNewDisk(node: TestDaemon, file: string, isOnlyNode = false): Promise<void> {
   await node.restart(async () => {
     rmSync(node.config.paths.state, { recursive: true })
     const { code, stderr } = await restore(node, file)
     if (code !== 0) throw new Error(stderr)
   })
+  if (isOnlyNode) {
+    // It cannot know that no manager has joined since.
+    await until(async () => (await node.client.cluster())?.state === 'restored', 'the wait for other nodes')
+    await node.client.initCluster({ forceNewCluster: true })
+  }
   await until(() => isRenewed(node) && !isRestored(node.config.paths.state), 'the end of the restore')
 }
 
@@ -91,7 +96,7 @@ for (const [who, setUp] of [
     await age(nodes)
     await manager.client.createNetwork({ name: 'later' })
     await untilEqual(nodes)
-    await restoreOnNewDisk(manager, file)
+    await restoreOnNewDisk(manager, file, nodes.length === 1)
     await untilEqual(nodes)
     await manager.client.createNetwork({ name: 'last' })
     await untilEqual(nodes)
@@ -128,4 +133,34 @@ test.serial('a manager that was demoted and removed stays out, however long ago 
   const isListed = async () => (await others[0].client.nodes()).length === 3
   await until(async () => await isListed() || loadIdentity(removed.config.paths.state) === null, 'the answer')
   t.false(await isListed())
+})
+
+test.serial('a cluster that was off for a year returns by itself, and a removed worker stays out', async t => {
+  const nodes = await managers(t)
+  const [{ address, client }] = nodes
+  const [worker, removed] = [await startNode(t, 'worker'), await startNode(t, 'removed')]
+  for (const node of [worker, removed])
+    await node.client.joinCluster({ token: (await client.joinToken('worker')).token, seeds: [address] })
+  nodes.push(worker)
+  await untilEqual([...nodes, removed])
+  await removed.restart(async () => {
+    await client.removeNode('removed', true)
+    await untilEqual(nodes)
+    const epochOf = ({ config }: TestDaemon) => loadIdentity(config.paths.state)!.ring.epoch
+    await until(() => nodes.every(node => epochOf(node) === 2), 'the new keys')
+    await whileStopped(nodes, () => offsetMs += 365 * 86_400_000)
+    await until(() => nodes.every(isRenewed), 'new certificates')
+    await untilEqual(nodes)
+    const isRevoked = async () => (await client.table('cluster')).some(row => row.key.startsWith('removed/') && !row.deleted)
+    skippedMs += 61_000
+    await until(async () => !await isRevoked(), 'the end of the revocation')
+  })
+  await client.createService({ name: 'web', command: ['app'], constraints: ['node.hostname==worker'] })
+  await worker.processOf('web.1')
+  const refusals = async () => (await Promise.all(nodes.map(node => node.client.cluster())))
+    .reduce((sum, view) => sum + view!.counters['joins.expired-certificate']!, 0)
+  const before = await refusals()
+  await until(async () => await refusals() >= before + 6, 'the requests of the removed worker')
+  t.false(isRenewed(removed))
+  t.deepEqual((await client.nodes()).map(({ name }) => name).sort(), ['node1', 'node2', 'node3', 'worker'])
 })

@@ -6,7 +6,7 @@ import type { Cancel } from '../../../base/clock.ts'
 import { TapmeshError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Reply, Request, WireRequest } from '../../../cluster/agreement/messages.ts'
-import { type AgreementParts, DismissedError, UnreachableError } from '../../../cluster/agreement/parts.ts'
+import { type AgreementParts, CALL_MS_MAX, DismissedError, UnreachableError } from '../../../cluster/agreement/parts.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
 import type { Line } from '../../../cluster/rpc/dial.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
@@ -16,8 +16,7 @@ import { RpcSession } from '../../../cluster/rpc/session.ts'
 
 /** After this, a manager reports that it is still working. */
 const PENDING_MS = 400
-/** The longest that one request may take, and how long a reply is kept for a caller that does not come back for it. */
-const CALL_MS_MAX = 60_000
+/** How long a reply is kept for a caller that does not come back for it. */
 const UNCLAIMED_MS = 5000
 
 /**

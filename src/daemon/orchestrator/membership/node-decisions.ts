@@ -77,6 +77,7 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
   const others = [...new Set([...managers, ...voters])].filter(id => id !== nodeId)
   const names = others.map(id => records.nodes.get(id)?.name ?? id).sort()
   const down = nodes.filter(({ status }) => status === 'Down')
+  const isLossy = down.length > 0 && records.voters.get(KEY_VOTERS)?.starts !== undefined
   const demoted = others.flatMap(id => records.facts.nodes.get(id) ?? []).map(node => ({ ...node,
     role: 'worker' as const })
   )
@@ -86,6 +87,7 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
       : [trust.keys.rotateSecrets(['manager']), ...others.map(id => roleWrite(id, { role: 'worker' }))],
     result: () => [
       ...others.length === 0 ? [] : [`demoted ${plural(others.length, 'manager')}: ${names.join(', ')}`],
+      ...isLossy ? ['changes that only unreachable nodes have are discarded, even if those nodes return'] : [],
       ...strandedWarnings(records.facts, demoted),
       ...down.length === 0 ? [] : [
         `these nodes are down: ${down.map(({ name }) => name).join(', ')}; `

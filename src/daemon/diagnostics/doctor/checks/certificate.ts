@@ -21,7 +21,8 @@ export function endingSoon(expiresAt: string, wallMs: number, port: number): Pro
   if (days >= LATE_DAYS) return []
   if (days < 0) {
     return [{ text: `the node certificate expired on ${expiresAt.slice(0, 10)}: other nodes reject it`,
-      mend: 'tapmesh leave --force   # then rejoin; to get a token, run tapmesh join-token on a manager' }]
+      mend: `allow TCP port ${port} from this node to a manager, which renews it\nif this node was removed, run `
+        + '`tapmesh leave --force`, and join again' }]
   }
   return [{ severity: 'warning',
     text: `the node certificate expires in ${plural(days, 'day')} and has not been renewed`,
