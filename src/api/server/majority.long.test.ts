@@ -150,9 +150,10 @@ test('an upgraded cluster switches, and the voters follow demotions, departures 
 
 test('a version of a removed object does not match its successor', async t => {
   const [{ client }] = await threeManagers(t)
+  const secretVersion = async () => (await client.table('secret'))[0].value.version ?? 1
   const policy = { name: 'p', targets: [{ service: 'web' }], ingress: [] }
   const create = async () => [(await client.createService(service('web'))).service.version,
-    (await client.createPolicy(policy)).policy.version, (await client.createSecret(SECRET)).version ?? 1]
+    (await client.createPolicy(policy)).policy.version, await client.createSecret(SECRET).then(secretVersion)]
   const [web, p, key] = await create()
   await Promise.all([client.removeService('web'), client.removePolicy('p'), client.removeSecret('key')])
   t.deepEqual(await create(), [web + 1, p + 1, key + 1])

@@ -10,7 +10,7 @@ const evidenceFor = (purpose, isManagerMissing = false) =>
   EVIDENCE.filter(evidence => permits(stateOf(evidence), purpose, isManagerMissing))
 
 test('every state can occur', t => {
-  t.deepEqual(new Set(EVIDENCE.map(stateOf)), new Set(REPLICA_STATES))
+  t.deepEqual([...new Set(EVIDENCE.map(stateOf))].sort(), REPLICA_STATES.toSorted())
 })
 
 for (const purpose of ['change alone', 'claim slots', 'prune', 'prune used volumes', 'allocate', 'repair records',
