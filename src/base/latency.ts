@@ -19,7 +19,9 @@ export class Latency {
   /** Of the last operations within five minutes; null if there were too few. */
   get medianMs(): number | null {
     const sinceMs = this.#clock.nowMs() - RECENT_MS
-    const times = this.#samples.filter(({ endMs }) => endMs >= sinceMs).map(({ tookMs }) => tookMs).sort((a, b) => a - b)
+    const times = this.#samples.filter(({ endMs }) => endMs >= sinceMs).map(({ tookMs }) => tookMs).sort((a, b) =>
+      a - b
+    )
     return times.length < SAMPLES_MIN ? null : times[times.length >> 1]!
   }
 

@@ -169,7 +169,8 @@ test('holding the feature level takes the positions out of all rows, and changes
     return archive.readUInt32BE(archive.indexOf('SQLite format 3') + 60)
   }))
   await first.client.createNetwork({ name: 'net' })
-  for (const name of ['web', 'gone']) await second.client.createService({ ...service(name), networks: [{ network: 'net' }] })
+  for (const name of ['web', 'gone'])
+    await second.client.createService({ ...service(name), networks: [{ network: 'net' }] })
   await first.client.removeService('gone')
   await join(t, first, 'node4', 'worker')
   await until(async () => (await first.client.nodes()).length === 4, 'the worker')
@@ -189,7 +190,8 @@ test('holding the feature level takes the positions out of all rows, and changes
 test('a command that ends the voting reports it', async t => {
   const { first, third } = await withDatabase(t)
   for (const [end, resume] of [['cluster update --on-partition continue', 'cluster update --on-partition majority'],
-    ['cluster feature-level --max 3', 'cluster feature-level --max none'], ['node update --role worker node3', 'node promote node3'],
+    ['cluster feature-level --max 3', 'cluster feature-level --max none'], ['node update --role worker node3',
+    'node promote node3'],
     ['node rm --force node3']]) {
     t.regex((await first.run(...end.split(' '))).stderr, /the managers no longer vote/, end)
     if (resume === undefined) continue

@@ -213,11 +213,17 @@ test('independent changes share an entry, and those with a common row or claim d
   const [one] = cluster.all
   const entriesFor = async (keys, claims = []) => {
     const before = one.counters.entries
-    await cluster.finish(Promise.all(keys.map(key =>
-      one.agreement.change(() => ({ writes: [writeOf(key, (one.read(key) ?? 0) + 1)], claims }), { mayShare: true }))))
+    await cluster.finish(
+      Promise.all(
+        keys.map(key =>
+          one.agreement.change(() => ({ writes: [writeOf(key, (one.read(key) ?? 0) + 1)], claims }), { mayShare: true })
+        ),
+      ),
+    )
     return one.counters.entries - before
   }
-  t.deepEqual([await entriesFor(['a', 'b', 'c']), await entriesFor(['a', 'a']), await entriesFor(['b', 'c'], ['ports'])],
+  t.deepEqual([await entriesFor(['a', 'b', 'c']), await entriesFor(['a', 'a']),
+    await entriesFor(['b', 'c'], ['ports'])],
     [1, 2, 2])
   t.deepEqual(['a', 'b', 'c'].map(key => one.read(key)), [3, 2, 2])
 })
@@ -237,9 +243,12 @@ test('what deposed managers agree on after a forced new cluster has no effect, a
   for (const key of ['app', 'db']) await cluster.finish(put(one, key, 'first'))
   cluster.isolate(one)
   await cluster.runFor(4000)
-  await cluster.finish(one.agreement.force(() => ({ writes: [two, three].map(({ id }) => writeOf(`role/${id}`, 'worker')) })))
+  await cluster.finish(
+    one.agreement.force(() => ({ writes: [two, three].map(({ id }) => writeOf(`role/${id}`, 'worker')) })),
+  )
   await put(one, 'app', 'new')
-  for (const [key, value] of [['app', 'old'], ['db', null], ['other', 'old']]) await cluster.finish(put(two, key, value))
+  for (const [key, value] of [['app', 'old'], ['db', null], ['other', 'old']])
+    await cluster.finish(put(two, key, value))
   cluster.heal()
   const rowsOf = manager => ['app', 'db', 'other'].map(key => manager.read(key)).join()
   t.true(await cluster.until(() => {

@@ -83,7 +83,9 @@ export function notChanged(reason: string): NoMajorityError {
 }
 
 export function notAlone(reason: string): NoMajorityError {
-  return notChanged(`${reason}; start another node, or if all are gone for good, run \`tapmesh init --force-new-cluster\``)
+  return notChanged(
+    `${reason}; start another node, or if all are gone for good, run \`tapmesh init --force-new-cluster\``,
+  )
 }
 
 export function outcomeUnknown(reason: string): NoMajorityError {

@@ -76,7 +76,8 @@ export class Leader {
       if (proposal === null) return void sent.catch(() => {})
       counters.forwarded += 1
       const { head, isAccepted } = await sent
-      if (chosenAt(head, proposal.base.position + 1) === proposal.entry.id) this.#acceptor.learn(proposal.base, proposal.entry)
+      if (chosenAt(head, proposal.base.position + 1) === proposal.entry.id)
+        this.#acceptor.learn(proposal.base, proposal.entry)
       else if (isAccepted !== true && head.position <= proposal.base.position) this.#acceptor.forgetProposer(leader)
     } catch {
       this.#acceptor.forgetProposer(leader)
@@ -105,7 +106,9 @@ export class Leader {
       const isReady = entry !== null && (this.#proposer.hasBallot || await this.#prepare())
         && this.#acceptor.votes.head.position === base.position
       const deadlineMs = this.#parts.clock.nowMs() + CHANGE_TIMEOUT_MS
-      return this.#reply(isReady && await this.#proposer.accept(this.#acceptor.votes.head, entry, deadlineMs) === 'done')
+      return this.#reply(
+        isReady && await this.#proposer.accept(this.#acceptor.votes.head, entry, deadlineMs) === 'done',
+      )
     }
     const turn = this.#turn
     if (turn?.node !== node) return this.floor.run(accept)

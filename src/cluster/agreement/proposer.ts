@@ -65,7 +65,8 @@ export class Proposer {
     const promises = votersWhere(voters, round.replies, ({ promised }) => compareBallots(promised, ballot) === 0)
     this.#hasHadMajority = round.dismissedBy === undefined
       && votersWhere(voters, round.replies, () => true).length >= needed
-    if (promises.length < needed || !this.#hasHadMajority) return this.fail({ ...shortfall, isOutbid: this.#hasHadMajority })
+    if (promises.length < needed || !this.#hasHadMajority)
+      return this.fail({ ...shortfall, isOutbid: this.#hasHadMajority })
     const open = latestAccepted(head, promises.map(({ node }) => round.replies.get(node)!))
     // No voter accepts an entry from the future, so it would block all others. Enough promises prove it was not chosen.
     const others = promises.filter(({ node }) => round.replies.get(node)!.accepted?.entry.id !== open?.id)
@@ -200,5 +201,6 @@ export function latestAccepted(head: Head, replies: readonly Reply[]): Entry | u
 function withFailure(shortfall: Shortfall, node: string, failure: string): Shortfall {
   const { round } = shortfall
   const replies = new Map([...round.replies].filter(([other]) => other !== node))
-  return { ...shortfall, isOutbid: false, round: { ...round, replies, failures: new Map(round.failures).set(node, failure) } }
+  return { ...shortfall, isOutbid: false,
+    round: { ...round, replies, failures: new Map(round.failures).set(node, failure) } }
 }

@@ -46,7 +46,8 @@ export function runRound({ call, clock, isDown }: AgreementParts, spec: RoundSpe
     const nowMs = clock.nowMs()
     const isGraceOver = nowMs >= startMs + GRACE_MS
     isOver = waiting.size === 0 || dismissedBy !== undefined || (isEnough(replies) && (!isPatient || isGraceOver))
-      || (isGraceOver && [...waiting].every(node => !pending.has(node) && (nowMs >= deadlineMs || (!awaitsDown && isDown(node)))))
+      || (isGraceOver
+        && [...waiting].every(node => !pending.has(node) && (nowMs >= deadlineMs || (!awaitsDown && isDown(node)))))
     if (isOver) {
       resolve({ replies: new Map(replies), failures: new Map(failures), unreachable: new Set(unreachable), dismissedBy,
         tookMs: nowMs - startMs })

@@ -60,8 +60,10 @@ export class AgreedRows {
   wouldVoid(encoded: string): boolean {
     const { names, tables, tables: { order } } = this.#parts
     const next = decodeRows(encoded).find(({ row }) => order.isOrderRow(row))?.row
-    return next !== undefined && names.some(name => [...tables.allRows(name)]
-      .some(({ row }) => !order.isOrderRow(row) && order.isVoid(row, next) && !order.isVoid(row)))
+    return next !== undefined && names.some(name =>
+      [...tables.allRows(name)]
+        .some(({ row }) => !order.isOrderRow(row) && order.isVoid(row, next) && !order.isVoid(row))
+    )
   }
 
   /** @throws ConflictError if the tables would hold back a row without a position, because its stamp is in the future */
@@ -98,7 +100,8 @@ export class AgreedRows {
     const { names, tables } = this.#parts
     // The voters row comes first, because it decides which of the others are valid.
     const rest = names.flatMap(name =>
-      Array.from(tables.allRows(name), ({ row }) => ({ row, id: tables.order.isOrderRow(row) ? '' : `${name}/${row.key}` }))
+      Array.from(tables.allRows(name),
+        ({ row }) => ({ row, id: tables.order.isOrderRow(row) ? '' : `${name}/${row.key}` }))
     )
       .filter(({ id }) => after === null || compareText(id, after) > 0)
       .sort((a, b) => compareText(a.id, b.id))

@@ -79,11 +79,14 @@ export class LogOrder {
     const order = by === undefined ? this.#order : orderOf(by)
     const mark = markOf(row)
     // It is judged by its content, because a voters row without a mark ends the order.
-    if (this.isOrderRow(row)) return (mark !== null || order.starts !== undefined) && orderOf(row).position < order.position
+    if (this.isOrderRow(row))
+      return (mark !== null || order.starts !== undefined) && orderOf(row).position < order.position
     if (order.starts === undefined) return false
     const at = mark?.position ?? 0
     const lacksMajority = mark?.isAgreed !== true && this.#options!.needsMajority(row)
-    return order.starts.some(start => at < start.position && (at > start.after || (lacksMajority && row.stamp.ms > start.ms)))
+    return order.starts.some(start =>
+      at < start.position && (at > start.after || (lacksMajority && row.stamp.ms > start.ms))
+    )
   }
 
   /**

@@ -32,7 +32,8 @@ export class StaleRows {
 
   /** A peer has sent the same row. */
   confirm(entry: Entry, runMs: number): void {
-    if (this.#rows.delete(entry) && this.#replica.get(entry.row.table, entry.row.key) === entry) this.#replica.fade(entry, runMs)
+    if (this.#rows.delete(entry) && this.#replica.get(entry.row.table, entry.row.key) === entry)
+      this.#replica.fade(entry, runMs)
   }
 
   confirmAll(runMs: number): void {

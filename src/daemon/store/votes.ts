@@ -84,7 +84,8 @@ export class VoteStore {
     const wanted = this.#wanted
     if (wanted !== null && wanted.count > this.#writtenCount) await this.#parts.sync()
     if (wanted !== null && wanted.count > this.#writtenCount) {
-      writeVoterFile(this.#parts.directory, wanted, (directory, text) => overwriteFile(`${directory}/${VOTER_FILE}`, text, 0o600))
+      writeVoterFile(this.#parts.directory, wanted,
+        (directory, text) => overwriteFile(`${directory}/${VOTER_FILE}`, text, 0o600))
       this.#writtenCount = wanted.count
       this.#fileSync.noteWrite()
     }

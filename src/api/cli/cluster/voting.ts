@@ -6,7 +6,8 @@ export const VOTING_ENDED = 'the managers no longer vote on changes, so each acc
   + 'lose one; voting needs three managers and --on-partition majority'
 
 export async function reportingEndOfVoting<T>(client: Client, change: () => Promise<T>): Promise<T> {
-  const hasVoters = (): Promise<boolean | null> => client.cluster().then(view => view && view.voters !== undefined, () => null)
+  const hasVoters = (): Promise<boolean | null> =>
+    client.cluster().then(view => view && view.voters !== undefined, () => null)
   const before = await hasVoters()
   try {
     return await change()

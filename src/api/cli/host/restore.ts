@@ -15,7 +15,8 @@ export function define(command: Command): void {
       + 'send the changes made since the backup.')
     .argument('<file>', 'backup to read, or "-" for stdin')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
-    .option('--force', 'the cluster has no other node: wait for none, and undo later changes even if the state is intact')
+    .option('--force',
+      'the cluster has no other node: wait for none, and undo later changes even if the state is intact')
     .action(async (file: string) => {
       const { config, force = false, socket } = command.optsWithGlobals<Options>()
       if (socket !== undefined) throw new UsageError('restore does not use --socket; select the node with --config')

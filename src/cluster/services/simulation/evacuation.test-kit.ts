@@ -3,10 +3,8 @@ import { ok } from 'node:assert/strict'
 import type { Write } from '../../tables/events.ts'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
 import { withIdentity } from '../identity.ts'
-import {
-  previousKey, type ServiceRow, type ServiceTaskRow, type ServiceTemplate, TABLE_NODE_SPEC, TABLE_SERVICE, TABLE_TASK,
-  type UpdatePolicy,
-} from '../rows.ts'
+import { previousKey, type ServiceRow, type ServiceTaskRow, type ServiceTemplate, TABLE_NODE_SPEC, TABLE_SERVICE,
+  TABLE_TASK, type UpdatePolicy } from '../rows.ts'
 import { specOf } from '../services.test-kit.ts'
 import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { firstVersion, nextVersion } from '../versions.ts'

@@ -151,14 +151,16 @@ test.serial('a cluster that was off for a year returns by itself, and a removed 
     await whileStopped(nodes, () => offsetMs += 365 * 86_400_000)
     await until(() => nodes.every(isRenewed), 'new certificates')
     await untilEqual(nodes)
-    const isRevoked = async () => (await client.table('cluster')).some(row => row.key.startsWith('removed/') && !row.deleted)
+    const isRevoked = async () =>
+      (await client.table('cluster')).some(row => row.key.startsWith('removed/') && !row.deleted)
     skippedMs += 61_000
     await until(async () => !await isRevoked(), 'the end of the revocation')
   })
   await client.createService({ name: 'web', command: ['app'], constraints: ['node.hostname==worker'] })
   await worker.processOf('web.1')
-  const refusals = async () => (await Promise.all(nodes.map(node => node.client.cluster())))
-    .reduce((sum, view) => sum + view!.counters['joins.expired-certificate']!, 0)
+  const refusals = async () =>
+    (await Promise.all(nodes.map(node => node.client.cluster())))
+      .reduce((sum, view) => sum + view!.counters['joins.expired-certificate']!, 0)
   const before = await refusals()
   await until(async () => await refusals() >= before + 6, 'the requests of the removed worker')
   t.false(isRenewed(removed))

@@ -156,8 +156,9 @@ function mergeTables(directory: string, { certificate }: Identity, spec: Restore
     const loss = `the backup has no other node, so changes since ${new Date(meta.wallMs).toISOString()} may be lost`
     const marker = readMarker(stateDirectory, certificate.nodeId)
     if (force && marker === undefined) writeMarker(stateDirectory, certificate.nodeId, 'alone')
-    return marker === 'alone' || (force && marker === undefined) ? [loss] : [`${loss}; the node waits for nodes that have `
-      + 'joined since; if there are none, start the daemon and run `tapmesh init --force-new-cluster`']
+    return marker === 'alone' || (force && marker === undefined) ? [loss]
+      : [`${loss}; the node waits for nodes that have `
+        + 'joined since; if there are none, start the daemon and run `tapmesh init --force-new-cluster`']
   } finally {
     store.close()
   }

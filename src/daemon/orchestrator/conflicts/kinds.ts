@@ -117,7 +117,8 @@ const tokens: ObjectKind<z.output<typeof secretsRow>> = {
 }
 
 const BY_KIND: Partial<Record<KindName, ObjectKind>> = { services: service, policies: policy, networks: network,
-  nodeSpecs: nodeSpec, secrets: content('secret'), configs: content('config'), roles: role, settings, joinTokens: tokens }
+  nodeSpecs: nodeSpec, secrets: content('secret'), configs: content('config'), roles: role, settings,
+  joinTokens: tokens }
 
 /** Undefined for a row that holds no such object, such as the previous version of a service. */
 export function kindOf(place: Pick<Write, 'key' | 'table'>): ObjectKind | undefined {

@@ -59,7 +59,8 @@ export class AgreementCalls {
     if (reply === undefined) return refuse('not-observed', 'it has forgotten the request')
     try {
       if (message.call === undefined || await settlesWithin(reply, PENDING_MS, clock)) return { reply: await reply }
-      if (!closing.aborted) this.#pending.set(key, { reply, keep: clock.after(UNCLAIMED_MS, () => this.#pending.delete(key)) })
+      if (!closing.aborted)
+        this.#pending.set(key, { reply, keep: clock.after(UNCLAIMED_MS, () => this.#pending.delete(key)) })
       return {}
     } catch (error) {
       if (error instanceof TapmeshError) return refuse('not-observed', error.message)
@@ -106,8 +107,8 @@ export class AgreementCalls {
     })
   }
 
-  async #poll(message: Request, onPending: () => void, exchange: (next: WireRequest) => Promise<Reply | undefined>,
-  ): Promise<Reply> {
+  async #poll(message: Request, onPending: () => void,
+    exchange: (next: WireRequest) => Promise<Reply | undefined>): Promise<Reply> {
     const { clock } = this.#parts.rpc
     const [call, endMs] = [`${this.#run}.${++this.#calls}`, clock.nowMs() + CALL_MS_MAX]
     for (let next: WireRequest = { ...message, call }; clock.nowMs() < endMs; next = { type: 'wait', call }) {

@@ -8,7 +8,8 @@ import type { ClusterRecords } from '../../store/records/records.ts'
 import { decodeRow, removedKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 
 /** As it will be once `writes` are in the records. @param peerIds of the nodes that gossip knows */
-export function electorateOf(records: ClusterRecords, writes: readonly Write[], peerIds: readonly string[] = []): Electorate {
+export function electorateOf(records: ClusterRecords, writes: readonly Write[],
+  peerIds: readonly string[] = []): Electorate {
   const written = (key: string): Uint8Array | null =>
     writes.findLast(write => write.table === TABLE_CLUSTER && write.key === key)?.value ?? null
   const isExcluded = (node: string): boolean => {

@@ -13,8 +13,8 @@ import { TABLE_VOLUME, volumeRow } from '../../../cluster/services/volume-rows.t
 import type { TableSpec, Write } from '../../../cluster/tables/events.ts'
 import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
 import { KEY_SETTINGS, KEY_VOTERS, ROLE_PREFIX, settingsRow, VERSION_PREFIX, versionRow } from './cluster-rows.ts'
-import { endpointRow, KEY_FORGOTTEN, KEY_RING, KEY_SECRETS, LOST_PREFIX, lostRow, networkRow, nodeRow, ownerOf, portsRow,
-  removedKey, removedRow, subnetsRow, TABLE_CLUSTER, TABLE_ENDPOINT, TABLE_NETWORK, TABLE_NODE, TABLE_PORTS,
+import { endpointRow, KEY_FORGOTTEN, KEY_RING, KEY_SECRETS, LOST_PREFIX, lostRow, networkRow, nodeRow, ownerOf,
+  portsRow, removedKey, removedRow, subnetsRow, TABLE_CLUSTER, TABLE_ENDPOINT, TABLE_NETWORK, TABLE_NODE, TABLE_PORTS,
   TABLE_SUBNETS } from './shapes.ts'
 
 /**
@@ -57,7 +57,8 @@ export const KINDS = {
   settings: { table: TABLE_CLUSTER, key: KEY_SETTINGS, writer: 'majority', shape: settingsRow },
   lostChanges: { table: TABLE_CLUSTER, key: LOST_PREFIX, writer: 'majority', shape: lostRow },
   /** By table. */
-  removedVersions: { table: TABLE_CLUSTER, key: VERSION_PREFIX, writer: 'majority', shape: versionRow, idOf: afterSlash },
+  removedVersions: { table: TABLE_CLUSTER, key: VERSION_PREFIX, writer: 'majority', shape: versionRow,
+    idOf: afterSlash },
   joinTokens: { table: TABLE_CLUSTER, key: KEY_SECRETS, writer: 'majority' },
   forgotten: { table: TABLE_CLUSTER, key: KEY_FORGOTTEN, writer: 'majority' },
   /** Key rings merge by their own order. */

@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os'
 import test from 'ava'
 import { History, writeMarker } from './history.ts'
 
-const rowsOf = ids => ({ rows: ids.map(id => ({ row: { table: 'node', key: `${id}/self`, value: new Uint8Array() } })) })
+const rowsOf = ids => ({
+  rows: ids.map(id => ({ row: { table: 'node', key: `${id}/self`, value: new Uint8Array() } })),
+})
 const [ALONE, WITH_PEER] = [rowsOf(['a']), rowsOf(['a', 'b'])]
 
 const CASES = [
@@ -28,7 +30,8 @@ for (const [title, { isBackup, isRolledBack = false, marker, ...store }, state] 
     t.teardown(() => rmSync(directory, { recursive: true }))
     if (marker !== undefined) writeMarker(directory, 'a', marker)
     if (isBackup) writeFileSync(`${directory}/restored`, '')
-    const open = more => new History({ directory, nodeId: 'a', onError: error => t.fail(error), isRolledBack: false, ...more })
+    const open = more =>
+      new History({ directory, nodeId: 'a', onError: error => t.fail(error), isRolledBack: false, ...more })
     t.is(open({ isRolledBack, store: { isCopy: false, recordsBirth: true, ...store } }).state, state)
     t.is(open({ store: { isCopy: false, recordsBirth: true, restored: store.restored ?? ALONE } }).state, state)
   })

@@ -116,8 +116,8 @@ export class Replica implements ReplicaView {
     const awaited = this.#compareManagers(sources, others)
     this.#save(hasPeers)
     const before = this.#state
-    this.#state = stateOf({ history: history.state, hasStaleRows: tables.hasStaleRows, wasAway: tables.wasAway, hasPeers,
-      hasSource, hasManagersRows: this.#hasManagersRows, hasAllRows: this.#hasAllRows })
+    this.#state = stateOf({ history: history.state, hasStaleRows: tables.hasStaleRows, wasAway: tables.wasAway,
+      hasPeers, hasSource, hasManagersRows: this.#hasManagersRows, hasAllRows: this.#hasAllRows })
     if (this.#state === 'current') this.#asks.cancel()
     else if (peers.length > 0) {
       const candidates = sources.length > 0 ? sources : peers

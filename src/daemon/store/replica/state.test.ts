@@ -3,8 +3,9 @@ import { permits, REPLICA_STATES, stateOf, WAITS_FOR } from './state.ts'
 
 const FLAGS = ['hasStaleRows', 'wasAway', 'hasPeers', 'hasSource', 'hasManagersRows', 'hasAllRows']
 const EVIDENCE = ['fetching', 'restored', 'intact'].flatMap(history =>
-  Array.from({ length: 2 ** FLAGS.length }, (_, bits) =>
-    ({ history, ...Object.fromEntries(FLAGS.map((flag, n) => [flag, (bits >> n & 1) === 1])) })))
+  Array.from({ length: 2 ** FLAGS.length },
+    (_, bits) => ({ history, ...Object.fromEntries(FLAGS.map((flag, n) => [flag, (bits >> n & 1) === 1])) }))
+)
 
 const evidenceFor = (purpose, isManagerMissing = false) =>
   EVIDENCE.filter(evidence => permits(stateOf(evidence), purpose, isManagerMissing))
@@ -31,6 +32,8 @@ test('a volume that a service has used is not pruned while a manager is missing'
 })
 
 test('a node that may not change or allocate can say what it waits for', t => {
-  const waiting = REPLICA_STATES.filter(state => !['change alone', 'allocate'].every(purpose => permits(state, purpose, false)))
+  const waiting = REPLICA_STATES.filter(state =>
+    !['change alone', 'allocate'].every(purpose => permits(state, purpose, false))
+  )
   t.deepEqual(waiting, Object.keys(WAITS_FOR))
 })

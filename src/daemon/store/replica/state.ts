@@ -2,8 +2,8 @@
 // timeout alone: running tasks and forwarding go on while a node waits.
 import type { HistoryState } from './history.ts'
 
-export const REPLICA_STATES =
-  ['fetching', 'restored', 'stale', 'unconfirmed', 'comparing', 'isolated', 'away', 'current'] as const
+export const REPLICA_STATES = ['fetching', 'restored', 'stale', 'unconfirmed', 'comparing', 'isolated', 'away',
+  'current'] as const
 export type ReplicaState = typeof REPLICA_STATES[number]
 
 export type Evidence = Readonly<{
