@@ -6,7 +6,7 @@ import { code, page, table } from './markdown.ts'
 const OBSERVED = {
   status: {
     counters: {}, drops: { malformed: 0 }, obstacles: [], unsaved: [], plane: {}, underlay: {},
-    cluster: { counters: {}, certificate: {} },
+    cluster: { counters: {}, certificate: {}, latency: {} },
   },
   links: [{}], tasks: [], flows: {}, peers: [{ tunnel: {} }], nodes: [{}], services: [{}], connections: [{}],
   stats: [{ cpu: {}, throttling: {}, memory: {}, limits: {}, blockDevices: [{}], interfaces: { eth0: {} } }],

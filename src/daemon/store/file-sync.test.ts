@@ -15,7 +15,7 @@ test('writes during a sync share the next one, and a failed sync is repeated', a
   await file.sync()
   t.is(file.latency.count, 1)
   const first = write()
-  for (let turn = 0; turn < 10; turn += 1) await null
+  for (let turn = 0; turn < 10; turn += 1) await Promise.resolve()
   await Promise.all([first, write(), write(), write()])
   t.is(file.latency.count, 3)
 })
