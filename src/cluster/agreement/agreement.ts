@@ -132,7 +132,8 @@ export class Agreement {
     const isStuck = openId !== undefined && openId === this.#openId
     this.#openId = openId
     if (this.#jobCount === 0) this.#acceptor.saveHead()
-    if (this.#jobCount === 0 && (isStuck || this.isUnsettled)) await this.settle()
+    const isWaiting = !this.isRequired && this.#parts.whyNotAlone() !== null
+    if (this.#jobCount === 0 && !isWaiting && (isStuck || this.isUnsettled)) await this.settle()
   }
 
   /** Brings the voters in line with the managers and the settings. @throws NoMajorityError */

@@ -96,7 +96,9 @@ export class ClusterTrust {
   follow({ table, key, new: row }: Pick<Change, 'table' | 'key' | 'new'>): void {
     // One that has left is seen to when all changes are taken up, for it may have been a manager.
     if (table === EPOCHS_TABLE) this.followDepartures()
-    if (table !== TABLE_CLUSTER || row === null) return
+    if (table !== TABLE_CLUSTER) return
+    // A void or stale row goes without a tombstone.
+    if (row === null) return void (key.startsWith(removedKey('')) && this.revocations.follow(key, null))
     if (key === KEY_RING || key === KEY_SECRETS) {
       if (row.value === null) return
       this.keys.follow()
