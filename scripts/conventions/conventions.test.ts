@@ -36,6 +36,12 @@ test('the tree: imports close no circle', t => {
   t.deepEqual(importCircles([...tree, ...sources(BENCH)]), [])
 })
 
+test('the tree: only store/replica/ judges whether the tables can be trusted', t => {
+  const evidence = /\b(?:hasStaleRows|wasAway|allEqualMs|sharedEqualMs|isRestored)\b|has-peers/
+  const owners = /^(?:cluster\/tables|daemon\/store\/replica)\/|^daemon\/store\/restored\.ts$|\.test(?:-kit)?\.tsx?$/
+  t.deepEqual(tree.filter(({ path, text }) => evidence.test(text) && !owners.test(path)).map(({ path }) => path), [])
+})
+
 test('the tree: native tests import nothing from bench/', t => {
   const tests = sources(NATIVE_TESTS)
   t.true(tests.length > 0)
