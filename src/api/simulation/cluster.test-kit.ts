@@ -8,7 +8,6 @@ import type { Ended } from '../cli/cli.test-kit.ts'
 import type { NodeView, ServiceView } from '../client.ts'
 import { Host } from './host.test-kit.ts'
 
-const NAMES = ['node1', 'node2', 'node3']
 /** In memory, because a daemon waits for every write to reach the disk. */
 const TEMPORARY = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
 /** After a step. Idle gossip costs most of the CPU time, so a history that needs a longer one has `!wait`. */
@@ -47,7 +46,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     async run(host, [role], { managers: [manager] }) {
       const token = await manager!.tapmesh(['join-token', '-q', role!])
       if (token.code !== 0) return token
-      return host.tapmesh(['join', '--token', token.stdout.trim(), manager!.config.underlay.address!])
+      return host.tapmesh(['join', '--token', token.stdout.trim(), manager!.address])
     },
   },
 }
@@ -57,9 +56,13 @@ const LOCAL_COMMAND = /^(?:volume|system|backup) /
 
 export class Cluster {
   readonly #directory = mkdtempSync(`${TEMPORARY}/tapmesh-simulation-`)
-  readonly hosts = NAMES.map(name => new Host(`${this.#directory}/${name}`, name))
+  readonly hosts: readonly Host[]
   /** From the last time that a current node was up. */
   view: View = { nodes: [], services: [] }
+
+  constructor(size = 3) {
+    this.hosts = Array.from({ length: size }, (_, n) => new Host(this.pathOf(`node${n + 1}`), `node${n + 1}`))
+  }
 
   /** The members that are up and current. */
   get informed(): Host[] {
@@ -79,6 +82,17 @@ export class Cluster {
   /** Undefined if the host is not a member. */
   nodeOf(host: Host, { nodes }: View = this.view): NodeView | undefined {
     return nodes.find(({ id }) => id === host.id)
+  }
+
+  hostNamed(name: string): Host {
+    const host = this.hosts.find(one => one.name === name)
+    if (host === undefined) throw new Error(`no such host: ${name}`)
+    return host
+  }
+
+  parse(line: string): Step {
+    const [name, ...words] = line.replace(':', '').split(/ +/)
+    return { host: this.hostNamed(name!), words }
   }
 
   /** All hosts share the operator's files. */
@@ -103,9 +117,7 @@ export class Cluster {
 
   /** Takes a step, and lets the cluster react. Null if the step is not possible now. */
   async take(line: string): Promise<Outcome | null> {
-    const [name, ...words] = line.replace(':', '').split(/ +/)
-    const host = this.hosts.find(one => one.name === name)
-    if (host === undefined) throw new Error(`no such host in the step "${line}"`)
+    const { host, words } = this.parse(line)
     const action = ACTIONS[words[0]!]
     if (!(action?.isPossible(host, this) ?? this.#mayRun({ host, words }))) return null
     const before = this.view
@@ -144,9 +156,9 @@ export class Cluster {
     }
   }
 
-  /** False if it does not hold within PATIENCE_MS. */
-  async eventually(holds: () => boolean | Promise<boolean>): Promise<boolean> {
-    for (const endMs = performance.now() + PATIENCE_MS; !await holds(); await delay(POLL_MS)) {
+  /** False if it does not hold in time. */
+  async eventually(holds: () => boolean | Promise<boolean>, patienceMs = PATIENCE_MS): Promise<boolean> {
+    for (const endMs = performance.now() + patienceMs; !await holds(); await delay(POLL_MS)) {
       if (performance.now() > endMs) return false
     }
     return true

@@ -1,7 +1,15 @@
-// Runs a history of steps on a new cluster, checks it after every step, and shortens one that fails.
-import { Cluster, type Outcome, PATIENCE_MS } from './cluster.test-kit.ts'
+// Runs a history of steps on a new cluster, checks it after every step, and shortens one that fails. These variables
+// apply to every kind of history:
+//   SIMULATION_SEED, SIMULATION_SEEDS   the first seed, and their number
+//   SIMULATION_MOVES                    the length of a history; a move has one or more steps
+//   SIMULATION_REPLAY=FILE              takes the steps of a printed history instead, with the first seed
+//   SIMULATION_SHRINK=1                 shortens a history that fails
+//   SIMULATION_IGNORE=REGEXP            continues after these violations
+//   SIMULATION_PRINT=1                  prints the histories that pass too
+//   SIMULATION_LOG=LEVEL                prints the logs of the daemons
+import type { ExecutionContext } from 'ava'
+import { type Cluster, type Outcome, PATIENCE_MS } from './cluster.test-kit.ts'
 import { seedRandomness, simulateTime } from './time.test-kit.ts'
-import { VolumeChecker } from './volume-checker.test-kit.ts'
 
 export interface Checker {
   /**
@@ -12,7 +20,14 @@ export interface Checker {
   close(): void
 }
 
-const CHECKERS: readonly (new(cluster: Cluster) => Checker)[] = [VolumeChecker]
+/** A kind of history. */
+export type Kind<C extends Cluster> = Readonly<{ Cluster: new() => C; checkers: readonly (new(cluster: C) => Checker)[] }>
+type Script<C> = (cluster: C) => Iterable<string>
+
+const { env } = process
+export const FIRST_SEED = Number(env['SIMULATION_SEED'] ?? 1)
+export const REPLAY = env['SIMULATION_REPLAY']
+const IGNORED = env['SIMULATION_IGNORE'] === undefined ? undefined : new RegExp(env['SIMULATION_IGNORE'])
 
 /** In simulated time. */
 const STEP_MS_MAX = 4 * PATIENCE_MS
@@ -35,11 +50,11 @@ function unlessStuck<T>(work: Promise<T>): Promise<T> {
 }
 
 /** @param ignored violations that only appear in the transcript */
-export async function runHistory(seed: number, script: (cluster: Cluster) => Iterable<string>,
-  ignored?: RegExp): Promise<History> {
+export async function runHistory<C extends Cluster>(kind: Kind<C>, seed: number, script: Script<C>,
+  ignored = IGNORED): Promise<History> {
   const restorers = [simulateTime(), seedRandomness(seed)]
-  const cluster = new Cluster()
-  const checkers = CHECKERS.map(Kind => new Kind(cluster))
+  const cluster = new kind.Cluster()
+  const checkers = kind.checkers.map(Class => new Class(cluster))
   const [steps, transcript]: [string[], string[]] = [[], []]
   const note = (line: string): void => void transcript.push(`  # ${line}`)
   const ended = (violation: string | null): History => ({ seed, steps, transcript, violation })
@@ -77,16 +92,25 @@ export const stepsIn = (text: string): string[] =>
   text.split('\n').map(line => line.trim()).filter(line => /^node\d+: /.test(line))
 
 /** Drops ever shorter runs of steps, as long as the same kind of violation remains. */
-export async function shrink(failed: History, ignored?: RegExp): Promise<History> {
+export async function shrink<C extends Cluster>(kind: Kind<C>, failed: History): Promise<History> {
   const kindOf = ({ violation }: History): string | undefined => violation?.split(':')[0]
   let best = failed
   for (let length = Math.ceil(best.steps.length / 4); length >= 1; length = Math.floor(length / 2)) {
     for (let end = best.steps.length - 1; end > 0; end = Math.min(end - length, best.steps.length - 1)) {
       const from = Math.max(0, end - length)
       const steps = best.steps.toSpliced(from, end - from)
-      const tried = await runHistory(best.seed, () => steps, ignored)
+      const tried = await runHistory(kind, best.seed, () => steps)
       if (kindOf(tried) === kindOf(failed)) best = tried
     }
   }
   return best
+}
+
+export async function checkHistory<C extends Cluster>(t: ExecutionContext, kind: Kind<C>, seed: number,
+  script: Script<C>): Promise<void> {
+  let history = await runHistory(kind, seed, script)
+  if (history.violation !== null && env['SIMULATION_SHRINK'] === '1') history = await shrink(kind, history)
+  if (history.violation !== null || env['SIMULATION_PRINT'] === '1') t.log(history.transcript.join('\n'))
+  if (history.violation === null) t.pass()
+  else t.fail(`${history.violation}; repeat it with SIMULATION_SEED=${seed} SIMULATION_SEEDS=1`)
 }

@@ -22,6 +22,8 @@ export class Host {
   id = ''
   /** It has seen every change: it was up, or all other nodes were down too, and it was not restored since. */
   isCurrent = true
+  /** How far its wall clock is ahead. */
+  skewMs = 0
   readonly #configFile: string
   readonly #socketPath: string
   #stop: (() => Promise<void>) | null = null
@@ -42,6 +44,10 @@ export class Host {
     return this.#stop !== null
   }
 
+  get address(): string {
+    return this.config.underlay.address!
+  }
+
   /** They outlive the daemon. */
   get processes(): FakeProcess[] {
     return [...processes.values()].filter(one => this.owns(one))
@@ -59,7 +65,7 @@ export class Host {
 
   async start(): Promise<void> {
     const log = pino({ level: LOG_LEVEL, base: { host: this.name } }, process.stderr)
-    const daemon = await startOnFakeKernel(this.config, log, systemClock)
+    const daemon = await startOnFakeKernel(this.config, log, { ...systemClock, wallMs: () => Date.now() + this.skewMs })
     const server = await startServer({ socketPath: this.#socketPath, handlers: makeHandlers(daemon.control), log })
     this.#stop = () => server.close().then(() => daemon.stop())
   }
