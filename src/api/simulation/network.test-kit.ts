@@ -24,6 +24,13 @@ export function cut(one: string, other: string): void {
   cuts.add(`${one} ${other}`).add(`${other} ${one}`)
 }
 
+/** Replaces all cuts, with no moment between them in which the network is whole. */
+export function split(side: readonly string[], others: readonly string[]): void {
+  cuts.clear()
+  for (const one of side) for (const other of others) cut(one, other)
+  release()
+}
+
 export function loseLargeDatagrams(to: string, ms: number): void {
   losses.set(to, { allMs: performance.now() + ms, halfMs: performance.now() + 2 * ms })
 }

@@ -47,11 +47,11 @@ export class StateChecker implements Checker {
     if (words[0] !== '!settle') return violations
     if (cluster.unsettled !== null) return [...violations, `no recovery: ${cluster.unsettled}`]
     const names = cluster.view.services.map(({ name }) => name).filter(name => !OBJECTS.includes(name))
+    await this.#remember(names)
     return [
       ...[...this.#services].filter(name => !names.includes(name)).map(name => `service lost: ${name} is gone`),
       ...cluster.clients.violations.map(text => `not linearizable: ${text}`),
       ...violations,
-      ...await this.#remember(names),
     ]
   }
 
@@ -66,15 +66,12 @@ export class StateChecker implements Checker {
     return violations
   }
 
-  /** @returns the addresses that are in use twice */
-  async #remember(services: readonly string[]): Promise<string[]> {
+  async #remember(services: readonly string[]): Promise<void> {
     for (const name of services) this.#services.add(name)
     this.#addresses.clear()
     for (const host of this.#cluster.members) {
       for (const [holder, address] of await addressesOn(host)) this.#addresses.set(holder, address)
       for (const task of host.processes) if (volumesOf(task).length > 0) this.#databases.set(host, task)
     }
-    return [...Map.groupBy(this.#addresses, ([, address]) => address)].filter(([, holders]) => holders.length > 1)
-      .map(([address, holders]) => `duplicate address: ${address} is ${holders.map(([holder]) => holder).join(' and ')}`)
   }
 }

@@ -9,7 +9,7 @@ import { type Change, Clients, OBJECTS } from './clients.test-kit.ts'
 import { Cluster, type Outcome, PATIENCE_MS } from './cluster.test-kit.ts'
 import { checkpoint, damage, deleteFiles, forgetDisks, kill, syncTimesMs, tar, untar } from './disk.test-kit.ts'
 import type { Host } from './host.test-kit.ts'
-import { cut, hasCuts, heal, loseLargeDatagrams } from './network.test-kit.ts'
+import { cut, hasCuts, heal, loseLargeDatagrams, split } from './network.test-kit.ts'
 
 export const VOLUME = 'pgdata'
 const VOTERS_MIN = 3
@@ -119,8 +119,13 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   '!stop': [isUp, ({ host }) => host.stop()],
   '!kill': [isUp, crash],
   '!power-off': [isUp, context => crash(context).then(() => context.host.powerOff())],
-  /** HOST… */
-  '!cut': [always, ({ args, cluster, host }) => args.forEach(name => cut(host.address, cluster.hostNamed(name).address))],
+  /** HOST: only the link to it fails. */
+  '!cut': [always, context => cut(context.host.address, targetOf(context).address)],
+  /** HOST…: the others on its side. */
+  '!isolate': [always, ({ args, cluster, host }) => {
+    const side = [host.name, ...args].map(name => cluster.hostNamed(name).address)
+    split(side, cluster.hosts.map(({ address }) => address).filter(address => !side.includes(address)))
+  }],
   '!heal': [hasCuts, heal],
   /** SECONDS */
   '!lose-gossip': [always, ({ args, host }) => loseLargeDatagrams(host.address, 1000 * Number(args[0]))],

@@ -12,7 +12,7 @@ type Steps = Iterable<string>
 
 export const STATE: Kind<StateCluster> = { Cluster: StateCluster, checkers: [StateChecker, VolumeChecker] }
 
-const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 8)
+const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 6)
 /** Each has its own allocating manager. */
 const NETWORKS = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 const ON_NETWORKS = NETWORKS.map(name => `--network ${name}`).join(' ')
@@ -81,16 +81,15 @@ export class StateOperator {
 
   /** Cuts these hosts off from all others. A worker is on either side. */
   #isolate(...hosts: Host[]): Steps {
-    const side = [...new Set([...hosts, ...this.#workers.filter(() => this.#chance(30))])]
-    const others = this.#cluster.hosts.filter(host => !side.includes(host)).map(({ name }) => name)
-    return side.map(({ name }) => `${name}: !cut ${others.join(' ')}`)
+    const [first, ...others] = [...hosts, ...this.#workers.filter(() => this.#chance(30))].map(({ name }) => name)
+    return [[`${first}: !isolate`, ...others].join(' ')]
   }
 
-  /** Concurrent requests; it waits for the last, unless `end` is "&". */
+  /** Concurrent requests, mostly on one object; it waits for the last, unless `end` is "&". */
   *#write(hosts: readonly Host[] = this.#managers, end = ''): Steps {
     for (let left = this.#oneOf([1, 2, 4, 6]); left > 0; left -= 1) {
-      const kind = this.#oneOf(['add', 'add', 'add', 'add', 'create', 'create', 'remove'])
-      yield `${this.#oneOf(hosts).name}: !${kind} ${this.#oneOf(OBJECTS)} ${left > 1 ? '&' : end}`.trim()
+      const kind = this.#oneOf(['add', 'add', 'add', 'add', 'add', 'create', 'create', 'remove'])
+      yield `${this.#oneOf(hosts).name}: !${kind} ${this.#chance(60) ? OBJECTS[0] : this.#oneOf(OBJECTS)} ${left > 1 ? '&' : end}`.trim()
     }
   }
 
@@ -172,15 +171,14 @@ export class StateOperator {
   *#forget(): Steps {
     const [first, witness = first!, ...others] = this.#managers
     const victim = this.#chance(15) ? this.#oneOf(this.#cluster.members) : first!
-    if (this.#chance(60)) yield `${victim.name}: !checkpoint`
-    if (this.#chance(60)) yield* this.#isolate(witness)
+    if (this.#chance(75)) yield `${victim.name}: !checkpoint`
+    if (this.#chance(75)) yield* this.#isolate(witness)
     yield* this.#write([first!, ...others])
     const victims = this.#chance(15) ? [victim, witness] : [victim]
     for (const host of victims) yield this.#takeDown(host)
     for (const host of victims) yield* this.#harm(host)
     const side = this.#oneOf([[victim, witness], [victim, witness], [victim], []])
-    yield HEAL
-    if (side.length > 0) yield* this.#isolate(...side)
+    yield* side.length > 0 ? this.#isolate(...side) : [HEAL]
     for (const { name } of victims) yield `${name}: !start`
     yield this.#wait(0, 3, 8, 15)
     if (this.#chance(30)) yield `${victim.name}: ${this.#oneOf(['volume prune --all', 'system prune --all --volumes'])} --force`

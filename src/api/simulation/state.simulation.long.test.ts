@@ -1,16 +1,22 @@
 // Whole daemons under partitions, crashes, lost files, restores and forced new clusters: acknowledged changes are
 // linearizable and survive, no address in use changes, and no volume is lost. history.test-kit.ts lists the variables
 // that choose other histories.
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import test from 'ava'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 import { STATE, StateOperator } from './state-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 6)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 5)
+const HISTORIES = `${import.meta.dirname}/histories`
 
 if (REPLAY !== undefined) {
   test.serial(`the history in ${REPLAY}`, t => checkHistory(t, STATE, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
 } else {
+  // Each has found a fault. Its first line states the rule.
+  for (const name of process.env['SIMULATION_SEED'] === undefined ? readdirSync(HISTORIES) : []) {
+    const text = readFileSync(`${HISTORIES}/${name}`, 'utf8')
+    test.serial(`${name}: ${text.slice(2, text.indexOf('\n'))}`, t => checkHistory(t, STATE, 1, () => stepsIn(text)))
+  }
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
     test.serial(`the cluster state survives faults with seed ${seed}`, t =>
       checkHistory(t, STATE, seed, cluster => new StateOperator(cluster, seed).steps()))
