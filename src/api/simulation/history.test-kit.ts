@@ -82,8 +82,7 @@ export async function runHistory<C extends Cluster>(kind: Kind<C>, seed: number,
     return ended(`exception: ${(error as Error).stack}`)
   } finally {
     for (const checker of checkers) checker.close()
-    await cluster.close()
-    for (const restore of restorers) restore()
+    await unlessStuck(cluster.close()).finally(() => restorers.forEach(restore => restore()))
   }
 }
 

@@ -33,7 +33,7 @@ export class StateOperator {
 
   /** Each history favors other moves, which reaches states that an even mix rarely does. */
   *steps(): Steps {
-    const weights = [[2, this.#partition], [2, this.#crash], [5, this.#forget], [2, this.#force], [3, this.#join],
+    const weights = [[2, this.#partition], [2, this.#crash], [7, this.#forget], [2, this.#force], [3, this.#join],
       [2, this.#changeRole], [1, this.#slowDown], [1, this.#skew], [1, this.#deploy], [1, this.#backUp]] as const
     const favored = weights.flatMap(([weight, move]) => Array<typeof move>(weight * this.#oneOf([1, 1, 3])).fill(move))
     yield* this.#setUp()
@@ -159,8 +159,10 @@ export class StateOperator {
     const restore = `${this.#oneOf(['restore', '!untar'])} ${archive}`
     yield* this.#oneOf([
       ['!delete cluster.db-wal'],
+      ['!delete cluster.db-wal'],
       [`!damage cluster.db-wal ${this.#oneOf([0, 1, 50, 80, 90, 95, 99])}`],
       [`!damage ${this.#oneOf(FILES)} ${pick(this.#random, 100)}`],
+      [`!delete ${FILES.join(' ')}`],
       [`!delete ${FILES.join(' ')}`],
       [`!delete ${some.join(' ')}`.trim()],
       ...archive === undefined ? [] : [[restore], [`!delete ${some.join(' ')}`.trim(), restore]],
@@ -177,12 +179,14 @@ export class StateOperator {
     const victims = this.#chance(15) ? [victim, witness] : [victim]
     for (const host of victims) yield this.#takeDown(host)
     for (const host of victims) yield* this.#harm(host)
-    const side = this.#oneOf([[victim, witness], [victim, witness], [victim], []])
+    const side = this.#oneOf([[victim, witness], [victim, witness], [victim, witness], [victim], [victim], []])
     yield* side.length > 0 ? this.#isolate(...side) : [HEAL]
     for (const { name } of victims) yield `${name}: !start`
     yield this.#wait(0, 3, 8, 15)
     if (this.#chance(30)) yield `${victim.name}: ${this.#oneOf(['volume prune --all', 'system prune --all --volumes'])} --force`
     yield* this.#write([victim, witness])
+    // Only a node that misses the object would accept the first, and only one that has it the second.
+    yield* [`${victim.name}: !create ${OBJECTS[0]}`, `${witness.name}: !add ${OBJECTS[0]}`]
     if (this.#chance(50)) yield* this.#write()
   }
 
