@@ -34,6 +34,9 @@ const gate = [
 ]
 
 const under = (directory: string, names: string): string[] => names.split(' ').map(name => `${directory}/${name}`)
+
+const CLUSTER_STATE = ['src/api/simulation/', 'src/cluster/agreement/',
+  ...under('src/daemon', 'store/ network/leases/ orchestrator/membership/')]
 const PACKAGE_INPUTS = ['scripts/package', 'bin/', 'package.json', 'package-lock.json', 'src/tsconfig.json']
 
 const subjects: readonly Subject[] = [
@@ -216,6 +219,11 @@ const subjects: readonly Subject[] = [
     jobs: ['src/api/simulation/operator.simulation.long'],
   },
   {
+    name: 'cluster state',
+    paths: CLUSTER_STATE,
+    jobs: ['src/api/simulation/state.simulation.long'],
+  },
+  {
     name: 'tasks',
     paths: ['src/daemon/runtime/', ...under('src/kernel', 'process/ namespace/'), 'src/cluster/secrets/',
       ...under('src/api/cli', 'task image secret/ volume/')],
@@ -366,6 +374,12 @@ const subjects: readonly Subject[] = [
     isReleaseOnly: true,
     paths: ['src/cluster/agreement/'],
     jobs: ['src/cluster/agreement/history-release.long'],
+  },
+  {
+    name: 'cluster state at scale',
+    isReleaseOnly: true,
+    paths: CLUSTER_STATE,
+    jobs: ['src/api/simulation/state-release.simulation.long'],
   },
   {
     name: 'services at scale',

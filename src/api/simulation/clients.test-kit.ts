@@ -8,7 +8,8 @@ export const OBJECTS = ['a', 'b', 'c']
 
 export type Change = 'create' | 'add' | 'remove'
 type Result = { outcome: 'ok' | 'refused' | 'unchanged' | 'unknown'; labels?: string[] }
-type Operation = Result & { object: string; kind: Change | 'read'; label: string; node: string; startMs: number; endMs?: number }
+type Operation = Result & { object: string; kind: Change | 'read'; label: string; node: string; startMs: number;
+  endMs?: number }
 
 const found = ({ spec }: ServiceView): Result => ({ outcome: 'ok', labels: Object.keys(spec.labels) })
 
@@ -43,7 +44,8 @@ export class Clients {
     if (!isVoid) this.#awaited.add(operation)
     const end = (result: Result, text = result.labels?.join(' ') ?? ''): Result['outcome'] => {
       if (this.#awaited.delete(operation)) Object.assign(operation, result, { endMs: performance.now() })
-      if (kind !== 'read') this.lines.push(`${host.name} ${kind} ${object} ${operation.label}: ${result.outcome} ${text}`)
+      if (kind !== 'read')
+        this.lines.push(`${host.name} ${kind} ${object} ${operation.label}: ${result.outcome} ${text}`)
       return operation.outcome
     }
     const response = send(host, operation).then(end, error => end(failed(error), messageOf(error)))

@@ -32,7 +32,9 @@ DatabaseSync.prototype.prepare = function(...args) {
 export const pathIn = ({ config }: Host, name: string): string => `${config.paths.state}/${name}`
 
 const filesIn = (directory: string): string[] =>
-  readdirSync(directory, { withFileTypes: true }).filter(entry => entry.isFile()).map(({ name }) => `${directory}/${name}`)
+  readdirSync(directory, { withFileTypes: true }).filter(entry => entry.isFile()).map(({ name }) =>
+    `${directory}/${name}`
+  )
 
 /** SQLite does this by itself after some hundred changes. */
 export function checkpoint(host: Host): void {
@@ -62,7 +64,8 @@ export function damage(host: Host, name: string, percent: number): void {
   writeFileSync(path, content)
 }
 
-const archivedNames = ({ config }: Host): string[] => readdirSync(config.paths.state).filter(name => ARCHIVED.test(name))
+const archivedNames = ({ config }: Host): string[] =>
+  readdirSync(config.paths.state).filter(name => ARCHIVED.test(name))
 
 export function tar(host: Host, archive: string): void {
   execFileSync('tar', ['-czf', archive, '-C', host.config.paths.state, ...archivedNames(host)])

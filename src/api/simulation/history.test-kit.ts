@@ -21,7 +21,9 @@ export interface Checker {
 }
 
 /** A kind of history. */
-export type Kind<C extends Cluster> = Readonly<{ Cluster: new() => C; checkers: readonly (new(cluster: C) => Checker)[] }>
+export type Kind<C extends Cluster> = Readonly<
+  { Cluster: new() => C; checkers: readonly (new(cluster: C) => Checker)[] }
+>
 type Script<C> = (cluster: C) => Iterable<string>
 
 const { env } = process

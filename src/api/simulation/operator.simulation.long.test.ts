@@ -13,7 +13,8 @@ const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 12)
 const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 20)
 
 if (REPLAY !== undefined) {
-  test.serial(`the history in ${REPLAY}`, t => checkHistory(t, VOLUMES, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
+  test.serial(`the history in ${REPLAY}`, t =>
+    checkHistory(t, VOLUMES, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
 } else {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
     test.serial(`volumes keep their data with seed ${seed}`, t =>

@@ -12,7 +12,9 @@ async function addressesOn({ client }: Host): Promise<[holder: string, address: 
   const vips = (await client.services()).filter(({ name }) => !OBJECTS.includes(name))
     .flatMap(({ name, vips }) => vips.map(({ address, network }) => [`the VIP of ${name} in ${network}`, address]))
   const tasks = (await client.tasks()).filter(({ state }) => state === 'running').flatMap(({ endpoints, id, name }) =>
-    endpoints.map(({ address, network, prefix }) => [`${name} (${id.slice(0, 12)}) in ${network}`, `${address}/${prefix}`])
+    endpoints.map((
+      { address, network, prefix },
+    ) => [`${name} (${id.slice(0, 12)}) in ${network}`, `${address}/${prefix}`])
   )
   return [...vips, ...tasks] as [string, string][]
 }
@@ -60,7 +62,8 @@ export class StateChecker implements Checker {
     for (const host of this.#cluster.members.filter(({ isUp }) => isUp)) {
       for (const [holder, address] of await addressesOn(host).catch(() => [])) {
         const before = this.#addresses.get(holder) ?? address
-        if (before !== address) violations.push(`address changed: ${holder} from ${before} to ${address} on ${host.name}`)
+        if (before !== address)
+          violations.push(`address changed: ${holder} from ${before} to ${address} on ${host.name}`)
       }
     }
     return violations

@@ -43,7 +43,9 @@ class Period {
   }
 }
 
-type Context = Readonly<{ cluster: StateCluster; period: Period; host: Host; words: readonly string[]; args: readonly string[] }>
+type Context = Readonly<
+  { cluster: StateCluster; period: Period; host: Host; words: readonly string[]; args: readonly string[] }
+>
 type Action = readonly [isPossible: (context: Context) => boolean, run: (context: Context) => unknown]
 
 const always = (): boolean => true
@@ -300,7 +302,8 @@ export class StateCluster extends Cluster {
       host.id = ''
     }
     const waiting = nodes.find(({ pendingRole, status }) => status !== 'Ready' || pendingRole !== undefined)
-    if (waiting !== undefined) return `${waiting.name} is ${waiting.status}, with the pending role ${waiting.pendingRole}`
+    if (waiting !== undefined)
+      return `${waiting.name} is ${waiting.status}, with the pending role ${waiting.pendingRole}`
     const managers = nodes.filter(({ role }) => role === 'manager').map(({ name }) => name).sort()
     const tables = await source.client.tables()
     for (const { client, name } of this.members) {

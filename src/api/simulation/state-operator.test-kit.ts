@@ -89,7 +89,9 @@ export class StateOperator {
   *#write(hosts: readonly Host[] = this.#managers, end = ''): Steps {
     for (let left = this.#oneOf([1, 2, 4, 6]); left > 0; left -= 1) {
       const kind = this.#oneOf(['add', 'add', 'add', 'add', 'add', 'create', 'create', 'remove'])
-      yield `${this.#oneOf(hosts).name}: !${kind} ${this.#chance(60) ? OBJECTS[0] : this.#oneOf(OBJECTS)} ${left > 1 ? '&' : end}`.trim()
+      yield `${this.#oneOf(hosts).name}: !${kind} ${this.#chance(60) ? OBJECTS[0] : this.#oneOf(OBJECTS)} ${
+        left > 1 ? '&' : end
+      }`.trim()
     }
   }
 
@@ -183,7 +185,8 @@ export class StateOperator {
     yield* side.length > 0 ? this.#isolate(...side) : [HEAL]
     for (const { name } of victims) yield `${name}: !start`
     yield this.#wait(0, 3, 8, 15)
-    if (this.#chance(30)) yield `${victim.name}: ${this.#oneOf(['volume prune --all', 'system prune --all --volumes'])} --force`
+    if (this.#chance(30))
+      yield `${victim.name}: ${this.#oneOf(['volume prune --all', 'system prune --all --volumes'])} --force`
     yield* this.#write([victim, witness])
     // Only a node that misses the object would accept the first, and only one that has it the second.
     yield* [`${victim.name}: !create ${OBJECTS[0]}`, `${witness.name}: !add ${OBJECTS[0]}`]

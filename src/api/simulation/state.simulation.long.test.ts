@@ -6,11 +6,12 @@ import test from 'ava'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 import { STATE, StateOperator } from './state-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 5)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 4)
 const HISTORIES = `${import.meta.dirname}/histories`
 
 if (REPLAY !== undefined) {
-  test.serial(`the history in ${REPLAY}`, t => checkHistory(t, STATE, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
+  test.serial(`the history in ${REPLAY}`, t =>
+    checkHistory(t, STATE, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
 } else {
   // Each has found a fault. Its first line states the rule.
   for (const name of process.env['SIMULATION_SEED'] === undefined ? readdirSync(HISTORIES) : []) {
