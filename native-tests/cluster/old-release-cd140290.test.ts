@@ -1,5 +1,6 @@
 // Two managers go from release cd140290, which has feature level 4, to this tree and back.
 import type { Test } from 'tap'
+import { FEATURE_LEVEL } from '../../src/cluster/features/level.ts'
 import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { LEVEL_4_RELEASE, useRelease } from '../harness/release.ts'
@@ -45,8 +46,8 @@ lab.test('a service needs level 5 for a ninth network, and a task from `run` doe
     /"more than 8 networks" in service "proxy" needs feature level 5, but the cluster has level 4; .* node node2$/)
   await lab.client('node1').runTask({ ...SLEEP, name: 'own', networks: NETWORKS })
   await keepsTasks(t, 'the upgrade of node2', () => lab.daemon('node2', 'planned-restart'))
-  await untilLevel(5)
-  await keepsTasks(t, 'a change at level 5', () => lab.client('node1').updateService('web', { labelsAdd: { a: 'b' } }))
+  await untilLevel(FEATURE_LEVEL)
+  await keepsTasks(t, 'a later change', () => lab.client('node1').updateService('web', { labelsAdd: { a: 'b' } }))
 })
 
 lab.test('while a service needs level 5, the release refuses to start, and the level cannot be held', async t => {
