@@ -259,7 +259,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/ features/ legacy/'),
       ...under('src/api', 'schema/ client')],
     jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'cluster/old-release-77db80c0',
-      'cluster/old-release-cd140290', 'services/jobs',
+      'cluster/old-release-cd140290', 'cluster/old-release-voters', 'services/jobs',
       'services/logs', 'conversations/upgrade', 'cluster/old-release-9bc6fe53'],
   },
   {
@@ -487,6 +487,12 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/runtime/volumes/mount', ...under('src/cluster/services/spec', 'volume-options volume-storage'),
       'scripts/setup.d/nfs'],
     jobs: ['guests/nfs'],
+  },
+  {
+    name: 'power cuts',
+    isReleaseOnly: true,
+    paths: ['src/base/atomic-files', 'src/cluster/agreement/', 'src/daemon/store/', 'src/daemon/runtime/volumes/store'],
+    jobs: ['guests/power-cut'],
   },
   { name: 'Docker Swarm', isReleaseOnly: true, paths: ['scripts/swarm'],
     jobs: under('guests/swarm', 'course statements') },
