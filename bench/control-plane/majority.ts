@@ -9,16 +9,16 @@ import { untilConverged } from '../../native-tests/harness/services.ts'
 import { until } from '../../native-tests/harness/wait.ts'
 import { killNodeUntilMoved } from '../../native-tests/services/kill-node.ts'
 import { median } from '../common/statistics.ts'
+import { takeTurns } from '../common/turns.ts'
 import type { Figures, Measurement } from './measurement.ts'
 import { asPackaged } from './start.ts'
 
 const DEPLOYED_SERVICES = 200
-const DEPLOYS = 3
+const DEPLOYS = 5
 const CREATES = 11
 const LOSSES = 3
 /** A node counts another toward its majority after five seconds of contact. */
 const CONTACT_MS = 6000
-const RATIO_MAX = 1.3
 /** Failure detection probes at random times, which moves a median by this much. */
 const DETECTION_NOISE = 1.05
 const SLEEP = ['sleep', '9999']
@@ -26,8 +26,8 @@ const SLEEP = ['sleep', '9999']
 type LogLine = Readonly<{ msg: string; time: string; change?: string }>
 
 /** A lab keeps its state in memory, where a sync is free, so these nodes keep theirs in the temporary directory. */
-async function inCluster(given: string, work: (lab: Lab) => Promise<Figures>): Promise<Figures> {
-  const options = { nodes: 3, peers: 'cluster', timers: false, tree: await asPackaged(given) } as const
+export async function inCluster<T>(given: string, work: (lab: Lab) => Promise<T>, suffix = ''): Promise<T> {
+  const options = { nodes: 3, peers: 'cluster', timers: false, tree: await asPackaged(given), suffix } as const
   const [hosts, lab] = [new Lab({ ...options, daemons: false }), new Lab(options)]
   const disk = mkdtempSync(join(tmpdir(), 'tapmesh-state-'))
   try {
@@ -50,21 +50,26 @@ async function inCluster(given: string, work: (lab: Lab) => Promise<Figures>): P
   }
 }
 
-/** The first sample is a warm-up, and does not count. */
-async function medianOf(count: number, sample: (n: number) => Promise<number>): Promise<number> {
-  const values: number[] = []
-  for (let n = 0; n <= count; n += 1) values.push(await sample(n))
-  return median(values.slice(1))
+/** One cluster for each tree, all running at once. */
+function inClusters<T>(trees: readonly string[], work: (labs: Lab[]) => Promise<T>, labs: Lab[] = []): Promise<T> {
+  const tree = trees[labs.length]
+  return tree === undefined ? work(labs)
+    : inCluster(tree, lab => inClusters(trees, work, [...labs, lab]), String(labs.length))
 }
 
 /** Timed inside the host, without the time to enter it. */
 async function commandMs(lab: Lab, command: string): Promise<number> {
-  await untilEqual(lab)
   return 1000 * Number(await lab.sh('node1', `TIMEFORMAT=%R; { time tapmesh ${command} >/dev/null 2>&3; } 3>&2 2>&1`))
 }
 
+/** Waits for the task, whose start would slow the next sample. */
+async function createMs(lab: Lab, name: string): Promise<number> {
+  const ms = await commandMs(lab, `service create -d --name ${name} -- ${SLEEP.join(' ')}`)
+  await untilConverged(lab, name, 1)
+  return ms
+}
+
 async function requestMs(lab: Lab, name: string): Promise<number> {
-  await untilEqual(lab)
   const beganMs = performance.now()
   await lab.client('node1').createService({ name, replicas: 0, command: SLEEP })
   return performance.now() - beganMs
@@ -88,9 +93,9 @@ async function loggedSince(lab: Lab, sinceMs: number, matches: (line: LogLine) =
     .filter(ms => ms >= 0)
 }
 
-async function deployMs(lab: Lab, stack: string, count: number): Promise<number> {
+async function deployMs(lab: Lab, stack: string): Promise<number> {
   const services = Object.fromEntries(
-    Array.from({ length: count }, (_, n) => [`s${n}`, { command: SLEEP, deploy: { replicas: 0 } }]),
+    Array.from({ length: DEPLOYED_SERVICES }, (_, n) => [`s${n}`, { command: SLEEP, deploy: { replicas: 0 } }]),
   )
   writeFileSync(lab.path('node1', '/run/stack.yml'), JSON.stringify({ services }))
   const ms = await commandMs(lab, `stack deploy -c /run/stack.yml ${stack}`)
@@ -98,20 +103,36 @@ async function deployMs(lab: Lab, stack: string, count: number): Promise<number>
   return ms
 }
 
+/** The labs alternate with each sample. The first sample is a warm-up, and does not count. */
+async function mediansOf(labs: readonly Lab[], count: number,
+  sample: (lab: Lab, n: number) => Promise<number>): Promise<number[]> {
+  const samples = await takeTurns(labs, 1 + count, async (lab, n) => {
+    const ms = await sample(lab, n)
+    await untilEqual(lab)
+    return ms
+  })
+  return samples.map(values => median(values.slice(1)))
+}
+
+async function measureWrites(labs: readonly Lab[]): Promise<Figures[]> {
+  const medians = Object.entries({
+    createMs: await mediansOf(labs, CREATES, (lab, n) => createMs(lab, `c${n}`)),
+    requestMs: await mediansOf(labs, CREATES, (lab, n) => requestMs(lab, `r${n}`)),
+    untilStartedMs: await mediansOf(labs, CREATES, (lab, n) => untilStartedMs(lab, `t${n}`)),
+    deployMs: await mediansOf(labs, DEPLOYS, (lab, n) => deployMs(lab, `d${n}`)),
+  })
+  return labs.map((_, n) => Object.fromEntries(medians.map(([name, values]) => [name, values[n]!])))
+}
+
 export const writes: Measurement = {
   name: 'writes',
   about: `creating a service, and deploying ${DEPLOYED_SERVICES} with 0 replicas, on one of three packaged managers`,
-  run: (tree, scaled) =>
-    inCluster(tree, async lab => ({
-      createMs: await medianOf(CREATES, n => commandMs(lab, `service create -d --name c${n} -- ${SLEEP.join(' ')}`)),
-      requestMs: await medianOf(CREATES, n => requestMs(lab, `r${n}`)),
-      untilStartedMs: await medianOf(CREATES, n => untilStartedMs(lab, `t${n}`)),
-      deployMs: await medianOf(DEPLOYS, n => deployMs(lab, `d${n}`, scaled(DEPLOYED_SERVICES))),
-    })),
+  run: async tree => (await inClusters([tree], measureWrites))[0]!,
+  runTogether: trees => inClusters(trees, measureWrites),
   targets: (own, other) =>
     other === undefined ? [] : [
-      { what: 'service create, against the other tree', value: own.createMs! / other.createMs!, max: RATIO_MAX },
-      { what: 'stack deploy, against the other tree', value: own.deployMs! / other.deployMs!, max: RATIO_MAX },
+      { what: 'service create, against the other tree', value: own.createMs! / other.createMs!, max: 1 },
+      { what: 'stack deploy, against the other tree', value: own.deployMs! / other.deployMs!, max: 1 },
     ],
 }
 
