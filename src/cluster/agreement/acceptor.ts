@@ -16,7 +16,7 @@ export class Acceptor {
   #votes: Votes
   /** The rows of the last entries, up to the head. */
   #recent: string[] = []
-  #savedPosition: number
+  #savedHead: Head
   /** How many votes were saved, and how many of them are known to be on disk. */
   #saves = 0
   #synced = 0
@@ -26,7 +26,7 @@ export class Acceptor {
   constructor(parts: AgreementParts) {
     this.#parts = parts
     this.#votes = parts.votes ?? emptyVotes(randomId(parts.random))
-    this.#savedPosition = this.#votes.head.position
+    this.#savedHead = this.#votes.head
   }
 
   /** With what gossip has revealed meanwhile. */
@@ -129,10 +129,12 @@ export class Acceptor {
 
   /** Stores a head that was only learned. */
   saveHead(): void {
-    if (this.votes.head.position === this.#savedPosition) return
+    if (this.votes.head.position === this.#savedHead.position) return
+    const hadVoters = this.#savedHead.voters.length > 0
     this.#parts.save(this.#votes)
-    this.#savedPosition = this.#votes.head.position
-    this.#parts.syncVotes().catch(() => {}) // the next vote reports it
+    this.#savedHead = this.#votes.head
+    // A node that has lost its votes must know whether the cluster had voters.
+    if (hadVoters !== (this.#savedHead.voters.length > 0)) this.#parts.syncVotes().catch(() => {})
   }
 
   /** A reply shows no vote that a power failure could take back. */
@@ -186,7 +188,7 @@ export class Acceptor {
     const votes = { ...this.#votes, ...change }
     this.#parts.save(votes)
     this.#votes = votes
-    this.#savedPosition = votes.head.position
+    this.#savedHead = votes.head
     this.#saves += 1
   }
 }

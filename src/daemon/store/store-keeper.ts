@@ -43,7 +43,11 @@ export class StoreKeeper {
     return this.#log.latency
   }
 
-  /** Resolves when the transactions so far would survive a power failure. @throws StorageError, ConflictError */
+  /**
+   * Resolves when the transactions so far would survive a power failure. Nobody waits for rows of other nodes, which the
+   * kernel writes in its own time.
+   * @throws StorageError, ConflictError
+   */
   async sync(): Promise<void> {
     try {
       if (this.#hasSyncFailed && !this.#isClosed) this.#saver.save()
@@ -112,7 +116,6 @@ export class StoreKeeper {
     this.#removed.clear()
     this.#meta = null
     this.#log.noteWrite()
-    this.sync().catch(() => {}) // the saver reports a disk that keeps failing
   }
 }
 
