@@ -122,7 +122,7 @@ lab.test('the release runs services with every option', async t => {
 
 lab.test('during the upgrade, the old and the new manager both take updates', async t => {
   await keepsTasks(t, 'the upgrade of node1', () => lab.daemon('node1', 'planned-restart'))
-  t.match(await lab.tapmesh('node1', 'cluster', 'feature-level'), /^Feature level: 3\n[^]*node1 +5\nnode2 +3/)
+  t.match(await lab.tapmesh('node1', 'cluster', 'feature-level'), /^Feature level: 3\n[^]*node1 +6\nnode2 +3/)
   await t.rejects(lab.client('node1').updateService('full', { devicesAdd: ['/dev/zero'] }),
     /"devices" in service "full" needs feature level 4, but the cluster has level 3; upgrade or remove node node2$/)
   t.match((await lab.client('node1').clusterFlows()).notes.join(), /^no data from node2: /)
@@ -136,7 +136,7 @@ lab.test('during the upgrade, the old and the new manager both take updates', as
 
 lab.test('from level 4, each service moves to fields with its next change, also if daemons are killed', async t => {
   await keepsTasks(t, 'the upgrade of node2', () => lab.daemon('node2', 'planned-restart'))
-  t.equal((await lab.client('node1').featureLevel()).level, 5)
+  t.equal((await lab.client('node1').featureLevel()).level, 6)
   await keepsTasks(t, 'the migration', async () => {
     await lab.daemon('node2', 'kill')
     for (const name of Object.keys(SERVICES)) {
