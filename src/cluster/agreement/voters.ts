@@ -6,6 +6,10 @@ import { type Voters, VOTERS_MAX, VOTERS_MIN, type VotersRow } from './messages.
 import type { AgreementParts, Electorate } from './parts.ts'
 import { majorityOf } from './round.ts'
 
+const POSITIONS_PER_MS = 1024
+/** A wrong clock leaves half of the safe integers. */
+const TIME_POSITIONS_MAX = 2 ** 52
+
 /**
  * The voters after an entry. A manager adds only itself, so a new voter has the whole state and is reachable.
  * @param own this node with its current token; null if it should not vote
@@ -46,13 +50,16 @@ export function nextStarts(parts: AgreementParts, { allowsPositions }: Electorat
 
 /**
  * The row of a forced new cluster. The time only makes the later of two such clusters win if they know nothing of each
- * other, and chance keeps their positions distinct.
+ * other. Chance, worth less than a second, keeps their positions distinct.
  * @param after the last position that stays valid; null: all do
  */
 export function newEpoch(parts: AgreementParts, known: number, after: number | null): VotersRow {
-  const { electorate, random, rows } = parts
-  const position = Math.max(known + 2 * EPOCH_POSITIONS, Math.min(rows.latestStampMs * 1024, 2 ** 52))
-    + pick(random, EPOCH_POSITIONS / 4)
+  const { electorate, random, rows, votersRow } = parts
+  const previous = votersRow()?.starts?.findLast(start => start.position - start.after > 1)
+  const elapsedMs = Math.max(0, rows.latestStampMs - (previous?.ms ?? Infinity))
+  const byTime = Math.max(known + elapsedMs * POSITIONS_PER_MS, rows.latestStampMs * POSITIONS_PER_MS)
+  const position = Math.max(known, Math.min(byTime, TIME_POSITIONS_MAX)) + 2 * EPOCH_POSITIONS
+    + pick(random, 1000 * POSITIONS_PER_MS)
   const isOrdered = electorate([]).allowsPositions !== false
   return { position, voters: [], ...isOrdered && { starts: withStart(parts, position, after ?? position - 1) } }
 }
