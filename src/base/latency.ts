@@ -1,7 +1,7 @@
 // How long an operation takes: totals for metrics, and a recent median for people.
 import type { Clock } from './clock.ts'
 
-const SAMPLES_MAX = 9
+const SAMPLES_MAX = 5
 /** Fewer say little about the next operation. */
 const SAMPLES_MIN = 3
 const RECENT_MS = 300_000

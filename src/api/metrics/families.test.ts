@@ -26,6 +26,13 @@ test('each name is there once, and as Prometheus wants it', t => {
   }
 })
 
+test('a node that waits for the cluster state reports that', t => {
+  const valuesOf = waitsFor =>
+    familiesOf({ ...observed, status: { ...observed.status, cluster: { ...observed.status.cluster!, waitsFor } } })
+      .find(({ name }) => name === 'tapmesh_cluster_state_waiting')!.samples.map(([, value]) => value)
+  t.deepEqual([valuesOf(undefined), valuesOf('another node')], [[0], [1]])
+})
+
 test('the majority is lost when half of the voters are down', t => {
   const valuesOf = (voters?: string[], votersDown?: string[]) =>
     familiesOf({ ...observed, status: { ...observed.status, cluster: { ...observed.status.cluster!, voters, votersDown } } })

@@ -85,6 +85,8 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
       [[{ node, cluster: cluster?.name ?? '', role: cluster?.role ?? '' }, 1]]),
     gauge('tapmesh_manager_majority', 'Whether this node sees a majority of the voting managers (1) or not (0); absent '
       + 'if changes need no majority.', cluster?.voters === undefined ? [] : one(hasLostMajority(cluster) ? 0 : 1)),
+    gauge('tapmesh_cluster_state_waiting', 'Whether this node holds back work until other nodes reply (1) or not (0); '
+      + '`tapmesh status` shows why.', cluster === null ? [] : one(cluster.waitsFor === undefined ? 0 : 1)),
     gauge('tapmesh_agreement_latency_seconds', 'Median time until a majority had the last changes of this manager; '
       + 'absent without recent changes.', seconds(cluster?.latency.agreementMs)),
     gauge('tapmesh_disk_sync_latency_seconds', 'Median time of the last syncs of cluster.db; absent without recent syncs.',

@@ -69,6 +69,11 @@ export class Agreement {
     return row !== null && row.position > head.position ? row.voters : head.voters
   }
 
+  /** Whether the voters list this node with votes that it no longer has, so that its replies do not count. */
+  get hasLostVotes(): boolean {
+    return this.voters.some(({ node, token }) => node === this.#parts.node && token !== this.#acceptor.known.token)
+  }
+
   /** Whether the voters row is not what the managers, their releases and the settings call for. */
   get isUnsettled(): boolean {
     const { head } = this.#acceptor.known
@@ -234,7 +239,7 @@ export class Agreement {
     let deadlineMs = clock.nowMs() + CHANGE_TIMEOUT_MS
     const source: Source = { confirmation: () => this.#commands.confirmation(), next: () => this.#next() }
     for (let attempt = 0;;) {
-      if (!this.#decide()) return 'this manager fell too far behind the others'
+      if (!this.#decide()) return 'this manager fell too far behind the others, or they have replaced it'
       if (this.#proposal === null && (this.#commands.size === 0 || this.#commands.ended > ended)) return null
       if (this.#isClosed) return 'the daemon is stopping'
       if (clock.nowMs() >= endMs) return describeDelay(stalls)

@@ -11,6 +11,8 @@ import { isPresent } from './show.ts'
 import { tunnelSentence } from './tunnel-words.ts'
 import type { ClusterView, TableRowView, TableView } from './views.ts'
 
+const LOST_VOTES = 'this manager has lost its votes, and waits for a majority of the others to admit it again'
+
 export function clusterView(life: ClusterLife): ClusterView {
   const { cluster, certificate, ring } = life.identity
   const { nodeId, nodeName, notAfterMs } = certificate
@@ -18,6 +20,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { address, address6, addressFaults, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const { state } = life.replica
+  const waitsFor = WAITS_FOR[state] ?? (life.agreement.hasLostVotes ? LOST_VOTES : undefined)
   const [agreed, synced] = [life.agreement.latency, life.syncLatency]
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
@@ -40,7 +43,7 @@ export function clusterView(life: ClusterLife): ClusterView {
     ...voters.length > 0 && { voters: namesOf(voters) },
     ...votersDown.length > 0 && { votersDown: namesOf(votersDown) },
     state,
-    ...WAITS_FOR[state] !== undefined && { waitsFor: WAITS_FOR[state] },
+    ...waitsFor !== undefined && { waitsFor },
     latency: { agreementMs: agreed.medianMs, diskMs: synced.medianMs },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),

@@ -24,6 +24,8 @@ export const majority: Check = {
 
 /** An empty change needs the same majority as any other. */
 async function refusal(link: ClusterLink, { clock }: DoctorParts): Promise<Problem[]> {
+  // The check of the tables reports a node that waits for them.
+  if (!hasVoters(link) && !link.replica.may('change alone')) return []
   let reason: string | null = 'the other managers do not reply; check TCP on the gossip port between the managers'
   const probe = link.change(() => ({ writes: [] })).then(() => null, (error: unknown) => {
     return error instanceof NoMajorityError ? error.message.replace(/^.*?: /, '') : null
@@ -45,11 +47,16 @@ function slowness({ cluster }: DoctorParts): Problem[] {
       : 'check the disks and the load of the other managers, and the network between them' }]
 }
 
-function notVoting({ records }: ClusterLink): Problem[] {
+function hasVoters({ records }: ClusterLink): boolean {
+  return (records.voters.get(KEY_VOTERS)?.voters.length ?? 0) > 0
+}
+
+function notVoting(link: ClusterLink): Problem[] {
+  const { records } = link
   const { maxLevel = Infinity, onPartition } = records.settings.get(KEY_SETTINGS) ?? {}
   const managers = electorateOf(records, []).managers.map(id => records.nodes.get(id)!)
-  const hasVoters = (records.voters.get(KEY_VOTERS)?.voters.length ?? 0) > 0
-  if (onPartition !== 'majority' || maxLevel < FEATURES.majority || hasVoters || managers.length < VOTERS_MIN) return []
+  if (onPartition !== 'majority' || maxLevel < FEATURES.majority || hasVoters(link) || managers.length < VOTERS_MIN)
+    return []
   const old = managers.filter(node => !supports(node, 'majority')).map(({ name }) => name)
   return [{
     severity: 'warning',
