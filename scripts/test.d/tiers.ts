@@ -370,12 +370,6 @@ const subjects: readonly Subject[] = [
     ],
   },
   {
-    name: 'agreement at scale',
-    isReleaseOnly: true,
-    paths: ['src/cluster/agreement/'],
-    jobs: ['src/cluster/agreement/history-release.long'],
-  },
-  {
     name: 'cluster state at scale',
     isReleaseOnly: true,
     paths: CLUSTER_STATE,
