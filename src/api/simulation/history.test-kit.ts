@@ -84,7 +84,9 @@ export async function runHistory<C extends Cluster>(kind: Kind<C>, seed: number,
     return ended(`exception: ${(error as Error).stack}`)
   } finally {
     for (const checker of checkers) checker.close()
-    await unlessStuck(cluster.close()).finally(() => restorers.forEach(restore => restore()))
+    await unlessStuck(cluster.close()).catch((cause: unknown) => {
+      throw new Error(`the cluster of seed ${seed} did not close after:\n${transcript.join('\n')}`, { cause })
+    }).finally(() => restorers.forEach(restore => restore()))
   }
 }
 

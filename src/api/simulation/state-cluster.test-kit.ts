@@ -145,6 +145,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   '!delete': [mayForget, forgetting(({ args, host }) => deleteFiles(host, args))],
   /** FILE PERCENT */
   '!damage': [mayForget, forgetting(({ args: [name, percent], host }) => damage(host, name!, Number(percent)))],
+  'run': [isUp, command],
   'backup': [isUp, backingUp(command)],
   '!tar': [isUp, backingUp(({ args, cluster, host }) => tar(host, cluster.pathOf(args[0]!)))],
   'restore': [mayRestore, forgetting(command)],
@@ -308,7 +309,15 @@ export class StateCluster extends Cluster {
     const tables = await source.client.tables()
     for (const { client, name } of this.members) {
       const other = (await client.tables()).find(({ digest }, n) => digest !== tables[n]!.digest)
-      if (other !== undefined) return `the table ${other.table} differs between ${source.name} and ${name}`
+      if (other !== undefined) {
+        const [own, theirs] = await Promise.all(
+          [source.client, client].map(async one =>
+            new Set((await one.table(other.table)).map(({ key, stamp }) => `${key} ${stamp}`))
+          ),
+        )
+        return `the table ${other.table} differs between ${source.name} and ${name}: `
+          + `${[...own!.difference(theirs!)].slice(0, 3)} against ${[...theirs!.difference(own!)].slice(0, 3)}`
+      }
       const voters = (await client.cluster())!.voters?.toSorted().join() ?? ''
       if (voters !== (managers.length < VOTERS_MIN ? '' : managers.join())) {
         return `the managers are ${managers}, but ${name} has the voters "${voters}"`

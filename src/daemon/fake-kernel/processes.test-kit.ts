@@ -1,5 +1,5 @@
 // Processes under the fake kernel. Only tar is started: a task's process runs until a signal or the test ends it.
-import { rmSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { closeDescriptor, copyDescriptor } from '../../kernel/descriptor.ts'
@@ -44,7 +44,7 @@ export class FakeProcess {
   }
 
   exit(code: number): void {
-    if (this.directory !== undefined) writeFileSync(`${this.directory}/status`, `${code}\n`)
+    if (this.directory !== undefined && existsSync(this.directory)) writeFileSync(`${this.directory}/status`, `${code}\n`)
     if (processes.delete(this.pid) && this.listener !== undefined) closeDescriptor(this.listener)
     this.#ended.resolve(code)
   }
