@@ -122,7 +122,7 @@ export type TablesEffect =
 export type Notice =
   /** Back after more than AWAY_MAX_MS: so many rows are dropped unless another node still has them. */
   | Readonly<{ what: 'stale'; awayMs: number; rows: number }>
-  /** These rows were not agreed, or are of a deposed manager. They are replaced by what the other nodes have. */
+  /** These rows were not agreed, or are of a deposed or removed node. They are replaced by what the other nodes have. */
   | Readonly<{ what: 'void'; rows: number; keys: readonly string[] }>
   /** Somebody has taken this node out of the cluster. */
   | Readonly<{ what: 'removed'; by: string }>
@@ -146,6 +146,8 @@ export type TablesOptions = Readonly<{
   wallMs: () => number
   /** null accepts a row that came from elsewhere, a text says why not */
   check?: (row: Row) => string | null
+  /** The stamp from which `check` refuses the rows of a removed node, so that stored ones must go too. */
+  voidFromMs?: ((node: string) => number | null) | undefined
   /** Absent: no row carries a position. */
   order?: OrderOptions | undefined
   /** the rest of the proof of a row that is about to be written here, which has only its mark so far */

@@ -67,9 +67,9 @@ export class Intake {
 
   /** Whether any valid row replaces this one: see log-order.ts and clock-repair.ts. */
   #yields(entry: Entry): boolean {
-    const { horizonMs, order, stale } = this.#parts
+    const { horizonMs, stale } = this.#parts
     const { row } = entry
-    return order.isVoid(row) || (stale.has(entry) && row.stamp.ms > horizonMs && !isAgreed(row))
+    return this.#parts.isVoid(row) || (stale.has(entry) && row.stamp.ms > horizonMs && !isAgreed(row))
   }
 
   /** Only the owner writes, in its current boot; only `check` can allow others to end it. */

@@ -91,6 +91,13 @@ export class Parts {
     return Math.max(this.agreedMs, this.replicated.ms) + FUTURE_MAX_MS
   }
 
+  /** See log-order.ts. A node may also have accepted rows of a removed one before it learned of the removal. */
+  isVoid(row: Row): boolean {
+    const { ms, node } = row.stamp
+    const fromMs = node === this.node ? null : this.options.voidFromMs?.(node) ?? null
+    return this.order.isVoid(row) || (fromMs !== null && ms >= fromMs && !isAgreed(row) && !this.order.isOrderRow(row))
+  }
+
   /** Later stamps of this node follow the row's. An agreed row may be from the future, and must not drag the clock there. */
   observe(row: Row): void {
     if (!isAgreed(row) || row.stamp.ms <= this.horizonMs) this.clock.observe(row.stamp)

@@ -73,8 +73,9 @@ export class Tables {
   /** As the membership last reported them. */
   #peers: readonly Peer[] = []
   #hadLargeRows = false
-  /** Some of the stale rows are void. */
+  /** The order makes some of the stale rows void. */
   #hasVoidRows = false
+  #hasNewRemoval = false
   /** Saved until the stale rows are gone, so that a start after a crash finds them again. */
   #absence: Readonly<{ awayMs: number; contactMs: number }> | null = null
 
@@ -115,7 +116,7 @@ export class Tables {
     parts.setNow(nowMs)
     this.#handle(event)
     this.#runTimers()
-    if (parts.order.takeChange()) this.#findVoidRows()
+    if (parts.order.takeChange() || this.#hasNewRemoval) this.#findVoidRows()
     this.#hasVoidRows &&= !parts.stale.isEmpty
     if (this.#hadLargeRows !== this.hasLargeRows) this.#setPeers(this.#peers)
     return this.#effects(this.#tellOwn())
@@ -160,6 +161,11 @@ export class Tables {
 
   get order(): Pick<LogOrder, 'isOrderRow' | 'isVoid' | 'newest'> {
     return this.#parts.order
+  }
+
+  /** `voidFromMs` has changed, so the next step judges the stored rows again. */
+  noteRemoval(): void {
+    this.#hasNewRemoval = true
   }
 
   get hasMarkedRows(): boolean {
@@ -273,7 +279,7 @@ export class Tables {
         for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
         return
       case 'trust':
-        this.#parts.stale.drop((_, row) => this.#parts.order.isVoid(row))
+        this.#parts.stale.drop((_, row) => this.#parts.isVoid(row))
         return this.#parts.stale.confirmAll(this.#parts.runMs)
       case 'settle': return this.#parts.stale.drop(() => true)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
@@ -422,16 +428,21 @@ export class Tables {
   #findVoidRows(): void {
     const { order, replica, stale } = this.#parts
     const found: Entry[] = []
-    for (const { tree } of replica.tables()) {
+    const removed: Entry[] = []
+    this.#hasNewRemoval = false
+    for (const { owned, tree } of replica.tables()) {
       for (const entry of tree.entries()) {
         if (order.isOrderRow(entry.row)) continue
-        if (!order.isVoid(entry.row)) order.note(entry.row)
+        if (!this.#parts.isVoid(entry.row)) order.note(entry.row)
+        else if (owned && !order.isVoid(entry.row)) removed.push(entry)
         else if (!stale.has(entry)) found.push(entry)
       }
     }
+    // No valid row takes the place of what a removed node has written about itself.
+    for (const entry of removed) if (replica.get(entry.row.table, entry.row.key) === entry) replica.drop(entry)
     if (found.length === 0) return
     for (const entry of found) stale.add(entry)
-    this.#hasVoidRows = true
+    this.#hasVoidRows ||= found.some(({ row }) => order.isVoid(row))
     this.#digests.hurry()
     this.#parts.notice({ what: 'void', rows: found.length,
       keys: found.slice(0, VOID_KEYS_LOGGED).map(({ row }) => `${row.table}/${row.key}`) })

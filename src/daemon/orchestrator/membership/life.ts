@@ -115,6 +115,7 @@ export class ClusterLife implements ClusterLink {
       log: componentLog(log, 'cluster'),
       failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
+      voidFromMs: node => this.trust.revocations.voidFromMs(node),
       isComplete: () => history.state === 'intact', onStep: ({ type }) => this.replica.follow(type === 'peers'),
       onTls: socket => this.trust.server.accept(socket),
       onOther: (octets, from) => this.reachCaller.hear(octets, from),

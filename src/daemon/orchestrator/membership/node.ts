@@ -75,6 +75,7 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   prove: (row: Row) => Uint8Array
   /** See TablesOptions. */
   isComplete?: () => boolean
+  voidFromMs?: (node: string) => number | null
   /** After each step of the tables. */
   onStep?: (event: TablesEvent) => void
   /** A connection that begins with TLS: somebody wants to join, or asks for keys. */
@@ -152,7 +153,7 @@ export class ClusterNode {
     })
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
-      check: parts.check, prove: parts.prove, isComplete: parts.isComplete, keepsRows: true,
+      check: parts.check, prove: parts.prove, isComplete: parts.isComplete, voidFromMs: parts.voidFromMs, keepsRows: true,
       order: { table: TABLE_CLUSTER, key: KEY_VOTERS, needsMajority,
         isManagers: place => isManagers(writerOf(place)) || ownerOfKey(place.key) !== parts.nodeId },
       failureDetectionMultiplier: parts.failureDetectionMultiplier,

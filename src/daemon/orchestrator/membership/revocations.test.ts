@@ -92,3 +92,11 @@ test('there is an end to how many are remembered: those that end next go', t => 
   t.is(list.cut, 2)
   t.deepEqual([list.has('n0'), list.has('n1'), list.has('n2')], [false, false, true])
 })
+
+test('a removal keeps the rows that its manager has, and only such a removal makes stored rows void', t => {
+  const list = new Revocations()
+  take(list, [list.write(gone('a'), NOW_MS, null, false, NOW_MS + 25_000), list.write(gone('b'), NOW_MS, ring)])
+  t.deepEqual([list.atMs('a'), list.voidFromMs('a'), list.voidFromMs('b')], [NOW_MS + 25_001, NOW_MS + 25_001, null])
+  take(list, ['a', 'b'].map(id => list.write(gone(id), NOW_MS + 60_000, null, false, NOW_MS + 60_000)))
+  t.deepEqual([list.voidFromMs('a'), list.voidFromMs('b')], [NOW_MS + 25_001, null])
+})

@@ -33,6 +33,12 @@ export class Revocations {
     return this.#rows.get(nodeId)?.at ?? null
   }
 
+  /** As atMs(), but only if no row from then on was in effect on the manager that removed the node. */
+  voidFromMs(nodeId: string): number | null {
+    const row = this.#rows.get(nodeId)
+    return row?.coversRows === true ? row.at : null
+  }
+
   has(nodeId: string): boolean {
     return this.#rows.has(nodeId)
   }
@@ -72,14 +78,17 @@ export class Revocations {
    * @param knows the ring whose keys it may have, when they are to be rotated out; null: they are
    *   replaced at once
    * @param wasManager its disk or its backups have the CA key, with which it renews its own certificate
+   * @param latestStampMs of the rows that this node has. They stay valid, although its clock may be behind.
    */
-  write({ id, name, role }: Gone, atMs: number, knows: KeyRing | null, wasManager = false): Write {
+  write({ id, name, role }: Gone, atMs: number, knows: KeyRing | null, wasManager = false,
+    latestStampMs?: number): Write {
     // Said again it must not make good what the node has said in between.
-    const at = Math.min(atMs, this.atMs(id) ?? Infinity)
+    const at = Math.min(Math.max(atMs, (latestStampMs ?? -1) + 1), this.atMs(id) ?? Infinity)
+    const coversRows = latestStampMs !== undefined && (!this.has(id) || this.voidFromMs(id) !== null)
     const until = Math.max(atMs + (wasManager ? AUTHORITY_LIFE_MS : REVOCATION_MS), this.#rows.get(id)?.until ?? 0)
     const notice = knows === null ? null : noticeOf(knows)
     return { table: TABLE_CLUSTER, key: removedKey(id), value: encodeRow({
-      id, name, at, until, role,
+      id, name, at, ...coversRows && { coversRows }, until, role,
       knows: notice === null ? null : { epoch: notice.epoch, lamport: notice.lamport },
     }) }
   }

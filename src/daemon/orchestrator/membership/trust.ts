@@ -106,6 +106,7 @@ export class ClusterTrust {
       this.roles.follow()
     } else {
       this.revocations.follow(key, row.value)
+      if (key.startsWith(removedKey(''))) this.#cluster.node.tables.noteRemoval()
       if (this.revocations.has(this.identity.certificate.nodeId)) this.#removed(row.stamp.node)
     }
     if (this.keys.isPending) this.#reconcile()
@@ -130,7 +131,9 @@ export class ClusterTrust {
    * @throws ConfigError the disk refuses
    */
   revocation(node: Gone): Write[] {
-    return [this.revocations.write(node, this.#host.clock.wallMs(), null, this.#wasManager(node)),
+    const { clock } = this.#host
+    const latestStampMs = this.#cluster.node.tables.latestStampMs(clock.nowMs())
+    return [this.revocations.write(node, clock.wallMs(), null, this.#wasManager(node), latestStampMs),
       ...node.role === 'manager' ? [this.keys.rotateSecrets(ROLES)] : []]
   }
 

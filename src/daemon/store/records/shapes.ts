@@ -171,6 +171,8 @@ export const secretsRow = z.object({ digest: z.string().regex(/^[0-9a-f]{64}$/) 
  */
 export const removedRow = z.object({
   id: z.string().max(25), name, at: z.number().min(0),
+  /** `at` is later than every row that the removing manager had. Earlier releases use only their clock. */
+  coversRows: z.boolean().optional(),
   /** Its last certificate has ended then, and the row may go. */
   until: z.number().min(0).optional(),
   /** Null: it was a worker, or nobody knows. */
