@@ -66,9 +66,10 @@ const mayChange = (context: Context, target: Host): boolean => {
   return mayWrite(context) && target.id !== '' && !cluster.hosts.some(isWrong)
     && (period.isForced ? host !== target && target === period.writer : cluster.intact.some(one => one !== target))
 }
+/** Deposed managers that remove the new one replace their keys, and so stay a cluster of their own. */
 const mayRemove = (context: Context, target: Host): boolean =>
   mayChange(context, target) && context.cluster.members.length > 3 && context.period.changed.size === 0
-  && (context.period.isForced || journalOf(target, VOLUME).length === 0)
+  && !context.period.isForced && journalOf(target, VOLUME).length === 0
 const targetOf = ({ cluster, words }: Context): Host => cluster.hostNamed(words.at(-1)!)
 
 const command = ({ cluster, host, words }: Context): Promise<Ended> =>

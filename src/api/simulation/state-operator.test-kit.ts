@@ -211,7 +211,7 @@ export class StateOperator {
     yield* this.#write(lost)
     const { name } = this.#oneOf(lost)
     if (this.#chance(50)) yield `${name}: service rm db`
-    if (this.#chance(15)) yield `${name}: node ${this.#oneOf(['demote', 'rm --force'])} ${survivor!.name}`
+    if (this.#chance(15)) yield `${name}: node demote ${survivor!.name}`
     if (this.#chance(30)) yield* this.#write([survivor!])
     yield this.#wait(0, 3)
   }
