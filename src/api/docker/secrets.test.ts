@@ -34,6 +34,16 @@ for (const kind of ['secret', 'config']) {
     t.is((await update(2, {})).status, 200)
     t.deepEqual((await docker.get(`/${kind}s/key`)).Spec.Labels, {})
   })
+
+  test(`a ${kind} that follows a removed one shows the version that an update needs`, async t => {
+    const { docker } = await swarmLab(t)
+    await docker.post(`/${kind}s/create`, { Name: 'key', Data })
+    await docker.call('DELETE', `/${kind}s/key`)
+    await docker.post(`/${kind}s/create`, { Name: 'key', Data })
+    const update = (version: number) => docker.call('POST', `/${kind}s/key/update?version=${version}`, { Name: 'key' })
+    t.regex((await update(1)).body.message, /^update out of sequence/)
+    t.is((await update((await docker.get(`/${kind}s/key`)).Version.Index)).status, 200)
+  })
 }
 
 test('a config has a template driver, which cannot change', async t => {

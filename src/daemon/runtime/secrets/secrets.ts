@@ -159,7 +159,8 @@ function namedOf({ records }: ClusterLink, kind: ContentKind): Named[] {
 function viewOf(link: ClusterLink, kind: ContentKind, row: Named): SecretView {
   const { createdAt, id, labels, name, octets, templateDriver, updatedAt, version } = row
   return { id, name, labels, octets, createdAt: new Date(createdAt).toISOString(),
-    ...updatedAt !== undefined && { updatedAt: new Date(updatedAt).toISOString(), version },
+    ...updatedAt !== undefined && { updatedAt: new Date(updatedAt).toISOString() },
+    ...version !== undefined && { version },
     ...templateDriver && { templateDriver },
     services: usersOf(link, kind, name) }
 }
