@@ -58,7 +58,7 @@ async function found<T extends { name: string }>(view: Promise<T>, inspect: (vie
   return { name: object.name, inspection: inspect(object) }
 }
 
-/** The name of an object of any type wins over an ID prefix. */
+/** The name of an object of any type, also of a task on another node, wins over an ID prefix. */
 async function anything(client: Client, name: string): Promise<unknown> {
   const kinds: (() => Promise<Found>)[] = [
     () => found(client.task(name), taskInspection), () => found(client.network(name), networkInspection),
@@ -82,7 +82,8 @@ async function anything(client: Client, name: string): Promise<unknown> {
       else if ('node' in error.facts) elsewhere ??= error
     }
   }
-  if (byId === undefined) throw elsewhere ?? new NotFoundError(`no such object: ${name}`, { name })
+  if (elsewhere !== undefined) throw elsewhere
+  if (byId === undefined) throw new NotFoundError(`no such object: ${name}`, { name })
   if (byId instanceof Error) throw byId
   return byId.inspection
 }

@@ -1,6 +1,7 @@
 // Commands that accept objects of several types: a name of one type wins over an ID prefix of another.
 import test from 'ava'
 import { until } from '../../base/until.test-kit.ts'
+import { addWorker } from '../server/daemon.test-kit.ts'
 import { clusterLab } from './cli.test-kit.ts'
 
 test('ping takes a task whose name is a prefix of a node ID', async t => {
@@ -28,4 +29,13 @@ test('service logs takes a service whose name is a prefix of a task ID', async t
   const name = (await client.serviceTasks('web'))[0].id.slice(0, 8)
   await client.createService({ name, command: ['app'], replicas: 0 })
   t.like(await run('service', 'logs', '--raw', name), { code: 0, stdout: '' })
+})
+
+test('inspect reports a task on another node whose name is a prefix of a node ID', async t => {
+  const lab = await clusterLab(t)
+  const worker = await addWorker(t, lab)
+  const name = (await lab.client.node('self')).id.slice(0, 3)
+  await worker.client.runTask({ name, networks: [{ network: 'mynet' }] })
+  await until(async () => (await lab.client.dnsNames()).some(one => one.name === name), name)
+  t.regex((await lab.run('inspect', name)).stderr, /runs on node2/)
 })
