@@ -1,4 +1,4 @@
-// The linter's rules for the layers of src/daemon, tried on planted imports between every two of its directories.
+// The linter's rules for the layers of src/daemon and src/api, tried on planted imports between every two directories.
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,25 +23,38 @@ function rankOf(directory: string): number {
 const isUpward = (from: string, to: string): boolean =>
   rankOf(to) > rankOf(from) || (isInNetwork(from) && rankOf(to) === rankOf(from) && to !== from)
 
-test('the linter reports every upward import in src/daemon, and no other', t => {
-  t.timeout(600_000)
-  const tree = mkdtempSync(join(tmpdir(), 'tapmesh-layers-'))
-  t.teardown(() => rmSync(tree, { recursive: true }))
-  copyFileSync(join(ROOT, '.oxlintrc.json'), join(tree, '.oxlintrc.json'))
-  const sources = globSync('**/*.ts', { cwd: join(ROOT, 'src/daemon') }).filter(path => !path.includes('.test'))
-  const directories = [...new Set(sources.map(path => dirname(path)))]
-  t.deepEqual(directories.filter(one => rankOf(one) < 0), [], 'every directory is in a layer')
-  const upward = directories.flatMap(from => {
-    const filename = join('src/daemon', from, 'planted.ts')
-    mkdirSync(dirname(join(tree, filename)), { recursive: true })
-    writeFileSync(join(tree, filename), directories.map((to, n) =>
-      `import type { T${n} } from '${`./${relative(from, join(to, 'views.ts'))}`.replace(/^\.\/\.\./, '..')}'\n`).join(''))
-    return directories.filter(to => isUpward(from, to)).map(to => `${filename} -> ${to}`)
-  })
-  const { stdout } = spawnSync(process.execPath, [join(ROOT, 'node_modules/.bin/oxlint'), '--format', 'unix',
-    '--allow', 'no-unused-vars'], { cwd: tree, encoding: 'utf8' })
-  const reported = [...stdout.matchAll(/^(\S+):(\d+):\d+: .*no-restricted-imports/gm)]
-    .map(([, filename, line]) => `${filename} -> ${directories[Number(line) - 1]}`)
-  t.true(upward.length > 100)
-  t.deepEqual(reported.sort(), upward.sort())
+const API_LAYERS = ['values', 'http', 'options', 'docker', 'server', 'cli']
+
+test('every directory of src/daemon is in a layer', t => {
+  t.deepEqual(daemonDirectories().filter(one => rankOf(one) < 0), [])
 })
+
+function daemonDirectories(): string[] {
+  const sources = globSync('**/*.ts', { cwd: join(ROOT, 'src/daemon') }).filter(path => !path.includes('.test'))
+  return [...new Set(sources.map(path => dirname(path)))]
+}
+
+for (const [root, directories, isForbidden] of [
+  ['src/daemon', daemonDirectories(), isUpward],
+  ['src/api', API_LAYERS, (from: string, to: string) => API_LAYERS.indexOf(to) > API_LAYERS.indexOf(from)],
+] as const) {
+  test(`the linter reports every upward import in ${root}, and no other`, t => {
+    t.timeout(600_000)
+    const tree = mkdtempSync(join(tmpdir(), 'tapmesh-layers-'))
+    t.teardown(() => rmSync(tree, { recursive: true }))
+    copyFileSync(join(ROOT, '.oxlintrc.json'), join(tree, '.oxlintrc.json'))
+    const upward = directories.flatMap(from => {
+      const filename = join(root, from, 'planted.ts')
+      mkdirSync(dirname(join(tree, filename)), { recursive: true })
+      writeFileSync(join(tree, filename), directories.map((to, n) =>
+        `import type { T${n} } from '${`./${relative(from, join(to, 'views.ts'))}`.replace(/^\.\/\.\./, '..')}'\n`).join(''))
+      return directories.filter(to => isForbidden(from, to)).map(to => `${filename} -> ${to}`)
+    })
+    const { stdout } = spawnSync(process.execPath, [join(ROOT, 'node_modules/.bin/oxlint'), '--format', 'unix',
+      '--allow', 'no-unused-vars'], { cwd: tree, encoding: 'utf8' })
+    const reported = [...stdout.matchAll(/^(\S+):(\d+):\d+: .*no-restricted-imports/gm)]
+      .map(([, filename, line]) => `${filename} -> ${directories[Number(line) - 1]}`)
+    t.true(upward.length > directories.length)
+    t.deepEqual(reported.sort(), upward.sort())
+  })
+}

@@ -208,7 +208,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'parser fuzzers',
-    paths: [...under('src/api/cli', 'stack/file/ template/ env-file'), 'src/cluster/services/spec/'],
+    paths: [...under('src/api', 'cli/stack/file/ cli/template/ values/'), 'src/cluster/services/spec/'],
     jobs: ['src/api/cli/stack/file/fuzz.long'],
   },
   {
@@ -242,7 +242,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'daemon',
-    paths: ['src/base/', 'src/daemon/', 'src/api/server/', 'src/api/cli/host/'],
+    paths: ['src/base/', 'src/daemon/', 'src/api/server/', 'src/api/http/', 'src/api/cli/host/'],
     jobs: [
       'daemon/handover',
       'daemon/restart-dns',

@@ -2,7 +2,7 @@
 import { UNKNOWN_GRACE_MS } from '../../../src/daemon/runtime/tasks/remnants.ts'
 import { name } from '../../../src/base/schemas.ts'
 import { RESTART_EXTRA_MS, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
-import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/server/server.ts'
+import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/http/listener.ts'
 import { START_PROCESSOR_MS_MAX, START_SILENCE_MS } from '../../../src/api/server/service-life.ts'
 import { DELAY_FACTOR, HALF_LIFE_MS, STARTUP_FACTOR, WATCHDOG_MS_MAX } from '../../../src/api/server/watchdog-timeout.ts'
 import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'

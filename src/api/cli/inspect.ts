@@ -10,7 +10,7 @@ import { networkInspection } from '../docker/views/network.ts'
 import { nodeInspection } from '../docker/views/node.ts'
 import { configInspection, secretInspection } from '../docker/views/secret.ts'
 import { serviceInspection } from '../docker/views/service.ts'
-import { volumeInspection } from './volume/text.ts'
+import { volumeInspection } from '../docker/views/volume.ts'
 import { addExample } from './words.ts'
 import { FUNCTIONS } from './template/functions.ts'
 

@@ -2,7 +2,8 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { PruneSpec } from '../../daemon/network/networks/views.ts'
-import { collect, momentMs } from './words.ts'
+import { momentMs } from '../values/words.ts'
+import { collect } from './words.ts'
 
 export function addPruneFilter(command: Command, objects: string): void {
   command.option('--filter <key=value>',

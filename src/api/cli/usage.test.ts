@@ -5,7 +5,7 @@ import { cli, clusterLab, lab } from './cli.test-kit.ts'
 import type { Command } from 'commander'
 import { makeProgram, makeWholeProgram } from './program.ts'
 import { STACK_LABEL } from './stack/file/plan.ts'
-import { commandOf } from './words.ts'
+import { commandOf } from '../values/words.ts'
 
 const usage: [what: string, words: string, line: RegExp][] = [
   ['an unknown command', 'statuss', /^tapmesh: unknown command 'statuss' \(did you mean status\?\); /],

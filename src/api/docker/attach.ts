@@ -3,7 +3,7 @@
 import { ConflictError } from '../../base/errors.ts'
 import type { TaskStdio } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/task-record.ts'
-import { DETACH_KEYS, parseDetachKeys } from '../cli/task/detach-keys.ts'
+import { DETACH_KEYS, parseDetachKeys } from '../values/detach-keys.ts'
 import { containerOf } from './containers.ts'
 import { ExecStream } from './exec-stream.ts'
 import { isSet } from './query.ts'

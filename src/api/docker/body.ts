@@ -1,6 +1,6 @@
 // Validates request bodies as leniently as Go's encoding/json, on which Docker's clients rely.
 import { z } from 'zod'
-import { check } from '../server/http.ts'
+import { check } from '../http/http.ts'
 
 /**
  * `body` as `schema` gives it. Field names match in any case, and a field that is null is absent. The keys of a

@@ -1,10 +1,10 @@
 // Collects the mounts of a new container from the six fields in which Docker has them.
 import { cleanPath, type MountInput, MOUNTS_MAX, taskMount } from '../../cluster/services/spec/mounts.ts'
 import type { Control } from '../../daemon/control.ts'
-import { tmpfsOf, volumeOf } from '../cli/mounts.ts'
+import { tmpfsOf, volumeOf } from '../values/mounts.ts'
 import { MOUNTS } from '../options/mounts.ts'
 import { findContainer } from './containers.ts'
-import type { Fields } from './fields.ts'
+import type { Fields } from '../options/fields.ts'
 
 /** For SELinux labels, which containers do not have here, and for Docker Desktop. */
 const MODES_WITHOUT_EFFECT = ['z', 'Z', 'cached', 'consistent', 'delegated']

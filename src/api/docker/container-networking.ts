@@ -6,7 +6,7 @@ import type { Control } from '../../daemon/control.ts'
 import type { ImageFacts } from '../../daemon/runtime/images/image-config.ts'
 import type { ContainerNetwork, PortRequest } from '../../daemon/store/container-record.ts'
 import { endpointSpecOf } from './endpoint-spec.ts'
-import type { Fields } from './fields.ts'
+import type { Fields } from '../options/fields.ts'
 
 /** Each has a socket and an nftables rule. */
 export const CONTAINER_PORTS_MAX = 1024

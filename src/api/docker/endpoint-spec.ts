@@ -2,8 +2,8 @@
 import { endpointNames } from '../../cluster/dns/endpoint-names.ts'
 import type { ConnectSpec } from '../../daemon/network/networks/views.ts'
 import { networkConnect } from '../schema/schema.ts'
-import { check } from '../server/http.ts'
-import type { Fields } from './fields.ts'
+import { check } from '../http/http.ts'
+import type { Fields } from '../options/fields.ts'
 
 const INTERFACE_OPTION = 'com.docker.network.endpoint.ifname'
 /** Clients copy these from an inspection when they recreate a container. Docker does not read them either. */

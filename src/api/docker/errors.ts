@@ -4,7 +4,7 @@ import {
   ConflictError, LimitError, NoMajorityError, NotFoundError, NotManagerError, TapmeshError, UsageError,
 } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import { answer, OversizeError, StoppingError } from '../server/http.ts'
+import { answer, OversizeError, StoppingError } from '../http/http.ts'
 
 /** For a status that does not follow from the class of an error, such as 403 or 501. */
 export class DockerError extends TapmeshError {

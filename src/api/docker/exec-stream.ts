@@ -4,7 +4,7 @@ import { systemClock } from '../../base/clock.ts'
 import { settlesWithin } from '../../base/promises.ts'
 import type { ExecSpec, RunningExec } from '../../daemon/runtime/tasks/exec.ts'
 import type { OutputName } from '../../daemon/runtime/tasks/views.ts'
-import { DetachKeys } from '../cli/task/detach-keys.ts'
+import { DetachKeys } from '../values/detach-keys.ts'
 import { Outflow } from '../outflow.ts'
 import { encodeOutput } from './streams.ts'
 

@@ -1,5 +1,5 @@
 // Docker's ForceUpdate: an unsigned 64-bit number that a client changes to replace the tasks of a service.
-import type { Fields } from './fields.ts'
+import type { Fields } from '../options/fields.ts'
 
 export const FORCE_UPDATE = 'TaskTemplate.ForceUpdate'
 /** The largest value, as JavaScript rounds it. */

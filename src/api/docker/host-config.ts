@@ -1,9 +1,9 @@
 // The HostConfig of a container. A field that tapmesh cannot apply is refused if the container would then be less
 // isolated or could not do its job, and otherwise ignored with a warning.
 import type { ContainerRecord } from '../../daemon/store/container-record.ts'
-import { type JsonObject, setAt } from '../options/paths.ts'
+import { type JsonObject, setAt } from '../values/paths.ts'
 import { OPTIONS } from '../options/table.ts'
-import type { Fields } from './fields.ts'
+import type { Fields } from '../options/fields.ts'
 
 const RESTART_POLICIES = ['no', 'always', 'unless-stopped', 'on-failure'] as const
 /** The kernel's default. */

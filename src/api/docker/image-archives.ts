@@ -1,7 +1,7 @@
 // `docker load`, `save` and `import`.
 import { UsageError } from '../../base/errors.ts'
 import { familiarName, repositoryOf } from '../../cluster/services/spec/image-names.ts'
-import { sendStream, withUpload } from '../server/streams.ts'
+import { sendStream, withUpload } from '../http/streams.ts'
 import { DockerError } from './errors.ts'
 import type { Context, Route } from './route.ts'
 

@@ -1,7 +1,7 @@
 // The filters that the prune routes share.
 import { UsageError } from '../../base/errors.ts'
 import type { PruneSpec } from '../../daemon/network/networks/views.ts'
-import { momentMs } from '../cli/words.ts'
+import { momentMs } from '../values/words.ts'
 import { booleanFilter, type Filters } from './filters.ts'
 
 function single(filters: Filters, name: string): string | undefined {

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { addWorker } from '../server/daemon.test-kit.ts'
-import { BODY_OCTETS_MAX } from '../server/http.ts'
+import { BODY_OCTETS_MAX } from '../http/http.ts'
 import { dockerLab, filters, serveDocker, swarmLab } from './docker.test-kit.ts'
 import { ROUTES } from './routes.ts'
 

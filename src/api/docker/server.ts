@@ -4,8 +4,8 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createServer, ServerResponse as Response } from '../node-http.ts'
-import { close, listen, refuseIfAnswered } from '../server/server.ts'
-import { limitBodyTime } from '../server/streams.ts'
+import { close, listen, refuseIfAnswered } from '../http/listener.ts'
+import { limitBodyTime } from '../http/streams.ts'
 import type { Served } from './router.ts'
 
 /** Per socket. Each `logs --follow`, `events` and `exec` holds one. */

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { UsageError } from '../../base/errors.ts'
 import fc from '../../base/fast-check.test-kit.ts'
-import { WARNINGS_MAX } from './fields.ts'
+import { WARNINGS_MAX } from '../options/fields.ts'
 import { parseServiceSpec } from './service-spec.ts'
 
 const CONTAINER = 'TaskTemplate.ContainerSpec'

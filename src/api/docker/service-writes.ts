@@ -15,7 +15,7 @@ import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../cluster/tables/r
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { ServiceView, ShownSpec } from '../client.ts'
 import { CONTAINER } from '../options/option.ts'
-import { type JsonObject, setAt, valueAt } from '../options/paths.ts'
+import { type JsonObject, setAt, valueAt } from '../values/paths.ts'
 import { DockerError, OUT_OF_SEQUENCE } from './errors.ts'
 import { FORCE_UPDATE, isReturned, storedForceUpdate } from './force-update.ts'
 import { versionIndex } from './query.ts'

@@ -1,7 +1,7 @@
 // `docker system df`, and the sizes of `docker ps --size`.
 import { UsageError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
-import { volumeInspection } from '../cli/volume/text.ts'
+import { volumeInspection } from './views/volume.ts'
 import { containerSummary } from './container-views.ts'
 import { imageSummary } from './images.ts'
 import type { Context, Route } from './route.ts'

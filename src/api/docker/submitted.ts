@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../base/present.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { CONTAINER } from '../options/option.ts'
-import { isObject, type JsonObject, setAt, valueAt } from '../options/paths.ts'
+import { isObject, type JsonObject, setAt, valueAt } from '../values/paths.ts'
 import { FORCE_UPDATE } from './force-update.ts'
 
 /** By path: the digest and the differences. */

@@ -5,7 +5,7 @@ import { labels, text } from '../../base/schemas.ts'
 import { MEMBER_LIFE_MS } from '../../cluster/identity/ca.ts'
 import { HISTORY_TASKS } from '../../cluster/services/placement/restarts.ts'
 import { NS_PER_MS } from '../options/codecs.ts'
-import { isObject } from '../options/paths.ts'
+import { isObject } from '../values/paths.ts'
 
 const DAY_MS = 86_400_000
 

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { whole } from '../../base/schemas.ts'
 import type { WindowSize } from '../../kernel/process/terminal.ts'
-import { check } from '../server/http.ts'
+import { check } from '../http/http.ts'
 
 const size = whole(0, 65_535)
 const dimension = z.string().regex(/^\d+$/, 'must be a number of characters').transform(Number).pipe(size)

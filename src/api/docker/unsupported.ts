@@ -1,6 +1,6 @@
 // Builds and plugins, which tapmesh does not have. Their lists are empty, and other requests name the alternative.
 import { finished } from 'node:stream/promises'
-import { LOCAL_DRIVER_HINT } from '../cli/volume/text.ts'
+import { LOCAL_DRIVER_HINT } from './views/volume.ts'
 import { DockerError } from './errors.ts'
 import type { Context, Route } from './route.ts'
 

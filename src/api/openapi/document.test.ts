@@ -11,7 +11,7 @@ import { policyOf } from '../kubernetes/policy/objects.test-kit.ts'
 import { translatePolicy } from '../kubernetes/policy/translate.ts'
 import { ROUTES } from '../routes.ts'
 import { addWorker, startNode, startTestDaemon, untilKeysMayRotate } from '../server/daemon.test-kit.ts'
-import { BODY_OCTETS_MAX } from '../server/http.ts'
+import { BODY_OCTETS_MAX } from '../http/http.ts'
 import { startTestServer } from '../server/server.test-kit.ts'
 import {
   answerMisfit, bodyMisfit, file, type Heard, type Json, operations,

@@ -1,9 +1,9 @@
 // The codecs of simple values.
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import { memoryOf, nanoCpusOf } from '../cli/resource-words.ts'
-import * as yaml from '../cli/stack/file/words.ts'
-import { commandOf, duration, labelsOf, wholeNumber } from '../cli/words.ts'
+import { memoryOf, nanoCpusOf } from '../values/resources.ts'
+import * as yaml from '../values/compose.ts'
+import { commandOf, duration, labelsOf, wholeNumber } from '../values/words.ts'
 import { DURATION_MS_MAX } from '../limits.ts'
 import type { Codec } from './option.ts'
 

@@ -1,7 +1,7 @@
 // The codec of --device. Docker's ServiceSpec has no devices, so the field is an extension in the form of a container's.
 import { z } from 'zod'
 import { CDI_NAME, parseDevice } from '../../cluster/services/spec/devices.ts'
-import { object, text } from '../cli/stack/file/words.ts'
+import { object, text } from '../values/compose.ts'
 import { LIST } from './codecs.ts'
 import type { Codec } from './option.ts'
 

@@ -1,8 +1,8 @@
 // The codec of the secrets and configs of a task.
 import { z } from 'zod'
 import { type ContentFile, contentId } from '../../cluster/secrets/rows.ts'
-import { int, object, text } from '../cli/stack/file/words.ts'
-import { contentOf } from '../cli/words.ts'
+import { int, object, text } from '../values/compose.ts'
+import { contentOf } from '../values/words.ts'
 import type { Codec } from './option.ts'
 
 type Kind = 'Secret' | 'Config'

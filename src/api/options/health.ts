@@ -1,7 +1,7 @@
 // The codecs of the health check. Docker's "Test" holds its command, or disables it.
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import * as yaml from '../cli/stack/file/words.ts'
+import * as yaml from '../values/compose.ts'
 import { BOOLEAN, count } from './codecs.ts'
 import type { Codec, DockerUpdate } from './option.ts'
 

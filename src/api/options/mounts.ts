@@ -2,12 +2,12 @@
 import { z } from 'zod'
 import type { TaskMount } from '../../cluster/services/spec/mounts.ts'
 import { NO_QUOTA } from '../../cluster/services/spec/volume-options.ts'
-import { mountOf } from '../cli/mounts.ts'
-import { mount as mountShape, type StackMount } from '../cli/stack/file/words.ts'
-import type { Fields } from '../docker/fields.ts'
+import { mountOf } from '../values/mounts.ts'
+import { mount as mountShape, type StackMount } from '../values/compose.ts'
+import type { Fields } from './fields.ts'
 import { each, withoutEmpty } from './codecs.ts'
 import type { Codec, StackScope } from './option.ts'
-import { type JsonObject, valueAt } from './paths.ts'
+import { type JsonObject, valueAt } from '../values/paths.ts'
 
 export const MOUNTS: Codec<TaskMount[]> = {
   list: each(mountOf),

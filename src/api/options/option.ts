@@ -3,7 +3,7 @@ import type { z } from 'zod'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ShownSpec } from '../../cluster/services/shown-spec.ts'
 import type { MountInput, ServiceCreate, ServiceUpdate, TaskRun } from '../client.ts'
-import type { Fields } from '../docker/fields.ts'
+import type { Fields } from './fields.ts'
 
 export type Requests = { run: TaskRun; create: ServiceCreate; update: ServiceUpdate }
 export type Verb = keyof Requests

@@ -6,7 +6,7 @@ import { givenHealth } from '../../cluster/services/spec/given-health.ts'
 import { withDigest } from '../../cluster/services/spec/image-names.ts'
 import { isGlobalMode, isJobMode } from '../../cluster/services/spec/modes.ts'
 import type { ServiceCreate, ShownSpec } from '../client.ts'
-import type { JsonObject } from './paths.ts'
+import type { JsonObject } from '../values/paths.ts'
 
 export const INGRESS_ID = networkIdOf(INGRESS_NETWORK)
 

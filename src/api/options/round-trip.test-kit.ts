@@ -7,7 +7,7 @@ import { effectOf, hasSameEffect } from '../../cluster/services/spec/effect.ts'
 import { clusterLab } from '../cli/cli.test-kit.ts'
 import { serveDocker } from '../docker/docker.test-kit.ts'
 import type { Field, Option } from './option.ts'
-import { isObject, type JsonObject, setAt, valueAt } from './paths.ts'
+import { isObject, type JsonObject, setAt, valueAt } from '../values/paths.ts'
 import { type Sample, samplesOf } from './samples.test-kit.ts'
 import { OPTIONS } from './table.ts'
 

@@ -5,10 +5,10 @@ import { splitPermittedLabel, withPermittedLabel } from '../../cluster/networks/
 import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
 import { splitNodeLossLabel, withNodeLossLabel } from '../../cluster/services/spec/node-loss.ts'
-import { serviceAttachmentOf } from '../cli/network-attachment.ts'
-import { list, mapping, object, text } from '../cli/stack/file/words.ts'
+import { serviceAttachmentOf } from '../values/network-attachment.ts'
+import { list, mapping, object, text } from '../values/compose.ts'
 import type { ShownSpec } from '../client.ts'
-import type { Fields } from '../docker/fields.ts'
+import type { Fields } from './fields.ts'
 import { choice, LIST, MAPPING, withoutEmpty } from './codecs.ts'
 import type { Codec } from './option.ts'
 

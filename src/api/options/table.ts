@@ -2,10 +2,10 @@
 // schemas validate, with its flags, its key in a stack file and its field in the Docker API. All conversions between
 // these formats, the output of `inspect` and the reference page derive from this table.
 import { resolve } from 'node:path'
-import { tmpfsOf, volumeOf } from '../cli/mounts.ts'
-import { serviceAttachmentOf, taskAttachmentOf } from '../cli/network-attachment.ts'
-import { targetOf, weightsOf } from '../cli/service/options.ts'
-import { labelsOf, wholeNumber } from '../cli/words.ts'
+import { tmpfsOf, volumeOf } from '../values/mounts.ts'
+import { serviceAttachmentOf, taskAttachmentOf } from '../values/network-attachment.ts'
+import { targetOf, weightsOf } from '../values/ports.ts'
+import { labelsOf, wholeNumber } from '../values/words.ts'
 import { GRACE_MS_MAX } from '../limits.ts'
 import { BOOLEAN, choice, COMMAND, count, CPUS, each, LIST, MAPPING, MEMORY, OPTIONAL_TIME, RATIO, TEXT, TEXT_OR_LIST,
   time } from './codecs.ts'

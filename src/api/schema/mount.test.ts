@@ -1,5 +1,5 @@
 import test from 'ava'
-import { check } from '../server/http.ts'
+import { check } from '../http/http.ts'
 import { taskRun } from './schema.ts'
 import { serviceCreate } from './service.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { check } from '../server/http.ts'
+import { check } from '../http/http.ts'
 import {
   networkCreate, taskKill, taskLogs, taskRemove, taskRun, taskStop, vtepAdd,
 } from './schema.ts'

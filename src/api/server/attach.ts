@@ -4,7 +4,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { AttachedClient, OutputName, TaskStdio, WaitView } from '../../daemon/runtime/tasks/views.ts'
 import { ATTACH_PROTOCOL, FRAME, type Frame, FrameReader, framesOf, windowIn } from '../attach-frames.ts'
 import { Outflow } from '../outflow.ts'
-import type { Exchange } from './http.ts'
+import type { Exchange } from '../http/http.ts'
 
 /** After the end of a task he may take his time for what is left, but not for ever. */
 export const CLIENT_REST_MS = 3_600_000

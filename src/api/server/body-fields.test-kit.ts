@@ -2,7 +2,7 @@
 // Import this before the routes of the Docker API are loaded.
 import { registerHooks } from 'node:module'
 import { z } from 'zod'
-import { Fields } from '../docker/fields.ts'
+import { Fields } from '../options/fields.ts'
 
 /** 0 stands for the entries of a list. */
 export type Path = readonly (string | 0)[]

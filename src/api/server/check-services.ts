@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { Services } from '../../daemon/orchestrator/services/services.ts'
 import type { AcceptedService, ServiceProblem, ServicesCheck } from '../../daemon/orchestrator/services/views.ts'
 import { serviceCreate, type servicesCheck } from '../schema/service.ts'
-import { check } from './http.ts'
+import { check } from '../http/http.ts'
 
 export async function checkServices(control: Services, body: z.output<typeof servicesCheck>,
 ): Promise<{ problems: ServiceProblem[]; accepted: AcceptedService[] }> {

@@ -9,8 +9,8 @@ import type { Control } from '../../daemon/control.ts'
 import { type DockerDriver, errorText, makeDockerDriver } from '../engines/docker.ts'
 import { nameOfContainer } from '../engines/docker-names.ts'
 import { createServer } from '../node-http.ts'
-import { answer, readJson } from './http.ts'
-import { close, listen, refuseIfAnswered } from './server.ts'
+import { answer, readJson } from '../http/http.ts'
+import { close, listen, refuseIfAnswered } from '../http/listener.ts'
 
 /** The engine has a connection for each container that begins or ends at this moment. */
 const CONNECTIONS_MAX = 256

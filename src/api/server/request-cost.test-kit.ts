@@ -9,8 +9,8 @@ import * as requests from '../schema/requests.ts'
 import { type Collection, collectionsOf, type Path, recordReads } from './body-fields.test-kit.ts'
 import { entryWith, type Lab, NO_VALID_ENTRY, type Sample, SAMPLES, validEntry } from './body-samples.test-kit.ts'
 import { startNode } from './daemon.test-kit.ts'
-import { BODY_OCTETS_MAX } from './http.ts'
-import { BODY_ENTRIES_MAX, LIST_ENTRIES_MAX } from './json-limits.ts'
+import { BODY_OCTETS_MAX } from '../http/http.ts'
+import { BODY_ENTRIES_MAX, LIST_ENTRIES_MAX } from '../http/json-limits.ts'
 
 export type Cost = Readonly<{
   what: string

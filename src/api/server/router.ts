@@ -6,8 +6,8 @@ import {
   type Arguments, hasInput, type Result, type Route, type RouteId, type RouteOf, ROUTES, statusOf,
 } from '../routes.ts'
 import * as requests from '../schema/requests.ts'
-import { answer, check, type Exchange, MethodError, readJson, sendLines } from './http.ts'
-import { limitBodyTime, withUpload } from './streams.ts'
+import { answer, check, type Exchange, MethodError, readJson, sendLines } from '../http/http.ts'
+import { limitBodyTime, withUpload } from '../http/streams.ts'
 
 /** Longest network, task or VTEP in a path: ids have 64 digits. */
 export const PARAM_LENGTH_MAX = 128

@@ -17,11 +17,12 @@ import { makeDirectory } from '../../kernel/directory.ts'
 import { inheritedDescriptors } from '../../kernel/process/inherited.ts'
 import { serveHostSocket } from '../docker/host-socket.ts'
 import { taskServer } from '../docker/task-socket.ts'
+import { refuseIfAnswered } from '../http/listener.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
 import { MetricsListener } from './metrics-listener.ts'
 import { checkPluginSocket, startPluginServer } from './plugin-server.ts'
 import { makeHandlers } from './routes.ts'
-import { refuseIfAnswered, startServer } from './server.ts'
+import { startServer } from './server.ts'
 import { ServiceLife } from './service-life.ts'
 
 /** Longest time from the signal to stop until the end of the process. */

@@ -13,7 +13,7 @@ import { until } from '../../base/until.test-kit.ts'
 import { pausePacketWorker } from '../../daemon/fake-kernel/workers.test-kit.ts'
 import { makeClient } from '../client.ts'
 import { startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
-import { BODY_OCTETS_MAX } from './http.ts'
+import { BODY_OCTETS_MAX } from '../http/http.ts'
 import { startTestServer } from './server.test-kit.ts'
 import { CONNECTIONS_MAX, startServer } from './server.ts'
 

@@ -5,7 +5,7 @@ import type { Services } from '../../daemon/orchestrator/services/services.ts'
 import type { ServiceChanged } from '../../daemon/orchestrator/services/views.ts'
 import { BATCH_BYTES_MAX } from '../limits.ts'
 import { type serviceBatch, serviceCreate } from '../schema/service.ts'
-import { check } from './http.ts'
+import { check } from '../http/http.ts'
 
 export function createServices(control: Services,
   { services }: z.output<typeof serviceBatch>): Promise<ServiceChanged[]> {

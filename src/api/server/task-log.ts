@@ -6,7 +6,7 @@ import type { LogOutput, readTaskLog } from '../../daemon/runtime/tasks/log.ts'
 import type { Control } from '../../daemon/control.ts'
 import { FRAME, framesOf } from '../attach-frames.ts'
 import type { taskLogs } from '../schema/schema.ts'
-import type { Exchange } from './http.ts'
+import type { Exchange } from '../http/http.ts'
 
 export async function sendTaskLog(control: Pick<Control, 'tasks' | 'waitTask'>, read: typeof readTaskLog,
   which: string, { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {

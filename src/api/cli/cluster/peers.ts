@@ -6,7 +6,7 @@ import {
   addListOptions, beginning, exactly, type Listing, type ListOptions, printList,
 } from '../listing.ts'
 import { print } from '../output.ts'
-import { elapsedText } from '../text.ts'
+import { elapsedText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 import { columnsOf, wrapLine } from '../wrap.ts'
 

@@ -4,7 +4,8 @@ import { UsageError } from '../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../limits.ts'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
-import { addExample, duration, wholeNumber } from '../words.ts'
+import { duration, wholeNumber } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 import { delayOf, percentOf, rateOf } from './words.ts'
 
 type Options = {

@@ -2,7 +2,8 @@
 import type { Command } from 'commander'
 import { ApiError, UsageError } from '../../../base/errors.ts'
 import { clientOf } from '../connect.ts'
-import { addExample, collect, wholeNumber } from '../words.ts'
+import { wholeNumber } from '../../values/words.ts'
+import { addExample, collect } from '../words.ts'
 
 const COUNT_MAX = 2 ** 31
 /** The UDP port of VXLAN: RFC 7348 section 5. */

@@ -3,7 +3,7 @@ import { until } from '../../../base/until.test-kit.ts'
 import { endView } from '../../../daemon/diagnostics/flows/ends.ts'
 import type { ClusterFlowView } from '../../client.ts'
 import { addWorker, startTestDaemon } from '../../server/daemon.test-kit.ts'
-import { StoppingError } from '../../server/http.ts'
+import { StoppingError } from '../../http/http.ts'
 import { cli, start, stubLab } from '../cli.test-kit.ts'
 
 const WEB = endView('service', 'web', { service: 'web', stack: 'shop', task: 'web.2', node: 'node2' })

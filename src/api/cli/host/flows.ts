@@ -11,8 +11,9 @@ import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addListOptions, exactly, filtered, type Listing, type ListOptions, listText, printList } from '../listing.ts'
 import { print } from '../output.ts'
-import { agoText } from '../text.ts'
-import { addExample, duration } from '../words.ts'
+import { agoText } from '../../values/text.ts'
+import { duration } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 
 const POLL_MS = 1000
 const WAIT_MS = 5000

@@ -1,6 +1,7 @@
 // tapmesh whoami: the small web server of the examples.
 import type { Command } from 'commander'
-import { addExample, wholeNumber } from '../words.ts'
+import { wholeNumber } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 import { startWhoami } from './whoami-server.ts'
 
 const PORT = 80

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { ImageStep } from '../../../daemon/runtime/images/views.ts'
 import { clientOf } from '../connect.ts'
 import { addListOptions, type Listing, type ListOptions, printList } from '../listing.ts'
-import { cut, elapsedText, shortId, sizeText } from '../text.ts'
+import { cut, elapsedText, shortId, sizeText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 
 const INSTRUCTION_COLUMNS = 45

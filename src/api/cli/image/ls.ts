@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { digestOf, repositoryOf } from '../../../cluster/services/spec/image-names.ts'
 import type { ImageView } from '../../client.ts'
 import { defineList, exactly, type Listing, part } from '../listing.ts'
-import { elapsedText, shortId, sizeText } from '../text.ts'
+import { elapsedText, shortId, sizeText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 
 type Row = Readonly<{ image: ImageView; repository: string; tag: string; digest: string }>

@@ -4,7 +4,7 @@ import { confirm } from '../confirm.ts'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addPruneFilter, pruneOf } from '../prune-filters.ts'
-import { sizeText } from '../text.ts'
+import { sizeText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 import { removedText } from './rm.ts'
 

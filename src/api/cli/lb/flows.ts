@@ -6,7 +6,8 @@ import { clientOf } from '../connect.ts'
 import {
   addListOptions, exactly, filtered, type Listing, type ListOptions, printList,
 } from '../listing.ts'
-import { addExample, wholeNumber } from '../words.ts'
+import { wholeNumber } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 
 const LISTING: Listing<FlowView> = {
   columns: {

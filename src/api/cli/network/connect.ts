@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { clientOf } from '../connect.ts'
-import { taskAttachmentOf } from '../network-attachment.ts'
+import { taskAttachmentOf } from '../../values/network-attachment.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {

@@ -5,8 +5,9 @@ import { MTU_OPTION } from '../../../cluster/networks/mtu-option.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
-import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
-import { byFamily, driverOptionsOf } from './options.ts'
+import { labelsOf, wholeNumber } from '../../values/words.ts'
+import { byFamily, driverOptionsOf } from '../../values/network-options.ts'
+import { addExample, collect } from '../words.ts'
 
 type Options = {
   driver: 'overlay'

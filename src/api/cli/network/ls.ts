@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { NetworkView } from '../../client.ts'
 import { defineList, exactly, labelled, type Listing, part } from '../listing.ts'
-import { labelsText, shortId } from '../text.ts'
+import { labelsText, shortId } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 
 const COLUMNS = ['ID', 'Name', 'Driver', 'Scope', 'Subnet', 'VNI']

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { until } from '../../../base/until.test-kit.ts'
 import { clusterLab, lab, start } from '../cli.test-kit.ts'
-import { momentMs } from '../words.ts'
+import { momentMs } from '../../values/words.ts'
 
 test('network create: who may join, and whether there is a way out', async t => {
   const { run } = await lab(t)

@@ -7,8 +7,9 @@ import { currentConnections } from '../../current-connections.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addListOptions, beginning, exactly, type Listing, type ListOptions, printList } from '../listing.ts'
-import { agoText } from '../text.ts'
-import { addExample, duration } from '../words.ts'
+import { agoText } from '../../values/text.ts'
+import { duration } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 
 const SINCE_MS_MAX = 365 * 24 * 3_600_000
 

@@ -4,7 +4,7 @@ import type { Direction } from '../../../cluster/policy/spec.ts'
 import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import type { PolicyView } from '../../client.ts'
 import { beginning, defineList, exactly, labelled, type Listing, type Shown } from '../listing.ts'
-import { agoText, cut, labelsText, shortId } from '../text.ts'
+import { agoText, cut, labelsText, shortId } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 import { modeOf, MODES, rulesText, targetsText } from './text.ts'
 

@@ -7,7 +7,7 @@ import { networkSpecOf } from '../../docker/network-spec.ts'
 import { lossNotes } from '../../../cluster/policy/loss-note.ts'
 import type { ConnectionView, PartyView } from '../../client.ts'
 import { clusterLab } from '../cli.test-kit.ts'
-import { commandOf } from '../words.ts'
+import { commandOf } from '../../values/words.ts'
 
 async function bench(t: ExecutionContext) {
   const daemon = await clusterLab(t)

@@ -7,7 +7,8 @@ import { POLICY_LIST_MAX, type PolicyRule, type PolicySpec } from '../../../clus
 import { clientOf } from '../connect.ts'
 import { addHelpSection } from '../help.ts'
 import { print } from '../output.ts'
-import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
+import { labelsOf, wholeNumber } from '../../values/words.ts'
+import { addExample, collect } from '../words.ts'
 import { addRuleOptions, completed, FLAGS, type RuleOptions } from './rules.ts'
 import { changePolicy, report } from './write.ts'
 

@@ -9,7 +9,8 @@ import { CONTENT_OCTETS_MAX } from '../../../cluster/secrets/limits.ts'
 import { clientOf } from '../connect.ts'
 import { addHelpTopics } from '../help-topics.ts'
 import { print } from '../output.ts'
-import { addExample, collect, labelsOf } from '../words.ts'
+import { labelsOf } from '../../values/words.ts'
+import { addExample, collect } from '../words.ts'
 import { kindOf } from './text.ts'
 
 type Options = { label?: string[]; templateDriver?: 'golang' }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { SecretView } from '../../client.ts'
 import { beginning, defineList, labelled, type Listing } from '../listing.ts'
-import { agoText, labelsText } from '../text.ts'
+import { agoText, labelsText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 import { kindOf } from './text.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { UsageError } from '../../../base/errors.ts'
 import { clusterLab, emptyLab, start } from '../cli.test-kit.ts'
-import { contentOf } from '../words.ts'
+import { contentOf } from '../../values/words.ts'
 
 test('a secret comes from a file, and is shown without its content', async t => {
   const { client, folder, run } = await clusterLab(t)

@@ -8,11 +8,11 @@ import type {
 import { withOptions } from '../../docker/views/service.ts'
 import { placeOf } from '../../options/files.ts'
 import { CONTAINER } from '../../options/option.ts'
-import { valueAt } from '../../options/paths.ts'
+import { valueAt } from '../../values/paths.ts'
 import { wholeImage } from '../../options/request.ts'
 import { OPTIONS } from '../../options/table.ts'
-import { agoText } from '../text.ts'
-import { timeText } from '../words.ts'
+import { agoText } from '../../values/text.ts'
+import { timeText } from '../../values/words.ts'
 
 /** The lines of `inspect --pretty`, with Docker's tabs and spaces. */
 export function servicePretty(service: ServiceView, nowMs: number): string {

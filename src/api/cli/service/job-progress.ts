@@ -1,7 +1,7 @@
 // The progress of a job's current iteration, and whether it has ended.
 import { plural } from '../../../base/text.ts'
 import type { ServiceTaskView, ServiceView } from '../../client.ts'
-import { shortId } from '../text.ts'
+import { shortId } from '../../values/text.ts'
 import { type Bar, barOf, BARS_MAX, causeText, FAILURES_MAX, type Progress, STEPS } from './progress.ts'
 
 /** As in Docker, a task that the restart policy retries is waited for, unless it cannot even be started. */

@@ -6,8 +6,9 @@ import { TAIL_LINES_MAX } from '../../limits.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addTimeOptions, type TimeOptions, writeOutput } from '../task/log-options.ts'
-import { SHORT_ID_LENGTH } from '../text.ts'
-import { addExample, wholeNumber } from '../words.ts'
+import { SHORT_ID_LENGTH } from '../../values/text.ts'
+import { wholeNumber } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 
 type Options = TimeOptions & { follow?: boolean; tail?: number; raw?: boolean; trunc?: boolean; taskIds?: boolean }
 type Line = Exclude<ServiceLogLine, { note: string }>

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { SERVICE_MODES } from '../../../cluster/services/spec/modes.ts'
 import type { ServiceView } from '../../client.ts'
 import { beginning, defineList, exactly, labelled, type Listing } from '../listing.ts'
-import { labelsText, shortId } from '../text.ts'
+import { labelsText, shortId } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 import { imageText, portsText, replicasText } from './text.ts'
 

@@ -1,7 +1,7 @@
 // `allow` of a published port, in --publish and in stack files.
 import test from 'ava'
-import { ports } from '../stack/file/ports.ts'
-import { portsOf } from './options.ts'
+import { ports } from '../../values/compose-ports.ts'
+import { portsOf } from '../../values/ports.ts'
 
 test('allow can be repeated, and takes CIDRs and addresses of both families', t => {
   t.deepEqual(portsOf('target=80,allow=192.0.2.9/24,allow=192.0.2.7,allow=2001:DB8::1')[0]!.allow,

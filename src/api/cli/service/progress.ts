@@ -1,7 +1,7 @@
 // How far a service has come to what it is to be, computed from what the daemon says of it: the
 // lines that Docker shows meanwhile, and whether it is there or will not get there.
 import type { ServiceTaskView, ServiceView } from '../../client.ts'
-import { shortId } from '../text.ts'
+import { shortId } from '../../values/text.ts'
 
 export type Progress = Readonly<{
   /** "2 out of 2 tasks" */

@@ -2,7 +2,7 @@
 import { plural } from '../../../base/text.ts'
 import type { ServiceTaskView } from '../../client.ts'
 import { beginning, exactly, type Listing, type ListOptions } from '../listing.ts'
-import { agoText, shortId } from '../text.ts'
+import { agoText, shortId } from '../../values/text.ts'
 import { errorText, imageText, portsText, stateWord } from './text.ts'
 
 /** `isOlder`: the slot has a newer task, which stands above it. */

@@ -3,7 +3,7 @@ import { compareText } from '../../../base/text.ts'
 import { hostLabel } from '../../../cluster/services/spec/port-claims.ts'
 import { portRanges } from '../../../cluster/services/spec/port-ranges.ts'
 import type { PublishedPort, ServiceView } from '../../client.ts'
-import { cut } from '../text.ts'
+import { cut } from '../../values/text.ts'
 
 /** Docker cuts the reason of a failure to this many characters. */
 const ERROR_LENGTH_MAX = 30

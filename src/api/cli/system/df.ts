@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { KindUsage } from '../../../daemon/runtime/disk/views.ts'
 import { clientOf } from '../connect.ts'
 import { addListOptions, type Listing, type ListOptions, printList } from '../listing.ts'
-import { shortId, sizeText } from '../text.ts'
+import { shortId, sizeText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 
 type Typed<T> = T & Readonly<{ type: string }>

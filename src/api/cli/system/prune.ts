@@ -5,7 +5,7 @@ import { clientOf } from '../connect.ts'
 import { removedText } from '../image/rm.ts'
 import { print } from '../output.ts'
 import { addPruneFilter, pruneOf } from '../prune-filters.ts'
-import { sizeText } from '../text.ts'
+import { sizeText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
 
 type Options = { all?: boolean; filter?: string[]; force?: boolean; volumes?: boolean }

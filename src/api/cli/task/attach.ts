@@ -6,7 +6,7 @@ import { clientOf } from '../connect.ts'
 import { ExitError } from '../failure.ts'
 import { addExample } from '../words.ts'
 import { stayAttached } from './attached.ts'
-import { DETACH_KEYS, parseDetachKeys } from './detach-keys.ts'
+import { DETACH_KEYS, parseDetachKeys } from '../../values/detach-keys.ts'
 import { exitCodeOf, follow, leftRunning, SignalProxy } from './foreground.ts'
 import { checkOwnTerminal, ownWindow } from './own-terminal.ts'
 

@@ -1,7 +1,7 @@
 // Being at a task: what we read is its stdin, what it writes is ours.
 import { ApiError } from '../../../base/errors.ts'
 import type { TaskConnection, WaitView } from '../../client.ts'
-import { DetachKeys } from './detach-keys.ts'
+import { DetachKeys } from '../../values/detach-keys.ts'
 import { writeOutput } from './log-options.ts'
 import { giveTerminal, onWindowChange } from './own-terminal.ts'
 

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { momentMs } from '../words.ts'
+import { momentMs } from '../../values/words.ts'
 
 export type TimeOptions = { timestamps?: boolean; since?: string; until?: string }
 

@@ -2,7 +2,8 @@
 import type { Command } from 'commander'
 import { TAIL_LINES_MAX } from '../../limits.ts'
 import { clientOf } from '../connect.ts'
-import { addExample, wholeNumber } from '../words.ts'
+import { wholeNumber } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 import { addTimeOptions, type TimeOptions, writeOutput } from './log-options.ts'
 import { rethrowForService } from './service-hint.ts'
 

@@ -7,9 +7,9 @@ import {
   addListOptions, beginning, exactly, labelled, type Listing, type ListOptions, part, printList,
 } from '../listing.ts'
 import { imageText, portsText } from '../service/text.ts'
-import { cut, elapsedText, labelsText, shortId } from '../text.ts'
+import { cut, elapsedText, labelsText, shortId } from '../../values/text.ts'
 import { addExample } from '../words.ts'
-import { taskStatus } from './status.ts'
+import { taskStatus } from '../../values/task-status.ts'
 
 /** Docker cuts commands to this many characters. */
 const COMMAND_LENGTH_MAX = 20

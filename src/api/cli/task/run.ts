@@ -10,7 +10,7 @@ import { addHelpTopics } from '../help-topics.ts'
 import { imageWords } from '../image-words.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
-import { DETACH_KEYS, parseDetachKeys } from './detach-keys.ts'
+import { DETACH_KEYS, parseDetachKeys } from '../../values/detach-keys.ts'
 import { runInForeground, startTask } from './foreground.ts'
 import { runInteractive } from './interactive.ts'
 

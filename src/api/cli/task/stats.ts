@@ -7,7 +7,7 @@ import type { Client, TaskStatsView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { ExitError } from '../failure.ts'
 import { addListOptions, type Listing, type ListOptions, listText, printList } from '../listing.ts'
-import { shortId } from '../text.ts'
+import { shortId } from '../../values/text.ts'
 import { Screen } from '../top/screen.ts'
 import { addExample } from '../words.ts'
 

@@ -3,7 +3,8 @@ import type { Command } from 'commander'
 import { GRACE_MS_MAX } from '../../limits.ts'
 import { clientOf } from '../connect.ts'
 import { actOnEach } from '../output.ts'
-import { addExample, wholeNumber } from '../words.ts'
+import { wholeNumber } from '../../values/words.ts'
+import { addExample } from '../words.ts'
 import { rethrowForService } from './service-hint.ts'
 
 export function define(command: Command): void {

@@ -2,10 +2,11 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { clientOf } from '../connect.ts'
-import { driverOptionsOf } from '../mounts.ts'
+import { driverOptionsOf } from '../../values/mounts.ts'
 import { print } from '../output.ts'
-import { addExample, collect, labelsOf } from '../words.ts'
-import { DRIVER, LOCAL_DRIVER_HINT } from './text.ts'
+import { labelsOf } from '../../values/words.ts'
+import { DRIVER, LOCAL_DRIVER_HINT } from '../../docker/views/volume.ts'
+import { addExample, collect } from '../words.ts'
 
 type Options = { driver?: string; label?: string[]; opt?: string[] }
 

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { defineInspect } from '../inspections.ts'
 import { addExample } from '../words.ts'
-import { volumeInspection } from './text.ts'
+import { volumeInspection } from '../../docker/views/volume.ts'
 
 export function define(command: Command): void {
   command.argument('<name...>', 'volume names')

@@ -4,9 +4,9 @@ import { UsageError } from '../../../base/errors.ts'
 import type { ClusterVolumeView, VolumeView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { addListOptions, exactly, labelled, type Listing, type ListOptions, part, printList } from '../listing.ts'
-import { labelsText } from '../text.ts'
+import { labelsText } from '../../values/text.ts'
 import { addExample } from '../words.ts'
-import { DRIVER, isDangling, SCOPE } from './text.ts'
+import { DRIVER, isDangling, SCOPE } from '../../docker/views/volume.ts'
 
 const LISTING: Listing<VolumeView> = {
   columns: {

@@ -1,5 +1,5 @@
 // Several files of a stack as one, each over those before it, by the rules of `docker stack deploy`.
-import { isObject, type JsonObject } from '../../../options/paths.ts'
+import { isObject, type JsonObject } from '../../../values/paths.ts'
 import { POLICY_KEY } from './policy-shape.ts'
 import type { Stack } from './shape.ts'
 

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { csvRecord } from '../../../../base/csv.ts'
 import { ANY, parsePeer, parsePort, parseTarget, peerText, portText, targetText } from '../../../../cluster/policy/syntax.ts'
-import { flag, labels, parsedBy, text, textOrList } from './words.ts'
+import { flag, labels, parsedBy, text, textOrList } from '../../../values/compose.ts'
 
 export const POLICY_KEY = 'x-tapmesh-policy'
 export const IN_STACK_FILE = { inStackFile: true }

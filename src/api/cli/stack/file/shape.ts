@@ -1,12 +1,12 @@
 // What a stack file may say, in the words of the Compose file format 3, and its normal form.
 import { z } from 'zod'
 import type { ServiceMode } from '../../../../cluster/services/spec/modes.ts'
-import { type JsonObject, setAt } from '../../../options/paths.ts'
+import { type JsonObject, setAt } from '../../../values/paths.ts'
 import type { StackNetworks } from '../../../options/service.ts'
 import { OPTIONS } from '../../../options/table.ts'
 import { policies, POLICY_KEY } from './policy-shape.ts'
-import type { StackPort } from './ports.ts'
-import { flag, labels, mapping, object, pathIn, type StackMount, text } from './words.ts'
+import type { StackPort } from '../../../values/compose-ports.ts'
+import { flag, labels, mapping, object, pathIn, type StackMount, text } from '../../../values/compose.ts'
 
 /** The normal form of a service, as far as code besides the option table reads it. */
 export type StackService = Readonly<{

@@ -1,6 +1,6 @@
 // Variables in the texts of a stack file: ${NAME}, ${NAME:-else}, ${NAME:?why}, and $$ for a dollar.
 import { UsageError } from '../../../../base/errors.ts'
-import { variableOf, type Variables } from '../../env-file.ts'
+import { variableOf, type Variables } from '../../../values/env-file.ts'
 
 const NAME = /^[a-zA-Z_]\w*/
 /** ":" in front: an empty variable counts as one that is not set. */

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { UsageError } from '../../base/errors.ts'
 import { withoutPasswords } from '../../base/redact.ts'
 import type { MountInput } from '../client.ts'
-import { memoryOf } from './resource-words.ts'
+import { memoryOf } from './resources.ts'
 import { keyAndValue } from './words.ts'
 
 type Mount = MountInput & { type: NonNullable<MountInput['type']> }

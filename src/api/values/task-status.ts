@@ -1,6 +1,6 @@
 // The status of a task, as `docker ps` shows that of a container.
-import type { TaskView } from '../../client.ts'
-import { cut, elapsedText } from '../text.ts'
+import type { TaskView } from '../client.ts'
+import { cut, elapsedText } from './text.ts'
 
 const ERROR_LENGTH_MAX = 60
 

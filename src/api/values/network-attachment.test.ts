@@ -1,6 +1,6 @@
 // Every command that attaches a network takes the same syntax, and an error names the accepted form.
 import test from 'ava'
-import { clusterLab } from './cli.test-kit.ts'
+import { clusterLab } from '../cli/cli.test-kit.ts'
 import { serviceAttachmentOf, taskAttachmentOf } from './network-attachment.ts'
 
 test('the network is the first field, or name= at any position', t => {

@@ -3,7 +3,7 @@
 // means absent. Messages never quote a value, which may be confidential.
 import { UsageError } from '../../base/errors.ts'
 import { printableLine } from '../../base/text.ts'
-import { isObject, type JsonObject } from '../options/paths.ts'
+import { isObject, type JsonObject } from '../values/paths.ts'
 
 /** In one response; the rest is counted. */
 export const WARNINGS_MAX = 32

@@ -1,11 +1,11 @@
 // The words of listings, which need no daemon.
 import test from 'ava'
 import type { TaskView } from '../client.ts'
-import { clockText } from './host/capture-output.ts'
-import { tableText } from './table.ts'
+import { clockText } from '../cli/host/capture-output.ts'
+import { tableText } from '../cli/table.ts'
 import { enter, execWords, processOf } from '../../daemon/runtime/tasks/exec-words.ts'
 import { HELPER_PATH } from '../../kernel/process/launch.ts'
-import { taskStatus } from './task/status.ts'
+import { taskStatus } from './task-status.ts'
 import { durationText } from './text.ts'
 import { duration, environmentOf, labelsOf, momentMs } from './words.ts'
 

@@ -1,5 +1,5 @@
 // The keys by which one leaves a task and lets it run on: --detach-keys.
-import { UsageError } from '../../../base/errors.ts'
+import { UsageError } from '../../base/errors.ts'
 
 export const DETACH_KEYS = 'ctrl-p,ctrl-q'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { memoryOf, nanoCpusOf, ulimitOf } from './resource-words.ts'
+import { memoryOf, nanoCpusOf, ulimitOf } from './resources.ts'
 
 const memory: [text: string, octets: number | null][] = [
   ['512m', 536_870_912], ['512M', 536_870_912], ['512MB', 536_870_912], ['512MiB', 536_870_912], ['1.5g', 1_610_612_736],

@@ -3,11 +3,11 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { z } from 'zod'
-import { UsageError } from '../../../../base/errors.ts'
-import { DURATION_MS_MAX } from '../../../limits.ts'
-import { isObject } from '../../../options/paths.ts'
-import { memoryOf } from '../../resource-words.ts'
-import { commandOf, duration as durationOf, keyAndValue, timeText } from '../../words.ts'
+import { UsageError } from '../../base/errors.ts'
+import { DURATION_MS_MAX } from '../limits.ts'
+import { isObject } from './paths.ts'
+import { memoryOf } from './resources.ts'
+import { commandOf, duration as durationOf, keyAndValue, timeText } from './words.ts'
 
 /** Also when it is misspelled or misplaced: ignoring it would leave the tasks open. */
 const isPolicyKey = (key: string): boolean => /^x-tapmesh[-_.]?(?:network[-_]?)?polic/i.test(key)

@@ -1,12 +1,12 @@
 // An entry of "ports" in a stack file -> the long form, one per port.
 import { z } from 'zod'
-import { UsageError } from '../../../../base/errors.ts'
-import { canonicalIp } from '../../../../base/ip.ts'
-import { ALLOW_EXPECTED, allowedCidr } from '../../../../cluster/services/spec/port-allow.ts'
-import { accepts, hostIpProblem } from '../../../../cluster/services/spec/port-claims.ts'
-import { PORT_FAMILIES } from '../../../../cluster/services/rows.ts'
-import { portsOf } from '../../service/options.ts'
-import { int, object, parsedBy, text } from './words.ts'
+import { UsageError } from '../../base/errors.ts'
+import { canonicalIp } from '../../base/ip.ts'
+import { ALLOW_EXPECTED, allowedCidr } from '../../cluster/services/spec/port-allow.ts'
+import { accepts, hostIpProblem } from '../../cluster/services/spec/port-claims.ts'
+import { PORT_FAMILIES } from '../../cluster/services/rows.ts'
+import { portsOf } from './ports.ts'
+import { int, object, parsedBy, text } from './compose.ts'
 
 const longPort = object({
   target: int, published: int.optional(), protocol: z.string().toLowerCase().optional(), mode: z.string().optional(),

@@ -1,7 +1,7 @@
 // Options of the overlay driver, as `network create --opt` and `driver_opts` of stack files have them.
-import { UsageError } from '../../../base/errors.ts'
-import { familyOf } from '../../../base/ip.ts'
-import { MTU_OPTION, mtuOptionOf } from '../../../cluster/networks/mtu-option.ts'
+import { UsageError } from '../../base/errors.ts'
+import { familyOf } from '../../base/ip.ts'
+import { MTU_OPTION, mtuOptionOf } from '../../cluster/networks/mtu-option.ts'
 
 /** The driver option for `network create --default-deny`. */
 export const DEFAULT_DENY = 'default-deny'

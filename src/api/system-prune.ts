@@ -1,10 +1,10 @@
 // Removes stopped tasks first, and then the networks, volumes and images that this leaves unused.
 import type { z } from 'zod'
-import { hasLabel } from '../../base/labels.ts'
-import type { Control } from '../../daemon/control.ts'
-import type { PruneSpec } from '../../daemon/network/networks/views.ts'
-import type { SystemPruned } from '../../daemon/runtime/disk/views.ts'
-import type { systemPrune } from '../schema/schema.ts'
+import { hasLabel } from '../base/labels.ts'
+import type { Control } from '../daemon/control.ts'
+import type { PruneSpec } from '../daemon/network/networks/views.ts'
+import type { SystemPruned } from '../daemon/runtime/disk/views.ts'
+import type { systemPrune } from './schema/schema.ts'
 
 /** The stopped tasks of services stay, because they hold the logs of the task history. */
 export async function pruneTasks({ containers, disk, tasks }: Control,
