@@ -61,8 +61,9 @@ export function pathExists(path: string): boolean {
 export function isExecutable(path: string | null): boolean {
   if (path === null) return false
   try {
+    if (statSync(path, { throwIfNoEntry: false })?.isFile() !== true) return false
     accessSync(path, constants.X_OK)
-    return statSync(path).isFile()
+    return true
   } catch {
     return false
   }

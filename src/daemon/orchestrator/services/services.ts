@@ -79,6 +79,7 @@ type WantedImage = Readonly<{
 }>
 
 /** A new service whose image is pinned. */
+type CreationRequest = Readonly<{ input: ForcibleInput; known?: PinnedImage | undefined }>
 type Creation = Readonly<{
   name: string
   input: Parameters<typeof planService>[1]
@@ -147,11 +148,9 @@ export class Services {
   }
 
   /** Creates all of them in one change, or none. @throws as create() */
-  async createAll(requests: readonly Readonly<{ input: ForcibleInput; known?: PinnedImage | undefined }>[],
-  ): Promise<ServiceChanged[]> {
+  async createAll(requests: readonly CreationRequest[]): Promise<ServiceChanged[]> {
     const link = this.#managing('create services')
-    const prepared: Creation[] = []
-    for (const { input, known } of requests) prepared.push(await this.#prepareCreation(input, known))
+    const prepared = await this.#prepareCreations(requests)
     return link.change(() => {
       const facts = this.#facts(this.#managing('create services'))
       const services = new PlannedServices(facts.services)
@@ -174,17 +173,27 @@ export class Services {
     }, { mayShare: true })
   }
 
-  async #prepareCreation(input: ForcibleInput, known: PinnedImage | undefined): Promise<Creation> {
+  async #prepareCreations(requests: readonly CreationRequest[]): Promise<Creation[]> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
-    const name = input.name ?? makeServiceName({ has: one => facts().services.named(one).length > 0 })
     this.#managing('create services').checkDisk()
-    const said = await this.#imageIn(name, input)
+    const named: (CreationRequest & { name: string; isProgram: boolean })[] = []
+    for (const { input, known } of requests) {
+      const name = input.name ?? makeServiceName({ has: one => facts().services.named(one).length > 0 })
+      named.push({ name, known, input: { ...input, ...await this.#imageIn(name, input) }, isProgram: input.image === undefined })
+    }
     // All else is looked at before an image is pulled, which may take long.
-    const planned = await this.#checkEarly(() => planService(name, { ...input, ...said, image: provisional(said.image) }, facts()))
-    const missing = said.image === undefined ? await this.#missingProgram(planned) : null
-    const program = input.image === undefined ? said.image : undefined
-    const { image, notes, pinned } = await this.#prepare(planned, { name: said.image, known, program })
-    return { name, input: { ...input, ...said, image }, missing, notes, pinned }
+    const plans = await this.#checkEarly(() => {
+      const now = facts()
+      return named.map(({ input, name }) => planService(name, { ...input, image: provisional(input.image) }, now))
+    })
+    const creations: Creation[] = []
+    for (const [n, { input, isProgram, known, name }] of named.entries()) {
+      const missing = input.image === undefined ? await this.#missingProgram(plans[n]!) : null
+      const program = isProgram ? input.image : undefined
+      const { image, notes, pinned } = await this.#prepare(plans[n]!, { name: input.image, known, program })
+      creations.push({ name, input: { ...input, image }, missing, notes, pinned })
+    }
+    return creations
   }
 
   /** Why these services could not be written. It changes nothing. */

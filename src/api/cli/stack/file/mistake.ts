@@ -19,7 +19,9 @@ export function mistakeLine(place: string, why: string): string {
 
 /** Without duplicates. Lines start with "FILE:LINE:". */
 export function inFileOrder(lines: Iterable<string>): string[] {
-  return [...new Set(lines)].sort(new Intl.Collator('en', { numeric: true }).compare)
+  const unique = [...new Set(lines)]
+  // The first collator of a process loads its locale data.
+  return unique.length < 2 ? unique : unique.sort(new Intl.Collator('en', { numeric: true }).compare)
 }
 
 export function mistake(place: string, why: string): UsageError {
