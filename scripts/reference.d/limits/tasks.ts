@@ -13,7 +13,7 @@ import { COPIES_MAX } from '../../../src/daemon/runtime/copy/copies.ts'
 import { IMAGE_NAME_MAX } from '../../../src/cluster/services/spec/image-names.ts'
 import { LOG_FILE_BYTES_MAX, LOG_FILE_BYTES_MIN, LOG_FILES_MAX } from '../../../src/cluster/services/spec/log-options.ts'
 import { MOUNTS_MAX, VOLUME_NAME_MAX } from '../../../src/cluster/services/spec/mounts.ts'
-import { OPTION_ENTRIES_MAX, PLACEMENT_PREFS_MAX } from '../../../src/cluster/services/spec/task-options.ts'
+import { PLACEMENT_PREFS_MAX } from '../../../src/cluster/services/spec/task-options.ts'
 import {
   COMMAND_WORDS_MAX, ENV_ENTRIES_MAX, GRACE_MS, HEALTH_INTERVAL_MIN_MS, HEALTH_RETRIES_MAX, WORD_OCTETS_MAX,
 } from '../../../src/cluster/services/spec/task-template.ts'
@@ -34,7 +34,7 @@ import { CHECKS_AT_ONCE } from '../../../src/daemon/runtime/tasks/health.ts'
 import { OVERRUN_BYTES_MAX, ROTATED_KEPT_MS, TEXT_BYTES_MAX } from '../../../src/daemon/runtime/tasks/log-writer.ts'
 import { MIRRORED_ENTRIES_MAX } from '../../../src/daemon/runtime/tasks/mount-sources.ts'
 import { BESIDE_OUTPUT_OCTETS_MAX, KILL_TIMEOUT_MS } from '../../../src/daemon/runtime/tasks/processes.ts'
-import { NETWORKS_PER_TASK_MAX, SETUP_MS_MAX } from '../../../src/cluster/services/spec/limits.ts'
+import { NETWORKS_PER_TASK_MAX, OPTION_ENTRIES_MAX, SETUP_MS_MAX } from '../../../src/cluster/services/spec/limits.ts'
 import { STARTS_AT_ONCE } from '../../../src/daemon/runtime/tasks/tasks.ts'
 import {
   FILE_OCTETS_MAX, LINKS_MAX, PATH_COMPONENTS_MAX, SEARCHED_DIRECTORIES_MAX,

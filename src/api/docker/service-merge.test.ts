@@ -2,7 +2,7 @@
 import test from 'ava'
 import { ServiceIndex } from '../../cluster/services/service-index.ts'
 import fc from '../../base/fast-check.test-kit.ts'
-import { contentId } from '../../cluster/secrets/rows.ts'
+import { contentId } from '../../cluster/secrets/content-id.ts'
 import { hasSameTasks } from '../../cluster/services/spec/effect.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'

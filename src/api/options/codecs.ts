@@ -1,45 +1,44 @@
 // The codecs of simple values.
-import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { memoryOf, nanoCpusOf } from '../values/resources.ts'
-import * as yaml from '../values/compose.ts'
-import { commandOf, duration, labelsOf, wholeNumber } from '../values/words.ts'
+import { commandOf, duration, durationMsOf, labelsOf, wholeNumber } from '../values/words.ts'
 import { DURATION_MS_MAX } from '../limits.ts'
 import type { Codec } from './option.ts'
 
 export const NS_PER_MS = 1_000_000
 
 export const TEXT: Codec<string | null> = {
-  shape: yaml.text,
+  shape: yaml => yaml.text,
   // An unset variable leaves an empty text, which means the default.
   fromStack: text => text || undefined,
   fromDocker: (parent, name) => parent.text(name),
   toDocker: text => text === null ? '' : text,
 }
 
-export const BOOLEAN: Codec<boolean> = { shape: yaml.flag, fromDocker: (parent, name) => parent.flag(name) }
+export const BOOLEAN: Codec<boolean> = { shape: yaml => yaml.flag, fromDocker: (parent, name) => parent.flag(name) }
 export const LIST: Codec<string[]> = {
   list: words => words,
-  shape: yaml.list,
+  shape: yaml => yaml.list,
   fromDocker: (parent, name) => parent.texts(name),
 }
-export const TEXT_OR_LIST: Codec<string[]> = { ...LIST, shape: yaml.textOrList }
-export const COMMAND: Codec<string[]> = { parse: () => commandOf, shape: yaml.command, fromDocker: LIST.fromDocker }
+export const TEXT_OR_LIST: Codec<string[]> = { ...LIST, shape: yaml => yaml.textOrList }
+export const COMMAND: Codec<string[]> = { parse: () => commandOf, shape: yaml => yaml.command,
+  fromDocker: LIST.fromDocker }
 export const MAPPING: Codec<Record<string, string>> = {
   list: labelsOf,
-  shape: yaml.labels,
+  shape: yaml => yaml.labels,
   fromDocker: (parent, name) => parent.mapping(name),
 }
 
 export function choice(...words: string[]): Codec<string | null> {
-  return { ...TEXT, shape: z.enum(words, `must be ${words.slice(0, -1).join(', ')} or ${words.at(-1)}`) }
+  return { ...TEXT, shape: ({ z }) => z.enum(words, `must be ${words.slice(0, -1).join(', ')} or ${words.at(-1)}`) }
 }
 
 /** To Docker, 0 means that it is not set. */
 export function count(min = 0, max = 2 ** 31 - 1): Codec<number | null> {
   return {
     parse: option => wholeNumber(option, min, max),
-    shape: yaml.int,
+    shape: yaml => yaml.int,
     fromDocker: (parent, name) => parent.count(name) || undefined,
   }
 }
@@ -47,14 +46,14 @@ export function count(min = 0, max = 2 ** 31 - 1): Codec<number | null> {
 export const MEMORY: Codec<number> = {
   ...count(),
   parse: memoryOf,
-  shape: yaml.memory,
+  shape: yaml => yaml.memory,
   fromStack: (bytes?: string) => bytes && Number(bytes),
 }
 
 export const CPUS: Codec<number> = {
   ...count(),
   parse: nanoCpusOf,
-  shape: yaml.text,
+  shape: yaml => yaml.text,
   fromStack: (cpus?: string) => cpus === undefined ? undefined : nanoCpusOf('cpus')(cpus),
 }
 
@@ -62,8 +61,8 @@ export const CPUS: Codec<number> = {
 export function time(convert = (ms: number): number | undefined => ms, maxMs = DURATION_MS_MAX): Codec<number> {
   return {
     parse: option => duration(option, maxMs),
-    shape: yaml.duration,
-    fromStack: (text?: string) => text && yaml.durationMsOf(text),
+    shape: yaml => yaml.duration,
+    fromStack: (text?: string) => text && durationMsOf(text),
     fromDocker(parent, name) {
       const ns = parent.number(name)
       return ns === undefined ? undefined : convert(ns / NS_PER_MS)
@@ -80,7 +79,7 @@ export const RATIO: Codec<number> = {
     if (/^(?:0?\.\d{1,9}|0|1(?:\.0{1,9})?)$/.test(text)) return Number(text)
     throw new UsageError(`${option} "${text}" is not a number from 0 to 1, such as 0.25`)
   },
-  shape: yaml.number,
+  shape: yaml => yaml.number,
   // Go's clients hold it in 32 bits.
   fromDocker: (parent, name) => Number(parent.fraction(name)?.toPrecision(6)) || undefined,
   toDocker: (ratio = 0) => ratio,

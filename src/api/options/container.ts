@@ -1,12 +1,10 @@
 // The codecs of the environment, labels, hosts, ulimits and logging of a task.
-import { z } from 'zod'
 import { loggingOf } from '../../cluster/services/spec/log-options.ts'
 import type { Ulimit } from '../../cluster/services/spec/resources.ts'
 import { inheritedLabels, withoutInheritedLabels } from '../../cluster/services/spec/stack-label.ts'
-import { OPTION_ENTRIES_MAX } from '../../cluster/services/spec/task-options.ts'
+import { OPTION_ENTRIES_MAX } from '../../cluster/services/spec/limits.ts'
 import { environmentIn } from '../values/env-file.ts'
 import { ulimitOf } from '../values/resources.ts'
-import { flag, int, list, mapping, object, text } from '../values/compose.ts'
 import { environmentOf } from '../values/words.ts'
 import { each, LIST, MAPPING, TEXT, withoutEmpty } from './codecs.ts'
 import type { Codec } from './option.ts'
@@ -21,7 +19,7 @@ export const hiddenEnv = (env: readonly string[]): string[] => env.flatMap(entry
 
 export const ENV: Codec<string[]> = {
   list: environmentOf,
-  shape: mapping,
+  shape: yaml => yaml.mapping,
   fromStack: (variables: Record<string, string | null> = {}) =>
     Object.entries(variables).flatMap(([name, value]) => value === null ? [] : `${name}=${value}`),
   fromDocker(container, name) {
@@ -37,10 +35,11 @@ export const ENV: Codec<string[]> = {
 
 export const ENV_FILE: Codec = {
   list: each(environmentIn),
-  shape: z.union(
-    [text.transform(path => [path]), z.array(z.union([text, object({ path: text, required: flag.optional() })]))],
-    'must be a path, or a list of paths or of mappings with "path" and "required"',
-  ),
+  shape: ({ flag, object, text, z }) =>
+    z.union(
+      [text.transform(path => [path]), z.array(z.union([text, object({ path: text, required: flag.optional() })]))],
+      'must be a path, or a list of paths or of mappings with "path" and "required"',
+    ),
   // The normal form has the variables of the files in "environment".
   fromStack: () => undefined,
 }
@@ -60,7 +59,7 @@ export const CONTAINER_LABELS: Codec<Labels> = {
 /** Docker has the lines of a hosts file: "ADDRESS NAME [ALIAS...]". */
 export const HOSTS: Codec<string[]> = {
   ...LIST,
-  shape: z.union([
+  shape: ({ list, text, z }) => z.union([
     list,
     z.record(z.string(), text).transform(all => Object.entries(all).map(entry => entry.join(':'))),
   ]),
@@ -85,10 +84,11 @@ export const dockerUlimits = (ulimits: readonly Ulimit[] = []) =>
 
 export const ULIMITS: Codec<Ulimit[]> = {
   list: each(ulimitOf),
-  shape: z.record(
-    z.string(),
-    z.union([int, object({ soft: int, hard: int })], 'must be an integer or a mapping with "soft" and "hard"'),
-  ),
+  shape: ({ int, object, z }) =>
+    z.record(
+      z.string(),
+      z.union([int, object({ soft: int, hard: int })], 'must be an integer or a mapping with "soft" and "hard"'),
+    ),
   fromStack: (ulimits: Record<string, number | object> = {}) =>
     Object.entries(ulimits).map(([name, limit]) =>
       typeof limit === 'number' ? { name, soft: limit, hard: limit } : { name, ...limit }
@@ -114,11 +114,12 @@ const supportedLogOptions = (options?: Labels) => loggingOf(undefined, options).
 
 export const LOG_OPTIONS: Codec<Labels> = {
   ...MAPPING,
-  shape: z.record(
-    z.string(),
-    z.union([text, z.boolean().transform(String), z.null()], 'must be a string or a number'),
-    'must be a mapping',
-  ),
+  shape: ({ text, z }) =>
+    z.record(
+      z.string(),
+      z.union([text, z.boolean().transform(String), z.null()], 'must be a string or a number'),
+      'must be a mapping',
+    ),
   fromStack: (options?: Labels) => supportedLogOptions(stackLogOptions(options)),
   fromDocker: (driver, name) => supportedLogOptions(driver.mapping(name)),
   conceal: (options: Labels) => ({ ...supportedLogOptions(options) }),

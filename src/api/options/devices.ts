@@ -1,7 +1,5 @@
 // The codec of --device. Docker's ServiceSpec has no devices, so the field is an extension in the form of a container's.
-import { z } from 'zod'
 import { CDI_NAME, parseDevice } from '../../cluster/services/spec/devices.ts'
-import { object, text } from '../values/compose.ts'
 import { LIST } from './codecs.ts'
 import type { Codec } from './option.ts'
 
@@ -14,11 +12,12 @@ export const dockerDevices = (devices: readonly string[] = []) =>
 
 export const DEVICES: Codec<string[]> = {
   ...LIST,
-  shape: z.array(z.union([
-    text,
-    object({ source: text, target: text.optional(), permissions: text.optional() })
-      .transform(({ permissions, source, target }) => entryOf(source, target, permissions)),
-  ], 'must be SOURCE[:TARGET][:PERMISSIONS] or a mapping with "source"'), 'must be a list'),
+  shape: ({ object, text, z }) =>
+    z.array(z.union([
+      text,
+      object({ source: text, target: text.optional(), permissions: text.optional() })
+        .transform(({ permissions, source, target }) => entryOf(source, target, permissions)),
+    ], 'must be SOURCE[:TARGET][:PERMISSIONS] or a mapping with "source"'), 'must be a list'),
   fromStack: (devices: string[] | undefined, scope) =>
     scope.valueOf('image') === undefined ? undefined : devices?.filter(entry => !CDI_NAME.test(entry)),
   fromDocker: (container, name) =>

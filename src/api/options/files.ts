@@ -1,14 +1,14 @@
 // The codec of the secrets and configs of a task.
-import { z } from 'zod'
-import { type ContentFile, contentId } from '../../cluster/secrets/rows.ts'
-import { int, object, text } from '../values/compose.ts'
+import type { z } from 'zod'
+import { contentId } from '../../cluster/secrets/content-id.ts'
+import type { ContentFile } from '../../cluster/secrets/rows.ts'
 import { contentOf } from '../values/words.ts'
-import type { Codec } from './option.ts'
+import type { Codec, Shapes } from './option.ts'
 
 type Kind = 'Secret' | 'Config'
 
-const longReference = object({ source: text, target: text.optional(), uid: text.optional(), gid: text.optional(),
-  mode: int.optional() })
+const longReference = ({ int, object, text }: Shapes) =>
+  object({ source: text, target: text.optional(), uid: text.optional(), gid: text.optional(), mode: int.optional() })
 
 export function placeOf(kind: Kind, { name, target }: ContentFile): string {
   return target ?? (kind === 'Secret' ? name : `/${name}`)
@@ -18,8 +18,9 @@ export function files(kind: Kind): Codec<ContentFile[]> {
   const noun = kind === 'Secret' ? 'secret' : 'config'
   return {
     list: (words, option) => words.map(word => contentOf(option, word)),
-    shape: z.array(z.union([text.transform(source => ({ source })), longReference]), 'must be a list'),
-    fromStack: (references: z.output<typeof longReference>[] = [], { nameOf }) =>
+    shape: yaml =>
+      yaml.z.array(yaml.z.union([yaml.text.transform(source => ({ source })), longReference(yaml)]), 'must be a list'),
+    fromStack: (references: z.output<ReturnType<typeof longReference>>[] = [], { nameOf }) =>
       references.flatMap(({ gid, mode, source, target = source, uid }) => {
         const name = nameOf(`${noun}s`, source)
         const [owner, group] = [uid, gid].map(id => id === undefined ? undefined : Number(id))

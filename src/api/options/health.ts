@@ -1,7 +1,5 @@
 // The codecs of the health check. Docker's "Test" holds its command, or disables it.
-import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import * as yaml from '../values/compose.ts'
 import { BOOLEAN, count } from './codecs.ts'
 import type { Codec, DockerUpdate } from './option.ts'
 
@@ -26,7 +24,8 @@ export const HEALTH_COMMAND: Codec<string[]> = {
     if (text.trim() === '') throw new UsageError('--health-cmd is empty; specify a command or --no-healthcheck')
     return [...SHELL, text]
   },
-  shape: z.union([yaml.text.transform(line => ['CMD-SHELL', line]), yaml.list], 'must be a string or a list'),
+  shape: ({ list, text, z }) =>
+    z.union([text.transform(line => ['CMD-SHELL', line]), list], 'must be a string or a list'),
   fromStack(test: string[] | undefined, { valueOf }) {
     const command = valueOf('healthcheck.disable') === true ? undefined : commandIn(test)
     if (command !== null) return command

@@ -1,9 +1,8 @@
 // The codec of mounts.
-import { z } from 'zod'
 import type { TaskMount } from '../../cluster/services/spec/mounts.ts'
-import { NO_QUOTA } from '../../cluster/services/spec/volume-options.ts'
+import { NO_QUOTA } from '../../cluster/services/spec/limits.ts'
 import { mountOf } from '../values/mounts.ts'
-import { mount as mountShape, type StackMount } from '../values/compose.ts'
+import type { StackMount } from '../values/compose.ts'
 import type { Fields } from './fields.ts'
 import { each, withoutEmpty } from './codecs.ts'
 import type { Codec, StackScope } from './option.ts'
@@ -11,7 +10,7 @@ import { type JsonObject, valueAt } from '../values/paths.ts'
 
 export const MOUNTS: Codec<TaskMount[]> = {
   list: each(mountOf),
-  shape: directory => z.array(mountShape(directory), 'must be a list'),
+  shape: ({ mount, z }, directory) => z.array(mount(directory), 'must be a list'),
   fromStack: (mounts: StackMount[] = [], scope) => mounts.flatMap(mount => fromStack(mount, scope)),
   fromDocker: (container, name) => container.children(name).map(fromDocker),
   toDocker: (mounts, { isDocker }) => mounts?.map(mount => toDocker(mount, isDocker)),

@@ -3,6 +3,8 @@ import type { z } from 'zod'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ShownSpec } from '../../cluster/services/shown-spec.ts'
 import type { MountInput, ServiceCreate, ServiceUpdate, TaskRun } from '../client.ts'
+import type { ports } from '../values/compose-ports.ts'
+import type * as compose from '../values/compose.ts'
 import type { Fields } from './fields.ts'
 
 export type Requests = { run: TaskRun; create: ServiceCreate; update: ServiceUpdate }
@@ -48,10 +50,13 @@ export type StackScope = Readonly<{
 export type View = Readonly<{ spec: ShownSpec; isDocker: boolean }>
 export type DockerUpdate = Readonly<{ current: ShownSpec; submitted: ServiceInput }>
 
+/** Only commands that read a stack file load these and build the schemas, which takes a sixth of a command's start. */
+export type Shapes = typeof compose & Readonly<{ z: typeof z; ports: typeof ports }>
+
 /** How a kind of value is written in each format. A missing conversion leaves the value as it is. */
 export type Codec<T = unknown> = FlagSyntax & {
   /** Validates the Compose key and gives its normal form. Relative paths start at `directory`. */
-  shape?: z.ZodType | ((directory: string) => z.ZodType)
+  shape?: (yaml: Shapes, directory: string) => z.ZodType
   /** Also called if the key is absent. */
   fromStack?(normal: unknown, scope: StackScope): unknown
   fromDocker?(parent: Fields, name: string): unknown

@@ -1,17 +1,16 @@
 // The codec of published ports.
-import { z } from 'zod'
 import { present } from '../../base/present.ts'
-import { portFamily } from '../../cluster/services/spec/port-claims.ts'
+import { accepts, portFamily } from '../../cluster/services/spec/port-claims.ts'
 import type { PortInput } from '../../cluster/services/spec/requests.ts'
 import { portsOf } from '../values/ports.ts'
-import { ports as portShape, type StackPort, withDualStackWildcards } from '../values/compose-ports.ts'
+import type { StackPort } from '../values/compose-ports.ts'
 import type { PublishedPort } from '../client.ts'
 import { each } from './codecs.ts'
 import type { Codec } from './option.ts'
 
 export const PORTS: Codec<PublishedPort[]> = {
   list: each(portsOf),
-  shape: z.array(portShape, 'must be a list').transform(all => all.flat()),
+  shape: ({ ports, z }) => z.array(ports, 'must be a list').transform(all => all.flat()),
   fromStack: (ports: StackPort[] = []) =>
     withDualStackWildcards(ports)
       .map(({ allow, family, host_ip: hostIp, mode = 'ingress', protocol = 'tcp', published, source, target }) =>
@@ -78,4 +77,18 @@ function withAllowOfNumber(port: PortInput, current: readonly PublishedPort[]): 
       one.allow !== undefined && one.published === port.published && one.protocol === port.protocol
     )?.allow
   return { ...port, ...allow && { allow } }
+}
+
+/**
+ * In a stack file, "[::]" also accepts IPv4 clients, as it did in earlier releases. It is IPv6-only if it has a family,
+ * or if another entry publishes the same port for IPv4.
+ */
+export function withDualStackWildcards(entries: readonly StackPort[]): StackPort[] {
+  const keyOf = ({ protocol = 'tcp', published, target }: StackPort): string =>
+    `${published ?? `:${target}`}/${protocol}`
+  const ipv4 = new Set(entries.filter(({ family, host_ip: hostIp }) => accepts({ family, hostIp }, 4)).map(keyOf))
+  return entries.map(port =>
+    port.host_ip === '::' && port.family === undefined && !ipv4.has(keyOf(port))
+      ? { ...port, host_ip: undefined, family: 'both' } : port
+  )
 }

@@ -1,16 +1,15 @@
 // The codecs of the mode, labels, networks and placement preferences of a service.
-import { z } from 'zod'
+import type { z } from 'zod'
 import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { splitPermittedLabel, withPermittedLabel } from '../../cluster/networks/permitted.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
 import { splitNodeLossLabel, withNodeLossLabel } from '../../cluster/services/spec/node-loss.ts'
 import { serviceAttachmentOf } from '../values/network-attachment.ts'
-import { list, mapping, object, text } from '../values/compose.ts'
 import type { ShownSpec } from '../client.ts'
 import type { Fields } from './fields.ts'
 import { choice, LIST, MAPPING, withoutEmpty } from './codecs.ts'
-import type { Codec } from './option.ts'
+import type { Codec, Shapes } from './option.ts'
 
 type Labels = Record<string, string>
 
@@ -65,9 +64,10 @@ export function inLabels(field: 'labels' | 'dockerApi' | 'onNodeLoss' | 'permitt
   }
 }
 
-const attachment = object({ aliases: list.optional(), ipv4_address: text.optional(), ipv6_address: text.optional(),
-  driver_opts: mapping.optional() }).nullable()
-export type StackNetworks = Record<string, z.output<typeof attachment>>
+const attachment = ({ list, mapping, object, text }: Shapes) =>
+  object({ aliases: list.optional(), ipv4_address: text.optional(), ipv6_address: text.optional(),
+    driver_opts: mapping.optional() }).nullable()
+export type StackNetworks = Record<string, z.output<ReturnType<typeof attachment>>>
 
 export const DEFAULT_NETWORK = 'default'
 
@@ -78,10 +78,12 @@ export function networkKeysOf(networks: StackNetworks = {}): string[] {
 
 export const NETWORKS: Codec<{ network: string; aliases?: string[] }[]> = {
   list: (words, option) => words.map(word => serviceAttachmentOf(word, option)),
-  shape: z.union(
-    [list.transform(names => Object.fromEntries(names.map(name => [name, null]))), z.record(z.string(), attachment)],
-    'must be a list or a mapping',
-  ),
+  shape: yaml =>
+    yaml.z.union(
+      [yaml.list.transform(names => Object.fromEntries(names.map(name => [name, null]))),
+        yaml.z.record(yaml.z.string(), attachment(yaml))],
+      'must be a list or a mapping',
+    ),
   fromStack: (networks: StackNetworks = {}, { nameOf, service }) =>
     networkKeysOf(networks).flatMap(key => {
       const network = nameOf('networks', key)
@@ -105,7 +107,7 @@ export const spreadsOverLabel = ({ spread }: { spread: string }): boolean => /^(
 
 export const PREFERENCES: Codec<string[]> = {
   ...LIST,
-  shape: z.array(object({ spread: text })),
+  shape: ({ object, text, z }) => z.array(object({ spread: text })),
   fromStack: (all?: { spread: string }[]) => all?.filter(spreadsOverLabel).map(({ spread }) => `spread=${spread}`),
   fromDocker: (placement, name) =>
     placement.children(name).flatMap(preference => {

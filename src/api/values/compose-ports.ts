@@ -2,9 +2,9 @@
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { canonicalIp } from '../../base/ip.ts'
+import { PORT_FAMILIES } from '../../cluster/services/spec/modes.ts'
 import { ALLOW_EXPECTED, allowedCidr } from '../../cluster/services/spec/port-allow.ts'
-import { accepts, hostIpProblem } from '../../cluster/services/spec/port-claims.ts'
-import { PORT_FAMILIES } from '../../cluster/services/rows.ts'
+import { hostIpProblem } from '../../cluster/services/spec/port-claims.ts'
 import { portsOf } from './ports.ts'
 import { int, object, parsedBy, text } from './compose.ts'
 
@@ -47,15 +47,4 @@ function normalPort({ host_ip: address, published = 0, ...port }: StackPort): St
   const invalid = port.allow?.find(cidr => allowedCidr(cidr) === null)
   if (invalid !== undefined) throw new UsageError(`invalid allow "${invalid}"; ${ALLOW_EXPECTED}`)
   return { ...port, ...host && { host_ip: canonicalIp(host) }, ...published === 0 ? {} : { published } }
-}
-
-/**
- * In a stack file, "[::]" also accepts IPv4 clients, as it did in earlier releases. It is IPv6-only if it has a family,
- * or if another entry publishes the same port for IPv4.
- */
-export function withDualStackWildcards(entries: readonly StackPort[]): StackPort[] {
-  const keyOf = ({ protocol = 'tcp', published, target }: StackPort): string => `${published ?? `:${target}`}/${protocol}`
-  const ipv4 = new Set(entries.filter(({ family, host_ip: hostIp }) => accepts({ family, hostIp }, 4)).map(keyOf))
-  return entries.map(port => port.host_ip === '::' && port.family === undefined && !ipv4.has(keyOf(port))
-    ? { ...port, host_ip: undefined, family: 'both' } : port)
 }

@@ -4,10 +4,9 @@ import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import { DURATION_MS_MAX } from '../limits.ts'
 import { isObject } from './paths.ts'
 import { memoryOf } from './resources.ts'
-import { commandOf, duration as durationOf, keyAndValue, timeText } from './words.ts'
+import { commandOf, durationMsOf, keyAndValue, timeText } from './words.ts'
 
 /** Also when it is misspelled or misplaced: ignoring it would leave the tasks open. */
 const isPolicyKey = (key: string): boolean => /^x-tapmesh[-_.]?(?:network[-_]?)?polic/i.test(key)
@@ -73,18 +72,6 @@ export const labels = mapping.transform(entries =>
 /** As a shell takes it apart. */
 export const command = z.union([text, list], 'must be a string or a list')
   .transform(parsedBy(words => typeof words === 'string' ? commandOf(words) : words))
-
-/** "1m30s" -> 90_000 @throws UsageError */
-export function durationMsOf(word: string): number {
-  let ms: number
-  try {
-    ms = durationOf('time', Infinity)(word)
-  } catch {
-    throw new UsageError(`invalid duration "${word}"; use a value such as 500ms, 10s or 1m30s`)
-  }
-  if (ms <= DURATION_MS_MAX) return ms
-  throw new UsageError(`"${word}" is longer than the limit of ${DURATION_MS_MAX / 86_400_000} days`)
-}
 
 /** "120s" -> "2m0s", as Go writes it */
 export const duration = z.string('must be a duration such as 1m30s')

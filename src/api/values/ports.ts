@@ -1,9 +1,9 @@
 // Values of service options: published ports and weights.
 import { UsageError } from '../../base/errors.ts'
 import { canonicalIp } from '../../base/ip.ts'
+import { PORT_FAMILIES } from '../../cluster/services/spec/modes.ts'
 import { ALLOW_EXPECTED, allowedCidr } from '../../cluster/services/spec/port-allow.ts'
 import { hostIpProblem } from '../../cluster/services/spec/port-claims.ts'
-import { PORT_FAMILIES } from '../../cluster/services/rows.ts'
 import type { ServiceCreate, ServiceUpdate } from '../client.ts'
 import { pairsOf } from './words.ts'
 

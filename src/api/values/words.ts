@@ -1,6 +1,7 @@
 // Parses the values that flags, stack files and the Docker API share: numbers, times, labels and commands.
 import { UsageError } from '../../base/errors.ts'
 import type { ContentFile } from '../client.ts'
+import { DURATION_MS_MAX } from '../limits.ts'
 import { variableOf } from './env-file.ts'
 
 /** A parser for a whole number of option `option`, from `min` to `max`. */
@@ -132,4 +133,16 @@ export function commandOf(text: string): string[] {
     throw new UsageError(`the command has an unterminated ${quote} quote; close it, or escape it as \\${quote}`)
   }
   return word === null ? words : [...words, word]
+}
+
+/** "1m30s" -> 90_000 @throws UsageError */
+export function durationMsOf(word: string): number {
+  let ms: number
+  try {
+    ms = duration('time', Infinity)(word)
+  } catch {
+    throw new UsageError(`invalid duration "${word}"; use a value such as 500ms, 10s or 1m30s`)
+  }
+  if (ms <= DURATION_MS_MAX) return ms
+  throw new UsageError(`"${word}" is longer than the limit of ${DURATION_MS_MAX / 86_400_000} days`)
 }

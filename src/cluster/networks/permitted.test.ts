@@ -1,7 +1,8 @@
 import test from 'ava'
 import { IpAddress } from '../../base/ip.ts'
 import type { Range } from '../../base/ranges.ts'
-import { permittedList, permittedRanges, reservedRanges } from './permitted.ts'
+import { permittedList } from '../services/spec/task-options.ts'
+import { permittedRanges, reservedRanges } from './permitted.ts'
 
 const NETWORK = { subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
 const shown = (family: 4 | 6, ranges: Range[]): string[] =>

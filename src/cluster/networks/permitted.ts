@@ -1,5 +1,4 @@
 // The option `permittedAddresses`: addresses and prefixes that a task may use besides its own, on each of its networks.
-import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { type Family, IpAddress, parsePrefix, Prefix } from '../../base/ip.ts'
 import { mergeRanges, type Range } from '../../base/ranges.ts'
@@ -18,7 +17,7 @@ function prefixOf(entry: string): Prefix | null {
   return address === null ? Prefix.tryParse(entry) : new Prefix(address, address.family === 4 ? 32 : 128)
 }
 
-function problemOf(entry: string): string | null {
+export function permittedProblem(entry: string): string | null {
   const prefix = prefixOf(entry)
   if (prefix === null) return `"${entry}" must be an IP address or a prefix, such as 10.0.1.200 or 192.168.7.0/24`
   return prefix.address.equals(prefix.first) ? null
@@ -27,16 +26,12 @@ function problemOf(entry: string): string | null {
 
 /** One address has no prefix length. An invalid entry is returned as it is. */
 export function storedPermitted(entry: string): string {
-  const prefix = problemOf(entry) === null ? prefixOf(entry) : null
+  const prefix = permittedProblem(entry) === null ? prefixOf(entry) : null
   return prefix === null ? entry : String(prefix.size === 1n ? prefix.first : prefix)
 }
 
-export const permittedList = z
-  .array(z.string().overwrite(storedPermitted)
-    .refine(entry => problemOf(entry) === null, { error: ({ input }) => problemOf(String(input))! }))
-  .overwrite(all => [...new Set(all)])
-  .refine(all => JSON.stringify(all).length <= PERMITTED_BYTES_MAX,
-    `must fit in ${PERMITTED_BYTES_MAX} bytes of JSON; combine addresses into prefixes`)
+export const fitsInRow = (list: readonly string[]): boolean => JSON.stringify(list).length <= PERMITTED_BYTES_MAX
+export const PERMITTED_TOO_LONG = `must fit in ${PERMITTED_BYTES_MAX} bytes of JSON; combine addresses into prefixes`
 
 /** The addresses from which a network assigns those of endpoints and VIPs; null if it has none in this family. */
 function assignedRange(network: Subnets, family: Family): Range | null {
@@ -85,9 +80,10 @@ export function withPermitted<A extends object>(attachments: readonly A[], { per
 /** Turns the label of a service or a container into the option. @throws UsageError */
 export function splitPermittedLabel(all: Labels): { labels: Record<string, string>; permittedAddresses?: string[] } {
   const { [PERMITTED_LABEL]: value = '', ...labels } = all
-  const { data, error } = permittedList.safeParse(value.split(/[\s,]+/).filter(entry => entry !== ''))
-  if (error !== undefined) throw new UsageError(`label ${PERMITTED_LABEL}: ${error.issues[0]!.message}`)
-  return { labels, ...data.length > 0 && { permittedAddresses: data } }
+  const list = [...new Set(value.split(/[\s,]+/).filter(entry => entry !== '').map(storedPermitted))]
+  const problem = list.map(permittedProblem).find(one => one !== null) ?? (fitsInRow(list) ? null : PERMITTED_TOO_LONG)
+  if (problem !== null) throw new UsageError(`label ${PERMITTED_LABEL}: ${problem}`)
+  return { labels, ...list.length > 0 && { permittedAddresses: list } }
 }
 
 /** The inverse of splitPermittedLabel(). */

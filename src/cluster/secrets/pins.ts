@@ -1,9 +1,10 @@
 // A service's row records which content each of its secrets and configs had when the service was given it. Its tasks
 // keep getting that content if a manager that did not know of the service removes the secret, or creates another one
 // with its name. Older releases ignore the pins, and drop them when they update the service.
+import { contentId } from './content-id.ts'
 import type { ContentKind } from './limits.ts'
 import { loginScopeOf } from './registry-logins.ts'
-import { type ContentFiles, contentId, contentPin, type ContentPin, type ContentRow, filesOf } from './rows.ts'
+import { type ContentFiles, contentPin, type ContentPin, type ContentRow, filesOf } from './rows.ts'
 
 /** By contentId(). */
 type Pins = Record<string, ContentPin>

@@ -1,5 +1,6 @@
 import test from 'ava'
-import { CONTENT_NAME, contentFile, contentId, fileOf } from './rows.ts'
+import { contentId } from './content-id.ts'
+import { CONTENT_NAME, contentFile, fileOf } from './rows.ts'
 
 const places: [name: string, kind: 'secret' | 'config', target: string | undefined, path: string][] = [
   ['a secret', 'secret', undefined, '/run/secrets/key'],

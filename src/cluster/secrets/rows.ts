@@ -2,7 +2,6 @@
 // and hand to nodes that need it. And how a service says as which files its tasks see them.
 import { posix } from 'node:path'
 import { z } from 'zod'
-import { idFromName } from '../../base/ids.ts'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX, type ContentKind } from './limits.ts'
 
 export const CONTENT_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$/
@@ -83,9 +82,4 @@ export function fileOf(kind: ContentKind, file: ContentFile): PlacedFile {
 
 export function filesOf({ secrets = [], configs = [] }: ContentFiles): PlacedFile[] {
   return [...secrets.map(file => fileOf('secret', file)), ...configs.map(file => fileOf('config', file))]
-}
-
-/** Two managers on both sides of a split that create "the same" secret get the same id. */
-export function contentId(kind: ContentKind, contentName: string): string {
-  return idFromName(kind, contentName)
 }

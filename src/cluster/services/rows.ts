@@ -4,16 +4,14 @@
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { isAddress, isIp, Prefix } from '../../base/ip.ts'
-import { permittedList } from '../networks/permitted.ts'
 import { FEATURE_LEVEL } from '../features/level.ts'
 import { contentFile, contentPin } from '../secrets/rows.ts'
 import { NETWORKS_PER_TASK_MAX } from './spec/limits.ts'
 import { MOUNTS_MAX, taskMount } from './spec/mounts.ts'
+import { PORT_FAMILIES } from './spec/modes.ts'
 import { portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
 import { taskResources } from './spec/resources.ts'
-import { serviceOptions } from './spec/task-options.ts'
-
-export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
+import { permittedList, serviceOptions } from './spec/task-options.ts'
 
 export const TABLE_SERVICE = 'service'
 export const TABLE_ROLLOUT = 'rollout'

@@ -1,8 +1,6 @@
 // The syntax of --device, as in Docker: SOURCE[:TARGET][:PERMISSIONS].
 import { posix } from 'node:path'
-import { z } from 'zod'
-import { messageOf, UsageError } from '../../../base/errors.ts'
-import { text } from '../../../base/schemas.ts'
+import { UsageError } from '../../../base/errors.ts'
 
 /** Entries of the option, and devices of a task after its directories are expanded. */
 export const DEVICES_MAX = 256
@@ -28,15 +26,3 @@ export function parseDevice(entry: string): DeviceMapping {
   if (posix.resolve(target) === '/') throw invalid('the target cannot be "/"')
   return { source, target, permissions }
 }
-
-/** The entries are stored as they were given. */
-export const deviceList = z.array(text).max(DEVICES_MAX, `at most ${DEVICES_MAX} devices are allowed`)
-  .superRefine((entries, context) => {
-    try {
-      const targets = entries.map(entry => posix.resolve(parseDevice(entry).target))
-      const repeated = targets.find((target, index) => targets.indexOf(target) !== index)
-      if (repeated !== undefined) context.addIssue(`two devices have the target ${repeated}; remove one of them`)
-    } catch (error) {
-      context.addIssue(messageOf(error))
-    }
-  })

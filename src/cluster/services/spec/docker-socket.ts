@@ -1,7 +1,9 @@
 // A bind mount of Docker's socket gives a task tapmesh's Docker API. These are the rules for its access level.
+import { posix } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
-import { cleanPath, type TaskMount } from './mounts.ts'
-import { DOCKER_API_LEVELS, type TaskOptions } from './task-options.ts'
+import { DOCKER_API_LEVELS } from './modes.ts'
+import type { TaskMount } from './mounts.ts'
+import type { TaskOptions } from './task-options.ts'
 
 export const DOCKER_SOCKET_PATHS: readonly string[] = ['/var/run/docker.sock', '/run/docker.sock']
 /** Agents such as Portainer's mount it beside the socket, to browse the volumes that the API lists. */
@@ -14,7 +16,7 @@ type Labels = Readonly<Record<string, string>>
 type Task = Readonly<{ dockerApi?: Level; mounts?: readonly TaskMount[] | undefined }>
 
 export function isDockerSocketMount({ source = '', type }: TaskMount): boolean {
-  return type === 'bind' && DOCKER_SOCKET_PATHS.includes(cleanPath(source))
+  return type === 'bind' && DOCKER_SOCKET_PATHS.includes(posix.resolve('/', source))
 }
 
 /**

@@ -8,3 +8,9 @@ export const GRACE_MS_MAX = 86_400_000
 export const DURATION_MS_MAX = 604_800_000
 /** For the shim's mounts and, in a container, for crun. */
 export const SETUP_MS_MAX = 120_000
+
+/** Entries of each option that is a list or a mapping. */
+export const OPTION_ENTRIES_MAX = 256
+
+/** Why Docker's option "size" has no effect. */
+export const NO_QUOTA = 'volumes have no size limit'

@@ -1,7 +1,8 @@
 // The option `onNodeLoss`. With "wait", a slot never has two processes: see tasks/permits.ts.
 import { UsageError } from '../../../base/errors.ts'
 import type { ServiceSpec } from '../rows.ts'
-import { NODE_LOSS_ACTIONS, type ServiceOptions } from './task-options.ts'
+import { NODE_LOSS_ACTIONS } from './modes.ts'
+import type { ServiceOptions } from './task-options.ts'
 
 /** Docker's formats have no field for the option, so this service label stands for it. */
 export const NODE_LOSS_LABEL = 'tapmesh.on-node-loss'

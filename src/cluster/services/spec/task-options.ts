@@ -1,26 +1,43 @@
 // A field added here is part of requests, service specs, task records and inspection, and needs feature level 4 unless
 // cluster/legacy or levels.ts lists it. An absent field means the default. Its other forms are in api/options/table.ts.
+import { posix } from 'node:path'
 import { z } from 'zod'
+import { messageOf } from '../../../base/errors.ts'
 import { isIp } from '../../../base/ip.ts'
 import { LINUX_CAPABILITIES } from '../../../base/linux-capabilities.ts'
 import { oneOf, text, whole } from '../../../base/schemas.ts'
 import { parseSignal } from '../../../base/signals.ts'
-import { permittedList } from '../../networks/permitted.ts'
-import { deviceList } from './devices.ts'
-import { DURATION_MS_MAX } from './limits.ts'
+import { fitsInRow, PERMITTED_TOO_LONG, permittedProblem, storedPermitted } from '../../networks/permitted.ts'
+import { DEVICES_MAX, parseDevice } from './devices.ts'
+import { DURATION_MS_MAX, OPTION_ENTRIES_MAX } from './limits.ts'
 import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
+import { DOCKER_API_LEVELS, NODE_LOSS_ACTIONS } from './modes.ts'
 
-/** Entries of each option that is a list or a mapping. */
-export const OPTION_ENTRIES_MAX = 256
 export const PLACEMENT_PREFS_MAX = 8
-export const DOCKER_API_LEVELS = ['read-only', 'full', 'host'] as const
-export const NODE_LOSS_ACTIONS = ['wait', 'replace'] as const
 
 /** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
 const SYSCTL =
   /^(?:(?:net|fs\.mqueue)(?:\.[\w-]+)+|kernel\.(?:msg(?:max|mnb|mni)|sem|shm(?:all|max|mni|_rmid_forced)))$/
 const NO_ZONE = 'an IPv6 address cannot have a zone here; remove it'
 const TOO_MANY = `at most ${OPTION_ENTRIES_MAX} entries are allowed`
+
+export const permittedList = z
+  .array(z.string().overwrite(storedPermitted)
+    .refine(entry => permittedProblem(entry) === null, { error: ({ input }) => permittedProblem(String(input))! }))
+  .overwrite(all => [...new Set(all)])
+  .refine(fitsInRow, PERMITTED_TOO_LONG)
+
+/** The entries are stored as they were given. */
+const deviceList = z.array(text).max(DEVICES_MAX, `at most ${DEVICES_MAX} devices are allowed`)
+  .superRefine((entries, context) => {
+    try {
+      const targets = entries.map(entry => posix.resolve(parseDevice(entry).target))
+      const repeated = targets.find((target, index) => targets.indexOf(target) !== index)
+      if (repeated !== undefined) context.addIssue(`two devices have the target ${repeated}; remove one of them`)
+    } catch (error) {
+      context.addIssue(messageOf(error))
+    }
+  })
 
 const listOf = (entry: z.ZodString) => z.array(entry).max(OPTION_ENTRIES_MAX, TOO_MANY)
 const mappingOf = (value: z.ZodString) => z.record(text.min(1), value)

@@ -5,9 +5,6 @@ import { text } from '../../../base/schemas.ts'
 /** The kernel reads one page of mount options. */
 export const VOLUME_OPTION_LENGTH_MAX = 4000
 
-/** Why Docker's option "size" has no effect. */
-export const NO_QUOTA = 'volumes have no size limit'
-
 /** Operations of mount(8) on other mounts, and its own extensions. */
 const UNSUPPORTED = /^(?:remount|move|r?shared|nofail|u?helper|x-mount\..*)$/i
 

@@ -1,7 +1,7 @@
 // Which contents of secrets and configs the row of a service pins.
 import test from 'ava'
 import { loginSecretName, SCOPE_LABEL } from '../../../cluster/secrets/registry-logins.ts'
-import { contentId } from '../../../cluster/secrets/rows.ts'
+import { contentId } from '../../../cluster/secrets/content-id.ts'
 import { reversal } from '../../../cluster/services/rollout/changes.ts'
 import { bench, input, NOW, WEB } from './services.test-kit.ts'
 

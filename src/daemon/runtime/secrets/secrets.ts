@@ -3,11 +3,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
+import { contentId } from '../../../cluster/secrets/content-id.ts'
 import {
   CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind, CONTENTS_MAX,
 } from '../../../cluster/secrets/limits.ts'
 import { uses } from '../../../cluster/secrets/rights.ts'
-import { CONTENT_NAME, contentId, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
+import { CONTENT_NAME, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../cluster/secrets/templating.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'

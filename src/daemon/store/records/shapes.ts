@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { isAddress, Prefix, tryPrefix } from '../../../base/ip.ts'
-import { permittedList } from '../../../cluster/networks/permitted.ts'
+import { permittedList } from '../../../cluster/services/spec/task-options.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
 import { TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
 

@@ -2,7 +2,7 @@
 import { MTU_OPTION } from '../../../../cluster/networks/mtu-option.ts'
 import { loggingOf } from '../../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes.ts'
-import { NO_QUOTA } from '../../../../cluster/services/spec/volume-options.ts'
+import { NO_QUOTA } from '../../../../cluster/services/spec/limits.ts'
 import { stackLogOptions } from '../../../options/container.ts'
 import { valueAt } from '../../../values/paths.ts'
 import { spreadsOverLabel } from '../../../options/service.ts'

@@ -4,8 +4,9 @@ import type { ServiceMode } from '../../../../cluster/services/spec/modes.ts'
 import { type JsonObject, setAt } from '../../../values/paths.ts'
 import type { StackNetworks } from '../../../options/service.ts'
 import { OPTIONS } from '../../../options/table.ts'
+import * as compose from '../../../values/compose.ts'
 import { policies, POLICY_KEY } from './policy-shape.ts'
-import type { StackPort } from '../../../values/compose-ports.ts'
+import { ports, type StackPort } from '../../../values/compose-ports.ts'
 import { flag, labels, mapping, object, pathIn, type StackMount, text } from '../../../values/compose.ts'
 
 /** The normal form of a service, as far as code besides the option table reads it. */
@@ -58,7 +59,7 @@ function service(folder: string) {
   const shapes: JsonObject = {}
   for (const key of Object.keys(IGNORED)) setAt(shapes, key, z.unknown())
   for (const { codec: { shape }, composeKey } of OPTIONS) {
-    if (composeKey !== undefined) setAt(shapes, composeKey, typeof shape === 'function' ? shape(folder) : shape)
+    if (composeKey !== undefined) setAt(shapes, composeKey, shape!({ ...compose, ports, z }, folder))
   }
   return section(shapes, '') as z.ZodType<StackService>
 }
