@@ -14,8 +14,8 @@ import type { Figures, Measurement } from './measurement.ts'
 import { asPackaged } from './start.ts'
 
 const DEPLOYED_SERVICES = 200
-const DEPLOYS = 5
-const CREATES = 11
+const DEPLOYS = 6
+const CREATES = 12
 const LOSSES = 3
 /** A node counts another toward its majority after five seconds of contact. */
 const CONTACT_MS = 6000
@@ -57,21 +57,26 @@ function inClusters<T>(trees: readonly string[], work: (labs: Lab[]) => Promise<
     : inCluster(tree, lab => inClusters(trees, work, [...labs, lab]), String(labs.length))
 }
 
+/** The manager that allocates addresses is slower, and it differs between clusters, so all get the same share. */
+const managerOf = (lab: Lab, n: number): string => lab.nodes[n % lab.nodes.length]!
+
 /** Timed inside the host, without the time to enter it. */
-async function commandMs(lab: Lab, command: string): Promise<number> {
-  return 1000 * Number(await lab.sh('node1', `TIMEFORMAT=%R; { time tapmesh ${command} >/dev/null 2>&3; } 3>&2 2>&1`))
+async function commandMs(lab: Lab, n: number, command: string): Promise<number> {
+  return 1000
+    * Number(await lab.sh(managerOf(lab, n), `TIMEFORMAT=%R; { time tapmesh ${command} >/dev/null 2>&3; } 3>&2 2>&1`))
 }
 
 /** Waits for the task, whose start would slow the next sample. */
-async function createMs(lab: Lab, name: string): Promise<number> {
-  const ms = await commandMs(lab, `service create -d --name ${name} -- ${SLEEP.join(' ')}`)
+async function createMs(lab: Lab, n: number): Promise<number> {
+  const name = `c${n}`
+  const ms = await commandMs(lab, n, `service create -d --name ${name} -- ${SLEEP.join(' ')}`)
   await untilConverged(lab, name, 1)
   return ms
 }
 
-async function requestMs(lab: Lab, name: string): Promise<number> {
+async function requestMs(lab: Lab, n: number): Promise<number> {
   const beganMs = performance.now()
-  await lab.client('node1').createService({ name, replicas: 0, command: SLEEP })
+  await lab.client(managerOf(lab, n)).createService({ name: `r${n}`, replicas: 0, command: SLEEP })
   return performance.now() - beganMs
 }
 
@@ -93,12 +98,13 @@ async function loggedSince(lab: Lab, sinceMs: number, matches: (line: LogLine) =
     .filter(ms => ms >= 0)
 }
 
-async function deployMs(lab: Lab, stack: string): Promise<number> {
+async function deployMs(lab: Lab, n: number): Promise<number> {
+  const stack = `d${n}`
   const services = Object.fromEntries(
-    Array.from({ length: DEPLOYED_SERVICES }, (_, n) => [`s${n}`, { command: SLEEP, deploy: { replicas: 0 } }]),
+    Array.from({ length: DEPLOYED_SERVICES }, (_, k) => [`s${k}`, { command: SLEEP, deploy: { replicas: 0 } }]),
   )
-  writeFileSync(lab.path('node1', '/run/stack.yml'), JSON.stringify({ services }))
-  const ms = await commandMs(lab, `stack deploy -c /run/stack.yml ${stack}`)
+  writeFileSync(lab.path(managerOf(lab, n), '/run/stack.yml'), JSON.stringify({ services }))
+  const ms = await commandMs(lab, n, `stack deploy -c /run/stack.yml ${stack}`)
   await lab.tapmesh('node1', 'stack', 'rm', stack)
   return ms
 }
@@ -116,17 +122,17 @@ async function mediansOf(labs: readonly Lab[], count: number,
 
 async function measureWrites(labs: readonly Lab[]): Promise<Figures[]> {
   const medians = Object.entries({
-    createMs: await mediansOf(labs, CREATES, (lab, n) => createMs(lab, `c${n}`)),
-    requestMs: await mediansOf(labs, CREATES, (lab, n) => requestMs(lab, `r${n}`)),
+    createMs: await mediansOf(labs, CREATES, createMs),
+    requestMs: await mediansOf(labs, CREATES, requestMs),
     untilStartedMs: await mediansOf(labs, CREATES, (lab, n) => untilStartedMs(lab, `t${n}`)),
-    deployMs: await mediansOf(labs, DEPLOYS, (lab, n) => deployMs(lab, `d${n}`)),
+    deployMs: await mediansOf(labs, DEPLOYS, deployMs),
   })
   return labs.map((_, n) => Object.fromEntries(medians.map(([name, values]) => [name, values[n]!])))
 }
 
 export const writes: Measurement = {
   name: 'writes',
-  about: `creating a service, and deploying ${DEPLOYED_SERVICES} with 0 replicas, on one of three packaged managers`,
+  about: `creating a service, and deploying ${DEPLOYED_SERVICES} with 0 replicas, on each of three packaged managers`,
   run: async tree => (await inClusters([tree], measureWrites))[0]!,
   runTogether: trees => inClusters(trees, measureWrites),
   targets: (own, other) =>
