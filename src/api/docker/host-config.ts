@@ -73,8 +73,12 @@ export function ignoreResources(host: Fields): void {
 export function readHostOptions(host: Fields, prefix = ''): JsonObject {
   const request: JsonObject = {}
   const [quota = 0, period] = [host.number('CpuQuota'), host.count('CpuPeriod')]
-  if (quota > 0 && host.number('NanoCpus')) throw host.error('CpuQuota', 'conflicts with NanoCpus; specify only one')
-  if (quota > 0) setAt(request, 'resources.limitNanoCpus', Math.round(quota / (period || CPU_PERIOD_MICROS) * 1e9))
+  const nanoCpus = Math.round(quota / (period || CPU_PERIOD_MICROS) * 1e9)
+  // An inspection has both.
+  if (quota > 0 && (host.number('NanoCpus') || nanoCpus) !== nanoCpus) {
+    throw host.error('CpuQuota', 'conflicts with NanoCpus; specify only one')
+  }
+  if (quota > 0) setAt(request, 'resources.limitNanoCpus', nanoCpus)
   for (const { codec, field, hostConfig } of OPTIONS) {
     if (hostConfig === undefined || !field.startsWith(prefix)) continue
     setAt(request, field, (codec.fromContainer ?? codec.fromDocker)!(host, hostConfig.name))

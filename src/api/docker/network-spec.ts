@@ -21,6 +21,10 @@ const RESTRICTIONS = [
   ['com.docker.network.bridge.host_binding_ipv4', /^0\.0\.0\.0$/, 'specify the host address with each published port'],
 ] as const
 
+/** An inspection has these fields too. They describe the old network, and ask for nothing. */
+const OUTPUTS = ['Id', 'Created', 'Containers', 'Services', 'Peers', 'Vni', 'Mtu', 'Skipped', 'PendingAddresses', 'Lacks',
+  'Warnings', 'Exposure', 'Encryption', 'Sealing']
+
 const strings = z.record(z.string(), z.string()).default({})
 const NO_CONFIG_NETWORKS = 'configuration-only networks are not supported; specify the subnet on the network itself'
 const NO_GATEWAY_BRIDGE = `of a network named ${DOCKER_GATEWAY}, only the MTU applies to egress, until the network is removed; `
@@ -35,6 +39,8 @@ const request = z.object({
   Attachable: z.boolean().default(false),
   Internal: z.boolean().default(false),
   Ingress: z.boolean().default(false),
+  /** An extension, as in an inspection. */
+  ExposeOnAllNodes: z.boolean().default(false),
   EnableIPv4: z.literal(true, 'IPv4 cannot be disabled').optional(),
   EnableIPv6: z.boolean().default(false),
   ConfigOnly: z.literal(false, NO_CONFIG_NETWORKS).optional(),
@@ -67,6 +73,7 @@ export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkS
     ...pools, ...given.EnableIPv6 && { ipv6: true },
     ...mtuOf(mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
     ...defaultDeny && { defaultDeny }, ...given.Ingress && { ingress: true },
+    ...given.ExposeOnAllNodes && { expose: true },
   })
   return { spec: { ...spec, ...bridge && { bridge }, ...!isEmpty(given.Options) && { driverOptions: given.Options } },
     warnings: [...Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`),
@@ -114,6 +121,7 @@ function unknownFields(body: unknown): string[] {
   const read = (one: Fields, shape: object): void => Object.keys(shape).forEach(name => one.any(name))
   // Duplicate names are always refused.
   read(fields, { ...request.shape, CheckDuplicate: true })
+  if (fields.has('Id')) for (const name of OUTPUTS) fields.any(name)
   read(fields.child('IPAM'), ipam)
   for (const pool of fields.child('IPAM').children('Config')) read(pool, ipam.Config.unwrap().element.shape)
   return fields.warnings()

@@ -17,6 +17,8 @@ const createBody = z.object({
   Name: z.string().default(''),
   Driver: z.string().default(''),
   DriverOpts: z.record(z.string(), z.string()).default({}),
+  /** The name of DriverOpts in an inspection. Without them, the volume would be an empty local directory. */
+  Options: z.record(z.string(), z.string()).default({}),
   Labels: labels.default({}),
   ClusterVolumeSpec: z.never('cluster volumes are not supported').optional(),
 })
@@ -40,11 +42,12 @@ async function prune({ apiMinor, control, query }: Context): Promise<object> {
 }
 
 async function create({ body, control }: Context) {
-  const { Driver, DriverOpts, Labels, Name } = decode(createBody, body)
+  const { Driver, DriverOpts, Labels, Name, Options } = decode(createBody, body)
+  const given = { ...Options, ...DriverOpts }
   if (Driver !== '' && Driver !== DRIVER) {
     throw new UsageError(`volume driver "${Driver}" is not supported; ${LOCAL_DRIVER_HINT}`)
   }
-  const options = Object.keys(DriverOpts).length === 0 ? undefined : check(requestedVolumeOptions, DriverOpts)
+  const options = Object.keys(given).length === 0 ? undefined : check(requestedVolumeOptions, given)
   return volumeInspection(await control.volumes.create({ name: Name || undefined, labels: Labels, options }))
 }
 

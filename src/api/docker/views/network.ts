@@ -1,4 +1,5 @@
 // A network in Docker's shape, for the Docker API and `network inspect`.
+import { MTU_OPTION } from '../../../cluster/networks/mtu-option.ts'
 import type { NetworkServiceView, NetworkView } from '../../client.ts'
 
 /** Of a node's id in the name of a peer. */
@@ -34,7 +35,8 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
     }])),
     Options: vni === 0 ? GATEWAY_OPTIONS : driver === 'bridge' ? network.driverOptions ?? {}
       : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' },
-        ...network.defaultDeny === true && { 'default-deny': '' }, ...network.driverOptions },
+        ...network.defaultDeny === true && { 'default-deny': '' },
+        ...network.requestedMtu !== undefined && { [MTU_OPTION]: String(network.requestedMtu) }, ...network.driverOptions },
     Labels: labels,
     Peers: peersOf(network),
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,

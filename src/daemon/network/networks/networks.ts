@@ -253,7 +253,7 @@ export class Networks {
     const { state } = this.#parts
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
-    const { lastGiven: _, isHiddenHere: __, requestedMtu: ___, bridge, subnet6, ...shown } = network
+    const { lastGiven: _, isHiddenHere: __, bridge, subnet6, ...shown } = network
     return {
       ...shown,
       ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },

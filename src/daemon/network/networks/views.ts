@@ -29,6 +29,7 @@ export const networkShape = z.strictObject({
   reserved: labels.optional().describe('Addresses of a bridge network that no task gets, by name'),
   vni: z.int().describe("0 for the node's gateway network"),
   mtu: z.int().describe('MTU of task interfaces, in bytes'),
+  requestedMtu: z.int().optional().describe('The MTU that was specified when the network was created'),
   labels,
   attachable: z.boolean().describe('Standalone tasks (POST /v1/tasks) can attach, in addition to service tasks'),
   internal: z.boolean().describe('The network provides no egress'),
