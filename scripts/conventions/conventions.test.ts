@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import { garbageFaults, isHot } from './allocations.test-kit.ts'
 import {
-  benchImportFaults, importCircles, importFaults, roomOf, type Rule, type Source,
+  benchImportFaults, importCircles, importFaults, isTest, roomOf, type Rule, type Source,
 } from './imports.test-kit.ts'
 
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
@@ -266,4 +266,12 @@ test('only hot files are held to it, and not their tests', t => {
   t.deepEqual(garbageFaults({ path: 'path/a.ts', text }), [])
   t.deepEqual(garbageFaults({ path: 'path/a.test.ts', text: HOT + text }), [])
   t.is(garbageFaults({ path: 'path/a.ts', text: HOT + text }).length, 3)
+})
+
+test("the tree: only the transition function sets a task's stored state", t => {
+  const setters = /\b(?:state: '(?:created|stopping|exited)'|complete: (?:true|false)|paused: undefined|isStopped: )/
+  const local = tree.filter(({ path }) => path.startsWith('daemon/') && !isTest(path))
+  // The second declares a field, and the third reports the end of an exec.
+  t.deepEqual(local.filter(({ text }) => setters.test(text)).map(({ path }) => path).sort().reverse(),
+    ['daemon/store/task-phase.ts', 'daemon/store/container-record.ts', 'daemon/runtime/tasks/exec.ts'])
 })

@@ -10,7 +10,7 @@ const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/se
   'api/server/stop-tasks.ts', 'api/kubernetes/options.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
 const DAEMON_SHARES =
-  /^daemon\/(?:diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)|runtime\/tasks\/exec-words)\.ts$/
+  /^daemon\/(?:diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)|runtime\/tasks\/exec-words|store\/task-phase)\.ts$/
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
 const VIEWS = /^daemon\/(?:\w+\/)*view(?:s|-parts)\.ts$/
 

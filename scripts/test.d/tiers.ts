@@ -226,10 +226,12 @@ const subjects: readonly Subject[] = [
   {
     name: 'tasks',
     paths: ['src/daemon/runtime/', ...under('src/kernel', 'process/ namespace/'), 'src/cluster/secrets/',
+      'src/daemon/store/task-', 'src/api/values/task-status',
       ...under('src/api/cli', 'task image secret/ volume/')],
     jobs: [
       'src/api/cli/volume/transfer.long',
       'src/api/cli/printed-names.long',
+      'src/api/docker/task-phases.long',
       'tasks/unprivileged',
       'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
       'tasks/crun tasks/terminals tasks/logs',

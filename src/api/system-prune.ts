@@ -4,6 +4,7 @@ import { hasLabel } from '../base/labels.ts'
 import type { Control } from '../daemon/control.ts'
 import type { PruneSpec } from '../daemon/network/networks/views.ts'
 import type { SystemPruned } from '../daemon/runtime/disk/views.ts'
+import { hasEnded } from '../daemon/store/task-phase.ts'
 import type { systemPrune } from './schema/schema.ts'
 
 /** The stopped tasks of services stay, because they hold the logs of the task history. */
@@ -12,7 +13,7 @@ export async function pruneTasks({ containers, disk, tasks }: Control,
   const stopped = tasks.list().map(({ id }) => tasks.find(id)).filter(task => {
     const has = (label: string): boolean =>
       hasLabel({ ...task.container?.config['Labels'] as object, ...task.labels }, label)
-    return task.service === null && ['exited', 'failed'].includes(task.state)
+    return task.service === null && hasEnded(task)
       && Date.parse(task.createdAt) < untilMs && labels.every(has) && !labelsNot.some(has)
   })
   const sizes = stopped.length === 0 ? undefined : await disk.layers().catch(() => undefined)

@@ -9,9 +9,8 @@ import type { Needs } from './network/parts.ts'
 import type { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import type { TaskRecord } from './store/state.ts'
 import { attachmentOf } from './network/attachment/kinds.ts'
-import { isHalfMade } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
-import { hasEnded } from './store/task-record.ts'
+import { isAttached, phaseOf } from './store/task-phase.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
 
@@ -46,12 +45,24 @@ export async function recoverTasks(parts: Parts, tasks: Tasks, engines: EngineEn
 async function recoverOne(parts: Parts, tasks: Tasks, engines: EngineEndpoints, task: TaskRecord,
   isHurried: boolean): Promise<void> {
   try {
-    if (isHalfMade(task)) {
-      parts.log.warn({ task: task.name },
-        task.container === undefined ? 'removing a partially created task' : 'undoing the interrupted setup of a container')
-      await tasks.undoStart(task, 'the daemon stopped while the container was starting')
-    } else if (hasEnded(task)) await tasks.tidy(task)
-    else if (!await engines.look(task)) await tasks.recover(task, isHurried)
+    switch (phaseOf(task)) {
+      case 'creating':
+      case 'removing':
+        parts.log.warn({ task: task.name }, 'removing a task whose creation or removal was interrupted')
+        return await tasks.discard(task, task.container?.autoRemove ?? true)
+      case 'starting':
+        parts.log.warn({ task: task.name },
+          task.container === undefined ? 'removing a partially created task' : 'undoing the interrupted setup of a container')
+        return await tasks.undoStart(task, 'the daemon stopped while the container was starting')
+      case 'idle':
+      case 'exited':
+      case 'restarting':
+        return await tasks.tidy(task)
+      case 'running':
+      case 'paused':
+      case 'stopping':
+        if (!await engines.look(task)) await tasks.recover(task, isHurried)
+    }
   } catch (error) {
     parts.state.tasks.update(task, { error: messageOf(error) })
     parts.log.error({ task: task.name, err: error }, 'failed to restore a task')
@@ -65,7 +76,7 @@ export class Rota {
 
   /** All that have an error or are volatile, and of the rest those whose turn it is. */
   take(tasks: readonly TaskRecord[]): TaskRecord[] {
-    const { always = [], well = [] } = Object.groupBy(tasks.filter(livesOn),
+    const { always = [], well = [] } = Object.groupBy(tasks.filter(isAttached),
       task => task.error !== null || attachmentOf(task).isVolatile ? 'always' : 'well')
     const here = new Set(well)
     const line = [...new Set([...this.#waiting, ...well])].filter(task => here.has(task))
@@ -73,10 +84,6 @@ export class Rota {
     this.#waiting = new Set([...line, ...due])
     return [...always, ...due]
   }
-}
-
-function livesOn(task: TaskRecord): boolean {
-  return task.complete && !hasEnded(task)
 }
 
 type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{
@@ -153,7 +160,7 @@ export class Reconciler {
   async #look(task: TaskRecord, isDue: boolean): Promise<void> {
     const { engines, log, state, tasks } = this.#parts
     if (!state.tasks.has(task)) return // removed since
-    if (!livesOn(task)) return
+    if (!isAttached(task)) return
     try {
       if (await engines.look(task) || await tasks.endAbandoned(task) || !isDue) return
       await tasks.repair(task)

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../base/errors.ts'
 import type { Client, TaskView } from '../client.ts'
 import { containerConfig, containerNetworks, containerState } from '../docker/views/container.ts'
+import { ownStatusOf } from '../values/task-status.ts'
 import { addHelpList, addHelpSection } from './help.ts'
 import { defineInspect } from './inspections.ts'
 import { networkInspection } from '../docker/views/network.ts'
@@ -42,10 +43,10 @@ function taskInspection(view: TaskView): Record<string, unknown> {
 
 /** Unlike in the Docker API, the name has no slash and the status is tapmesh's own. */
 function dockerFields(task: TaskView): Record<string, unknown> {
-  const { id, name, state } = task
+  const { id, name } = task
   return {
     Id: id, ID: id, Name: name, Created: task.createdAt,
-    State: { ...containerState(task), Status: state, Running: state === 'running' || state === 'stopping' },
+    State: { ...containerState(task), Status: ownStatusOf(task) },
     Config: containerConfig(task),
     NetworkSettings: { Networks: containerNetworks(task) },
   }

@@ -2,6 +2,7 @@
 // without a terminal or stdin comes from its log.
 import { ConflictError } from '../../base/errors.ts'
 import type { TaskStdio } from '../../daemon/runtime/tasks/views.ts'
+import { hasEnded } from '../../daemon/store/task-phase.ts'
 import type { TaskRecord } from '../../daemon/store/task-record.ts'
 import { DETACH_KEYS, parseDetachKeys } from '../values/detach-keys.ts'
 import { containerOf } from './containers.ts'
@@ -10,7 +11,6 @@ import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { streamType } from './streams.ts'
 import { windowOf } from './terminal-size.ts'
-import { hasEnded } from './views/container.ts'
 
 async function attach(context: Context): Promise<void> {
   const { apiMinor, control, query } = context
@@ -18,6 +18,7 @@ async function attach(context: Context): Promise<void> {
   if (task.paused) throw new ConflictError(`container "${task.name}" is paused; unpause it before attaching`)
   const stdin = isSet(query, 'stdin')
   const stream = new ExecStream({ spec: { stdin, tty: task.tty }, isRaw: task.tty,
+    endsWithInput: stdin && task.stdin === 'open',
     streams: { stdout: isSet(query, 'stdout'), stderr: isSet(query, 'stderr') },
     detachKeys: parseDetachKeys(query.get('detachKeys') || DETACH_KEYS) })
   const gone = new AbortController()
@@ -47,7 +48,8 @@ async function sendOutput({ control, query, signal }: Context, task: TaskRecord,
   const { containers, tasks } = control
   const sendLog = async (follow: boolean, ended: Promise<unknown> = Promise.resolve()): Promise<void> => {
     if (task.logDriver === 'none') return void await ended
-    const reading = { path: tasks.streams.logPathOf(task.id), tailLines: undefined, hold: true }
+    const reading = { path: tasks.streams.logPathOf(task.id), tailLines: undefined, hold: true,
+      replaced: ended.then(() => containers.untilSpawned(task, signal, task.pid)) }
     for await (const part of control.readTaskLog({ ...reading, from, follow, ended, signal })) {
       await ('note' in part ? stream.output('stderr', note(part.note)) : stream.output(part.stream, part.bytes))
     }

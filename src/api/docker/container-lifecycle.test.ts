@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { buffer, json } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
@@ -233,4 +233,32 @@ test('network prune keeps the network of a stopped container', async t => {
   t.deepEqual(await prune(), [])
   await docker.delete('/containers/web')
   t.deepEqual(await prune(), ['mynet'])
+})
+
+test('a file that cannot be executed gets the words from which clients derive the exit code 126', async t => {
+  const { create, docker } = await containerLab(t)
+  await create('directory', { NetworkMode: 'mynet' }, { Entrypoint: ['/bin'] })
+  await create('file', { NetworkMode: 'mynet', Binds: ['/etc/passwd:/run.sh'] }, { Entrypoint: ['./run.sh'] })
+  await create('missing', { NetworkMode: 'mynet' }, { Entrypoint: ['/bin/none'] })
+  for (const [name, message] of [['directory', /permission denied/], ['file', /permission denied/], ['missing',
+    /not found/]] as const) {
+    await t.throwsAsync(docker.post(`/containers/${name}/start`), { message })
+  }
+})
+
+test('a client that has stopped reading holds the log of one run only, and gets no output of the next', async t => {
+  const { client, docker, processOf, run, status } = await containerLab(t)
+  await run('c', { NetworkMode: 'mynet' })
+  const { directory } = await client.task('c')
+  const holds = () => readdirSync(directory).filter(name => name.includes('.hold-')).length
+  const stalled = await docker.open('POST', '/containers/c/attach?stream=1&stdout=1')
+  const line = `${'a'.repeat(999)}\n`
+  ;(await processOf('c')).write(line.repeat(4000))
+  await status('c/stop')
+  t.is(holds(), 1)
+  await status('c/start')
+  await until(() => holds() === 0, 'the release of the log')
+  ;(await processOf('c')).write('next run\n')
+  const output = String(await buffer(stalled))
+  t.deepEqual([output.split(line).length - 1, output.includes('next run')], [4000, false])
 })

@@ -1,10 +1,10 @@
 // The routes that create, start and change containers.
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import { TASK_NAME_MAX } from '../../cluster/services/rows.ts'
-import { DOCKER_API_LABEL, dockerApiOf } from '../../cluster/services/spec/docker-socket.ts'
 import { changeResources, requestedResources } from '../../cluster/services/spec/resources.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ImageFacts } from '../../daemon/runtime/images/image-config.ts'
+import { hasEnded } from '../../daemon/store/task-phase.ts'
 import { check } from '../http/http.ts'
 import { pruneTasks } from '../system-prune.ts'
 import { parseContainer } from './container-spec.ts'
@@ -14,7 +14,6 @@ import { parseFilters } from './filters.ts'
 import { ignoreResources, readHostOptions, readRestartPolicy } from './host-config.ts'
 import { pruneSpecOf } from './prune-filters.ts'
 import type { Context, Route } from './route.ts'
-import { hasEnded } from './views/container.ts'
 
 function nameOf(query: URLSearchParams): string {
   const name = (query.get('name') ?? '').replace(/^\//, '')
@@ -45,10 +44,9 @@ async function create({ body, control, query }: Context): Promise<object> {
       `published ports are discarded: the container ${spec.hostNetwork ? 'uses the host network' : 'has no egress'}`,
     )
   }
-  if (spec.dockerApi === undefined && dockerApiOf(spec) !== undefined) {
-    warnings.push(`the mounted Docker socket is read-only; for full access, add the label ${DOCKER_API_LABEL}=full`)
-  }
-  return { Id: (await control.containers.create({ ...spec, name }, settings)).id, Warnings: warnings }
+  const task = await control.containers.create({ ...spec, name }, settings)
+  return { Id: task.id,
+    Warnings: [...warnings, ...control.containers.socketWarnings(task, spec.dockerApi !== undefined)] }
 }
 
 async function start(context: Context): Promise<void> {
@@ -95,10 +93,12 @@ async function update(context: Context): Promise<object> {
     const hasPolicy = host.child('RestartPolicy').text('Name') !== undefined
     const policy = hasPolicy ? readRestartPolicy(host, container.autoRemove) : container.restart
     const given = Object.fromEntries(Object.entries(host.submitted()).filter(([, value]) => value))
-    return { container: { ...container, restart: policy, hostConfig: { ...container.hostConfig, ...given } },
+    // A new CPU limit replaces the old one in either form.
+    const { CpuPeriod: _, CpuQuota: __, NanoCpus: ___, ...withoutCpus } = container.hostConfig
+    const kept = limits.limitNanoCpus === undefined ? container.hostConfig : withoutCpus
+    return { container: { ...container, restart: policy, hostConfig: { ...kept, ...given } },
       resources: changeResources(task.resources ?? undefined, limits) ?? null }
   })
-  control.events.addContainer(task, 'update')
   return { Warnings: host.warnings() }
 }
 

@@ -5,14 +5,12 @@ import { perFamily } from '../../cluster/services/spec/port-claims.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
-import { taskStatus } from '../values/task-status.ts'
 import { NS_PER_MS } from '../options/codecs.ts'
-import { hiddenEnv } from '../options/container.ts'
-import { MOUNTS } from '../options/mounts.ts'
 import { type JsonObject, valueAt } from '../values/paths.ts'
 import { OPTIONS } from '../options/table.ts'
-import type { Access } from './route.ts'
-import { containerConfig, containerNetworks, containerState, containerStatus } from './views/container.ts'
+import { statusOf, statusText } from '../values/task-status.ts'
+import { INTERFACE_OPTION } from './endpoint-spec.ts'
+import { containerConfig, containerNetworks, containerState } from './views/container.ts'
 
 export type Container = Readonly<{ view: TaskView; record: TaskRecord; networks: ReturnType<Control['networkNames']> }>
 
@@ -42,14 +40,14 @@ export function containerSummary(container: Container, nowMs: number) {
     Id: view.id, Names: [`/${view.name}`], Image: imageOf(view), ImageID: imageIdOf(record),
     Command: view.command.map((word, n) => n > 0 && word.includes(' ') ? `'${word}'` : word).join(' '),
     Created: Math.floor(Date.parse(view.createdAt) / 1000),
-    Ports: portsOf(container), Labels: labelsOf(record), State: containerStatus(view),
-    Status: taskStatus(view, nowMs),
+    Ports: portsOf(container), Labels: labelsOf(record), State: statusOf(view),
+    Status: statusText(view, nowMs),
     HostConfig: { NetworkMode: networkMode(container) }, NetworkSettings: { Networks: networksOf(container) },
     Mounts: mountsOf(container),
   }
 }
 
-export function containerInspection(container: Container, access: Access) {
+export function containerInspection(container: Container) {
   const { record, view } = container
   const { Health: health, ...state } = containerState(view)
   const [path = '', ...args] = view.command
@@ -59,15 +57,15 @@ export function containerInspection(container: Container, access: Access) {
   const { Env: unset = [], Healthcheck: givenCheck, ...submitted } = record.container?.config ?? {}
   return {
     Id: view.id, Created: view.createdAt, Path: path, Args: args,
-    State: { ...state, ...health != null && { Health: access === 'full' ? health : { ...health, Log: [] } } },
+    State: { ...state, ...health != null && { Health: health } },
     Image: imageIdOf(record), Name: `/${view.name}`, RestartCount: record.container?.restartCount ?? 0,
     Driver: 'overlay', Platform: 'linux',
-    HostConfig: hostConfig(container, bindings, access),
+    HostConfig: hostConfig(container, bindings),
     Mounts: mountsOf(container),
     Config: {
       ...containerConfig(view), Image: imageOf(view), Domainname: '', Volumes: null,
       AttachStdin: false, AttachStdout: false, AttachStderr: false,
-      Env: access === 'full' ? [...record.env, ...unset as string[]] : hiddenEnv(record.env),
+      Env: [...record.env, ...unset as string[]],
       Cmd: view.command, Entrypoint: null, WorkingDir: record.workdir ?? '',
       ExposedPorts: Object.fromEntries(Object.keys(bindings).map(port => [port, {}])),
       StopSignal: view.stopSignal?.toString(), StopTimeout: Math.ceil(view.stopGraceMs / 1000),
@@ -83,9 +81,10 @@ export function networksOf({ networks, record, view }: Container): Record<string
   const { container, endpoints } = record
   const all: ReturnType<typeof networksOf> =
     containerNetworks(view, device => endpoints.find(one => one.interface === device)?.network)
-  for (const { address, address6, aliases, links, network } of container?.networks ?? []) {
+  for (const { address, address6, aliases, interface: device, links, network } of container?.networks ?? []) {
     const name = networks.nameOf(network) ?? network
     all[name] = { ...NO_ENDPOINT, ...all[name], NetworkID: network, Aliases: aliases.length === 0 ? null : aliases,
+      DriverOpts: device === undefined ? null : { [INTERFACE_OPTION]: device },
       Links: links ?? null, DNSNames: [...new Set([view.name, ...aliases, view.hostname])],
       IPAMConfig: (address ?? address6) === undefined ? null : { IPv4Address: address, IPv6Address: address6 } }
   }
@@ -136,7 +135,7 @@ function mountsOf({ record: { container, mounts }, view }: Container) {
     Type !== 'tmpfs' || container === undefined || given.some(mount => mount['Target'] === Destination))
 }
 
-function hostConfig(container: Container, bindings: Bindings, access: Access) {
+function hostConfig(container: Container, bindings: Bindings) {
   const { record, view } = container
   const { hostConfig: submitted = {}, restart } = record.container ?? {}
   const options = OPTIONS.flatMap(({ field, hostConfig: shown }) =>
@@ -147,7 +146,6 @@ function hostConfig(container: Container, bindings: Bindings, access: Access) {
     LogConfig: { Type: view.logDriver ?? 'json-file', Config: view.logOptions ?? {} },
     Runtime: view.runtime, ...Object.fromEntries(options),
     ...submitted,
-    ...access !== 'full' && 'Mounts' in submitted && { Mounts: MOUNTS.conceal!(submitted['Mounts']) },
     RestartPolicy: { Name: restart?.policy ?? 'no', MaximumRetryCount: restart?.maxRetries ?? 0 },
   }
 }

@@ -3,8 +3,10 @@ import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { parseSignal } from '../../base/signals.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { NodeEvent } from '../../daemon/diagnostics/events/event-log.ts'
+import { hasEnded, phaseOf } from '../../daemon/store/task-phase.ts'
 import type { TaskRecord } from '../../daemon/store/task-record.ts'
 import { GRACE_MS_MAX } from '../limits.ts'
+import { isRunning, STATUSES, statusOf } from '../values/task-status.ts'
 import {
   type Container, containerInspection, containerSummary, hasImage, labelsOf, networksOf, portsOf,
 } from './container-views.ts'
@@ -13,7 +15,6 @@ import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { withSizes } from './sizes.ts'
-import { containerStatus, hasEnded, isRunning } from './views/container.ts'
 
 const SIGKILL = 9
 
@@ -37,7 +38,7 @@ const FILTERS: Readonly<Record<string, (value: string, control: Control) => (con
   },
   'exited': value => {
     if (!/^-?\d{1,9}$/.test(value)) throw new UsageError(`invalid filter 'exited=${value}': must be an exit code`)
-    return ({ view }) => containerStatus(view) === 'exited' && (view.exitCode ?? 0) === Number(value)
+    return ({ view }) => statusOf(view) === 'exited' && (view.exitCode ?? 0) === Number(value)
   },
   'expose': value => portFilter('expose', value, 'PrivatePort'),
   'health': value => {
@@ -62,8 +63,8 @@ const FILTERS: Readonly<Record<string, (value: string, control: Control) => (con
     return ({ view }) => view.createdAt > createdAt
   },
   'status': value => {
-    checkOneOf('status', value, ['created', 'restarting', 'running', 'removing', 'paused', 'exited', 'dead'])
-    return ({ view }) => containerStatus(view) === value
+    checkOneOf('status', value, STATUSES)
+    return ({ view }) => statusOf(view) === value
   },
   'volume': value => ({ view }) =>
     view.mounts.some(({ name, source, target }) => (name ?? source) === value || target === value),
@@ -116,8 +117,8 @@ function list({ control, query }: Context) {
 
 async function inspect(context: Context) {
   const record = containerOf(context)
-  const { access, control, query } = context
-  const shown = containerInspection({ record, view: control.tasks.view(record.id), networks: control.networkNames() }, access)
+  const { control, query } = context
+  const shown = containerInspection({ record, view: control.tasks.view(record.id), networks: control.networkNames() })
   return isSet(query, 'size') ? (await withSizes(control, [shown]))[0] : shown
 }
 
@@ -150,7 +151,7 @@ async function stop(context: Context): Promise<void> {
   const { control, query, response } = context
   const task = containerOf(context)
   const { graceMs, signal } = stopOptions(query)
-  if (hasEnded(task) && !control.tasks.view(task.id).restarting) return void response.writeHead(304)
+  if (hasEnded(task) && phaseOf(task) !== 'restarting') return void response.writeHead(304)
   if (task.command.length === 0) {
     throw new ConflictError(`task "${task.name}" is a network namespace without a process to stop; remove it instead`)
   }
@@ -192,7 +193,7 @@ async function remove(context: Context): Promise<void> {
   await control.applied(control.containers.urgently(task, () => {
     const view = control.tasks.view(task.id)
     if (!isSet(query, 'force') && isRunning(view)) {
-      throw new ConflictError(`cannot remove container "/${task.name}": container is ${containerStatus(view)}: stop the `
+      throw new ConflictError(`cannot remove container "/${task.name}": container is ${statusOf(view)}: stop the `
         + 'container before removing or force remove', { task: task.name })
     }
     // Cleanup after an exit may still be running.

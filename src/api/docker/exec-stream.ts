@@ -22,6 +22,8 @@ type Options = Readonly<{
   detachKeys: Uint8Array
   /** The output has no frames. */
   isRaw: boolean
+  /** As in Docker, a client whose input ends is detached from a task whose stdin stays open. */
+  endsWithInput?: boolean
 }>
 
 export class ExecStream {
@@ -81,5 +83,6 @@ export class ExecStream {
       // The connection or the terminal has closed, which `serve` notices.
     }
     running.endInput()
+    if (this.#options.endsWithInput === true) detach()
   }
 }

@@ -9,7 +9,6 @@ import { flagOf, pruneSpecOf } from './prune-filters.ts'
 import { isSet } from './query.ts'
 import { authsOf } from './registry.ts'
 import type { Context, Route } from './route.ts'
-import { hiddenEnv } from '../options/container.ts'
 
 const PLATFORM = `linux/${process.arch === 'x64' ? 'amd64' : process.arch}`
 
@@ -72,14 +71,13 @@ async function list({ control, query }: Context) {
     }))
 }
 
-async function inspect({ access, control, params }: Context) {
+async function inspect({ control, params }: Context) {
   const image = await control.images.get(params['name']!)
   const { Architecture, Config, Healthcheck, Os } = await control.images.inspect(image.id)
-  const env = Config?.Env ?? []
   // Compose passes a volume on to a recreated container only if its mount point is spelled exactly as here.
   const Volumes = Config?.Volumes && Object.fromEntries(Object.keys(Config.Volumes).map(path => [cleanPath(path), {}]))
   return { ...identityOf(image), Parent: '', Created: image.createdAt, Architecture, Os,
-    Config: { ...Config, Volumes, Env: access === 'full' ? env : hiddenEnv(env), Healthcheck: Healthcheck ?? undefined } }
+    Config: { ...Config, Volumes, Env: Config?.Env ?? [], Healthcheck: Healthcheck ?? undefined } }
 }
 
 /** The response begins when the pull has ended, so that a failure has its status code. */

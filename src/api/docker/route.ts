@@ -9,8 +9,6 @@ export type Access = 'full' | 'read-only'
 export type Context = Readonly<{
   control: Control
   log: Log
-  /** With 'read-only', a handler must leave out whatever may hold a credential. */
-  access: Access
   /** The minor version in the path: 44 for /v1.44/. Without a prefix, the newest that is supported. */
   apiMinor: number
   params: Readonly<Record<string, string>>
@@ -34,7 +32,7 @@ export type Route = Readonly<{
   method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
   /** Without the version: "/nodes/:id". A parameter "*name" also matches slashes: "/images/*name/json". */
   path: string
-  /** Allowed with read-only access: it changes nothing and reveals no credentials. */
+  /** Allowed with read-only access: it changes nothing, and conceal.ts knows every credential in its response. */
   reads: boolean
   /** For the reference page: "List nodes". */
   summary: string

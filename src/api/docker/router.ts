@@ -5,12 +5,19 @@ import { ConflictError, NotManagerError, UsageError } from '../../base/errors.ts
 import type { Log } from '../../base/log.ts'
 import type { Control } from '../../daemon/control.ts'
 import { BODY_OCTETS_MAX, type Exchange, OversizeError, readJson } from '../http/http.ts'
+import { conceal } from './conceal.ts'
 import { DockerError, sendError, sendJson, statusOf } from './errors.ts'
 import type { Access, Context, Route } from './route.ts'
 import { ROUTES } from './routes.ts'
 import { API_VERSION, splitVersion } from './versions.ts'
 
-export type Served = Readonly<{ control: Control; access: Access; log: Log }>
+export type Served = Readonly<{
+  control: Control
+  access: Access
+  log: Log
+  /** Called when a request needs more access. @returns how to grant it */
+  onRefused?: ((request: string) => string) | undefined
+}>
 /** `isUpgrade`: Node has stopped parsing the connection after the headers. */
 type DockerExchange = Exchange & Readonly<{ isUpgrade: boolean }>
 
@@ -41,8 +48,9 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   const { apiMinor, path } = splitVersion(fullPath)
   const found = findRoute(method, path)
   if (served.access !== 'full' && !(found?.route.reads ?? ['GET', 'HEAD'].includes(method))) {
-    throw new DockerError(403, `${method} ${path} is not allowed, because this Docker API socket is read-only; for full `
-      + 'access, give the service the option --docker-api full or the label tapmesh.docker-api=full')
+    const advice = served.onRefused?.(`${method} ${found?.route.path ?? 'on an unknown path'}`)
+    throw new DockerError(403, `${method} ${path} is not allowed, because this Docker API socket is read-only${
+      advice === undefined ? '' : `; for full access, ${advice}`}`)
   }
   if (found === undefined) {
     throw new DockerError(501, `tapmesh does not implement ${method} ${path}; it serves a subset of the Docker Engine API`)
@@ -55,7 +63,7 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   if (route.slow === true) socket.setTimeout(0)
   let isHijacked = false
   const context: Context = {
-    ...served, apiMinor, params, query: new URLSearchParams(url.slice(fullPath.length)), body, signal, request, response,
+    control: served.control, log: served.log, apiMinor, params, query: new URLSearchParams(url.slice(fullPath.length)), body, signal, request, response,
     stream: contentType => startStream(response, contentType),
     hijack: contentType => {
       isHijacked = true
@@ -69,7 +77,8 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
     const result = await route.handle(context)
     if (isHijacked) socket.destroySoon()
     else if (response.headersSent) response.end()
-    else sendJson(response, route.status ?? 200, route.status === 204 ? undefined : result)
+    else if (route.status === 204) sendJson(response, 204, undefined)
+    else sendJson(response, route.status ?? 200, served.access === 'full' ? result : conceal(result))
   } catch (error) {
     if (!isHijacked) {
       const isConflict = error instanceof ConflictError && !(error instanceof NotManagerError)

@@ -39,7 +39,7 @@ function routesOf(kind: ContentKind): Route[] {
       handle: ({ control, query }) => filtered(control.secrets.list(kind), query, FILTERS).map(secretInspection) },
     { method: 'GET', path: `${path}/:id`, reads: true, manager: `inspect ${kind}s`, conflict: 400,
       summary: kind === 'secret' ? 'Inspect a secret, without its data' : 'Inspect a config; its data requires full access',
-      handle: async ({ access, control: { secrets }, params }) => kind === 'config' && access === 'full'
+      handle: async ({ control: { secrets }, params }) => kind === 'config'
         ? configInspection(await secrets.config(params['id']!)) : secretInspection(secrets.get(kind, params['id']!)) },
     { method: 'POST', path: `${path}/create`, reads: false, manager: `create ${kind}s`, status: 201,
       summary: `Create a ${kind}`, handle: context => create(kind, context) },

@@ -30,7 +30,7 @@ export type DockerApiOptions = Served & Readonly<{
  * @throws ConfigError the path cannot be used
  */
 export async function serveDockerApi(options: DockerApiOptions): Promise<{ close(): Promise<void> }> {
-  const { socketPath, fd, connectionsMax = DOCKER_CONNECTIONS_MAX, control, access, log } = options
+  const { socketPath, fd, connectionsMax = DOCKER_CONNECTIONS_MAX, control, access, log, onRefused } = options
   if (fd === undefined) await refuseIfAnswered(socketPath, async () => `another process is listening on ${socketPath}`)
   const stopping = new AbortController()
   setMaxListeners(0, stopping.signal)
@@ -46,7 +46,7 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
       // One request starts per iteration of the event loop, so a busy client cannot delay gossip or other clients.
       await (turn = turn.then(() => nextTurn()))
       const { serveRequest } = await import('./router.ts')
-      await serveRequest({ control, access, log }, { request, response, signal: gone.signal, isUpgrade })
+      await serveRequest({ control, access, log, onRefused }, { request, response, signal: gone.signal, isUpgrade })
     } catch (error) {
       log.error({ err: error }, 'failed to load the Docker API')
       response.destroy()

@@ -2,7 +2,6 @@
 // fields, and omits empty ones as Docker does.
 import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../base/present.ts'
-import { redact } from '../../base/redact.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { shownSpec } from '../../cluster/services/shown-spec.ts'
 import { serviceInput } from '../../cluster/services/spec/requests.ts'
@@ -13,11 +12,10 @@ import { dockerPort } from '../options/ports.ts'
 import { INGRESS_ID } from '../options/request.ts'
 import { OPTIONS } from '../options/table.ts'
 import { FORCE_UPDATE, shownForceUpdate } from './force-update.ts'
-import type { Access } from './route.ts'
 import { applyDifferences } from './submitted.ts'
 import { serviceState, virtualIps, withOptions } from './views/service.ts'
 
-export type ViewOptions = Readonly<{ access: Access; insertDefaults?: boolean; status?: boolean }>
+export type ViewOptions = Readonly<{ insertDefaults?: boolean; status?: boolean }>
 type Specs = Readonly<{ current: ServiceSpec; previous: ServiceSpec | undefined }>
 
 const DEFAULTS = serviceInput.parse({})
@@ -25,7 +23,7 @@ const DEFAULTS = serviceInput.parse({})
 export function dockerService(service: ServiceView, { current, previous }: Specs, options: ViewOptions): object {
   const { ServiceStatus, UpdateStatus, ...state } = serviceState(service)
   const shown = (spec: ServiceSpec): JsonObject => {
-    const json = concealed(submittedSpec(spec, options.insertDefaults), options.access)
+    const json = submittedSpec(spec, options.insertDefaults)
     setAt(json, FORCE_UPDATE, shownForceUpdate(valueAt(json, FORCE_UPDATE)))
     return json
   }
@@ -36,9 +34,7 @@ export function dockerService(service: ServiceView, { current, previous }: Specs
     Spec,
     PreviousSpec: previous && shown(previous),
     Endpoint: withoutEmpty({ Spec: Spec['EndpointSpec'], Ports: namedPorts(service.spec, Spec), VirtualIPs }),
-    UpdateStatus: UpdateStatus && isUpdateCurrent(service)
-      ? present({ ...UpdateStatus, Message: shownReason(UpdateStatus.Message, options.access) })
-      : undefined,
+    UpdateStatus: UpdateStatus && isUpdateCurrent(service) ? present(UpdateStatus) : undefined,
     ServiceStatus: options.status === true ? ServiceStatus : undefined,
   })
 }
@@ -49,11 +45,6 @@ function namedPorts({ ports }: ShownSpec, json: JsonObject): object[] {
   return ports.map(dockerPort).map((port, n) =>
     submitted[n]?.['TargetPort'] === port.TargetPort ? present({ Name: submitted[n]['Name'], ...port }) : port
   )
-}
-
-/** The error of a task, and an update message that quotes one, may end with health output or a template's text. */
-export function shownReason(reason: string, access: Access): string {
-  return access === 'full' ? reason : String(redact(reason))
 }
 
 /** Host-mode ports also use the ingress network here, but not in Docker. Prometheus would find a second target. */
@@ -85,14 +76,5 @@ export function submittedSpec(stored: ServiceSpec, insertDefaults = false): Json
   const spec = shownSpec(stored)
   const json = canonicalSpec(spec, insertDefaults)
   applyDifferences(json, insertDefaults ? canonicalSpec(spec) : json, stored.submitted)
-  return json
-}
-
-/** Removes whatever may be a credential, unless the client has full access. */
-export function concealed(json: JsonObject, access: Access): JsonObject {
-  for (const { codec, dockerPath = '' } of access === 'full' ? [] : OPTIONS) {
-    const value = codec.conceal && valueAt(json, dockerPath)
-    if (value !== undefined) setAt(json, dockerPath, codec.conceal!(value))
-  }
   return json
 }

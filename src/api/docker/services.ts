@@ -16,9 +16,9 @@ const FILTERS: FilterTests<ServiceView> = {
   runtime: (_, value) => value === 'container',
 }
 
-function view({ access, control, query }: Context, service: ServiceView): object {
+function view({ control, query }: Context, service: ServiceView): object {
   return dockerService(service, control.services.specsOf(service.name),
-    { access, insertDefaults: isSet(query, 'insertDefaults'), status: isSet(query, 'status') })
+    { insertDefaults: isSet(query, 'insertDefaults'), status: isSet(query, 'status') })
 }
 
 export const SERVICE_ROUTES: readonly Route[] = [

@@ -29,8 +29,7 @@ export function swarmView({ cluster }: Control) {
   }
 }
 
-function inspect({ access, control }: Context) {
-  if (access !== 'full') return swarmView(control)
+function inspect({ control }: Context) {
   const { cluster } = control
   return { ...swarmView(control),
     JoinTokens: { Worker: cluster.token('worker').token, Manager: cluster.token('manager').token } }

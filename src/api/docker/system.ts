@@ -5,6 +5,7 @@ import { NotFoundError } from '../../base/errors.ts'
 import { hostOf } from '../../cluster/mesh/address.ts'
 import type { Control } from '../../daemon/control.ts'
 import { send } from '../http/http.ts'
+import { taskCounts } from '../values/task-status.ts'
 import type { Context, Route } from './route.ts'
 import { swarmView } from './swarm.ts'
 import { API_VERSION, API_VERSION_MIN } from './versions.ts'
@@ -42,13 +43,9 @@ function version({ control: { about } }: Context): object {
 async function info({ apiMinor, control }: Context): Promise<object> {
   const images = await imageCount(control)
   const { name, stateDirectory, version: serverVersion } = control.about
-  const tasks = control.tasks.list()
-  const paused = tasks.filter(task => task.paused).length
-  const running = tasks.filter(({ state }) => state === 'running' || state === 'stopping').length
   return {
     ID: control.cluster.view()?.nodeId ?? name, Name: name, ServerVersion: serverVersion,
-    Containers: tasks.length, ContainersRunning: running - paused, ContainersPaused: paused,
-    ContainersStopped: tasks.length - running,
+    ...taskCounts(control.tasks.list()),
     Images: images, DockerRootDir: stateDirectory, LoggingDriver: 'local', DefaultRuntime: 'crun',
     Plugins: { Volume: ['local'], Network: ['host', 'overlay'], Authorization: null,
       Log: ['json-file', 'local'] },

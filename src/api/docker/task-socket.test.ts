@@ -62,3 +62,22 @@ test('run refuses an access level that has no effect, and a mount point on the h
     { ...SOCKET, target: '/mnt/docker.sock' }] }), { message: /is the host's own Docker socket/ })
   t.deepEqual(await client.tasks(), [])
 })
+
+test('a refused write names the label that grants it, and so does the doctor until the run ends', async t => {
+  const { client, control, docker, log, serveTaskSockets } = await swarmLab(t)
+  const served = serveTaskSockets(taskServer(control, log))
+  t.teardown(() => served.close())
+  await control.tasks.images.pull('app:1')
+  await docker.post('/containers/create?name=c',
+    { Image: 'app:1', HostConfig: { NetworkMode: 'mynet', Binds: ['/var/run/docker.sock:/var/run/docker.sock'] } })
+  await docker.post('/containers/c/start')
+  const findings = async () => (await client.doctor()).checks.find(({ name }) => name === 'docker-socket')!.findings
+  t.deepEqual(await findings(), [])
+  const { body, status } = await clientIn(t, (await client.task('c')).directory).call('DELETE', '/volumes/v')
+  const advice = /recreate the container with the label tapmesh.docker-api=full/
+  t.is(status, 403)
+  t.regex(body.message, advice)
+  t.regex(JSON.stringify(await findings()), new RegExp(`task c was refused DELETE /volumes.*${advice.source}`))
+  await docker.post('/containers/c/restart')
+  t.deepEqual(await findings(), [])
+})

@@ -6,6 +6,6 @@ import { serveDockerApi } from './server.ts'
 
 /** Each task has its own server, so it can exhaust only its own connection limit. */
 export function taskServer(control: Control, log: Log): ServeDocker {
-  return ({ access, fd, task }) =>
-    serveDockerApi({ socketPath: '/var/run/docker.sock', fd, access, control, log: log.child({ task }) })
+  return ({ access, fd, onRefused, task }) =>
+    serveDockerApi({ socketPath: '/var/run/docker.sock', fd, access, onRefused, control, log: log.child({ task }) })
 }

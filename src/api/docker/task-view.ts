@@ -8,8 +8,7 @@ import type { ShownSpec } from '../client.ts'
 import { withoutEmpty } from '../options/codecs.ts'
 import { dockerPort } from '../options/ports.ts'
 import { INGRESS_ID } from '../options/request.ts'
-import type { Access } from './route.ts'
-import { canonicalSpec, concealed, isNetworkShown, shownReason } from './service-view.ts'
+import { canonicalSpec, isNetworkShown } from './service-view.ts'
 
 const MESSAGES: Partial<Record<string, string>> = {
   pending: 'pending task scheduling', assigned: 'scheduler assigned task to node', running: 'started',
@@ -44,11 +43,11 @@ function currentState({ isAway, iteration, state }: ListedTask): string {
   return state === 'draining' ? 'running' : state
 }
 
-export function dockerTasks(tasks: readonly ListedTask[], access: Access): object[] {
+export function dockerTasks(tasks: readonly ListedTask[]): object[] {
   const templates = new Map<ShownSpec, unknown>()
   return tasks.map(task => {
     const { attachments, container, createdAt, error, exitCode, ports, spec, stateAt } = task
-    if (!templates.has(spec)) templates.set(spec, concealed(canonicalSpec(spec), access)['TaskTemplate'])
+    if (!templates.has(spec)) templates.set(spec, canonicalSpec(spec)['TaskTemplate'])
     const state = currentState(task)
     return present({
       ID: taskId(task),
@@ -57,7 +56,7 @@ export function dockerTasks(tasks: readonly ListedTask[], access: Access): objec
       CreatedAt: createdAt, UpdatedAt: stateAt, Labels: {}, Spec: templates.get(spec),
       ServiceID: task.service, Slot: slotNumber(task), NodeID: nodeId(task),
       Status: present({
-        Timestamp: stateAt, State: state, Message: MESSAGES[state] ?? state, Err: shownReason(error, access) || null,
+        Timestamp: stateAt, State: state, Message: MESSAGES[state] ?? state, Err: error || null,
         ContainerStatus: container === null ? null : { ContainerID: container, ExitCode: exitCode ?? 0 },
         PortStatus: withoutEmpty({ Ports: ports.map(dockerPort) }),
       }),

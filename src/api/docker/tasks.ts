@@ -35,10 +35,10 @@ const FILTERS: FilterTests<NamedTask> = {
 export const TASK_ROUTES: readonly Route[] = [
   { method: 'GET', path: '/tasks', reads: true, summary: 'List tasks', manager: 'list tasks', handle: list },
   { method: 'GET', path: '/tasks/:id', reads: true, summary: 'Inspect a task', manager: 'inspect tasks',
-    handle: ({ access, control, params }) => dockerTasks([findTask(control, params['id']!)], access)[0] },
+    handle: ({ control, params }) => dockerTasks([findTask(control, params['id']!)])[0] },
 ]
 
-function list({ access, control, query }: Context): object[] {
+function list({ control, query }: Context): object[] {
   const filters = new Map(parseFilters(query, Object.keys(FILTERS)))
   checkFilterValues(filters, 'desired-state', STATES)
   if (filters.has('node')) {
@@ -46,7 +46,7 @@ function list({ access, control, query }: Context): object[] {
   }
   const tasks = control.services.listTasks(filters.get('service'))
     .filter(task => matches(named(task), filters, FILTERS))
-  return dockerTasks(tasks, access)
+  return dockerTasks(tasks)
 }
 
 /** By ID, ID prefix or full name. @throws NotFoundError */

@@ -7,6 +7,7 @@ import type {
   FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskStatsView, TaskView,
 } from '../client.ts'
 import { hasLostMajority } from '../majority.ts'
+import { ownStatusOf } from '../values/task-status.ts'
 import { taskFamilies } from './task-families.ts'
 import { counterName, type Family, type Sample } from './text.ts'
 
@@ -14,7 +15,8 @@ import { counterName, type Family, type Sample } from './text.ts'
 export const NAMED_MAX = 1000
 
 const MEMBER_STATES: readonly PeerView['state'][] = ['alive', 'suspect', 'dead', 'left']
-const TASK_STATES: readonly TaskView['state'][] = ['created', 'running', 'stopping', 'exited', 'failed']
+/** Only the record of an earlier release can be failed. */
+const TASK_STATES = ['created', 'running', 'stopping', 'exited', 'failed', 'paused', 'restarting', 'removing']
 
 /** The format has help for a metric but not for a label value, so this one lists the reasons. */
 const DROPS_HELP = ['Frames dropped, by reason.',
@@ -23,7 +25,7 @@ const DROPS_HELP = ['Frames dropped, by reason.',
 export type Observed = Readonly<{
   status: StatusView
   links: readonly LinkView[]
-  tasks: readonly Pick<TaskView, 'state'>[]
+  tasks: readonly TaskView[]
   stats: readonly TaskStatsView[]
   flows: Pick<FlowsView, 'used' | 'capacity'>
   peers: readonly PeerView[]
@@ -99,7 +101,8 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
     gauge('tapmesh_fdb_entries', 'Learned MAC addresses.', one(plane.learned)),
     gauge('tapmesh_flows', 'Load-balanced connections in the flow table.', one(flows.used)),
     gauge('tapmesh_flows_limit', 'Capacity of the flow table, set by plane.flows.', one(flows.capacity)),
-    gauge('tapmesh_tasks', 'Tasks on this node, by state.', byState(TASK_STATES, tasks)),
+    gauge('tapmesh_tasks', 'Tasks on this node, by state.',
+      byState(TASK_STATES, tasks.map(task => ({ state: task.state === 'failed' ? task.state : ownStatusOf(task) })))),
     gauge('tapmesh_blocking_host_settings',
       'Host settings that prevent a feature from working; tapmesh status lists them.', one(obstacles.length)),
     gauge('tapmesh_obstacles', 'Former name of tapmesh_blocking_host_settings.', one(obstacles.length)),

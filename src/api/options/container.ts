@@ -30,7 +30,6 @@ export const ENV: Codec<string[]> = {
     }
     return assignments
   },
-  conceal: hiddenEnv,
 }
 
 export const ENV_FILE: Codec = {
@@ -110,7 +109,7 @@ export const LOG_DRIVER: Codec<string> = {
 export const stackLogOptions = (options: Record<string, string | null> = {}) => withoutEmpty(options) as Labels
 
 /** The options of other drivers may be credentials. */
-const supportedLogOptions = (options?: Labels) => loggingOf(undefined, options).fields.logOptions
+export const supportedLogOptions = (options?: Labels) => loggingOf(undefined, options).fields.logOptions
 
 export const LOG_OPTIONS: Codec<Labels> = {
   ...MAPPING,
@@ -122,5 +121,4 @@ export const LOG_OPTIONS: Codec<Labels> = {
     ),
   fromStack: (options?: Labels) => supportedLogOptions(stackLogOptions(options)),
   fromDocker: (driver, name) => supportedLogOptions(driver.mapping(name)),
-  conceal: (options: Labels) => ({ ...supportedLogOptions(options) }),
 }

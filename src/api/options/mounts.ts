@@ -6,7 +6,6 @@ import type { StackMount } from '../values/compose.ts'
 import type { Fields } from './fields.ts'
 import { each, withoutEmpty } from './codecs.ts'
 import type { Codec, StackScope } from './option.ts'
-import { type JsonObject, valueAt } from '../values/paths.ts'
 
 export const MOUNTS: Codec<TaskMount[]> = {
   list: each(mountOf),
@@ -14,13 +13,6 @@ export const MOUNTS: Codec<TaskMount[]> = {
   fromStack: (mounts: StackMount[] = [], scope) => mounts.flatMap(mount => fromStack(mount, scope)),
   fromDocker: (container, name) => container.children(name).map(fromDocker),
   toDocker: (mounts, { isDocker }) => mounts?.map(mount => toDocker(mount, isDocker)),
-  // Driver options may hold the password of a network file system.
-  conceal: (mounts: JsonObject[]) =>
-    mounts.map(mount =>
-      valueAt(mount, 'VolumeOptions.DriverConfig') === undefined
-        ? mount
-        : { ...mount, VolumeOptions: { ...mount['VolumeOptions'] as object, DriverConfig: { Name: 'local' } } }
-    ),
   // Older clients drop the options that they do not know, and all of them drop a mode of 0.
   update: (mounts, stored = []) =>
     mounts?.map(({ createSource, exec, mode, ...mount }) => {

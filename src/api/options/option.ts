@@ -63,8 +63,6 @@ export type Codec<T = unknown> = FlagSyntax & {
   /** For a container, if its field has another form than that of a service. */
   fromContainer?(parent: Fields, name: string): unknown
   toDocker?(value: T | undefined, view: View): unknown
-  /** Removes credentials from the Docker field, for clients with read-only access. */
-  conceal?(shown: unknown): unknown
   /** The new value if a Docker client changed the option or has no field for it. */
   update?(submitted: T | undefined, stored: T | undefined, update: DockerUpdate): unknown
   /** The option counts as changed if one of these is. Default: its own field. */

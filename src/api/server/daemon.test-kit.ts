@@ -50,13 +50,15 @@ async function start(t: ExecutionContext, name: string) {
     return found!
   }
   /** Starts another daemon with the same state. Only `client` and `processOf` follow it. */
-  const restart = async (whileStopped: () => unknown = () => {}): Promise<void> => {
+  const restart = async (whileStopped: () => unknown = () => {}): Promise<typeof daemon> => {
     await daemon.stop()
     await whileStopped()
     daemon = await startOnFakeKernel(config, served.log)
     Object.assign(served.handlers, makeHandlers(daemon.control))
+    return daemon
   }
-  return { ...served, config, address: config.underlay.address!, control: daemon.control, processOf, stop: daemon.stop,
+  return { ...served, config, address: config.underlay.address!, control: daemon.control, engines: daemon.engines,
+    processOf, stop: daemon.stop,
     restart, serveTaskSockets: daemon.serveTaskSockets }
 }
 

@@ -5,7 +5,7 @@ import { clockText } from '../cli/host/capture-output.ts'
 import { tableText } from '../cli/table.ts'
 import { enter, execWords, processOf } from '../../daemon/runtime/tasks/exec-words.ts'
 import { HELPER_PATH } from '../../kernel/process/launch.ts'
-import { taskStatus } from './task-status.ts'
+import { statusText } from './task-status.ts'
 import { durationText } from './text.ts'
 import { duration, environmentOf, labelsOf, momentMs } from './words.ts'
 
@@ -56,11 +56,11 @@ const states: [change: Partial<TaskView>, text: string][] = [
   [{ state: 'failed', error: 'no such file: x' }, 'Failed: no such file: x'],
 ]
 for (const [change, text] of states) {
-  test(`status "${text}"`, t => t.is(taskStatus({ ...task, ...change }, at), text))
+  test(`status "${text}"`, t => t.is(statusText({ ...task, ...change }, at), text))
 }
 
 test('a clock behind that of the daemon shows no negative time', t => {
-  t.is(taskStatus(task, at - 60_000), 'Up Less than a second')
+  t.is(statusText(task, at - 60_000), 'Up Less than a second')
 })
 
 test('a cell cannot break the table', t => {

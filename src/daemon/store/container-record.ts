@@ -1,5 +1,5 @@
 // What a task that was created through the Docker API keeps between its runs. Such a task is called a container here.
-// While it does not run, it is an exited task and holds nothing in the kernel; before its first run, `startedAt` is null.
+// While it does not run, it holds nothing in the kernel.
 import { z } from 'zod'
 
 const network = z.object({

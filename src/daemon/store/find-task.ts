@@ -9,7 +9,8 @@ import type { NodeState } from './node-state.ts'
 import { taskFacts } from './records/facts.ts'
 import type { ClusterLink } from './records/link.ts'
 import { INGRESS_TASK, isHostRow, ownerOf } from './records/shapes.ts'
-import { hasEnded, type TaskRecord } from './task-record.ts'
+import { hasEnded } from './task-phase.ts'
+import { type TaskRecord } from './task-record.ts'
 
 /** The number of task names in an error. */
 const LISTED_MAX = 8

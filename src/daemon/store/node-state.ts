@@ -12,6 +12,7 @@ import {
   type TaskRecord, vtepKey, type VtepRecord,
 } from './state.ts'
 import { NamedTable, type StateWriter, Table } from './table.ts'
+import { TaskTable } from './task-table.ts'
 
 export type TaskEndpoint = Readonly<{ task: TaskRecord; endpoint: EndpointRecord }>
 
@@ -26,7 +27,9 @@ export class NodeState {
   /** Why the host has no resolver although a network is exposed. */
   resolverError: string | null = null
   readonly vteps: Table<VtepRecord>
-  readonly tasks: NamedTable<TaskRecord>
+  readonly tasks: TaskTable
+  /** The last request that a task's read-only Docker socket has refused in this run, by task ID. */
+  readonly refusedWrites = new Map<string, Readonly<{ request: string; atMs: number }>>()
   /** The endpoints of all tasks by port ID, derived from `tasks`. */
   readonly endpoints = new WatchedMap<TaskEndpoint, number>()
   readonly endpointsIn = this.endpoints.index(({ endpoint }) => endpoint.network)
@@ -67,7 +70,7 @@ export class NodeState {
     this.networks = new NamedTable('network', writer, networks)
     this.exposures = new Table<ExposureRecord>('exposures', ({ network }) => network, writer, exposures)
     this.vteps = new Table<VtepRecord>('vteps', vtepKey, writer, vteps)
-    this.tasks = new NamedTable('task', writer, tasks)
+    this.tasks = new TaskTable(writer, tasks)
     for (const { complete, id } of tasks) if (complete) this.awaited.set(id, true)
     this.endpoints.watch((_, after, before) => {
       if (before !== undefined) this.#slots[before.endpoint.slot] = 0

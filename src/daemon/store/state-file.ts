@@ -20,7 +20,8 @@ import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
 import { emptyState, type NetworkRecord, settings, type State, TABLES, type TaskRecord } from './state.ts'
 import type { RowKind, StateWriter } from './table.ts'
-import { hasEnded, issuesOf } from './task-record.ts'
+import { hasEnded } from './task-phase.ts'
+import { issuesOf } from './task-record.ts'
 
 export const STATE_OCTETS_MAX = 64 << 20
 

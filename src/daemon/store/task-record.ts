@@ -75,8 +75,9 @@ export const taskRecord = z.object({
   ...recordedOptions.shape,
   id: z.string(),
   name: z.string(),
+  /** With `complete`, `paused` and the container's `isStopped`, it encodes the phase: see task-phase.ts. */
   state: taskState,
-  /** False while its kernel objects are being made: a start then finds them half-made. */
+  /** False while its kernel objects or its files are being created or removed. */
   complete: z.boolean(),
   error: z.string().nullable(),
   /** Process of the shim, leader of the task's process group, and its start time in clock ticks. */
@@ -173,21 +174,11 @@ export function newTaskRecord(record: z.input<typeof taskRecord>): TaskRecord {
 }
 
 /** The change that removes a task's endpoints. A container remembers their addresses for its next run. */
-export function withoutEndpoints({ container, endpoints }: TaskRecord): Partial<TaskRecord> {
+export function withoutEndpoints({ container, endpoints }: TaskRecord): Partial<Pick<TaskRecord, 'container' | 'endpoints'>> {
   if (container === undefined || endpoints.length === 0) return { endpoints: [] }
   const networks = container.networks.map(one => {
     const endpoint = endpoints.find(({ network }) => network === one.network)
     return endpoint === undefined ? one : { ...one, last: { address: endpoint.address, lease: endpoint.lease } }
   })
   return { endpoints: [], container: { ...container, networks } }
-}
-
-export const hasEnded = ({ state }: Pick<TaskRecord, 'state'>): boolean => state === 'exited' || state === 'failed'
-
-/** Whether it is a container that has exited, and that its restart policy will start again. */
-export function isRestarting(task: TaskRecord): boolean {
-  if (task.container === undefined || task.container.isStopped || !hasEnded(task)) return false
-  const { restart: { maxRetries, policy }, restartCount } = task.container
-  if (policy !== 'on-failure') return policy !== 'no'
-  return task.exitCode !== 0 && (maxRetries === 0 || restartCount < maxRetries)
 }

@@ -1,7 +1,8 @@
 // tapmesh info: this node and its cluster in the words of Docker's `info`, which scripts read.
 import { cpus, release, totalmem, type } from 'node:os'
 import type { Command } from 'commander'
-import type { Client, NodeView, StatusView, TaskView } from '../../client.ts'
+import type { Client, NodeView, StatusView } from '../../client.ts'
+import { taskCounts } from '../../values/task-status.ts'
 import { clientOf } from '../connect.ts'
 import { hostOf } from '../../../cluster/mesh/address.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
@@ -22,13 +23,9 @@ export function define(command: Command): void {
 async function infoOf(client: Client) {
   const [status, tasks] = await Promise.all([client.status(), client.tasks()])
   const nodes = status.cluster === null ? [] : await client.nodes()
-  const paused = tasks.filter(task => task.paused).length
-  const isIn = (...states: TaskView['state'][]): number =>
-    tasks.filter(({ state }) => states.includes(state)).length
   return {
     ID: status.cluster?.nodeId ?? '', Name: status.node, ServerVersion: status.version,
-    Containers: tasks.length, ContainersRunning: isIn('created', 'running', 'stopping') - paused,
-    ContainersPaused: paused, ContainersStopped: isIn('exited', 'failed'),
+    ...taskCounts(tasks),
     Networks: status.networks.length, Driver: 'overlay', OSType: type().toLowerCase(),
     KernelVersion: release(), NCPU: cpus().length, MemTotal: totalmem(),
     Swarm: swarmOf(status, nodes),

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Client, TaskView } from '../../client.ts'
+import { phaseIn } from '../../values/task-status.ts'
 import { clientOf } from '../connect.ts'
 import { ExitError } from '../failure.ts'
 import { addExample } from '../words.ts'
@@ -25,7 +26,7 @@ export function define(command: Command): void {
       const keys = parseDetachKeys(detachKeys)
       const client = clientOf(command)
       const task = await client.task(name)
-      if (task.state !== 'running' && task.state !== 'stopping' || task.pid === null) {
+      if (phaseIn(task) === 'starting' || task.pid === null) {
         throw new ConflictError(`task "${task.name}" is not running; to see its output, run \`tapmesh logs `
           + `${task.name}\``, { name })
       }

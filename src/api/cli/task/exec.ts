@@ -6,6 +6,7 @@ import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../
 import { quotingHint } from '../../../cluster/services/spec/program-hint.ts'
 import { inheritedDescriptors } from '../../../kernel/process/inherited.ts'
 import type { Client, ExecPlaceView, TaskView } from '../../client.ts'
+import { phaseIn } from '../../values/task-status.ts'
 import { clientOf } from '../connect.ts'
 import { environmentIn } from '../../values/env-file.ts'
 import { complain, ExitError } from '../failure.ts'
@@ -63,10 +64,10 @@ export function define(command: Command): void {
       if (isTerminal && isInteractive) checkOwnTerminal()
       const client = clientOf(command)
       const task = await client.task(name)
-      if (task.state === 'created' && task.command.length > 0) {
+      if (phaseIn(task) === 'starting') {
         throw new ConflictError(`task "${task.name}" is still starting; try again when it is running`, { name })
       }
-      if (task.paused === true) {
+      if (phaseIn(task) === 'paused') {
         throw new ConflictError(`task "${task.name}" is paused; run \`docker unpause\` first`, { name })
       }
       if (task.pid === null && task.hostNetwork === true) {

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import type { TaskView } from '../../client.ts'
+import { isRunning, ownStatusOf, phaseIn, STATUSES, statusOf, statusText } from '../../values/task-status.ts'
 import { clientOf } from '../connect.ts'
 import {
   addListOptions, beginning, exactly, labelled, type Listing, type ListOptions, part, printList,
@@ -9,7 +10,6 @@ import {
 import { imageText, portsText } from '../service/text.ts'
 import { cut, elapsedText, labelsText, shortId } from '../../values/text.ts'
 import { addExample } from '../words.ts'
-import { taskStatus } from '../../values/task-status.ts'
 
 /** Docker cuts commands to this many characters. */
 const COMMAND_LENGTH_MAX = 20
@@ -28,12 +28,12 @@ export const LISTING: Listing<TaskView> = {
     CreatedAt: { heading: 'CREATED AT', of: ({ createdAt }) => createdAt },
     RunningFor: { heading: 'CREATED',
       of: ({ createdAt }, { nowMs }) => `${elapsedText(createdAt, nowMs)} ago` },
-    Status: { heading: 'STATUS', of: (task, { isWhole, nowMs }) => taskStatus(task, nowMs, isWhole) },
+    Status: { heading: 'STATUS', of: (task, { isWhole, nowMs }) => statusText(task, nowMs, isWhole) },
     // A daemon from before an upgrade does not tell of any.
     Ports: { heading: 'PORTS', of: ({ ports = [] }: Partial<TaskView>) => portsText(ports, '') },
     Mounts: { heading: 'MOUNTS', of: task => mountsIn(task).map(({ name, source }) => name ?? source).join(',') },
     Labels: { heading: 'LABELS', of: ({ labels }) => labelsText(labels) },
-    State: { heading: 'STATE', of: ({ state }) => state },
+    State: { heading: 'STATE', of: ownStatusOf },
     Netns: { heading: 'NETNS', of: ({ hostNetwork, netns }) => hostNetwork === true ? HOST_NETWORK : netns },
     Networks: { heading: 'NETWORKS', of: task => networksOf(task).join(',') },
     Addresses: { heading: 'ADDRESSES', of: ({ endpoints }, look) =>
@@ -54,10 +54,11 @@ export const LISTING: Listing<TaskView> = {
     network: { passes: (task, value) => networksOf(task).includes(value) },
     volume: { passes: (task, value) =>
       mountsIn(task).some(({ name, target }) => name === value || target === value) },
-    status: exactly(({ state }) => state, ['created', 'running', 'stopping', 'exited', 'failed']),
+    status: { values: [...STATUSES, 'stopping', 'failed'],
+      passes: (task, value) => value === 'failed' ? task.state === value
+        : statusOf(task) === value || ownStatusOf(task) === value },
     health: exactly(({ health }) => health?.status ?? 'none', ['starting', 'healthy', 'unhealthy', 'none']),
-    exited: { passes: ({ state, exitCode }, value) =>
-      state === 'exited' && String(exitCode) === value },
+    exited: { passes: (task, value) => statusOf(task) === 'exited' && String(task.exitCode) === value },
   },
   labels: ({ labels }) => labels,
 }
@@ -102,7 +103,7 @@ function networksOf({ endpoints, hostNetwork }: TaskView): string[] {
 
 /** Whether `ps` shows it without -a. */
 function isLive(task: TaskView): boolean {
-  return task.state !== 'exited' && task.state !== 'failed'
+  return isRunning(task) || phaseIn(task) === 'starting'
 }
 
 /** "ping 10.0.1.2" in quotes, cut unless it is to be whole; arguments with blanks have quotes of their own. */

@@ -1,31 +1,14 @@
 // A task of this node as `docker inspect` shows a container. The CLI's `inspect` uses these fields in templates.
 import { HOST_NETWORK, HOST_NETWORK_ID } from '../../../cluster/networks/host-network.ts'
 import type { TaskView } from '../../client.ts'
+import { isRunning, statusOf } from '../../values/task-status.ts'
 
 /** How Go formats a time that is not set. */
 const NO_TIME = '0001-01-01T00:00:00Z'
 
-type Status = Pick<TaskView, 'command' | 'finishedAt' | 'paused' | 'restarting' | 'startedAt' | 'state'>
-
-export const hasEnded = ({ state }: Pick<TaskView, 'state'>): boolean => state === 'exited' || state === 'failed'
-
-/** A namespace without a process counts as running, as in `tapmesh ps`. */
-export function containerStatus({ command, finishedAt, paused, restarting, startedAt, state }: Status,
-): 'created' | 'running' | 'paused' | 'restarting' | 'exited' {
-  if (paused === true) return 'paused'
-  if (restarting === true) return 'restarting'
-  if (state === 'exited' && startedAt === null && finishedAt === null) return 'created'
-  if (hasEnded({ state })) return 'exited'
-  if (state !== 'created' || command.length === 0) return 'running'
-  return finishedAt === null ? 'created' : 'restarting'
-}
-
-/** To Docker, a paused or restarting container is running too. */
-export const isRunning = (task: Status): boolean => !['created', 'exited'].includes(containerStatus(task))
-
 export function containerState(task: TaskView) {
   const { health } = task
-  const status = containerStatus(task)
+  const status = statusOf(task)
   return {
     Status: status, Running: isRunning(task), Paused: status === 'paused', Restarting: status === 'restarting',
     OOMKilled: task.oomKilled, Dead: false, Pid: task.pid ?? 0, ExitCode: task.exitCode ?? 0, Error: task.error ?? '',

@@ -20,6 +20,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   subnets: '网络与主机的路由或地址重叠',
   'host-access': '主机无法访问 CNI 网络或已暴露的网络',
   sources: '任务使用了未经允许的源地址',
+  'docker-socket': '任务对 Docker API 的访问权限与预期不符',
   clocks: '节点时钟不同步',
   tables: '各节点的集群状态不一致',
   generation: '数据包处理线程的转发表已过期',

@@ -19,6 +19,29 @@ export function isDockerSocketMount({ source = '', type }: TaskMount): boolean {
   return type === 'bind' && DOCKER_SOCKET_PATHS.includes(posix.resolve('/', source))
 }
 
+/** Whether it mounts the socket on which a node serves the host, at its default path. */
+export function isOwnSocketMount({ source = '', type }: Partial<TaskMount>): boolean {
+  return type === 'bind' && /^(?:\/var)?\/run\/tapmesh\/docker\.sock$/.test(posix.resolve('/', source))
+}
+
+/**
+ * A level applies to a mount of the node's own socket too: it becomes a mount of Docker's. Without a level, that mount
+ * keeps the full access that it had in earlier releases.
+ */
+export function withSocketLevel<T extends Task>(task: T): T {
+  const { dockerApi, mounts = [] } = task
+  const applies = dockerApi !== undefined && dockerApi !== 'host' && !mounts.some(isDockerSocketMount)
+  return !applies || !mounts.some(isOwnSocketMount) ? task
+    : { ...task, mounts: mounts.map(one => isOwnSocketMount(one) ? { ...one, source: DOCKER_SOCKET_PATHS[0] } : one) }
+}
+
+export type FullAccessWarning = Readonly<{ problem: string; advice: string }>
+
+export function fullAccessWarning(source: string): FullAccessWarning {
+  return { problem: `the mount of ${source} gives full access to the Docker API of tapmesh, even if it is read-only`,
+    advice: `mount only /var/run/docker.sock, which is read-only without the label ${DOCKER_API_LABEL}=full` }
+}
+
 /**
  * The level that applies to a task; undefined if it does not mount the socket.
  * @throws UsageError a level is set, but the socket is not mounted

@@ -1,5 +1,5 @@
 // Mounts that work, but not as they do in Docker.
-import { DOCKER_SOCKET_PATHS, DOCKER_VOLUMES } from './docker-socket.ts'
+import { DOCKER_SOCKET_PATHS, DOCKER_VOLUMES, fullAccessWarning, isOwnSocketMount } from './docker-socket.ts'
 import { cleanPath, type TaskMount } from './mounts.ts'
 
 const DOCKER_ROOT = '/var/lib/docker'
@@ -8,6 +8,10 @@ export function mountWarnings(mounts: readonly Partial<TaskMount>[] = []): strin
   const hasSocket = mounts.some(({ source, type }) => type === 'bind' && DOCKER_SOCKET_PATHS.includes(source ?? ''))
   return mounts.flatMap(({ createSource, driverOptions, source, type }) => {
     const path = cleanPath((type === 'bind' ? source : driverOptions?.device) ?? '/')
+    if (isOwnSocketMount({ source, type }) || (type === 'bind' && /^(?:\/var)?\/run\/tapmesh$/.test(path))) {
+      const { advice, problem } = fullAccessWarning(path)
+      return [`${problem}; ${advice}`]
+    }
     if (!hasSocket && (path === '/var/run' || path === '/run')) {
       return [`mount of ${path}: it does not contain the Docker API of tapmesh; for that, mount /var/run/docker.sock`]
     }

@@ -6,6 +6,7 @@ import { certificate } from './checks/certificate.ts'
 import { changes } from './checks/changes.ts'
 import { clocks } from './checks/clocks.ts'
 import { config } from './checks/config.ts'
+import { dockerSocket } from './checks/docker-socket.ts'
 import { firewall } from './checks/firewall.ts'
 import { flows } from './checks/flows.ts'
 import { forwarding } from './checks/forwarding.ts'
@@ -33,7 +34,7 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
-  firewall, forwarding, returnWay, rules, ports, subnets, hostAccess, sources,
+  firewall, forwarding, returnWay, rules, ports, subnets, hostAccess, sources, dockerSocket,
   clocks, tables, generation, buffers, flows,
   services, volumes, changes, names, config, certificate, versions, leftovers,
 ]

@@ -76,6 +76,9 @@ export const DOCTOR_CHECKS = [
   { id: 'sources', severity: 'warning', scope: 'node', title: 'tasks use only permitted source addresses',
     description: 'Reports a task that has an address that it may not use, or has sent from such an IP or MAC address in '
       + 'the last five minutes, and prints the option that permits it.' },
+  { id: 'docker-socket', severity: 'warning', scope: 'node', title: 'tasks have the intended access to the Docker API',
+    description: 'Reports a task whose read-only Docker socket has refused a request in the last hour, with the label '
+      + 'that grants full access, and a task that gets full access by mounting the socket of the node.' },
   { id: 'clocks', severity: 'error', scope: 'cluster', title: 'node clocks are synchronized',
     description: 'Reports nodes whose clock is far enough from the majority to affect certificates and replicated '
       + 'state.' },

@@ -7,7 +7,7 @@ import type { Needs } from '../../network/parts.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded, phaseOf } from '../../store/task-phase.ts'
 import { type Change, EventLog } from './event-log.ts'
 
 type Parts = Needs<'clock' | 'state'> & Readonly<{ tasks: Pick<Tasks, 'health' | 'onSignal' | 'images' | 'volumes'> }>
@@ -16,10 +16,15 @@ type Attributes = Change['attributes']
 export function recordEvents({ clock, state, tasks }: Parts): EventLog {
   const events = new EventLog(clock)
   watchChanges(state.tasks, (_, after, before) => {
-    for (const [action, attributes] of taskActions(after, before)) {
-      events.addContainer((after ?? before)!, action, attributes)
+    if (after === undefined) return events.addContainer(before!, 'destroy')
+    if (before === undefined) events.addContainer(after, 'create')
+    // An address that another engine holds is running from the beginning.
+    if (before === undefined && phaseOf(after) === 'running') events.addContainer(after, 'start')
+    if (after.container && before !== undefined && after.name !== before.name) {
+      events.addContainer(after, 'rename', { oldName: `/${before.name}` })
     }
   })
+  state.tasks.onAction = (task, [action, attributes]) => events.addContainer(task, action, attributes)
   tasks.onSignal = (task, signal) => events.addContainer(task, 'kill', { signal: String(signal) })
   tasks.health.onStatus = (id, status) => {
     const task = state.tasks.get(id)
@@ -59,7 +64,7 @@ function watchStorage(events: EventLog, { state, tasks: { images, volumes } }: P
   images.onPrune = bytes => add('image', 'prune', '', { reclaimed: String(bytes) })
   volumes.store.onEvent = (action, name) => add('volume', action, name, { driver: 'local' })
   volumes.onPrune = bytes => add('volume', 'prune', '', { reclaimed: String(bytes) })
-  const runs = (task: TaskRecord | undefined): boolean => task !== undefined && hasStarted(task) && !hasEnded(task)
+  const runs = (task: TaskRecord | undefined): boolean => task !== undefined && phaseOf(task) !== 'starting' && !hasEnded(task)
   watchChanges(state.tasks, (container, after, before) => {
     if (runs(after) === runs(before)) return
     for (const { readOnly, source, target, type } of (after ?? before)!.mounts) {
@@ -79,27 +84,6 @@ function watchChanges<V, K>(source: { watch(watcher: Watcher<V, K>): () => void 
   isWatching = true
   return stop
 }
-
-function taskActions(after: TaskRecord | undefined, before: TaskRecord | undefined): [string, Attributes?][] {
-  if (after === undefined) return [['destroy']]
-  const actions: [string, Attributes?][] = before === undefined ? [['create']] : []
-  // A container also becomes complete when it is created, and when its start is undone.
-  const canStart = after.container === undefined || before?.complete === true
-  if (canStart && hasStarted(after) && (before === undefined || !hasStarted(before))) actions.push(['start'])
-  if (before === undefined) return actions
-  if (after.paused !== before.paused) actions.push([after.paused ? 'pause' : 'unpause'])
-  if (after.container && after.name !== before.name) actions.push(['rename', { oldName: `/${before.name}` }])
-  if (after.oomKilled && !before.oomKilled) actions.push(['oom'])
-  if (hasEnded(after) && !hasEnded(before)) {
-    if (before.state === 'stopping') actions.push(['stop'])
-    actions.push(['die', { exitCode: String(after.exitCode ?? 0) }])
-  }
-  return actions
-}
-
-/** A task without a command has started when its namespace is complete. */
-const hasStarted = ({ command, complete, state }: TaskRecord): boolean =>
-  command.length === 0 ? complete : complete && state !== 'created'
 
 /** @param sinceMs objects created before this are loaded from disk or from other nodes, and are not new */
 function watchCluster(events: EventLog, link: ClusterLink, sinceMs: number): (() => void)[] {

@@ -14,7 +14,7 @@ import { findAnyTask, findLocalTask, serviceNamed } from '../../store/find-task.
 import { ownerOf } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { isAttached } from '../../store/task-phase.ts'
 import type { EchoSpec, EchoView } from './views.ts'
 
 /** As `ping` sends it: the IP header, 8 bytes of ICMP and 56 of data. */
@@ -103,7 +103,7 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   const isTarget = ({ endpoints }: TaskRecord): boolean => endpoints.some(({ address, network }) =>
     addresses.has(address) || addresses.has(ipv6Of(parts.state.networks.get(network)!, address)))
   // A task that asks itself shows little.
-  const living = parts.state.tasks.list().filter(task => task.complete && task.handedOver === undefined && !hasEnded(task))
+  const living = parts.state.tasks.list().filter(task => isAttached(task) && task.handedOver === undefined)
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))
   for (const task of from === undefined ? living : [findLocalTask(parts, from)]) {
     if (from !== undefined && task.hostNetwork === true) {

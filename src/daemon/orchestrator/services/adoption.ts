@@ -9,7 +9,7 @@ import { ENDED_STATES, taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded } from '../../store/task-phase.ts'
 
 /** How long a start waits for the other nodes to send the services of such tasks. */
 const PATIENCE_MS = 30_000

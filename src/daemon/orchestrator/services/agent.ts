@@ -26,7 +26,7 @@ import { checkTask } from '../../runtime/tasks/plan.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import type { TaskSpec, TaskView } from '../../runtime/tasks/views.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded } from '../../store/task-phase.ts'
 import { Adoption, saveClaim } from './adoption.ts'
 import { type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, untilReady } from './readiness.ts'
 

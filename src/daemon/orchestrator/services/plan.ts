@@ -34,7 +34,7 @@ import {
 } from '../../../cluster/services/rows.ts'
 import { checkLength, decodedSpec } from '../../../cluster/services/service-codec.ts'
 import type { IndexedService, ServiceLookup } from '../../../cluster/services/service-index.ts'
-import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
+import { dockerApiOf, refuseDockerApiLabel, withSocketLevel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceOptions } from '../../../cluster/services/spec/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/spec/task-template.ts'
 import { sampleContext } from '../../../cluster/services/spec/template-context.ts'
@@ -295,8 +295,9 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const needs = outerNeeds({ ...draft, task: { ...task, networks } }, facts)
   // The default access to the Docker API is removed together with the mount.
   const isDefault = task.dockerApi === 'read-only' && before?.task.dockerApi !== undefined
-  const template = { ...task, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
-    dockerApi: dockerApiOf(isDefault ? { mounts: task.mounts } : task),
+  const leveled = withSocketLevel(task)
+  const template = { ...leveled, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
+    dockerApi: dockerApiOf(isDefault ? { mounts: leveled.mounts } : leveled),
     onNodeLoss: task.onNodeLoss === 'wait' ? task.onNodeLoss : undefined,
     // Without an image they have no effect, and neither a row of level 3 nor the API has a place for them.
     ...task.image === undefined && { entrypoint: undefined, noHealthcheck: undefined } }

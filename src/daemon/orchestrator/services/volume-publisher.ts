@@ -11,6 +11,7 @@ import type { VolumeFacts, VolumeStore } from '../../runtime/volumes/store.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { phaseOf } from '../../store/task-phase.ts'
 
 const RETRY_MS = 5000
 
@@ -112,8 +113,8 @@ export class VolumePublisher {
     const stored = this.#store.usesOf(name)
     const all = { ...stored }
     for (const task of tasks) {
-      const { createdAt, service, state } = task
-      if (service === null || state === 'created') continue
+      const { createdAt, service } = task
+      if (service === null || phaseOf(task) === 'starting') continue
       const key = slotKey(service.service, service.slot)
       all[key] = Math.max(all[key] ?? 0, Date.parse(createdAt), this.#outrankingMs(name, key, task))
     }
@@ -134,10 +135,12 @@ export class VolumePublisher {
    * A node that boots while it is cut off restarts its slot, although the slot may have moved, and so uses an outdated
    * copy last. The copy of the task that keeps running has to be the newest.
    */
-  #outrankingMs(name: string, key: string, { claim, service, state }: TaskRecord): number {
+  #outrankingMs(name: string, key: string, task: TaskRecord): number {
+    const { claim, service } = task
     const { nodeId, records: { facts } } = this.#link!
     const current = facts.services.get(service!.service)
-    if (state !== 'running' || current === undefined || claim?.generation !== current.generation) return 0
+    const isRunning = ['running', 'paused'].includes(phaseOf(task))
+    if (!isRunning || current === undefined || claim?.generation !== current.generation) return 0
     const others = [...facts.volumesNamed(name).values()].filter(({ node, storage }) => node !== nodeId && !storage)
     return Math.max(0, ...others.map(({ uses }) => (uses[key] ?? -1) + 1))
   }

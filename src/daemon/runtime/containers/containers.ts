@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { Turns } from '../../../base/turns.ts'
+import { DOCKER_API_LABEL } from '../../../cluster/services/spec/docker-socket.ts'
 import type { TaskResources } from '../../../cluster/services/spec/resources.ts'
 import { withPermitted } from '../../../cluster/networks/permitted.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
@@ -12,10 +13,11 @@ import type { AddressClient } from '../../network/leases/client.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { ContainerRecord } from '../../store/container-record.ts'
-import { hasEnded, isRestarting, type TaskRecord } from '../../store/task-record.ts'
+import { FIRST_POLICY_STATE, firstState, hasEnded, phaseOf } from '../../store/task-phase.ts'
+import { type TaskRecord } from '../../store/task-record.ts'
 import { layerOf, prepareLayer } from '../images/layers.ts'
 import { checkAttachable } from '../tasks/attachments.ts'
-import { DOCKER_SOCKET_NAME } from '../tasks/docker-socket.ts'
+import { DOCKER_SOCKET_NAME, fullAccessWarnings } from '../tasks/docker-socket.ts'
 import { taskDirectory } from '../tasks/files.ts'
 import { checkTask, planEndpoints, planRecord } from '../tasks/plan.ts'
 import { interruptedPath } from '../tasks/tasks-unit.ts'
@@ -74,21 +76,30 @@ export class Containers {
         if (spec.name !== undefined) this.#checkNameFree(spec.name)
         // The program may be copied into the container before its start.
         checkTask({ ...ready, command: [] })
-        const container = { ...settings, bootId: this.bootId, isStopped: true, restartCount: 0 }
+        const container = { ...settings, bootId: this.bootId, ...FIRST_POLICY_STATE }
         const task: TaskRecord = { ...planRecord(this.#parts, { ...ready, env: spec.env }, clock.wallMs()), container,
-          state: 'exited' }
+          ...firstState('container') }
         state.tasks.add(task)
         try {
           tasks.volumes.settleFor(task, ready.prepared?.volumes ?? new Map())
           makeDirectory(taskDirectory(this.#parts, task), 0o700)
           prepareLayer(layerOf(config.paths.state, task.id), task.rootfs!)
-          state.tasks.commit(task, { complete: true })
+          state.tasks.advance(task, { type: 'prepared' })
           return task
         } catch (error) {
           await tasks.discard(task)
           throw error
         }
       }))
+  }
+
+  /** What a container's access to the Docker API differs in from what its user may expect. */
+  socketWarnings(task: TaskRecord, hasLevel: boolean): string[] {
+    return [
+      ...task.dockerApi === 'read-only' && !hasLevel
+        ? [`the mounted Docker socket is read-only; for full access, add the label ${DOCKER_API_LABEL}=full`] : [],
+      ...fullAccessWarnings(this.#parts.config, task).map(({ advice, problem }) => `${problem}; ${advice}`),
+    ]
   }
 
   /** Whether a container on these networks gets egress, which its published ports need. */
@@ -117,12 +128,12 @@ export class Containers {
   /** Starts it if its restart policy still asks for that. An attempt that fails counts too. */
   restartByPolicy(task: TaskRecord): Promise<void> {
     return this.urgently(task, async () => {
-      if (!isRestarting(task)) return
+      if (phaseOf(task) !== 'restarting') return
       const restartCount = task.container!.restartCount + 1
       try {
         await this.#run(task, restartCount, () => task.container!.isStopped)
       } finally {
-        this.#note(task, { restartCount })
+        this.#parts.state.tasks.advance(task, { type: 'retried', restartCount })
       }
     })
   }
@@ -142,9 +153,7 @@ export class Containers {
       changes.run(() => {
         const { container, resources } = change(containerOf(task, 'update'))
         tasks.applyLimits(task, resources)
-        // A new policy does not start a container that has exited.
-        const isStopped = container.isStopped || (hasEnded(task) && !isRestarting(task))
-        state.tasks.commit(task, { resources, container: { ...container, isStopped } })
+        state.tasks.advance(task, { type: 'update', container, fields: { resources } })
       }))
   }
 
@@ -152,7 +161,7 @@ export class Containers {
   async removeIfStopped(task: TaskRecord, withVolumes: boolean): Promise<boolean> {
     try {
       return await this.exclusively(task, async () => {
-        if (!hasEnded(task) || isRestarting(task)) return false
+        if (!hasEnded(task) || phaseOf(task) === 'restarting') return false
         await this.#parts.tasks.remove(task.id, true, withVolumes, true)
         return true
       })
@@ -174,13 +183,16 @@ export class Containers {
     await this.removeIfStopped(task, true)
   }
 
-  /** Settles with true when the task has a process, before any output is read; with false if it is removed first. */
-  async untilSpawned(task: TaskRecord, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Settles with true when the task has a process, before any output is read; with false if it is removed first.
+   * @param earlierPid a process that does not count
+   */
+  async untilSpawned(task: TaskRecord, signal: AbortSignal, earlierPid: number | null = null): Promise<boolean> {
     const { tasks } = this.#parts.state
     const { promise, resolve } = Promise.withResolvers<boolean>()
     const check = (): void => {
       if (signal.aborted || !tasks.has(task)) resolve(false)
-      else if (task.pid !== null) resolve(true)
+      else if (task.pid !== null && task.pid !== earlierPid) resolve(true)
     }
     const unwatch = tasks.watch(check)
     signal.addEventListener('abort', check)
@@ -198,7 +210,7 @@ export class Containers {
       await this.#run(task, 0, () => false)
     } catch (error) {
       if (changes.isClosed) throw error
-      this.#note(task, { isStopped: true })
+      state.tasks.advance(task, { type: 'suspend' }, true)
       if (autoRemove && state.tasks.has(task)) await tasks.remove(task.id, true, true)
       throw error
     }
@@ -242,19 +254,16 @@ export class Containers {
     }
     const planned = planEndpoints(this.#parts, networks, egress, task.id, spec)
     try {
-      const container = { ...task.container!, restartCount, isStopped: false, bootId: this.bootId }
-      const boundPorts = ports.bind(task, planned.wayOut === null ? [] : container.ports)
-      state.tasks.commit(task, { ...planned, container, boundPorts, rootfs: spec.rootfs!, mounts: spec.mounts ?? [],
-        state: 'created', complete: false, error: null, exitCode: null, oomKilled: false })
+      const boundPorts = ports.bind(task, planned.wayOut === null ? [] : task.container!.ports)
+      const fields = { ...planned, boundPorts, rootfs: spec.rootfs!, mounts: spec.mounts ?? [] }
+      if (!state.tasks.advance(task, { type: 'run', fields, restartCount, bootId: this.bootId })) {
+        throw new ConflictError(`cannot start container "${task.name}": its removal has begun; remove it again`)
+      }
     } catch (error) {
       ports.release(task.id)
       tasks.releaseAddresses(planned)
       throw error
     }
-  }
-
-  #note(task: TaskRecord, patch: Partial<ContainerRecord>): void {
-    this.#parts.state.tasks.update(task, { container: { ...task.container!, ...patch } })
   }
 
   #checkExists(task: TaskRecord): void {

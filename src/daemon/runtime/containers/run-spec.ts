@@ -1,8 +1,10 @@
 // What has to be prepared and checked again for each run of a container.
+import { type Stats, statSync } from 'node:fs'
+import { posix } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { searchPathOf } from '../tasks/processes.ts'
-import { resolveProgram, withoutLinks } from '../tasks/rootfs.ts'
+import { type Covering, inRoot, resolveProgram, withoutLinks } from '../tasks/rootfs.ts'
 import type { TaskSpec } from '../tasks/views.ts'
 
 /** For Tasks.withFiles() and planEndpoints(). The process itself is started from the record. */
@@ -18,7 +20,7 @@ export function specOfRun(task: TaskRecord): TaskSpec {
 /**
  * Refuses the first start if neither the image nor the layer has the program. After a run, the layer may have changed
  * any link on its path, so only the runtime can tell.
- * @throws UsageError in words from which the docker CLI derives the exit code 127
+ * @throws UsageError in words from which the docker CLI derives the exit code 126 or 127
  */
 export function checkProgram(task: TaskRecord, { prepared, rootfs = '' }: TaskSpec, layer: string): void {
   if (task.startedAt !== null) return
@@ -35,6 +37,23 @@ export function checkProgram(task: TaskRecord, { prepared, rootfs = '' }: TaskSp
   }
   const resolved = program.startsWith('/') ? withoutLinks(rootfs, program) : null
   if (isIn(rootfs, program) || isIn(`${layer}/upper`, resolved ?? program)) return
+  const file = program.includes('/') ? withoutLinks(rootfs, posix.resolve(place.workdir, program)) : null
+  const found = file === null ? undefined
+    : [`${layer}/upper`, rootfs].map(root => statsIn(root, file, place.mounts)).find(stats => stats !== undefined)
+  if (found !== undefined) {
+    throw new UsageError(`cannot run "${program}" in container "${task.name}": ${
+      found.isDirectory()
+        ? 'is a directory: permission denied; specify a program' : 'permission denied; make the file executable'
+    }`, { program })
+  }
   throw new UsageError(`cannot run "${program}" in container "${task.name}": executable file not found; check the `
     + 'command, its permissions and the working directory', { program })
+}
+
+function statsIn(root: string, path: string, mounts: readonly Covering[] | undefined): Stats | undefined {
+  try {
+    return statSync(inRoot(root, path, mounts) ?? '')
+  } catch {
+    return undefined
+  }
 }

@@ -4,7 +4,8 @@ import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { Needs } from '../../network/parts.ts'
-import { hasEnded, isRestarting, type TaskRecord } from '../../store/task-record.ts'
+import { hasEnded, phaseOf } from '../../store/task-phase.ts'
+import { type TaskRecord } from '../../store/task-record.ts'
 import type { TasksUnit } from '../tasks/tasks-unit.ts'
 import { STARTS_AT_ONCE } from '../tasks/tasks.ts'
 import type { Containers } from './containers.ts'
@@ -37,14 +38,9 @@ export class ContainerSupervisor {
   /** Call it when the tasks are restored. */
   start(): void {
     const { containers: { bootId }, state: { tasks } } = this.#parts
-    for (const task of tasks.list()) {
-      const { container, startedAt } = task
-      if (container === undefined || container.bootId === bootId) continue
-      const isStopped = container.isStopped && (container.restart.policy !== 'always' || startedAt === null)
-      tasks.update(task, { container: { ...container, bootId, isStopped } })
-    }
+    for (const task of tasks.list()) tasks.advance(task, { type: 'boot', bootId })
     this.#unwatch = tasks.watch((id, task, before) => {
-      if (task === undefined || !isRestarting(task)) this.#cancel(id)
+      if (task === undefined || phaseOf(task) !== 'restarting') this.#cancel(id)
       if (task?.container === undefined) return
       if (task.container.isStopped) this.#delaysMs.delete(task)
       if (hasEnded(task) && (before === undefined || !hasEnded(before))) this.#exited(task, before)
@@ -60,7 +56,7 @@ export class ContainerSupervisor {
   #exited(task: TaskRecord, before: TaskRecord | undefined): void {
     const { containers, log } = this.#parts
     const ranMs = Date.parse(task.finishedAt ?? '') - Date.parse(task.startedAt ?? '')
-    if (before?.state !== 'created' && ranMs >= STABLE_MS) this.#delaysMs.delete(task)
+    if ((before === undefined || phaseOf(before) !== 'starting') && ranMs >= STABLE_MS) this.#delaysMs.delete(task)
     this.#schedule(task)
     if (!task.container!.autoRemove || task.startedAt === null) return
     containers.autoRemove(task).catch(err => log.warn({ task: task.name, err }, 'failed to remove exited container'))
@@ -68,7 +64,7 @@ export class ContainerSupervisor {
 
   #schedule(task: TaskRecord): void {
     const { clock, state } = this.#parts
-    if (this.#isStopped || !state.tasks.has(task) || !isRestarting(task) || this.#timers.has(task.id)) return
+    if (this.#isStopped || !state.tasks.has(task) || phaseOf(task) !== 'restarting' || this.#timers.has(task.id)) return
     const delayMs = Math.min(Math.max(2 * (this.#delaysMs.get(task) ?? 0), RESTART_DELAY_MS_MIN), RESTART_DELAY_MS_MAX)
     this.#delaysMs.set(task, delayMs)
     this.#timers.set(task.id, clock.after(delayMs, () => {

@@ -3,7 +3,8 @@ import { ConflictError, LimitError } from '../../../base/errors.ts'
 import type { FileView } from '../../../kernel/namespace/confine.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import type { Needs } from '../../network/parts.ts'
-import { hasEnded, type TaskRecord } from '../../store/task-record.ts'
+import { hasEnded, phaseOf } from '../../store/task-phase.ts'
+import { type TaskRecord } from '../../store/task-record.ts'
 import type { Containers } from '../containers/containers.ts'
 import { layerOf, overlayOptions, rootIn } from '../images/layers.ts'
 import { canCover, mountedFiles, taskDirectory } from '../tasks/files.ts'
@@ -58,7 +59,7 @@ export class Copies {
         operation: { ...request, ...asUser === true && task.user !== null && { owner: userOf(files) } },
       }, transfer)
     }
-    if (task.state === 'created') throw new ConflictError(`task "${task.name}" is starting; try again`)
+    if (phaseOf(task) === 'starting') throw new ConflictError(`task "${task.name}" is starting; try again`)
     if (!hasEnded(task) && isProcess(task.pid!, task.pidStart!)) return copy(task, task.pid)
     await tasks.ended(task.id)
     await tasks.withFiles(specOfFiles(task),

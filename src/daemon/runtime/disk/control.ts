@@ -2,7 +2,7 @@
 // concurrent clients share a measurement.
 import { repositoryOf } from '../../../cluster/services/spec/image-names.ts'
 import type { Needs } from '../../network/parts.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded } from '../../store/task-phase.ts'
 import type { Images } from '../images/images.ts'
 import { layerOf } from '../images/layers.ts'
 import { isNeeded } from '../images/removal.ts'

@@ -14,6 +14,7 @@ import { deleteLink } from '../../../kernel/netlink/link.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { AddressClient } from '../../network/leases/client.ts'
 import type { Needs } from '../../network/parts.ts'
+import { firstState } from '../../store/task-phase.ts'
 import { checkAttachable } from '../tasks/attachments.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { TaskEndpoint } from '../../store/node-state.ts'
@@ -191,7 +192,7 @@ export class EngineEndpoints {
     const task = planTask(this.#parts, networks, egress, specOf(given), clock.wallMs())
     const [{ address }] = task.endpoints as [EndpointRecord]
     const name = `address-${address}` // until the container's is known
-    tasks.add({ ...task, name: state.tasks.named(name) === undefined ? name : task.name, complete: true,
+    tasks.add({ ...task, name: state.tasks.named(name) === undefined ? name : task.name, ...firstState('address'),
       handedOver: { device: null, sandbox: null, isReserved } })
     return address
   }

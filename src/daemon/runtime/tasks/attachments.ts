@@ -11,7 +11,7 @@ import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord } from '../../store/state.ts'
 import { checkNoDevice, netnsOf, removeEndpoint } from '../../network/endpoints/endpoints.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded, type TaskPatch } from '../../store/task-phase.ts'
 import { writeTaskFiles } from './files.ts'
 import { WAY_OUT_APART } from './plan.ts'
 import type { Tasks } from './tasks.ts'
@@ -204,12 +204,12 @@ function isOnDefaultBridge({ container }: TaskRecord): boolean {
     && ['', 'default', 'bridge'].includes(String(container.hostConfig['NetworkMode'] ?? ''))
 }
 
-function withNetwork({ container }: TaskRecord, asked: Attachment): Partial<TaskRecord> {
+function withNetwork({ container }: TaskRecord, asked: Attachment): TaskPatch {
   if (container === undefined) return {}
   return { container: { ...container, networks: [...container.networks, { ...asked, aliases: asked.aliases ?? [] }] } }
 }
 
-function withoutNetwork(task: TaskRecord, id: string): Partial<TaskRecord> {
+function withoutNetwork(task: TaskRecord, id: string): TaskPatch {
   if (task.container === undefined) return {}
   const networks = task.container.networks.filter(({ network }) => network !== id)
   return { container: { ...task.container, networks, isIsolated: !isOnDefaultBridge(task) } }

@@ -7,12 +7,18 @@ import { isProcess } from '../../../kernel/process/processes.ts'
 import { copyListenerOf } from '../../../kernel/socket/unix-listener.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { type DockerAccess, dockerAccessOf } from './docker-socket.ts'
+import { type DockerAccess, dockerAccessOf, writeAdvice } from './docker-socket.ts'
 
 type Parts = Needs<'clock' | 'config' | 'log' | 'state'>
 type Server = Readonly<{ close(): Promise<void> }>
 /** Takes over `fd`, also if it fails. */
-export type ServeDocker = (listener: Readonly<{ fd: number; access: DockerAccess; task: string }>) => Promise<Server>
+export type ServeDocker = (listener: Readonly<{
+  fd: number
+  access: DockerAccess
+  task: string
+  /** Records a request that needs more access. @returns how to grant it */
+  onRefused: (request: string) => string
+}>) => Promise<Server>
 
 /** Calls `serve` for each task that has a socket, now and later, and closes the server when the task ends. */
 export function serveTaskSockets({ clock, config, log, state }: Parts, serve: ServeDocker): Server {
@@ -23,9 +29,13 @@ export function serveTaskSockets({ clock, config, log, state }: Parts, serve: Se
 
   const open = async (task: TaskRecord, access: DockerAccess): Promise<Server | null> => {
     const isRunning = (): boolean => task.pid !== null && isProcess(task.pid, task.pidStart ?? '')
+    const onRefused = (request: string): string => {
+      if (servers.has(task.id)) state.refusedWrites.set(task.id, { request, atMs: clock.nowMs() })
+      return writeAdvice(task)
+    }
     try {
       if (!isRunning()) return null
-      return await serve({ fd: copyListenerOf(task.pid!), access, task: task.name })
+      return await serve({ fd: copyListenerOf(task.pid!), access, onRefused, task: task.name })
     } catch (error) {
       await Promise.resolve() // until the caller has stored this attempt
       if (!isRunning() || !servers.has(task.id)) return null
@@ -38,6 +48,7 @@ export function serveTaskSockets({ clock, config, log, state }: Parts, serve: Se
   const close = (id: string): void => {
     retries.get(id)?.()
     retries.delete(id)
+    state.refusedWrites.delete(id)
     const closed = servers.get(id)?.then(server => server?.close())
       .catch(err => log.warn({ id, err }, 'failed to close the Docker API socket of a task'))
     if (closed === undefined) return

@@ -2,10 +2,15 @@
 // that only root can enter.
 import { basename, dirname } from 'node:path'
 import { AbsentError } from '../../../base/errors.ts'
-import { DOCKER_SOCKET_PATHS } from '../../../cluster/services/spec/docker-socket.ts'
+import {
+  DOCKER_API_LABEL, DOCKER_SOCKET_PATHS, fullAccessWarning, type FullAccessWarning, isDockerSocketMount,
+} from '../../../cluster/services/spec/docker-socket.ts'
+import type { TaskMount } from '../../../cluster/services/spec/mounts.ts'
 import type { TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 import { canCopyListeners, openUnixListener } from '../../../kernel/socket/unix-listener.ts'
-import { HOST_ROOT, withoutLinks } from './rootfs.ts'
+import type { Config } from '../../common/config.ts'
+import type { TaskRecord } from '../../store/task-record.ts'
+import { HOST_ROOT, isBelow, withoutLinks } from './rootfs.ts'
 
 export const DOCKER_SOCKET_NAME = 'docker.sock'
 /** Any user of the task may connect. */
@@ -43,4 +48,30 @@ export function engineSocketAt(path: string): string | null {
   const directory = withoutLinks(HOST_ROOT, dirname(path))
   return DOCKER_SOCKET_PATHS.some(one => withoutLinks(HOST_ROOT, dirname(one)) === directory)
     ? `${directory}/${DOCKER_SOCKET_NAME}` : null
+}
+
+/** How to grant a task full access. */
+export function writeAdvice({ container, service }: Pick<TaskRecord, 'container' | 'service'>): string {
+  if (container !== undefined) return `recreate the container with the label ${DOCKER_API_LABEL}=full`
+  return service === null ? 'run the task again with --docker-api full'
+    : `give the service the option --docker-api full or the label ${DOCKER_API_LABEL}=full`
+}
+
+/**
+ * The bind mounts that bypass the access level, because they contain the node's own socket, by whichever path. A
+ * directory further up, such as "/" for a monitoring agent, counts only if the task is also meant to be read-only.
+ */
+export function fullAccessWarnings({ dockerApi, paths }: Pick<Config, 'dockerApi' | 'paths'>,
+  task: Task & Readonly<{ mounts?: readonly TaskMount[] | undefined }>): FullAccessWarning[] {
+  if (task.dockerApi === 'full') return []
+  const resolved = (path: string): string => withoutLinks(HOST_ROOT, path) ?? path
+  const socket = resolved(dockerApi.socket ?? `${paths.run}/${DOCKER_SOCKET_NAME}`)
+  return (task.mounts ?? []).flatMap(mount => {
+    const { source = '', type } = mount
+    if (type !== 'bind' || (dockerAccessOf(task) !== null && isDockerSocketMount(mount))) return []
+    const path = resolved(source)
+    const isExposed = path === socket || path === resolved(paths.run)
+      || (task.dockerApi === 'read-only' && isBelow(socket, path))
+    return isExposed && dockerApi.enabled ? fullAccessWarning(source) : []
+  })
 }

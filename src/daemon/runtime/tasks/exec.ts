@@ -87,12 +87,11 @@ function plan({ tasks }: Parts, which: string, spec: ExecSpec) {
   return { ...words, isContainer, terminalUid: isContainer ? 0 : place.user.uid }
 }
 
-function checkRunning({ command, name, paused, state }: TaskView): void {
-  if (paused === true) throw new ConflictError(`task "${name}" is paused; run \`docker unpause\` first`, { task: name })
-  if (state === 'exited' || state === 'failed') throw new ConflictError(`task "${name}" is not running`, { task: name })
-  if (state === 'created' && command.length > 0) {
-    throw new ConflictError(`task "${name}" is still starting; try again when it is running`, { task: name })
-  }
+function checkRunning({ name, phase }: TaskView): void {
+  if (phase === 'running' || phase === 'stopping') return
+  const reason = phase === 'paused' ? 'is paused; run `docker unpause` first'
+    : phase === 'starting' ? 'is still starting; try again when it is running' : 'is not running'
+  throw new ConflictError(`task "${name}" ${reason}`, { task: name })
 }
 
 function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput | null): RunningExec {

@@ -27,6 +27,8 @@ type LogReading = TimeRange & Readonly<{
   hold?: boolean
   /** Settles when no more will be written; what is there then is still sent. */
   ended: Promise<unknown>
+  /** For a container: settles after `ended`, when its next run begins. That run does not wait for this reader. */
+  replaced?: Promise<unknown> | undefined
   /** Stops the reading, which then throws the signal's reason: it is not the end of the log. */
   signal: AbortSignal
 }>
@@ -51,15 +53,24 @@ export async function* readTaskLog(reading: LogReading, clock = systemClock): As
   let needsTimes = timestamps || since !== undefined || until !== undefined
   let at = reading.from ?? null
   let stopAt = Infinity
+  // A slow reader must not take the output of the next run for the rest of this one.
+  let runEnd = Infinity
+  if (reading.replaced !== undefined) {
+    reading.ended.then(async () => runEnd = (await readStoredPart(path, null, 0, 0)).next)
+      .then(() => reading.replaced).catch(() => {}).finally(() => hold?.release())
+  }
   try {
     while (!signal.aborted) {
       // Asked before reading: what was written until the end is then surely sent.
       const isLast = over || !follow || until !== undefined && logTime(clock.wallMs()) > until
-      const part = await readStoredPart(path, at, tailLines ?? null, PART_BYTES)
+      const leftBytes = runEnd - (at ?? 0)
+      if (leftBytes <= 0) break
+      const part = await readStoredPart(path, at, tailLines ?? null, Math.min(PART_BYTES, leftBytes))
       at = part.next
       hold?.moveTo(at)
       if (isLast) stopAt = Math.min(stopAt, part.end)
-      if (part.skipped > 0) yield { note: skippedNote(part.skipped, 'this task') }
+      if (part.skipped > 0) yield { note: skippedNote(Math.min(part.skipped, leftBytes), 'this task') }
+      if (at - part.bytes.length >= runEnd) break
       if (part.isPlain && needsTimes) {
         needsTimes = false
         yield { note: untimedNote('this task') }

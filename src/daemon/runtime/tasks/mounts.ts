@@ -13,7 +13,7 @@ import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { isAttached } from '../../store/task-phase.ts'
 import { mountedFiles, taskDirectory } from './files.ts'
 import { HOST_ROOT, inRoot, LINKS_MAX } from './rootfs.ts'
 
@@ -76,7 +76,7 @@ export class TaskMounts {
     this.#watch()
     // The files of a task in an image lie upon its own layer, which nobody else changes.
     const running = this.#parts.state.tasks.list()
-      .filter(task => task.complete && task.image === null && !hasEnded(task))
+      .filter(task => isAttached(task) && task.image === null)
     const marks = new Map([...new Set([HOST_ROOT, ...running.map(rootOf)])].map(root => [root, markOf(root)]))
     const tasks = running.filter(task => marks.get(rootOf(task)) !== this.#marks.get(rootOf(task)))
     const done = (): void => {

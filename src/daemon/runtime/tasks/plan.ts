@@ -15,9 +15,8 @@ import type { Egress } from '../../network/egress/egress.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NetworkRecord } from '../../store/state.ts'
-import {
-  type EndpointRecord, hasEnded, isRestarting, newTaskRecord, type PlugRecord, type TaskRecord,
-} from '../../store/task-record.ts'
+import { firstState, hasEnded, phaseOf } from '../../store/task-phase.ts'
+import { type EndpointRecord, newTaskRecord, type PlugRecord, type TaskRecord } from '../../store/task-record.ts'
 import type { TaskSpec } from './views.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
 import { crunWords, searchPathOf } from './processes.ts'
@@ -69,7 +68,7 @@ export function planRecord(parts: Parts, spec: TaskSpec, wallMs: number, check?:
   const name = spec.name ?? `task-${id.slice(0, 6)}`
   const other = tasks.named(name)
   if (other !== undefined) {
-    const force = hasEnded(other) && !isRestarting(other) ? '' : '-f '
+    const force = hasEnded(other) && phaseOf(other) !== 'restarting' ? '' : '-f '
     throw new ConflictError(`task name "${name}" is already in use; choose another --name, or remove that task with `
       + `\`tapmesh rm ${force}${name}\``, { name })
   }
@@ -84,7 +83,7 @@ export function planRecord(parts: Parts, spec: TaskSpec, wallMs: number, check?:
     ...spec.isHandedOver === true ? { handedOver: { device: null, sandbox: null, isReserved: false } } : {},
     places: spec.runtime === 'process' ? missingPlaces(contents.filter(({ target }) =>
       !mounts.some(mount => isBelow(target, mount.target)))) : [],
-    state: 'created', complete: false, error: null, pid: null, pidStart: null, exitCode: null,
+    ...firstState('task'), error: null, pid: null, pidStart: null, exitCode: null,
     createdAt: new Date(wallMs).toISOString(), startedAt: null, finishedAt: null, endpoints: [],
   })
 }

@@ -51,11 +51,6 @@ export type Started = Readonly<{
   ended: Promise<number | null>
 }>
 
-/** Whether its start has not finished. A daemon that finds such a task at startup undoes the start. */
-export function isHalfMade({ command, complete, state }: Pick<TaskRecord, 'command' | 'complete' | 'state'>): boolean {
-  return !complete || state === 'created' && command.length > 0
-}
-
 /**
  * Where a task lives: its namespace's name, its folder, and its control group if it has one.
  * `limiting`: its groups in hierarchies of version 1, for its limits.

@@ -9,7 +9,7 @@ import { isProcess } from '../../../kernel/process/processes.ts'
 import type { Streams } from '../../../kernel/process/spawn.ts'
 import { resizeBelow, type WindowSize } from '../../../kernel/process/terminal.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import type { NamedTable } from '../../store/table.ts'
+import type { TaskTable } from '../../store/task-table.ts'
 import type { AttachedClient, TaskSpec, TaskStdio } from './views.ts'
 import { type CopierParts, LogCopier } from './log-copier.ts'
 import { logPath, readStoredPart } from './log-files.ts'
@@ -22,14 +22,14 @@ import { FIRST_CLIENT_MS, TaskStreams } from './task-streams.ts'
 
 type Parts = Omit<CopierParts, 'earlier'> & Readonly<{
   /** All tasks of this node. */
-  tasks: NamedTable<TaskRecord>
+  tasks: TaskTable
   directoryOf: (task: TaskRecord) => string
 }>
 
 export class StreamsOfTasks {
   readonly #log: Log
   readonly #clock: Clock
-  readonly #records: NamedTable<TaskRecord>
+  readonly #records: TaskTable
   readonly #tasks = new Map<string, TaskStreams>()
   readonly #copier: LogCopier
   readonly #directoryOf: Parts['directoryOf']

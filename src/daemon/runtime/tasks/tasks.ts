@@ -7,6 +7,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { Turns } from '../../../base/turns.ts'
+import { withSocketLevel } from '../../../cluster/services/spec/docker-socket.ts'
 import { SETUP_MS_MAX } from '../../../cluster/services/spec/limits.ts'
 import { outOfMemoryText } from '../../../cluster/services/spec/resources.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
@@ -20,10 +21,11 @@ import type { AttachmentParts } from '../../network/attachment/steps.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import { findLocalTask } from '../../store/find-task.ts'
-import { hasEnded, isRestarting } from '../../store/task-record.ts'
+import { hasEnded, isHalfMade, phaseOf, type TaskEvent, type TaskPatch } from '../../store/task-phase.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { fullAccessWarnings } from './docker-socket.ts'
 import type { TaskSpec, TaskView } from './views.ts'
 import { Volumes } from '../volumes/volumes.ts'
 import { backgroundReason } from './background.ts'
@@ -37,9 +39,7 @@ import { withMounts } from './mount-sources.ts'
 import { ownMounts } from './own-mounts.ts'
 import { planTask } from './plan.ts'
 import { checkTaskPort } from './port-check.ts'
-import {
-  cgroupsOf, exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess,
-} from './processes.ts'
+import { cgroupsOf, exitCodeOf, type Home, killRest, runBeside, signalTask, startProcess } from './processes.ts'
 import { Remnants } from './remnants.ts'
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
@@ -47,8 +47,6 @@ import { interruptedPath, TasksUnit } from './tasks-unit.ts'
 import { taskView } from './view.ts'
 
 const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
-/** As in Docker. */
-const NOT_STARTED_EXIT_CODE = 128
 /** Service tasks that are being created or set up. More would only make commands and stops wait longer. */
 export const STARTS_AT_ONCE = 4
 
@@ -157,7 +155,7 @@ export class Tasks {
   async withFiles<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
     // Here, so that an update finds out before it stops the old task.
     this.#cgroups.check(changeResources(undefined, spec.resources ?? {}) ?? null)
-    return this.images.withImage(spec, inImage =>
+    return this.images.withImage(withSocketLevel(spec), inImage =>
       withMounts(this.volumes, this.#parts.config.node.name, inImage, change))
   }
 
@@ -183,7 +181,7 @@ export class Tasks {
 
   /**
    * As start(), for a container that does not run.
-   * @param record called in the turn; it stores the state "created" and the endpoints of this run, or throws
+   * @param record called in the turn; it advances the task to this run, or throws
    */
   async startAgain(task: TaskRecord, spec: TaskSpec, record: () => void): Promise<TaskView> {
     await this.unit.waitForStart(this.#clock)
@@ -201,12 +199,9 @@ export class Tasks {
   /** Undoes a start that has failed or was interrupted. A container keeps its files; any other task is removed. */
   async undoStart(task: TaskRecord, reason: string): Promise<void> {
     if (task.container === undefined) return this.discard(task)
-    // Its creation or its removal was interrupted.
-    if (hasEnded(task) && !task.complete) return this.discard(task, task.container.autoRemove)
     if (!this.#parts.state.tasks.has(task)) return
     await this.#detach(task)
-    this.#update(task,
-      { state: 'exited', complete: true, pid: null, pidStart: null, exitCode: NOT_STARTED_EXIT_CODE, error: reason })
+    this.#advance(task, { type: 'start-failed', error: reason })
     await this.streams.end(task, this.#homeOf(task))
   }
 
@@ -215,7 +210,7 @@ export class Tasks {
       this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
       await this.attach(task)
       if (task.command.length > 0) return { task, setUp: this.#spawn(task, spec) }
-      this.#parts.state.tasks.commit(task, { complete: true })
+      this.#advance(task, { type: 'prepared' })
       return { task, setUp: null }
     } catch (error) {
       await this.undoStart(task, messageOf(error))
@@ -233,6 +228,9 @@ export class Tasks {
     } catch (error) {
       await this.#changes.runSurely(() => this.undoStart(task, messageOf(error)))
       throw error
+    }
+    for (const { problem } of fullAccessWarnings(this.#parts.config, task)) {
+      this.#parts.log.warn({ task: task.name, problem }, 'task has full access to the Docker API')
     }
     this.#parts.log.info({ task: task.name, id: task.id, pid: task.pid }, 'task started')
     return this.#viewOf(task)
@@ -281,7 +279,7 @@ export class Tasks {
     this.streams.takeUp(task, this.#homeOf(task))
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
-    if (task.state === 'stopping') this.#update(task, { state: 'running' }) // the stop ended with the last daemon
+    this.#advance(task, { type: 'adopted' })
     if (task.paused === true && !isFrozen(cgroupsOf(this.#homeOf(task)))) this.unpause(task)
     const isResumed = isHurried && await attachmentOf(task).resume?.(this.#parts, task) === true
     if (!isResumed) await this.attach(task)
@@ -297,7 +295,7 @@ export class Tasks {
    */
   async endAbandoned(task: TaskRecord): Promise<boolean> {
     if (attachmentOf(task).isAbandoned?.(this.#parts, task) !== true) return false
-    this.#update(task, { state: 'exited', exitCode: 0, finishedAt: new Date(this.#clock.wallMs()).toISOString(),
+    this.#advance(task, { type: 'exited', exitCode: 0, at: this.#now(),
       error: `network namespace ${task.givenNetns?.path} no longer exists` })
     await this.#detach(task)
     this.#parts.log.info({ task: task.name, path: task.givenNetns?.path }, 'task exited: network namespace removed')
@@ -309,12 +307,11 @@ export class Tasks {
   async tidy(task: TaskRecord): Promise<void> {
     await this.#detach(task)
     await this.streams.end(task, this.#homeOf(task))
-    if (task.remove) await this.discard(task)
   }
 
   signal(which: string, signal: NodeJS.Signals | number): void {
     const task = this.find(which)
-    if (task.pid === null && !isRestarting(task)) {
+    if (task.pid === null && phaseOf(task) !== 'restarting') {
       throw new ConflictError(`task "${task.name}" is not running`, { task: task.name })
     }
     this.#signal(task, signal)
@@ -326,11 +323,10 @@ export class Tasks {
   /** Freezes its processes. Health checks are skipped meanwhile, and a stop or SIGKILL ends the pause. */
   pause(task: TaskRecord): Promise<void> {
     return this.#changes.run(async () => {
-      if (task.state !== 'running' || task.paused === true) {
+      if (!this.#advance(task, { type: 'pause' })) {
         throw new ConflictError(`container "${task.name}" is ${task.paused ? 'already paused' : 'not running'}`)
       }
       const groups = cgroupsOf(this.#homeOf(task))
-      this.#parts.state.tasks.commit(task, { paused: true })
       try {
         await freezeCgroups(groups, `task "${task.name}"`, this.#clock)
       } catch (error) {
@@ -344,7 +340,7 @@ export class Tasks {
   unpause(task: TaskRecord): void {
     if (task.paused !== true) return
     thawCgroups(cgroupsOf(this.#homeOf(task)))
-    this.#update(task, { paused: undefined })
+    this.#advance(task, { type: 'unpause' })
   }
 
   /** Checks new limits, and applies them if the task runs. The caller stores them. */
@@ -358,13 +354,8 @@ export class Tasks {
 
   /** Suspends the restart policy of a container, also beyond a power failure. */
   #keepStopped(task: TaskRecord): void {
-    if (task.container?.isStopped !== false) return
-    const patch = { container: { ...task.container, isStopped: true } }
-    try {
-      this.#parts.state.tasks.commit(task, patch)
-    } catch {
-      this.#update(task, patch) // a container that fills the disk must still stop
-    }
+    // A container that fills the disk must still stop.
+    this.#parts.state.tasks.advance(task, { type: 'suspend' }, true)
   }
 
   /**
@@ -383,8 +374,8 @@ export class Tasks {
     await this.#untilWatched(task)
     const ending = this.#exits.of(task)
     if (ending !== undefined && task.pid !== null) {
-      const hasBegun = task.state !== 'created'
-      this.#update(task, { state: 'stopping' })
+      const hasBegun = phaseOf(task) !== 'starting'
+      this.#advance(task, { type: 'stop' })
       // Many servers take a second signal as a request to skip their cleanup.
       if (hasBegun && (signal !== undefined || !this.isInterrupted(task))) {
         this.#signal(task, signal ?? task.stopSignal)
@@ -405,10 +396,10 @@ export class Tasks {
    */
   async remove(which: string, force: boolean, volumes: boolean, isOwn = false): Promise<void> {
     const task = this.find(which)
-    const withVolumes = volumes || task.remove || task.container?.autoRemove === true
+    const withVolumes = volumes || (task.container?.autoRemove ?? task.remove)
     await this.#recovered.promise
     const ending = this.#exits.of(task)
-    if (!force && (ending !== undefined || isRestarting(task))) throw runningError(task)
+    if (!force && (ending !== undefined || phaseOf(task) === 'restarting')) throw runningError(task)
     this.#keepStopped(task)
     if (ending !== undefined) {
       this.#update(task, { remove: false }) // it is being removed right here
@@ -431,9 +422,7 @@ export class Tasks {
    */
   async discard(task: TaskRecord, withVolumes = task.remove || isHalfMade(task)): Promise<void> {
     if (!this.#parts.state.tasks.has(task)) return // its namespace's name may belong to a new task by now
-    // It has no process whose end would tell the next daemon to finish this.
-    if (task.command.length === 0) this.#update(task, { state: 'exited', remove: true })
-    if (task.container !== undefined) this.#update(task, { state: 'exited', complete: false })
+    this.#advance(task, { type: 'remove' })
     await this.#detach(task)
     await this.streams.end(task, this.#homeOf(task))
     // First, for its output may be what has filled the disk.
@@ -457,8 +446,7 @@ export class Tasks {
     const mounts = ownMounts(this.#parts, task, home.directory)
     const started = this.streams.around(task, home, spec, stdio =>
       startProcess(task, home, { mounts, contents: spec.contents ?? [], stdio, window: spec.window }))
-    this.#update(task, { complete: true, pid: started.pid, pidStart: started.pidStart,
-      startedAt: new Date(this.#clock.wallMs()).toISOString() })
+    this.#advance(task, { type: 'spawned', pid: started.pid, pidStart: started.pidStart, at: this.#now() })
     const setUp = started.setUp.then(async isSetUp => {
       if (isSetUp) await this.#changes.runSurely(() => this.#markRunning(task))
     })
@@ -467,14 +455,21 @@ export class Tasks {
   }
 
   #markRunning(task: TaskRecord): void {
-    const { tasks } = this.#parts.state
-    if (!tasks.has(task) || task.state !== 'created') return
+    if (!this.#parts.state.tasks.has(task) || phaseOf(task) !== 'starting') return
     this.unit.register(task, this.#homeOf(task))
-    tasks.commit(task, { state: 'running' })
+    this.#advance(task, { type: 'set-up' })
     this.#watchHealth(task)
   }
 
-  #update(task: TaskRecord, patch: Partial<TaskRecord>): void {
+  #advance(task: TaskRecord, event: TaskEvent): boolean {
+    return this.#parts.state.tasks.advance(task, event)
+  }
+
+  #now(): string {
+    return new Date(this.#clock.wallMs()).toISOString()
+  }
+
+  #update(task: TaskRecord, patch: TaskPatch): void {
     this.#parts.state.tasks.update(task, patch)
   }
 
@@ -517,15 +512,15 @@ export class Tasks {
     // Undone already; the namespace of its name may be somebody else's by now.
     if (!this.#parts.state.tasks.has(task)) return
     const exitCode = exitCodeOf(taskDirectory(this.#parts, task)) ?? shimExitCode ?? KILLED_EXIT_CODE
-    const finishedAt = new Date(this.#clock.wallMs()).toISOString()
+    const finishedAt = this.#now()
     this.streams.release(task)
     const reason = this.isInterrupted(task) ? null
       : await backgroundReason({ ...task, exitCode, finishedAt }, this.#cgroups.pathOf(task), this.#clock)
     await this.streams.flush(task, this.#homeOf(task))
-    this.#update(task, { state: 'exited', pid: null, pidStart: null, exitCode, finishedAt, error: reason })
-    if (exitCode !== 0 && task.resources !== null && (task.oomKilled || this.#cgroups.wasOutOfMemory(task))) {
-      this.#update(task, { oomKilled: true, error: outOfMemoryText(task.resources) })
-    }
+    this.unpause(task)
+    const oomKilled = exitCode !== 0 && task.resources !== null && (task.oomKilled || this.#cgroups.wasOutOfMemory(task))
+    this.#advance(task,
+      { type: 'exited', exitCode, at: finishedAt, oomKilled, error: oomKilled ? outOfMemoryText(task.resources!) : reason })
     await this.#detach(task)
     await this.streams.end(task, this.#homeOf(task))
     const { error, name } = task

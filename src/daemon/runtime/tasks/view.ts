@@ -6,7 +6,8 @@ import { optionsOf } from '../../../cluster/services/spec/task-options.ts'
 import { plugView } from '../../network/networks/gateway.ts'
 import { routedView } from '../../network/routed/show.ts'
 import type { NetworkRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
-import { hasEnded, isRestarting, recordedOptions } from '../../store/task-record.ts'
+import { hasEnded, phaseOf } from '../../store/task-phase.ts'
+import { recordedOptions } from '../../store/task-record.ts'
 import type { TaskView } from './views.ts'
 import { endpointView, netnsOf } from '../../network/endpoints/endpoints.ts'
 import type { TaskHealth } from './health.ts'
@@ -30,13 +31,15 @@ type Now = Readonly<{
 export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], wayOut: WayOutRecord | null,
   { cgroups, dataOf, directory, health }: Now, services: ReadonlyMap<string, Pick<ServiceRow, 'spec'>> = new Map(),
 ): TaskView {
+  const phase = phaseOf(task)
   const routedIn = task.routed === true ? networks.find(({ id }) => id === task.endpoints[0]?.network) : undefined
   return {
     id: task.id,
     name: task.name,
     state: task.state,
+    phase,
     ...task.paused === true && { paused: true },
-    ...isRestarting(task) && { restarting: true },
+    ...phase === 'restarting' && { restarting: true },
     error: task.error,
     pid: task.pid,
     exitCode: task.exitCode,

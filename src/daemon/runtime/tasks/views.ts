@@ -8,6 +8,7 @@ import { count, labels, portShape, time } from '../../common/view-parts.ts'
 import { endpointShape, plugShape } from '../../network/endpoints/views.ts'
 import { type Attachment } from '../../network/networks/views.ts'
 import { routedShape } from '../../network/routed/views.ts'
+import { TASK_PHASES } from '../../store/task-phase.ts'
 import { recordedOptions, taskService, taskState, taskStdin } from '../../store/task-record.ts'
 import type { Covering } from './rootfs.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
@@ -17,7 +18,8 @@ export type TaskState = z.output<typeof taskState>
 export const taskShape = z.strictObject({
   id: z.string().describe('64 hex digits'),
   name: z.string(),
-  state: taskState,
+  state: taskState.describe('As stored. A container that does not run is "exited", even before its first start'),
+  phase: z.enum(TASK_PHASES).optional().describe('Where it is in its lifecycle. Daemons of earlier releases omit it'),
   paused: z.boolean().optional().describe('Its processes are frozen by `docker pause`'),
   restarting: z.boolean().optional().describe('It has exited, and its Docker restart policy will start it again'),
   error: z.string().nullable().describe('Why the task failed, or that its process daemonized'),

@@ -12,7 +12,7 @@ import type { VolumeOptions } from '../../../cluster/services/spec/volume-option
 import { makeDirectory } from '../../../kernel/directory.ts'
 import { mountCount } from '../../../kernel/namespace/mountpoints.ts'
 import type { Needs } from '../../network/parts.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded } from '../../store/task-phase.ts'
 
 type Commands = typeof import('./mount-commands.ts')
 

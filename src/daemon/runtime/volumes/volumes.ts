@@ -12,7 +12,7 @@ import { STORAGE_LABEL, storageOf, storageProblem, withoutStorage } from '../../
 import { volumeKey } from '../../../cluster/services/volume-rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { hasEnded } from '../../store/task-record.ts'
+import { hasEnded } from '../../store/task-phase.ts'
 import { directorySizes, type Sizes } from '../disk/directory-sizes.ts'
 import { checkHasLatestServices, checkKnowsServices, serviceVolumes } from '../disk/service-needs.ts'
 import { MountedVolumes } from './mounted.ts'
