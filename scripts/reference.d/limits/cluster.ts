@@ -1,5 +1,6 @@
 // User-visible limits: cluster.
-import { REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from '../../../src/api/kubernetes/api.ts'
+import { REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX, RETRY_AFTER_MS_MAX } from '../../../src/api/kubernetes/http-client.ts'
+import { ATTEMPTS_MAX } from '../../../src/api/kubernetes/retries.ts'
 import { ABSENT_MS } from '../../../src/api/kubernetes/absence.ts'
 import { MANAGERS_MAX } from '../../../src/api/kubernetes/options.ts'
 import { CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/commands.ts'
@@ -83,6 +84,8 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Time that a Kubernetes node is down and has no tapmesh pod', duration(ABSENT_MS), 'The node is removed.'],
   ['Response of the Kubernetes API', `${duration(REQUEST_TIMEOUT_MS)}, ${bytes(RESPONSE_BYTES_MAX)}`,
     'Logged and retried.'],
+  ['`Retry-After` of the Kubernetes API', duration(RETRY_AFTER_MS_MAX), 'The agent retries after this time.'],
+  ['Attempts for one page of a Kubernetes list', count(ATTEMPTS_MAX), 'The list starts again.'],
   ['Revoked nodes', `${count(REVOCATIONS_MAX)}, for ${duration(REVOCATION_MS)} each; former managers, for the life of the CA`,
     'The certificates closest to expiry become valid again; counter `joins.revocationsCut`.'],
   ['Time between key rotations (`timers.keyRotationGapSeconds`)', `at least ${duration(ROTATE_GAP_MS)}`, ERROR],

@@ -10,7 +10,8 @@ import { exec } from '../../base/exec.ts'
 import type { Log } from '../../base/log.ts'
 import { removeTree } from '../../kernel/process/remove-tree.ts'
 import { type Client, makeClient } from '../client.ts'
-import { connectKubernetes, KubernetesError } from './api.ts'
+import { connectKubernetes } from './api.ts'
+import { isTransient, KubernetesError } from './http-client.ts'
 import { Managers } from './managers.ts'
 import { Membership, POD_NETWORK } from './membership.ts'
 import type { AgentOptions } from './options.ts'
@@ -18,6 +19,7 @@ import { Probes } from './probes.ts'
 import { PolicyFeed } from './policy/feed.ts'
 import { makeGet } from './policy/requests.ts'
 import { copyProgram } from './program.ts'
+import { Backoff } from './retries.ts'
 import { takeTurns } from './turns.ts'
 
 /** The manifest mounts these three from the host, at the same paths. */
@@ -86,7 +88,8 @@ async function withDaemon({ client, clock, log, probes }: Parts, signal: AbortSi
 }
 
 async function maintain({ client, clock, log, options, probes }: Parts, signal: AbortSignal): Promise<void> {
-  const kubernetes = connectKubernetes(options.server, signal)
+  const kubernetes = connectKubernetes(options.server, { clock, signal })
+  const backoff = new Backoff({ clock, signal })
   const feed = new PolicyFeed({ client, clock, log, signal, get: makeGet(options.server), node: options.kubernetesName })
   const membership = new Membership({ client, clock, kubernetes, log }, options)
   /** The node's ID, which changes when it joins again. */
@@ -118,6 +121,10 @@ async function maintain({ client, clock, log, options, probes }: Parts, signal: 
       }
       if (messageOf(error) !== reported) log.warn({ reason: messageOf(error) }, 'node setup failed; will retry')
       reported = messageOf(error)
+      if (isTransient(error)) {
+        await backoff.wait(error)
+        continue
+      }
     }
     await sleep(clock, retryMs, signal)
     retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)
@@ -127,7 +134,8 @@ async function maintain({ client, clock, log, options, probes }: Parts, signal: 
 /** Its failures do not affect this node's pods, nor therefore its readiness. */
 async function manage(parts: Parts, signal: AbortSignal): Promise<void> {
   const { clock, log, options } = parts
-  const managers = new Managers({ ...parts, kubernetes: connectKubernetes(options.server, signal) }, options)
+  const managers = new Managers({ ...parts, kubernetes: connectKubernetes(options.server, { clock, signal }) }, options)
+  const backoff = new Backoff({ clock, signal })
   let reported = ''
   let isDone = true
   for (;;) {
@@ -142,6 +150,7 @@ async function manage(parts: Parts, signal: AbortSignal): Promise<void> {
       const reason = messageOf(error)
       if (reason !== reported && !signal.aborted) log.warn({ reason }, 'failed to update the managers; will retry')
       reported = reason
+      if (isTransient(error)) await backoff.wait(error)
     }
   }
 }

@@ -13,6 +13,7 @@ export function fakeKubernetes() {
     },
     nodeNames: async () => [...nodes.keys()],
     nodes: async () => [...nodes.values()],
+    hasNode: async name => nodes.has(name),
     clearNetworkUnavailable: async () => {},
   }
   /** Also changes a node. */

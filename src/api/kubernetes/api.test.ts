@@ -1,5 +1,6 @@
 import test from 'ava'
-import { KubernetesError, parseNodes, parseSecret } from './api.ts'
+import { parseNodes, parseSecret } from './api.ts'
+import { KubernetesError } from './http-client.ts'
 
 const RECORD = { id: 'i', token: 'zzzzzz', members: [{ name: 'a', address: '192.0.2.1:7946' }] }
 const secretWith = (text: string): string =>
@@ -14,8 +15,10 @@ test('a node is in service unless it is cordoned, being deleted or silent', t =>
   const node = (status: string, spec = {}, metadata = {}) => ({ spec, status: { conditions: [{ type: 'Ready', status }] },
     metadata: { name: 'a', creationTimestamp: '1970-01-01T00:00:01Z', ...metadata } })
   const labels = { 'node-role.kubernetes.io/control-plane': '', 'topology.kubernetes.io/zone': 'z' }
-  const nodes = parseNodes(JSON.stringify({ items: [node('True', {}, { labels }), node('False'), node('Unknown'),
-    node('True', { unschedulable: true }), node('True', {}, { deletionTimestamp: 'x' }), { ...node(''), status: {} }] }))
+  const nodes = parseNodes(JSON.stringify({ metadata: { resourceVersion: '1' }, items: [
+    node('True', {}, { labels }), node('False'), node('Unknown'),
+    node('True', { unschedulable: true }), node('True', {}, { deletionTimestamp: 'x' }), { ...node(''), status: {} },
+  ] })).items!
   t.like(nodes[0], { createdMs: 1000, isControlPlane: true, zone: 'z' })
   t.deepEqual(nodes.map(({ isInService }) => isInService), [true, true, false, false, false, false])
 })

@@ -4,7 +4,7 @@ import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { ABSENT_MS } from './absence.ts'
 import { fakeKubernetes } from './api.test-kit.ts'
 import type { Member } from './manager-choice.ts'
-import { Managers, type Parts, REMOVAL_GAP_MS } from './managers.ts'
+import { FOLLOWER_LIST_MS, Managers, type Parts, REMOVAL_GAP_MS } from './managers.ts'
 
 /** @param letters one for each node, in upper case for a manager */
 function makeWorld(letters: string, api = fakeKubernetes()) {
@@ -138,6 +138,30 @@ test('nodes that Kubernetes does not know at their address keep their roles, wha
   set('d', { mesh: 'dd:1' })
   secret.record!.members = [{ name: 'c', address: 'c:1' }, { name: 'd', address: 'd:1' }]
   t.is(await settle(), '+e')
+})
+
+test('only the leader lists the nodes in every pass, and only once', async t => {
+  const { kubernetes, set, settle } = makeWorld('ABCDEf')
+  set('f', { status: 'Down' })
+  await settle()
+  await settle()
+  let lists = 0
+  const { nodes } = kubernetes
+  Object.assign(kubernetes, { nodes: () => (lists++, nodes()) })
+  await settle(FOLLOWER_LIST_MS - 1)
+  t.is(lists, 1)
+  await settle(1)
+  t.is(lists, 1 + 5)
+})
+
+test('a follower notices later work that the agent of the leader does not do', async t => {
+  const { agents, nodes, settle } = makeWorld('ABCDEf')
+  await settle()
+  await settle()
+  agents.delete('a')
+  nodes.delete('e')
+  t.is(await settle(FOLLOWER_LIST_MS), '')
+  t.regex(await settle(ABSENT_MS), /^-e/)
 })
 
 test('another manager acts if the agent of the leader does not', async t => {

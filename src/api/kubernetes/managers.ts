@@ -14,6 +14,8 @@ import { type AgentOptions, toNodeName } from './options.ts'
 
 /** Each removal replaces the gossip keys, which every node then has to fetch. */
 export const REMOVAL_GAP_MS = 30_000
+/** How often a manager that has nothing to do lists the nodes, to check the work of the leader. */
+export const FOLLOWER_LIST_MS = 60_000
 
 export type Parts = Readonly<{ client: Client; kubernetes: Kubernetes; clock: Clock; log: Log }>
 type Options = Pick<AgentOptions, 'managersMax' | 'usesNodeIp'>
@@ -24,6 +26,8 @@ export class Managers {
   readonly #longAbsent: ReturnType<typeof makeDelay>
   readonly #overdue: ReturnType<typeof makeDelay>
   #removedMs = -Infinity
+  /** Set while this manager leaves the list of nodes to the leader. `node` is the leader's name in Kubernetes. */
+  #following: Readonly<{ leaderId: string; node: string; untilMs: number }> | undefined
 
   constructor(parts: Parts, options: Options) {
     this.#parts = parts
@@ -43,6 +47,8 @@ export class Managers {
       return true
     }
     const { record, version } = secret
+    if (await this.#isFollowing()) return true
+    this.#following = undefined
     const nodes = new Map((await kubernetes.nodes()).map(node => [toNodeName(node.name), node]))
     const members = await client.nodes()
     const managed = [...new Set(members.map(({ name }) => name))].filter(name =>
@@ -53,7 +59,7 @@ export class Managers {
     const reserved = record.members
       .filter(({ name }) => nodes.has(name) && !members.some(member => member.name === name && isRoleKnown(member)))
     const change = nextRoleChange({ ...this.#options, members, nodes, managed, reserved: reserved.length })
-    const gone = await this.#findGone(members, managed)
+    const gone = await this.#findGone(members, managed, nodes)
     const wanted: ClusterRecord = {
       id: record.id,
       token: (await client.joinToken('worker')).token,
@@ -63,9 +69,15 @@ export class Managers {
     const isCurrent = isDeepStrictEqual(wanted, record)
 
     // The leader may be unable to reach the API server.
-    const isOverdue =
-      this.#overdue([change?.member.id ?? gone?.id ?? (isCurrent ? [] : wanted.token)].flat()).length > 0
-    if (!leaderOf(members, nodes)?.self && !isOverdue) return true
+    const pending = [change?.member.id ?? gone?.id ?? (isCurrent ? [] : wanted.token)].flat()
+    const isOverdue = this.#overdue(pending).length > 0
+    const leader = leaderOf(members, nodes)
+    if (!leader?.self && !isOverdue) {
+      const node = leader && nodes.get(leader.name)
+      if (node !== undefined && pending.length === 0)
+        this.#following = { leaderId: leader!.id, node: node.name, untilMs: clock.nowMs() + FOLLOWER_LIST_MS }
+      return true
+    }
     // Agents of 0.1.0 publish the manager token.
     if (wanted.token !== record.token) await client.rotateJoinToken('manager')
     if (!isCurrent && !await kubernetes.write(wanted, version)) return false
@@ -82,12 +94,22 @@ export class Managers {
     return false
   }
 
+  /** Another manager takes over at once from a leader whose node was deleted. */
+  async #isFollowing(): Promise<boolean> {
+    const { client, clock, kubernetes } = this.#parts
+    if (this.#following === undefined || clock.nowMs() >= this.#following.untilMs) return false
+    const { leaderId, node } = this.#following
+    return (await client.nodes()).some(({ id, managerStatus }) => id === leaderId && managerStatus === 'Leader')
+      && await kubernetes.hasNode(node)
+  }
+
   /** Workers that were joined by hand are left alone. */
-  async #findGone(members: readonly Member[], managed: readonly string[]): Promise<Member | undefined> {
+  async #findGone(members: readonly Member[], managed: readonly string[],
+    nodes: Facts['nodes']): Promise<Member | undefined> {
     const down = members.filter(({ name, role, status }) =>
       status === 'Down' && (role === 'manager' || managed.includes(name))
     )
-    const present = down.length === 0 ? new Set() : await presentNames(this.#parts.kubernetes)
+    const present = down.length === 0 ? new Set() : await presentNames(this.#parts.kubernetes, nodes.values())
     const deleted = this.#longAbsent(down.filter(({ name }) => !present.has(name)).map(({ id }) => id))
     const ready = new Set(members.filter(({ status }) => status === 'Ready').map(({ name }) => name))
     return down.find(({ id, name }) => deleted.includes(id) || ready.has(name))

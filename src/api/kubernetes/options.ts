@@ -6,7 +6,7 @@ import { isAddress, parsePrefix } from '../../base/ip.ts'
 import { checkPoolSubnet } from '../../cluster/networks/ipam.ts'
 import { checkSubnet6 } from '../../cluster/networks/subnets6.ts'
 import { parseConfig } from '../../daemon/common/config.ts'
-import type { ApiServer } from './api.ts'
+import type { ApiServer } from './http-client.ts'
 
 export const MANAGERS_MAX = 5
 const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'

@@ -9,11 +9,10 @@ import { until } from '../../../base/until.test-kit.ts'
 import { KUBERNETES_LABELS_MAX, kubernetesUpdate } from '../../../cluster/policy/kubernetes.ts'
 import { KubernetesSync, POD_WAIT_MS } from '../../../daemon/network/kubernetes/sync.ts'
 import { KubernetesObjects } from '../../../daemon/network/policy-tables/kubernetes.ts'
-import { KubernetesError } from '../api.ts'
+import { KubernetesError, type Query } from '../http-client.ts'
 import { PolicyFeed } from './feed.ts'
 import { metadataOf, podOf, policyOf, taskLabels } from './objects.test-kit.ts'
 import type { ApiObject } from './objects.ts'
-import type { Query } from './requests.ts'
 
 const PAGE = 100
 
@@ -22,12 +21,14 @@ class ApiServer extends EventEmitter {
   readonly lists: Record<string, ApiObject[]> = { pods: [podOf('a/old')], namespaces: [{ metadata: metadataOf('a') }],
     networkpolicies: [policyOf('a/first')] }
   readonly watchedFrom: string[] = []
+  readonly listed: string[] = []
   failure: Error | null = null
 
   async *get(path: string, query: Query, signal: AbortSignal) {
     const resource = path.split('/').at(-1)!
     if (this.failure !== null) throw this.failure
     if (query['watch'] === undefined) {
+      this.listed.push(path)
       const [all, at] = [this.lists[resource]!, Number(query['continue'] ?? 0)]
       yield { items: all.slice(at, at + PAGE),
         metadata: { resourceVersion: '1', continue: at + PAGE < all.length ? String(at + PAGE) : '' } }
@@ -97,6 +98,19 @@ test('a new pod waits for an older policy that the watch has not delivered', asy
   await wait(() => knows('a/new'))
   t.deepEqual(policies(), ['a/first', 'a/late'])
   await daemon.sync.admit(taskLabels('a/new'))
+})
+
+test('a throttled check for a new pod is repeated after Retry-After, without a list of all policies', async t => {
+  const { clock, knows, logged, server, startFeed, wait } = setUp(t)
+  await startFeed().check()
+  server.listed.length = 0
+  server.failure = new KubernetesError('busy', { status: 429, isTransient: true, retryAfterMs: 20_000 })
+  server.emit('pods', 'ADDED', podOf('a/new'))
+  await wait(() => logged.length > 0)
+  server.failure = null
+  await wait(() => knows('a/new'))
+  t.true(clock.nowMs() >= 20_000)
+  t.deepEqual(server.listed, ['/apis/networking.k8s.io/v1/namespaces/a/networkpolicies'])
 })
 
 test('no pod is admitted in the middle of a large update', async t => {

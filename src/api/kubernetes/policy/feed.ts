@@ -10,7 +10,8 @@ import { KUBERNETES_LABELS_MAX, KUBERNETES_OBJECT_BYTES_MAX, kubernetesChange, t
   type KubernetesPod, type KubernetesPolicy } from '../../../cluster/policy/kubernetes.ts'
 import { namespaceOf } from '../../../cluster/policy/pods.ts'
 import type { Client } from '../../client.ts'
-import { KubernetesError } from '../api.ts'
+import { KubernetesError } from '../http-client.ts'
+import { retry } from '../retries.ts'
 import type { ApiObject, NetworkPolicy, Pod } from './objects.ts'
 import { Reflector } from './reflector.ts'
 import type { Get } from './requests.ts'
@@ -110,11 +111,12 @@ export class PolicyFeed {
     this.#isReleasing = false
   }
 
-  /** A failure counts as false. The refresh that follows reports it. */
+  /** A failure that retries do not overcome counts as false. The refresh that follows reports it. */
   async #isCurrent(namespace: string): Promise<boolean> {
-    const listed = await this.#policies.list(`${NETWORKING}/namespaces/${namespace}/networkpolicies`,
-      this.#parts.signal)
-      .catch(() => null)
+    const path = `${NETWORKING}/namespaces/${namespace}/networkpolicies`
+    const onRetry = (error: unknown): void => this.#report(path, error)
+    const listed = await retry(this.#parts, () => this.#policies.list(path, onRetry), onRetry).catch(() => null)
+    this.#report(path, null)
     return isDeepStrictEqual(listed?.values,
       new Map([...this.#policies.values].filter(([key]) => namespaceOf(key) === namespace)))
   }

@@ -3,7 +3,10 @@ import { sleep } from '../../../base/clock.ts'
 import { KUBERNETES_CHANGES_MAX, KUBERNETES_OBJECT_BYTES_MAX,
   type KubernetesChange } from '../../../cluster/policy/kubernetes.ts'
 import type { Client } from '../../client.ts'
-import { type ReflectorParts, RETRY_MS_MAX, RETRY_MS_MIN } from './reflector.ts'
+import type { ReflectorParts } from './reflector.ts'
+
+const RETRY_MS_MIN = 250
+const RETRY_MS_MAX = 5000
 
 type Parts = Omit<ReflectorParts, 'get'> & Readonly<{ client: Pick<Client, 'updateKubernetes'> }>
 
