@@ -40,9 +40,12 @@ test('the life of a container is reported, live and from the history', async t =
   const past = await watch(docker, `since=${timeOf(1)}&until=${timeOf(5)}&${filters({ event: ['health_status', 'die', 'create'] })}`)
   await past.ended()
   t.deepEqual(past.lines, [live.lines[2], live.lines[5]])
+  const none = await watch(docker, 'until=0')
+  await none.ended()
+  t.deepEqual(none.lines, [])
   const unknown = await watch(docker, `since=0&${filters({ color: ['red'] })}`)
   await unknown.seen('container destroy web')
-  for (const query of ['since=2&until=1', 'since=now', 'filters=red']) {
+  for (const query of ['since=2&until=1', 'since=2&until=0', 'since=now', 'filters=red']) {
     t.is((await docker.call('GET', `/events?${query}`)).status, 400, query)
   }
 })

@@ -51,8 +51,7 @@ async function sendEvents({ control, log, query, signal, stream }: Context): Pro
   if (since !== undefined && until !== undefined && since > until) throw new UsageError('"since" cannot be after "until"')
   const isWanted = (event: NodeEvent): boolean => timeNsOf(event) >= (since ?? 0n)
     && (until === undefined || timeNsOf(event) <= until) && matches(event, filters, FILTERS)
-  // since=0 asks for the whole history.
-  const queue = query.get('since') || until !== undefined ? control.events.history().filter(isWanted) : []
+  const queue = since !== undefined || until !== undefined ? control.events.history().filter(isWanted) : []
   const untilMs = until === undefined ? Infinity : Number(until / 1_000_000n) + 1
   const response = stream('application/json')
   let wake = (): void => {}

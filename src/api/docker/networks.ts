@@ -4,7 +4,6 @@ import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { Control } from '../../daemon/control.ts'
-import { momentMs } from '../values/words.ts'
 import type { NetworkView } from '../client.ts'
 import { decode } from './body.ts'
 import { endpointSpecOf } from './endpoint-spec.ts'
@@ -13,6 +12,7 @@ import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from
 import { hostNetworkView, LISTED_HOST_NETWORK, type ListedNetwork, namesHostNetwork } from './host-network.ts'
 import { nameFilter } from './name-pattern.ts'
 import { networkSpecOf } from './network-spec.ts'
+import { pruneSpecOf } from './prune-filters.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { networkInspection, servicesInspection } from './views/network.ts'
@@ -130,14 +130,8 @@ function isStillWanted(control: Control, id: string): boolean {
 }
 
 async function prune({ control, query }: Context): Promise<object> {
-  const filters = parseFilters(query, ['until', 'label', 'label!'])
-  const [until, ...more] = filters.get('until') ?? []
-  if (more.length > 0) throw new UsageError("invalid filter 'until': specify it only once")
-  return { NetworksDeleted: await control.pruneNetworks({
-    untilMs: until === undefined ? undefined : momentMs(until.replace(/^(\d+)\.\d+$/, '$1'), Date.now()),
-    labels: [...filters.get('label') ?? []], labelsNot: [...filters.get('label!') ?? []],
-    isLocalOnly: !isManager(control),
-  }) }
+  const spec = pruneSpecOf(parseFilters(query, ['until', 'label', 'label!']))
+  return { NetworksDeleted: await control.pruneNetworks({ ...spec, isLocalOnly: !isManager(control) }) }
 }
 
 async function connect(context: Context): Promise<object | undefined> {

@@ -14,7 +14,7 @@ function single(filters: Filters, name: string): string | undefined {
 export function pruneSpecOf(filters: Filters): PruneSpec {
   const until = single(filters, 'until')
   return {
-    untilMs: until === undefined ? undefined : momentMs(until.replace(/^(\d+)\.\d+$/, '$1'), Date.now()),
+    untilMs: until === undefined ? undefined : momentMs(until, Date.now()),
     labels: [...filters.get('label') ?? []],
     labelsNot: [...filters.get('label!') ?? []],
   }

@@ -43,9 +43,11 @@ const AGE_MS_MAX = 10 * 365 * 24 * 3_600_000
 /**
  * "24h" (that long ago), "2026-01-02T03:04:05Z" or Unix seconds -> milliseconds since 1970. Without a
  * zone it is the time here, also for a day alone, which JavaScript would take for one in Greenwich.
+ * As in Docker, "0" is the epoch and not a duration.
  */
 export function momentMs(text: string, nowMs: number): number {
-  if (/^\d{9,11}$/.test(text)) return Number(text) * 1000
+  const [, seconds, decimals = ''] = /^(\d{1,11})(?:\.(\d+))?$/.exec(text) ?? []
+  if (seconds !== undefined) return Number(seconds + decimals.slice(0, 3).padEnd(3, '0'))
   const moment = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
   const [date, day] = /^\d{4}-\d\d-(\d\d)/.exec(text) ?? []
   // Date.parse() takes February 30 for a day in March.

@@ -102,6 +102,7 @@ for (const [answer, code] of [['y\n', 0], ['n\n', 1], ['', 1]] as const) {
 const moments: [text: string, ms: number][] = [
   ['24h', 1e12 - 86_400_000], ['10m', 1e12 - 600_000], ['1700000000', 1_700_000_000_000],
   ['2026-01-02T03:04:05Z', Date.UTC(2026, 0, 2, 3, 4, 5)],
+  ['0', 0], ['0.0', 0], ['0s', 1e12], ['86400', 86_400_000], ['1.005', 1005], ['1700000000.9999', 1_700_000_000_999],
 ]
 for (const [text, ms] of moments) {
   test(`until=${text}`, t => t.is(momentMs(text, 1e12), ms))

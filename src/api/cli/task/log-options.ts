@@ -18,7 +18,9 @@ export function addTimeOptions(command: Command): void {
 
 /** RFC 3339 in UTC. Decimals are kept, so that a time shown by --timestamps selects exactly that line. */
 export function timeOf(option: string, text: string, nowMs: number): string {
-  const [, whole = text, decimals, zone = ''] = /^(\d{9,11}|.*:\d\d:\d\d)\.(\d{1,9})(Z|[+-].*)?$/.exec(text) ?? []
+  // In Docker, the logs have no upper limit then.
+  if (option === '--until' && text === '0') return new Date(nowMs).toISOString()
+  const [, whole = text, decimals, zone = ''] = /^(\d{1,11}|.*:\d\d:\d\d)\.(\d{1,9})(Z|[+-].*)?$/.exec(text) ?? []
   try {
     const time = new Date(momentMs(whole + zone, nowMs)).toISOString()
     return decimals === undefined ? time : `${time.slice(0, 19)}.${decimals}Z`
