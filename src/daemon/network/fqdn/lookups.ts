@@ -8,6 +8,7 @@ import { patternsMatching } from '../../../cluster/policy/fqdn.ts'
 import { openDestinations } from '../../../kernel/firewall/conntrack.ts'
 import { type NftSets, openNftSets } from '../../../kernel/firewall/nft-sets.ts'
 import { Journal } from './journal.ts'
+import { isNeverOutside } from './never-outside.ts'
 import { Pacer } from './pacer.ts'
 import { elementKey, POLICY_TABLE_NAME, setsOf } from './sets.ts'
 import { type Lookup, LookupTable } from './table.ts'
@@ -19,8 +20,6 @@ export const NODE_LOOKUPS_MAX = 32_768
 const EVICTED_SHARE = 1 / 4
 /** Evictions within this time share one dump of the conntrack table. */
 const OPEN_REUSE_MS = 10_000
-/** Unspecified, loopback, link-local, multicast and broadcast addresses. */
-const NEVER_OUTSIDE = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3', '::/80', 'fe80::/10', 'ff00::/8']
 
 /** A task whose egress a policy restricts, with its egress interface and the IDs of its groups of names. */
 export type Grantee = Readonly<{ device: string; addresses: readonly string[]; groups: readonly string[] }>
@@ -259,7 +258,7 @@ export class Lookups {
   #adopt(grants: Grants): void {
     this.#grants = grants
     this.#isJournaled = Object.keys(grants.tasks).length > 0
-    this.#inside = [...NEVER_OUTSIDE, ...grants.inside].flatMap(cidr => Prefix.tryParse(cidr) ?? [])
+    this.#inside = grants.inside.flatMap(cidr => Prefix.tryParse(cidr) ?? [])
     const index = this.#groupsByPattern = new Map<string, string[]>()
     for (const [group, patterns] of Object.entries(grants.groups)) {
       for (const pattern of patterns) index.set(pattern, [...index.get(pattern) ?? [], group])
@@ -295,7 +294,7 @@ export class Lookups {
   }
 
   #isOutside(address: IpAddress): boolean {
-    return !this.#inside.some(prefix => prefix.contains(address))
+    return !isNeverOutside(address) && !this.#inside.some(prefix => prefix.contains(address))
   }
 
   #attempt(work: () => unknown): void {
