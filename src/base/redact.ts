@@ -24,9 +24,14 @@ export function withoutPasswords(text: string): string {
   return text.replaceAll(PASSWORD, '$1=********')
 }
 
+/** Hides the output of a health check, or the reason of a template error, at the end of a task's error. */
+export function withoutTaskOutput(text: string): string {
+  return text.replace(SAID, `$1: ${HIDDEN}`)
+}
+
 export function redact(value: unknown, key = ''): unknown {
   if (typeof value === 'string') {
-    return SECRETS.includes(key) && value !== '' ? HIDDEN : withoutPasswords(value.replace(SAID, `$1: ${HIDDEN}`))
+    return SECRETS.includes(key) && value !== '' ? HIDDEN : withoutPasswords(withoutTaskOutput(value))
   }
   if (Array.isArray(value)) {
     if (ENVIRONMENTS.includes(key)) return value.map(one => `${String(one).split('=')[0]}=${HIDDEN}`)
@@ -42,11 +47,11 @@ export function redact(value: unknown, key = ''): unknown {
 export function redactLines(text: string): string {
   return text.split('\n').map(line => {
     const at = line.indexOf('{"') // journald puts time and unit before it
-    if (at < 0) return line.replace(SAID, `$1: ${HIDDEN}`)
+    if (at < 0) return withoutTaskOutput(line)
     try {
       return line.slice(0, at) + JSON.stringify(redact(JSON.parse(line.slice(at))))
     } catch {
-      return line.replace(SAID, `$1: ${HIDDEN}`)
+      return withoutTaskOutput(line)
     }
   }).join('\n')
 }

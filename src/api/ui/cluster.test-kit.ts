@@ -30,6 +30,10 @@ export type Cluster = {
   /** What POST /v1/trace answers. */
   trace: TraceLineView[]
   logs: object[]
+  /** The tasks of every service. */
+  tasks: object[]
+  /** The text of doctor's only finding. */
+  finding: string
   close(): void
 }
 
@@ -39,7 +43,7 @@ export async function serveMadeUp({ nodes, role = 'manager', services, tasksOfNo
   const cluster: Cluster = {
     socketPath: join(folder, 'socket'), asked: [], drops: { no_vtep: 3 }, isTrafficSilent: false, trace: [TRACED],
     services: Array.from({ length: services }, (_, n) => service(n, Math.round(nodes * tasksOfNode / services))),
-    logs: [],
+    logs: [], tasks: [], finding: 'UDP port 4789 is blocked',
     close: () => {
       server.closeAllConnections()
       server.close()
@@ -59,7 +63,7 @@ export async function serveMadeUp({ nodes, role = 'manager', services, tasksOfNo
     '/v1/services': () => cluster.services,
     // As from a release without severities.
     '/v1/doctor': () => ({ nodes: ['node1'], notes: [], checks: [{ name: 'made-up', about: '', notTested: [],
-      findings: [{ check: 'made-up', node: 'node1', text: 'UDP port 4789 is blocked', mend: 'nft list ruleset' }] }] }),
+      findings: [{ check: 'made-up', node: 'node1', text: cluster.finding, mend: 'nft list ruleset' }] }] }),
     '/v1/networks/mynet/services': () => contents(nodes, tasksOfNode, cluster.services),
     '/v1/traffic': () => traffic(nodes, cluster.drops),
   }
@@ -75,7 +79,7 @@ export async function serveMadeUp({ nodes, role = 'manager', services, tasksOfNo
       for (const line of cluster.trace) response.write(`${JSON.stringify(line)}\n`)
       return void response.end()
     }
-    if (/^\/v1\/services\/[^/]+\/tasks$/.test(path)) return void response.end('[]')
+    if (/^\/v1\/services\/[^/]+\/tasks$/.test(path)) return void response.end(JSON.stringify(cluster.tasks))
     if (path === '/v1/traffic' && cluster.isTrafficSilent) return
     if (path.endsWith('/logs')) return void response.end(cluster.logs.map(line => `${JSON.stringify(line)}\n`).join(''))
     if (path === '/v1/ping') return void response.end('{}')

@@ -158,6 +158,26 @@ test('logs require the token, and are bounded plain text', async t => {
   t.like(await (await read({ task: 'old' })).json(), { lines: [{ text: 'red' }] })
 })
 
+for (const token of [undefined, 'right']) {
+  test(`health check output is ${token ? 'shown with' : 'hidden without'} a token`, async t => {
+    const { ask, cluster } = await serve(t, { token })
+    const headers = token ? { 'tapmesh-token': token } : {}
+    const error = 'unhealthy: hunter2'
+    cluster.finding = `service1.1 is ${error}`
+    cluster.tasks = [{ id: 'a', name: 'service1.1', slot: 1, state: 'failed', error, node: null, addresses: [] }]
+    Object.assign(cluster.services[0]!, { running: 0, update: { state: 'paused', message: `update paused: ${error}` } })
+    const { view } = await listen(await ask('/events', { headers }), ({ doctor }) => doctor.size > 0)
+    const texts = [view.services, view.problems, view.doctor].map(items => JSON.stringify([...items]))
+    for (const path of ['/tasks', '/doctor']) {
+      texts.push(await (await ask(path, json({ service: 'service1' }, headers))).text())
+    }
+    for (const text of texts) {
+      t.regex(text, /unhealthy: /)
+      t.is(text.includes('hunter2'), token !== undefined, text)
+    }
+  })
+}
+
 test('a foreign name gets neither data nor page', async t => {
   const { ui } = await serve(t)
   const statusOf = (path: string) => new Promise(resolve => request({ port: ui.port, host: '127.0.0.1', path,

@@ -16,6 +16,7 @@ import { Feed } from './feed.ts'
 import { Gate, type Refusal } from './gate.ts'
 import { allowanceFor } from './map-allow.ts'
 import { makeFlowReader } from './map.ts'
+import { redactingClient } from './redacting-client.ts'
 import { sendOne } from './sender.ts'
 import { readLogs, readTaskStates } from './service-details.ts'
 
@@ -53,7 +54,8 @@ type Route = (request: IncomingMessage, response: ServerResponse) => Promise<voi
 
 /** @throws ConfigError when the address cannot be had */
 export async function startUi(options: UiOptions): Promise<{ port: number; close(): void }> {
-  const { client, host, port, proxies, token } = options
+  const { host, port, proxies, token } = options
+  const client = token === null ? redactingClient(options.client) : options.client
   const assets = await readAssets()
   const gate = new Gate({ hostname: hostname(), proxies, token })
   const doctor = new Doctor(client, systemClock)
