@@ -43,8 +43,15 @@ function pathOf({ request: { url = '' } }: Context): BytePath {
   return path
 }
 
+/** Docker's names. */
+const EVENTS: Readonly<Partial<Record<CopyRequest['kind'], string>>> = {
+  export: 'export',
+  read: 'archive-path',
+  write: 'extract-to-dir',
+}
+
 /** A copy locks its container, so `docker cp … | less` could otherwise keep a crashed one from restarting. */
-function copy({ control, log, params, request, response }: Context, job: CopyRequest,
+async function copy({ control, log, params, request, response }: Context, job: CopyRequest,
   transfer: Transfer): Promise<void> {
   const task = findContainer(control, params['id']!)
   const { socket } = request
@@ -58,7 +65,9 @@ function copy({ control, log, params, request, response }: Context, job: CopyReq
     }
     lastBytes = bytes
   }, COPY_STALL_MS_MAX)
-  return control.copies.run(task, job, transfer).finally(() => clearInterval(timer))
+  await control.copies.run(task, job, transfer).finally(() => clearInterval(timer))
+  const action = EVENTS[job.kind]
+  if (action !== undefined) control.events.addContainer(task, action)
 }
 
 /** The archive and the response end only after success, so the client notices an incomplete archive. */
