@@ -135,3 +135,14 @@ lab.test('a recreated container keeps its anonymous volumes, however the image s
   await compose('up', '-d', '--force-recreate')
   t.equal(await compose('exec', '-T', 'db', 'sh', '-c', 'echo /own/* /plain/* /slash/*'), '/own/a /plain/b /slash/c')
 })
+
+lab.test('a service with `build` is refused with the commands that build its image', async t => {
+  await lab.sh(NODE, `mkdir -p /run/built/web; cd /run/built; echo FROM scratch >web/Dockerfile
+    echo 'services: {web: {build: web}}' >compose.yml`)
+  for (const command of ['up', 'build']) {
+    const { code, stderr } = await lab.run(NODE, ...ENV, DOCKER_CLIENTS.compose, '-f', '/run/built/compose.yml',
+      command)
+    t.not(code, 0)
+    t.match(stderr, /podman save built-web \| docker load`; see docs\/how-to\/docker-api\.md#build-an-image/)
+  }
+})

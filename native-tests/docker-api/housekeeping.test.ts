@@ -45,7 +45,7 @@ lab.test('an image is imported, tagged, saved and loaded', async t => {
   t.match(await failure('head -c 100000 mine.tar | docker load'), /cannot load the archive: it is truncated/)
   t.match(await failure('gzip <mine.tar | head -c 1000 | docker load'), /cannot decompress the archive/)
   t.match(await failure('echo text | docker import -'), /cannot import the archive/)
-  t.match(await failure('echo FROM scratch | docker build -'), /build the image with podman/)
+  t.match(await failure('echo FROM scratch | docker build -'), /builds no images.*podman build/)
   t.match(await failure('docker push mine:1'), /podman push/)
   t.equal(await sh('ls /var/lib/tapmesh/images/archives'), '')
 })

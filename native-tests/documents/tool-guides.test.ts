@@ -23,6 +23,10 @@ testPages({ nodes: 3, peers: 'cluster', needs }, [
     setUp: async lab => {
       await install(lab, { '/usr/local/sbin/docker': docker, '/usr/local/sbin/traefik': traefik,
         '/usr/local/lib/docker/cli-plugins/docker-compose': compose })
+      // As in docs/reference/lab.md. podman would warn about a default network whose CNI plugins are not installed.
+      await lab.sh('node1', `rm -f /etc/cni/net.d/*podman*
+        echo 'storage = { driver = "vfs", graphroot = "/run/podman/store", runroot = "/run/podman/run" }' \
+          >/etc/containers/storage.conf`)
       await makeRootfs(lab, 'node1', '/run/box')
       await lab.sh('node1', 'mkdir /run/box/tmp')
       await loadImage(lab, 'node1', 'docker.io/library/busybox:latest', '/run/box', {})

@@ -2,6 +2,7 @@
 // and options that people look for where they are not.
 import { type Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
+import { BUILD_GUIDE } from '../values/build-hint.ts'
 
 /** Commands for images that Docker has had from before it had groups. */
 const IMAGE: Readonly<Record<string, string>> = {
@@ -57,7 +58,8 @@ const COMPOSE = 'run `tapmesh stack deploy -c compose.yml STACK` and `tapmesh st
   + 'with the Docker API'
 /** Commands of Docker that are not here, and why. */
 const ABSENT: Readonly<Record<string, string>> = {
-  build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD,
+  build: `tapmesh does not build images; build with podman and load the result (${BUILD_GUIDE})`,
+  commit: NO_BUILD, push: NO_BUILD,
   compose: COMPOSE, up: COMPOSE, down: COMPOSE,
   start: ENDED, restart: ENDED,
   events: 'run `tapmesh cluster watch` for the changes in the cluster, or `docker events` with the Docker API',

@@ -101,7 +101,11 @@ test('changes of images and volumes are reported as events, and archives leave n
 
 test('builds and volume plugins are refused with an alternative', async t => {
   const { docker } = await dockerLab(t)
-  await t.throwsAsync(docker.post('/build', 'context'), { message: /501 .*podman.*docker load/ })
+  const recipe = /501 .*podman build.*docker load.*docker-api\.md#build-an-image/
+  await t.throwsAsync(docker.post('/build', 'context'), { message: recipe })
+  await t.throwsAsync(docker.post('/build?t=shop-web', 'context'), { message: /podman save shop-web \| docker load/ })
+  await t.throwsAsync(docker.get('/containers/buildx_buildkit_default/json'), { message: recipe })
+  await t.throwsAsync(docker.get('/containers/buildx/json'), { message: /404 / })
   await t.throwsAsync(docker.get('/plugins/privileges'), { message: /501 .*"local" driver.*NFS/ })
   await t.throwsAsync(docker.post('/volumes/create', { Driver: 'rexray' }), { message: /400 .*"local" driver.*NFS/ })
 })

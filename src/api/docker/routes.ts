@@ -19,7 +19,7 @@ import { STATS_ROUTES } from './stats.ts'
 import { SWARM_ROUTES } from './swarm.ts'
 import { SYSTEM_ROUTES } from './system.ts'
 import { TASK_ROUTES } from './tasks.ts'
-import { UNSUPPORTED_ROUTES } from './unsupported.ts'
+import { refusingBuildx, UNSUPPORTED_ROUTES } from './unsupported.ts'
 import { VOLUME_ROUTES } from './volumes.ts'
 
 export const ROUTES: readonly Route[] = [
@@ -32,7 +32,7 @@ export const ROUTES: readonly Route[] = [
   ...SERVICE_ROUTES,
   ...TASK_ROUTES,
   ...DISTRIBUTION_ROUTES,
-  ...CONTAINER_ROUTES,
+  ...CONTAINER_ROUTES.map(refusingBuildx),
   ...CONTAINER_LIFECYCLE_ROUTES,
   ...ATTACH_ROUTES,
   ...ARCHIVE_ROUTES,

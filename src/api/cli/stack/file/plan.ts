@@ -15,6 +15,7 @@ import { STACK_LABEL } from '../../../../cluster/services/spec/stack-label.ts'
 import { requestedVolumeOptions } from '../../../../cluster/services/spec/volume-options.ts'
 import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate } from '../../../client.ts'
 import type { Definition, StackScope } from '../../../options/option.ts'
+import { BUILD_GUIDE } from '../../../values/build-hint.ts'
 import { addAt, valueAt } from '../../../values/paths.ts'
 import { withoutIgnored } from '../../../options/request.ts'
 import { DEFAULT_NETWORK, networkKeysOf } from '../../../options/service.ts'
@@ -274,8 +275,8 @@ function planService(key: string, service: StackService, names: Names): NamedSer
   const { image } = service
   if (image === undefined && service.command === undefined) {
     names.reject(where, 'build' in service
-      ? 'no image specified, and tapmesh does not build images; build it with podman or Docker, push it to a registry '
-        + 'or run `tapmesh image load` on each node, and set "image"'
+      ? 'no image specified, and tapmesh does not build images; build it with podman, push it to a registry or load it '
+        + `on each node, and set "image" (${BUILD_GUIDE})`
       : 'no image specified; set "image", or set "command" to run a host executable')
     return null
   }

@@ -1,6 +1,7 @@
 // What a stack file may say, in the words of the Compose file format 3, and its normal form.
 import { z } from 'zod'
 import type { ServiceMode } from '../../../../cluster/services/spec/modes.ts'
+import { BUILD_GUIDE } from '../../../values/build-hint.ts'
 import { type JsonObject, setAt } from '../../../values/paths.ts'
 import type { StackNetworks } from '../../../options/service.ts'
 import { OPTIONS } from '../../../options/table.ts'
@@ -26,7 +27,7 @@ export type StackService = Readonly<{
 
 /** Keys of services that have no effect here, with the reason. */
 export const IGNORED: Readonly<Record<string, string>> = {
-  build: 'tapmesh does not build images',
+  build: `tapmesh does not build images; see ${BUILD_GUIDE}`,
   cgroup_parent: 'each task has its own cgroup',
   cgroupns_mode: 'the cgroup namespace is not configurable',
   container_name: 'tasks are named after their service and slot',
