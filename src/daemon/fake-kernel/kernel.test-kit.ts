@@ -6,12 +6,15 @@ import type { Clock } from '../../base/clock.ts'
 import { AbsentError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { tryLockDirectory } from '../../kernel/file-lock.ts'
-import type { EchoOptions } from '../../kernel/socket/echo.ts'
+import type { AddressWatch } from '../../kernel/netlink/address-watch.ts'
+import type { Echo, EchoOptions } from '../../kernel/socket/echo.ts'
 import * as syscalls from '../../kernel/syscalls.ts'
 import type { Config } from '../common/config.ts'
 import type { Daemon } from '../daemon.ts'
+import type { DnsSockets } from '../network/dns/sockets.ts'
 import { steadyClock } from './clock.test-kit.ts'
-import { importCopy, replacements } from './loader.test-kit.ts'
+import { asInstance, extendReplacements, type Fakes, importCopy, replacements } from './loader.test-kit.ts'
+import { makeNetlink } from './netlink.test-kit.ts'
 import { listenerFakes, processes, processFakes, spawnFakes } from './processes.test-kit.ts'
 import { FakeWorker } from './workers.test-kit.ts'
 
@@ -28,8 +31,8 @@ const descriptor = (): number => openSync('/dev/null', 'r')
 const absent = (what: string) => (): never => {
   throw new AbsentError(`the fake kernel has no ${what}`)
 }
-const openNetlink = () =>
-  ({ address: startingHost.getStore(), dump: async () => [], change: async () => {}, close: nothing })
+const netlink = makeNetlink(() => ({ address: startingHost.getStore()! }))
+const CGROUPS = { mount: '/nonexistent', version: 2 } as const
 const link = (name: string) => ({ index: 2, name, mtu: 1500, mac: null, up: true, running: true, kind: 'tun' })
 
 /** Any file can serve as a namespace. One that does not exist gets a number of its own. */
@@ -40,83 +43,85 @@ function netnsInode(path: string): number {
   return file?.ino ?? inodes.get(path)!
 }
 
-function openEcho({ onAnswer }: EchoOptions) {
+function openEcho({ onAnswer }: EchoOptions): Echo {
   let isClosed = false
   const send = (destination: string, _size: number, sequence: number): void => void setImmediate(() => {
     if (!isClosed && !silentAddresses.has(destination)) onAnswer({ type: 'reply', sequence, rttMs: 0.25 })
   })
-  return { send, counts: () => ({}), close: () => void (isClosed = true) }
+  const counts = { sent: 0, replies: 0, errors: 0, refused: 0, failed: 0, forgotten: 0, malformed: 0, unknown: 0,
+    forged: 0 }
+  return asInstance<Echo>({ send, counts: () => counts, close: () => void (isClosed = true) })
 }
 
-const KERNEL: Record<string, object> = {
-  'syscalls': Object.fromEntries(Object.keys(syscalls).filter(name => !HARMLESS_CALLS.includes(name))
+const KERNEL: Fakes = {
+  'kernel/syscalls.ts': Object.fromEntries(Object.keys(syscalls).filter(name => !HARMLESS_CALLS.includes(name))
     .map(name => [name, absent(`system call ${name}`)])),
-  'native-package': { loadNativePackage: absent('native package') },
-  'device/counters': { readDeviceCounts: () => new Map(), readSendDropped: nothing },
-  'device/features': { checkMachine: nothing, probeTap: (wanted: unknown) => wanted, probeSteering: () => -1,
+  'kernel/native-package.ts': { loadNativePackage: absent('native package') },
+  'kernel/device/counters.ts': { readDeviceCounts: () => new Map(), readSendDropped: () => undefined },
+  'kernel/device/features.ts': { checkMachine: nothing, probeTap: wanted => wanted, probeSteering: () => -1,
     probeUringReads: () => false },
-  'device/ipv6-settings': { isIpv6Enabled: () => true, switchIpv6On: nothing },
-  'device/sysctl': { readSysctl: (path: string[]) => Number(path[3] !== 'disable_ipv6'), writeSysctl: nothing,
+  'kernel/device/ipv6-settings.ts': { isIpv6Enabled: () => true, switchIpv6On: nothing },
+  'kernel/device/sysctl.ts': { readSysctl: path => Number(path[3] !== 'disable_ipv6'), writeSysctl: nothing,
     switchIpv6Off: nothing, readConntrack: () => null, areConntrackEventsOff: () => false, deviceNames: () => [] },
-  'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
+  'kernel/device/tap-device.ts': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
     endPersistence: nothing, openNetnsOfTap: () => null },
-  'file-lock': { tryLockDirectory }, // real: it locks only the test's own state directory
-  'firewall/conntrack': { deleteFlows: async () => {} },
-  'firewall/conntrack-watch': { watchConntrack: () => ({ read: () => ({ connections: [], lost: 0 }),
+  'kernel/file-lock.ts': { tryLockDirectory }, // real: it locks only the test's own state directory
+  'kernel/firewall/conntrack.ts': { deleteFlows: async () => {} },
+  'kernel/firewall/conntrack-watch.ts': { watchConntrack: () => ({ read: () => ({ connections: [], lost: 0 }),
     list: () => ({ connections: [], isComplete: true }), include: nothing, close: nothing }) },
-  'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },
-  'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
-  'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,
+  'kernel/firewall/iptables.ts': { savedFilter: async () => null, hasLegacyFilter: () => false },
+  'kernel/firewall/nflog.ts': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
+  'kernel/firewall/nft.ts': { changeNft: async () => {}, listNft: async () => [], openNftables: netlink.open,
     nftGeneration: async () => 1 },
-  'firewall/nft-sets': { openNftSets: () => ({ names: async () => [], has: () => true, put: () => true, close: nothing }) },
-  'firewall/nft-watch': { watchTables: () => nothing },
-  'io/eventfd': { makeWake: () => -1, wake: nothing },
-  'io/underlay': {
-    openUnderlay: ({ address, port }: { address: string; port: number }) =>
+  'kernel/firewall/nft-sets.ts': { openNftSets: () => ({ names: async () => [], has: () => true, put: () => true, close: nothing }) },
+  'kernel/firewall/nft-watch.ts': { watchTables: () => nothing },
+  'kernel/io/eventfd.ts': { makeWake: () => -1, wake: nothing },
+  'kernel/io/underlay.ts': {
+    openUnderlay: ({ address, port }) =>
       ({ address, port, receivers: [-1], senders: [-1], ports: [49_153], segmentMax: 0, gro: false }),
     closeUnderlay: nothing, takeOverPathMtu: nothing, receiveQueueDrops: () => 0,
   },
-  'namespace/netns': { createNetns: nothing, nameNetns: nothing, deleteNetns: nothing, listNetns: () => [],
+  'kernel/namespace/netns.ts': { createNetns: nothing, nameNetns: nothing, deleteNetns: nothing, listNetns: () => [],
     hasNetnsName: () => false, netnsInode, openNetns: descriptor,
-    withNetns: (_: unknown, run: () => unknown) => run() },
-  'netlink/address-watch': { watchAddresses: () => ({ listen: () => nothing, close: nothing }) },
-  'netlink/device': { defaultRouteDevice: async () => 'eth1', addressedDevices: async (rt: { address: string }) =>
-    [{ device: 'eth1', address: rt.address, prefix: 32, mtu: 1500, isUp: true }] },
-  'netlink/link': { linkByName: async (_: unknown, name: string) => link(name), linkByIndex: async () => link('eth1'),
+    withNetns: (_, run) => run() },
+  'kernel/netlink/address-watch.ts': { watchAddresses: () => asInstance<AddressWatch>({ listen: () => nothing, close: nothing }) },
+  'kernel/netlink/device.ts': { defaultRouteDevice: async () => 'eth1', addressedDevices: async rt =>
+    [{ device: 'eth1', address: netlink.placeOf(rt).address, prefix: 32, mtu: 1500, isUp: true }] },
+  'kernel/netlink/link.ts': { linkByName: async (_, name) => link(name), linkByIndex: async () => link('eth1'),
     setLink: async () => {}, deleteLink: async () => {} },
-  'netlink/netlink-socket': { openNetlinkSocket: absent('netlink') },
-  'netlink/network-watch': { watchNetwork: () => nothing },
-  'netlink/route': { deviceTowards: async () => 2 },
-  'netlink/route-scan': { scanRoutes: async () => {} },
-  'netlink/rtnetlink': { openRtnetlink: openNetlink },
-  'process/adopted': { untilEnded: async (pid: number) => void await processes.get(pid)?.ended },
-  'process/cgroup': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },
-  'process/cgroup-devices': { denyDevices: nothing, probeDevices: (_: unknown, paths: string[]) => paths.map(() => 'rw') },
-  'process/cgroup-freezer': { freezeCgroups: async () => {}, thawCgroups: nothing, isFrozen: () => true },
-  'process/cgroup-limits': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
+  'kernel/netlink/netlink-socket.ts': { openNetlinkSocket: absent('netlink') },
+  'kernel/netlink/network-watch.ts': { watchNetwork: () => nothing },
+  'kernel/netlink/route.ts': { deviceTowards: async () => 2 },
+  'kernel/netlink/route-scan.ts': { scanRoutes: async () => {} },
+  'kernel/netlink/rtnetlink.ts': { openRtnetlink: netlink.open },
+  'kernel/process/adopted.ts': { untilEnded: async pid => void await processes.get(pid)?.ended },
+  'kernel/process/cgroup.ts': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },
+  'kernel/process/cgroup-devices.ts': { denyDevices: nothing, probeDevices: (_, paths) => paths.map(() => 'rw') },
+  'kernel/process/cgroup-freezer.ts': { freezeCgroups: async () => {}, thawCgroups: nothing, isFrozen: () => true },
+  'kernel/process/cgroup-limits.ts': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
     findV1Hierarchy: () => [],
-    findHierarchies: () => Object.fromEntries(['cpu', 'memory', 'pids'].map(name =>
-      [name, { mount: '/nonexistent', version: 2 }])) },
-  'process/processes': processFakes,
-  'process/read-program': { readProgram: async () => '' },
-  'process/spawn': spawnFakes,
-  'socket/echo': { openEcho },
-  'socket/listening': { openReserved: descriptor, dropSegments: nothing },
-  'socket/pmtu-errors': { hearNarrowPaths: () => nothing },
-  'socket/port-holders': { heldPorts: () => [], openPorts: () => new Set(['80/tcp']) },
-  'socket/tcp-listeners': { tcpSockets: () => ({ listeners: [], connections: [] }) },
-  'socket/unix-listener': listenerFakes,
+    findHierarchies: () => ({ cpu: CGROUPS, memory: CGROUPS, pids: CGROUPS }) },
+  'kernel/process/processes.ts': processFakes,
+  'kernel/process/read-program.ts': { readProgram: async () => '' },
+  'kernel/process/spawn.ts': spawnFakes,
+  'kernel/socket/echo.ts': { openEcho },
+  'kernel/socket/listening.ts': { openReserved: descriptor, dropSegments: nothing },
+  'kernel/socket/pmtu-errors.ts': { hearNarrowPaths: () => nothing },
+  'kernel/socket/port-holders.ts': { heldPorts: () => [], openPorts: () => new Set(['80/tcp']) },
+  'kernel/socket/tcp-listeners.ts': { tcpSockets: () => ({ listeners: [], connections: [] }) },
+  'kernel/socket/unix-listener.ts': listenerFakes,
 }
-for (const [name, fakes] of Object.entries(KERNEL)) replacements.set(`kernel/${name}.ts`, fakes)
+extendReplacements(KERNEL)
 replacements.set('node:worker_threads', { Worker: FakeWorker })
 replacements.set('node:fs', { chownSync: nothing, fchownSync: nothing, lchownSync: nothing,
-  writeFileSync: (...args: Parameters<typeof writeFileSync>) => {
+  writeFileSync: (...args) => {
     if (!/^\/(?:proc|sys)\//.test(String(args[0]))) writeFileSync(...args)
   } })
 // These reach the host through Node: its name servers, sockets for a task's namespace, and mount points for secrets.
 replacements.set('daemon/network/dns/resolv-conf.ts', { HOST_RESOLV_CONF: '/nonexistent/resolv.conf' })
-replacements.set('daemon/network/dns/sockets.ts',
-  { DnsSockets: { open: () => ({ look: nothing, close: nothing, bound: { port: 65_053 } }) }, removeNameRules: nothing })
+replacements.set('daemon/network/dns/sockets.ts', { removeNameRules: nothing, DnsSockets: { open: () =>
+  asInstance<DnsSockets>({ look: nothing, drain: async () => {}, close: nothing,
+    bound: { udp: -1, tcp: -1, port: 65_053 } }) } })
 replacements.set('daemon/runtime/tasks/secret-files.ts', { missingPlaces: () => [] })
 
 let hosts = 0

@@ -1,12 +1,26 @@
 // Loads a second copy of src/daemon and src/kernel, in which given exports are replaced. Modules that a test imports
 // by itself are not affected, whatever the order of its imports.
 import { registerHooks } from 'node:module'
+import type { Modules } from './modules.test-kit.ts'
 
 const SRC = new URL('../../', import.meta.url).href
 const MARK = '?fake-kernel'
 
-/** By module: its path below src/, or the name of a Node module. Exports that are not listed stay. */
-export const replacements = new Map<string, object>()
+/** By module. Exports that are not listed stay. */
+export type Fakes = { readonly [Name in keyof Modules]?: Partial<Modules[Name]> }
+
+const byModule = new Map<string, object>()
+
+export const replacements: Readonly<{
+  get(name: string): object | undefined
+  /** Discards the module's earlier replacements. */
+  set<Name extends keyof Modules>(name: Name, fakes: NonNullable<Fakes[Name]>): void
+}> = byModule
+
+/** Keeps the earlier replacements of other exports. */
+export function extendReplacements(modules: Fakes): void {
+  for (const [name, fakes] of Object.entries(modules)) byModule.set(name, { ...byModule.get(name), ...fakes })
+}
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
@@ -22,6 +36,11 @@ registerHooks({
     return { url: `data:text/javascript,${encodeURIComponent(source)}`, format: 'module', shortCircuit: true }
   },
 })
+
+/** Only a class itself satisfies a type with private fields, so this checks the public members. */
+export function asInstance<Class>(fake: NoInfer<Pick<Class, keyof Class>>): Class {
+  return fake as Class
+}
 
 /** @param name path below src/ */
 export function importCopy<Module>(name: string): Promise<Module> {

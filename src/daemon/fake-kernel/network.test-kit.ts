@@ -3,23 +3,25 @@
 import { fstatSync, openSync, statSync, writeFileSync } from 'node:fs'
 import { NotFoundError } from '../../base/errors.ts'
 import type { Tap } from '../../kernel/device/tap-device.ts'
-import type { RouteSpec } from '../../kernel/netlink/route.ts'
-import type { RuleSpec } from '../../kernel/netlink/rule.ts'
+import type { Route, RouteSpec } from '../../kernel/netlink/route.ts'
+import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
+import type { Rule, RuleSpec } from '../../kernel/netlink/rule.ts'
 import './kernel.test-kit.ts'
-import { replacements } from './loader.test-kit.ts'
+import { extendReplacements, replacements } from './loader.test-kit.ts'
+import { makeNetlink } from './netlink.test-kit.ts'
 
 type Settings = { name: string; mac: string | null; mtu: number }
 type FakeLink = Settings & {
   index: number
   kind: string | null
   up: boolean
+  running: boolean
   addresses: Set<string>
   routes: Map<string, RouteSpec>
   sendDropped: number
   peer?: readonly [FakeNetns, string]
 }
 export type FakeNetns = Readonly<{ path: string; links: Map<string, FakeLink>; rules: Set<string> }>
-type Socket = Readonly<{ netns: FakeNetns }>
 
 class FakeNetwork {
   readonly host: FakeNetns
@@ -60,7 +62,7 @@ class FakeNetwork {
   }
 
   addLink(netns: FakeNetns, settings: Settings, kind: string | null): FakeLink {
-    const link = { ...settings, kind, index: ++this.#lastIndex, up: false, addresses: new Set<string>(),
+    const link = { ...settings, kind, index: ++this.#lastIndex, up: false, running: false, addresses: new Set<string>(),
       routes: new Map(), sendDropped: 0 }
     netns.links.set(settings.name, link)
     return link
@@ -77,6 +79,7 @@ class FakeNetwork {
     const link = netns.links.get(name)
     if (link === undefined) throw new NotFoundError(`interface ${name} not found`)
     Object.assign(link, change)
+    link.running = link.up
     if (!link.up) link.routes.clear()
   }
 
@@ -91,6 +94,12 @@ class FakeNetwork {
 let kernel: FakeNetwork
 /** Negative, so that none is a real descriptor. */
 let lastTap = -1
+const { open: openRtnetlink, placeOf } = makeNetlink(() => ({ netns: kernel.current }))
+const netnsOf = (rt: Rtnetlink): FakeNetns => placeOf(rt).netns
+/** By their text in `FakeNetns.rules`. */
+const ruleSpecs = new Map<string, RuleSpec>()
+/** RT_TABLE_MAIN and RTPROT_KERNEL of linux/rtnetlink.h. */
+const [MAIN_TABLE, ORIGIN_KERNEL] = [254, 2]
 
 /** Replaces the previous one, so tests must be serial. */
 export function startFakeNetwork(directory: string): FakeNetwork {
@@ -103,19 +112,29 @@ function describeLink({ addresses, kind, mac, mtu, name, routes, up }: FakeLink)
   return [`${kind} ${mac} mtu ${mtu} ${up ? 'up' : 'down'}`, ...addresses, ...routeLines].map(line => `${name} ${line}`)
 }
 
-const linksOf = ({ netns }: Socket): FakeLink[] => [...netns.links.values()]
-const linkAt = (rt: Socket, index: number | null | undefined): FakeLink => linksOf(rt).find(one => one.index === index)!
-const ruleText = ({ family = 4, inputDevice = '', priority, table }: RuleSpec): string =>
-  `rule ${family} ${priority} ${table} ${inputDevice}`
+const linksOf = (rt: Rtnetlink): FakeLink[] => [...netnsOf(rt).links.values()]
+const linkAt = (rt: Rtnetlink, index: number | null | undefined): FakeLink =>
+  linksOf(rt).find(one => one.index === index)!
+const routeOf = (spec: RouteSpec): Route => ({ ...spec, gateway: spec.gateway ?? null, table: spec.table ?? MAIN_TABLE,
+  source: spec.source ?? null, metric: spec.metric ?? 0 })
+const ruleText = ({ family = 4, inputDevice = '', priority, source, sourcePort, table }: RuleSpec): string =>
+  `rule ${family} ${priority} ${table} ${inputDevice}${source ? ` from ${source}` : ''}`
+  + (sourcePort ? ` sport ${sourcePort}` : '')
 
-function rulesOf({ netns }: Socket, family = 4): object[] {
-  return [...netns.rules].map(line => line.split(' ')).filter(words => words[1] === String(family))
-    .map(([, , priority, table, inputDevice]) => ({ priority: Number(priority), table: Number(table),
-      ...inputDevice !== '' && { inputDevice } })
+function rulesOf(rt: Rtnetlink, family = 4): Rule[] {
+  return [...netnsOf(rt).rules].flatMap(text => ruleSpecs.get(text) ?? []).filter(spec => (spec.family ?? 4) === family)
+    .map(spec => ({ protocol: null, port: null, lastPort: null, sourcePort: null, source: null, destination: null,
+      suppressedPrefix: null, origin: ORIGIN_KERNEL,
+      isPlain: spec.inputDevice === undefined && spec.withoutMark === undefined, ...spec })
     )
 }
 
-function putRoute(rt: Socket, route: RouteSpec): void {
+function addRule(rt: Rtnetlink, spec: RuleSpec): void {
+  ruleSpecs.set(ruleText(spec), spec)
+  netnsOf(rt).rules.add(ruleText(spec))
+}
+
+function putRoute(rt: Rtnetlink, route: RouteSpec): void {
   linkAt(rt, route.device).routes.set(`${route.destination} table ${route.table ?? 'main'}`, route)
 }
 
@@ -125,7 +144,8 @@ function makeTap({ name }: { name: string }): Tap {
   return { fds: [lastTap], isMultiQueue: false }
 }
 
-function makeVeth({ netns }: Socket, near: Settings, far: Settings, fd: number): void {
+function makeVeth(rt: Rtnetlink, near: Settings, far: Settings, fd: number): void {
+  const netns = netnsOf(rt)
   kernel.addLink(netns, near, 'veth').peer = [kernel.find(fd), far.name]
   kernel.addLink(kernel.find(fd), far, 'veth').peer = [netns, near.name]
 }
@@ -140,68 +160,69 @@ function withNetns<T>(which: string | number, run: () => T): T {
   }
 }
 
-/** Functions that report to `onChange` first. Those of netlink return promises. */
-function changes(functions: Record<string, (...args: never[]) => unknown>, isAsync = true): object {
-  return Object.fromEntries(Object.entries(functions).map(([name, run]) => {
-    const change = (...args: never[]): unknown => (kernel.onChange(name), run(...args))
-    return [name, isAsync ? async (...args: never[]) => change(...args) : change]
-  }))
+/** A function that reports to `onChange` first. */
+function change<Args extends unknown[], Result>(name: string,
+  run: (...args: Args) => Result): (...args: Args) => Result {
+  return (...args) => (kernel.onChange(name), run(...args))
 }
 
-const FAKES: Record<string, object> = {
-  'device/counters': {
-    readDeviceCounts: () => kernel.current.links,
-    readSendDropped: (name: string) => kernel.host.links.get(name)?.sendDropped,
+function netlinkChange<Args extends unknown[]>(name: string,
+  run: (...args: Args) => unknown): (...args: Args) => Promise<void> {
+  return async (...args) => void change(name, run)(...args)
+}
+
+extendReplacements({
+  'kernel/device/counters.ts': {
+    readDeviceCounts: () =>
+      new Map(
+        [...kernel.current.links].map((
+          [name, { sendDropped }],
+        ) => [name, { receivedOctets: 0, received: 0, sentOctets: 0, sent: 0, sendDropped }]),
+      ),
+    readSendDropped: name => kernel.host.links.get(name)?.sendDropped,
   },
-  'device/sysctl': { deviceNames: () => [...kernel.host.links.keys()] },
-  'device/tap-device': {
-    ...changes({ makeTap }, false),
-    closeTap: ({ fds }: Tap) => kernel.openTaps.delete(fds[0]!),
-    openNetnsOfTap: (fd: number) => openSync(kernel.openTaps.get(fd)!.path, 'r'),
+  'kernel/device/sysctl.ts': { deviceNames: () => [...kernel.host.links.keys()] },
+  'kernel/device/tap-device.ts': {
+    makeTap: change('makeTap', makeTap),
+    closeTap: ({ fds }) => kernel.openTaps.delete(fds[0]!),
+    openNetnsOfTap: fd => openSync(kernel.openTaps.get(fd)!.path, 'r'),
   },
-  'namespace/netns': {
-    ...changes({
-      createNetns: (name: string) => kernel.names.set(name, kernel.addNetns()),
-      nameNetns: (name: string, path: string) => kernel.names.set(name, kernel.at(path)!),
-    }, false),
-    deleteNetns: (name: string) => kernel.names.delete(name),
-    netnsInode: (path: string) => kernel.at(path) === undefined ? null : statSync(kernel.at(path)!.path).ino,
-    openNetns: (name: string) => openSync(kernel.find(name).path, 'r'),
+  'kernel/namespace/netns.ts': {
+    createNetns: change('createNetns', name => kernel.names.set(name, kernel.addNetns())),
+    nameNetns: change('nameNetns', (name, path) => kernel.names.set(name, kernel.at(path)!)),
+    deleteNetns: name => kernel.names.delete(name),
+    netnsInode: path => kernel.at(path) === undefined ? null : statSync(kernel.at(path)!.path).ino,
+    openNetns: name => openSync(kernel.find(name).path, 'r'),
     withNetns,
   },
-  'netlink/address': changes({
-    setAddress: (rt: Socket, index: number, cidr: string) => linkAt(rt, index).addresses.add(cidr),
-    deleteAddress: (rt: Socket, index: number, cidr: string) => linkAt(rt, index).addresses.delete(cidr),
-  }),
-  'netlink/link': {
-    links: async (rt: Socket) => linksOf(rt),
-    linkByName: async ({ netns }: Socket, name: string) => netns.links.has(name) ? { ...netns.links.get(name) } : null,
-    ...changes({
-      setLink: ({ netns }: Socket, name: string, change: Partial<FakeLink>) => kernel.setLink(netns, name, change),
-      deleteLink: ({ netns }: Socket, name: string) => kernel.deleteLink(netns, name),
-    }),
+  'kernel/netlink/address.ts': {
+    setAddress: netlinkChange('setAddress', (rt, index, cidr) => linkAt(rt, index).addresses.add(cidr)),
+    deleteAddress: netlinkChange('deleteAddress', (rt, index, cidr) => linkAt(rt, index).addresses.delete(cidr)),
   },
-  'netlink/neighbour': changes({ setNeighbour() {} }),
-  'netlink/route': {
-    routes: async (rt: Socket) => linksOf(rt).flatMap(link => [...link.routes.values()]),
+  'kernel/netlink/link.ts': {
+    links: async rt => linksOf(rt),
+    async linkByName(rt, name) {
+      const link = netnsOf(rt).links.get(name)
+      return link === undefined ? null : { ...link }
+    },
+    setLink: netlinkChange('setLink', (rt, name, settings) => kernel.setLink(netnsOf(rt), name, settings)),
+    deleteLink: netlinkChange('deleteLink', (rt, name) => kernel.deleteLink(netnsOf(rt), name)),
+  },
+  'kernel/netlink/neighbour.ts': { setNeighbour: netlinkChange('setNeighbour', () => {}) },
+  'kernel/netlink/route.ts': {
+    routes: async rt => linksOf(rt).flatMap(link => [...link.routes.values()].map(routeOf)),
     deviceTowards: async () => null,
-    ...changes({ putRoute, setRoute: putRoute }),
+    putRoute: netlinkChange('putRoute', putRoute),
+    setRoute: netlinkChange('setRoute', putRoute),
   },
-  'netlink/rtnetlink': {
-    openRtnetlink: () => ({ netns: kernel.current, dump: async () => [], change: async () => {}, close() {} }),
+  'kernel/netlink/rtnetlink.ts': { openRtnetlink },
+  'kernel/netlink/rule.ts': {
+    rules: async (rt, family) => rulesOf(rt, family),
+    addRule: netlinkChange('addRule', addRule),
+    deleteRule: netlinkChange('deleteRule', (rt, rule) => netnsOf(rt).rules.delete(ruleText(rule))),
   },
-  'netlink/rule': {
-    rules: async (rt: Socket, family?: number) => rulesOf(rt, family),
-    ...changes({
-      addRule: ({ netns }: Socket, rule: RuleSpec) => netns.rules.add(ruleText(rule)),
-      deleteRule: ({ netns }: Socket, rule: RuleSpec) => netns.rules.delete(ruleText(rule)),
-    }),
-  },
-  'netlink/veth': changes({ makeVeth }),
-}
-for (const [name, fakes] of Object.entries(FAKES)) {
-  replacements.set(`kernel/${name}.ts`, { ...replacements.get(`kernel/${name}.ts`), ...fakes })
-}
+  'kernel/netlink/veth.ts': { makeVeth: netlinkChange('makeVeth', makeVeth) },
+})
 replacements.set('daemon/network/dns/sockets.ts', {
-  removeNameRules: (name: string) => kernel.find(name).rules.delete('resolver'),
+  removeNameRules: name => kernel.find(name).rules.delete('resolver'),
 })

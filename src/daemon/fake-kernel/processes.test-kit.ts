@@ -9,6 +9,7 @@ import { openUnixListener } from '../../kernel/socket/unix-listener.ts'
 import { logPath } from '../runtime/tasks/log-files.ts'
 import { LogWriter } from '../runtime/tasks/log-writer.ts'
 import type { OutputName } from '../runtime/tasks/views.ts'
+import type { Fakes } from './loader.test-kit.ts'
 import { runPodman } from './podman.test-kit.ts'
 
 /** Above PID_MAX_LIMIT of linux/threads.h, so that no real process has one of these. */
@@ -66,13 +67,14 @@ function spawnProgram(spec: SpawnSpec): ReturnType<typeof spawnReal> {
     return tar
   }
   const child = new FakeProcess(spec.argv, spec.listener)
-  if (spec.argv.some(word => word.endsWith('/log-copier-main.ts'))) serveCopier(child, spec as never)
+  if ('output' in spec && spec.argv.some(word => word.endsWith('/log-copier-main.ts')))
+    serveCopier(child, spec.input!, spec.output)
   for (const listener of startListeners) listener(child)
   return child
 }
 
 /** The log copier has nothing to copy, so it confirms every request at once. */
-function serveCopier(child: FakeProcess, { input, output }: { input: number; output: number }): void {
+function serveCopier(child: FakeProcess, input: number, output: number): void {
   const requests = new Socket({ fd: copyDescriptor(input), readable: true, writable: false })
   const answers = new Socket({ fd: copyDescriptor(output), readable: false, writable: true }).on('error', () => {})
   createInterface(requests).on('line', line => {
@@ -83,7 +85,7 @@ function serveCopier(child: FakeProcess, { input, output }: { input: number; out
   })
 }
 
-async function runProgram({ argv }: SpawnSpec, _timeoutMs: number, _bytesMax: number, _kill: unknown,
+async function runProgram({ argv }: Pick<SpawnSpec, 'argv'>, _timeoutMs: number, _bytesMax: number, _kill: unknown,
   listener: Listener = {}): Promise<Ran> {
   if (argv[2]?.includes(' rm -rf ')) for (const path of argv.slice(4)) rmSync(path, { recursive: true, force: true })
   const at = argv.findIndex(word => word.endsWith('/podman'))
@@ -92,13 +94,13 @@ async function runProgram({ argv }: SpawnSpec, _timeoutMs: number, _bytesMax: nu
   return ran
 }
 
-export const spawnFakes = { spawnProgram, runProgram }
-export const listenerFakes = {
+export const spawnFakes: Fakes['kernel/process/spawn.ts'] = { spawnProgram, runProgram }
+export const listenerFakes: Fakes['kernel/socket/unix-listener.ts'] = {
   openUnixListener,
   copyListenerOf: (pid: number) => copyDescriptor(processes.get(pid)!.listener!),
   canCopyListeners: () => true,
 }
-export const processFakes = {
+export const processFakes: Fakes['kernel/process/processes.ts'] = {
   processStart: (pid: number) => processes.has(pid) ? '1' : null,
   isProcess: (pid: number) => processes.has(pid),
   signalProcess: (pid: number, signal: NodeJS.Signals | number) =>
