@@ -122,7 +122,7 @@ async function* textsOf(parts: AsyncIterable<string>, splitsLines: boolean, path
     rest = lines.pop()!
     if (rest.length > RESPONSE_BYTES_MAX) {
       throw new KubernetesError(`Kubernetes API: the response for ${path} exceeds ${RESPONSE_BYTES_MAX} bytes; `
-        + 'look for unusually large objects there')
+        + 'check for unusually large objects there')
     }
     yield* lines.filter(line => line !== '')
   }
