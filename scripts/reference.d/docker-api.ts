@@ -18,7 +18,7 @@ export function dockerApiPage(): string {
       ['403', 'The route requires full access.'],
       ['413', 'The body exceeds its [limit](limits.md).'],
       ['500', 'With "update out of sequence": the version index is stale.'],
-      ['501', 'The route is refused or not listed above, or buildx looks for its BuildKit container.'],
+      ['501', 'The route is refused or not listed above, or buildx inspects its missing BuildKit container.'],
       ['503', 'The route requires a manager.'],
     ]),
   ])
