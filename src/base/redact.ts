@@ -2,6 +2,7 @@
 // of commands, and what tasks have said. Names stay, for they explain much. Pure.
 
 const HIDDEN = '…'
+export const HIDDEN_PASSWORD = '********'
 /** Lists of "KEY=VALUE". */
 const ENVIRONMENTS = ['env', 'envAdd']
 /** The keys stay. `submitted` may repeat any part of a service. */
@@ -21,7 +22,7 @@ const PASSWORD = /\b(pass|password2?|secret)=(?:[^,]|,,)*/g
 
 /** "user=a,password=b" -> "user=a,password=********" */
 export function withoutPasswords(text: string): string {
-  return text.replaceAll(PASSWORD, '$1=********')
+  return text.replaceAll(PASSWORD, `$1=${HIDDEN_PASSWORD}`)
 }
 
 /** Hides the output of a health check, or the reason of a template error, at the end of a task's error. */

@@ -48,9 +48,9 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   const { apiMinor, path } = splitVersion(fullPath)
   const found = findRoute(method, path)
   if (served.access !== 'full' && !(found?.route.reads ?? ['GET', 'HEAD'].includes(method))) {
-    const advice = served.onRefused?.(`${method} ${found?.route.path ?? 'on an unknown path'}`)
-    throw new DockerError(403, `${method} ${path} is not allowed, because this Docker API socket is read-only${
-      advice === undefined ? '' : `; for full access, ${advice}`}`)
+    const advice = served.onRefused?.(`${method} ${found?.route.path ?? 'on an unknown path'}`) ?? 'specify --docker-api full'
+    throw new DockerError(403,
+      `${method} ${path} is not allowed, because this Docker API socket is read-only; for full access, ${advice}`)
   }
   if (found === undefined) {
     throw new DockerError(501, `tapmesh does not implement ${method} ${path}; it serves a subset of the Docker Engine API`)

@@ -9,7 +9,10 @@ test('a volume is created, listed, inspected and removed', async t => {
   t.is((await docker.call('POST', '/volumes/create', { Name: 'x', Driver: 'rexray' })).status, 400)
   const DriverOpts = { type: 'cifs', device: '//server/share', o: 'username=a,password=hunter2' }
   await docker.post('/volumes/create', { Name: 'share', DriverOpts })
-  t.regex((await readOnly.get('/volumes/share')).Options.o, /^username=a,password=(?!hunter2)/)
+  const { Options } = await docker.get('/volumes/share')
+  t.regex(Options.o, /^username=a,password=(?!hunter2)/)
+  t.is((await readOnly.get('/volumes/share')).Options, null)
+  t.regex((await docker.call('POST', '/volumes/create', { Name: 'copy', Options })).body.message, /specify the password/)
   t.is((await docker.call('POST', '/volumes/create', { DriverOpts: { size: '1g' } })).status, 400)
   const { Volumes } = await readOnly.get(`/volumes?${filters({ label: ['a=b'], dangling: ['true'] })}`)
   t.deepEqual(Volumes, [await readOnly.get('/volumes/data')])

@@ -1,6 +1,7 @@
 // The volume routes of the Docker Engine API, for the volumes of this node.
 import { z } from 'zod'
 import { NotFoundError, UsageError } from '../../base/errors.ts'
+import { HIDDEN_PASSWORD } from '../../base/redact.ts'
 import { labels } from '../../base/schemas.ts'
 import { requestedVolumeOptions } from '../../cluster/services/spec/volume-options.ts'
 import type { VolumeView } from '../../daemon/runtime/volumes/views.ts'
@@ -46,6 +47,9 @@ async function create({ body, control }: Context) {
   const given = { ...Options, ...DriverOpts }
   if (Driver !== '' && Driver !== DRIVER) {
     throw new UsageError(`volume driver "${Driver}" is not supported; ${LOCAL_DRIVER_HINT}`)
+  }
+  if (given['o']?.includes(`=${HIDDEN_PASSWORD}`) === true) {
+    throw new UsageError(`the options of volume "${Name}" come from an inspection, which hides passwords; specify the password`)
   }
   const options = Object.keys(given).length === 0 ? undefined : check(requestedVolumeOptions, given)
   return volumeInspection(await control.volumes.create({ name: Name || undefined, labels: Labels, options }))

@@ -93,7 +93,7 @@ export class Containers {
       }))
   }
 
-  /** What a container's access to the Docker API differs in from what its user may expect. */
+  /** If a container gets less or more access to the Docker API than its user may expect. */
   socketWarnings(task: TaskRecord, hasLevel: boolean): string[] {
     return [
       ...task.dockerApi === 'read-only' && !hasLevel
@@ -257,7 +257,7 @@ export class Containers {
       const boundPorts = ports.bind(task, planned.wayOut === null ? [] : task.container!.ports)
       const fields = { ...planned, boundPorts, rootfs: spec.rootfs!, mounts: spec.mounts ?? [] }
       if (!state.tasks.advance(task, { type: 'run', fields, restartCount, bootId: this.bootId })) {
-        throw new ConflictError(`cannot start container "${task.name}": its removal has begun; remove it again`)
+        throw new ConflictError(`cannot start container "${task.name}": it is partly removed; remove it again`)
       }
     } catch (error) {
       ports.release(task.id)
