@@ -261,7 +261,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/ features/ legacy/'),
       ...under('src/api', 'schema/ client')],
     jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'cluster/old-release-77db80c0',
-      'cluster/old-release-cd140290', 'cluster/old-release-voters', 'services/jobs',
+      'cluster/old-release-cd140290', 'docker-api/upgrade', 'cluster/old-release-voters', 'services/jobs',
       'services/logs', 'conversations/upgrade', 'cluster/old-release-9bc6fe53'],
   },
   {
