@@ -21,6 +21,7 @@ test('each name is there once, and as Prometheus wants it', t => {
   t.is(new Set(names).size, names.length)
   for (const { help, name, type } of families) {
     t.regex(name, /^(?:tapmesh|process)_[a-z0-9_]+[a-z0-9]$/)
+    t.notRegex(name, /(?:milli|micro|nano)seconds|_ms(?:_|$)/)
     t.is(name.endsWith('_total'), type === 'counter', name)
     t.regex(help, /^[A-Z].*\.$/, name)
   }

@@ -125,7 +125,7 @@ function counterFamilies(counters: Readonly<Record<string, number>>): Family[] {
     const known = findCounter(name)
     const help = known === undefined ? `Counter ${name} of tapmesh status.`
       : counterName(known.name) === counterName(name) ? known.description : `Former name of ${counterName(known.name)}.`
-    return counter(counterName(name), help, [[{}, count]])
+    return counter(counterName(name), help, [[{}, name.endsWith('Milliseconds') ? count / 1000 : count]])
   })
   return [...new Map(families.map(family => [family.name, family])).values()]
 }

@@ -52,9 +52,10 @@ export type Transition = Readonly<{
 
 export function phaseOf(task: TaskRecord): TaskPhase {
   const { command, complete, container, state } = task
+  if (!complete && state !== 'exited' && state !== 'failed') return 'starting'
   if (state === 'stopping') return 'stopping'
   if (state === 'running') return task.paused === true ? 'paused' : 'running'
-  if (state === 'created') return complete && command.length === 0 ? 'running' : 'starting'
+  if (state === 'created') return command.length === 0 ? 'running' : 'starting'
   if (task.remove) return 'removing'
   if (container === undefined) return 'exited'
   if (!complete) return 'creating'
