@@ -82,10 +82,11 @@ function defaultBridge(control: Control, which: string): NetworkView | undefined
   return all.some(({ name }) => name === which) ? undefined : all.find(({ vni }) => vni === 0)
 }
 
-function checkUserDefined(control: Control, which: string): void {
-  if (defaultBridge(control, which) === undefined) return
-  throw new ConflictError('network "bridge" carries only egress, and cannot be connected or disconnected; use a network '
-    + 'from `docker network create`')
+/** Null for a network of a user, which may have one of these names. */
+function builtInNamed(control: Control, which: string): 'bridge' | 'none' | null {
+  const all = control.networks()
+  if (which === 'bridge' || which === 'none') return all.some(({ name }) => name === which) ? null : which
+  return which === control.networkNames().egressId ? 'bridge' : null
 }
 
 const isManager = (control: Control): boolean => control.cluster.view()?.role === 'manager'
@@ -137,16 +138,23 @@ async function prune({ control, query }: Context): Promise<object> {
 async function connect(context: Context): Promise<object | undefined> {
   const { body, control, params } = context
   const task = taskOf(control, decode(connection, body).Container)
-  checkUserDefined(control, params['id']!)
   const endpoint = new Fields(body).child('EndpointConfig')
-  await control.applied(control.connectTask(params['id']!, { task, ...endpointSpecOf(endpoint) }))
+  const spec = endpointSpecOf(endpoint)
+  const builtIn = builtInNamed(control, params['id']!)
+  if (builtIn !== null && Object.keys(spec).some(key => key !== 'links')) {
+    throw new UsageError('aliases and addresses require a user-defined network; create one')
+  }
+  await (builtIn === null ? control.applied(control.connectTask(params['id']!, { task, ...spec }))
+    : control.containers.setBuiltInNetwork(control.tasks.find(task), builtIn, true))
   return reportIgnored(context, endpoint.warnings())
 }
 
 async function disconnect({ body, control, params }: Context): Promise<void> {
   const { Container: which } = decode(connection, body)
-  checkUserDefined(control, params['id']!)
-  await control.applied(control.disconnectTask(params['id']!, taskOf(control, which)))
+  const task = taskOf(control, which)
+  const builtIn = builtInNamed(control, params['id']!)
+  await (builtIn === null ? control.applied(control.disconnectTask(params['id']!, task))
+    : control.containers.setBuiltInNetwork(control.tasks.find(task), builtIn, false))
 }
 
 /** Docker prints container names with a leading slash, and accepts them so. */

@@ -183,3 +183,30 @@ test('a MAC address that the container would not get is refused', async t => {
     })
   }
 })
+
+test('a container survives the calls of Watchtower, which connects its networks one by one', async t => {
+  const { control, docker } = await swarmLab(t)
+  await control.tasks.images.pull('app:1')
+  await docker.post('/networks/create', { Name: 'back', Driver: 'bridge' })
+  const EndpointsConfig = { back: { Aliases: ['db'] }, mynet: { Aliases: ['api'] } }
+  for (const [NetworkMode, endpoints] of [['back', EndpointsConfig], ['default', {}], ['none', {}]] as const) {
+    const create = (EndpointsConfig: object) =>
+      docker.post('/containers/create?name=c', { Image: 'app:1', HostConfig: { NetworkMode },
+        NetworkingConfig: { EndpointsConfig } })
+    const networks = async () => (await docker.get('/containers/c/json')).NetworkSettings.Networks
+    await create(endpoints)
+    const before = await networks()
+    await docker.delete('/containers/c')
+    const last = Object.keys(before).at(-1)!
+    await create({ [last]: before[last] })
+    await docker.post(`/networks/${last}/disconnect`, { Container: 'c', Force: true })
+    if (last === 'bridge') t.deepEqual(await networks(), {})
+    for (const [name, EndpointConfig] of Object.entries(before)) {
+      await docker.post(`/networks/${name}/connect`, { Container: 'c', EndpointConfig })
+    }
+    const withoutNames = (all: object) =>
+      JSON.parse(JSON.stringify(all, (key, value) => key === 'DNSNames' ? undefined : value))
+    t.deepEqual(withoutNames(await networks()), withoutNames(before))
+    await docker.delete('/containers/c')
+  }
+})

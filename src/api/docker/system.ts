@@ -54,7 +54,7 @@ async function info({ apiMinor, control }: Context): Promise<object> {
     NCPU: cpus().length, MemTotal: totalmem(), SystemTime: new Date().toISOString(),
     // The docker CLI takes the key for Docker Hub's credentials from here.
     IndexServerAddress: 'https://index.docker.io/v1/',
-    Labels: [], SecurityOptions: [], ExperimentalBuild: false, LiveRestoreEnabled: true,
+    Labels: [], SecurityOptions: [], Debug: false, ExperimentalBuild: false, LiveRestoreEnabled: true,
     MemoryLimit: true, CpuCfsPeriod: true, CpuCfsQuota: true, PidsLimit: true, Swarm: swarmInfo(control),
     // Given no warnings, clients before API 1.42 make up their own, about bridge settings that tapmesh does not use.
     Warnings: apiMinor < 42 ? ['NOTE: this is tapmesh, which serves the Swarm subset of the Docker Engine API'] : null,

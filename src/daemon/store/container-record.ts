@@ -50,3 +50,9 @@ export type ContainerRecord = Readonly<z.output<typeof containerRecord>>
 export type ContainerNetwork = Readonly<z.output<typeof network>>
 export type PortRequest = Readonly<z.output<typeof portRequest>>
 export type BoundPort = Readonly<z.output<typeof boundPort>>
+
+/** The predefined network that it was created on, other than the host's. */
+export function builtInNetworkOf({ hostConfig }: ContainerRecord): 'bridge' | 'none' | null {
+  const mode = String(hostConfig['NetworkMode'] ?? '')
+  return mode === 'none' ? mode : ['', 'default', 'bridge'].includes(mode) ? 'bridge' : null
+}

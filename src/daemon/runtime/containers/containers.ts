@@ -12,7 +12,7 @@ import type { Egress } from '../../network/egress/egress.ts'
 import type { AddressClient } from '../../network/leases/client.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { Needs } from '../../network/parts.ts'
-import type { ContainerRecord } from '../../store/container-record.ts'
+import { builtInNetworkOf, type ContainerRecord } from '../../store/container-record.ts'
 import { FIRST_POLICY_STATE, firstState, hasEnded, phaseOf } from '../../store/task-phase.ts'
 import { type TaskRecord } from '../../store/task-record.ts'
 import { layerOf, prepareLayer } from '../images/layers.ts'
@@ -142,6 +142,23 @@ export class Containers {
     containerOf(task, 'rename')
     this.#checkNameFree(name)
     this.#parts.state.tasks.commit(task, { name })
+  }
+
+  /** Clients that recreate a container disconnect and connect all its networks, including the predefined one. */
+  setBuiltInNetwork(task: TaskRecord, network: 'bridge' | 'none', isConnected: boolean): Promise<void> {
+    return this.exclusively(task, async () => {
+      const { container } = task
+      if (container === undefined || !hasEnded(task) || builtInNetworkOf(container) !== network) {
+        throw new ConflictError(
+          `network "${network}" carries ${network === 'none' ? 'nothing' : 'only egress'}, and can be `
+            + 'connected or disconnected only for a stopped container that was created on it; use a network from '
+            + '`docker network create`',
+          { task: task.name },
+        )
+      }
+      if (network === 'bridge')
+        this.#parts.state.tasks.commit(task, { container: { ...container, isIsolated: !isConnected } })
+    })
   }
 
   /** @param change is called when no start is in progress */

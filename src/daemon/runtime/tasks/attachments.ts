@@ -9,6 +9,7 @@ import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
 import { leadOutside } from '../../network/endpoints/outside.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
+import { builtInNetworkOf } from '../../store/container-record.ts'
 import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord } from '../../store/state.ts'
 import { checkNoDevice, netnsOf, removeEndpoint } from '../../network/endpoints/endpoints.ts'
 import { hasEnded, type TaskPatch } from '../../store/task-phase.ts'
@@ -45,12 +46,16 @@ export class Attachments {
     checkAttachable(this.#networks, which)
   }
 
-  /** A change. A stopped container gets its address when it starts. @returns null if the task runs */
+  /**
+   * A change. A stopped container gets its address when it starts. As in Docker, connecting it again replaces its
+   * settings.
+   * @returns null if the task runs
+   */
   connectStopped(name: string, asked: Attachment): TaskView | null {
     const task = this.#changeableTask(name)
     const network = this.#networks.find(asked.network)
     this.checkAttachable(network.id)
-    checkRoom(task, network)
+    if (!hasEnded(task) || !networksOf(task).includes(network.id)) checkRoom(task, network)
     if (!hasEnded(task)) return null
     const address = requestedAddress(network, asked)
     if (address !== undefined && !parsePrefix(network.subnet).hasHost(parseAddress(address))) {
@@ -200,13 +205,14 @@ function checkRoom(task: TaskRecord, network: NetworkRecord): void {
 
 /** Such a container has its egress interface in its own right, and not through a network. */
 function isOnDefaultBridge({ container }: TaskRecord): boolean {
-  return container?.isIsolated === false
-    && ['', 'default', 'bridge'].includes(String(container.hostConfig['NetworkMode'] ?? ''))
+  return container?.isIsolated === false && builtInNetworkOf(container) === 'bridge'
 }
 
 function withNetwork({ container }: TaskRecord, asked: Attachment): TaskPatch {
   if (container === undefined) return {}
-  return { container: { ...container, networks: [...container.networks, { ...asked, aliases: asked.aliases ?? [] }] } }
+  const at = container.networks.findIndex(({ network }) => network === asked.network)
+  const entry = { ...container.networks[at]?.last && { last: container.networks[at].last }, ...asked, aliases: asked.aliases ?? [] }
+  return { container: { ...container, networks: at < 0 ? [...container.networks, entry] : container.networks.with(at, entry) } }
 }
 
 function withoutNetwork(task: TaskRecord, id: string): TaskPatch {
