@@ -236,13 +236,16 @@ test('network prune keeps the network of a stopped container', async t => {
 })
 
 test('a file that cannot be executed gets the words from which clients derive the exit code 126', async t => {
-  const { create, docker } = await containerLab(t)
+  const { create, docker, inspect } = await containerLab(t)
   await create('directory', { NetworkMode: 'mynet' }, { Entrypoint: ['/bin'] })
   await create('file', { NetworkMode: 'mynet', Binds: ['/etc/passwd:/run.sh'] }, { Entrypoint: ['./run.sh'] })
   await create('missing', { NetworkMode: 'mynet' }, { Entrypoint: ['/bin/none'] })
   for (const [name, message] of [['directory', /permission denied/], ['file', /permission denied/], ['missing',
     /not found/]] as const) {
     await t.throwsAsync(docker.post(`/containers/${name}/start`), { message })
+    const { State } = await inspect(name)
+    t.like(State, { Status: 'created', ExitCode: name === 'missing' ? 127 : 126 })
+    t.regex(State.Error, message)
   }
 })
 
@@ -261,4 +264,11 @@ test('a client that has stopped reading holds the log of one run only, and gets 
   ;(await processOf('c')).write('next run\n')
   const output = String(await buffer(stalled))
   t.deepEqual([output.split(line).length - 1, output.includes('next run')], [4000, false])
+})
+
+test('a missing source of volumes is not reported as a missing image', async t => {
+  const { create } = await containerLab(t)
+  await t.throwsAsync(create('c', { VolumesFrom: ['gone'] }), {
+    message: /400 HostConfig.VolumesFrom: No such container: gone/,
+  })
 })

@@ -1,6 +1,8 @@
 // Collects the mounts of a new container from the six fields in which Docker has them.
+import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { cleanPath, type MountInput, MOUNTS_MAX, taskMount } from '../../cluster/services/spec/mounts.ts'
 import type { Control } from '../../daemon/control.ts'
+import type { TaskRecord } from '../../daemon/store/task-record.ts'
 import { tmpfsOf, volumeOf } from '../values/mounts.ts'
 import { MOUNTS } from '../options/mounts.ts'
 import { findContainer } from './containers.ts'
@@ -41,7 +43,16 @@ function inheritedMounts(control: Control, host: Fields): MountInput[] {
   return entries.flatMap(entry => {
     const [, which, mode] = /^([^:]+)(?::(ro|rw))?$/.exec(entry) ?? []
     if (which === undefined) throw host.error('VolumesFrom', 'must have entries of the form CONTAINER[:ro]')
-    return findContainer(control, which).mounts.filter(({ type }) => type !== 'tmpfs')
+    return sourceOf(control, which).mounts.filter(({ type }) => type !== 'tmpfs')
       .map(mount => ({ ...taskMount.parse(mount), ...mode === 'ro' && { readOnly: true } }))
   })
+}
+
+/** Clients take the status 404 for a missing image. */
+function sourceOf(control: Control, which: string): TaskRecord {
+  try {
+    return findContainer(control, which)
+  } catch (error) {
+    throw error instanceof NotFoundError ? new UsageError(`HostConfig.VolumesFrom: ${error.message}`) : error
+  }
 }

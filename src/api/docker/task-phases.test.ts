@@ -28,4 +28,6 @@ test('a container that waits for its restart is restarting in every list', async
   t.is((await run('ps', '-q', '--filter', 'status=exited')).stdout, '')
   t.like(await docker.get(`/containers/json?${filters({ status: ['restarting'] })}`), [{ State: 'restarting' }])
   t.like(await docker.get('/info'), { ContainersRunning: 0, ContainersStopped: 1 })
+  await docker.post('/containers/c/stop')
+  t.true(control.events.history().some(({ action }) => action === 'stop'))
 })

@@ -31,7 +31,7 @@ export type TaskEvent = Readonly<
   /** A new daemon has found the run. The stop that the last one began is over. */
   | { type: 'adopted' }
   | { type: 'exited'; exitCode: number; at: string; error: string | null; oomKilled?: boolean }
-  | { type: 'start-failed'; error: string }
+  | { type: 'start-failed'; error: string; exitCode?: number | undefined }
   /** A user has stopped the container, which suspends its restart policy. */
   | { type: 'suspend' }
   /** An attempt of the restart policy, which counts even if it fails. */
@@ -130,19 +130,21 @@ export function transition(task: TaskRecord, event: TaskEvent): Transition | nul
       return { patch: { state: 'exited', pid: null, pidStart: null, exitCode, finishedAt: at, error, oomKilled },
         actions: [...actions, die(exitCode)] }
     }
-    case 'start-failed':
+    case 'start-failed': {
       if (phase === 'creating' || phase === 'removing') return null
+      const { error, exitCode = NOT_STARTED_EXIT_CODE } = event
       // Clients that wait for the exit need its event.
-      return { actions: hasEnded(task) ? [] : [...lateStart, die(NOT_STARTED_EXIT_CODE)],
-        patch: { state: 'exited', complete: true, pid: null, pidStart: null, exitCode: NOT_STARTED_EXIT_CODE,
-          error: event.error } }
+      return { patch: { state: 'exited', complete: true, pid: null, pidStart: null, exitCode, error },
+        actions: hasEnded(task) ? [] : [...lateStart, die(exitCode)] }
+    }
     case 'remove':
       // A task with a process needs no mark: the next daemon finds that it has ended, or undoes its start.
       if (container === undefined && task.command.length > 0) return null
       return { patch: { state: 'exited', remove: true, ...container && { complete: false } },
         actions: hasEnded(task) || phase === 'starting' ? [] : [die(0)] }
     case 'suspend':
-      return container?.isStopped === false ? { ...policy({ isStopped: true })!, isRequest: true } : null
+      if (container?.isStopped !== false) return null
+      return { ...policy({ isStopped: true })!, isRequest: true, actions: phase === 'restarting' ? [['stop']] : [] }
     case 'retried':
       return policy({ restartCount: event.restartCount })
     case 'boot': {

@@ -50,7 +50,8 @@ export function dockerApiOf({ dockerApi, mounts = [] }: Task): Level {
   if (mounts.some(isDockerSocketMount)) return dockerApi ?? 'read-only'
   if (dockerApi === undefined) return undefined
   throw new UsageError(`Docker API access is "${dockerApi}", but /var/run/docker.sock is not mounted; add a bind mount `
-    + `of it, or ${dockerApi === 'read-only' ? 'omit --docker-api' : 'reset the access to "read-only"'}`)
+    + `of it, or ${dockerApi === 'read-only' ? 'omit --docker-api' : 'reset the access to "read-only"'}. `
+    + 'The level cannot restrict a link to a socket, or a directory that contains one')
 }
 
 /** @throws UsageError the label is used where it does not set the option */

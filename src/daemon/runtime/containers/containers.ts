@@ -1,6 +1,6 @@
 // Creates, starts and changes containers: standalone tasks that can run more than once (store/container-record.ts).
 import { rmSync } from 'node:fs'
-import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { ConflictError, messageOf, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { Turns } from '../../../base/turns.ts'
 import { DOCKER_API_LABEL } from '../../../cluster/services/spec/docker-socket.ts'
@@ -228,6 +228,12 @@ export class Containers {
     } catch (error) {
       if (changes.isClosed) throw error
       state.tasks.advance(task, { type: 'suspend' }, true)
+      const { exitCode } = error instanceof TapmeshError ? error.facts : {}
+      if (hasEnded(task)) {
+        state.tasks.advance(task,
+          { type: 'start-failed', error: messageOf(error),
+            exitCode: typeof exitCode === 'number' ? exitCode : undefined })
+      }
       if (autoRemove && state.tasks.has(task)) await tasks.remove(task.id, true, true)
       throw error
     }

@@ -44,10 +44,10 @@ export function checkProgram(task: TaskRecord, { prepared, rootfs = '' }: TaskSp
     throw new UsageError(`cannot run "${program}" in container "${task.name}": ${
       found.isDirectory()
         ? 'is a directory: permission denied; specify a program' : 'permission denied; make the file executable'
-    }`, { program })
+    }`, { program, exitCode: 126 })
   }
   throw new UsageError(`cannot run "${program}" in container "${task.name}": executable file not found; check the `
-    + 'command, its permissions and the working directory', { program })
+    + 'command, its permissions and the working directory', { program, exitCode: 127 })
 }
 
 function statsIn(root: string, path: string, mounts: readonly Covering[] | undefined): Stats | undefined {

@@ -90,6 +90,7 @@ function plan({ tasks }: Parts, which: string, spec: ExecSpec) {
 function checkRunning({ name, phase }: TaskView): void {
   if (phase === 'running' || phase === 'stopping') return
   const reason = phase === 'paused' ? 'is paused; run `docker unpause` first'
+    : phase === 'restarting' ? 'is restarting; try again when it is running'
     : phase === 'starting' ? 'is still starting; try again when it is running' : 'is not running'
   throw new ConflictError(`task "${name}" ${reason}`, { task: name })
 }

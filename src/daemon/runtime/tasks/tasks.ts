@@ -324,7 +324,8 @@ export class Tasks {
   pause(task: TaskRecord): Promise<void> {
     return this.#changes.run(async () => {
       if (!this.#advance(task, { type: 'pause' })) {
-        throw new ConflictError(`container "${task.name}" is ${task.paused ? 'already paused' : 'not running'}`)
+        throw new ConflictError(`container "${task.name}" is ${
+          task.paused ? 'already paused' : phaseOf(task) === 'restarting' ? 'restarting' : 'not running'}`)
       }
       const groups = cgroupsOf(this.#homeOf(task))
       try {
