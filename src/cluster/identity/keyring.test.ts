@@ -3,10 +3,9 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import {
-  adopt, compareNotices, decodeNotice, decodeRing, encodeNotice, encodeRing, FORMER_KEYS_MAX,
-  forgetFormer, isReplacementDue, isRotator, KEY_OCTETS, keysForMesh, keysWhileSwitching, makeRing,
-  nextLamport, noticeOf, replaceKeys,
-  rotate, rotationDueMs, rotationWaitMs, ROTATE_EVERY_MS, ROTATE_GAP_MS, type KeyRing,
+  adopt, compareNotices, decodeNotice, decodeRing, encodeNotice, encodeRing, forgetFormer, FORMER_KEYS_MAX,
+  isReplacementDue, isRotator, keepKeysInUse, KEY_OCTETS, type KeyRing, keysForMesh, keysWhileSwitching, makeRing,
+  nextLamport, noticeOf, replaceKeys, rotate, ROTATE_EVERY_MS, ROTATE_GAP_MS, rotationDueMs, rotationWaitMs,
 } from './keyring.ts'
 
 const key = (seed: number): Uint8Array => new Uint8Array(KEY_OCTETS).fill(seed)
@@ -190,4 +189,18 @@ test('not a notice', t => {
   for (const octets of ['', '{}', '[]', '{"epoch":1,"lamport":1,"digest":"00"}']) {
     t.is(decodeNotice(Buffer.from(octets)), null)
   }
+})
+
+test('replacements in quick succession keep the key that the other nodes still use', t => {
+  let ring = replaceKeys(first, [key(11), key(12), key(13)], 1, 2000)
+  for (const base of [20, 30]) {
+    const replaced = replaceKeys(ring, [key(base + 1), key(base + 2), key(base + 3)], base, 2000)
+    t.false(seeds(replaced).includes(sealing(first)))
+    const late = keepKeysInUse(replaced, ring, false)
+    t.deepEqual([keysWhileSwitching(late)[0]![0], seeds(late).includes(sealing(first))], [sealing(ring), true])
+    ring = keepKeysInUse(replaced, ring, true)
+    t.is(keysWhileSwitching(ring)[0]![0], sealing(first))
+    t.true(seeds(ring).includes(base - 8), 'the key of a node that has already switched')
+  }
+  t.deepEqual(seeds(forgetFormer(ring)).toSorted(), [31, 32, 33])
 })

@@ -94,6 +94,18 @@ export function replaceKeys(
   }
 }
 
+/**
+ * For a ring that replaces `before` while the replacement that made `before` is still in progress. Nodes that have not
+ * fetched either still use the key from before both, and would never hear of the new ones without it.
+ * @param isSwitching that key still encrypts here
+ */
+export function keepKeysInUse(ring: KeyRing, before: KeyRing, isSwitching: boolean): KeyRing {
+  const earlier = previousPrimary(before)
+  if (earlier === undefined) return ring
+  const later = before.current[1]!
+  return { ...ring, former: isSwitching ? [later, earlier] : [earlier, later] }
+}
+
 export function forgetFormer(ring: KeyRing): KeyRing {
   return { ...ring, former: [] }
 }

@@ -20,10 +20,11 @@ export function define(command: Command): void {
       const hasOthers = warnings.length > 0 && (await client.nodes()).length > 1
       const { nodeName = '', voters = [] } = await client.cluster() ?? {}
       await client.leaveCluster(force)
-      if (voters.length === VOTERS_MIN && voters.includes(nodeName)) complain(VOTING_ENDED)
+      const last = (await client.status().catch(() => null))?.lastCluster
+      // If the others have not heard of it, they still count this node as a voter.
+      if (last?.end !== 'left' && voters.length === VOTERS_MIN && voters.includes(nodeName)) complain(VOTING_ENDED)
       for (const warning of hasOthers ? warnings : []) complain(warning)
       print('Node left the cluster.')
-      const last = (await client.status().catch(() => null))?.lastCluster
       if (last?.end !== 'left') return
       complain("no manager acknowledged the departure, so a copy of this node's identity can rejoin until "
         + `${last.certificateUntil.slice(0, 10)}; to revoke it, run on a manager: tapmesh node rm -f ${last.nodeId}`)

@@ -5,8 +5,8 @@ import { type Identity, makeGossipKey, makeGossipKeys } from '../../../cluster/i
 import { keysIn, type SharedKeys } from '../../../cluster/identity/join-answers.ts'
 import {
   adopt, compareNotices, decodeNotice, encodeNotice, EPOCH_GRACE_MS, EPOCH_SWITCH_MS, forgetFormer, isReplacementDue,
-  type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys, rotate, rotationDueMs,
-  rotationWaitMs,
+  keepKeysInUse, type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys, rotate,
+  rotationDueMs, rotationWaitMs,
 } from '../../../cluster/identity/keyring.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
 import { makeTrust } from '../../../cluster/identity/signature.ts'
@@ -147,8 +147,8 @@ export class KeyRotation {
     const { nodeId } = this.#identity.certificate
     if (this.#mustAnnounce && cluster.isManager) this.#announceRing()
     this.#mustAnnounce = false
-    // Alone although others are known: perhaps they have keys that this node has missed.
-    if (!this.#node.members().some(isPresent)) this.#mustFetch = true
+    // Alone, or only with other workers: perhaps the managers have keys that this node has missed.
+    if (!this.#node.members().some(isPresent) || cluster.managers().length === 0) this.#mustFetch = true
     if (!this.#mustFetch || this.#clock.nowMs() < this.#fetchAfterMs) return
     if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) {
       // The join tokens were rotated after the backup from which the only manager was restored.
@@ -226,8 +226,11 @@ export class KeyRotation {
     this.#announceRing()
   }
 
-  #keepRing(ring: KeyRing): void {
-    if (ring.epoch !== this.#identity.ring.epoch) this.#replacedAtMs = this.#clock.nowMs()
+  #keepRing(next: KeyRing): void {
+    const before = this.#identity.ring
+    const isNewEpoch = next.epoch !== before.epoch
+    const ring = isNewEpoch && this.#ageMs < EPOCH_GRACE_MS ? keepKeysInUse(next, before, this.#ageMs < EPOCH_SWITCH_MS) : next
+    if (isNewEpoch) this.#replacedAtMs = this.#clock.nowMs()
     this.#parts.identity.update({ ring })
     this.#node.setKeys(this.meshKeys())
   }
