@@ -135,11 +135,11 @@ async function expiredCertificate(node: string): Promise<string> {
   return formatPem(before.octets)
 }
 
-lab.test('who has an expired certificate lets nobody in, and is told to join again', async t => {
+lab.test('a worker with an expired certificate lets no node in until a manager has renewed it', async t => {
   await lab.client('node3').leaveCluster()
   const token = await tokenOf(lab, 'node1', 'worker')
   const expired = await expiredCertificate('node2')
-  await lab.daemon('node2', 'stop')
+  for (const node of ['node1', 'node2']) await lab.daemon(node, 'stop')
   await lab.sh('node2', `cat >${STATE}/identity/node.crt <<'EOF'\n${expired}EOF`)
   await lab.daemon('node2', 'start')
   const answer = await lab.run('node3', 'tapmesh', 'join', '--token', token, '192.168.56.12')
@@ -147,8 +147,8 @@ lab.test('who has an expired certificate lets nobody in, and is told to join aga
   t.match(answer.stderr, /^tapmesh: the certificate of node2 .* expired at .*; use another node.*\n$/)
   t.equal(await clusterOf(lab, 'node3'), null)
   t.equal(await lab.sh('node3', `find ${STATE} -name identity -o -name 'cluster.db*'`), '')
-  await until('node2 says why it gets no other', async () =>
-    /certificate of node2 expired at .*rejoin with a join token/.test(await lab.log('node2')))
+  await lab.daemon('node1', 'start')
+  await until('node2 to get a new certificate', async () => (await lab.log('node2')).includes('certificate renewed'))
   await joinThrough(lab, 'node1', 'node3', 'worker')
   await untilWhole(lab)
 })
