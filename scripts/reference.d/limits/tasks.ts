@@ -48,7 +48,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Command', `${count(COMMAND_WORDS_MAX)} arguments of ${bytes(WORD_OCTETS_MAX)}`, ERROR],
   ['Environment variables', count(ENV_ENTRIES_MAX), ERROR],
   ['`--env-file` and `env_file`', bytes(ENV_FILE_BYTES_MAX), ERROR],
-  ['Labels', `${count(LABELS_MAX)}; ${count(OPTION_ENTRIES_MAX)} on a Docker container; ${count(SERVICE_LABELS_MAX)} on a service`, ERROR],
+  ['Labels', `${count(LABELS_MAX)}; ${count(OPTION_ENTRIES_MAX)} on a Docker container; `
+    + `${count(SERVICE_LABELS_MAX)} on a service`, ERROR],
   ['Labels of a task that network policies on other nodes can match', bytes(ANNOUNCED_LABELS_BYTES_MAX),
     'The longest are omitted. Labels of services are not limited.'],
   ['Entries of `--host`, `--sysctl` and other repeatable task options', count(OPTION_ENTRIES_MAX), ERROR],

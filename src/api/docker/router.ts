@@ -48,7 +48,8 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   const { apiMinor, path } = splitVersion(fullPath)
   const found = findRoute(method, path)
   if (served.access !== 'full' && !(found?.route.reads ?? ['GET', 'HEAD'].includes(method))) {
-    const advice = served.onRefused?.(`${method} ${found?.route.path ?? 'on an unknown path'}`) ?? 'specify --docker-api full'
+    const advice = served.onRefused?.(`${method} ${found?.route.path ?? 'on an unknown path'}`)
+      ?? 'specify --docker-api full'
     throw new DockerError(403,
       `${method} ${path} is not allowed, because this Docker API socket is read-only; for full access, ${advice}`)
   }
@@ -63,7 +64,8 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   if (route.slow === true) socket.setTimeout(0)
   let isHijacked = false
   const context: Context = {
-    control: served.control, log: served.log, apiMinor, params, query: new URLSearchParams(url.slice(fullPath.length)), body, signal, request, response,
+    control: served.control, log: served.log, apiMinor, params, query: new URLSearchParams(url.slice(fullPath.length)),
+    body, signal, request, response,
     stream: contentType => startStream(response, contentType),
     hijack: contentType => {
       isHijacked = true

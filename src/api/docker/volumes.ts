@@ -49,7 +49,8 @@ async function create({ body, control }: Context) {
     throw new UsageError(`volume driver "${Driver}" is not supported; ${LOCAL_DRIVER_HINT}`)
   }
   if (given['o']?.includes(`=${HIDDEN_PASSWORD}`) === true) {
-    throw new UsageError(`the options of volume "${Name}" come from an inspection, which hides passwords; specify the password`)
+    throw new UsageError(`the options of volume "${Name}" come from an inspection, which hides passwords; `
+      + 'specify the password')
   }
   const options = Object.keys(given).length === 0 ? undefined : check(requestedVolumeOptions, given)
   return volumeInspection(await control.volumes.create({ name: Name || undefined, labels: Labels, options }))

@@ -48,8 +48,8 @@ const UNITS: Readonly<Record<string, string>> = { bytes: 'bytes', octets: 'bytes
  * "swim.probesFailed" -> "tapmesh_swim_probes_failed_total".
  */
 export function counterName(name: string): string {
-  const words = name.replace(/Milliseconds$/, 'Seconds').replaceAll(/[A-Z]/g, letter => `_${letter}`).toLowerCase().split(/[^a-z0-9]+/)
-    .filter(word => word !== '')
+  const words = name.replace(/Milliseconds$/, 'Seconds').replaceAll(/[A-Z]/g, letter => `_${letter}`).toLowerCase()
+    .split(/[^a-z0-9]+/).filter(word => word !== '')
   const unit = words.find(word => Object.hasOwn(UNITS, word))
   const rest = words.filter(word => word !== unit)
   return ['tapmesh', ...rest, ...unit === undefined ? [] : [UNITS[unit]!], 'total'].join('_')

@@ -12,7 +12,8 @@ type Phase = NonNullable<TaskView['phase']>
 export function phaseIn({ command, paused, phase, restarting, state }: TaskView): Phase {
   if (phase !== undefined) return phase
   if (paused === true || restarting === true) return paused === true ? 'paused' : 'restarting'
-  return state === 'created' ? command.length === 0 ? 'running' : 'starting' : state === 'failed' ? 'exited' : state
+  if (state === 'created') return command.length === 0 ? 'running' : 'starting'
+  return state === 'failed' ? 'exited' : state
 }
 
 export function statusOf(task: TaskView): Status {

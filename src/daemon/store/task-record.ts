@@ -174,7 +174,8 @@ export function newTaskRecord(record: z.input<typeof taskRecord>): TaskRecord {
 }
 
 /** The change that removes a task's endpoints. A container remembers their addresses for its next run. */
-export function withoutEndpoints({ container, endpoints }: TaskRecord): Partial<Pick<TaskRecord, 'container' | 'endpoints'>> {
+export function withoutEndpoints({ container, endpoints }: TaskRecord,
+): Partial<Pick<TaskRecord, 'container' | 'endpoints'>> {
   if (container === undefined || endpoints.length === 0) return { endpoints: [] }
   const networks = container.networks.map(one => {
     const endpoint = endpoints.find(({ network }) => network === one.network)

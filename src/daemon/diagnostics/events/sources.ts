@@ -64,7 +64,8 @@ function watchStorage(events: EventLog, { state, tasks: { images, volumes } }: P
   images.onPrune = bytes => add('image', 'prune', '', { reclaimed: String(bytes) })
   volumes.store.onEvent = (action, name) => add('volume', action, name, { driver: 'local' })
   volumes.onPrune = bytes => add('volume', 'prune', '', { reclaimed: String(bytes) })
-  const runs = (task: TaskRecord | undefined): boolean => task !== undefined && phaseOf(task) !== 'starting' && !hasEnded(task)
+  const runs = (task: TaskRecord | undefined): boolean =>
+    task !== undefined && phaseOf(task) !== 'starting' && !hasEnded(task)
   watchChanges(state.tasks, (container, after, before) => {
     if (runs(after) === runs(before)) return
     for (const { readOnly, source, target, type } of (after ?? before)!.mounts) {

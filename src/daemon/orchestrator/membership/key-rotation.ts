@@ -229,7 +229,8 @@ export class KeyRotation {
   #keepRing(next: KeyRing): void {
     const before = this.#identity.ring
     const isNewEpoch = next.epoch !== before.epoch
-    const ring = isNewEpoch && this.#ageMs < EPOCH_GRACE_MS ? keepKeysInUse(next, before, this.#ageMs < EPOCH_SWITCH_MS) : next
+    const ring = isNewEpoch && this.#ageMs < EPOCH_GRACE_MS
+      ? keepKeysInUse(next, before, this.#ageMs < EPOCH_SWITCH_MS) : next
     if (isNewEpoch) this.#replacedAtMs = this.#clock.nowMs()
     this.#parts.identity.update({ ring })
     this.#node.setKeys(this.meshKeys())

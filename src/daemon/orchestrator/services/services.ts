@@ -179,7 +179,8 @@ export class Services {
     const named: (CreationRequest & { name: string; isProgram: boolean })[] = []
     for (const { input, known } of requests) {
       const name = input.name ?? makeServiceName({ has: one => facts().services.named(one).length > 0 })
-      named.push({ name, known, input: { ...input, ...await this.#imageIn(name, input) }, isProgram: input.image === undefined })
+      named.push({ name, known, input: { ...input, ...await this.#imageIn(name, input) },
+        isProgram: input.image === undefined })
     }
     // All else is looked at before an image is pulled, which may take long.
     const plans = await this.#checkEarly(() => {

@@ -12,7 +12,8 @@ export const secretShape = z.strictObject({
   templateDriver: templateDriver.optional(),
   createdAt: time,
   updatedAt: time.optional().describe('When the labels were last changed; absent if they never were'),
-  version: count.optional().describe('Increases when the labels change, and starts above the versions of removed ones; absent means 1'),
+  version: count.optional()
+    .describe('Increases when the labels change, and starts above the versions of removed ones; absent means 1'),
   services: z.array(z.string()).describe('Names of the services that use it. It cannot be removed while in use'),
 }).meta({ id: 'Secret' })
 /** A secret or config, without its content. */

@@ -210,9 +210,11 @@ function isOnDefaultBridge({ container }: TaskRecord): boolean {
 
 function withNetwork({ container }: TaskRecord, asked: Attachment): TaskPatch {
   if (container === undefined) return {}
-  const at = container.networks.findIndex(({ network }) => network === asked.network)
-  const entry = { ...container.networks[at]?.last && { last: container.networks[at].last }, ...asked, aliases: asked.aliases ?? [] }
-  return { container: { ...container, networks: at < 0 ? [...container.networks, entry] : container.networks.with(at, entry) } }
+  const { networks } = container
+  const at = networks.findIndex(({ network }) => network === asked.network)
+  const last = networks[at]?.last
+  const entry = { ...asked, aliases: asked.aliases ?? [], ...last && { last } }
+  return { container: { ...container, networks: at < 0 ? [...networks, entry] : networks.with(at, entry) } }
 }
 
 function withoutNetwork(task: TaskRecord, id: string): TaskPatch {
