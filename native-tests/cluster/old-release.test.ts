@@ -180,7 +180,9 @@ lab.test('programs and commands of the release work with a new daemon', async t 
     (await peersOf(lab, 'node2')).every(({ rttMs, tables }) => rttMs !== null && tables === 'equal'))
   for (const words of READS) {
     const texts = await readWithBoth(words)
-    const [known, found] = texts.map(valuesIn)
+    // The release showed a namespace without a process as "Up", but with the state "created".
+    const corrected = texts[0].replaceAll(/(\(no process\)"[^\n]*"State":)"created"/g, '$1"running"')
+    const [known, found] = [corrected, texts[1]].map(valuesIn)
     if (known === null) t.same(ordered(texts[1].split('\n')), ordered(texts[0].split('\n')), words.join(' '))
     else t.hasStrict(found, known, `${words.join(' ')}: all fields are there, with their values`)
   }
