@@ -195,6 +195,7 @@ const ENTRIES: Readonly<Record<string, unknown>> = {
   Devices: { PathOnHost: '/dev/a#' },
   Dns: '10.0.0.1',
   DriverOpts: NO_VALID_ENTRY,
+  '/volumes/create.Options': NO_VALID_ENTRY,
   Env: 'a#=',
   ExtraHosts: 'a#:10.0.0.1',
   GroupAdd: '#',
