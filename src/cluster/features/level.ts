@@ -12,8 +12,9 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  * 4. 0.2.0: the options of a service are stored as fields.
  * 5. More than 8 networks for a service, and permitted addresses.
  * 6. The managers' rows carry their position in the log.
+ * 7. Floating addresses, and services that prefer the nearest task.
  */
-export const FEATURE_LEVEL = 6
+export const FEATURE_LEVEL = 7
 
 /** The levels of the earlier releases at which a cluster can be held. */
 export const HOLD_LEVELS = [3, 4] as const
@@ -58,6 +59,9 @@ export const FEATURES = {
   positions: 6,
   /** A manager proposes the entries of others. */
   forwarding: 6,
+  floatingAddresses: 7,
+  /** Services whose balancing prefers the nearest task. */
+  nearestTask: 7,
 } as const
 export type Feature = keyof typeof FEATURES
 
