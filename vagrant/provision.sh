@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes this machine a node, as root: provision.sh NAME. It installs the package that the provisioner uploaded and starts
-# the daemon. The first node of vagrant/nodes creates the cluster, and the others join it with the uploaded token. On a
-# node that is in the cluster, it only installs the package if that has changed.
+# the daemon. The first node of vagrant/nodes creates the cluster and its floating address, and the others join it with
+# the uploaded token. On a node that is in the cluster, it only installs the package if that has changed.
 set -euo pipefail
 
 readonly name=${1-} here=${TAPMESH_LAB:-/tapmesh}
@@ -53,6 +53,7 @@ main() {
   # A node that was in the cluster is in it again as soon as its daemon runs.
   if [[ $name == "$first" ]]; then
     keep_trying init_once || die "could not create the cluster within $daemon_seconds s: $output"
+    create_floating_address
   else
     keep_trying join_once || die "could not join the cluster of $first within $daemon_seconds s: $output"
   fi
@@ -144,6 +145,13 @@ start_daemon() {
 
 await_daemon() {
   keep_trying tapmesh status || die "the daemon did not respond within $daemon_seconds s: $output"
+}
+
+# The cluster works without it.
+create_floating_address() {
+  local floating=${first_address%.*}.10
+  tapmesh address inspect "$floating" >/dev/null 2>&1 || output=$(tapmesh address create "$floating" 2>&1) ||
+    say "note: the cluster has no floating address: $output"
 }
 
 # On a slow host the client can time out while the daemon completes the request. A second request would be refused.

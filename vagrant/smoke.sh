@@ -35,6 +35,7 @@ main() {
   check 'VXLAN on UDP 4789' vxlan_on_wire
   check 'VIP round robin' vip_goes_round
   check 'published port on all nodes' port_answers
+  check 'floating address' address_moves
   check 'node powered off' node_goes
   check 'node restarted' node_comes
   printf 'smoke: %d checks, %d passed, %d failed\n' $(( passed + failed )) "$passed" "$failed"
@@ -130,6 +131,7 @@ clean_tasks() {
   [[ $lab != '' ]] || on "${nodes[-1]}" nft delete table inet smoke 2>/dev/null || true
   for node in "${nodes[@]}"; do on "$node" tapmesh rm -f "smoke-$node" >/dev/null 2>&1 || true; done
   remove_service 2>/dev/null || true
+  on "${nodes[0]}" tapmesh address rm "$(floating)" >/dev/null 2>&1 || true
   if has_network "${nodes[0]}" >/dev/null 2>&1; then
     await "$soon_seconds" on "${nodes[0]}" tapmesh network rm "$network" || true
   fi
@@ -281,8 +283,27 @@ port_answers() {
     eventually has_page "${nodes[0]}" "${addresses[number]}" || return
     eventually has_page "${nodes[number]}" 127.0.0.1 || return
   done
-  remove_service || return
   echo "port $port on ${#nodes[@]} nodes, at their addresses and at 127.0.0.1"
+}
+
+# Not the one that provision.sh creates.
+floating() { echo "${addresses[0]%.*}.9"; }
+
+# $1: a node; it holds the address, and the first node gets a page from there.
+serves_floating() {
+  on "$1" ip -brief address | grep -qF " $(floating)/32" && has_page "${nodes[0]}" "$(floating)"
+}
+
+# It uses the service of the previous check.
+address_moves() {
+  local code=0
+  request "${nodes[0]}" address create --constraint "node.hostname==${nodes[1]}" "$(floating)" &&
+    eventually serves_floating "${nodes[1]}" &&
+    request "${nodes[0]}" address update --constraint-rm "node.hostname==${nodes[1]}" \
+      --constraint-add "node.hostname==${nodes[-1]}" "$(floating)" &&
+    eventually serves_floating "${nodes[-1]}" || code=1
+  request "${nodes[0]}" address rm "$(floating)" && remove_service && (( code == 0 )) &&
+    echo "port $port at $(floating), on ${nodes[1]} and then on ${nodes[-1]}"
 }
 
 sees_down() { on "${nodes[0]}" tapmesh node ls | grep " $last " | grep -q ' Down '; }

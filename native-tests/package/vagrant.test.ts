@@ -13,7 +13,7 @@ import { until } from '../harness/wait.ts'
 import { FakeHypervisor } from './fake-hypervisor.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
-const CHECKS = 10
+const CHECKS = 11
 const TIMEOUT_MS = 900_000
 const folder = mkdtempSync(join(tmpdir(), 'tapmesh-vagrant-'))
 // The smoke test waits for a node to be declared dead.

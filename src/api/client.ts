@@ -24,6 +24,7 @@ import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/
 import type {
   FdbEntryView, LearnedView, NetworkServiceView, NetworkView, VtepEntryView, VtepView,
 } from '../daemon/network/networks/views.ts'
+import type { FloatingAddressChanged, FloatingAddressView } from '../daemon/network/floating/views.ts'
 import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/views.ts'
 import type { StatusView } from '../daemon/diagnostics/status/views.ts'
 import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views.ts'
@@ -37,6 +38,7 @@ import { loggedOutput } from './log-frames.ts'
 import type { MountInput } from '../cluster/services/spec/mounts.ts'
 import type { ClusterFlowsQuery, ClusterFlowsView } from '../daemon/diagnostics/flows/views.ts'
 import type { FaultAdd } from './schema/fault.ts'
+import type { FloatingAddressCreate, FloatingAddressUpdate } from './schema/floating.ts'
 import type { PolicyCreate, PolicyReplace } from './schema/policy.ts'
 import type {
   ClusterInit, ClusterJoin, ClusterUpdate, ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, RegistryLogin, TaskRun,
@@ -70,6 +72,7 @@ export type {
   BackendView, BalancedView, FlowsView, FlowView, LbRuleView,
 } from '../daemon/network/lb/views.ts'
 export type { PolicySpec } from '../cluster/policy/spec.ts'
+export type { FloatingAddressChanged, FloatingAddressCreate, FloatingAddressUpdate, FloatingAddressView }
 export type { PolicyChanged, PolicyCreate, PolicyReplace, PolicyView }
 export type { ContentFile } from '../cluster/secrets/rows.ts'
 export type { EchoView } from '../daemon/diagnostics/ping/views.ts'
@@ -261,6 +264,16 @@ export function makeClient(options: ClientOptions = {}) {
     /** Output of a service's tasks on all nodes, or of one task by its id. */
     serviceLogs: (which: string, { follow, tail, since, until, signal }: LogOptions = {},
     ): AsyncGenerator<ServiceLogLine> => call('serviceLogs', which, { follow, tail, since, until }, { signal }),
+
+    floatingAddresses: (): Promise<FloatingAddressView[]> => call('floatingAddresses'),
+    floatingAddress: (address: string): Promise<FloatingAddressView> => call('floatingAddress', address),
+    /** Like the next one, it returns once a node holds the address, or with a warning. */
+    createFloatingAddress: (body: FloatingAddressCreate): Promise<FloatingAddressChanged> =>
+      call('createFloatingAddress', body),
+    updateFloatingAddress: (address: string, body: FloatingAddressUpdate): Promise<FloatingAddressChanged> =>
+      call('updateFloatingAddress', address, body),
+    removeFloatingAddress: (address: string, options: { force?: boolean } = {}) =>
+      call('removeFloatingAddress', address, { force: options.force }),
 
     policies: (): Promise<PolicyView[]> => call('policies'),
     policy: (which: string): Promise<PolicyView> => call('policy', which),

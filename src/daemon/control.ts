@@ -5,6 +5,7 @@ import { type ContentFiles, type FilledFile, filesOf, type PlacedFile } from '..
 import { withPermitted } from '../cluster/networks/permitted.ts'
 import { flowsInUse } from '../path/conntrack/rows.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../path/counters.ts'
+import type { FloatingAddresses } from './network/floating/addresses.ts'
 import type { Vteps } from './network/underlay/vteps.ts'
 import { makeDnsControl } from './network/dns/control.ts'
 import type { DnsServers } from './network/dns/servers.ts'
@@ -72,6 +73,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   cluster: Cluster
   services: Services
   policies: Policies
+  floating: FloatingAddresses
   kubernetes: KubernetesSync
   secrets: Secrets
   networks: Networks
@@ -173,6 +175,7 @@ export function makeControl(parts: Parts) {
     containers: parts.containers,
     copies: new Copies(parts),
     policies: parts.policies,
+    floating: parts.floating,
     kubernetes: parts.kubernetes,
     lb: makeLb(parts),
     dns,

@@ -10,6 +10,8 @@ import { startMallocTrim } from '../kernel/process/malloc-trim.ts'
 import { type Component, Components } from './common/components.ts'
 import { type Config, needsRestart } from './common/config.ts'
 import { type Control, makeControl } from './control.ts'
+import { FloatingAddresses } from './network/floating/addresses.ts'
+import { FloatingHolder } from './network/floating/holder.ts'
 import type { Forwarding } from './network/restart/forwarding.ts'
 import { Drift } from './network/attachment/drift.ts'
 import { DataPlane } from './network/dataplane/plane.ts'
@@ -142,11 +144,13 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const leases = new Leases(base, networks, changes)
   const exposures = new Exposures({ ...onHost, networks, dns, addresses: leases.client })
   const ingress = new Ingress({ ...onHost, record, onPublished: ports => egress.notePublished(ports) })
+  const holder = new FloatingHolder({ ...onHost, ingress })
+  const floating = new FloatingAddresses({ ...base, holder })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
   const ports = new HostPorts(base)
   const tunnelGso = new TunnelGso(onHost)
-  reconciler.add(clusterPorts, gatewayPolicy, egress, ingress, exposures, routedPods(onHost), tunnelGso)
+  reconciler.add(clusterPorts, gatewayPolicy, egress, ingress, holder, exposures, routedPods(onHost), tunnelGso)
 
   // runtime
   const cgroups = new TaskCgroups(log)
@@ -182,12 +186,13 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
-    version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper,
+    version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, floating: holder,
       volumes: new VolumePublisher(base, tasks.volumes.store),
       networks: state.networks, published: plane.balancing.published }),
     onDrain: (link, from, octets) => agent.hear(link, from, octets),
+    onFloating: (link, from, bytes) => holder.hear(link, from, bytes),
     copyContents: (nodeId, isThorough) => keeper.copyFrom(nodeId, isThorough),
-    leavers: [() => agent.leave(), () => ingress.leave()],
+    leavers: [() => holder.leave(), () => agent.leave(), () => ingress.leave()],
     advertise: async wanted => {
       const goBack = await advertise(base, tasks, host, wanted)
       return () => changes.run(goBack)
@@ -221,6 +226,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     drift,
     { stop: () => tasks.streams.close() },
     { stop: () => changes.close(async () => {}) },
+    { stop: () => holder.close() },
     // A member joins first: with hundreds of tasks it would be declared dead before they are adopted.
     // Any other node may have to release tasks of a former cluster, which it must have adopted.
     ...cluster.isMember ? [cluster, recovery] : [recovery, cluster],
@@ -259,6 +265,9 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     { stop: startMallocTrim() },
     resumption,
     { stop: () => plane.publisher.freeze() },
+    floating,
+    // It stops first, while the published ports still work. After a failed start, the addresses only expire.
+    { start() {}, stop: () => holder.stop() },
   ]
   return {
     order,
@@ -267,7 +276,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
-      connections, containers, flows, kubernetes, lookups,
+      connections, containers, flows, kubernetes, lookups, floating,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),
@@ -281,7 +290,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     confirmStart: () => machine.forwarding?.confirmStart(),
     async prepareRestart() {
       machine.forwarding?.planRestart(config.timers.restartSeconds)
-      await cluster.announceRestart()
+      await Promise.all([cluster.announceRestart(), holder.prepareRestart()])
     },
   }
 }

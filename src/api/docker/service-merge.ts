@@ -4,6 +4,7 @@
 // service is converted as the client's spec was, and each option in which the two agree keeps its stored value.
 import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from '../../base/errors.ts'
+import { withoutLabelAddresses } from '../../cluster/services/spec/published-addresses.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ShownSpec } from '../client.ts'
 import { type JsonObject, setAt, valueAt } from '../values/paths.ts'
@@ -14,7 +15,8 @@ import { canonicalSpec } from './service-view.ts'
 
 /** @throws UsageError */
 export function mergeService(current: ShownSpec, submitted: ServiceInput, keepsImage: boolean): ServiceInput {
-  const stored = requestOf(current)
+  // The daemon applies the label again, or its new value.
+  const stored = requestOf({ ...current, ports: withoutLabelAddresses(current.ports, current.labels) })
   const shown = parseServiceSpec(canonicalSpec(current)).input
   const merged: JsonObject = {}
   for (const { codec, dockerPath, field } of OPTIONS.filter(({ inspectPath }) => inspectPath !== undefined)) {

@@ -33,6 +33,7 @@ export type Observed = Readonly<{
   nodes: readonly Pick<NodeView, 'name' | 'status'>[]
   services: readonly Pick<ServiceView, 'name' | 'running' | 'wanted' | 'completed'>[]
   connections: readonly Total[]
+  floating: readonly Readonly<{ address: string; isHeld: boolean; takeovers: number }>[]
   process: Readonly<{ startedSeconds: number; processorSeconds: number; memoryOctets: number }>
 }>
 
@@ -65,6 +66,10 @@ export function familiesOf(observed: Observed): Family[] {
       services.map(({ name, running }) => [{ service: name }, running])),
     gauge('tapmesh_service_completed_tasks', 'Completed tasks of a service; reported by managers.',
       services.map(({ completed, name }) => [{ service: name }, completed])),
+    gauge('tapmesh_floating_address_held', 'Whether this node holds a floating address (1) or not (0).',
+      observed.floating.map(({ address, isHeld }) => [{ address }, Number(isHeld)])),
+    counter('tapmesh_floating_address_takeovers_total', 'How often this node has taken a floating address.',
+      observed.floating.map(({ address, takeovers }) => [{ address }, takeovers])),
     gauge('tapmesh_tunnel_open', 'Whether the tunnel to a peer passes traffic (1) or is blocked (0), by direction; '
       + 'absent while unknown.', observed.peers.flatMap(tunnelSamples)),
     ...taskFamilies(stats),

@@ -19,6 +19,8 @@ async function observe(control: Control): Promise<string> {
     status, links: traffic.nodes[0]!.links, tasks: control.tasks.list(), flows: control.lb.flows(undefined, 0),
     peers: cluster === null ? [] : control.cluster.peers(),
     nodes: isManager ? control.cluster.nodes() : [], services: isManager ? control.services.list() : [],
+    floating: (cluster === null ? [] : control.floating.list()).map(({ address, node }) =>
+      ({ address, isHeld: node?.id === cluster!.nodeId, takeovers: control.floating.takeoversOf(address) })),
     connections: control.connections.totals(), stats,
     process: { startedSeconds: Date.parse(status.startedAt) / 1000, processorSeconds: (user + system) / 1e6,
       memoryOctets: process.memoryUsage.rss() },

@@ -13,6 +13,7 @@ export async function observeCluster(t: ExecutionContext): Promise<Observed> {
     flows: await client.flows(), peers: await client.peers(), nodes: await client.nodes(), stats: await client.stats(),
     services: [{ name: 'web', running: 1, wanted: 2, completed: 0 }],
     connections: [{ service: 'web', direction: 'ingress', verdict: 'denied', count: 4 }],
+    floating: [{ address: '192.0.2.100', isHeld: true, takeovers: 1 }],
     process: { startedSeconds: 1, processorSeconds: 2, memoryOctets: 3 },
   }
 }

@@ -16,6 +16,7 @@ const PARAMS: Record<string, string> = {
   node: 'Node name, ID or unique ID prefix, or "self"',
   service: 'Service name, ID or unique ID prefix',
   policy: 'Policy name, ID or unique ID prefix',
+  floating: 'A floating address',
   secret: 'Secret name, ID or unique ID prefix',
   config: 'Config name, ID or unique ID prefix',
   fault: 'ID of an injected fault',
@@ -29,7 +30,7 @@ export const TAGS: Readonly<Record<string, readonly string[]>> = {
   daemon: ['status', 'ping', 'traffic', 'packets', 'metrics', 'doctor', 'report', 'disk', 'host'],
   trace: ['trace', 'flows'],
   networks: ['networks', 'vteps', 'fdb'], tasks: ['tasks', 'stats'], faults: ['faults'], volumes: ['volumes'],
-  images: ['images', 'registries'], cluster: ['cluster', 'nodes', 'peers'], services: ['services', 'service-batches'],
+  images: ['images', 'registries'], cluster: ['cluster', 'nodes', 'peers', 'floating-addresses'], services: ['services', 'service-batches'],
   policies: ['policies', 'connections', 'kubernetes'], secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],
 }
 

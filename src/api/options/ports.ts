@@ -83,7 +83,7 @@ function withAllowOfNumber(port: PortInput, current: readonly PublishedPort[]): 
  * In a stack file, "[::]" also accepts IPv4 clients, as it did in earlier releases. It is IPv6-only if it has a family,
  * or if another entry publishes the same port for IPv4.
  */
-export function withDualStackWildcards(entries: readonly StackPort[]): StackPort[] {
+function withDualStackWildcards(entries: readonly StackPort[]): StackPort[] {
   const keyOf = ({ protocol = 'tcp', published, target }: StackPort): string =>
     `${published ?? `:${target}`}/${protocol}`
   const ipv4 = new Set(entries.filter(({ family, host_ip: hostIp }) => accepts({ family, hostIp }, 4)).map(keyOf))

@@ -111,6 +111,12 @@ export function makeHandlers(control: Control): Handlers {
     rebalanceService: which => services.rebalance(which),
     serviceLogs: (which, spec, { signal }) => services.logs(which, spec, signal),
 
+    floatingAddresses: () => control.floating.list(),
+    createFloatingAddress: ({ address, constraints }) => control.floating.create(address, constraints),
+    floatingAddress: which => control.floating.get(which),
+    updateFloatingAddress: (which, change) => control.floating.update(which, change),
+    removeFloatingAddress: (which, { force }) => control.floating.remove(which, force),
+
     policies: () => control.policies.list(),
     createPolicy: spec => control.policies.create(spec),
     policy: which => control.policies.get(which),

@@ -9,7 +9,7 @@ export function makeNetlink<Place extends object>(
 ): { open(): Rtnetlink; placeOf(rt: Rtnetlink): Place } {
   return {
     open: () =>
-      asInstance<Rtnetlink>({ ...placeNow(), dump: async () => [], change: async () => {}, close() {},
+      asInstance<Rtnetlink>({ ...placeNow(), dump: async () => [], change: async () => {}, changeSync() {}, close() {},
         get: type => Promise.reject(new AbsentError(`the fake kernel has no response to netlink request ${type}`)) }),
     placeOf: rt => rt as Rtnetlink & Place,
   }

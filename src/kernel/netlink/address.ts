@@ -3,7 +3,7 @@ import netlink from 'netlink'
 import { AF_INET, AF_INET6, EADDRNOTAVAIL, ENODEV } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
 import { type Family, familyOf, ipOfOctets, parseIpPrefix } from '../ip-octets.ts'
-import { type Attribute, formatBody, parseAttributes } from './message.ts'
+import { type Attribute, formatBody, parseAttributes, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 export type Address = Readonly<{
@@ -19,9 +19,10 @@ export type Address = Readonly<{
 }>
 
 // linux/if_addr.h
-const IFA_ADDRESS = 1
-const IFA_LOCAL = 2
+export const IFA_ADDRESS = 1
+export const IFA_LOCAL = 2
 const IFA_BROADCAST = 4
+export const IFA_RT_PRIORITY = 9
 const IFA_FLAGS_AT = 2
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE */
 const IFA_F_TRANSIENT = 0x01 | 0x08 | 0x20 | 0x40
@@ -31,11 +32,14 @@ const LOOPBACK_FIRST_OCTET = 127
 /** Longer prefixes have no broadcast address: RFC 3021. */
 const BROADCAST_PREFIX_MAX = 30
 
+/** Marks the addresses of leased-address.ts. They have no route to which a metric would apply. */
+export const LEASED_METRIC = 4789
+
 const { NEWADDR, DELADDR, GETADDR } = netlink.rt.MessageType
 const { CREATE, REPLACE } = netlink.FlagsNew
 const HEADER_OCTETS = netlink.rt.__LENGTH_Address
 
-/** IPv4 and IPv6, in the kernel's order: of each device the main ones first. */
+/** IPv4 and IPv6, in the kernel's order: of each device the main ones first. Without leased ones. */
 export async function addresses(rt: Rtnetlink): Promise<Address[]> {
   const messages = await rt.dump(GETADDR, formatBody(netlink.rt.formatAddress({}), []))
   return messages.map(parseAddress).filter(address => address !== null)
@@ -84,16 +88,23 @@ export async function deleteAddress(rt: Rtnetlink, linkIndex: number, cidr: stri
   await rt.change(DELADDR, 0, body, { address: cidr, link: linkIndex }).catch(ignoring(EADDRNOTAVAIL))
 }
 
-/** What a message of type RTM_NEWADDR or RTM_DELADDR says; null when it is of another family. */
+/** What a message of type RTM_NEWADDR or RTM_DELADDR says; null when it is of another family, or leased. */
 export function parseAddress(message: Buffer): Address | null {
   const header = netlink.rt.parseAddress(message.subarray(0, HEADER_OCTETS))
   const { family, index = 0, prefixlen: prefix = 0 } = header
   const attributes = parseAttributes(message.subarray(HEADER_OCTETS))
   // With IFA_LOCAL, IFA_ADDRESS is the other end of a point-to-point link: linux/if_addr.h.
   const octets = attributes.get(IFA_LOCAL) ?? attributes.get(IFA_ADDRESS)
-  if (octets === undefined || (family !== AF_INET && family !== AF_INET6)) return null
+  if (octets === undefined || isLeased(message) || (family !== AF_INET && family !== AF_INET6)) return null
   const isTransient = family === AF_INET6 && (message[IFA_FLAGS_AT]! & IFA_F_TRANSIENT) !== 0
   return Object.freeze({ index, family, address: ipOfOctets(octets), prefix, ...isTransient && { isTransient } })
+}
+
+/** A leased address comes and goes, and must not be taken for one of the host's own. */
+export function isLeased(message: Buffer): boolean {
+  const { family, prefixlen } = netlink.rt.parseAddress(message.subarray(0, HEADER_OCTETS))
+  return prefixlen === (family === AF_INET ? 32 : 128)
+    && u32Of(parseAttributes(message.subarray(HEADER_OCTETS)), IFA_RT_PRIORITY) === LEASED_METRIC
 }
 
 /** As `ip address add` with `brd +`; the kernel sets none by itself. */

@@ -1,6 +1,7 @@
 // Reports changes of links, addresses, routes, rules and forwarding settings, from the groups of rtnetlink(7).
 import netlink from 'netlink'
 import { withoutLearnedRoutes } from '../socket/filter.ts'
+import { isLeased } from './address.ts'
 import { parseAttributes, u32Of } from './message.ts'
 import { openNetlinkSocket } from './netlink-socket.ts'
 import { WIDE_PREFIX_MAX } from './route-scan.ts'
@@ -50,6 +51,7 @@ export function watchNetwork(onChange: (changes: NetworkChanges) => void): () =>
     }
     try {
       for (const { data, type } of netlink.parseMessages(datagram)) {
+        if ((type === NEWADDR || type === DELADDR) && isLeased(data)) continue
         const isSubnet = (type === NEWROUTE || type === DELROUTE) && data[PREFIX_LENGTH_AT]! > WIDE_PREFIX_MAX
           && data[TYPE_AT] !== RTN_LOCAL
         // The settings for `all` and `default` have negative indexes.

@@ -70,6 +70,10 @@ export class Rtnetlink {
 
   /** Change something. @throws KernelError as the kernel refuses, `facts` named in it */
   async change(type: number, flags: number, body: Buffer, facts: Facts): Promise<void> {
+    this.changeSync(type, flags, body, facts)
+  }
+
+  changeSync(type: number, flags: number, body: Buffer, facts: Facts): void {
     this.#request(type, REQUEST | ACK | flags, body, facts)
   }
 

@@ -84,6 +84,21 @@ export function narrowPaths6(): readonly Instruction[] {
   return [[BPF_LD_B_ABS, 0, 0, 0], [BPF_JMP_JEQ_K, 0, 1, 2], [BPF_RET_K, 0, 0, 0xffff], [BPF_RET_K, 0, 0, 0]]
 }
 
+/** For a packet socket: ARP, and neighbor advertisements. */
+export function addressClaims(): readonly Instruction[] {
+  return [
+    [BPF_LD_H_ABS, 0, 0, 12], // EtherType
+    [BPF_JMP_JEQ_K, 5, 0, 0x0806],
+    [BPF_JMP_JEQ_K, 0, 5, 0x86dd],
+    [BPF_LD_B_ABS, 0, 0, 20], // next header
+    [BPF_JMP_JEQ_K, 0, 3, 58],
+    [BPF_LD_B_ABS, 0, 0, 54], // ICMPv6 type
+    [BPF_JMP_JEQ_K, 0, 1, 136],
+    [BPF_RET_K, 0, 0, 0xffff],
+    [BPF_RET_K, 0, 0, 0],
+  ]
+}
+
 /** So that every jump of conntrackEvents() fits into a byte. */
 const PREFIXES_MAX = 100
 

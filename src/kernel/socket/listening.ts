@@ -4,8 +4,8 @@
 import { KernelError } from '../../base/errors.ts'
 import { formatIpv4 } from '../../base/text.ts'
 import {
-  AF_INET, AF_INET6, IPPROTO_IPV6, IPV6_V6ONLY, SOCK_CLOEXEC,
-  SOCK_DGRAM, SOCK_NONBLOCK, SOCK_STREAM, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET,
+  AF_INET, AF_INET6, IP_FREEBIND, IPPROTO_IP, IPPROTO_IPV6, IPV6_V6ONLY, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT,
+  SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK, SOCK_STREAM, SOL_SOCKET,
 } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
 import { bind, close, listen, sendto, setsockopt, socket } from '../syscalls.ts'
@@ -15,10 +15,11 @@ import { attachFilter, DROP_ALL } from './filter.ts'
 /**
  * A socket that reserves a port in one address family, and drops what reaches it.
  * @param address "0.0.0.0" or "::" for all addresses
+ * @param mayBeAbsent the host need not have the address
  * @returns a descriptor; the caller closes it
  * @throws KernelError EADDRINUSE; EADDRNOTAVAIL when the host does not have `address`; EAFNOSUPPORT
  */
-export function openReserved(kind: 'udp' | 'tcp', port: number, address: string): number {
+export function openReserved(kind: 'udp' | 'tcp', port: number, address: string, mayBeAbsent = false): number {
   const family = address.includes(':') ? AF_INET6 : AF_INET
   const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
   const fd = checkResult('socket', socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), { kind })
@@ -29,6 +30,7 @@ export function openReserved(kind: 'udp' | 'tcp', port: number, address: string)
     family === AF_INET6 ? setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, one) : 0,
     // The connections that a stopped server has left in TIME_WAIT must not keep the port.
     kind === 'tcp' ? setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, one) : 0,
+    mayBeAbsent ? setsockopt(fd, IPPROTO_IP, IP_FREEBIND, one) : 0,
     bind(fd, socketAddressOf(address, port)),
   ].find(result => result < 0)
   try {

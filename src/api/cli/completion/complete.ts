@@ -63,6 +63,7 @@ const flowFilters = anyOf(...Object.entries<Source>({
   from: destinations, to: destinations, stack: stacks, node: nodes, network: networks, policy: policies,
   protocol: async () => ['tcp', 'udp', 'icmp'], verdict: async () => ['answered', 'refused', 'unanswered', 'denied'],
 }).map(([key, source]) => prefixed(key, source)))
+const floating: Source = async client => (await client.floatingAddresses()).map(({ address }) => address)
 const tables: Source = async client => (await client.tables()).map(({ table }) => table)
 
 /** Arguments by their command or by their name; "name" is one of what its group of commands is about. */
@@ -70,6 +71,7 @@ const ARGUMENTS: Readonly<Record<string, Source | readonly string[]>> = {
   network: networks, task: tasks, node: nodes, service: services, table: tables, policy: policies,
   stack: stacks, source: destinations, destination: destinations, 'service|task': anyOf(services, serviceTasks),
   'ping target': destinations, 'why name': dnsNames, 'fault rm': faults, 'vtep rm': vteps,
+  'address inspect': floating, 'address update': floating, 'address rm': floating,
   'flows end': destinations, role: ['worker', 'manager'], shell: ['bash', 'zsh', 'fish'],
 }
 const GROUPS: Readonly<Record<string, Source>> = {

@@ -4,6 +4,7 @@ import { canonicalIp, Prefix } from '../../../base/ip.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
+import { onLabelAddresses } from '../../../cluster/services/spec/published-addresses.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
 import { attempt, inFileOrder, type Refuse, stop } from './file/mistake.ts'
@@ -166,8 +167,8 @@ function differencesOf({ body, place }: Planned<NetworkCreate>, existing: Networ
 
 /** A service that gives up a published port comes before the one that takes it over. */
 function inPortOrder(services: Changes['services'], before: Changes['before']): Planned<NamedService>[] {
-  const portsOf = ({ ports = [] }: Pick<NamedService, 'ports'>): HostPort[] =>
-    perFamily(ports.flatMap(({ family = 'both', hostIp, protocol = 'tcp', published }) =>
+  const portsOf = ({ labels = {}, ports = [] }: Pick<NamedService, 'labels' | 'ports'>): HostPort[] =>
+    perFamily(onLabelAddresses(ports, labels).flatMap(({ family = 'both', hostIp, protocol = 'tcp', published }) =>
       published === undefined ? [] : { ...withoutWildcard({ family, hostIp }), protocol, published }))
   const released = new PortClaims(services.flatMap(holder => {
     const kept = new Set(portsOf(holder.body).map(portLabel))

@@ -1,5 +1,6 @@
 // What a check of the doctor is: it looks at one thing of this node, changes nothing, and says what
 // is wrong in plain words, with the command or setting that mends it.
+import type { FloatingAddresses } from '../../network/floating/addresses.ts'
 import type { HostReconciler } from '../../network/host/reconciler.ts'
 import type { Ingress } from '../../network/ingress/ingress.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -18,6 +19,7 @@ export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
   status: StatusView
   cluster: Cluster
   services: Services
+  floating: Pick<FloatingAddresses, 'problems'>
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   reconciler: Pick<HostReconciler, 'failures'>
   /** What grows, and what lasts. */

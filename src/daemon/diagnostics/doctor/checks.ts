@@ -8,6 +8,7 @@ import { clocks } from './checks/clocks.ts'
 import { config } from './checks/config.ts'
 import { dockerSocket } from './checks/docker-socket.ts'
 import { firewall } from './checks/firewall.ts'
+import { floating } from './checks/floating.ts'
 import { flows } from './checks/flows.ts'
 import { forwarding } from './checks/forwarding.ts'
 import { generation } from './checks/generation.ts'
@@ -34,7 +35,7 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
-  firewall, forwarding, returnWay, rules, ports, subnets, hostAccess, sources, dockerSocket,
+  firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
   clocks, tables, generation, buffers, flows,
   services, volumes, changes, names, config, certificate, versions, leftovers,
 ]

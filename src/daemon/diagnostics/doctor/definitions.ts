@@ -16,7 +16,7 @@ export type CheckDefinition = Readonly<{
   severity: Severity
   /** `cli`: reported by the client. `node`: runs on every node. `cluster`: runs only on the node that was asked. */
   scope: 'cli' | 'node' | 'cluster'
-  /** Its findings concern a service, not the node that reports them. */
+  /** Its findings concern a service or another object of the cluster, not the node that reports them. */
   isAboutServices?: true
   /** One sentence. */
   description: string
@@ -69,6 +69,10 @@ export const DOCTOR_CHECKS = [
   { id: 'ports', severity: 'error', scope: 'node', title: 'no host process uses a published port',
     description: 'Reports host processes bound to a published port, which this node then cannot serve, and ports '
       + 'that concurrent changes gave to two services.' },
+  { id: 'floating-addresses', severity: 'error', scope: 'cluster', title: 'each floating address has one holder',
+    isAboutServices: true,
+    description: 'Reports a floating address that no node holds, with the reason, and one that another host answers for '
+      + 'too; warns if only one node can hold it.' },
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
   { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',

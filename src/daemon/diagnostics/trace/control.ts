@@ -2,12 +2,12 @@
 import type { Lookups } from '../../network/fqdn/lookups.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterRecordsParts, watchCluster } from './cluster-records.ts'
-import { namesOf } from './names.ts'
+import { type NameParts, namesOf } from './names.ts'
 import { Traces } from './traces.ts'
 import type { TraceSpec } from './views.ts'
 import { makeWhatIf } from './what-if.ts'
 
-type TraceParts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'> & Readonly<{
+type TraceParts = NameParts & Needs<'clock' | 'handlers'> & Readonly<{
   lookups: Lookups
   records: ClusterRecordsParts
 }>

@@ -158,7 +158,8 @@ function sendText(packet: Packet, context: Context): string {
     return `${resolver.nameOf(vni, packet.from)} sends ${request} for ${packet.to}`
   }
   if (isPublished) {
-    return `${packet.from} sends to port ${packet.toPort}, published by service ${service!.name}`
+    const floating = resolver.names.floating?.has(packet.to) === true ? ` of the floating address ${packet.to}` : ''
+    return `${packet.from} sends to port ${packet.toPort}${floating}, published by service ${service!.name}`
   }
   const to = packet.to === '' ? packet.toMac : resolver.nameOf(vni, packet.to)
   return `${resolver.nameOf(vni, packet.from) || packet.fromMac} sends to `

@@ -7,12 +7,13 @@ import { accepts, type Binding } from '../../../cluster/services/spec/port-claim
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { isShortId, parseTaskName, shortTaskName, tasksNamed } from '../../../cluster/services/task-names.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
+import type { FloatingAddresses } from '../../network/floating/addresses.ts'
 import type { NextStep } from '../counters/drops.ts'
 import type { Needs } from '../../network/parts.ts'
 import { servedFacts, serviceFacts } from '../../store/records/facts.ts'
 import { isHostRow, ownerOf } from '../../store/records/shapes.ts'
 
-type Parts = Needs<'config' | 'state' | 'plane'>
+export type NameParts = Needs<'config' | 'state' | 'plane'> & Readonly<{ floating?: Pick<FloatingAddresses, 'list'> }>
 
 export type NamedTask = Readonly<{
   /** "web.1", "NAMESPACE/POD", or the name that `tapmesh run` gave */
@@ -49,6 +50,8 @@ export type Names = Readonly<{
   nodes: ReadonlyMap<string, string>
   /** The IPv6 underlay addresses of dual-stack nodes, by name. */
   nodes6?: ReadonlyMap<string, string>
+  /** The name of the node that holds each floating address; null if none does. */
+  floating?: ReadonlyMap<string, string | null>
   /** VNIs by name. */
   networks: ReadonlyMap<string, number>
   /** "10.0.1.0/24" by VNI. */
@@ -68,7 +71,7 @@ export type Names = Readonly<{
 /** The task ID of a node's own endpoint in the ingress network. */
 const HOST_TASK_ID = 'ingress'
 
-export function namesOf(parts: Parts): Names {
+export function namesOf(parts: NameParts): Names {
   const { config, plane: { underlay }, state } = parts
   const { link } = state
   const own = { node: config.node.name }
@@ -126,6 +129,7 @@ export function namesOf(parts: Parts): Names {
     nodes6: new Map(
       [...nodes.values()].flatMap(({ address6, name }) => address6 === undefined ? [] : [[name, address6]]),
     ),
+    floating: new Map(parts.floating?.list().map(({ address, node }) => [address, node?.name ?? null])),
     networks: new Map([...networks.values(), ...state.networks.list()].map(({ name, vni }) => [name, vni])),
     subnets: new Map([...networks.values(), ...state.networks.list()].map(({ subnet, vni }) => [vni, subnet])),
     subnets6: subnets6Of([...networks.values(), ...state.networks.list()]),

@@ -134,11 +134,16 @@ function fromOutside(from: string, to: string, family: Family, transport: Transp
   const { names } = resolver
   const client = names.nodes.has(from) ? nodeAddress(from, family, names) : from
   if (literalOf(client) === null) throw unknownName(from, names)
-  const node = names.nodes.has(to) ? to : resolver.node(to)
+  const holder = names.floating?.get(to)
+  if (holder === null) {
+    throw new ConflictError(`no node holds the floating address ${to}, so nothing answers ARP or NDP for it; `
+      + '`tapmesh doctor` shows why', { to })
+  }
+  const node = holder ?? (names.nodes.has(to) ? to : resolver.node(to))
   if (node === undefined) {
     throw new NotFoundError(`${from} is not a task address, and external clients can only reach published ports; `
-      + `specify a node as the destination: ${[...names.nodes.keys()].sort().join(', ')}`, { from, to })
+      + `specify a node as the destination: ${[...names.nodes.keys()].sort().concat(...names.floating?.keys() ?? []).join(', ')}`, { from, to })
   }
   return { vni: VNI_INGRESS, node, isFromHost: true, isOutside: false,
-    packet: { ...transport, from: client, to: nodeAddress(node, family, names) } }
+    packet: { ...transport, from: client, to: holder === undefined ? nodeAddress(node, family, names) : to } }
 }

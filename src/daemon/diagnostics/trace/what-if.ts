@@ -24,7 +24,9 @@ import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/cluster-ports/ru
 import { clusterPortsPlan } from '../../network/cluster-ports/cluster-ports.ts'
 import { dropReason } from './drop-reasons.ts'
 import { makeFrame, makeNeighborRequest, type Mac } from './synthetic-frames.ts'
-import { isPublishedAt, isPodName, listedAddress, NameResolver, type Names, namesOf, nodeAddresses } from './names.ts'
+import {
+  isPodName, isPublishedAt, listedAddress, type NameParts, NameResolver, type Names, namesOf, nodeAddresses,
+} from './names.ts'
 import { nextStepFields } from './next-step.ts'
 import type { TraceRecord } from './order.ts'
 import { packetOf } from './packet.ts'
@@ -34,7 +36,7 @@ import { describeTrace } from './describe.ts'
 import { type PacketSpec, parsePacketSpec } from './packet-spec.ts'
 import type { TraceStepView, TraceView } from './views.ts'
 
-type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'> & Readonly<
+type Parts = NameParts & Needs<'handlers'> & Readonly<
   { lookups: Pick<Lookups, 'currentNames' | 'nameOf'> }
 >
 

@@ -73,9 +73,12 @@ export type FeatureName =
   | 'policy'
   | 'egress'
   | 'published ports'
+  | 'floating addresses'
   | 'host access'
   | 'routed pods'
   | 'tunnel GSO'
+
+export type ListedObject = Explained & Readonly<{ kind: 'address'; family: Family; name: string; isPresent: boolean }>
 
 export type HostFeature = Readonly<{
   name: FeatureName
@@ -89,6 +92,8 @@ export type HostFeature = Readonly<{
   refresh?(): void
   /** The devices that the feature creates and repairs with each task. They are only listed. */
   taskDevices?(): readonly (Explained & Readonly<{ name: string }>)[]
+  /** Other objects that the feature keeps by itself. They are only listed, too. */
+  listed?(): Promise<readonly ListedObject[]>
 }>
 
 /** Reverse path filtering is loose, and packets may have an address of this host as their source. */

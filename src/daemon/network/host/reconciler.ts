@@ -290,6 +290,9 @@ export class HostReconciler {
         const state = host.deviceNames.has(name) ? 'ok' : 'differs'
         objects.push({ feature: feature.name, family: null, kind: 'device', name, why, state, error: null })
       }
+      for (const { isPresent, ...object } of await feature.listed?.() ?? []) {
+        objects.push({ feature: feature.name, ...object, state: isPresent ? 'ok' : 'differs', error: null })
+      }
     }
     // The plans of both families may remove one device.
     return { objects: [...new Map(objects.map(one => [JSON.stringify(one), one])).values()], waiting: [...waiting] }

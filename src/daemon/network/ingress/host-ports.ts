@@ -35,12 +35,13 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
 
 /** Warnings about host addresses that may be mistyped. */
 export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
-  const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
+  const known = new Set([...[...records.nodes.values()].flatMap(localAddressesOf), ...records.floating.keys()])
   const translated = new Map([...records.dataAddresses.values()].map(({ advertised, local }) => [advertised, local]))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
   return [...named].filter(address => !known.has(address)).map(address =>
     translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
-      : `no node advertises ${address}: ports published on it are reachable only while a node has that address`)
+      : `no node advertises ${address}: ports published on it are reachable only while a node has that address; `
+        + `to make it a floating address, run \`tapmesh address create ${address}\``)
 }
 
 export class HostPorts {

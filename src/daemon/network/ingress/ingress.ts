@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
-import { type Family, macOf } from '../../../base/ip.ts'
+import { type Family, familyOf, macOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
@@ -39,6 +39,7 @@ type Wanted = Readonly<{
   network: NetworkRecord
   address: string
   ports: readonly (PublishedPort & { service: string })[]
+  floating: readonly string[]
 }>
 
 export class Ingress implements HostFeature {
@@ -60,6 +61,9 @@ export class Ingress implements HostFeature {
   #applied = ''
   #published: readonly Steered[] = []
   #ipv6Obstacle: string | null = null
+  /** The floating addresses for which the rules are written. */
+  #floating: readonly string[] = []
+  readonly #closed = new Set<string>()
 
   constructor(parts: IngressParts) {
     this.#parts = parts
@@ -89,7 +93,21 @@ export class Ingress implements HostFeature {
   }
 
   plan(host: HostFacts, family: Family): HostPlan | null {
-    return this.#state === null ? null : planIngress(this.#state, host, family)
+    return this.#state === null ? null : planIngress(this.#state, host, family, [...this.#closed])
+  }
+
+  /** Whether the published ports would work on a floating address as soon as this node had it. */
+  serves(address: string): boolean {
+    const { plane, reconciler } = this.#parts
+    if (plane.balancing.published.size === 0) return !this.#isResuming
+    return this.#floating.includes(address) && reconciler.errorOf(this.name, familyOf(address)) === null
+  }
+
+  /** A closed floating address drops new TCP connections, and serves the open ones. */
+  setClosed(address: string, isClosed: boolean): void {
+    if (isClosed) this.#closed.add(address)
+    else this.#closed.delete(address)
+    this.#parts.reconciler.request()
   }
 
   /** Rows have changed. */
@@ -152,7 +170,8 @@ export class Ingress implements HostFeature {
     const lease = link.records.leases.get(leaseKey(network.id, { kind: 'node', node: link.nodeId }))
     const ports = [...plane.balancing.published.values()]
       .flatMap(one => one.ports.map(port => ({ ...port, service: one.service })))
-    return ports.length === 0 || !isHeld(lease) ? null : { network, address: lease.address, ports }
+    if (ports.length === 0 || !isHeld(lease)) return null
+    return { network, address: lease.address, ports, floating: [...link.records.floating.keys()].sort() }
   }
 
   async #update(): Promise<void> {
@@ -165,7 +184,7 @@ export class Ingress implements HostFeature {
     this.follow() // a change back to the former rows meanwhile has looked like no change
   }
 
-  async #serve({ address, network, ports }: Wanted): Promise<void> {
+  async #serve({ address, floating, network, ports }: Wanted): Promise<void> {
     const { host, log, plane, record, state } = this.#parts
     const place = { network: network.id, address, mac: macOf(address) }
     if (state.host === null || !state.taps.has(state.host.portId)) {
@@ -180,11 +199,13 @@ export class Ingress implements HostFeature {
     const keys = new Set(ports.map(portKey))
     const earlier = this.#isResuming ? portsIn(record.value.ports).filter(port => !keys.has(portKey(port))) : []
     const all: Steered[] = [...ports, ...earlier]
+    this.ports.floating = floating
     const taken = this.ports.take(obstacle === null ? all : portsOfFamily(all, 4), this.#isResuming)
     const ranges = steeredRanges(taken)
     record.update({ ports: ranges })
     await this.#setState({ kind: 'serving', mac: place.mac, mtu: network.mtu, ports: ranges,
-      isComplete: !this.#isResuming })
+      isComplete: !this.#isResuming, floating })
+    this.#floating = floating
 
     if (this.#once.isNew('ipv6', obstacle ?? '') && obstacle !== null) {
       log.warn(`published ports are not reachable over IPv6: ${obstacle}`)
@@ -202,6 +223,7 @@ export class Ingress implements HostFeature {
     const { record, state } = this.#parts
     for (const errors of this.#errors) errors.take([])
     this.#published = []
+    this.#floating = []
     this.#ipv6Obstacle = null
     this.#applied = 'null'
     const portId = state.host?.portId

@@ -18,7 +18,8 @@ import { isLoopback, type SteeredRange } from './steered-ports.ts'
 export type IngressState =
   | Readonly<{ kind: 'none' }>
   /** `isComplete` is false while the previous daemon may have had more ports. */
-  | Readonly<{ kind: 'serving'; mac: string; mtu: number; ports: readonly SteeredRange[]; isComplete: boolean }>
+  | Readonly<{ kind: 'serving'; mac: string; mtu: number; ports: readonly SteeredRange[]; isComplete: boolean
+    floating?: readonly string[] }>
   /** `isOpen`: the packet workers hold the device, which disappears with them. */
   | Readonly<{ kind: 'stopped'; ports: readonly SteeredRange[]; isOpen: boolean }>
 
@@ -26,7 +27,8 @@ export type IngressState =
 const DEVICE_ADDRESS = '127.0.16.0/32'
 const PORTS_NAMED_MAX = 8
 
-export function planIngress(state: IngressState, host: HostFacts, family: Family): HostPlan {
+/** @param closed the floating addresses that accept no new connections */
+export function planIngress(state: IngressState, host: HostFacts, family: Family, closed: readonly string[] = []): HostPlan {
   const table = PORT_TABLES[family]
   const addresses = host.addresses.map(({ address }) => address)
     .filter(address => familyOf(address) === family && !address.startsWith('127.') && !isLinkLocal6(address))
@@ -34,7 +36,8 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
     || (addresses.length > 0 && host.sysctl(['ipv6', 'conf', 'all', 'disable_ipv6']) !== null)
   const ports = state.kind !== 'none' && isAvailable ? portsOfFamily(state.ports, family) : []
   const isServed = state.kind === 'serving' && ports.length > 0
-  const aliases = aliasesOf(isServed ? addresses : [], family)
+  const floating = (isServed ? state.floating ?? [] : []).filter(address => familyOf(address) === family)
+  const aliases = aliasesOf(isServed ? [...addresses, ...floating] : [], family)
   const copies = family === 4 ? sourceRules(host, aliases) : []
   const staleCopies = host.rules[family].filter(({ priority, source, table: number }) =>
     source !== null && source !== '0.0.0.0' && isAlias(source)
@@ -73,9 +76,10 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
   if (ports.length === 0) return { devices: [device], rules, loops, obsolete: { ...obsolete, tables: [table] } }
   const devices = new Set(host.addresses.filter(({ address }) => aliases.has(address)).map(one => one.device))
   const bridges = bridgesOf(host).filter(name => devices.has(name))
+  const floatingRules = { addresses: floating, closed: closed.filter(address => floating.includes(address)) }
   const why = `replaces the host's address with an alias while a packet for ${portsText(ports)} is routed`
   return {
-    tables: [{ table, ...portRules(family, ports, aliases, bridges), role: 'entry', why }],
+    tables: [{ table, ...portRules(family, ports, aliases, bridges, floatingRules), role: 'entry', why }],
     devices: [device],
     rules,
     loops,

@@ -16,6 +16,8 @@ const NAME = /^port (?:\[?([\da-f.:]+)\]?:)?(\d+)\/(tcp|udp)$/
 const UNKNOWN_HOLDER = 'another program'
 
 export class IngressPorts {
+  /** The floating addresses. Their ports are taken on every node, so that they work as soon as the address arrives. */
+  floating: readonly string[] = []
   readonly #passed: Map<string, number>
   /** By portLabel(); each is of one family. */
   readonly #held = new Map<string, Readonly<{ fd: number; port: Steered }>>()
@@ -97,7 +99,8 @@ export class IngressPorts {
   #reserve(port: Steered): number | string | null | undefined {
     const { hostIp, protocol, published } = port
     try {
-      return openReserved(protocol, published, hostIp ?? (accepts(port, 4) ? '0.0.0.0' : '::'))
+      return openReserved(protocol, published, hostIp ?? (accepts(port, 4) ? '0.0.0.0' : '::'),
+        this.floating.includes(hostIp ?? ''))
     } catch (error) {
       const errno = error instanceof KernelError ? error.errno : 0
       if (errno === EAFNOSUPPORT || errno === EADDRNOTAVAIL) return null

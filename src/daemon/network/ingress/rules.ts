@@ -29,6 +29,11 @@ const IS_FRAGMENT = {
   6: match('==', { exthdr: { name: 'frag' } }, true),
 } as const
 
+/** The floating addresses of a family. `closed` ones are being handed over. */
+export type FloatingRules = Readonly<{ addresses: readonly string[]; closed: readonly string[] }>
+
+const IS_SYN = match('==', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn')
+
 /**
  * Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor.
  * @param aliases by address, without those of IPv4 loopback
@@ -39,6 +44,7 @@ export function portRules(
   ports: readonly SteeredRange[],
   aliases: ReadonlyMap<string, string>,
   bridges: readonly string[],
+  floating: FloatingRules,
 ): Pick<TablePlan, 'commands' | 'optional'> {
   const table = PORT_TABLES[family]
   const daddr = field('daddr', table.family)
@@ -60,6 +66,12 @@ export function portRules(
   const steer = (hook: string, target: string): NftCommand[] =>
     portTests(table, ports).map(tests => table.rule(hook, 'published', ...tests, goto(target)))
 
+  // The kernel knows whether this node holds the address, also when the daemon is dead or frozen.
+  const ifNotHeld = (chain: string, name: 'saddr' | 'daddr', ...rest: NftCommand[]): NftCommand[] =>
+    floating.addresses.length === 0 ? [] : [table.rule(chain, 'a floating address that this node does not hold',
+      match('==', field(name, table.family), { set: floating.addresses }),
+      match('!=', { fib: { result: 'type', flags: [name] } }, 'local'), ...rest)]
+
   const commands = [
     ...table.flush(),
     ...['from-this-host', 'alias', 'restore', 'errors', 'other-route', 'for-alias', 'bound-client']
@@ -76,6 +88,7 @@ export function portRules(
       table.rule('replies', 'the route back leads to the ingress device', isReply, translate('saddr', pairs)),
       table.rule('prerouting', 'restore the source', isReply, translate('saddr', reversed)),
     ),
+    ...ifNotHeld('prerouting', 'saddr', isReply, COUNTED, DROP),
     table.rule('prerouting', 'for an alias', match('==', daddr, { range: usable(family) }), goto('for-alias')),
     table.rule('for-alias', 'from a client that is bound to an interface', device('iifname', 'lo'),
       jump('bound-client')),
@@ -90,6 +103,9 @@ export function portRules(
     // With br_netfilter, this hook also sees bridged frames. The kernel would try to route them on that bridge.
     table.rule('alias', 'only bridged', match('==', meta('iifkind'), 'bridge'), ...otherDevice('iifname', bridges),
       ACCEPT),
+    ...ifNotHeld('alias', 'daddr', ACCEPT),
+    ...floating.closed.map(address => table.rule('alias', 'the client will try again at the next holder',
+      table.address('daddr', '==', address), IS_SYN, COUNTED, DROP)),
     ...ifAny(table.rule('alias', 'route it to the ingress device', translate('daddr', pairs))),
 
     ...['forward', 'postrouting'].map(hook => table.rule(hook, 'routed', isAlias, goto('restore'))),

@@ -72,7 +72,7 @@ export class Followers {
   }
 }
 
-type Parts = Readonly<Record<'agent' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'subnets'
+type Parts = Readonly<Record<'agent' | 'floating' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'subnets'
   | 'volumes', Pick<Follower, 'follow'>> & {
   /** The networks of this node, and the ports that its load balancer publishes. */
   networks: Input
@@ -91,7 +91,9 @@ export function daemonFollowers(parts: Parts): Follower[] {
     follower(parts.agent),
     follower(parts.subnets, ({ records }) => [records.subnets, parts.networks]),
     follower(parts.ports, () => []),
-    follower(parts.ingress, ({ nodeId, records }) => [parts.published, parts.networks,
+    // A removed address goes before its ports do.
+    follower(parts.floating, ({ records }) => [records.floating, records.facts.nodes]),
+    follower(parts.ingress, ({ nodeId, records }) => [parts.published, parts.networks, records.floating,
       where(records.leases, key => key.endsWith(`/node/${nodeId}`)),
       where(records.facts.services, (_, after, before) =>
         !isDeepStrictEqual(after?.spec.ports ?? [], before?.spec.ports ?? []))]),

@@ -30,6 +30,8 @@ export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
    * @param from id of the node at whose address it began, null where there is none
    */
   onDrain: (cluster: ClusterLink, from: string | null, octets: Uint8Array) => void
+  /** The same for a message about floating addresses. */
+  onFloating: ClusterHost['onDrain']
   /** Stores the secrets and configs that another manager has and this one lacks. */
   copyContents: (nodeId: string, isThorough?: boolean) => Promise<void>
   /** Called before this node leaves its cluster, and when it starts in none. */

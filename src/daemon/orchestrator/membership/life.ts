@@ -125,6 +125,7 @@ export class ClusterLife implements ClusterLink {
       onMembers: left => this.#membersChanged(left),
       onTunnel: (from, octets) => this.health.tunnels.spoken(from, octets),
       onRemoved, onDrain: (from, octets) => host.onDrain(this, from, octets),
+      onFloating: (from, bytes) => host.onFloating(this, from, bytes),
       onEvent: (what, name, detail) => host.notify({ what, name, detail }),
     })
     this.replica = new Replica({
@@ -363,6 +364,10 @@ export class ClusterLife implements ClusterLink {
 
   send(to: string, octets: Uint8Array): void {
     this.node.sendWhenSaved(this.records.nodes.get(to)?.name ?? '', octets)
+  }
+
+  sendNow(to: string, bytes: Uint8Array): void {
+    this.node.send(this.records.nodes.get(to)?.name ?? '', bytes)
   }
 
   contact(nodeId: string): Contact | null {

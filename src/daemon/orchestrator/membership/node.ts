@@ -9,6 +9,7 @@ import { parseJson } from '../../../base/parse-json.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { FLOATING_MESSAGE } from '../../../cluster/floating/message.ts'
 import { formatMeshAddress, type MeshAddress, sameAddress, sameOctets } from '../../../cluster/mesh/address.ts'
 import { MeshDriver } from '../../../cluster/mesh/driver.ts'
 import type { MeshKeys, MeshNews } from '../../../cluster/mesh/events.ts'
@@ -89,6 +90,7 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   onRestarting: (nodes: ReadonlySet<string>) => void
   /** @param from id of the node at whose address it began, null where there is none */
   onDrain: (from: string | null, octets: Uint8Array) => void
+  onFloating?: ClusterNodeParts['onDrain']
   /** A message about the tunnels between that member and this node. */
   onTunnel: (from: string | null, octets: Uint8Array) => void
   /** @param left name of the member that has just said goodbye, if one has */
@@ -313,6 +315,8 @@ export class ClusterNode {
           this.#step({ type: 'message', from: news.from, octets: news.octets })
         } else if (news.octets[0] === DRAIN_MESSAGE || news.octets[0] === PERMIT_MESSAGE) {
           onDrain(memberId(this.mesh, news.from), news.octets)
+        } else if (news.octets[0] === FLOATING_MESSAGE) {
+          this.#parts.onFloating?.(memberId(this.mesh, news.from), news.octets)
         } else if (news.octets[0] === TUNNEL_MESSAGE) onTunnel(news.from, news.octets)
         return
       case 'member': {

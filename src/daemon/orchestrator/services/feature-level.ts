@@ -43,6 +43,10 @@ export async function setMaxLevel(link: ClusterLink, max: HoldLevel | null, fact
 function conversion(link: ClusterLink, max: HoldLevel | null,
   facts: PlanFacts): { warnings: string[]; writes: Write[] } {
   const { records } = link
+  if (max !== null && records.floating.size > 0) {
+    throw new ConflictError(`feature level ${max} has no floating addresses; remove them first: `
+      + `tapmesh address rm ${[...records.floating.keys()].sort().join(' ')}`)
+  }
   const named = [...records.policies.values()].flatMap(({ spec }) => hasFqdnRule(spec) ? spec.name : []).sort()
   if (max !== null && max < FEATURES.fqdn && named.length > 0) {
     throw new ConflictError(`these policies cannot return to feature level ${max}: ${named.join(', ')}; `

@@ -27,6 +27,7 @@ import {
   canCoexist, type HostPort, numberKey, numberOf, PortClaims, type PortConflict, portLabel,
 } from '../../../cluster/services/spec/port-claims.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/spec/port-ranges.ts'
+import { onLabelAddresses } from '../../../cluster/services/spec/published-addresses.ts'
 import { changeResources } from '../../../cluster/services/spec/resources.ts'
 import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
@@ -278,7 +279,8 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   checkFiles(task)
   checkLogging(task)
   const isOnHost = task.hostNetwork === true
-  const ports = withFamilies(isOnHost ? hostNetworkPorts(draft.ports) : draft.ports, before?.ports)
+  const ports = withFamilies(isOnHost ? hostNetworkPorts(draft.ports) : onLabelAddresses(draft.ports, draft.labels),
+    before?.ports)
   const networks = withIngress(task, isOnHost ? [] : ports)
   if (isOnHost) checkHostNetwork({ ...task, networks })
   checkNetworks(name, withIngress(task, []))

@@ -21,9 +21,10 @@ export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes:
   return { nodes: nodeFacts(records), maxLevel: records.settings.get(KEY_SETTINGS)?.maxLevel }
 }
 
-/** The highest feature level that a stored service or policy needs. */
-export function levelInUse({ endpoints, policies, services }: ClusterRecords): number {
-  const least = [...endpoints.values()].some(row => row.permitted !== undefined) ? FEATURES.permittedAddresses
+/** The highest feature level that a stored service, policy or floating address needs. */
+export function levelInUse({ endpoints, floating, policies, services }: ClusterRecords): number {
+  const least = floating.size > 0 ? FEATURES.floatingAddresses
+    : [...endpoints.values()].some(row => row.permitted !== undefined) ? FEATURES.permittedAddresses
     : [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
   return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), least)
 }

@@ -2,6 +2,7 @@
 // the maps of ClusterRecords all follow from this list.
 import type { z } from 'zod'
 import { votersRow } from '../../../cluster/agreement/messages.ts'
+import { FLOATING_PREFIX, floatingRow } from '../../../cluster/floating/rows.ts'
 import { roleRow } from '../../../cluster/identity/roles.ts'
 import { policyRow, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { sealingRow, TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
@@ -59,6 +60,8 @@ export const KINDS = {
   /** By table. */
   removedVersions: { table: TABLE_CLUSTER, key: VERSION_PREFIX, writer: 'majority', shape: versionRow,
     idOf: afterSlash },
+  /** By address. */
+  floating: { table: TABLE_CLUSTER, key: FLOATING_PREFIX, writer: 'majority', shape: floatingRow, idOf: afterSlash },
   joinTokens: { table: TABLE_CLUSTER, key: KEY_SECRETS, writer: 'majority' },
   forgotten: { table: TABLE_CLUSTER, key: KEY_FORGOTTEN, writer: 'majority' },
   /** Key rings merge by their own order. */

@@ -71,6 +71,8 @@ export interface ClusterLink {
   unmarkRows(): Promise<void>
   /** A message that fits into a datagram, to the node of this id. It may be lost. */
   send(to: string, octets: Uint8Array): void
+  /** As send(), but without waiting until this node's rows are on disk. */
+  sendNow(to: string, bytes: Uint8Array): void
   /** How well this node hears that of this id; null when it has not met it. */
   contact(nodeId: string): Contact | null
   /** Ping all nodes. */

@@ -1,0 +1,89 @@
+// The leases that this node has granted: at most one for each address at any time.
+//
+// A daemon forgets its grants when it stops, so for the time of one lease after its start it only renews the lease of a
+// node that still has it. A longer lease, as for a planned restart, is saved before it is granted.
+import type { Claim, Verdict } from './message.ts'
+import { FLOATING_ADDRESSES_MAX } from './rows.ts'
+import { leaseMs } from './timings.ts'
+
+/** A request may name an address whose row has not arrived yet, or is gone. */
+const GRANTS_MAX = 4 * FLOATING_ADDRESSES_MAX
+
+export type LongGrant = Readonly<{ address: string; node: string; seconds: number }>
+type Grant = Readonly<{ node: string; round: number; seconds: number; heldSinceMs: number; untilMs: number }>
+
+type Options = Readonly<{
+  nowMs: number
+  /** The usual lifetime. */
+  seconds: number
+  /** By the previous daemon. */
+  saved: readonly LongGrant[]
+  /** Returns whether they are on disk. */
+  save: (grants: readonly LongGrant[]) => boolean
+}>
+
+export class Grants {
+  /** When the grants that the previous daemon did not save have ended. */
+  readonly informedMs: number
+  readonly #options: Options
+  readonly #grants = new Map<string, Grant>()
+  #saved: string
+
+  constructor(options: Options) {
+    const { nowMs, saved, seconds } = options
+    this.#options = options
+    this.informedMs = nowMs + leaseMs(seconds)
+    for (const { address, ...grant } of saved) {
+      this.#grants.set(address, { ...grant, round: 0, heldSinceMs: 1, untilMs: nowMs + leaseMs(grant.seconds) })
+    }
+    this.#saved = JSON.stringify(this.#long(nowMs))
+  }
+
+  /** The last grant, which may have ended. */
+  of(address: string): Grant | undefined {
+    return this.#grants.get(address)
+  }
+
+  /** Datagrams can overtake each other, and an older request must not shorten a lease. */
+  isOutdated(node: string, round: number, address: string): boolean {
+    const grant = this.#grants.get(address)
+    return grant?.node === node && round <= grant.round
+  }
+
+  /** @param hasMajorityRule without it, two nodes can hold an address, and the later one keeps it when they meet */
+  request(nowMs: number, node: string, round: number, claims: readonly Claim[], hasMajorityRule: boolean): Verdict[] {
+    for (const [address, { untilMs }] of this.#grants) {
+      if (nowMs > untilMs + leaseMs(this.#options.seconds)) this.#grants.delete(address)
+    }
+    const verdicts = claims.map(claim => this.#grant(nowMs, node, round, claim, hasMajorityRule))
+    const isSaved = this.#save(nowMs)
+    return verdicts.map((verdict, n) => isSaved || claims[n]!.seconds <= this.#options.seconds ? verdict : 'refused')
+  }
+
+  #grant(nowMs: number, node: string, round: number, claim: Claim, hasMajorityRule: boolean): Verdict {
+    const { address, heldSinceMs, seconds } = claim
+    const last = this.#grants.get(address)
+    if (last === undefined && this.#grants.size >= GRANTS_MAX) return 'refused'
+    if (last !== undefined && last.node !== node && nowMs < last.untilMs) {
+      const isLater = heldSinceMs > 0 && (heldSinceMs - last.heldSinceMs || (node > last.node ? 1 : -1)) > 0
+      if (hasMajorityRule || !isLater) return 'refused'
+    }
+    const isInformed = nowMs >= this.informedMs
+    if (!isInformed && heldSinceMs === 0 && seconds > 0) return 'refused'
+    const untilMs = seconds === 0 ? nowMs : nowMs + leaseMs(seconds)
+    this.#grants.set(address, { node, round, seconds, heldSinceMs, untilMs })
+    return isInformed ? 'granted' : 'renewed'
+  }
+
+  #long(nowMs: number): LongGrant[] {
+    return [...this.#grants].filter(([, { seconds, untilMs }]) => seconds > this.#options.seconds && nowMs < untilMs)
+      .map(([address, { node, seconds }]) => ({ address, node, seconds }))
+  }
+
+  #save(nowMs: number): boolean {
+    const grants = this.#long(nowMs)
+    const text = JSON.stringify(grants)
+    if (text !== this.#saved && this.#options.save(grants)) this.#saved = text
+    return text === this.#saved
+  }
+}
