@@ -210,6 +210,13 @@ export class Lab {
     await this.#lab(['daemon', node, what], UP_TIMEOUT_MS)
   }
 
+  /** Sets the node's port of the LAN switch, so that its eth1 stays up and loses its carrier. */
+  async setCable(node: string, isPlugged: boolean): Promise<void> {
+    const { code, stderr } = await exec(['nsenter', '--target', this.#initOf('')!, '--net', 'ip', 'link', 'set', node,
+      isPlugged ? 'up' : 'down'], DEADLINE_MS)
+    if (code !== 0) throw new Error(`cannot set the switch port of ${node}: ${stderr}`)
+  }
+
   /** The PIDs of the standby processes of a node, as the node counts them. */
   async standbys(node: string): Promise<number[]> {
     const pids = await this.sh(node, 'grep -slx tapmesh-standby /proc/[0-9]*/comm | cut -d/ -f3')

@@ -345,6 +345,13 @@ const subjects: readonly Subject[] = [
       'src/daemon/diagnostics/doctor/checks/sources', 'docs/how-to/second-address.md'],
     jobs: ['networking/second-address', 'documents/second-address-guide'],
   },
+  {
+    name: 'floating addresses',
+    paths: ['src/cluster/floating/', 'src/api/cli/address/', 'src/wire/address-claims', 'docs/how-to/floating-address.md',
+      ...under('src/daemon/network', 'floating/ ingress/'), ...under('src/kernel', 'netlink/leased socket/link-socket')],
+    jobs: ['networking/floating', 'networking/floating-failover', 'src/api/simulation/floating.simulation.long',
+      'documents/floating-address-guide'],
+  },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   {
     name: 'tool guides',

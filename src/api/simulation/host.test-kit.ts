@@ -26,6 +26,7 @@ export class Host {
   skewMs = 0
   readonly #configFile: string
   readonly #socketPath: string
+  #prepareRestart: (() => Promise<void>) | null = null
   #stop: (() => Promise<void>) | null = null
 
   constructor(directory: string, name: string) {
@@ -67,7 +68,13 @@ export class Host {
     const log = pino({ level: LOG_LEVEL, base: { host: this.name } }, process.stderr)
     const daemon = await startOnFakeKernel(this.config, log, { ...systemClock, wallMs: () => Date.now() + this.skewMs })
     const server = await startServer({ socketPath: this.#socketPath, handlers: makeHandlers(daemon.control), log })
+    this.#prepareRestart = () => daemon.prepareRestart()
     this.#stop = () => server.close().then(() => daemon.stop())
+  }
+
+  /** What a daemon does on SIGUSR2, before it exits. */
+  async prepareRestart(): Promise<void> {
+    await this.#prepareRestart?.()
   }
 
   async stop(): Promise<void> {

@@ -18,6 +18,7 @@ const losses = new Map<string, Readonly<{ allMs: number; halfMs: number }>>()
 
 const isCut = (from: string, to: string): boolean => cuts.has(`${from} ${to}`) || silenced.has(from) || silenced.has(to)
 
+export const isSilenced = (address: string): boolean => silenced.has(address)
 export const hasCuts = (): boolean => cuts.size > 0
 
 export function cut(one: string, other: string): void {

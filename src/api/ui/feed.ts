@@ -115,12 +115,16 @@ export class Feed {
       if (!this.#isReadingTraffic) void this.#lookAtTraffic(status, signal)
       const isDue = clock.nowMs() - this.#layoutAtMs >= LAYOUT_EVERY_MS
       if (isDue) this.#layoutAtMs = clock.nowMs()
-      const [layout, peers] = await Promise.all([
+      const [layout, peers, addresses] = await Promise.all([
         isDue ? this.#readLayout(status) : null,
         status.cluster === null ? [] : client.peers(),
+        // No row changes when one moves.
+        status.cluster === null ? [] : orNone(client.floatingAddresses()),
       ])
+      const floating = new Map(addresses.map(({ address, node }) => [address, { node: node?.name ?? '' }]))
       const about = aboutOf(status, { ...this.#about, mayChange, apart: apart(peers) })
-      this.#publish(signal, { ...layout, ...this.#health(status, about, signal), about: new Map([[SELF, about]]) })
+      this.#publish(signal, { ...layout, ...this.#health(status, about, signal), floating,
+        about: new Map([[SELF, about]]) })
     } catch (error) {
       this.#layoutAtMs = -Infinity
       this.#publish(signal, { about: new Map([[SELF, { ...this.#about, fault: (error as Error).message }]]) })

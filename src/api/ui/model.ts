@@ -31,6 +31,9 @@ export type NodeItem = Readonly<{
   version: string
 }>
 
+/** The key is the address. `node` holds it; '' if none does. */
+export type FloatingItem = Readonly<{ node: string }>
+
 export type NetworkItem = Readonly<{
   subnet: string
   subnet6?: string
@@ -154,6 +157,7 @@ export type DoctorItem = Readonly<{
 export type Items = {
   about: About
   nodes: NodeItem
+  floating: FloatingItem
   networks: NetworkItem
   services: ServiceItem
   tasks: TaskItem
@@ -167,7 +171,7 @@ export type Items = {
 }
 export type View = { readonly [S in keyof Items]: ReadonlyMap<string, Items[S]> }
 
-export const SECTIONS = ['about', 'nodes', 'networks', 'services', 'tasks', 'links', 'flows', 'drops', 'policies',
+export const SECTIONS = ['about', 'nodes', 'floating', 'networks', 'services', 'tasks', 'links', 'flows', 'drops', 'policies',
   'denials', 'problems', 'doctor'] as const satisfies readonly (keyof Items)[]
 /** The only key of `about`. */
 export const SELF = 'self'

@@ -315,10 +315,10 @@ export class Election {
       this.#holders.set(address, { node, round, untilMs })
     }
     const hold = this.#attempts.get(address)?.hold
-    if (hold === undefined || seconds === 0) return
-    if (hold === null && (heldSinceMs > 0 || this.#precedes(node, address))) this.#giveUp(address, '')
-    // The other holder has announced the address too.
-    else if (hold !== null && heldSinceMs > 0) hold.renewals = 1
+    if (hold === undefined) return
+    // The other node may have announced the address too.
+    if (hold !== null && (heldSinceMs > 0 || seconds === 0)) hold.renewals = 1
+    if (hold === null && seconds > 0 && (heldSinceMs > 0 || this.#precedes(node, address))) this.#giveUp(address, '')
   }
 
   #count({ answers, from, round: number, voters }: LeaseReply): void {

@@ -5,7 +5,7 @@ import { Chart } from './chart.tsx'
 import { Drops } from './drops.tsx'
 import { addressesText } from './format.ts'
 import { Findings } from './health.tsx'
-import { Breadcrumb, Facts, Missing, Panel, TaskPanel } from './parts.tsx'
+import { Breadcrumb, Facts, Link, Missing, Panel, TaskPanel } from './parts.tsx'
 import { Tiles } from './tiles.tsx'
 import type { ViewProps } from './view-props.ts'
 
@@ -28,6 +28,13 @@ export function Nodes({ samples, ...props }: ViewProps & { samples: readonly Sam
             {apart.length === 0 ? `✓ ${words.agree}` : words.apart(apart.join(', '))}
           </p>
         )}
+        {view.floating.size > 0 && (
+          <section class="quiet-box">
+            <h2>{words.label.floating}</h2>
+            <Facts facts={[...view.floating].map(([address, { node: holder }]) => [address,
+              holder === '' ? <span class="pill error">{words.noHolder}</span> : <Link to="nodes" name={holder} />])} />
+          </section>
+        )}
         {gaps.length > 0 && (
           <section class="quiet-box">
             <h2>{words.notes}</h2>
@@ -45,6 +52,7 @@ function NodeDetail({ route: { name }, view, words }: ViewProps) {
   const { label } = words
   const findings = view.doctor.get(SELF)?.findings
     .filter(one => one.node.split(/,? /).includes(name)) ?? []
+  const floating = [...view.floating].flatMap(([address, item]) => item.node === name ? address : []).join(', ')
   return (
     <>
       <Panel title={<Breadcrumb to="nodes" name={name} words={words} />}>
@@ -52,7 +60,8 @@ function NodeDetail({ route: { name }, view, words }: ViewProps) {
           [label.state,
             <span class={`pill ${node.isReady ? 'fine' : 'error'}`}>{node.isReady ? words.ready : words.down}</span>],
           [label.role, words.term(node.role)], [label.availability, words.term(node.availability)],
-          [label.addresses, <code>{addressesText(node)}</code>], [label.version, node.version],
+          [label.addresses, <code>{addressesText(node)}</code>],
+          [label.floating, floating && <code>{floating}</code>], [label.version, node.version],
         ]} />
         <Findings findings={findings} words={words} />
       </Panel>

@@ -1,0 +1,298 @@
+import test from 'ava'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { makeRandom, pick } from '../../base/prng.ts'
+import { Election } from './election.ts'
+
+const ADDRESS = '192.0.2.10'
+/** As late as Linux removes an address. */
+const LATE_MS = 1200
+const SEEDS = Number(process.env['ELECTION_SEEDS'] ?? 150)
+
+/** A host, whose kernel and disk outlast its daemon. */
+class Host {
+  standing = 'active'
+  election = null
+  saved = []
+  isDiskFull = false
+  /** Timers and messages wait here while the daemon is frozen. */
+  backlog = null
+  /** By address: the end of its lifetime. */
+  kernel = new Map()
+  events = []
+
+  constructor(world, name) {
+    Object.assign(this, { world, name })
+    this.start()
+  }
+
+  has(address) {
+    return this.world.clock.nowMs() < (this.kernel.get(address) ?? -Infinity) + LATE_MS
+  }
+
+  run(work) {
+    if (this.backlog === null) work()
+    else this.backlog.push(work)
+  }
+
+  start() {
+    const { world } = this
+    const { clock } = world
+    const others = () => world.hosts.filter(host => host !== this)
+    const election = this.election = new Election({
+      self: this.name,
+      clock: { nowMs: () => clock.nowMs(), wallMs: () => clock.wallMs(), after: (ms, run) => clock.after(ms, () => this.run(run)) },
+      seconds: 3,
+      saved: this.saved,
+      save: grants => !this.isDiskFull && Boolean(this.saved = grants),
+      addresses: () => world.addresses,
+      peers: () => others().map(({ name }) => name),
+      hasMajorityRule: () => world.hasMajorityRule,
+      standing: address => world.addresses.includes(address) ? this.standing : 'unable',
+      rivals: () => others().filter(host => host.election !== null && host.standing === 'active').map(({ name }) => name),
+      send: (to, bytes) => world.send(this, world.hosts.find(({ name }) => name === to), bytes),
+      put: (address, seconds) => {
+        this.kernel.set(address, clock.nowMs() + 1000 * seconds)
+        if (world.holders(address).length > 1) world.overlaps.push(`${clock.nowMs()}: ${world.holders(address)}`)
+        return true
+      },
+      remove: address => (this.kernel.delete(address), true),
+      announce: () => this.events.push('announced'),
+      setClosed: (_, isClosed) => this.events.push(isClosed ? 'closed' : 'opened'),
+      onChange: (_, reason) => this.events.push(reason ?? 'taken'),
+    })
+    for (const [address, endMs] of this.kernel) {
+      if (this.has(address)) election.adopt(address, Math.ceil((endMs - clock.nowMs()) / 1000) - 1)
+    }
+    clock.after(0, () => this.run(() => election.step()))
+  }
+
+  kill() {
+    this.election?.stop()
+    this.election = this.backlog = null
+  }
+
+  thaw() {
+    const backlog = this.backlog ?? []
+    this.backlog = null
+    for (const work of backlog) work()
+  }
+
+  set(standing) {
+    this.standing = standing
+    this.run(() => this.election?.step())
+  }
+}
+
+class World {
+  clock = new FakeClock(1000)
+  overlaps = []
+  cuts = new Set()
+  hosts = []
+  messages = 0
+  /** The delays of the copies of a message. */
+  delays = () => [1]
+
+  constructor(size, { addresses = [ADDRESS], hasMajorityRule = size > 2 } = {}) {
+    Object.assign(this, { addresses, hasMajorityRule })
+    for (let n = 1; n <= size; n++) this.hosts.push(new Host(this, `node${n}`))
+    this.clock.advance(6000)
+  }
+
+  get holder() {
+    return this.hosts.find(host => host.has(ADDRESS))
+  }
+
+  holders(address = ADDRESS) {
+    return this.hosts.filter(host => host.has(address)).map(({ name }) => name)
+  }
+
+  send(from, to, bytes) {
+    this.messages++
+    for (const ms of this.cuts.has(`${from.name} ${to.name}`) ? [] : this.delays()) {
+      this.clock.after(ms, () => to.run(() => to.election?.hear(from.name, bytes)))
+    }
+  }
+
+  isolate(host, directions = ['in', 'out']) {
+    for (const { name } of this.hosts) {
+      if (directions.includes('in')) this.cuts.add(`${name} ${host.name}`)
+      if (directions.includes('out')) this.cuts.add(`${host.name} ${name}`)
+    }
+  }
+
+  /** How long it takes until another host than `host` has the address. */
+  untilMovedFrom(host) {
+    const beganMs = this.clock.nowMs()
+    const hasMoved = this.clock.runUntil(() => this.holders().some(name => name !== host.name), 100_000)
+    return hasMoved ? this.clock.nowMs() - beganMs : Infinity
+  }
+}
+
+for (const size of [1, 2, 3, 4, 20]) {
+  test(`one of ${size} nodes takes and announces the address, and all know which`, t => {
+    const world = new World(size)
+    const { holder } = world
+    world.clock.advance(30_000)
+    t.deepEqual(world.holders(), [holder.name])
+    t.deepEqual(holder.events, ['taken', 'announced', 'announced', 'announced', 'announced'])
+    t.true(world.hosts.every(({ election }) => election.holderOf(ADDRESS) === holder.name))
+  })
+}
+
+const FAULTS = {
+  'killed': host => host.kill(),
+  'frozen': host => (host.backlog = []),
+  'cut off': host => host.world.isolate(host),
+  'not heard': host => host.world.isolate(host, ['out']),
+}
+
+for (const [name, fail] of Object.entries(FAULTS)) {
+  test(`the address leaves a holder that is ${name} within a lease, and does not return`, t => {
+    const world = new World(3)
+    const { holder } = world
+    fail(holder)
+    t.true(world.untilMovedFrom(holder) < 4700)
+    const next = world.holders()
+    world.cuts.clear()
+    if (holder.election === null) holder.start()
+    holder.thaw()
+    world.clock.advance(30_000)
+    t.deepEqual([world.holders(), world.overlaps], [next, []])
+  })
+}
+
+test('a holder that hears nothing does not keep the others from the address', t => {
+  const world = new World(3)
+  const { holder } = world
+  world.isolate(holder, ['in'])
+  t.true(world.untilMovedFrom(holder) < 5000)
+  t.deepEqual(world.overlaps, [])
+})
+
+test('a holder that stalls for less than its lease takes the address again', t => {
+  const world = new World(3)
+  const { holder } = world
+  holder.backlog = []
+  world.clock.advance(3200)
+  holder.thaw()
+  t.is(world.untilMovedFrom(holder), Infinity)
+})
+
+test('the holder keeps the address while the other nodes crash and start at once', t => {
+  const world = new World(3)
+  const { holder } = world
+  for (const host of world.hosts.filter(one => one !== holder)) host.kill()
+  world.clock.advance(700)
+  for (const host of world.hosts.filter(one => one !== holder)) host.start()
+  world.clock.advance(20_000)
+  t.deepEqual(holder.events.filter(event => event !== 'announced'), ['taken'])
+})
+
+test('a drained holder closes the address, and hands it over before a client repeats its SYN', t => {
+  const world = new World(3)
+  world.clock.advance(2000)
+  const { holder } = world
+  holder.set('drained')
+  t.true(world.untilMovedFrom(holder) < 700)
+  t.deepEqual(holder.events.slice(-3), ['closed', 'opened', 'another node takes it over'])
+})
+
+test('a drained node holds the address only while no other can', t => {
+  const world = new World(3)
+  const { holder } = world
+  const [other, third] = world.hosts.filter(one => one !== holder)
+  for (const host of [other, third]) host.set('unable')
+  world.clock.advance(3000)
+  holder.set('drained')
+  t.is(world.untilMovedFrom(holder), Infinity)
+  other.set('active')
+  t.true(world.untilMovedFrom(holder) < 2000)
+  other.kill()
+  t.true(world.untilMovedFrom(other) < 7000)
+})
+
+test('a long lease is not granted unless it is saved', t => {
+  const world = new World(3)
+  const { holder } = world
+  for (const host of world.hosts) host.isDiskFull = true
+  holder.election.extend(60)
+  world.clock.advance(500)
+  t.false(holder.election.isExtended)
+  for (const host of world.hosts) host.isDiskFull = false
+  world.clock.advance(500)
+  t.true(holder.election.isExtended)
+})
+
+test('of two nodes, each holds the address in a partition, and then the later one keeps it', t => {
+  const world = new World(2)
+  const { holder } = world
+  const other = world.hosts.find(one => one !== holder)
+  world.isolate(holder)
+  world.clock.advance(20_000)
+  t.is(world.holders().length, 2)
+  other.events.length = 0
+  world.cuts.clear()
+  world.clock.advance(3000)
+  t.deepEqual(world.holders(), [other.name])
+  t.true(other.events.includes('announced'))
+})
+
+test('many addresses spread over the nodes, and share their messages', t => {
+  const addresses = Array.from({ length: 256 }, (_, n) => `fd00::${n + 1}`)
+  const world = new World(3, { addresses })
+  t.true(addresses.every(address => world.holders(address).length === 1))
+  t.true(world.hosts.every(({ kernel }) => kernel.size > 50))
+  world.messages = 0
+  world.clock.advance(10_000)
+  t.true(world.messages < 700, String(world.messages))
+  world.addresses = []
+  world.clock.advance(2000)
+  t.true(world.hosts.every(({ kernel }) => kernel.size === 0))
+})
+
+test('under random faults no two nodes have an address, and afterwards one has', t => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const random = makeRandom(seed)
+    const oneOf = choices => choices[pick(random, choices.length)]
+    const world = new World(oneOf([3, 3, 4, 5]), { addresses: [ADDRESS, 'fd00::1'] })
+    const restart = host => (host.kill(), host.start())
+    const moves = [
+      host => host.kill(),
+      restart,
+      host => host.election ?? host.start(),
+      host => (host.kernel.clear(), restart(host)),
+      host => (host.backlog ??= []),
+      host => host.thaw(),
+      host => world.isolate(host, oneOf([['in'], ['out'], ['in', 'out']])),
+      host => world.cuts.add(`${host.name} ${oneOf(world.hosts).name}`),
+      () => world.cuts.clear(),
+      () => world.cuts.clear(),
+      host => host.set(oneOf(['active', 'active', 'drained', 'leaving', 'starting', 'unable'])),
+      host => (host.isDiskFull = pick(random, 3) === 0),
+      host => {
+        host.run(() => host.election?.extend(oneOf([5, 20])))
+        world.clock.advance(oneOf([0, 10, 300]))
+        host.kill()
+      },
+      () => {
+        const maxMs = oneOf([5, 300, 1500, 6000])
+        world.delays = () => Array.from({ length: oneOf([0, 1, 1, 1, 2]) }, () => pick(random, oneOf([5, maxMs])))
+      },
+    ]
+    for (let n = 0; n < 80; n++) {
+      oneOf(moves)(pick(random, 3) === 0 && world.holder || oneOf(world.hosts))
+      if (pick(random, 4) === 0) for (const host of world.hosts) if (host.election === null) host.start()
+      world.clock.advance(pick(random, oneOf([20, 500, 3000, 6000])))
+    }
+    world.cuts.clear()
+    world.delays = () => [1]
+    for (const host of world.hosts) {
+      host.thaw()
+      host.isDiskFull = false
+      if (host.election === null) host.start()
+      host.set('active')
+    }
+    world.clock.advance(40_000)
+    t.deepEqual([world.overlaps, world.addresses.map(one => world.holders(one).length)], [[], [1, 1]], `seed ${seed}`)
+  }
+})
