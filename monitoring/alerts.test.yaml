@@ -67,3 +67,18 @@ tests:
             exp_annotations:
               summary: All managers report node node3 as down.
               description: Its replicated tasks are rescheduled on other nodes. Run "tapmesh node ls". If the node is permanently gone, run "tapmesh node rm node3".
+
+  - name: a floating address moves, and later has no holder
+    interval: 1m
+    input_series:
+      - {series: 'tapmesh_floating_address_held{job="tapmesh",instance="node1",address="192.0.2.10"}', values: '1 0x9'}
+      - {series: 'tapmesh_floating_address_held{job="tapmesh",instance="node2",address="192.0.2.10"}', values: '0 0 1 1 0x6'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: TapmeshFloatingAddressHolders}
+      - eval_time: 6m
+        alertname: TapmeshFloatingAddressHolders
+        exp_alerts:
+          - exp_labels: {job: tapmesh, address: 192.0.2.10, severity: critical}
+            exp_annotations:
+              summary: 0 nodes hold the floating address 192.0.2.10.
+              description: Run "tapmesh doctor" on a manager.

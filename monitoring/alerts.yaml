@@ -94,3 +94,11 @@ groups:
         annotations:
           summary: Host settings on {{ $labels.instance }} prevent a tapmesh feature from working.
           description: Run "tapmesh status" on that host for the cause and the fix.
+
+      - alert: TapmeshFloatingAddressHolders
+        expr: sum by (job, address) (tapmesh_floating_address_held) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} nodes hold the floating address {{ $labels.address }}.'
+          description: Run "tapmesh doctor" on a manager.

@@ -11,6 +11,7 @@ import { median, quartiles, ratios } from '../common/statistics.ts'
 import { takeTurns } from '../common/turns.ts'
 import { change } from './change.ts'
 import { deploy, idle, restart, tasks } from './daemon-costs.ts'
+import { floating } from './floating.ts'
 import { footprint } from './footprint.ts'
 import { nodeLoss, writes } from './majority.ts'
 import type { Figures, Measurement } from './measurement.ts'
@@ -23,7 +24,7 @@ import { spread } from './spread.ts'
 import { start } from './start.ts'
 import { waiting } from './waiting.ts'
 
-const MEASUREMENTS = [tasks, deploy, writes, slowDisk, policies, nodeLoss, idle, start, restart, pause, packagedPause,
+const MEASUREMENTS = [tasks, deploy, writes, slowDisk, policies, nodeLoss, floating, idle, start, restart, pause, packagedPause,
   change, spread, waiting, footprint, removal, routes]
 
 const COMMAND = {

@@ -26,6 +26,7 @@ const varying: Placeholders = [
   [/\b0x1[\da-f]{2}\b|(?<=^FWM +)\d+/g, 'MARK'],
   // The digest of a table.
   [/\b[\da-f]{16}$/g, 'DIGEST'],
+  [/(?<=^held by )node\d/g, 'HOLDER'],
   // Either backend.
   [/\b10\.9\.0\.1[45]\b/g, 'BACKEND'],
 ]

@@ -1,4 +1,4 @@
-// The guide to floating addresses prints what it shows.
+// The guide to second addresses prints what it shows.
 import { testPages } from '../harness/pages.ts'
 import { guide } from './guide.ts'
 

@@ -14,7 +14,8 @@ const DROP_IN = '/run/systemd/system/tapmesh.service.d/failover.conf'
 const { words } = vagrantMachines()
 const output = ([program, ...rest]: readonly string[]): string => execFileSync(program!, rest, { encoding: 'utf8' })
 const virsh = (...command: string[]): string => output(['virsh', '-q', '-c', 'qemu:///system', ...command])
-const domainOf = (node: string): string => virsh('list', '--all', '--name').split('\n').find(name => name.endsWith(`_${node}`))!
+const domainOf = (node: string): string =>
+  virsh('list', '--all', '--name').split('\n').find(name => name.endsWith(`_${node}`))!
 
 async function sh(node: string, script: string): Promise<void> {
   const { code, stderr } = await exec(words(node, ['sh', '-ec', script]), PATIENCE_MS)
@@ -30,7 +31,8 @@ const failover = new Failover({
   gapMs: 250,
   patienceMs: PATIENCE_MS,
   daemon: {
-    kill: node => sh(node, `mkdir -p $(dirname ${DROP_IN}); printf '[Service]\\nRestart=no\\n' >${DROP_IN}
+    kill: node =>
+      sh(node, `mkdir -p $(dirname ${DROP_IN}); printf '[Service]\\nRestart=no\\n' >${DROP_IN}
       systemctl daemon-reload; kill -KILL $(cat /run/tapmesh/tapmesh.pid)`),
     start: node => sh(node, `rm -f ${DROP_IN}; systemctl daemon-reload; systemctl start tapmesh`),
     stop: node => sh(node, 'systemctl stop tapmesh'),

@@ -58,8 +58,10 @@ export class Failover {
 
   get faults(): Fault[] {
     const { daemon, setCable, setPower } = this.#site
-    const signal = (name: string): Action => node => this.#on(node, 'sh', '-c', `kill -${name} $(cat /run/tapmesh/tapmesh.pid)`)
-    const set = (availability: string): Action => node => this.#tapmesh('node', 'update', '--availability', availability, node)
+    const signal = (name: string): Action => node =>
+      this.#on(node, 'sh', '-c', `kill -${name} $(cat /run/tapmesh/tapmesh.pid)`)
+    const set = (availability: string): Action => node =>
+      this.#tapmesh('node', 'update', '--availability', availability, node)
     return [
       { name: 'drained', outcome: 'handover', begin: set('drain'), end: set('active') },
       { name: 'restarted', outcome: 'stay', begin: daemon.restart, end: async () => {} },
@@ -69,20 +71,23 @@ export class Failover {
       { name: 'cut off', outcome: 'move', begin: node => this.#on(node, 'nft', CUT),
         end: node => this.#on(node, 'nft', 'delete table inet cut') },
       { name: 'unplugged', outcome: 'move', begin: node => setCable(node, false), end: node => setCable(node, true) },
-      ...setPower === undefined ? [] : [{ name: 'powered off', outcome: 'move' as const,
-        begin: (node: string) => setPower(node, false), end: (node: string) => setPower(node, true) }],
+      ...setPower === undefined ? []
+        : [{ name: 'powered off', outcome: 'move' as const, begin: (node: string) => setPower(node, false),
+          end: (node: string) => setPower(node, true) }],
     ]
   }
 
   /** All addresses start on one node. */
   async setUp(): Promise<void> {
     const { addresses } = this.#site
-    for (const node of HOLDERS) this.#nodes.set((await this.#on(node, 'cat', '/sys/class/net/eth1/address')).trim(), node)
+    for (const node of HOLDERS)
+      this.#nodes.set((await this.#on(node, 'cat', '/sys/class/net/eth1/address')).trim(), node)
     const create = (name: string, ...options: string[]) =>
       this.#tapmesh('service', 'create', '-d', '--name', name, '--constraint', 'node.hostname==node1', ...options, '--',
         ...ECHO_SERVER, '7')
     await create('short', '-p', `${PORT}:7`)
-    await create('lasting', '--lb-scheduler', 'maglev', '-p', `published=${PORT + 1},target=7,source=preserve,family=ipv4`)
+    await create('lasting', '--lb-scheduler', 'maglev', '-p',
+      `published=${PORT + 1},target=7,source=preserve,family=ipv4`)
     for (const address of addresses) {
       await this.#tapmesh('address', 'create', '--constraint', 'node.hostname!=node1', '--constraint',
         'node.hostname!=node3', address)
@@ -110,10 +115,13 @@ export class Failover {
     const ipv4 = addresses.filter(address => !address.includes(':'))
     const outcomes = (word: Outcome['word']): Outcome[] => outcomesIn(client.stdout).filter(one => one.word === word)
     const untilServed = (sinceMs = Date.now()) =>
-      this.#until('new and open connections work', () =>
-        addresses.every(address => outcomes('ok').some(one => one.address === address && one.beganMs > sinceMs))
-        && ipv4.every(address => [...outcomes('alive').filter(one => one.beganMs > sinceMs), ...outcomes('broken')]
-          .some(one => one.address === address)))
+      this.#until('new and open connections work',
+        () =>
+          addresses.every(address => outcomes('ok').some(one => one.address === address && one.beganMs > sinceMs))
+          && ipv4.every(address =>
+            [...outcomes('alive').filter(one => one.beganMs > sinceMs), ...outcomes('broken')]
+              .some(one => one.address === address)
+          ))
     try {
       await untilServed()
       await begin(holder)
@@ -127,15 +135,22 @@ export class Failover {
     } finally {
       await Promise.all([client.stop(), capture.stop()])
     }
-    const frames = await tsharkFields(Buffer.concat(capture.octets), ['eth.src', 'eth.dst', 'arp.src.proto_ipv4', 'ip.src', 'ipv6.src'])
+    const frames = await tsharkFields(Buffer.concat(capture.octets), ['eth.src', 'eth.dst', 'arp.src.proto_ipv4',
+      'ip.src', 'ipv6.src'])
     const senders = (address: string, isWanted = (_to: string): boolean => true): string[] =>
       frames.filter(([, to, ...sources]) => sources.includes(address) && isWanted(to!))
         .map(([mac]) => this.#nodes.get(mac!) ?? mac!).filter((node, n, all) => node !== all[n - 1])
     const isGroup = (mac: string): boolean => ['ff:ff:ff:ff:ff:ff', '33:33:00:00:00:01'].includes(mac)
     return {
-      'the nodes that answer, in order': [addresses.map(one => senders(one)), addresses.map(() => [...new Set([holder, next])])],
-      ...outcome !== 'stay' && { 'the last to announce it': [addresses.map(one => senders(one, isGroup).at(-1)), addresses.map(() => next)] },
-      'broken connections with maglev and source=preserve': [outcomes('broken').filter(one => ipv4.includes(one.address)), []],
+      'the nodes that answer, in order': [addresses.map(one => senders(one)),
+        addresses.map(() => [...new Set([holder, next])])],
+      ...outcome !== 'stay'
+        && {
+          'the last to announce it': [addresses.map(one => senders(one, isGroup).at(-1)), addresses.map(() => next)],
+        },
+      'broken connections with maglev and source=preserve': [
+        outcomes('broken').filter(one => ipv4.includes(one.address)), [],
+      ],
       ...outcome !== 'move' && { 'failed connections': [outcomes('failed'), []] },
     }
   }
@@ -144,8 +159,9 @@ export class Failover {
   async #untilReady(): Promise<void> {
     for (const node of ['node1', ...HOLDERS]) {
       await this.#until(`${node} sees all nodes, and both tasks`, async () => {
-        const [nodes, services] = await Promise.all(['node', 'service'].map(kind =>
-          this.#on(node, 'tapmesh', kind, 'ls').catch(() => '')))
+        const [nodes, services] = await Promise.all(
+          ['node', 'service'].map(kind => this.#on(node, 'tapmesh', kind, 'ls').catch(() => '')),
+        )
         return nodes!.match(/ Ready /g)?.length === 3 && services!.match(/ 1\/1 /g)?.length === 2
       })
     }

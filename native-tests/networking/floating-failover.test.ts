@@ -38,6 +38,7 @@ lab.test('node2 holds the addresses', async t => {
 
 for (const fault of failover.faults) {
   lab.test(`the holder is ${fault.name}`, async t => {
-    for (const [what, [actual, expected]] of Object.entries(await failover.run(fault))) t.strictSame(actual, expected, what)
+    for (const [what, [actual, expected]] of Object.entries(await failover.run(fault)))
+      t.strictSame(actual, expected, what)
   })
 }

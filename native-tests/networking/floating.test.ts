@@ -13,25 +13,30 @@ const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true, timers: { failureDe
   needs: { tools: ['curl', 'perl', 'nft'] } })
 
 const tapmesh = (...words: string[]) => lab.run('node1', 'tapmesh', ...words)
-const holderOf = async (address: string): Promise<string> => (await lab.client('node1').floatingAddress(address)).node!.name
+const holderOf = async (address: string): Promise<string> =>
+  (await lab.client('node1').floatingAddress(address)).node!.name
 const get = (from: string, place: string) => lab.run(from, 'curl', '-sSg', '-m', '5', `http://${place}/`)
 const untilPage = (from: string, place: string, hostname: string) =>
-  until(`${place} leads from ${from} to ${hostname}`, async () => (await get(from, place)).stdout.includes(`Hostname: ${hostname}\n`))
+  until(`${place} leads from ${from} to ${hostname}`,
+    async () => (await get(from, place)).stdout.includes(`Hostname: ${hostname}\n`))
 const findings = async (): Promise<string[]> =>
-  (await lab.client('node1').doctor()).checks.find(({ name }) => name === 'floating-addresses').findings.map(({ text }) => text)
+  (await lab.client('node1').doctor()).checks.find(({ name }) => name === 'floating-addresses').findings.map((
+    { text },
+  ) => text)
 
 lab.test('an address that is in use, or in no subnet of a node, is refused', async t => {
   await lab.out('node3', 'ip', 'address', 'add', '192.168.56.33/24', 'dev', 'eth1')
   const refusals = {
-    '192.168.56.1': 'the host with MAC 08:00:27:00:56:01 answers for it',
-    'fd00:56::1': 'the host with MAC 08:00:27:00:56:01 answers for it',
+    '192.168.56.1': 'the host with MAC 08:00:27:00:56:01 uses it',
+    'fd00:56::1': 'the host with MAC 08:00:27:00:56:01 uses it',
     '192.168.56.12': 'it is the address of node2',
-    '192.168.56.33': /node3 has it as an address of eth1|08:00:27:00:56:13 answers/,
+    '192.168.56.33': /node3 has it as an address of eth1|08:00:27:00:56:13 uses/,
     '192.168.56.255': 'that address is reserved',
     '192.168.57.10': 'no node is connected to its subnet',
     '172.18.0.77': 'no node is connected to its subnet',
   }
-  for (const [address, stderr] of Object.entries(refusals)) t.match(await tapmesh('address', 'create', address), { code: 1, stderr }, address)
+  for (const [address, stderr] of Object.entries(refusals))
+    t.match(await tapmesh('address', 'create', address), { code: 1, stderr }, address)
   for (const text of ['web', `${FIRST}/24`, '127.0.0.9', '224.0.0.18', 'fe80::10']) {
     t.match(await tapmesh('address', 'create', text), { code: 2, stderr: `"${text}"` }, text)
   }
@@ -42,12 +47,14 @@ lab.test('two services have one port on different addresses', async t => {
   for (const address of [FIRST, SECOND, 'FD00:56:0::10']) {
     t.match(await tapmesh('address', 'create', address), { code: 0, stderr: /^$/ }, address)
   }
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'one', '--hostname', 'one', '-p', `${FIRST}:443:80`, '-p',
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'one', '--hostname', 'one', '-p', `${FIRST}:443:80`,
+    '-p',
     `[${SIXTH}]:443:80`, '-p', '8080:80', '--', ...WHOAMI)
-  writeFileSync(lab.path('node1', '/run/stack.yml'), JSON.stringify({ services: { two: { command: WHOAMI, hostname: 'two',
-    ports: [`${SECOND}:443:80`] } } }))
+  writeFileSync(lab.path('node1', '/run/stack.yml'),
+    JSON.stringify({ services: { two: { command: WHOAMI, hostname: 'two', ports: [`${SECOND}:443:80`] } } }))
   t.match(await tapmesh('stack', 'deploy', '-c', '/run/stack.yml', 'app'), { code: 0, stderr: /^(?!.*warning)/s })
-  await lab.client('node1').runTask({ name: 'inside', networks: [{ network: (await lab.client('node1').createNetwork({ name: 'net' })).id }] })
+  await lab.client('node1').runTask({ name: 'inside',
+    networks: [{ network: (await lab.client('node1').createNetwork({ name: 'net' })).id }] })
   for (const from of ['client', ...lab.nodes, 'node1/inside']) {
     await untilPage(from, `${FIRST}:443`, 'one')
     await untilPage(from, `${SECOND}:443`, 'two')
@@ -55,12 +62,15 @@ lab.test('two services have one port on different addresses', async t => {
   }
   for (const from of ['client', ...lab.nodes]) await untilPage(from, `[${SIXTH}]:443`, 'one')
   t.match(await get('client', '192.168.56.11:443'), { code: 7 })
-  t.match(await lab.tapmesh('node2', 'address', 'ls'), /192\.168\.56\.10 +node\d +one\n192\.168\.56\.20 +node\d +app_two\nfd00:56::10 /)
-  t.match(await tapmesh('address', 'rm', SECOND), { code: 1, stderr: 'services publish ports on floating address 192.168.56.20: app_two' })
+  t.match(await lab.tapmesh('node2', 'address', 'ls'),
+    /192\.168\.56\.10 +node\d +one\n192\.168\.56\.20 +node\d +app_two\nfd00:56::10 /)
+  t.match(await tapmesh('address', 'rm', SECOND), { code: 1,
+    stderr: 'services publish ports on floating address 192.168.56.20: app_two' })
 })
 
 lab.test('a UDP reply comes from the address', async t => {
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'udp', '--hostname', 'udp', '-p', `${FIRST}:53:53/udp`, '--', ...UDP_SERVER)
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'udp', '--hostname', 'udp', '-p',
+    `${FIRST}:53:53/udp`, '--', ...UDP_SERVER)
   await untilEqual(lab)
   t.ok(await until('a reply', async () => await ask(lab, 'client', `${FIRST}:53`) === 'udp'))
 })
@@ -73,13 +83,15 @@ lab.test('the host does not use the address for its own connections', async t =>
 
 lab.test('a Docker client chooses the address with a label', async t => {
   const docker = (method: 'GET' | 'POST', path: string, body?: object) =>
-    askJson(lab.path('node1', '/run/tapmesh/docker.sock'), { method, path: `/v1.44/${path}`, body, timeoutMs: DEADLINE_MS })
+    askJson(lab.path('node1', '/run/tapmesh/docker.sock'), { method, path: `/v1.44/${path}`, body,
+      timeoutMs: DEADLINE_MS })
   const bindings = async () => (await lab.client('node1').service('docker')).spec.ports.map(({ hostIp }) => hostIp)
   const update = async (Labels: object) => {
     const { Spec, Version } = await docker('GET', 'services/docker')
     await docker('POST', `services/docker/update?version=${Version.Index}`, { ...Spec, Labels })
   }
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'docker', '--hostname', 'docker', '-p', '8443:80', '--', ...WHOAMI)
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'docker', '--hostname', 'docker', '-p', '8443:80',
+    '--', ...WHOAMI)
   await update({ 'tapmesh.published-addresses': `${FIRST},${SIXTH}` })
   t.same(await bindings(), [FIRST, SIXTH])
   await untilPage('client', `${FIRST}:8443`, 'docker')
@@ -97,7 +109,8 @@ lab.test('trace, host plan and the metrics show the holder', async t => {
   for (const node of lab.nodes) {
     const plan = await lab.tapmesh(node, 'host', 'plan')
     t.equal(plan.includes(`address   ${FIRST} dev eth1`), node === holder, node)
-    t.match(await lab.client(node).metrics(), `tapmesh_floating_address_held{address="${FIRST}"} ${Number(node === holder)}\n`)
+    t.match(await lab.client(node).metrics(),
+      `tapmesh_floating_address_held{address="${FIRST}"} ${Number(node === holder)}\n`)
   }
   t.same(await findings(), [])
 })
@@ -117,7 +130,8 @@ lab.test('constraints move the address, and doctor explains what limits it', asy
   await lab.client('node1').updateNode(other, { availability: 'drain' })
   await untilEqual(lab)
   await lab.out('client', 'ip', 'address', 'add', `${SECOND}/32`, 'dev', 'eth1')
-  t.match(await findings(), [`${FIRST} cannot move from ${other}`, `${SECOND} is not unique: the host with MAC 08:00:27:00:56:01`])
+  t.match(await findings(), [`${FIRST} cannot move from ${other}`,
+    `${SECOND} is not unique: the host with MAC 08:00:27:00:56:01`])
   await lab.out('client', 'ip', 'address', 'del', `${SECOND}/32`, 'dev', 'eth1')
   t.equal(await holderOf(FIRST), other, 'a drained node keeps an address that no other can take')
   t.match(await tapmesh('address', 'update', '--constraint-add', 'node.labels.edge==true', FIRST),
@@ -133,6 +147,7 @@ lab.test('an older level cannot be held, and a removal leaves nothing on the hos
   await lab.tapmesh('node1', 'address', 'rm', '-f', FIRST, SECOND, SIXTH)
   for (const node of lab.nodes) {
     t.notMatch(await lab.out(node, 'ip', 'address'), /56\.[12]0\/|56::10\//, node)
-    await until(`${node} has no rule for them`, async () => !(await lab.out(node, 'nft', 'list', 'ruleset')).includes('floating'))
+    await until(`${node} has no rule for them`,
+      async () => !(await lab.out(node, 'nft', 'list', 'ruleset')).includes('floating'))
   }
 })

@@ -9,7 +9,8 @@ export type Outcome = Readonly<{
 }>
 
 /** Returns each line that it receives on the port in its argument. Debian's perl-base is enough for it. */
-export const ECHO_SERVER: readonly string[] = ['perl', '-e', `use IO::Socket::INET; use IO::Select; $SIG{PIPE} = "IGNORE";
+export const ECHO_SERVER: readonly string[] = ['perl', '-e',
+  `use IO::Socket::INET; use IO::Select; $SIG{PIPE} = "IGNORE";
   my $listener = IO::Socket::INET->new(LocalPort => $ARGV[0], Listen => 1024, ReuseAddr => 1) or die "$!";
   my $all = IO::Select->new($listener);
   while (1) { for my $s ($all->can_read) {
@@ -17,17 +18,15 @@ export const ECHO_SERVER: readonly string[] = ['perl', '-e', `use IO::Socket::IN
     elsif (sysread($s, my $data, 99)) { syswrite($s, $data) }
     else { $all->remove($s); close $s } } }`]
 
-export const lanClient = (...words: readonly (number | string)[]): string[] =>
-  ['python3', join(import.meta.dirname, 'lan-client.py'), ...words.map(String)]
+export const lanClient = (
+  ...words: readonly (number | string)[]
+): string[] => ['python3', join(import.meta.dirname, 'lan-client.py'), ...words.map(String)]
 
 export function outcomesIn(output: string): Outcome[] {
-  return [...output.matchAll(/^(\w+) (\S+) (\d+) (\d+)\n/gm)].map(([, word, address, began, ended]) =>
-    ({ word: word as Outcome['word'], address: address!, beganMs: Number(began), endedMs: Number(ended) })
-  )
-}
-
-/** From `faultMs` until the first connection that is opened after the last failed one. */
-export function outageMs(outcomes: readonly Outcome[], faultMs: number, slowMs: number): number {
-  const late = outcomes.filter(({ beganMs, endedMs, word }) => word === 'failed' || (word === 'ok' && endedMs - beganMs > slowMs))
-  return late.reduce((most, { beganMs }) => Math.max(most, beganMs - faultMs), 0)
+  return [...output.matchAll(/^(\w+) (\S+) (\d+) (\d+)\n/gm)].map(([, word, address, began, ended]) => ({
+    word: word as Outcome['word'],
+    address: address!,
+    beganMs: Number(began),
+    endedMs: Number(ended),
+  }))
 }

@@ -10,7 +10,7 @@ const LAYERS = ['common', 'store', 'network', 'runtime', 'orchestrator', 'diagno
 /** Inside network/. The directories of one layer do not import each other. */
 const NETWORK_LAYERS = ['directory host workers', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
   'cluster-ports dns egress ingress kubernetes policy routed sealing', 'attachment lb restart', 'leases underlay',
-  'exposure']
+  'exposure floating']
 
 const isInNetwork = (directory: string): boolean => directory.split('/')[0] === 'network'
 

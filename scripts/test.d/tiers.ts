@@ -347,8 +347,10 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'floating addresses',
-    paths: ['src/cluster/floating/', 'src/api/cli/address/', 'src/wire/address-claims', 'docs/how-to/floating-address.md',
-      ...under('src/daemon/network', 'floating/ ingress/'), ...under('src/kernel', 'netlink/leased socket/link-socket')],
+    paths: ['src/cluster/floating/', 'src/api/cli/address/', 'src/wire/address-claims',
+      'docs/how-to/floating-address.md',
+      ...under('src/daemon/network', 'floating/ ingress/'),
+      ...under('src/kernel', 'netlink/leased socket/link-socket')],
     jobs: ['networking/floating', 'networking/floating-failover', 'src/api/simulation/floating.simulation.long',
       'documents/floating-address-guide'],
   },

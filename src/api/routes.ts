@@ -242,7 +242,7 @@ export const ROUTES = {
     summary: 'List floating addresses' },
   createFloatingAddress: { method: 'POST', path: '/v1/floating-addresses', body: 'floatingAddressCreate', status: 201,
     json: 'floatingAddressChangedShape', slow: true, summary: 'Create a floating address',
-    description: 'Returns 409 if another host answers for it, or no node is on its subnet. Otherwise it returns once a '
+    description: 'Returns 409 if another host uses it, or no node is on its subnet. Otherwise it returns once a '
       + 'node holds it, or `warnings` explains why none does.' },
   floatingAddress: { method: 'GET', path: '/v1/floating-addresses/:floating', json: 'floatingAddressShape',
     summary: 'Inspect a floating address' },

@@ -21,7 +21,8 @@ test('an IPv6 address is announced to all nodes with the override flag, and prob
   const [[announcement], probe] = [announcements(IPV6, MAC), addressProbe(IPV6, MAC)]
   t.regex(hex(announcement), RegExp(`^333300000001${hex(MAC)}86dd6000000000203aff${hex(IPV6)}ff020{27}1`
     + `8800....20000000${hex(IPV6)}0201${hex(MAC)}$`))
-  t.regex(hex(probe), RegExp(`^3333ff000010${hex(MAC)}86dd6000000000183aff0{32}ff020{19}1ff0000108700....0{8}${hex(IPV6)}$`))
+  t.regex(hex(probe),
+    RegExp(`^3333ff000010${hex(MAC)}86dd6000000000183aff0{32}ff020{19}1ff0000108700....0{8}${hex(IPV6)}$`))
 })
 
 test('an announcement claims its address, and a probe does not', t => {

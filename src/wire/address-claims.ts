@@ -2,7 +2,8 @@
 // RFC 4861 section 7.2.6 and RFC 4862 section 5.4 for IPv6. An address is 4 or 16 bytes, and a MAC is 6.
 import { ARP_OCTETS, ARP_REPLY, ARP_REQUEST, ARP_SENDER_ADDRESS, arpOperation, writeArp } from './arp.ts'
 import { complementSum, pseudoSumIpv6, sumOctets } from './checksum.ts'
-import { ETHER_HEADER_OCTETS, ETHER_SOURCE, ETHER_TYPE, ETHERTYPE_ARP, ETHERTYPE_IPV6, macHigh, macLow } from './ether.ts'
+import { ETHER_HEADER_OCTETS, ETHER_SOURCE, ETHER_TYPE, ETHERTYPE_ARP, ETHERTYPE_IPV6, macHigh,
+  macLow } from './ether.ts'
 import { ICMPV6_NEIGHBOUR_ADVERTISEMENT, ICMPV6_NEIGHBOUR_SOLICITATION } from './icmp.ts'
 import { IPV6_HEADER_OCTETS, ipv6NextHeader, PROTOCOL_ICMPV6, writeIpv6Header } from './ipv6.ts'
 import { NDP_OCTETS, NDP_TARGET, NEIGHBOUR_ADVERTISEMENT_OCTETS, writeNeighbourAdvertisement } from './ndp.ts'
@@ -47,9 +48,10 @@ export function claimIn(frame: Uint8Array): Readonly<{ address: Uint8Array; mac:
   if (frame.length < L3) return null
   const view = viewOf(frame)
   const type = view.getUint16(ETHER_TYPE)
-  const claim = (at: number, length: number) =>
-    ({ address: frame.subarray(at, at + length), mac: frame.subarray(ETHER_SOURCE, ETHER_TYPE) })
-  if (type === ETHERTYPE_ARP) return arpOperation(view, L3, frame.length - L3) < 0 ? null : claim(L3 + ARP_SENDER_ADDRESS, 4)
+  const claim = (at: number, length: number) => ({ address: frame.subarray(at, at + length),
+    mac: frame.subarray(ETHER_SOURCE, ETHER_TYPE) })
+  if (type === ETHERTYPE_ARP)
+    return arpOperation(view, L3, frame.length - L3) < 0 ? null : claim(L3 + ARP_SENDER_ADDRESS, 4)
   const isAdvertisement = type === ETHERTYPE_IPV6 && frame.length >= L4 + NDP_OCTETS
     && ipv6NextHeader(view, L3) === PROTOCOL_ICMPV6 && frame[L4] === ICMPV6_NEIGHBOUR_ADVERTISEMENT
   return isAdvertisement ? claim(L4 + NDP_TARGET, 16) : null

@@ -6,6 +6,9 @@ import { MANAGERS_MAX } from '../../../src/api/kubernetes/options.ts'
 import { CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/commands.ts'
 import { ENTRY_BYTES_MAX, VOTERS_MAX } from '../../../src/cluster/agreement/messages.ts'
 import { CHANGE_TIMEOUT_MS, CALL_MS_MAX } from '../../../src/cluster/agreement/parts.ts'
+import {
+  CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX,
+} from '../../../src/cluster/floating/rows.ts'
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
 import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
@@ -37,6 +40,8 @@ import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
 export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Gossip members, including departed ones', count(MEMBERS_MAX),
     'New members are ignored; counter `swim.membersFull`.'],
+  ['Floating addresses', count(FLOATING_ADDRESSES_MAX), ERROR],
+  ['Constraints of a floating address', `${count(FLOATING_CONSTRAINTS_MAX)}, of ${bytes(CONSTRAINT_BYTES_MAX)} each`, ERROR],
   ['Addresses of dual-stack nodes that an IPv6-only node remembers', count(DUAL_STACK_ADDRESSES_MAX),
     'The one announced longest ago is forgotten.'],
   ['Nodes behind NAT whose local address is probed', count(LOCAL_PATHS_MAX), 'Others are reached through NAT.'],

@@ -71,8 +71,8 @@ export const OPTIONS: readonly Option[] = [
     .flag('--promiscuous', 'allow the task to send from MAC and IP addresses other than its own'),
   option('permittedAddresses', { ...inLabels('permittedAddresses'), list: LIST.list }).compose('deploy.labels')
     .docker('Labels').inspect(`${CONTAINER}.PermittedAddresses`)
-    .flag('--permit-address <address>', 'let the task use another address or prefix, such as a floating '
-      + 'address or a subnet that it routes', edit('a permitted address', '<address>')),
+    .flag('--permit-address <address>', 'let the task use another address or prefix, such as that of '
+      + 'keepalived or a subnet that it routes', edit('a permitted address', '<address>')),
   option('labels', inLabels('labels')).compose('deploy.labels').docker('Labels')
     .flag('-l, --label <key=value>', 'set a label', { list: labelsOf, ...edit('a label', '<key>') }),
 

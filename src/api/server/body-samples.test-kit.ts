@@ -68,6 +68,9 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   checkServices: { body: { services: [] } },
   updateService: { body: {}, prepare: createService, undo: removeServices },
   replaceService: { body: { image: 'app', replicas: 0 }, prepare: createService, undo: removeServices },
+  // The fake kernel has no LAN.
+  createFloatingAddress: { body: { address: '192.0.2.10' }, status: 409 },
+  updateFloatingAddress: { body: {}, prepare: named('192.0.2.10'), status: 404 },
   createPolicy: { body: POLICY, undo: removePolicies },
   replacePolicy: { body: POLICY, prepare: async ({ client }) => (await client.createPolicy(POLICY)).policy.id,
     undo: removePolicies },

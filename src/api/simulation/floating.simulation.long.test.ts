@@ -52,13 +52,16 @@ class HolderChecker {
     const cluster = this.#cluster
     const violations = []
     if (word === '!holds') {
-      const isMet = () => cluster.holdersOf(address).length === 1 && cluster.holdersOf(address).includes(host.name) === !not
+      const isMet = () =>
+        cluster.holdersOf(address).length === 1 && cluster.holdersOf(address).includes(host.name) === !not
       if (!await cluster.eventually(isMet, 1000 * seconds)) violations.push(`wrong holder: ${address}`)
     }
     if (word === '!settle' && cluster.unsettled === null) {
       for (const { address: one } of await cluster.members[0].client.floatingAddresses()) {
         const isKnown = async () => {
-          const named = await Promise.all(cluster.members.map(async ({ client }) => (await client.floatingAddress(one)).node?.name))
+          const named = await Promise.all(
+            cluster.members.map(async ({ client }) => (await client.floatingAddress(one)).node?.name),
+          )
           return cluster.holdersOf(one).length === 1 && named.every(name => name === cluster.holdersOf(one)[0])
         }
         if (!await cluster.eventually(isKnown, PATIENCE_MS)) violations.push(`no holder that all nodes know: ${one}`)

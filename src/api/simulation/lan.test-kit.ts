@@ -27,14 +27,17 @@ export function forgetAddresses(host: string): void {
 // A daemon that is being killed still runs its shutdown here, which must have no effect.
 extendReplacements({
   'kernel/netlink/address.ts': {
-    addresses: async rt => [{ index: ETH1.index, family: 2, address: `192.0.2.${hostOf(rt).split('.')[3]}`, prefix: 16 }],
+    addresses:
+      async rt => [{ index: ETH1.index, family: 2, address: `192.0.2.${hostOf(rt).split('.')[3]}`, prefix: 16 }],
   },
   'kernel/netlink/link.ts': { linkByIndex: async () => ETH1 },
   'kernel/netlink/leased-address.ts': {
     leasedAddresses: async rt =>
-      [...lifetimes].filter(([address]) => answering(address).includes(hostOf(rt))).map(([address, hosts]) =>
-        ({ index: ETH1.index, address, seconds: Math.max(0, Math.ceil((hosts.get(hostOf(rt))! - performance.now()) / 1000)) })
-      ),
+      [...lifetimes].filter(([address]) => answering(address).includes(hostOf(rt))).map(([address, hosts]) => ({
+        index: ETH1.index,
+        address,
+        seconds: Math.max(0, Math.ceil((hosts.get(hostOf(rt))! - performance.now()) / 1000)),
+      })),
     putLeasedAddress(rt, _, address, seconds) {
       if (isSilenced(hostOf(rt))) return
       lifetimes.set(address, (lifetimes.get(address) ?? new Map()).set(hostOf(rt), performance.now() + 1000 * seconds))

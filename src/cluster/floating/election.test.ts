@@ -40,7 +40,8 @@ class Host {
     const others = () => world.hosts.filter(host => host !== this)
     const election = this.election = new Election({
       self: this.name,
-      clock: { nowMs: () => clock.nowMs(), wallMs: () => clock.wallMs(), after: (ms, run) => clock.after(ms, () => this.run(run)) },
+      clock: { nowMs: () => clock.nowMs(), wallMs: () => clock.wallMs(),
+        after: (ms, run) => clock.after(ms, () => this.run(run)) },
       seconds: 3,
       saved: this.saved,
       save: grants => !this.isDiskFull && Boolean(this.saved = grants),
@@ -48,7 +49,8 @@ class Host {
       peers: () => others().map(({ name }) => name),
       hasMajorityRule: () => world.hasMajorityRule,
       standing: address => world.addresses.includes(address) ? this.standing : 'unable',
-      rivals: () => others().filter(host => host.election !== null && host.standing === 'active').map(({ name }) => name),
+      rivals: () =>
+        others().filter(host => host.election !== null && host.standing === 'active').map(({ name }) => name),
       send: (to, bytes) => world.send(this, world.hosts.find(({ name }) => name === to), bytes),
       put: (address, seconds) => {
         this.kernel.set(address, clock.nowMs() + 1000 * seconds)
@@ -211,6 +213,20 @@ test('a drained node holds the address only while no other can', t => {
   t.true(world.untilMovedFrom(other) < 7000)
 })
 
+test('a node that restarts still honors a long lease', t => {
+  const world = new World(3)
+  const { holder } = world
+  const [witness, absent] = world.hosts.filter(one => one !== holder)
+  world.isolate(absent)
+  holder.election.extend(20)
+  world.clock.advance(100)
+  for (const host of [holder, witness]) host.kill()
+  witness.start()
+  world.cuts.clear()
+  t.true(world.untilMovedFrom(holder) < 25_000)
+  t.deepEqual(world.overlaps, [])
+})
+
 test('a long lease is not granted unless it is saved', t => {
   const world = new World(3)
   const { holder } = world
@@ -281,7 +297,7 @@ test('under random faults no two nodes have an address, and afterwards one has',
     ]
     for (let n = 0; n < 80; n++) {
       oneOf(moves)(pick(random, 3) === 0 && world.holder || oneOf(world.hosts))
-      if (pick(random, 4) === 0) for (const host of world.hosts) if (host.election === null) host.start()
+      if (pick(random, 4) === 0) { for (const host of world.hosts) if (host.election === null) host.start() }
       world.clock.advance(pick(random, oneOf([20, 500, 3000, 6000])))
     }
     world.cuts.clear()

@@ -56,7 +56,8 @@ const CLOSING_MS = 500
 /** Announcements can be lost: they follow the first renewals, and then every sixtieth. */
 const ANNOUNCEMENTS = { first: 4, every: 60 } as const
 
-type Round = { readonly sentMs: number; readonly seconds: number; readonly verdicts: Map<string, Verdict>; voters: number }
+type Round = { readonly sentMs: number; readonly seconds: number; readonly verdicts: Map<string, Verdict>;
+  voters: number }
 type Hold = {
   /** By the wall clock. */
   readonly sinceMs: number
@@ -164,7 +165,8 @@ export class Election {
     const attempt = this.#attempts.get(address)
     const standing = this.#host.standing(address)
     const mayTake = (standing === 'active' || standing === 'drained') && this.#seconds === this.#host.seconds
-    if (attempt === undefined) return mayTake ? this.#awaitTurn(address, standing, nowMs) : this.#standBy(address, nowMs)
+    if (attempt === undefined)
+      return mayTake ? this.#awaitTurn(address, standing, nowMs) : this.#standBy(address, nowMs)
     this.#tally(address, attempt)
     const { beganMs, hold } = attempt
     if (this.#attempts.get(address) !== attempt) return nowMs
@@ -221,7 +223,8 @@ export class Election {
       this.#host.setClosed(address, isClosing)
     }
     const handOverMs = (hold.closedMs ?? Infinity) + CLOSING_MS
-    if (standing === 'unable' || (standing === 'leaving' && !isClosing)) this.#giveUp(address, 'this node cannot hold it')
+    if (standing === 'unable' || (standing === 'leaving' && !isClosing))
+      this.#giveUp(address, 'this node cannot hold it')
     else if (nowMs >= handOverMs) this.#giveUp(address, 'another node takes it over')
     else if (nowMs < hold.expiresMs) return Math.min(hold.expiresMs, handOverMs)
     else if (this.#remove(address, 'its lease was not renewed in time')) {
@@ -279,7 +282,8 @@ export class Election {
       const verdicts = this.#grants.request(sentMs, self, round, claims, voters > 0)
       for (const [n, { address, seconds }] of claims.entries()) {
         if (seconds === 0) continue
-        this.#attempts.get(address)?.rounds.set(round, { sentMs, seconds, voters, verdicts: new Map([[self, verdicts[n]!]]) })
+        this.#attempts.get(address)?.rounds.set(round, { sentMs, seconds, voters,
+          verdicts: new Map([[self, verdicts[n]!]]) })
       }
     }
   }

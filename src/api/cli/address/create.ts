@@ -6,12 +6,16 @@ import { reportChange } from './report.ts'
 
 export function define(command: Command): void {
   command
-    .description('Create a floating address. One node holds it, announces it on the LAN and serves the published ports on '
-      + 'it. Another node takes it over when that one fails or is drained.')
+    .description(
+      'Create a floating address. One node holds it, announces it on the LAN and serves the published ports on '
+        + 'it. Another node takes it over when that one fails or is drained.',
+    )
     .argument('<address>', "an unused IPv4 or IPv6 address in a subnet of the nodes' LAN")
-    .option('--constraint <constraint>', 'which nodes may hold it, such as node.labels.edge==true (repeatable)', collect)
+    .option('--constraint <constraint>', 'which nodes may hold it, such as node.labels.edge==true (repeatable)',
+      collect)
     .action(async (address: string, { constraint }: { constraint?: string[] }) =>
-      reportChange(await clientOf(command).createFloatingAddress({ address, constraints: constraint })))
+      reportChange(await clientOf(command).createFloatingAddress({ address, constraints: constraint }))
+    )
   addExample(command, 'tapmesh address create 192.168.56.10',
     'tapmesh address create --constraint node.role==worker fd00:56::10')
 }

@@ -10,7 +10,8 @@ const LISTING: Listing<FloatingAddressView> = {
     Address: { heading: 'ADDRESS', of: ({ address }) => address },
     Node: { heading: 'NODE', of: ({ node }) => node?.name ?? '<none>' },
     Constraints: { heading: 'CONSTRAINTS', of: ({ constraints }) => constraints.join(', ') },
-    Services: { heading: 'SERVICES', of: ({ ports }) => [...new Set(ports.map(({ service }) => service))].sort().join(', ') },
+    Services: { heading: 'SERVICES',
+      of: ({ ports }) => [...new Set(ports.map(({ service }) => service))].sort().join(', ') },
     CreatedAt: { heading: 'CREATED', of: ({ createdAt }, { nowMs }) => agoText(createdAt, nowMs) },
     UpdatedAt: { heading: 'UPDATED', of: ({ updatedAt }, { nowMs }) => agoText(updatedAt, nowMs) },
   },
@@ -20,8 +21,10 @@ const LISTING: Listing<FloatingAddressView> = {
 }
 
 export function define(command: Command): void {
-  command.description('List floating addresses and the nodes that hold them. SERVICES shows those that publish a port on '
-    + 'that address alone.')
+  command.description(
+    'List floating addresses and the nodes that hold them. SERVICES shows those that publish a port on '
+      + 'that address alone.',
+  )
   defineList(command, LISTING, client => client.floatingAddresses())
   addExample(command, 'tapmesh address ls', 'tapmesh address ls -q --filter node=node1')
 }

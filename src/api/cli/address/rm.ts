@@ -10,6 +10,7 @@ export function define(command: Command): void {
     .argument('<address...>', 'floating addresses')
     .option('-f, --force', 'remove an address even if services publish ports on it alone')
     .action((addresses: string[], { force }: { force?: boolean }) =>
-      actOnEach(addresses, address => clientOf(command).removeFloatingAddress(address, { force })))
+      actOnEach(addresses, address => clientOf(command).removeFloatingAddress(address, { force }))
+    )
   addExample(command, 'tapmesh address rm 192.168.56.10')
 }

@@ -32,7 +32,8 @@ export function Nodes({ samples, ...props }: ViewProps & { samples: readonly Sam
           <section class="quiet-box">
             <h2>{words.label.floating}</h2>
             <Facts facts={[...view.floating].map(([address, { node: holder }]) => [address,
-              holder === '' ? <span class="pill error">{words.noHolder}</span> : <Link to="nodes" name={holder} />])} />
+              holder === '' ? <span class="pill error">{words.noHolder}</span> : <Link to="nodes" name={holder} />]
+            )} />
           </section>
         )}
         {gaps.length > 0 && (

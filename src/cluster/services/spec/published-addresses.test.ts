@@ -21,6 +21,8 @@ test('the label can be applied twice, and taken back', t => {
 
 test('a label that cannot apply is refused', t => {
   t.throws(() => onLabelAddresses([], label('web')), { message: /invalid address "web"/ })
-  t.throws(() => onLabelAddresses([{ ...port, family: 'ipv6' }], label('192.0.2.10')), { message: /no address for port 80/ })
+  t.throws(() => onLabelAddresses([{ ...port, family: 'ipv6' }], label('192.0.2.10')), {
+    message: /no address for port 80/,
+  })
   t.throws(() => onLabelAddresses([{ target: 80 }], BOTH), { message: /needs a published port/ })
 })

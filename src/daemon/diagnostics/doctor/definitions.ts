@@ -71,7 +71,7 @@ export const DOCTOR_CHECKS = [
       + 'that concurrent changes gave to two services.' },
   { id: 'floating-addresses', severity: 'error', scope: 'cluster', title: 'each floating address has one holder',
     isAboutServices: true,
-    description: 'Reports a floating address that no node holds, with the reason, and one that another host answers for '
+    description: 'Reports a floating address that no node holds, with the reason, and one that another host uses '
       + 'too; warns if only one node can hold it.' },
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },

@@ -136,13 +136,15 @@ function fromOutside(from: string, to: string, family: Family, transport: Transp
   if (literalOf(client) === null) throw unknownName(from, names)
   const holder = names.floating?.get(to)
   if (holder === null) {
-    throw new ConflictError(`no node holds the floating address ${to}, so nothing answers ARP or NDP for it; `
+    throw new ConflictError(`no node holds the floating address ${to}, so clients cannot reach it; `
       + '`tapmesh doctor` shows why', { to })
   }
   const node = holder ?? (names.nodes.has(to) ? to : resolver.node(to))
   if (node === undefined) {
     throw new NotFoundError(`${from} is not a task address, and external clients can only reach published ports; `
-      + `specify a node as the destination: ${[...names.nodes.keys()].sort().concat(...names.floating?.keys() ?? []).join(', ')}`, { from, to })
+      + `specify a node as the destination: ${
+        [...names.nodes.keys()].sort().concat(...names.floating?.keys() ?? []).join(', ')
+      }`, { from, to })
   }
   return { vni: VNI_INGRESS, node, isFromHost: true, isOutside: false,
     packet: { ...transport, from: client, to: holder === undefined ? nodeAddress(node, family, names) : to } }

@@ -24,9 +24,8 @@ import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/cluster-ports/ru
 import { clusterPortsPlan } from '../../network/cluster-ports/cluster-ports.ts'
 import { dropReason } from './drop-reasons.ts'
 import { makeFrame, makeNeighborRequest, type Mac } from './synthetic-frames.ts'
-import {
-  isPodName, isPublishedAt, listedAddress, type NameParts, NameResolver, type Names, namesOf, nodeAddresses,
-} from './names.ts'
+import { isPodName, isPublishedAt, listedAddress, type NameParts, NameResolver, type Names, namesOf,
+  nodeAddresses } from './names.ts'
 import { nextStepFields } from './next-step.ts'
 import type { TraceRecord } from './order.ts'
 import { packetOf } from './packet.ts'

@@ -70,7 +70,8 @@ export class FloatingAddresses {
     return this.#settled(link, address, reports)
   }
 
-  async update(which: string, { constraintsAdd = [], constraintsRemove = [] }: Change): Promise<FloatingAddressChanged> {
+  async update(which: string,
+    { constraintsAdd = [], constraintsRemove = [] }: Change): Promise<FloatingAddressChanged> {
     const link = this.#managing('update floating addresses')
     const address = await link.change(() => {
       const [found, { constraints: before, createdAt }] = find(link.records, which)
@@ -134,10 +135,11 @@ export class FloatingAddresses {
     }
     const probed = await this.#survey.ofNode(link, prober.id, { addresses: [address], probes: 'all' })
     const entry = probed.nodes[0]?.addresses[0]
-    if (entry?.obstacle !== null) throw refusal(`${probed.notes[0] ?? `${prober.node} ${entry?.obstacle.text}`}; try again`)
+    if (entry?.obstacle !== null)
+      throw refusal(`${probed.notes[0] ?? `${prober.node} ${entry?.obstacle.text}`}; try again`)
     checkNew(link.records, address) // the holder may have answered, after a concurrent creation
     if (entry.otherHost !== null) {
-      throw refusal(`the host with MAC ${entry.otherHost} answers for it; choose an unused address`)
+      throw refusal(`the host with MAC ${entry.otherHost} uses it; choose an unused address`)
     }
     return nodes
   }
@@ -198,9 +200,12 @@ function find({ floating }: ClusterRecords, which: string): [address: string, ro
 }
 
 function portsByAddress(records: ClusterRecords): Ports {
-  const ports = new Map<string | undefined, FloatingAddressView['ports']>([...records.floating.keys()].map(one => [one, []]))
+  const ports = new Map<string | undefined, FloatingAddressView['ports']>(
+    [...records.floating.keys()].map(one => [one, []]),
+  )
   for (const { spec } of ports.size === 0 ? [] : serviceFacts(records)) {
-    for (const { hostIp, protocol, published } of spec.ports) ports.get(hostIp)?.push({ service: spec.name, protocol, published })
+    for (const { hostIp, protocol, published } of spec.ports)
+      ports.get(hostIp)?.push({ service: spec.name, protocol, published })
   }
   for (const all of ports.values()) all.sort((a, b) => a.published - b.published)
   return ports
@@ -212,16 +217,21 @@ function checkedAddress(text: string): string {
     throw new UsageError(`invalid floating address "${text}": specify it without a prefix length`)
   }
   const address = parseIp(text)
-  if (!isLinkLocal(address) && !NOT_UNICAST.some(cidr => Prefix.tryParse(cidr)!.contains(address))) return String(address)
+  if (!isLinkLocal(address) && !NOT_UNICAST.some(cidr => Prefix.tryParse(cidr)!.contains(address)))
+    return String(address)
   throw new UsageError(`invalid floating address "${text}": specify an unused unicast address of the nodes' LAN`)
 }
 
 /** As they are stored, each once. @throws UsageError, LimitError */
 function checkedConstraints(texts: readonly string[]): string[] {
-  if (texts.length > FLOATING_CONSTRAINTS_MAX || texts.some(text => JSON.stringify(text).length > CONSTRAINT_BYTES_MAX
-    || Buffer.byteLength(text) > CONSTRAINT_BYTES_MAX)) {
-    throw new LimitError(`a floating address can have ${FLOATING_CONSTRAINTS_MAX} constraints of ${CONSTRAINT_BYTES_MAX} `
-      + 'bytes each; give the nodes one label instead')
+  if (texts.length > FLOATING_CONSTRAINTS_MAX || texts.some(text =>
+    JSON.stringify(text).length > CONSTRAINT_BYTES_MAX
+    || Buffer.byteLength(text) > CONSTRAINT_BYTES_MAX
+  )) {
+    throw new LimitError(
+      `a floating address can have ${FLOATING_CONSTRAINTS_MAX} constraints of ${CONSTRAINT_BYTES_MAX} `
+        + 'bytes each; give the nodes one label instead',
+    )
   }
   const all = texts.map(storedConstraint)
   for (const text of all) parseConstraint(text)
@@ -231,7 +241,9 @@ function checkedConstraints(texts: readonly string[]): string[] {
 function checkNew(records: ClusterRecords, address: string): void {
   requireFeature(records, 'floatingAddresses', `floating address ${address}`)
   if (records.floating.has(address)) {
-    throw new ConflictError(`floating address ${address} already exists; change it with \`tapmesh address update\``, { address })
+    throw new ConflictError(`floating address ${address} already exists; change it with \`tapmesh address update\``, {
+      address,
+    })
   }
   const node = [...records.nodes.values()].find(one => allAddressesOf(one).includes(address))
   if (node !== undefined) {
@@ -239,7 +251,9 @@ function checkNew(records: ClusterRecords, address: string): void {
       + 'choose an unused address', { address })
   }
   if (records.floating.size >= FLOATING_ADDRESSES_MAX) {
-    throw new LimitError(`limit of ${FLOATING_ADDRESSES_MAX} floating addresses reached; remove some with \`tapmesh address rm\``)
+    throw new LimitError(
+      `limit of ${FLOATING_ADDRESSES_MAX} floating addresses reached; remove some with \`tapmesh address rm\``,
+    )
   }
 }
 

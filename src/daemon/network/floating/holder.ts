@@ -159,7 +159,9 @@ export class FloatingHolder implements HostFeature {
     const left = await leasedAddresses(host)
     if (link !== this.#link || this.#isLeaving) return
     const peers = (): string[] =>
-      [...new Set([...records.nodes.keys(), ...link.peerIds])].filter(id => id !== self && link.contact(id)?.hasLeft !== true)
+      [...new Set([...records.nodes.keys(), ...link.peerIds])].filter(id =>
+        id !== self && link.contact(id)?.hasLeft !== true
+      )
     this.#election?.stop()
     this.#election = new Election({
       self,
@@ -175,7 +177,8 @@ export class FloatingHolder implements HostFeature {
       standing: address => this.#standing(link, address),
       rivals: address =>
         [...records.facts.nodes.values()].filter(node =>
-          node.id !== self && isRunning(node) && node.availability !== 'drain' && link.contact(node.id)?.isDoubtful === false
+          node.id !== self && isRunning(node) && node.availability !== 'drain'
+          && link.contact(node.id)?.isDoubtful === false
           && meetsAll(records.floating.get(address)?.constraints ?? [], node)
         ).map(({ id }) => id),
       send: (to, bytes) => link.sendNow(to, bytes),
@@ -207,7 +210,8 @@ export class FloatingHolder implements HostFeature {
     if (isMoved && !this.#remove(address)) return false
     const error = this.#try(`add ${address}`, () => putLeasedAddress(this.#parts.host, place.index, address, seconds))
     if (error === null) this.#indexes.set(address, place.index)
-    else this.#refusals.set(address, { atMs: this.#parts.clock.nowMs(), text: `cannot add it to ${place.name}: ${error}` })
+    else
+      this.#refusals.set(address, { atMs: this.#parts.clock.nowMs(), text: `cannot add it to ${place.name}: ${error}` })
     if (error === null && isMoved) this.#announce(address)
     return error === null
   }
@@ -224,7 +228,8 @@ export class FloatingHolder implements HostFeature {
     if (isObstacle(place)) return
     this.#try(`announce ${address}`, () => {
       this.#socket ??= openLinkSocket()
-      for (const frame of announcements(octetsOfIp(address), macOctets(place.mac))) this.#socket.send(place.index, frame)
+      for (const frame of announcements(octetsOfIp(address), macOctets(place.mac)))
+        this.#socket.send(place.index, frame)
     })
   }
 
@@ -232,7 +237,8 @@ export class FloatingHolder implements HostFeature {
     const { log } = this.#parts
     const place = this.placeOf(address)
     if (reason !== null) {
-      return log.info({ address, reason: isObstacle(place) ? `this node ${place.text}` : reason }, 'floating address released')
+      return log.info({ address, reason: isObstacle(place) ? `this node ${place.text}` : reason },
+        'floating address released')
     }
     this.takeovers.set(address, (this.takeovers.get(address) ?? 0) + 1)
     log.info({ address }, 'floating address taken')

@@ -3,14 +3,16 @@ import { placeOf } from './place.ts'
 
 const link = (index, name, more) => [index, { index, name, mac: `02:00:00:00:00:0${index}`, running: true, ...more }]
 const host = {
-  links: new Map([link(2, 'eth0', { running: false }), link(3, 'wlan0'), link(4, 'wg0', { mac: null }), link(5, 'tapmesh_gw')]),
-  addresses: Object.entries({ '10.1.0.5/24': 'eth0', '10.2.0.5/24': 'eth0', '10.1.0.6/24': 'wlan0', 'fd00::6/64': 'wlan0',
-    '10.3.0.5/24': 'wg0', '172.18.0.1/16': 'tapmesh_gw' })
+  links: new Map([link(2, 'eth0', { running: false }), link(3, 'wlan0'), link(4, 'wg0', { mac: null }),
+    link(5, 'tapmesh_gw')]),
+  addresses: Object.entries({ '10.1.0.5/24': 'eth0', '10.2.0.5/24': 'eth0', '10.1.0.6/24': 'wlan0',
+    'fd00::6/64': 'wlan0', '10.3.0.5/24': 'wg0', '172.18.0.1/16': 'tapmesh_gw' })
     .map(([cidr, device]) => ({ device, address: cidr.split('/')[0], prefix: Number(cidr.split('/')[1]) })),
 }
 
 test('the address goes on an Ethernet interface of its subnet that has a link', t => {
-  for (const address of ['10.1.0.9', 'fd00::ffff:ffff:ffff:ffff']) t.like(placeOf(host, address), { index: 3, name: 'wlan0' })
+  for (const address of ['10.1.0.9', 'fd00::ffff:ffff:ffff:ffff'])
+    t.like(placeOf(host, address), { index: 3, name: 'wlan0' })
 })
 
 test('each obstacle is named', t => {

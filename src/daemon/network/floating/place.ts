@@ -16,13 +16,19 @@ export function placeOf(host: Pick<HostFacts, 'addresses' | 'links'>, address: s
   const links = [...host.links.values()]
   const near = host.addresses.flatMap(({ address: other, device, prefix }) => {
     const subnet = Prefix.tryParse(`${other}/${prefix}`)!
-    return subnet.contains(parsed) && !isOwnDevice(device) ? { subnet, link: links.find(({ name }) => name === device)! } : []
+    return subnet.contains(parsed) && !isOwnDevice(device)
+      ? { subnet, link: links.find(({ name }) => name === device)! } : []
   })
   if (near.length === 0) return { kind: 'elsewhere', text: 'has no address in its subnet' }
-  const edge = near.find(({ subnet }) => parsed.equals(subnet.first) || (parsed.family === 4 && parsed.equals(subnet.last)))
+  const edge = near.find(({ subnet }) =>
+    parsed.equals(subnet.first) || (parsed.family === 4 && parsed.equals(subnet.last))
+  )
   if (edge !== undefined) return { kind: 'taken', text: `is on ${edge.subnet}, where that address is reserved` }
-  const ethernet = near.flatMap(({ link }) => link.mac === null || link.noArp === true ? [] : { ...link, mac: link.mac })
-  if (ethernet.length === 0) return { kind: 'elsewhere', text: `has its subnet on ${near[0]!.link.name}, which does not use ARP` }
+  const ethernet = near.flatMap(({ link }) =>
+    link.mac === null || link.noArp === true ? [] : { ...link, mac: link.mac }
+  )
+  if (ethernet.length === 0)
+    return { kind: 'elsewhere', text: `has its subnet on ${near[0]!.link.name}, which does not use ARP` }
   const link = ethernet.find(({ running }) => running)
   if (link === undefined) return { kind: 'down', text: `has no link on ${ethernet[0]!.name}` }
   return { index: link.index, name: link.name, mac: link.mac }

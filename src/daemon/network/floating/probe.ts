@@ -22,7 +22,8 @@ export async function probeLink(clock: Clock, device: LanDevice, addresses: read
   const socket = openLinkSocket(device.index)
   try {
     for (let probes = 0; probes < PROBES && found.size < addresses.length; probes++) {
-      for (const address of addresses) socket.send(device.index, addressProbe(octetsOfIp(address), macOctets(device.mac)))
+      for (const address of addresses)
+        socket.send(device.index, addressProbe(octetsOfIp(address), macOctets(device.mac)))
       await sleep(clock, GAP_MS)
       for (let frames = 0, frame; frames < FRAMES_MAX && (frame = socket.receive()) !== null; frames++) {
         const claim = claimIn(frame)

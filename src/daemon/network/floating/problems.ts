@@ -14,6 +14,9 @@ type Facts = Readonly<{
   holder: string | null
 }>
 
+const PLURALS: Readonly<Record<string, string>> = { does: 'do', has: 'have', is: 'are' }
+const plural = (reason: string): string => reason.replace(/^\w+/, verb => PLURALS[verb] ?? verb)
+
 export function floatingProblems(address: string, { holder, records, reports }: Facts): FloatingProblem[] {
   const { nodes, onPartition } = records.facts
   const constraints = records.floating.get(address)?.constraints ?? []
@@ -22,22 +25,25 @@ export function floatingProblems(address: string, { holder, records, reports }: 
     const [unmet] = unmetBy(constraints, node)
     const reason = unmet !== undefined ? `does not meet ${shownConstraint(unmet)}`
       : node.isAlive ? entries.get(node.id)?.obstacle?.text : 'is down'
-    return reason === undefined ? [] : { name: node.name, reason }
+    return reason === undefined ? [] : { name: node.name, reason, isUnmet: unmet !== undefined }
   })
   const reasons = [...Map.groupBy(excluded, ({ reason }) => reason)].map(([reason, all]) =>
-    `${shortList(all.map(({ name }) => name).sort())}${all.length > 1 ? ' each' : ''} ${reason}`
+    `${shortList(all.map(({ name }) => name).sort())} ${all.length > 1 ? plural(reason) : reason}`
   ).sort().join('; ')
   const able = nodes.size - excluded.length
   const subject = `floating address ${address}`
   const taken = reports.find(({ id }) => entries.get(id)?.obstacle?.kind === 'taken')
   const otherHost = entries.get(holder ?? '')?.otherHost
   if (taken !== undefined || otherHost != null) {
-    const who = taken === undefined ? `the host with MAC ${otherHost} answers for it too`
+    const who = taken === undefined ? `the host with MAC ${otherHost} uses it too`
       : `${taken.node} ${entries.get(taken.id)!.obstacle!.text}`
     return [{ isOutage: true, text: `${subject} is not unique: ${who}`,
       advice: 'remove the address from that host, and exclude it from DHCP' }]
   }
-  const advice = `connect a node to its subnet, or change its constraints with \`tapmesh address update ${address}\``
+  const advice = [
+    ...excluded.some(({ isUnmet }) => !isUnmet) ? ['connect another node to its subnet'] : [],
+    ...excluded.some(({ isUnmet }) => isUnmet) ? ['change its constraints with `tapmesh address update`'] : [],
+  ].join(', or ')
   if (holder !== null) {
     if (able > 1 || nodes.size === 1) return []
     return [{ isOutage: false, text: `${subject} cannot move from ${nodes.get(holder)?.name}: ${reasons}`, advice }]

@@ -67,7 +67,9 @@ export class Survey {
     const found = await Promise.all([...Map.groupBy(probed, ({ device }) => device.index).values()]
       .map(group => probeLink(clock, group[0]!.device, group.map(({ address }) => address), holder.macs)))
     const others = new Map(found.flatMap(macs => [...macs]))
-    return { node: config.node.name, id, addresses: places.map(({ address, place }) =>
-      ({ address, obstacle: isObstacle(place) ? place : null, otherHost: others.get(address) ?? null })) }
+    return { node: config.node.name, id,
+      addresses: places.map(({ address, place }) => ({ address, obstacle: isObstacle(place) ? place : null,
+        otherHost: others.get(address) ?? null })
+      ) }
   }
 }

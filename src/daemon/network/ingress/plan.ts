@@ -18,8 +18,10 @@ import { isLoopback, type SteeredRange } from './steered-ports.ts'
 export type IngressState =
   | Readonly<{ kind: 'none' }>
   /** `isComplete` is false while the previous daemon may have had more ports. */
-  | Readonly<{ kind: 'serving'; mac: string; mtu: number; ports: readonly SteeredRange[]; isComplete: boolean
-    floating?: readonly string[] }>
+  | Readonly<
+    { kind: 'serving'; mac: string; mtu: number; ports: readonly SteeredRange[]; isComplete: boolean;
+      floating?: readonly string[] }
+  >
   /** `isOpen`: the packet workers hold the device, which disappears with them. */
   | Readonly<{ kind: 'stopped'; ports: readonly SteeredRange[]; isOpen: boolean }>
 
@@ -28,7 +30,8 @@ const DEVICE_ADDRESS = '127.0.16.0/32'
 const PORTS_NAMED_MAX = 8
 
 /** @param closed the floating addresses that accept no new connections */
-export function planIngress(state: IngressState, host: HostFacts, family: Family, closed: readonly string[] = []): HostPlan {
+export function planIngress(state: IngressState, host: HostFacts, family: Family,
+  closed: readonly string[] = []): HostPlan {
   const table = PORT_TABLES[family]
   const addresses = host.addresses.map(({ address }) => address)
     .filter(address => familyOf(address) === family && !address.startsWith('127.') && !isLinkLocal6(address))

@@ -104,8 +104,10 @@ export function portRules(
     table.rule('alias', 'only bridged', match('==', meta('iifkind'), 'bridge'), ...otherDevice('iifname', bridges),
       ACCEPT),
     ...ifNotHeld('alias', 'daddr', ACCEPT),
-    ...floating.closed.map(address => table.rule('alias', 'the client will try again at the next holder',
-      table.address('daddr', '==', address), IS_SYN, COUNTED, DROP)),
+    ...floating.closed.map(address =>
+      table.rule('alias', 'the client will try again at the next holder',
+        table.address('daddr', '==', address), IS_SYN, COUNTED, DROP)
+    ),
     ...ifAny(table.rule('alias', 'route it to the ingress device', translate('daddr', pairs))),
 
     ...['forward', 'postrouting'].map(hook => table.rule(hook, 'routed', isAlias, goto('restore'))),
