@@ -145,6 +145,11 @@ export class TableEditor {
     if (before !== undefined) this.#countServices(before.network, -1)
   }
 
+  /** See ServiceEditor. It is current only directly after a commit. */
+  distanceInUse(mark: number): number {
+    return this.#services.distanceInUse(mark)
+  }
+
   setFirstTurn(turn: number): void {
     this.#heap.set(HEAD_FIRST_TURN, turn)
   }

@@ -86,6 +86,8 @@ export type BackendRow = {
   address: number
   /** 0: it keeps the connections that it has, and takes no new ones. */
   weight: number
+  /** Of the backends that can take new flows, only those with the lowest distance get any. Absent: 0. */
+  distance?: number
 }
 
 /** A virtual address of a network, behind which backends stand. */

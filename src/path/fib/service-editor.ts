@@ -72,12 +72,12 @@ export class ServiceEditor {
     if (address === null) this.#stations.delete('service', key)
     else this.#stations.set('service', key, virtualStation(network, address), PLACE_FIRST_SERVICE - row, rank)
     if (before !== undefined) this.#removeBackends(before, before.network === network ? backends : [])
-    backends.forEach(({ address: at, id, weight }, n) => {
+    backends.forEach(({ address: at, distance, id, weight }, n) => {
       assert(id < BACKENDS_MAX, 'backend ids are below their limit')
       const isChanged = this.#backends.put(id, [at, network, mark, weight], rank)
       this.#backends.setWord(id, BACKEND_IS_PINNED, +(scheduler !== 'maglev'))
       if (isChanged) this.#stations.changed.push([network, at])
-      isStale ||= isChanged || before?.backends[n]?.id !== id
+      isStale ||= isChanged || before?.backends[n]?.id !== id || before.backends[n].distance !== distance
     })
     if (isStale || before?.backends.length !== backends.length) this.#stale.add(mark)
     const ports = this.#allowLists.replace(mark, offsetOf => published.flatMap(port => publishedRows(port, row, offsetOf)))
@@ -101,6 +101,16 @@ export class ServiceEditor {
     for (const mark of this.#stale) this.#schedule(mark)
     this.#stale.clear()
     this.#heap.set(HEAD_BACKENDS, this.#backends.count)
+  }
+
+  /** The lowest distance among the backends of a service that can take new flows; Infinity if none can. */
+  distanceInUse(mark: number): number {
+    return (this.rows.get(mark)?.backends ?? []).reduce((least, backend) =>
+      this.#canTake(backend) ? Math.min(least, backend.distance ?? 0) : least, Infinity)
+  }
+
+  #canTake({ id, weight }: BackendRow): boolean {
+    return weight > 0 && this.#backends.word(id, BACKEND_PLACE) !== NOWHERE
   }
 
   #removeBackends(before: ServiceRow, staying: readonly BackendRow[]): void {
@@ -137,12 +147,13 @@ export class ServiceEditor {
     }
   }
 
-  /** Writes what the schedulers look up. An unreachable backend gets no flows. */
+  /** Writes what the schedulers look up. An unreachable backend gets no flows, and keeps none from a farther one. */
   #schedule(mark: number): void {
     const { backends, scheduler } = this.rows.get(mark)!
     const services = this.#services
     const row = services.rowOf(String(mark))
-    const taking = backends.filter(({ id, weight }) => weight > 0 && this.#backends.word(id, BACKEND_PLACE) !== NOWHERE)
+    const nearest = this.distanceInUse(mark)
+    const taking = backends.filter(backend => this.#canTake(backend) && (backend.distance ?? 0) === nearest)
     const turns = scheduler === 'wrr' ? turnsOf(taking.map(({ weight }) => weight)).map(n => taking[n]!) : taking
     const atTurns = this.#resize(row, SERVICE_AT_TURNS, turnWords(services.word(row, SERVICE_TURNS)),
       turnWords(turns.length))

@@ -9,7 +9,7 @@ import type { Scheduler } from '../fib/rows.ts'
 import type { Tables } from '../fib/tables.ts'
 import { pickBackend } from './scheduler.ts'
 import {
-  ACK, type Backend, FIN, serviceLab, serviceRow, SYN, tcpFrame, VIP,
+  ACK, type Backend, connect, datagram, FIN, serviceLab, serviceRow, SYN, tcpFrame, VIP,
 } from './services.test-kit.ts'
 
 const THREE: Backend[] = [{ id: 3, address: '10.0.1.3' }, { id: 4, address: '10.0.1.9' },
@@ -40,6 +40,33 @@ test('wrr goes by weight', t => {
   t.deepEqual(shares(THREE.map((one, n) => ({ ...one, weight: n + 1 })), 'wrr', 600),
     [100, 200, 300])
 })
+
+for (const scheduler of ['rr', 'wrr', 'lc', 'sh', 'maglev'] as const) {
+  test(`${scheduler} chooses only among the nearest backends that can take a connection`, t => {
+    const at = (...distances: number[]): Backend[] => THREE.map((one, n) => ({ ...one, distance: distances[n] }))
+    t.deepEqual(shares(at(2, 0, 1), scheduler, 60), [0, 60, 0])
+    t.deepEqual(shares(at(2, 0, 1).with(1, { ...THREE[1], distance: 0, weight: 0 }), scheduler, 60), [0, 0, 60])
+    const absent = { id: 9, address: '10.0.1.77', distance: 0 }
+    t.deepEqual(shares([absent, ...at(1, 2, 2)], scheduler, 60), [60, 0, 0], 'an unreachable one does not count')
+    const [far, ...near] = shares(at(2, 1, 1), scheduler, 60)
+    t.deepEqual([far, near[0] + near[1], near.includes(0)], [0, 60, scheduler === 'sh'])
+  })
+
+  test(`${scheduler}: TCP connections and UDP flows stay with their backend when a nearer one appears`, t => {
+    const far = { ...THREE[1], distance: 2 }
+    const { lab, client, here, there, serve } = serviceLab([far], scheduler)
+    const send = (port: number, flags: number): number[] => {
+      client.send(tcpFrame(client, VIP, [port, 80], flags))
+      client.send(datagram(client, VIP, [port, 53]))
+      lab.run()
+      return [here, there].map(end => end.takeAll().length)
+    }
+    t.is(connect(lab, client, [here, there], 5000), there)
+    t.deepEqual(send(5000, ACK), [0, 2])
+    serve(serviceRow([{ ...THREE[0], distance: 0 }, far], scheduler))
+    t.deepEqual([send(5000, ACK), send(5001, SYN)], [[0, 2], [2, 0]])
+  })
+}
 
 test('nodes begin the round elsewhere, and all of it is as even', t => {
   const weighted = THREE.map((one, n) => ({ ...one, weight: n + 1 }))

@@ -15,14 +15,14 @@ export const ACK = 0x10
 export const FIN = 0x01
 export const RST = 0x04
 
-export type Backend = { id: number; address: string; weight?: number }
+export type Backend = { id: number; address: string; weight?: number; distance?: number }
 
 export function serviceRow(backends: readonly Backend[], scheduler: Scheduler = 'rr',
   over: Partial<ServiceRow> = {}): ServiceRow {
   return {
     mark: MARK, network: 0, address: parseIpv4(VIP.address), scheduler, ...over,
-    backends: backends.map(({ id, address, weight = 1 }) =>
-      ({ id, address: parseIpv4(address), weight })),
+    backends: backends.map(({ id, address, distance, weight = 1 }) =>
+      ({ id, address: parseIpv4(address), weight, distance })),
   }
 }
 
