@@ -17,8 +17,8 @@ export function optionsPage(): string {
     'Each row names one option in the [API](api.md), on the [command line](cli.md), in a service of a\n'
     + '[stack file](stack-files.md), and in the `ServiceSpec` of the [Docker API](docker-api.md). `ContainerSpec` is in\n'
     + '`TaskTemplate`. An update by a Docker client keeps the options that have no Docker field. Stack files and Docker\n'
-    + 'clients specify `dockerApi` as the label `tapmesh.docker-api`, `onNodeLoss` as `tapmesh.on-node-loss`, and\n'
-    + '`permittedAddresses` as `tapmesh.permitted-addresses`.',
+    + 'clients specify `dockerApi` as the label `tapmesh.docker-api`, `onNodeLoss` as `tapmesh.on-node-loss`,\n'
+    + '`nearest` as `tapmesh.lb-nearest`, and `permittedAddresses` as `tapmesh.permitted-addresses`.',
     table(['Option', '`run` or `service create`', '`service update`', 'Compose key', 'Docker field'], rows),
   ])
 }

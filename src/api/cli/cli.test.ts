@@ -51,6 +51,20 @@ test('vtep add, ls and rm; fdb ls', async t => {
   ].join('\n'))
 })
 
+test('lb ls and service inspect show --lb-nearest', async t => {
+  const { client, run } = await clusterLab(t)
+  const created = await run('service', 'create', '-d', '--name', 'web', '--network', 'mynet', '--lb-nearest',
+    'node.labels.zone', '--', 'app')
+  t.regex(created.stderr, /no node has the label zone/)
+  await until(async () => (await client.balanced())[0]?.backends.length === 1, 'the backend')
+  t.regex((await run('lb', 'ls')).stdout, /^FWM {2}256 rr nearest\n {2}-> \S+ +Masq +1 +0 +0 +this node$/m)
+  t.like(JSON.parse((await run('lb', 'ls', '--json')).stdout)[0],
+    { nearest: 'node.labels.zone', backends: [{ locality: 'node', weight: 1 }] })
+  t.regex((await run('service', 'inspect', '--pretty', 'web')).stdout, /^ Nearest:\tnode\.labels\.zone$/m)
+  t.regex((await run('service', 'update', '-d', '--lb-nearest', 'zone', 'web')).stderr,
+    /nearest: must be "node", "node.labels.KEY" or "none"/)
+})
+
 test('lb ls, rules and flows', async t => {
   const { client, handlers, lastInput, run } = await clusterLab(t)
   await client.createService({ name: 'web', command: ['app'], replicas: 2, networks: [{ network: 'mynet' }] })

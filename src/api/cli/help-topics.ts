@@ -60,7 +60,9 @@ rr      round robin
 wrr     weighted round robin, by --lb-weight
 lc      fewest connections from this node, relative to the weight
 sh      hash of the client address
-maglev  consistent hash of addresses and ports; all nodes choose the same task`,
+maglev  consistent hash of addresses and ports; all nodes choose the same task
+
+With --lb-nearest, each node applies the scheduler to its nearest ready tasks.`,
 
   'Mounts': `
 --mount takes one CSV record. Quote a field that contains a comma:

@@ -28,7 +28,7 @@ const PROCESSES = [
 /** A service has one of the values of each field, or the default. */
 const VALUES = {
   labels: [{ a: '', b: 'c' }, { 'com.docker.stack.namespace': 'shop' }],
-  replicas: [0, 3], scheduler: ['wrr', 'maglev'], weights: [{ 1: 5 }],
+  replicas: [0, 3], scheduler: ['wrr', 'maglev'], weights: [{ 1: 5 }], nearest: ['node', 'node.labels.zone'],
   env: [['Z=1', 'A=', 'SLOT={{.Task.Slot}}']], workdir: ['/srv'], user: ['1:2'], hostname: ['h'], stopGraceMs: [0, 1500],
   tty: [true], readOnly: [true], init: [true], stopSignal: ['INT'], groups: [['b', 'a']], containerLabels: [{ k: 'v' }],
   capAdd: [['SYS_TIME', 'net_admin']], capDrop: [['ALL']], hosts: [['db:10.0.0.5', 'six:::1']],

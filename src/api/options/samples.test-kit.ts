@@ -155,6 +155,8 @@ const SAMPLES: Partial<Record<Field, Sample[]>> = {
     [`${kind}.maxFailureRatio`, plain(0.1, 1)],
   ])),
   'scheduler': plain('wrr', 'maglev'),
+  'nearest': ['node', 'node.labels.zone']
+    .map(value => ({ value, yaml: { 'tapmesh.lb-nearest': value }, needs: none('endpointMode') })),
   'weights': plain({ 1: 5 }),
 }
 

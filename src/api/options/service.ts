@@ -4,6 +4,7 @@ import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { splitPermittedLabel, withPermittedLabel } from '../../cluster/networks/permitted.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
 import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
+import { splitNearestLabel, withNearestLabel } from '../../cluster/services/spec/nearest.ts'
 import { splitNodeLossLabel, withNodeLossLabel } from '../../cluster/services/spec/node-loss.ts'
 import { serviceAttachmentOf } from '../values/network-attachment.ts'
 import type { ShownSpec } from '../client.ts'
@@ -46,16 +47,17 @@ export function inMode(field: 'mode' | 'replicas' | 'maxConcurrent', codec: Code
 function splitLabels(all: Labels) {
   const { dockerApi, labels } = splitDockerApiLabel(all)
   const { labels: others, onNodeLoss } = splitNodeLossLabel(labels)
-  return { dockerApi, onNodeLoss, ...splitPermittedLabel(others) }
+  const { labels: rest, nearest } = splitNearestLabel(others)
+  return { dockerApi, nearest, onNodeLoss, ...splitPermittedLabel(rest) }
 }
 
 /** The labels of a service, with those that stand for options. */
 export function dockerLabels({ labels, task }: ShownSpec): Readonly<Labels> {
-  return withPermittedLabel(withNodeLossLabel(withDockerApiLabel(labels, task), task), task)
+  return withPermittedLabel(withNearestLabel(withNodeLossLabel(withDockerApiLabel(labels, task), task), task), task)
 }
 
 /** Stack files and Docker clients specify these options as labels. */
-export function inLabels(field: 'labels' | 'dockerApi' | 'onNodeLoss' | 'permittedAddresses'): Codec {
+export function inLabels(field: 'labels' | 'dockerApi' | 'nearest' | 'onNodeLoss' | 'permittedAddresses'): Codec {
   return {
     shape: MAPPING.shape,
     fromStack: (labels: Labels = {}) => splitLabels(labels)[field],

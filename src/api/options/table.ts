@@ -246,6 +246,10 @@ export const OPTIONS: readonly Option[] = [
     .flag('--lb-scheduler <name>', 'load balancing scheduler: rr, wrr, lc, sh or maglev (default: rr)'),
   option('weights', { list: weightsOf }, SERVICE).inspect('EndpointSpec.Weights')
     .flag('--lb-weight <slot=weight>', 'weight of a slot for wrr and lc; the default is 1'),
+  option('nearest', inLabels('nearest'), SERVICE).compose('deploy.labels').docker('Labels')
+    .inspect('EndpointSpec.Nearest')
+    .flag('--lb-nearest <scope>', "send connections to the nearest ready tasks: node prefers the client's node, and "
+      + 'node.labels.KEY then also nodes with the same value of that label (default: none)'),
   // Docker has a counter instead: docker/force-update.ts.
   option('force', { toDocker: (_, { spec }) => spec.task.force }, ['update']).template('ForceUpdate')
     .flag('--force', 'replace all tasks even if nothing changed'),

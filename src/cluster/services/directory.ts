@@ -1,6 +1,7 @@
 // Who is to be found where: the services and tasks of each network with their names and addresses. They are derived
 // from the rows and never stored. Names (DNS) and load balancing read them.
 import type { PublishedPort, ServiceSpec } from './rows.ts'
+import type { Locality } from './spec/nearest.ts'
 
 export type DirectoryTask = Readonly<{
   /** id of its network */
@@ -25,6 +26,8 @@ export type DirectoryTask = Readonly<{
   stamp: bigint
   /** Takes new connections; a task that is about to stop has only those that it has. */
   isTaking: boolean
+  /** Only among the `tasks` of a service with `nearest`. */
+  locality?: Locality
 }>
 
 export type DirectoryService = Readonly<{
@@ -39,6 +42,8 @@ export type DirectoryService = Readonly<{
   vip: string | null
   scheduler: ServiceSpec['scheduler']
   weights: ServiceSpec['weights']
+  /** See spec/nearest.ts. */
+  nearest?: string
   /** What leads to its tasks from outside. */
   ports: readonly PublishedPort[]
   /** In service, by slot and then by id: those that run or are about to stop. */

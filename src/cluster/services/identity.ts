@@ -17,7 +17,9 @@ export function addedFeatures(task: ServiceTemplate, before: ServiceTemplate | u
   needs: OuterNeeds): [string, number][] {
   const all = [...neededLevels(task, needs)]
   if (before === undefined) return all
-  if (hasSameTasks(task, before)) return all.filter(([feature]) => feature === 'onNodeLoss' && !before.onNodeLoss)
+  if (hasSameTasks(task, before)) {
+    return all.filter(([feature]) => (feature === 'nearest' || feature === 'onNodeLoss') && !before[feature])
+  }
   // A row written below level 3 mounts Docker's socket without the option.
   const dockerApi = before.dockerApi ?? dockerApiOf({ mounts: before.mounts })
   const had = neededLevels({ ...before, dockerApi }, isLegacy(before) ? recordedNeeds(before) : needs)

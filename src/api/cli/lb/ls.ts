@@ -1,5 +1,6 @@
 // tapmesh lb ls: the services that this node balances and their backends, as ipvsadm prints them.
 import type { Command } from 'commander'
+import { type Locality, nearestKeyOf } from '../../../cluster/services/spec/nearest.ts'
 import type { BalancedView, LbRuleView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import {
@@ -16,6 +17,7 @@ const LISTING: Listing<BalancedView> = {
     Vip: { heading: 'VIP', of: ({ vip }) => vip },
     Vip6: { heading: 'IPV6 VIP', of: ({ vip6 }) => vip6 ?? '' },
     Scheduler: { heading: 'SCHEDULER', of: ({ scheduler }) => scheduler },
+    Nearest: { heading: 'NEAREST', of: ({ nearest }) => nearest ?? '' },
     Backends: { heading: 'BACKENDS',
       of: ({ backends }) => backends.map(({ address }) => address).join(',') },
   },
@@ -30,7 +32,8 @@ export function define(command: Command): void {
   command.description('List virtual services and their backends in ipvsadm format. Each service is identified by a '
     + 'mark (FWM); see `tapmesh lb rules`. The counts cover connections from this node. Established TCP connections '
     + 'are active; UDP flows and TCP connections that are opening or closing are inactive. In a dual-stack network, a '
-    + 'backend is listed once, with the counts of both families.')
+    + 'backend is listed once, with the counts of both families. With --lb-nearest, each backend is followed by its '
+    + 'locality, and those that are farther away than a ready one have weight 0.')
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) => {
     const client = clientOf(command)
@@ -57,14 +60,20 @@ const NAME_COLUMN = 34
  */
 export function balancedText(services: readonly BalancedView[], rules: readonly LbRuleView[] | null): string {
   const byMark = Map.groupBy(rules ?? [], ({ mark }) => mark)
-  const lines = services.flatMap(({ mark, scheduler, backends, service }) => [
-    rules === null ? `FWM  ${mark} ${scheduler}`
-      : `${`FWM  ${mark} ${scheduler}`.padEnd(NAME_COLUMN)}${service}: ${waysText(byMark.get(mark) ?? [])}`,
-    ...backends.map(({ address, weight, active, inactive }) =>
-      `  -> ${`${address}:0`.padEnd(28)} Masq    ${String(weight).padEnd(6)} `
-      + `${String(active).padEnd(10)} ${inactive}`),
-  ])
+  const lines = services.flatMap(({ mark, scheduler, nearest, backends, service }) => {
+    const head = `FWM  ${mark} ${scheduler}${nearest === undefined ? '' : ' nearest'}`
+    return [
+      rules === null ? head : `${head.padEnd(NAME_COLUMN)}${service}: ${waysText(byMark.get(mark) ?? [])}`,
+      ...backends.map(({ address, weight, active, inactive, locality }) =>
+        `  -> ${`${address}:0`.padEnd(28)} Masq    ${String(weight).padEnd(6)} ${String(active).padEnd(10)} `
+        + (locality === undefined ? inactive : `${String(inactive).padEnd(9)} ${localityText(locality, nearest!)}`)),
+    ]
+  })
   return [SERVICE_COLUMNS, BACKEND_COLUMNS, ...lines].join('\n')
+}
+
+function localityText(locality: Locality, nearest: string): string {
+  return locality === 'label' ? `same ${nearestKeyOf(nearest)}` : `${locality === 'node' ? 'this' : locality} node`
 }
 
 function hostPrefix(address: string): string {

@@ -126,6 +126,7 @@ function templateLines(spec: ShownSpec): string[] {
       [`${name}:\t`, typeof value === 'string' ? value : JSON.stringify(value)]),
     ['On node loss:\t', task.onNodeLoss ?? ''],
     ['Scheduler:\t', scheduler === 'rr' ? '' : scheduler],
+    ['Nearest:\t', task.nearest ?? ''],
     ['Weights:\t', Object.entries(weights).map(([slot, weight]) => `${slot}=${weight}`).join(' ')],
   ]
   return lines.filter(([, value]) => value !== '').map(([label, value]) => ` ${label}${printableLine(value)}`)

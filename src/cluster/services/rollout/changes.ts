@@ -8,12 +8,13 @@ import { withIdsOf, withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
 import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
 import {
-  previousKey, type RolloutRow, type ServiceRow, type ServiceSpec, TABLE_ROLLOUT, TABLE_SERVICE,
+  previousKey, type RolloutRow, type ServiceRow, type ServiceSpec, type ServiceTemplate, TABLE_ROLLOUT, TABLE_SERVICE,
 } from '../rows.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
 import { encodeService } from '../service-codec.ts'
 import { isLive } from '../slots.ts'
 import { hasSameTasks } from '../spec/effect.ts'
+import { fieldsLevel } from '../spec/levels.ts'
 import { isCurrent, templateOf } from '../templates.ts'
 
 /** The tables as a manager has them. */
@@ -96,10 +97,18 @@ function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): Serv
   const { awaitedPolicies, givenUp, pins, spec: { task } } = current
   // A rollback may return to a template that has the same effect under another ID.
   const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
-  const { onNodeLoss } = spec.task
-  const alias = onNodeLoss === task.onNodeLoss ? task : withIdsOf(isLegacy(task) ? spec.task : { ...task, onNodeLoss }, task)
-  return { ...nextVersion(current, specRequiringPolicy(isAlias ? { ...spec, task: alias } : spec, requiresPolicy(task)), wallMs),
+  const next = isAlias ? { ...spec, task: aliasOf(task, spec.task) } : spec
+  return { ...nextVersion(current, specRequiringPolicy(next, requiresPolicy(task)), wallMs),
     ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins }, ...givenUp && { givenUp } }
+}
+
+/** `task` with those options of `wanted` that replace no task. */
+function aliasOf(task: ServiceTemplate, wanted: ServiceTemplate): ServiceTemplate {
+  const { nearest, onNodeLoss } = wanted
+  if (nearest === task.nearest && onNodeLoss === task.onNodeLoss) return task
+  if (isLegacy(task)) return withIdsOf(wanted, task)
+  const changed = { ...task, nearest, onNodeLoss }
+  return withIdsOf({ ...changed, identity: { ...task.identity, level: fieldsLevel(changed) } }, task)
 }
 
 /** Any update or rollback of a job runs it again. */

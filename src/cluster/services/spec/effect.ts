@@ -12,7 +12,7 @@ import { cleanPath } from './mounts.ts'
 
 /** A text that is equal for two templates exactly when their tasks behave alike. */
 export function effectOf(template: ServiceTemplate): string {
-  const { configs, identity: _, onNodeLoss: _onNodeLoss, secrets, ...task } = template
+  const { configs, identity: _, nearest: _nearest, onNodeLoss: _onNodeLoss, secrets, ...task } = template
   const { entrypoint, hosts = [], imageName, mounts = [], resources, stopSignal } = task
   const hostName = (entry: string): string => entry.slice(0, entry.indexOf(':'))
   return canonical({
@@ -53,7 +53,7 @@ export function hasSameTasks(a: ServiceTemplate, b: ServiceTemplate): boolean {
 export function hasSameEffect(a: ServiceSpec, b: ServiceSpec): boolean {
   const settingsOf = (
     { ports, submitted: _submitted, task, ...settings }: ServiceSpec,
-  ) => [settings, setOf(ports), task.onNodeLoss]
+  ) => [settings, setOf(ports), task.nearest, task.onNodeLoss]
   return isDeepStrictEqual(settingsOf(a), settingsOf(b)) && hasSameTasks(a.task, b.task)
 }
 

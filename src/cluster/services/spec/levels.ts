@@ -8,6 +8,7 @@ export const FEW_NETWORKS_MAX = 8
 /** The options that need more than level 4. */
 const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {
   permittedAddresses: FEATURES.permittedAddresses,
+  nearest: FEATURES.nearestTask,
 }
 
 /** Also a task record, whose signal is a number. */

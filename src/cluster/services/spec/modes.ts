@@ -11,3 +11,5 @@ export const JOB_POLICY_REFUSAL = 'update and rollback configuration is not supp
 export const DOCKER_API_LEVELS = ['read-only', 'full', 'host'] as const
 export const NODE_LOSS_ACTIONS = ['wait', 'replace'] as const
 export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
+export const NEAREST_PATTERN = /^(?:none|node|node\.labels\.[\w./-]+)$/
+export const NEAREST_VALUES = '"node", "node.labels.KEY" or "none"'

@@ -11,7 +11,7 @@ import { fitsInRow, PERMITTED_TOO_LONG, permittedProblem, storedPermitted } from
 import { DEVICES_MAX, parseDevice } from './devices.ts'
 import { DURATION_MS_MAX, OPTION_ENTRIES_MAX } from './limits.ts'
 import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
-import { DOCKER_API_LEVELS, NODE_LOSS_ACTIONS } from './modes.ts'
+import { DOCKER_API_LEVELS, NEAREST_PATTERN, NEAREST_VALUES, NODE_LOSS_ACTIONS } from './modes.ts'
 
 export const PLACEMENT_PREFS_MAX = 8
 
@@ -114,6 +114,9 @@ export const serviceOptions = taskOptions.extend(z.object({
     .describe('Spread tasks evenly over the values of node labels, such as "spread=node.labels.zone"'),
   onNodeLoss: oneOf(...NODE_LOSS_ACTIONS).describe('"wait": a task is not replaced until its node confirms that it has '
     + 'stopped, or is removed; default: "replace"'),
+  nearest: text.regex(NEAREST_PATTERN, `must be ${NEAREST_VALUES}`).describe('"node": each node sends new connections to '
+    + 'its own ready tasks, if it has any; "node.labels.KEY": otherwise to those on nodes with its value of that label, '
+    + 'if there are any; default: "none"'),
 }).partial().shape)
 export type ServiceOptions = z.output<typeof serviceOptions>
 

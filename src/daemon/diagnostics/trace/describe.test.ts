@@ -3,7 +3,8 @@ import test from 'ava'
 import { arpRequest } from '../../../path/frames.test-kit.ts'
 import type { TraceRecord } from './order.ts'
 import { describeTrace } from './describe.ts'
-import { at, RESOLVER, called, INGRESS, ping, PINGED, PUBLISHED, seen, syn, udp } from './trace.test-kit.ts'
+import { NameResolver } from './names.ts'
+import { at, NAMES, RESOLVER, called, INGRESS, ping, PINGED, PUBLISHED, seen, syn, udp } from './trace.test-kit.ts'
 
 const WATCHED = new Set(['node1', 'node2', 'node3'])
 const A = '10.0.1.2'
@@ -152,4 +153,18 @@ test('the next step is also a command that runs as it is, with its node', t => {
   const check = { direction: 'ingress', verdict: 'denied', isReply: false, policy: "it's; $x" } as const
   t.deepEqual(drop('node2', { reason: 'policy_ingress', checks: [check] }).slice(1),
     [String.raw`tapmesh policy inspect 'it'\''s; $x'`, undefined])
+})
+
+test('a service that prefers the nearest task says among which tasks the scheduler chose', t => {
+  const choice = (records: readonly TraceRecord[], nearest: string, ...zones: string[]): string | undefined => {
+    const resolver = new NameResolver({ ...NAMES, services: NAMES.services.map(one => ({ ...one, nearest })),
+      labels: new Map(zones.map((zone, n) => [`node${n + 1}`, { zone }])) })
+    return /round robin (.*): web/.exec(describeTrace(records, { resolver, watched: WATCHED }).steps[1].text)?.[1]
+  }
+  const zone = 'node.labels.zone'
+  t.is(choice(PUBLISHED, zone, 'a', 'a'), 'on this node')
+  t.is(choice(called(), zone, 'a', 'a'), 'in zone=a (no task available on this node)')
+  t.is(choice(called(), zone, 'a', 'b'), 'over all nodes (no task available on this node or in zone=a)')
+  t.is(choice(called(), zone), 'over all nodes (no task available on this node, which has no label zone)')
+  t.is(choice(called(), 'node', 'a', 'a'), 'over all nodes (no task available on this node)')
 })

@@ -2,6 +2,7 @@
 // is inferred by comparing the headers at consecutive hops.
 import { isIPv6 } from 'node:net'
 import { microsText } from '../../../base/text.ts'
+import { type LabeledNode, localityOf, nearestKeyOf, nearestValueOf } from '../../../cluster/services/spec/nearest.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { NextStep } from '../counters/drops.ts'
 import { dropReason, senderErrorOf } from './drop-reasons.ts'
@@ -176,8 +177,8 @@ function forwardText({ packet, record }: Step, before: Step | undefined, context
   if (isChanged && !record.isAnswer) {
     const target = `${resolver.nameOf(record.vni, packet.to)} (${withPort(packet.to, packet.toPort)})`
     const flow = packet.protocol === PROTOCOL_UDP ? 'flow' : 'connection'
-    phrases.push(record.isNewFlow ? `new ${flow}, ${SCHEDULER_NAMES[service?.scheduler ?? 'rr']}: ${target}`
-      : `existing ${flow}: ${target}`)
+    const choice = SCHEDULER_NAMES[service?.scheduler ?? 'rr'] + nearestText({ packet, record }, context)
+    phrases.push(record.isNewFlow ? `new ${flow}, ${choice}: ${target}` : `existing ${flow}: ${target}`)
   }
   if (packet.fromPort !== previous.fromPort && !record.isAnswer) {
     phrases.push(`source port changed to ${packet.fromPort} to avoid a conflict`)
@@ -196,6 +197,20 @@ function forwardText({ packet, record }: Step, before: Step | undefined, context
       + (resolver.node(record.vtep) ?? record.vtep))
   }
   return phrases.join(', ')
+}
+
+/** Among which tasks the scheduler chose, if the service prefers the nearest. The chosen task implies it. */
+function nearestText({ packet, record }: Step, { parts: { resolver }, service }: Context): string {
+  const [nearest, task] = [service?.nearest, resolver.task(record.vni, packet.to)]
+  if (nearest === undefined || task === undefined) return ''
+  const labeled = (name: string): LabeledNode => ({ id: name, labels: resolver.names.labels?.get(name) ?? {} })
+  const client = labeled(record.node)
+  const locality = localityOf(nearest, client, labeled(task.node))
+  if (locality === 'node') return ' on this node'
+  const [key, value] = [nearestKeyOf(nearest), nearestValueOf(nearest, client)]
+  if (locality === 'label') return ` in ${key}=${value} (no task available on this node)`
+  const rest = key === undefined ? '' : value === '' ? `, which has no label ${key}` : ` or in ${key}=${value}`
+  return ` over all nodes (no task available on this node${rest})`
 }
 
 /** Set if the last hop went to a traced node that recorded no arrival. */

@@ -3,6 +3,7 @@ import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6, ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
+import type { LabeledNode } from '../../../cluster/services/spec/nearest.ts'
 import { accepts, type Binding } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { isShortId, parseTaskName, shortTaskName, tasksNamed } from '../../../cluster/services/task-names.ts'
@@ -10,7 +11,7 @@ import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { FloatingAddresses } from '../../network/floating/addresses.ts'
 import type { NextStep } from '../counters/drops.ts'
 import type { Needs } from '../../network/parts.ts'
-import { servedFacts, serviceFacts } from '../../store/records/facts.ts'
+import { nodeFacts, servedFacts, serviceFacts } from '../../store/records/facts.ts'
 import { isHostRow, ownerOf } from '../../store/records/shapes.ts'
 
 export type NameParts = Needs<'config' | 'state' | 'plane'> & Readonly<{ floating?: Pick<FloatingAddresses, 'list'> }>
@@ -35,6 +36,7 @@ export type NamedService = Readonly<{
   id: string
   name: string
   scheduler: Scheduler
+  nearest?: string | undefined
   /** Its virtual addresses by VNI. */
   vips: ReadonlyMap<number, string>
   ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target' | 'hostIp' | 'family'>[]
@@ -52,6 +54,8 @@ export type Names = Readonly<{
   nodes6?: ReadonlyMap<string, string>
   /** The name of the node that holds each floating address; null if none does. */
   floating?: ReadonlyMap<string, string | null>
+  /** The labels of the cluster's nodes, by name. */
+  labels?: ReadonlyMap<string, LabeledNode['labels']>
   /** VNIs by name. */
   networks: ReadonlyMap<string, number>
   /** "10.0.1.0/24" by VNI. */
@@ -122,10 +126,12 @@ export function namesOf(parts: NameParts): Names {
       id,
       name: spec.name,
       scheduler: spec.scheduler,
+      nearest: spec.task.nearest,
       ports: spec.ports,
       vips: new Map([...vips].map(([network, address]) => [vniOf(network), address])),
     })),
     nodes: new Map([...nodes.values()].map(({ address, name }) => [name, address])),
+    labels: new Map(nodeFacts(link.records).map(({ labels, name }) => [name, labels])),
     nodes6: new Map(
       [...nodes.values()].flatMap(({ address6, name }) => address6 === undefined ? [] : [[name, address6]]),
     ),

@@ -25,7 +25,7 @@ export class History {
 
   step(): void {
     const steps = [[20, this.#endpoint], [20, this.#task], [8, this.#service], [8, this.#lease], [6, this.#node],
-      [6, this.#network], [10, this.#local], [2, this.#vtep], [2, this.#host], [1, this.#rare]]
+      [6, this.#locality], [6, this.#network], [10, this.#local], [2, this.#vtep], [2, this.#host], [1, this.#rare]]
     this.#of(steps.flatMap(([weight, step]) => Array(weight).fill(step))).call(this)
   }
 
@@ -72,7 +72,9 @@ export class History {
       .map(one => ({ id: one, aliases: this.#oneIn(3) ? ['www'] : [] }))
     const ports = PORTS.filter(() => this.#oneIn(2)).map(published =>
       ({ protocol: 'tcp', published, target: published + 1, source: 'node', mode: this.#of(['ingress', 'host']) }))
-    this.node.service(id, { networks }, { ports, name: this.#oneIn(6) ? 'renamed' : id,
+    const nearest = this.#of([undefined, 'node', 'node.labels.zone', 'node.labels.zone'])
+    this.node.service(id, { networks, ...nearest && { nearest, identity: { id: '0'.repeat(16), level: 7 } } }, {
+      ports, name: this.#oneIn(6) ? 'renamed' : id,
       weights: this.#of([{}, { 1: 3 }]),
       scheduler: this.#oneIn(30) ? 'maglev' : this.#of(['rr', 'wrr']), endpointMode: this.#oneIn(8) ? 'dnsrr' : 'vip' },
     { createdAt: this.#of([1, 2]), isRemoved: this.#oneIn(4) })
@@ -88,6 +90,13 @@ export class History {
     if (this.#oneIn(10)) return this.node.put('node', `${id}/self`, null)
     this.node.node(id, this.#of(VTEPS), { port: this.#of([4789, 4790]), remoteChecksum: this.#oneIn(2) },
       { hidden: this.#oneIn(8) })
+  }
+
+  #locality(): void {
+    const id = this.#of(NODES)
+    const labels = { zone: this.#of([undefined, 'a', 'a', 'b']) }
+    if (this.#oneIn(3)) this.node.state.link.records.doubtful.put(id, id !== 'me' && this.#oneIn(2) || undefined)
+    else this.node.put('node-spec', id, { availability: 'active', labels })
   }
 
   #network(): void {

@@ -22,6 +22,7 @@ function fromScratch({ rows, state }: TestNode): TestNode {
     for (const record of state[table].list().reverse()) node.state[table].add({ ...record })
   }
   for (const portId of state.taps.keys()) node.state.taps.set(portId, fakeTap())
+  for (const name of state.link.records.doubtful.keys()) node.state.link.records.doubtful.set(name, true)
   for (const id of state.awaited.keys()) node.state.awaited.set(id, true)
   node.state.set({ host: state.host, pathMtu: state.pathMtu })
   return node
@@ -35,6 +36,8 @@ function describe(node: TestNode) {
       : [publishedWord(tables, row, PUBLISHED_TARGET),
         serviceText(tables, publishedWord(tables, row, PUBLISHED_SERVICE))]),
     accepted: Object.fromEntries(node.publisher.balancing.published),
+    distances: Object.fromEntries(node.publisher.balancing.all.map(({ row }) =>
+      [row.rank, row.backends.map(({ address, distance }) => [address, distance])])),
     header: [tables.hostSlot, tables.firstTurn],
     slots: [...node.tunnel.datapath.ports.keys()].sort(),
     names: node.names.networks().map(network => [

@@ -97,6 +97,7 @@ export class Publisher {
       editor.setFirstTurn(lower.size)
     }))
     watchLocalEndpoints(state, soon)
+    watchRows(state, ({ doubtful }) => doubtful, soon)
     state.networks.watch(soon)
     state.vteps.watch(soon)
     state.watch('pathMtu', soon)
@@ -152,6 +153,11 @@ export class Publisher {
     }
     for (let n = 0; n < tables.networkCount; n++) tables.words[tables.networks + n * NETWORK_WORDS + NETWORK_SEALED] = 0
     return tables
+  }
+
+  /** The `distance` of the backends that get the new flows of a service; Infinity if none does. @param mark of its row */
+  distanceInUse(mark: number): number {
+    return this.#editor.distanceInUse(mark)
   }
 
   /** The keys of encrypted networks have changed, or what this node announces about them. */

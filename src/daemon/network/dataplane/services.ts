@@ -6,6 +6,7 @@ import { isAddress, Prefix } from '../../../base/ip.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { DirectoryService } from '../../../cluster/services/directory.ts'
+import { LOCALITIES } from '../../../cluster/services/spec/nearest.ts'
 import { familiesOf } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
@@ -144,17 +145,20 @@ export class Balancing {
 
   /** Tasks with the same address are one backend. */
   #backendsOf(key: string, { tasks, weights }: DirectoryService, before: Entry['backends']): Entry['backends'] {
-    const wanted = new Map<string, number>()
-    for (const { address, isTaking, slot } of tasks) {
-      wanted.set(address, Math.max(wanted.get(address) ?? 0, isTaking ? weights[slot] ?? 1 : 0))
+    const wanted = new Map<string, Pick<BackendRow, 'distance' | 'weight'>>()
+    for (const { address, isTaking, locality, slot } of tasks) {
+      const weight = isTaking ? weights[slot] ?? 1 : 0
+      if (weight <= (wanted.get(address)?.weight ?? -1)) continue
+      wanted.set(address, { weight, ...locality && { distance: LOCALITIES.indexOf(locality) } })
     }
     for (const [address, { id }] of before) if (!wanted.has(address)) this.#freed.add(id)
     const backends = new Map<string, BackendRow>()
-    for (const [address, weight] of wanted) {
+    for (const [address, choice] of wanted) {
       const known = before.get(address)
       const id = known?.id ?? this.#takeId()
       if (id === undefined) this.#leaveOut(key, 1)
-      else backends.set(address, known?.weight === weight ? known : { id, address: parseIpv4(address), weight })
+      else if (known?.weight === choice.weight && known.distance === choice.distance) backends.set(address, known)
+      else backends.set(address, { id, address: parseIpv4(address), ...choice })
     }
     return backends
   }

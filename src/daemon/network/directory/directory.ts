@@ -7,6 +7,7 @@ import { WatchedMap } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { type DirectoryService, type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
+import { type LabeledNode, localityOf } from '../../../cluster/services/spec/nearest.ts'
 import { accepts } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type PublishedPort, taskName } from '../../../cluster/services/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -43,6 +44,8 @@ export class Directory {
   readonly #containers = new MultiMap<string, string>()
   /** Keys of endpoints, by container ID and by the key of the task row that their name refers to. */
   readonly #endpoints = new MultiMap<string, string>()
+  /** Keys of the services that prefer the nearest task. */
+  readonly #preferring = new Set<string>()
   readonly #staleTasks = new Set<string>()
   readonly #staleServices = new Set<string>()
 
@@ -63,6 +66,15 @@ export class Directory {
     })
     watchRows(state, ({ networks }) => networks, id => {
       for (const service of this.#definitions.attachedTo(id)) this.#touchService(id, service)
+    })
+    const touchPreferring = (): void => this.#preferring.forEach(key => this.#staleServices.add(key))
+    watchRows(state, ({ doubtful }) => doubtful, touchPreferring)
+    watchRows(state, ({ facts }) => facts.nodes, (_, after, before) => {
+      if (after?.name !== before?.name || !isDeepStrictEqual(after?.labels, before?.labels)) touchPreferring()
+    })
+    this.services.watch((key, service) => {
+      if (service?.nearest === undefined) this.#preferring.delete(key)
+      else this.#preferring.add(key)
     })
     this.tasks.watch(presence((task, isPresent) => {
       const service = task.service ?? task.startingIn
@@ -144,16 +156,26 @@ export class Directory {
     const { isRemoved, ports, spec: { endpointMode, name, scheduler, task: template, weights } } = definition
     const lease = records.leases.get(leaseKey(network, { kind: 'vip', service: id }))
     const members = this.#members.get(key).sort(bySlot)
-    const tasks = members.filter(task => task.service !== null)
+    const { nearest } = template
+    const inService = members.filter(task => task.service !== null)
+    const tasks = nearest === undefined ? inService : this.#withLocalities(records, nearest, inService)
     // Members with a host name per slot find each other by it, and learn from tasks.NAME whether any is healthy.
     const starting = SLOT_TEMPLATE.test(template.hostname ?? '') ? [] : members.filter(task => task.service === null)
     return { id, network, name, aliases: attachment.aliases, endpointMode, scheduler, weights, ports, starting,
-      isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null,
+      isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null, ...nearest && { nearest },
       ...network === INGRESS_ID && ports.some(preservesIpv6)
         && { isDualStack: tasks.every(task => !task.isTaking || this.#isDualStack(records, task)) },
       // Tasks that are removed together may need each other in order to stop cleanly, so they take connections from
       // other tasks to the end. Published ports only keep their open connections.
       tasks: isRemoved ? tasks.map(task => ({ ...task, isTaking: networkName !== INGRESS_NETWORK })) : tasks }
+  }
+
+  #withLocalities({ doubtful, facts: { nodes } }: ClusterRecords, nearest: string, tasks: ListedTask[]): ListedTask[] {
+    const labeled = (id: string): LabeledNode => nodes.get(id) ?? { id, labels: {} }
+    const own = labeled(this.#state.link!.nodeId)
+    // Until it is declared dead, a silent node would otherwise get all connections instead of its share.
+    return tasks.map(task => ({ ...task, locality: doubtful.has(nodes.get(task.node)?.name ?? '') ? 'doubtful'
+      : localityOf(nearest, own, labeled(task.node)) }))
   }
 }
 

@@ -4,6 +4,7 @@ import { NotFoundError } from '../../../base/errors.ts'
 import { IpAddress } from '../../../base/ip.ts'
 import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { LOCALITIES } from '../../../cluster/services/spec/nearest.ts'
 import { portFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { isShortId } from '../../../cluster/services/task-names.ts'
 import { PHASE_NAMES } from '../../../path/conntrack/memory.ts'
@@ -52,20 +53,24 @@ function rulesOf(parts: Parts, { mark, row, networkId, service, ports }: Balance
 
 function balancedView(parts: Parts, { mark, row, networkId, service }: Balanced): BalancedView {
   const names = new Map(service.tasks.map(task => [task.address, task]))
-  const backends = row.backends.map(({ id, address, weight }): BackendView => {
+  const { nearest } = service
+  const inUse = parts.plane.publisher.distanceInUse(row.mark)
+  const backends = row.backends.map(({ id, address, distance, weight }): BackendView => {
     const task = names.get(formatIpv4(address))
     const node = task?.node ?? ''
     const address6 = ipv6Text(parts, networkId, address)
     return {
       task: task?.name ?? '', node: parts.state.link?.records.nodes.get(node)?.name ?? node,
-      address: formatIpv4(address), ...address6 !== null && { address6 }, weight,
+      address: formatIpv4(address), ...address6 !== null && { address6 }, weight: (distance ?? 0) > inUse ? 0 : weight,
+      ...distance !== undefined && { locality: LOCALITIES[distance] },
       ...flowsOfBackend(parts.plane.datapath.flows, id),
     }
   })
   const vip6 = ipv6Text(parts, networkId, row.address)
   return {
     mark, service: service.name, network: networkName(parts, networkId),
-    vip: addressText(row.address), ...vip6 !== null && { vip6 }, scheduler: row.scheduler, backends,
+    vip: addressText(row.address), ...vip6 !== null && { vip6 }, scheduler: row.scheduler, ...nearest && { nearest },
+    backends,
   }
 }
 

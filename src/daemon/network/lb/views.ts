@@ -1,5 +1,6 @@
 // What the daemon shows of load balancing on this node. As in views.ts, nothing here is live.
 import { z } from 'zod'
+import { LOCALITIES } from '../../../cluster/services/spec/nearest.ts'
 import { count } from '../../common/view-parts.ts'
 
 export const backendShape = z.strictObject({
@@ -7,7 +8,10 @@ export const backendShape = z.strictObject({
   node: z.string(),
   address: z.string(),
   address6: z.string().optional().describe('Only in a dual-stack network'),
-  weight: z.number().describe('0 means draining: existing flows continue, new flows go to other backends'),
+  weight: z.number().describe('0 means draining, or farther away than another backend: existing flows continue, new '
+    + 'flows go to other backends'),
+  locality: z.enum(LOCALITIES).optional().describe('Only with `nearest`: the task is on this node, on one with the same '
+    + 'value of the label, on another one, or on one whose keepalives are missing'),
   active: count.describe('Open connections from this node'),
   inactive: count.describe('All other flows from this node'),
 }).meta({ id: 'Backend' })
@@ -21,6 +25,7 @@ export const balancedShape = z.strictObject({
   vip: z.string().describe('Empty for an entry that serves only host-mode ports'),
   vip6: z.string().optional().describe('The IPv6 VIP; only in a dual-stack network'),
   scheduler: z.enum(['rr', 'wrr', 'lc', 'sh', 'maglev']),
+  nearest: z.string().optional().describe('"node" or "node.labels.KEY", if the service prefers the nearest task'),
   backends: z.array(backendShape),
 }).meta({ id: 'Balanced' })
 export interface BalancedView extends z.output<typeof balancedShape> {}

@@ -120,6 +120,7 @@ export class ClusterLife implements ClusterLink {
       onTls: socket => this.trust.server.accept(socket),
       onOther: (octets, from) => this.reachCaller.hear(octets, from),
       onPaths: () => this.records.setLocalPaths(this.node.mesh.paths.inUse()),
+      onDoubt: (name, isDoubtful) => this.records.doubtful.put(name, isDoubtful || undefined),
       onRows: changes => this.#changed(changes),
       onRestarting: nodes => this.#restartingChanged(nodes),
       onMembers: left => this.#membersChanged(left),

@@ -85,6 +85,8 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   onOther?: (octets: Uint8Array, from: MeshAddress) => boolean
   /** A member behind NAT is now reached at its other address. */
   onPaths?: () => void
+  /** The keepalives of the node with this name have stopped or resumed. */
+  onDoubt?: (name: string, isDoubtful: boolean) => void
   onRows: (changes: readonly Change[]) => void
   /** The nodes that are waited for have changed. */
   onRestarting: (nodes: ReadonlySet<string>) => void
@@ -333,6 +335,7 @@ export class ClusterNode {
       case 'doubt':
         log.info({ member: news.name, doubt: news.reason, silentMs: news.silentMs },
           news.reason === null ? 'tunnel keepalives restored' : 'tunnel keepalives missed')
+        this.#parts.onDoubt?.(news.name, news.reason !== null)
         return onEvent('tunnel', news.name, { doubt: news.reason })
       case 'path':
         log.info({ mesh: formatMeshAddress(news.advertised), local: news.local },

@@ -21,6 +21,7 @@ import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
 import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/spec/modes.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
+import { checkNearest } from '../../../cluster/services/spec/nearest.ts'
 import { checkNodeLoss } from '../../../cluster/services/spec/node-loss.ts'
 import { checkPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import {
@@ -274,6 +275,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   }
   checkJob(draft)
   checkNodeLoss(draft)
+  checkNearest(draft)
   refuseDockerApiLabel(draft.labels, task.containerLabels)
   refusePermittedLabel(draft.labels, task.containerLabels)
   checkFiles(task)
@@ -301,6 +303,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const template = { ...leveled, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
     dockerApi: dockerApiOf(isDefault ? { mounts: leveled.mounts } : leveled),
     onNodeLoss: task.onNodeLoss === 'wait' ? task.onNodeLoss : undefined,
+    nearest: task.nearest === 'none' ? undefined : task.nearest,
     // Without an image they have no effect, and neither a row of level 3 nor the API has a place for them.
     ...task.image === undefined && { entrypoint: undefined, noHealthcheck: undefined } }
   const planned = planPorts(serviceIdOf(name), name, ports, facts)

@@ -14,6 +14,7 @@ import { nodeFacts } from '../../store/records/facts.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
 import { lostAddressWarnings } from './client-addresses.ts'
+import { nearestWarnings } from './nearest-warnings.ts'
 import type { NamedService } from './show.ts'
 
 export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: ServiceSpec): string[] {
@@ -24,6 +25,7 @@ export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: 
     ...hostGatewayWarnings(spec, records.networks),
     ...mountWarnings(spec.task.mounts),
     ...hostNetworkWarnings(spec),
+    ...nearestWarnings(spec, records.facts.nodes),
     ...closedPortWarnings(records, spec),
     ...nameServerWarnings(records, spec),
   ]

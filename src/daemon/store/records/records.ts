@@ -64,6 +64,8 @@ export class ClusterRecords extends KindMaps {
   readonly dataAddresses = new WatchedMap<DataAddresses>()
   /** By node id: the nodes that are waited for. Their rows are shown, but their daemons may not answer. */
   readonly restarting = new WatchedMap<true>()
+  /** By node name: the nodes whose keepalives are missing. */
+  readonly doubtful = new WatchedMap<true>()
   /** IDs of this node's tasks that only a restored backup lists, until the node has the changes that it missed. */
   readonly absentTasks = new Set<string>()
   readonly policyTargets = new TargetIndex<Known<PolicyRow>>()
