@@ -14,11 +14,16 @@ function reniceDaemons(lab: Lab, nice: number): Promise<unknown> {
       [ ! -e "/proc/$pid/autogroup" ] || echo ${nice} >"/proc/$pid/autogroup"`)))
 }
 
-export async function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3], hostOf = addressOf,
-): Promise<Load> {
-  // A task stops after at most 3 s of draining, so other tests must not keep a daemon from the CPU for that long.
+/** A task stops after at most 3 s of draining, so other tests must not keep a daemon from the CPU for that long. */
+export async function withFavoredDaemons<T>(lab: Lab, work: () => Promise<T>): Promise<T> {
   await reniceDaemons(lab, -15)
-  return underLoad(lab, lab.nodes.map(node => `http://${hostOf(node)}:8080/`), async untilServers => {
+  return work().finally(() => reniceDaemons(lab, 0))
+}
+
+export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3], hostOf = addressOf,
+): Promise<Load> {
+  const urls = lab.nodes.map(node => `http://${hostOf(node)}:8080/`)
+  return withFavoredDaemons(lab, () => underLoad(lab, urls, async untilServers => {
     await untilServers(TASKS)
     await lab.client('node1').updateService('web', { force: true })
     await until('the update is done', async () =>
@@ -26,5 +31,5 @@ export async function updateUnderLoad(lab: Lab, options?: Parameters<typeof unde
     await untilStable(lab, 'web', TASKS, 80)
     await untilLed(lab, 'web', TASKS)
     await untilServers(2 * TASKS)
-  }, options).finally(() => reniceDaemons(lab, 0))
+  }, options))
 }

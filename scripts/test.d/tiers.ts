@@ -114,6 +114,7 @@ const subjects: readonly Subject[] = [
       'networking/ingress-early-clients',
       'networking/ingress-ipv6',
       'networking/ingress-translation',
+      'networking/nearest',
       'networking/vip-flows networking/ingress-under-load observability/faults networking/ingress-mtu',
       'observability/fault-partition networking/ingress-node-failure',
       'integrations/redis-cluster',

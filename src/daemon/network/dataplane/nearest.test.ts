@@ -1,7 +1,9 @@
 // Which tasks of a service with `nearest` get the new connections of a node, as the rows of the cluster change.
 import test from 'ava'
+import { makeRandom, pick } from '../../../base/prng.ts'
 import { describeNetwork, fakeTap, TestNode } from './node.test-kit.ts'
 
+const SEED = Number(process.env['TAPMESH_SEED'] ?? 1)
 const VNI = 4097
 const VIP = '10.0.1.100'
 /** Task N runs on the Nth node, at 10.0.1.1N. */
@@ -85,4 +87,30 @@ test('a doubtful node is the last resort, and one that is down is not used', asy
   t.deepEqual(chosen(), [2])
   node.node('n2', '192.168.56.12', {}, { hidden: true })
   t.deepEqual(chosen(), [3, 4])
+})
+
+test(`after every random change, the tables agree with the definition: TAPMESH_SEED=${SEED}`, t => {
+  const random = makeRandom(SEED)
+  const { chosen, label, node, task } = cluster('node.labels.zone')
+  const facts = NODES.map((id, index) => ({ id, n: index + 1, zone: '', isReady: true, isDoubtful: false }))
+  const [own] = facts
+  for (let step = 0; step < 500; step++) {
+    const one = facts[pick(random, facts.length)]
+    const change = pick(random, 3)
+    if (change === 0) {
+      one.zone = ['', 'a', 'b'][pick(random, 3)]
+      label(one.id, one.zone || undefined)
+    } else if (change === 1 || one === own) {
+      one.isReady = pick(random, 4) < (one === own ? 1 : 3)
+      task(one.n, one.isReady ? 'running' : 'draining')
+    } else {
+      one.isDoubtful = pick(random, 3) === 0
+      node.state.link.records.doubtful.put(one.id, one.isDoubtful || undefined)
+    }
+    const ready = facts.filter(({ isReady }) => isReady)
+    const heard = ready.filter(({ isDoubtful }) => !isDoubtful)
+    const groups = [heard.filter(fact => fact === own), heard.filter(({ zone }) => zone && zone === own.zone), heard,
+      ready]
+    t.deepEqual(chosen(), groups.find(group => group.length > 0)?.map(({ n }) => n) ?? [], `step ${step}`)
+  }
 })
