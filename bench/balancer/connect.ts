@@ -9,8 +9,8 @@ export const PORT = '8080'
 export const BACKEND: readonly string[] = [PROGRAM, 'serve', PORT]
 const MARGIN_MS = 15_000
 
-/** Where a client runs, and what it calls. */
-export type Call = Readonly<{ from: Pick<End, 'host' | 'netns'>; address: string }>
+/** Where a client runs, and what it calls. The default port is PORT. */
+export type Call = Readonly<{ from: Pick<End, 'host' | 'netns'>; address: string; port?: string }>
 
 type Connections = Readonly<{
   perSecond: number
@@ -25,15 +25,15 @@ type Connections = Readonly<{
 
 /** Open new connections for `seconds`, `atOnce` at a time: each asks, is answered, and ends. */
 export async function openMany(
-  { from, address }: Call, atOnce: number, seconds: number,
+  { from, address, port = PORT }: Call, atOnce: number, seconds: number,
 ): Promise<Connections> {
-  return JSON.parse(await from.host.run([PROGRAM, 'many', address, PORT, String(atOnce),
+  return JSON.parse(await from.host.run([PROGRAM, 'many', address, port, String(atOnce),
     String(seconds)], from.netns, seconds * 1000 + MARGIN_MS))
 }
 
 /** Gbit/s of one connection that sends for `seconds`. */
-export async function sendBulk({ from, address }: Call, seconds: number): Promise<number> {
-  const { octets, seconds: took } = JSON.parse(await from.host.run([PROGRAM, 'bulk', address, PORT,
+export async function sendBulk({ from, address, port = PORT }: Call, seconds: number): Promise<number> {
+  const { octets, seconds: took } = JSON.parse(await from.host.run([PROGRAM, 'bulk', address, port,
     String(seconds)], from.netns, seconds * 1000 + MARGIN_MS))
   return octets * 8 / 1e9 / took
 }
