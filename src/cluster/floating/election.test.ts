@@ -196,7 +196,7 @@ test('a drained holder closes the address, and hands it over before a client rep
   const { holder } = world
   holder.set('drained')
   t.true(world.untilMovedFrom(holder) < 700)
-  t.deepEqual(holder.events.slice(-3), ['closed', 'opened', 'another node takes it over'])
+  t.deepEqual(holder.events.slice(-3), ['closed', 'opened', 'it was handed over'])
 })
 
 test('a drained node holds the address only while no other can', t => {

@@ -217,15 +217,15 @@ export class Election {
 
   #keep(address: string, hold: Hold, standing: Standing, nowMs: number): number {
     const hasSuccessor = nowMs - hold.successorMs < 2 * this.#renewMs
-    const isClosing = hasSuccessor && (standing === 'leaving' || standing === 'drained')
+    const isClosing = standing === 'leaving' || (standing === 'drained' && hasSuccessor)
     if (isClosing !== (hold.closedMs !== null)) {
       hold.closedMs = isClosing ? nowMs : null
       this.#host.setClosed(address, isClosing)
     }
     const handOverMs = (hold.closedMs ?? Infinity) + CLOSING_MS
-    if (standing === 'unable' || (standing === 'leaving' && !isClosing))
+    if (standing === 'unable')
       this.#giveUp(address, 'this node cannot hold it')
-    else if (nowMs >= handOverMs) this.#giveUp(address, 'another node takes it over')
+    else if (nowMs >= handOverMs) this.#giveUp(address, 'it was handed over')
     else if (nowMs < hold.expiresMs) return Math.min(hold.expiresMs, handOverMs)
     else if (this.#remove(address, 'its lease was not renewed in time')) {
       // After a stall, the other nodes may still be waiting for this one.
