@@ -113,6 +113,7 @@ test('each template that a help shows fits what the command prints', async t => 
   handlers.watchCluster = async function* () {
     yield { at: '2026-01-02T03:04:05.000Z', what: 'member', change: 'alive', name: 'node2', detail: null }
   }
+  handlers.floatingAddress = address => ({ address, node: { id: 'a', name: 'node1' }, constraints: [], ports: [] })
   // The fake kernel has no podman.
   handlers.imageHistory = () =>
     [{ id: null, names: [], createdAt: '2026-01-02T03:04:05.000Z', createdBy: 'COPY . /', bytes: 1, comment: '' }]

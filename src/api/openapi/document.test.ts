@@ -6,6 +6,7 @@ import { text as textOf } from 'node:stream/consumers'
 import test from 'ava'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { until } from '../../base/until.test-kit.ts'
+import { lanHosts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { makeClient } from '../client.ts'
 import { policyOf } from '../kubernetes/policy/objects.test-kit.ts'
 import { translatePolicy } from '../kubernetes/policy/translate.ts'
@@ -87,6 +88,11 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/cluster/backup', []],
   ['GET /v1/cluster/tables', []],
   ['GET /v1/cluster/tables/:table', ['network']],
+  ['POST /v1/floating-addresses', [], { address: '192.0.3.1', constraints: ['node.role==manager'] }],
+  ['GET /v1/floating-addresses', []],
+  ['GET /v1/floating-addresses/:floating', ['192.0.3.1']],
+  ['POST /v1/floating-addresses/:floating/update', ['192.0.3.1'], { constraintsRemove: ['node.role==manager'] }],
+  ['DELETE /v1/floating-addresses/:floating', ['192.0.3.1', '?force=true']],
   ['GET /v1/cluster/watch', []],
   ['GET /v1/cluster/volumes', []],
   ['GET /v1/nodes', []],
@@ -221,6 +227,8 @@ test('a diagnosis and a report fit the file', async t => {
 test('what the server answers fits the file, route by route', async t => {
   const daemon = await startTestDaemon(t)
   const { client, processOf, requests, socketPath } = daemon
+  lanHosts.add(daemon.address)
+  t.teardown(() => lanHosts.delete(daemon.address))
   const faults: string[] = []
   for (const [route, words, given] of walk) {
     let body = given

@@ -2,6 +2,7 @@
 // restarts: no two hosts ever have an address, and one does once a majority is connected.
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
+import { lanHosts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { kill } from './disk.test-kit.ts'
 import { checkHistory, FIRST_SEED, stepsIn } from './history.test-kit.ts'
 import { answering, forgetAddresses, overlaps } from './lan.test-kit.ts'
@@ -14,6 +15,11 @@ const ADDRESSES = ['192.0.3.1', '192.0.3.2', '192.0.3.3']
 const PATIENCE_MS = 90_000
 
 class FloatingCluster extends StateCluster {
+  constructor() {
+    super()
+    for (const { address } of this.hosts) lanHosts.add(address)
+  }
+
   holdersOf(address) {
     return answering(address).map(one => this.hosts.find(host => host.address === one)?.name)
   }

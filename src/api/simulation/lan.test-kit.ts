@@ -1,4 +1,4 @@
-// The LAN of simulated hosts, and the floating addresses in their kernels. Import it before a daemon starts.
+// The floating addresses in the kernels of simulated hosts. Import it before a daemon starts.
 import '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { extendReplacements } from '../../daemon/fake-kernel/loader.test-kit.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
@@ -6,7 +6,7 @@ import { isSilenced } from './network.test-kit.ts'
 
 /** As late as Linux removes an address. */
 const LATE_MS = 1200
-const ETH1 = { index: 2, name: 'eth1', mtu: 1500, mac: '02:00:00:00:00:01', up: true, running: true, kind: null }
+const ETH1 = 2
 
 /** By floating address, and by the address of a host: the end of its lifetime there. */
 const lifetimes = new Map<string, Map<string, number>>()
@@ -26,15 +26,10 @@ export function forgetAddresses(host: string): void {
 
 // A daemon that is being killed still runs its shutdown here, which must have no effect.
 extendReplacements({
-  'kernel/netlink/address.ts': {
-    addresses:
-      async rt => [{ index: ETH1.index, family: 2, address: `192.0.2.${hostOf(rt).split('.')[3]}`, prefix: 16 }],
-  },
-  'kernel/netlink/link.ts': { linkByIndex: async () => ETH1 },
   'kernel/netlink/leased-address.ts': {
     leasedAddresses: async rt =>
       [...lifetimes].filter(([address]) => answering(address).includes(hostOf(rt))).map(([address, hosts]) => ({
-        index: ETH1.index,
+        index: ETH1,
         address,
         seconds: Math.max(0, Math.ceil((hosts.get(hostOf(rt))! - performance.now()) / 1000)),
       })),
@@ -47,5 +42,4 @@ extendReplacements({
       if (!isSilenced(hostOf(rt))) lifetimes.get(address)?.delete(hostOf(rt))
     },
   },
-  'kernel/socket/link-socket.ts': { openLinkSocket: () => ({ send() {}, receive: () => null, close() {} }) },
 })

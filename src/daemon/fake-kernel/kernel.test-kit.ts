@@ -25,6 +25,9 @@ const HARMLESS_CALLS = ['addressOf', 'clockGettime', 'close', 'fcntl', 'madvise'
 /** IPv4 addresses, as numbers, that reply to no echo request. */
 export const silentAddresses = new Set<string>()
 
+/** The underlay addresses of the hosts whose eth1 is also on the Ethernet segment 192.0.0.0/16, where no other host is. */
+export const lanHosts = new Set<string>()
+
 const startingHost = new AsyncLocalStorage<string>()
 const nothing = (): void => {}
 const descriptor = (): number => openSync('/dev/null', 'r')
@@ -85,9 +88,12 @@ const KERNEL: Fakes = {
     hasNetnsName: () => false, netnsInode, openNetns: descriptor,
     withNetns: (_, run) => run() },
   'kernel/netlink/address-watch.ts': { watchAddresses: () => asInstance<AddressWatch>({ listen: () => nothing, close: nothing }) },
+  'kernel/netlink/address.ts': { addresses: async rt => !lanHosts.has(netlink.placeOf(rt).address) ? []
+    : [{ index: 2, family: 2, address: `192.0.2.${netlink.placeOf(rt).address.split('.')[3]}`, prefix: 16 }] },
   'kernel/netlink/device.ts': { defaultRouteDevice: async () => 'eth1', addressedDevices: async rt =>
     [{ device: 'eth1', address: netlink.placeOf(rt).address, prefix: 32, mtu: 1500, isUp: true }] },
-  'kernel/netlink/link.ts': { linkByName: async (_, name) => link(name), linkByIndex: async () => link('eth1'),
+  'kernel/netlink/link.ts': { linkByName: async (_, name) => link(name),
+    linkByIndex: async rt => ({ ...link('eth1'), ...lanHosts.has(netlink.placeOf(rt).address) && { mac: '02:00:00:00:00:01' } }),
     setLink: async () => {}, deleteLink: async () => {} },
   'kernel/netlink/netlink-socket.ts': { openNetlinkSocket: absent('netlink') },
   'kernel/netlink/network-watch.ts': { watchNetwork: () => nothing },
@@ -105,6 +111,7 @@ const KERNEL: Fakes = {
   'kernel/process/read-program.ts': { readProgram: async () => '' },
   'kernel/process/spawn.ts': spawnFakes,
   'kernel/socket/echo.ts': { openEcho },
+  'kernel/socket/link-socket.ts': { openLinkSocket: () => ({ send: nothing, receive: () => null, close: nothing }) },
   'kernel/socket/listening.ts': { openReserved: descriptor, dropSegments: nothing },
   'kernel/socket/pmtu-errors.ts': { hearNarrowPaths: () => nothing },
   'kernel/socket/port-holders.ts': { heldPorts: () => [], openPorts: () => new Set(['80/tcp']) },

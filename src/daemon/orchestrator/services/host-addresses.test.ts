@@ -36,9 +36,10 @@ test('an address that no node advertises gives a warning', async t => {
 test('the public address of a node behind NAT gives a warning that names its local one', t => {
   const node = { name: 'node1', address: '203.0.113.11', localAddress: '172.30.0.11',
     localMeshAddress: '172.30.0.11', labels: {} }
-  const records = { nodes: new Map([['a', node]]),
+  const records = { nodes: new Map([['a', node]]), floating: new Map([['192.0.2.10', {}]]),
     dataAddresses: new Map([['a', { advertised: node.address, local: node.localAddress }]]) }
   const warnings = hostIp => unservedAddresses(records, [port(9001, 80, { hostIp })]).join()
+  t.is(warnings('192.0.2.10'), '', 'a floating address')
   t.regex(warnings(node.address), /^203\.0\.113\.11 is translated by NAT; publish on 172\.30\.0\.11 instead/)
   t.notRegex(warnings(node.localAddress), /NAT|no node advertises/)
 })
