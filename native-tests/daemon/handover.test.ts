@@ -124,10 +124,24 @@ lab.test('a changed underlay address ends the standby', async t => {
   writeFileSync(path(CONFIG), config.replace(/address: .*/, 'device: eth0'))
   await start()
   await untilNoStandby()
-  t.match(await lab.log('node1'), /the underlay address, device or MTU has changed/)
+  t.match(await lab.log('node1'), /the underlay address or MTU has changed/)
   writeFileSync(path(CONFIG), config)
   t.same(await outcomesOf(() => lab.daemon('node1', 'crash-restart')),
-    ['snapshot, 1 ports', 'the underlay address, device or MTU has changed'])
+    ['snapshot, 1 ports', 'the underlay address or MTU has changed'])
+})
+
+lab.test('the standby serves a daemon whose underlay address has moved to another device', async t => {
+  const move = async (from: string, to: string, script: string): Promise<void> => {
+    await lab.sh('node1', `${script}; ip address add 192.168.56.11/24 dev ${to}; ip address flush dev ${from} to 192.168.56.11`)
+    await until(`the underlay is on ${to}`, async () => (await lab.status('node1')).underlay.device === to)
+  }
+  await move('eth1', 'br0', 'ip link add br0 up type bridge; ip link set eth1 master br0')
+  t.notMatch((await outcomesOf(() => lab.daemon('node1', 'planned-restart'))).join(), 'has changed')
+  t.equal((await lab.status('node1')).underlay.device, 'br0')
+  await ping()
+  await move('br0', 'eth1', 'ip link set eth1 nomaster')
+  await lab.out('node1', 'ip', 'link', 'del', 'br0')
+  await ping()
 })
 
 lab.test('a hung standby is killed, and a dead one leaves the snapshot', async t => {

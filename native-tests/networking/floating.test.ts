@@ -32,8 +32,8 @@ lab.test('an address that is in use, or in no subnet of a node, is refused', asy
     '192.168.56.12': 'it is the address of node2',
     '192.168.56.33': /node3 has it as an address of eth1|08:00:27:00:56:13 uses/,
     '192.168.56.255': 'that address is reserved',
-    '192.168.57.10': 'no node is connected to its subnet',
-    '172.18.0.77': 'no node is connected to its subnet',
+    '192.168.57.10': 'no node has an Ethernet interface in its subnet',
+    '172.18.0.77': 'no node has an Ethernet interface in its subnet',
   }
   for (const [address, stderr] of Object.entries(refusals))
     t.match(await tapmesh('address', 'create', address), { code: 1, stderr }, address)
@@ -41,6 +41,11 @@ lab.test('an address that is in use, or in no subnet of a node, is refused', asy
     t.match(await tapmesh('address', 'create', text), { code: 2, stderr: `"${text}"` }, text)
   }
   t.same(await lab.client('node1').floatingAddresses(), [])
+})
+
+lab.test('an address in a subnet that each node has for itself gets a warning', async t => {
+  t.match(await tapmesh('address', 'create', '10.0.2.50'), { code: 0, stderr: 'gets no response for it' })
+  await lab.tapmesh('node1', 'address', 'rm', '10.0.2.50')
 })
 
 lab.test('two services have one port on different addresses', async t => {
@@ -98,6 +103,8 @@ lab.test('a Docker client chooses the address with a label', async t => {
   await update({ 'tapmesh.published-addresses': SECOND })
   t.same(await bindings(), [SECOND])
   await untilPage('client', `${SECOND}:8443`, 'docker')
+  await lab.tapmesh('node1', 'service', 'update', '-q', '--label-add', `tapmesh.published-addresses=${FIRST}`, 'docker')
+  t.same(await bindings(), [FIRST])
   await update({})
   t.same(await bindings(), [undefined])
 })
@@ -122,15 +129,36 @@ lab.test('the holder restores a deleted address and flushed rules', async t => {
   t.equal(await holderOf(FIRST), holder)
 })
 
+lab.test('a holder whose MAC changes announces the address again', async t => {
+  const [holder, mac] = [await holderOf(FIRST), '08:00:27:00:99:99']
+  const before = (await lab.out(holder, 'cat', '/sys/class/net/eth1/address')).trim()
+  const isKnown = (one: string) => async () => (await lab.out('client', 'ip', 'neighbor', 'show', FIRST)).includes(one)
+  await lab.out(holder, 'ip', 'link', 'set', 'eth1', 'address', mac)
+  // Sooner than the announcement of each minute.
+  t.ok(await until('the client has the new MAC', isKnown(mac), DEADLINE_MS / 4))
+  await lab.out(holder, 'ip', 'link', 'set', 'eth1', 'address', before)
+  await until('the client has the former MAC', isKnown(before))
+})
+
+lab.test('doctor reports a port in host mode whose task is not on the holder', async t => {
+  const holder = await holderOf(FIRST)
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'direct', '--constraint', `node.hostname!=${holder}`,
+    '-p', `published=91,target=80,host_ip=${FIRST},mode=host`, '--', ...WHOAMI)
+  t.same(await findings(), [
+    `service direct publishes a port on floating address ${FIRST} in host mode, but has no task on its holder, ${holder}`,
+  ])
+  await lab.tapmesh('node1', 'service', 'rm', 'direct')
+})
+
 lab.test('constraints move the address, and doctor explains what limits it', async t => {
   const other = await holderOf(FIRST) === 'node2' ? 'node3' : 'node2'
   t.match(await tapmesh('address', 'update', '--constraint-add', `node.hostname==${other}`, FIRST),
-    { code: 0, stderr: `warning: floating address ${FIRST} cannot move from ${other}` })
+    { code: 0, stderr: `warning: floating address ${FIRST} is on ${other}, and no other node could take it over` })
   await untilPage('client', `${FIRST}:443`, 'one')
   await lab.client('node1').updateNode(other, { availability: 'drain' })
   await untilEqual(lab)
   await lab.out('client', 'ip', 'address', 'add', `${SECOND}/32`, 'dev', 'eth1')
-  t.match(await findings(), [`${FIRST} cannot move from ${other}`,
+  t.match(await findings(), [`${FIRST} is on ${other}, and no other node could take it over`,
     `${SECOND} is not unique: the host with MAC 08:00:27:00:56:01`])
   await lab.out('client', 'ip', 'address', 'del', `${SECOND}/32`, 'dev', 'eth1')
   t.equal(await holderOf(FIRST), other, 'a drained node keeps an address that no other can take')

@@ -71,8 +71,8 @@ export const DOCTOR_CHECKS = [
       + 'that concurrent changes gave to two services.' },
   { id: 'floating-addresses', severity: 'error', scope: 'cluster', title: 'each floating address has one holder',
     isAboutServices: true,
-    description: 'Reports a floating address that no node holds, with the reason, and one that another host uses '
-      + 'too; warns if only one node can hold it.' },
+    description: 'Reports a floating address that no node holds, with the reason, one that another host uses too, '
+      + 'and a port in host mode whose service has no task on the holder; warns if only one node can hold it.' },
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
   { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',

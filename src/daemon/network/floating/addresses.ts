@@ -67,7 +67,8 @@ export class FloatingAddresses {
       return { writes: [rowWrite(link, address, { constraints, createdAt: now, updatedAt: now })] }
     })
     this.#parts.log.info({ address }, 'floating address created')
-    return this.#settled(link, address, reports)
+    const { warnings, ...view } = await this.#settled(link, address, reports)
+    return { ...view, warnings: [...warnings, ...await this.#checkSeen(link, view, reports)] }
   }
 
   async update(which: string,
@@ -129,9 +130,12 @@ export class FloatingAddresses {
     if (taken !== undefined) throw refusal(`${taken.node} ${taken.text}; choose an unused address`)
     const prober = obstacles.find(({ kind }) => kind === undefined)
     if (prober === undefined) {
-      const { node, text } = obstacles.find(({ kind }) => kind === 'down') ?? obstacles[0]!
-      throw refusal(`no node is connected to its subnet (${[`${node} ${text}`, ...notes.slice(0, 1)].join('; ')}); `
-        + "choose an unused address of the nodes' LAN")
+      const down = obstacles.find(({ kind }) => kind === 'down')
+      if (down !== undefined) throw refusal(`${down.node} ${down.text}; repair that interface`)
+      const unknown = notes.length > 0 ? ` (${notes[0]})` : ''
+      throw refusal(
+        `no node has an Ethernet interface in its subnet${unknown}; choose an unused address of the nodes' LAN`,
+      )
     }
     const probed = await this.#survey.ofNode(link, prober.id, { addresses: [address], probes: 'all' })
     const entry = probed.nodes[0]?.addresses[0]
@@ -142,6 +146,17 @@ export class FloatingAddresses {
       throw refusal(`the host with MAC ${entry.otherHost} uses it; choose an unused address`)
     }
     return nodes
+  }
+
+  /** One subnet can stand for separate networks, as behind the NAT of each virtual machine. @returns a warning */
+  async #checkSeen(link: ClusterLink, { address, node }: FloatingAddressView,
+    reports: readonly NodeReport[]): Promise<string[]> {
+    const witness = reports.find(({ addresses, id }) => id !== node?.id && addresses[0]?.obstacle === null)
+    if (node === null || witness === undefined) return []
+    const { nodes } = await this.#survey.ofNode(link, witness.id, { addresses: [address], probes: 'all' })
+    if (nodes[0]?.addresses[0]?.otherHost !== null) return []
+    return [`${node.name} holds ${address}, but ${witness.node} gets no response for it; the nodes may not share an `
+      + 'Ethernet segment in that subnet, or the network filters addresses that it has not assigned']
   }
 
   /** Waits for a holder that meets the constraints, if a node can be one. */

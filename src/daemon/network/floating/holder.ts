@@ -39,8 +39,8 @@ export class FloatingHolder implements HostFeature {
   readonly takeovers = new Map<string, number>()
   readonly #parts: Parts
   readonly #once = new LogOnce()
-  /** The index of the interface that has each address. */
-  readonly #indexes = new Map<string, number>()
+  /** The interface that has each address. */
+  readonly #devices = new Map<string, Pick<LanDevice, 'index'> & Partial<LanDevice>>()
   readonly #refusals = new Map<string, Readonly<{ atMs: number; text: string }>>()
   #places = new Map<string, LanDevice | Obstacle>()
   #host: Pick<HostFacts, 'addresses' | 'links'> = { addresses: [], links: new Map() }
@@ -88,7 +88,7 @@ export class FloatingHolder implements HostFeature {
 
   async listed(): Promise<ListedObject[]> {
     const present = new Set((await leasedAddresses(this.#parts.host)).map(({ address }) => address))
-    return [...this.#indexes].map(([address, index]) => ({
+    return [...this.#devices].map(([address, { index }]) => ({
       kind: 'address',
       family: familyOf(address),
       name: `${address} dev ${this.#host.links.get(index)?.name}`,
@@ -142,7 +142,7 @@ export class FloatingHolder implements HostFeature {
   async #handOver(): Promise<void> {
     this.#isLeaving = true
     this.#election?.step()
-    await this.#until(() => this.#indexes.size === 0)
+    await this.#until(() => this.#devices.size === 0)
   }
 
   async #until(holds: () => boolean): Promise<boolean> {
@@ -189,7 +189,7 @@ export class FloatingHolder implements HostFeature {
       onChange: (address, reason) => this.#changed(address, reason),
     })
     for (const { address, index, seconds } of left) {
-      this.#indexes.set(address, index)
+      this.#devices.set(address, { index })
       this.#election.adopt(address, seconds - 1)
     }
     this.#election.step()
@@ -206,19 +206,19 @@ export class FloatingHolder implements HostFeature {
   #put(address: string, seconds: number): boolean {
     const place = this.placeOf(address)
     if (isObstacle(place)) return false
-    const isMoved = (this.#indexes.get(address) ?? place.index) !== place.index
-    if (isMoved && !this.#remove(address)) return false
+    const before = this.#devices.get(address) ?? place
+    if (before.index !== place.index && !this.#remove(address)) return false
     const error = this.#try(`add ${address}`, () => putLeasedAddress(this.#parts.host, place.index, address, seconds))
-    if (error === null) this.#indexes.set(address, place.index)
+    if (error === null) this.#devices.set(address, place)
     else
       this.#refusals.set(address, { atMs: this.#parts.clock.nowMs(), text: `cannot add it to ${place.name}: ${error}` })
-    if (error === null && isMoved) this.#announce(address)
+    if (error === null && (before.index !== place.index || before.mac !== place.mac)) this.#announce(address)
     return error === null
   }
 
   #remove(address: string): boolean {
-    const index = this.#indexes.get(address)
-    this.#indexes.delete(address)
+    const index = this.#devices.get(address)?.index
+    this.#devices.delete(address)
     return index === undefined
       || this.#try(`remove ${address}`, () => removeLeasedAddress(this.#parts.host, index, address)) === null
   }

@@ -14,6 +14,13 @@ type Facts = Readonly<{
   holder: string | null
 }>
 
+/** By the reason for which a node cannot hold an address. */
+const ADVICE = {
+  node: 'start the nodes that are down',
+  down: 'repair the interface',
+  elsewhere: 'connect another node to its subnet',
+  constraint: 'change its constraints with `tapmesh address update`',
+} as const
 const PLURALS: Readonly<Record<string, string>> = { does: 'do', has: 'have', is: 'are' }
 const plural = (reason: string): string => reason.replace(/^\w+/, verb => PLURALS[verb] ?? verb)
 
@@ -23,9 +30,10 @@ export function floatingProblems(address: string, { holder, records, reports }: 
   const entries = new Map(reports.map(report => [report.id, report.addresses.find(one => one.address === address)]))
   const excluded = [...nodes.values()].flatMap(node => {
     const [unmet] = unmetBy(constraints, node)
-    const reason = unmet !== undefined ? `does not meet ${shownConstraint(unmet)}`
-      : node.isAlive ? entries.get(node.id)?.obstacle?.text : 'is down'
-    return reason === undefined ? [] : { name: node.name, reason, isUnmet: unmet !== undefined }
+    const obstacle = entries.get(node.id)?.obstacle
+    const [kind, reason] = unmet !== undefined ? ['constraint', `does not meet ${shownConstraint(unmet)}`] as const
+      : node.isAlive ? [obstacle?.kind, obstacle?.text] : ['node', 'is down'] as const
+    return reason === undefined ? [] : { name: node.name, reason, kind }
   })
   const reasons = [...Map.groupBy(excluded, ({ reason }) => reason)].map(([reason, all]) =>
     `${shortList(all.map(({ name }) => name).sort())} ${all.length > 1 ? plural(reason) : reason}`
@@ -40,13 +48,18 @@ export function floatingProblems(address: string, { holder, records, reports }: 
     return [{ isOutage: true, text: `${subject} is not unique: ${who}`,
       advice: 'remove the address from that host, and exclude it from DHCP' }]
   }
-  const advice = [
-    ...excluded.some(({ isUnmet }) => !isUnmet) ? ['connect another node to its subnet'] : [],
-    ...excluded.some(({ isUnmet }) => isUnmet) ? ['change its constraints with `tapmesh address update`'] : [],
-  ].join(', or ')
+  const advice = Object.entries(ADVICE).filter(([kind]) => excluded.some(one => one.kind === kind))
+    .map(([, text]) => text).join(', or ')
   if (holder !== null) {
-    if (able > 1 || nodes.size === 1) return []
-    return [{ isOutage: false, text: `${subject} cannot move from ${nodes.get(holder)?.name}: ${reasons}`, advice }]
+    const name = nodes.get(holder)?.name
+    const text = `${subject} is on ${name}, and no other node could take it over: ${reasons}`
+    return [
+      ...servicesMissingOn(records, address, holder).map(service => ({ isOutage: true,
+        text: `service ${service} publishes a port on ${subject} in host mode, but has no task on its holder, ${name}`,
+        advice: 'give the address the constraints of the service, or publish the port in ingress mode' })
+      ),
+      ...able > 1 || nodes.size === 1 ? [] : [{ isOutage: false, text, advice }],
+    ]
   }
   const up = [...nodes.values()].filter(({ isAlive }) => isAlive).length
   if (needsMajority(onPartition, nodes) && up * 2 <= nodes.size) {
@@ -57,4 +70,13 @@ export function floatingProblems(address: string, { holder, records, reports }: 
   return [able === 0 ? { isOutage: true, text: `no node can hold ${subject}: ${reasons}`, advice }
     : { isOutage: true, text: `${subject} has no holder`,
       advice: 'wait a few seconds if a node has just failed or started; otherwise check gossip with `tapmesh peers`' }]
+}
+
+/** Those that run elsewhere, and whose port on the address works only where a task is. */
+function servicesMissingOn({ facts }: Facts['records'], address: string, node: string): string[] {
+  return [...facts.services.values()].flatMap(({ id, spec }) => {
+    if (!spec.ports.some(({ hostIp, mode }) => mode === 'host' && hostIp === address)) return []
+    const tasks = [...facts.liveTasksOf(id).values()]
+    return tasks.length === 0 || tasks.some(task => task.node === node) ? [] : spec.name
+  })
 }

@@ -96,6 +96,7 @@ export class Forwarding {
       if (!existed) this.discardAtStop()
       throw error
     }
+    this.#holder.tunnel.setInterface(underlay)
     return this.#holder.tunnel
   }
 
@@ -236,7 +237,8 @@ function mismatchOf(saved: Wanted, wanted: Wanted): string | null {
   if (saved.stateDirectory !== wanted.stateDirectory) return 'paths.state has changed'
   // Another IPv6 address alone is no reason to interrupt IPv4: the sockets are moved later if a peer needs that.
   const address6 = saved.underlay.address6 === undefined ? undefined : wanted.underlay.address6
-  const underlay = { ...saved.underlay, ...address6 !== undefined && { address6 } }
-  if (!isDeepStrictEqual(underlay, wanted.underlay)) return 'the underlay address, device or MTU has changed'
+  // Nor is another device, to which no socket is bound.
+  const underlay = { ...saved.underlay, device: wanted.underlay.device, ...address6 !== undefined && { address6 } }
+  if (!isDeepStrictEqual(underlay, wanted.underlay)) return 'the underlay address or MTU has changed'
   return isDeepStrictEqual(saved.settings, wanted.settings) ? null : 'data plane settings have changed'
 }

@@ -28,7 +28,9 @@ import {
   canCoexist, type HostPort, numberKey, numberOf, PortClaims, type PortConflict, portLabel,
 } from '../../../cluster/services/spec/port-claims.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/spec/port-ranges.ts'
-import { onLabelAddresses } from '../../../cluster/services/spec/published-addresses.ts'
+import {
+  onLabelAddresses, PUBLISHED_ADDRESSES_LABEL, withoutLabelAddresses,
+} from '../../../cluster/services/spec/published-addresses.ts'
 import { changeResources } from '../../../cluster/services/spec/resources.ts'
 import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
@@ -129,10 +131,12 @@ export function changeService(before: ServiceSpec, change: WithImage<ServiceChan
   }
   if (before.task.job && (change.update ?? change.rollback)) throw new UsageError(JOB_POLICY_REFUSAL)
   const { replicas = before.replicas, endpointMode = before.endpointMode, scheduler = before.scheduler } = change
+  const labels = { ...without(before.labels, change.labelsRemove), ...change.labelsAdd }
+  const ports = changedPorts(before, change)
+  const isMoved = labels[PUBLISHED_ADDRESSES_LABEL] !== before.labels[PUBLISHED_ADDRESSES_LABEL]
   return checked({
-    ...before, replicas, endpointMode, scheduler,
-    labels: { ...without(before.labels, change.labelsRemove), ...change.labelsAdd },
-    ports: changedPorts(before, change),
+    ...before, replicas, endpointMode, scheduler, labels,
+    ports: isMoved ? withoutLabelAddresses(ports, before.labels) : ports,
     update: { ...before.update, ...change.update },
     rollback: { ...before.rollback, ...change.rollback },
     weights: { ...before.weights, ...change.weights },
