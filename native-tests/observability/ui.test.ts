@@ -167,6 +167,17 @@ lab.test('who is foreign is refused: another name, another page', async t => {
     stderr: 'tapmesh: 127.0.0.1:4780 is already in use; specify another port with --listen\n' })
 })
 
+lab.test('the nodes view shows who holds a floating address', async t => {
+  const { address, node } = await lab.client(NODE).createFloatingAddress({ address: '192.168.56.10' })
+  await show('Nodes')
+  const box = page.locator('section', { hasText: 'Floating addresses' })
+  await box.getByRole('link', { name: node!.name }).waitFor()
+  t.match(await box.innerText(), address)
+  t.same(await barriersOf(page), [])
+  await lab.client(NODE).removeFloatingAddress(address)
+  await box.waitFor({ state: 'detached' })
+})
+
 lab.test('beyond the host it wants a token; with it services are scaled', async t => {
   t.same(complaints, [], 'so far the browser had nothing to complain of')
   await lab.sh('node2', `echo ${TOKEN} >/run/token`)
