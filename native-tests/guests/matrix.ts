@@ -16,6 +16,7 @@ const FILES = '/tmp/www'
 const SERVER = ['busybox', 'httpd', '-f', '-h', FILES]
 const CURL = 'curl --silent --show-error --fail --max-time 30'
 const INTERNET = '198.51.100.8'
+const FLOATING = '192.168.56.10'
 const MARKER = 'tapmesh!'
 
 export async function testPlatform({ linux, machine, pageBytes, target }: Platform): Promise<void> {
@@ -71,6 +72,18 @@ export async function testPlatform({ linux, machine, pageBytes, target }: Platfo
     t.equal(await lab.sh('client', `await ${CURL} http://node1:8080/; ${CURL} http://node1:8080/large | md5sum`),
       checksum)
     t.equal(await lab.sh('node1', `${CURL} http://127.0.0.1:8080/`), 'page')
+  })
+
+  test('a floating address serves that port, and moves', async t => {
+    await lab.post('node1', 'floating-addresses', { address: FLOATING, constraints: ['node.hostname==node2'] })
+    t.equal(await lab.sh('client', `await ${CURL} http://${FLOATING}:8080/`), 'page')
+    await lab.post('node1', `floating-addresses/${FLOATING}/update`,
+      { constraintsRemove: ['node.hostname==node2'], constraintsAdd: ['node.hostname==node1'] })
+    t.match(await lab.get('node1', `floating-addresses/${FLOATING}`), { node: { name: 'node1' } })
+    t.match(await lab.sh('client', `ip neighbor show ${FLOATING}`),
+      await lab.sh('node1', 'cat /sys/class/net/eth1/address'))
+    t.equal(await lab.sh('client', `await ${CURL} http://${FLOATING}:8080/`), 'page')
+    await lab.post('node1', `floating-addresses/${FLOATING}/update`, { constraintsRemove: ['node.hostname==node1'] })
   })
 
   test('DNS resolves a service to its VIP, which leads to its task', async t => {

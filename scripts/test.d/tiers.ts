@@ -353,7 +353,7 @@ const subjects: readonly Subject[] = [
       ...under('src/daemon/network', 'floating/ ingress/'),
       ...under('src/kernel', 'netlink/leased socket/link-socket')],
     jobs: ['networking/floating', 'networking/floating-failover', 'src/api/simulation/floating.simulation.long',
-      'documents/floating-address-guide'],
+      'documents/floating-address-guide', 'kernel/leased-address'],
   },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   {
