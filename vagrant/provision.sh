@@ -137,7 +137,7 @@ install_package() {
 start_daemon() {
   printf 'node:\n  name: %s\nunderlay:\n  address: %s\n' "$name" "$address" >"$config"
   # An emulated daemon on a busy host pauses for seconds, and the nodes would keep declaring each other dead.
-  [[ ${TAPMESH_EMULATE:-0} != 1 ]] || printf 'timers:\n  failureDetectionMultiplier: 10\n' >>"$config"
+  [[ ${TAPMESH_EMULATE:-0} != 1 ]] || printf 'timers:\n  failureDetectionMultiplier: 10\n  restartSeconds: 600\n' >>"$config"
   systemctl enable --quiet tapmesh
   systemctl restart tapmesh || die "the daemon did not start: $(journalctl -u tapmesh -n 5 -o cat)"
   await_daemon

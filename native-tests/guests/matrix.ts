@@ -75,14 +75,15 @@ export async function testPlatform({ linux, machine, pageBytes, target }: Platfo
   })
 
   test('a floating address serves that port, and moves', async t => {
+    const url = `http://${FLOATING}:8080/`
     await lab.post('node1', 'floating-addresses', { address: FLOATING, constraints: ['node.hostname==node2'] })
-    t.equal(await lab.sh('client', `await ${CURL} http://${FLOATING}:8080/`), 'page')
+    t.equal(await lab.sh('client', `await ${CURL} ${url}; ${CURL} ${url}`), 'page')
     await lab.post('node1', `floating-addresses/${FLOATING}/update`,
       { constraintsRemove: ['node.hostname==node2'], constraintsAdd: ['node.hostname==node1'] })
     t.match(await lab.get('node1', `floating-addresses/${FLOATING}`), { node: { name: 'node1' } })
     t.match(await lab.sh('client', `ip neighbor show ${FLOATING}`),
       await lab.sh('node1', 'cat /sys/class/net/eth1/address'))
-    t.equal(await lab.sh('client', `await ${CURL} http://${FLOATING}:8080/`), 'page')
+    t.equal(await lab.sh('client', `await ${CURL} ${url}; ${CURL} ${url}`), 'page')
     await lab.post('node1', `floating-addresses/${FLOATING}/update`, { constraintsRemove: ['node.hostname==node1'] })
   })
 
