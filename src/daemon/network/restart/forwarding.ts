@@ -96,7 +96,7 @@ export class Forwarding {
       if (!existed) this.discardAtStop()
       throw error
     }
-    this.#holder.tunnel.setInterface(underlay)
+    if (this.#holder.tunnel.underlay.device !== underlay.device) this.#holder.tunnel.setInterface(underlay)
     return this.#holder.tunnel
   }
 
