@@ -8,6 +8,7 @@ import { YAML_DEPTH_MAX } from '../../../src/api/cli/stack/file/syntax.ts'
 import { EXPANDED_BYTES_MAX } from '../../../src/api/cli/stack/file/values.ts'
 import { FILLED_LENGTH_MAX, VARIABLE_DEPTH_MAX } from '../../../src/api/cli/stack/file/variables.ts'
 import { DURATION_MS_MAX } from '../../../src/api/limits.ts'
+import { PUBLISHED_ADDRESSES_MAX } from '../../../src/cluster/services/spec/published-addresses.ts'
 import { KUBERNETES_LABELS_MAX, KUBERNETES_OBJECT_BYTES_MAX, KUBERNETES_OBJECTS_MAX, NETWORK_POLICIES_BYTES_MAX,
   NETWORK_POLICIES_MAX } from '../../../src/cluster/policy/kubernetes.ts'
 import { POLICIES_BYTES_MAX, POLICIES_MAX, POLICY_BYTES_MAX } from '../../../src/cluster/policy/rows.ts'
@@ -46,6 +47,7 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Replicas of a service', count(REPLICAS_MAX), ERROR],
   ['Name of a service', `${count(SERVICE_NAME_MAX)} characters`, ERROR],
   ['Published ports of a service', `${count(PUBLISHED_PORTS_MAX)}; fewer if they are not consecutive`, ERROR],
+  ['Addresses in the label `tapmesh.published-addresses`', count(PUBLISHED_ADDRESSES_MAX), ERROR],
   ['CIDRs in `allow` of a published port', count(ALLOWED_CIDRS_MAX), ERROR],
   ['Network policies', `${count(POLICIES_MAX)}, with ${bytes(POLICIES_BYTES_MAX)} in total`, ERROR],
   ['Name of a policy', `${count(POLICY_NAME_MAX)} characters`, ERROR],

@@ -26,3 +26,9 @@ test('a label that cannot apply is refused', t => {
   })
   t.throws(() => onLabelAddresses([{ target: 80 }], BOTH), { message: /needs a published port/ })
 })
+
+test('empty entries do not hide the addresses after them', t => {
+  t.deepEqual(addressesOf(onLabelAddresses([port], label(`${','.repeat(20)}192.0.2.10`))), ['192.0.2.10'])
+  const many = Array.from({ length: 17 }, (_, n) => `192.0.2.${n + 1}`)
+  t.throws(() => onLabelAddresses([port], label(`,${many}`)), { message: /at most 16 addresses/ })
+})

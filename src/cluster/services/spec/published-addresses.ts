@@ -4,7 +4,7 @@ import { canonicalIp } from '../../../base/ip.ts'
 import { type Binding, hostIpProblem, portFamily } from './port-claims.ts'
 
 export const PUBLISHED_ADDRESSES_LABEL = 'tapmesh.published-addresses'
-const ADDRESSES_MAX = 16
+export const PUBLISHED_ADDRESSES_MAX = 16
 
 type Labels = Readonly<Record<string, string>>
 type Port = Binding & Readonly<{ target: number; protocol?: string | undefined; published?: number | undefined }>
@@ -35,8 +35,8 @@ export function withoutLabelAddresses<T extends Port>(ports: readonly T[], label
 }
 
 function addressesIn({ [PUBLISHED_ADDRESSES_LABEL]: value = '' }: Labels): string[] {
-  const addresses = value.split(',', ADDRESSES_MAX + 1).map(text => text.trim()).filter(text => text !== '')
-  if (addresses.length > ADDRESSES_MAX) refuse(`it can have at most ${ADDRESSES_MAX} addresses`)
+  const addresses = value.split(',').map(text => text.trim()).filter(text => text !== '')
+  if (addresses.length > PUBLISHED_ADDRESSES_MAX) refuse(`it can have at most ${PUBLISHED_ADDRESSES_MAX} addresses`)
   for (const address of addresses) {
     const problem = hostIpProblem(address)
     if (problem !== null) refuse(`invalid address "${address}": ${problem}`)
