@@ -6,6 +6,7 @@ import { MANAGERS_MAX } from '../../../src/api/kubernetes/options.ts'
 import { CHANGES_WAITING_MAX } from '../../../src/cluster/agreement/commands.ts'
 import { ENTRY_BYTES_MAX, VOTERS_MAX } from '../../../src/cluster/agreement/messages.ts'
 import { CHANGE_TIMEOUT_MS, CALL_MS_MAX } from '../../../src/cluster/agreement/parts.ts'
+import { GRANTS_MAX } from '../../../src/cluster/floating/grants.ts'
 import {
   CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX,
 } from '../../../src/cluster/floating/rows.ts'
@@ -42,6 +43,7 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'New members are ignored; counter `swim.membersFull`.'],
   ['Floating addresses', count(FLOATING_ADDRESSES_MAX), ERROR],
   ['Constraints of a floating address', `${count(FLOATING_CONSTRAINTS_MAX)}, of ${bytes(CONSTRAINT_BYTES_MAX)} each`, ERROR],
+  ['Leases of floating addresses that a node has granted', count(GRANTS_MAX), 'Refused; counter `floating.grantsFull`.'],
   ['Addresses of dual-stack nodes that an IPv6-only node remembers', count(DUAL_STACK_ADDRESSES_MAX),
     'The one announced longest ago is forgotten.'],
   ['Nodes behind NAT whose local address is probed', count(LOCAL_PATHS_MAX), 'Others are reached through NAT.'],

@@ -1,7 +1,10 @@
 import test from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom, pick } from '../../base/prng.ts'
+import { makeFloatingCounters } from './counters.ts'
 import { Election } from './election.ts'
+import { GRANTS_MAX } from './grants.ts'
+import { encodeFloating } from './message.ts'
 
 const ADDRESS = '192.0.2.10'
 /** As late as Linux removes an address. */
@@ -13,6 +16,7 @@ class Host {
   standing = 'active'
   election = null
   saved = []
+  counters = makeFloatingCounters()
   isDiskFull = false
   /** Timers and messages wait here while the daemon is frozen. */
   backlog = null
@@ -44,6 +48,7 @@ class Host {
         after: (ms, run) => clock.after(ms, () => this.run(run)) },
       seconds: 3,
       saved: this.saved,
+      counters: this.counters,
       save: grants => !this.isDiskFull && Boolean(this.saved = grants),
       addresses: () => world.addresses,
       peers: () => others().map(({ name }) => name),
@@ -225,6 +230,38 @@ test('a node that restarts still honors a long lease', t => {
   world.cuts.clear()
   t.true(world.untilMovedFrom(holder) < 25_000)
   t.deepEqual(world.overlaps, [])
+})
+
+test('nodes that cannot read their saved leases wait for the longest one, also after another restart', t => {
+  const world = new World(3)
+  const { holder } = world
+  const others = world.hosts.filter(host => host !== holder)
+  holder.election.extend(60)
+  world.clock.advance(100)
+  holder.kill()
+  for (const host of others) host.saved = { lostSeconds: 60 }
+  for (let n = 0; n < 2; n++) {
+    for (const host of others) {
+      host.kill()
+      host.start()
+    }
+    world.clock.advance(20_000)
+  }
+  t.true(world.untilMovedFrom(holder) < 60_000)
+  t.deepEqual(world.overlaps, [])
+  t.deepEqual(others.map(({ saved }) => saved), [[], []])
+})
+
+test('bad messages and too many leases are counted', t => {
+  const [{ counters, election }] = new World(3).hosts
+  const request = n =>
+    encodeFloating({ kind: 'request', from: 'node2', round: 1,
+      claims: [{ address: `10.0.${n >> 8}.${n & 255}`, seconds: 3, heldSinceMs: 0 }] })
+  election.hear('node2', request(0).subarray(0, 5))
+  election.hear('node3', request(0))
+  // One lease exists already.
+  for (let n = 0; n < GRANTS_MAX; n++) election.hear('node2', request(n))
+  t.deepEqual({ ...counters }, { malformed: 1, wrongSender: 1, grantsFull: 1 })
 })
 
 test('a long lease is not granted unless it is saved', t => {

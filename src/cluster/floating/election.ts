@@ -6,11 +6,13 @@
 // refuses.
 import { type Alarm, makeAlarm } from '../../base/alarm.ts'
 import type { Clock } from '../../base/clock.ts'
-import { stableHash } from '../../base/rendezvous.ts'
-import { Grants, type LongGrant } from './grants.ts'
-import { type Claim, decodeFloating, encodeFloating, ENTRIES_MAX, type LeaseReply, type LeaseRequest,
-  type Verdict } from './message.ts'
+import type { FloatingCounters } from './counters.ts'
+import { Grants, type LongGrant, type SavedGrants } from './grants.ts'
+import { type Claim, decodeFloating, encodeFloating, ENTRIES_MAX, type LeaseReply,
+  type LeaseRequest } from './message.ts'
+import { outcomeOf, type Round } from './round.ts'
 import { goneAfterMs, leaseMs, lifetimeWithin } from './timings.ts'
+import { precedes, turnDelayMs } from './turns.ts'
 
 /**
  * What this node can do with an address:
@@ -27,7 +29,8 @@ export type ElectionHost = Readonly<{
   clock: Clock
   /** The usual lifetime of an address. */
   seconds: number
-  saved: readonly LongGrant[]
+  saved: SavedGrants
+  counters: FloatingCounters
   save(grants: readonly LongGrant[]): boolean
   addresses(): Iterable<string>
   /** The IDs of all other nodes, including those that are down. */
@@ -49,15 +52,11 @@ export type ElectionHost = Readonly<{
 
 /** Between two requests of a node that lacks grants. */
 const RETRY_MS = 200
-/** Nodes ask in turn, and the first one a little after the other nodes' grants have ended too. */
-const TURNS = { firstMs: 20, gapMs: 100, max: 8 } as const
 /** Requests in progress finish in this time. A client repeats its SYN after a second, and then reaches the new holder. */
 const CLOSING_MS = 500
 /** Announcements can be lost: they follow the first renewals, and then every sixtieth. */
 const ANNOUNCEMENTS = { first: 4, every: 60 } as const
 
-type Round = { readonly sentMs: number; readonly seconds: number; readonly verdicts: Map<string, Verdict>;
-  voters: number }
 type Hold = {
   /** By the wall clock. */
   readonly sinceMs: number
@@ -97,12 +96,7 @@ export class Election {
     this.#renewMs = host.seconds * 1000 / 3
   }
 
-  /** The addresses that this node has. */
-  get held(): string[] {
-    return [...this.#attempts].flatMap(([address, { hold }]) => hold === null ? [] : address)
-  }
-
-  /** Whether each of them has the lifetime that extend() asked for. */
+  /** Whether each address of this node has the lifetime that extend() asked for. */
   get isExtended(): boolean {
     const enoughMs = this.#host.clock.nowMs() + this.#seconds * 1000 / 2
     return [...this.#attempts.values()].every(({ hold }) => hold === null || hold.expiresMs >= enoughMs)
@@ -139,8 +133,11 @@ export class Election {
   /** @param from the node at whose address the message originated */
   hear(from: string | null, bytes: Uint8Array): void {
     const message = decodeFloating(bytes)
-    if (this.#isStopped || message === null || message.from !== from || from === this.#host.self) return
-    if (message.kind === 'request') this.#answer(message)
+    const { counters, self } = this.#host
+    if (this.#isStopped) return
+    if (message === null) return void (counters.malformed += 1)
+    if (message.from !== from || from === self) return void (counters.wrongSender += 1)
+    if (message.kind === 'request') this.#reply(message)
     else this.#count(message)
     this.#alarm.set(0, () => this.step())
   }
@@ -190,7 +187,10 @@ export class Election {
       this.#turns.delete(address)
       return freeMs
     }
-    const turnMs = this.#turns.get(address) ?? nowMs + this.#delayMs(address, standing, holder?.node)
+    // The last holder has just died or handed the address over.
+    const turnMs = this.#turns.get(address) ?? nowMs
+        + turnDelayMs(self, address, this.#host.rivals(address).filter(node => node !== holder?.node),
+          standing === 'drained')
     this.#turns.set(address, turnMs)
     if (nowMs < turnMs) return turnMs
     this.#turns.delete(address)
@@ -202,17 +202,6 @@ export class Election {
     const attempt: Attempt = { beganMs: nowMs, rounds: new Map(), askMs: nowMs, hold: null }
     this.#attempts.set(address, attempt)
     return attempt
-  }
-
-  /** @param previous the last holder, which has just died or handed the address over */
-  #delayMs(address: string, standing: Standing, previous: string | undefined): number {
-    const rank = this.#host.rivals(address).filter(node => node !== previous && this.#precedes(node, address)).length
-    return TURNS.firstMs + TURNS.gapMs * (Math.min(rank, TURNS.max) + (standing === 'drained' ? 2 * TURNS.max : 0))
-  }
-
-  /** The order differs between addresses, so that they spread over the nodes. */
-  #precedes(node: string, address: string): boolean {
-    return stableHash(`${address} ${node}`) > stableHash(`${address} ${this.#host.self}`)
   }
 
   #keep(address: string, hold: Hold, standing: Standing, nowMs: number): number {
@@ -292,7 +281,7 @@ export class Election {
     return this.#host.hasMajorityRule() ? this.#host.peers().length + 1 : 0
   }
 
-  #answer({ claims: all, from, round }: LeaseRequest): void {
+  #reply({ claims: all, from, round }: LeaseRequest): void {
     const { clock, self } = this.#host
     const claims = all.filter(({ address }) => !this.#grants.isOutdated(from, round, address))
     for (const claim of claims) this.#note(from, round, claim)
@@ -301,14 +290,14 @@ export class Election {
     const verdicts = this.#grants.request(clock.nowMs(), from, round, claims, voters > 0)
     const canHold = (address: string): boolean =>
       clock.nowMs() >= this.#grants.informedMs && this.#host.standing(address) === 'active'
-    const answers = claims.flatMap(({ address, seconds }, n) =>
+    const results = claims.flatMap(({ address, seconds }, n) =>
       seconds === 0 ? [] : { address, verdict: verdicts[n]!, canHold: canHold(address) }
     )
-    for (const { address } of answers) {
+    for (const { address } of results) {
       const isTaken = this.#attempts.has(address) && this.#grants.of(address)?.node === from
       if (isTaken && voters === 0) this.#giveUp(address, 'another node has taken it meanwhile')
     }
-    if (answers.length > 0) this.#host.send(from, encodeFloating({ kind: 'reply', from: self, round, voters, answers }))
+    if (results.length > 0) this.#host.send(from, encodeFloating({ kind: 'reply', from: self, round, voters, results }))
   }
 
   /** Of two nodes that ask at once, one withdraws. */
@@ -322,11 +311,12 @@ export class Election {
     if (hold === undefined) return
     // The other node may have announced the address too.
     if (hold !== null && (heldSinceMs > 0 || seconds === 0)) hold.renewals = 1
-    if (hold === null && seconds > 0 && (heldSinceMs > 0 || this.#precedes(node, address))) this.#giveUp(address, '')
+    const isAhead = heldSinceMs > 0 || precedes(node, this.#host.self, address)
+    if (hold === null && seconds > 0 && isAhead) this.#giveUp(address, '')
   }
 
-  #count({ answers, from, round: number, voters }: LeaseReply): void {
-    for (const { address, canHold, verdict } of answers) {
+  #count({ from, results, round: number, voters }: LeaseReply): void {
+    for (const { address, canHold, verdict } of results) {
       const attempt = this.#attempts.get(address)
       if (attempt === undefined) continue
       if (attempt.hold !== null && canHold) attempt.hold.successorMs = this.#host.clock.nowMs()
@@ -346,21 +336,19 @@ export class Election {
     const peers = new Set(this.#host.peers())
     // By then, every request that a forgotten grant could have served has ended.
     const isRenewal = hold !== null && hold.leaseEndMs > nowMs + this.#renewMs
-    for (const [number, { seconds, sentMs, verdicts, voters }] of rounds) {
-      const all = [...verdicts].flatMap(([node, verdict]) => node === this.#host.self || peers.has(node) ? verdict : [])
-      const granted = all.filter(verdict => verdict === 'granted' || (verdict === 'renewed' && isRenewal)).length
-      const refused = all.filter(verdict => verdict === 'refused').length
-      const isGranted = voters > 0 ? granted * 2 > voters
-        : peers.size === 0 || (refused === 0 && (all.length > peers.size || nowMs >= sentMs + RETRY_MS))
+    for (const [number, round] of rounds) {
+      const { seconds, sentMs } = round
+      const outcome = outcomeOf(round, { self: this.#host.self, peers, isRenewal,
+        hasWaited: nowMs >= sentMs + RETRY_MS })
       if (nowMs > sentMs + this.#renewMs) rounds.delete(number)
-      else if (isGranted) {
+      else if (outcome === 'granted') {
         rounds.clear()
         const lifetime = Math.min(seconds, this.#seconds)
         // The second request tells the other nodes who has won, and the one after an extension ends it.
         attempt.askMs = hold === null || seconds > lifetime ? nowMs
           : sentMs + Math.max(this.#renewMs, lifetime * 1000 / 3)
         return this.#hold(address, attempt, sentMs + leaseMs(seconds), lifetime)
-      } else if (hold !== null && seconds <= this.#host.seconds && refused > 0 && refused * 2 >= voters) {
+      } else if (hold !== null && seconds <= this.#host.seconds && outcome === 'refused') {
         return this.#giveUp(address, 'the other nodes have granted it to another one')
       }
     }

@@ -2,14 +2,17 @@
 //
 // A daemon forgets its grants when it stops, so for the time of one lease after its start it only renews the lease of a
 // node that still has it. A longer lease, as for a planned restart, is saved before it is granted.
+import type { FloatingCounters } from './counters.ts'
 import type { Claim, Verdict } from './message.ts'
 import { FLOATING_ADDRESSES_MAX } from './rows.ts'
 import { leaseMs } from './timings.ts'
 
 /** A request may name an address whose row has not arrived yet, or is gone. */
-const GRANTS_MAX = 4 * FLOATING_ADDRESSES_MAX
+export const GRANTS_MAX = 4 * FLOATING_ADDRESSES_MAX
 
 export type LongGrant = Readonly<{ address: string; node: string; seconds: number }>
+/** `lostSeconds`: they cannot be read, and may have been for this lifetime. */
+export type SavedGrants = readonly LongGrant[] | Readonly<{ lostSeconds: number }>
 type Grant = Readonly<{ node: string; round: number; seconds: number; heldSinceMs: number; untilMs: number }>
 
 type Options = Readonly<{
@@ -17,7 +20,8 @@ type Options = Readonly<{
   /** The usual lifetime. */
   seconds: number
   /** By the previous daemon. */
-  saved: readonly LongGrant[]
+  saved: SavedGrants
+  counters: Pick<FloatingCounters, 'grantsFull'>
   /** Returns whether they are on disk. */
   save: (grants: readonly LongGrant[]) => boolean
 }>
@@ -27,12 +31,14 @@ export class Grants {
   readonly informedMs: number
   readonly #options: Options
   readonly #grants = new Map<string, Grant>()
-  #saved: string
+  /** What is on disk; null if it cannot be read. */
+  #saved: string | null = null
 
   constructor(options: Options) {
     const { nowMs, saved, seconds } = options
     this.#options = options
-    this.informedMs = nowMs + leaseMs(seconds)
+    this.informedMs = nowMs + leaseMs(Math.max(seconds, 'lostSeconds' in saved ? saved.lostSeconds : 0))
+    if ('lostSeconds' in saved) return
     for (const { address, ...grant } of saved) {
       this.#grants.set(address, { ...grant, round: 0, heldSinceMs: 1, untilMs: nowMs + leaseMs(grant.seconds) })
     }
@@ -63,7 +69,10 @@ export class Grants {
   #grant(nowMs: number, node: string, round: number, claim: Claim, hasMajorityRule: boolean): Verdict {
     const { address, heldSinceMs, seconds } = claim
     const last = this.#grants.get(address)
-    if (last === undefined && this.#grants.size >= GRANTS_MAX) return 'refused'
+    if (last === undefined && this.#grants.size >= GRANTS_MAX) {
+      this.#options.counters.grantsFull += 1
+      return 'refused'
+    }
     if (last !== undefined && last.node !== node && nowMs < last.untilMs) {
       const isLater = heldSinceMs > 0 && (heldSinceMs - last.heldSinceMs || (node > last.node ? 1 : -1)) > 0
       if (hasMajorityRule || !isLater) return 'refused'
@@ -81,6 +90,8 @@ export class Grants {
   }
 
   #save(nowMs: number): boolean {
+    // Until the lost grants have ended, the next daemon must find the damage too.
+    if (this.#saved === null && nowMs < this.informedMs) return false
     const grants = this.#long(nowMs)
     const text = JSON.stringify(grants)
     if (text !== this.#saved && this.#options.save(grants)) this.#saved = text

@@ -6,7 +6,7 @@ const head = { from: 'n'.repeat(25), round: 1_800_000_000_000 }
 const address = 'fd00:1111:2222:3333:4444:5555:6666:7777'
 const MESSAGES = [
   { ...head, kind: 'request', claims: Array(ENTRIES_MAX).fill({ address, seconds: 3600, heldSinceMs: head.round }) },
-  { ...head, kind: 'reply', voters: 3, answers: [{ address: '192.0.2.1', verdict: 'renewed', canHold: true }] },
+  { ...head, kind: 'reply', voters: 3, results: [{ address: '192.0.2.1', verdict: 'renewed', canHold: true }] },
 ]
 
 test('a message is read as it was written, and fits into a datagram', t => {
@@ -25,6 +25,6 @@ test('a damaged message is refused, or has only valid values', t => {
     const message = decodeFloating(whole)
     if (message === null) continue
     t.deepEqual(decodeFloating(encodeFloating(message)), message)
-    t.true(message.claims?.every(({ seconds }) => seconds <= 3600) ?? message.answers.every(({ verdict }) => verdict))
+    t.true(message.claims?.every(({ seconds }) => seconds <= 3600) ?? message.results.every(({ verdict }) => verdict))
   }
 })

@@ -22,13 +22,13 @@ export type Claim = Readonly<{
 }>
 
 /** `canHold`: the sender could take the address over. */
-export type Answer = Readonly<{ address: string; verdict: Verdict; canHold: boolean }>
+export type ClaimResult = Readonly<{ address: string; verdict: Verdict; canHold: boolean }>
 
 /** `from` is the ID of the sender. `round` increases with each of its requests, and a reply repeats it. */
 type Head = Readonly<{ from: string; round: number }>
 export type LeaseRequest = Head & Readonly<{ kind: 'request'; claims: readonly Claim[] }>
 /** `voters`: the number of nodes of which the sender requires a majority; 0 without a majority rule. */
-export type LeaseReply = Head & Readonly<{ kind: 'reply'; voters: number; answers: readonly Answer[] }>
+export type LeaseReply = Head & Readonly<{ kind: 'reply'; voters: number; results: readonly ClaimResult[] }>
 
 export function encodeFloating(message: LeaseReply | LeaseRequest): Uint8Array {
   const writer = new OctetWriter()
@@ -44,9 +44,9 @@ export function encodeFloating(message: LeaseReply | LeaseRequest): Uint8Array {
       writer.u48(heldSinceMs)
     }
   } else {
-    writer.u8(message.answers.length)
+    writer.u8(message.results.length)
     writer.u16(message.voters)
-    for (const { address, canHold, verdict } of message.answers) {
+    for (const { address, canHold, verdict } of message.results) {
       writer.text(address)
       writer.u8(VERDICTS.indexOf(verdict))
       writer.u8(Number(canHold))
@@ -71,7 +71,7 @@ export function decodeFloating(bytes: Uint8Array): LeaseReply | LeaseRequest | n
     Array.from({ length }, () => ({ address: checked(reader.text(), isIp), ...read() }))
   const message: LeaseReply | LeaseRequest = isReply
     ? { ...head, kind: 'reply', voters: reader.u16(),
-      answers: entries(() => ({ verdict: VERDICTS[upTo(2, reader.u8())]!, canHold: upTo(1, reader.u8()) === 1 })) }
+      results: entries(() => ({ verdict: VERDICTS[upTo(2, reader.u8())]!, canHold: upTo(1, reader.u8()) === 1 })) }
     : { ...head, kind: 'request',
       claims: entries(() => ({ seconds: upTo(RESTART_MAX_MS / 1000, reader.u16()), heldSinceMs: reader.u48() })) }
   return reader.isGood && reader.left === 0 ? message : null

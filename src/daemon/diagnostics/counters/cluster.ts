@@ -1,5 +1,6 @@
-// Descriptions of the cluster counters for replicated tables, joins, drains and tunnel probes.
+// Descriptions of the cluster counters for replicated tables, joins, drains, floating addresses and tunnel probes.
 import type { AGREEMENT_COUNTERS } from '../../../cluster/agreement/parts.ts'
+import type { FloatingCounters } from '../../../cluster/floating/counters.ts'
 import type { TUNNEL_COUNTERS } from '../../../cluster/path-probing/tunnel-probe.ts'
 import type { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcServer } from '../../../cluster/rpc/server.ts'
@@ -95,6 +96,12 @@ export const DRAIN_TEXTS: CounterTexts<(typeof DRAIN_COUNTERS)[number]> = {
   ignored: 'Drain messages ignored because the task is not draining.',
   strangers: 'Drain messages dropped because they named a node other than the sender.',
   malformed: 'Drain messages dropped as malformed.',
+}
+
+export const FLOATING_TEXTS: CounterTexts<keyof FloatingCounters> = {
+  malformed: 'Lease messages dropped as malformed.',
+  wrongSender: 'Lease messages dropped because they named a node other than the sender.',
+  grantsFull: ['Leases refused because this node had granted too many.', SEE_LIMITS],
 }
 
 export const TUNNEL_TEXTS: CounterTexts<(typeof TUNNEL_COUNTERS)[number]> = {

@@ -1,5 +1,5 @@
 // Every counter of `tapmesh status` under its full name, for metric help and the reference.
-import { AGREEMENT_TEXTS, DRAIN_TEXTS, JOIN_TEXTS, TABLES_TEXTS, TUNNEL_TEXTS } from './cluster.ts'
+import { AGREEMENT_TEXTS, DRAIN_TEXTS, FLOATING_TEXTS, JOIN_TEXTS, TABLES_TEXTS, TUNNEL_TEXTS } from './cluster.ts'
 import { MESH_TEXTS, REFUSED_TEXTS, SWIM_TEXTS, TRANSPORT_TEXTS } from './gossip.ts'
 import { standardName } from './names.ts'
 import { type CounterTexts, DNS_TEXTS, LOG_TEXTS, PATH_TEXTS } from './node.ts'
@@ -34,6 +34,7 @@ export const COUNTER_GROUPS: readonly CounterGroup[] = [
   group('Join server', 'cluster.counters', 'joins.', JOIN_TEXTS),
   group('Agreement and disk', 'cluster.counters', 'agreement.', AGREEMENT_TEXTS),
   group('Task drains', 'cluster.counters', 'drains.', DRAIN_TEXTS),
+  group('Floating addresses', 'cluster.counters', 'floating.', FLOATING_TEXTS),
   group('Tunnel probes', 'cluster.counters', 'tunnels.', TUNNEL_TEXTS),
 ]
 

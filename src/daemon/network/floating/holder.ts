@@ -5,6 +5,7 @@ import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { Election, type Standing } from '../../../cluster/floating/election.ts'
+import type { SavedGrants } from '../../../cluster/floating/grants.ts'
 import { lifetimeSeconds } from '../../../cluster/floating/timings.ts'
 import { isRunning } from '../../../cluster/services/facts.ts'
 import { needsMajority } from '../../../cluster/services/placement/minority.ts'
@@ -30,6 +31,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'> & Re
 
 /** A node does not take an address for this long after the kernel has refused it. */
 const REFUSAL_MS = 30_000
+const SETUP_RETRY_MS = 1000
 /** For a handover, or for the extension of the leases. */
 const WAIT = { maxMs: 1500, pollMs: 10 } as const
 
@@ -99,10 +101,13 @@ export class FloatingHolder implements HostFeature {
 
   /** Rows have changed. */
   follow(link: ClusterLink): void {
+    for (const byAddress of [this.takeovers, this.#refusals]) {
+      for (const address of byAddress.keys()) if (!link.records.floating.has(address)) byAddress.delete(address)
+    }
     if (link === this.#link) return this.#election?.step()
     this.#link = link
     this.#isLeaving = false
-    this.#begin(link).catch(err => this.#parts.log.error({ err }, 'failed to set up floating addresses'))
+    void this.#setUp(link)
   }
 
   hear(link: ClusterLink, from: string | null, bytes: Uint8Array): void {
@@ -152,6 +157,30 @@ export class FloatingHolder implements HostFeature {
     return holds()
   }
 
+  async #setUp(link: ClusterLink): Promise<void> {
+    const { clock, log } = this.#parts
+    while (link === this.#link && !this.#isLeaving) {
+      try {
+        return await this.#begin(link)
+      } catch (err) {
+        if (this.#once.isNew('set up', messageOf(err)))
+          log.error({ err }, 'failed to set up floating addresses; retrying')
+        await sleep(clock, SETUP_RETRY_MS)
+      }
+    }
+  }
+
+  #savedGrants(): SavedGrants {
+    const { config: { paths, timers }, log } = this.#parts
+    try {
+      return readGrants(paths.state)
+    } catch (error) {
+      log.warn({ reason: messageOf(error) },
+        'failed to read the leases of floating addresses; this node grants no new lease until they have surely ended')
+      return { lostSeconds: Math.ceil(timers.restartSeconds) }
+    }
+  }
+
   async #begin(link: ClusterLink): Promise<void> {
     const { clock, config, host, ingress, reconciler } = this.#parts
     const { nodeId: self, records } = link
@@ -168,7 +197,8 @@ export class FloatingHolder implements HostFeature {
       clock,
       peers,
       seconds: lifetimeSeconds(config.timers.failureDetectionMultiplier),
-      saved: readGrants(config.paths.state),
+      saved: this.#savedGrants(),
+      counters: link.floatingCounters,
       save: grants => this.#try('save the leases', () => saveGrants(config.paths.state, grants)) === null,
       addresses: () => records.floating.keys(),
       hasMajorityRule: () =>

@@ -1,17 +1,21 @@
 // The long leases that this node has granted, in floating.json in the state directory. The file exists only while a
 // holder restarts.
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { z } from 'zod'
 import { replaceFile } from '../../../base/atomic-files.ts'
 import { parseJson } from '../../../base/parse-json.ts'
-import { readOrEmpty } from '../../../base/read-file.ts'
+import { unlessMissing } from '../../../base/read-file.ts'
 import type { LongGrant } from '../../../cluster/floating/grants.ts'
 
 const FILE = 'floating.json'
 const shape = z.array(z.object({ address: z.string(), node: z.string(), seconds: z.int().min(1) }))
 
+/** @throws if the file exists, but cannot be read */
 export function readGrants(directory: string): LongGrant[] {
-  return parseJson(readOrEmpty(`${directory}/${FILE}`), shape) ?? []
+  const path = `${directory}/${FILE}`
+  const grants = parseJson(unlessMissing(() => readFileSync(path, 'utf8')) ?? '[]', shape)
+  if (grants === null) throw new Error(`${path} is damaged`)
+  return grants
 }
 
 /** A removal need not be synced: a grant that comes back only delays other nodes. */

@@ -54,6 +54,7 @@ export function clusterView(life: ClusterLife): ClusterView {
       ...named('mesh', mesh.counters), ...named('swim', mesh.swim.counters),
       ...named('refused', mesh.refused), ...named('tables', tables.counters),
       ...named('transport', transport.counters), ...named('drains', life.drainCounters),
+      ...named('floating', life.floatingCounters),
       ...named('joins', life.trust.counters), ...named('tunnels', life.health.tunnels.counts),
       ...named('agreement', { ...life.agreementCounters, changes: agreed.count, changeMilliseconds: Math.round(agreed.totalMs),
         syncs: synced.count, syncMilliseconds: Math.round(synced.totalMs) }),

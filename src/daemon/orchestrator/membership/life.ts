@@ -16,6 +16,7 @@ import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import { type Contact, contactOf } from '../../../cluster/mesh/contact.ts'
 import { RpcClient } from '../../../cluster/rpc/client.ts'
 import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { makeFloatingCounters } from '../../../cluster/floating/counters.ts'
 import { makeDrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
@@ -64,6 +65,7 @@ export class ClusterLife implements ClusterLink {
   readonly health: PeerHealth
   readonly restoredTasks: Map<string, ServiceTaskRow>
   readonly drainCounters = makeDrainCounters()
+  readonly floatingCounters = makeFloatingCounters()
   /** Calls newcomers back. */
   readonly reachCaller = new ReachCaller((to, octets) => this.node.transport.send(to, octets),
     family => family === this.own.family ? this.dataAddress.local : this.address6!.host)

@@ -6,6 +6,7 @@ import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import type { Contact } from '../../../cluster/mesh/contact.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
 import type { SealingRow } from '../../../cluster/sealing/rows.ts'
+import type { FloatingCounters } from '../../../cluster/floating/counters.ts'
 import type { DrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -50,6 +51,7 @@ export interface ClusterLink {
   readonly restoredTasks: Map<string, ServiceTaskRow>
   /** What was said about tasks that are about to stop. */
   readonly drainCounters: DrainCounters
+  readonly floatingCounters: FloatingCounters
   /** Managers that are here, this node perhaps among them. */
   managers(): { id: string; address: MeshAddress }[]
   /**
