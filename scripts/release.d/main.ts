@@ -4,10 +4,11 @@ import { messageOf } from '../../src/base/errors.ts'
 import { Checkout } from './checkout.ts'
 import { release } from './release.ts'
 
-const USAGE = `usage: scripts/release VERSION
+const USAGE = `usage: scripts/release VERSION [--since CANDIDATE]
 
 Runs the jobs of the release tier that have not passed on this tree, commits VERSION with its changelog, builds the
 packages in dist/packages/VERSION, tags the commit, and starts the next development version. It pushes nothing.
+With --since, saved passes from that commit on count unless a later change selects the job.
 After a failure, run it again with the same VERSION. See docs/releasing.md.`
 const VERSION = /^(?:0|[1-9]\d{0,8})(?:\.(?:0|[1-9]\d{0,8})){2}$/
 
@@ -16,16 +17,19 @@ function main(args: readonly string[]): number {
     console.log(USAGE)
     return 0
   }
-  const [version = ''] = args
-  if (args.length !== 1 || !VERSION.test(version)) {
-    const cause = args.length === 1 ? `invalid version "${version}"` : 'specify one version'
+  const at = args.slice(0, -1).indexOf('--since')
+  const since = at < 0 ? [] : args.slice(at, at + 2)
+  const versions = at < 0 ? args : args.toSpliced(at, 2)
+  const [version = ''] = versions
+  if (versions.length !== 1 || !VERSION.test(version)) {
+    const cause = versions.length === 1 ? `invalid version "${version}"` : 'specify one version'
     console.error(`release: ${cause}; expected MAJOR.MINOR.PATCH, such as 1.2.0`)
     return 2
   }
   // Ctrl-C also reaches the running command. Its failure ends the release, after uncommitted edits are undone.
   process.on('SIGINT', () => {})
   try {
-    release(new Checkout(join(import.meta.dirname, '..', '..')), version)
+    release(new Checkout(join(import.meta.dirname, '..', '..')), version, since)
     return 0
   } catch (error) {
     console.error(`release: ${messageOf(error)}`)

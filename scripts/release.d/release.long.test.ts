@@ -37,6 +37,7 @@ class Project extends ScratchRepository {
     this.commit({
       ...versionEdits(readOwn, '1.2.0-dev'),
       '.git/calls': '',
+      'scripts/test.d/passes.json': '{ "checks": "0" }\n',
       '.gitignore': 'dist/\n',
       'CHANGELOG.md': `# Changelog\n\n## Unreleased\n\n### Fixed\n\n- Newer.\n\n${OLDER}`,
     })
@@ -81,6 +82,7 @@ withDpkg('a release is tested, committed, packaged and tagged, and the next vers
     t.like(json('docs/openapi.json'), { info: { version } })
     t.regex(project.git('show', `${revision}:docs/tutorial.md`), /Leader +1\.2\.0\n/)
   }
+  t.is(project.git('show', 'HEAD:scripts/test.d/passes.json'), '{}')
   const undated = (revision: string): string =>
     `${project.git('show', `${revision}:CHANGELOG.md`).replace(/\d{4}-\d\d-\d\d/, 'DATE')}\n`
   const entries = `## 1.2.0 (DATE)\n\n### Fixed\n\n- Newer.\n\n${OLDER}`
@@ -113,6 +115,14 @@ test('a bad version, a dirty tree, an existing tag and a detached HEAD are refus
   project.git('checkout', '--detach')
   refuses(['1.3.0'], 1, /HEAD is detached/)
   t.deepEqual(project.calls(), [])
+})
+
+test('the release tier gets the candidate', t => {
+  const project = new Project(t)
+  project.write({ '.git/before-test': 'exit 1' })
+  t.is(project.release('1.2.0', '--since').status, 2)
+  t.is(project.release('--since', 'HEAD', '1.2.0').status, 1)
+  t.deepEqual(project.calls(), [`${TIER} --since HEAD`])
 })
 
 withDpkg('after a failure at any step, the next run continues', t => {

@@ -5,7 +5,7 @@ import { ROOT } from './program.ts'
 
 const TIERS = ['changed', 'release', 'full', 'full-only'] as const
 const STAGES = ['types', 'unit', 'native', 'package'] as const
-const SWITCHES = [...TIERS, ...STAGES, 'resume', 'list', 'coverage', 'save-costs'] as const
+const SWITCHES = [...TIERS, ...STAGES, 'resume', 'list', 'coverage', 'save-costs', 'save-passes'] as const
 const VALUED = ['since', 'shard', 'repeat', 'kernel'] as const
 const REPEAT_MAX = 10_000
 const SHARDS_MAX = 100
@@ -26,9 +26,16 @@ export type Options = Readonly<{
   listsOnly: boolean
   hasCoverage: boolean
   savesCosts: boolean
+  savesPasses: boolean
 }>
 
-const NEEDS: readonly (readonly [Name, Name])[] = [['since', 'changed'], ['shard', 'release'], ['resume', 'release']]
+/** The first option of a row needs one of the others. */
+const NEEDS: readonly (readonly [Name, ...Name[]])[] = [
+  ['since', 'changed', 'resume'],
+  ['shard', 'release'],
+  ['resume', 'release'],
+  ['save-passes', 'release'],
+]
 /** At most one option of each row. Guests and coverage would distort costs, and are no proof for a release. */
 const EXCLUSIVE: readonly (readonly Name[])[] = [
   TIERS,
@@ -68,8 +75,9 @@ export function optionsOf(args: readonly string[]): Options {
     if (needsValue && given.has(name)) throw new UsageError(`--${name} is given twice`)
     given.set(name, token.value ?? '')
   }
-  for (const [name, needed] of NEEDS) {
-    if (given.has(name) && !given.has(needed)) throw new UsageError(`--${name} needs --${needed}`)
+  for (const [name, ...needed] of NEEDS) {
+    if (!given.has(name) || needed.some(one => given.has(one))) continue
+    throw new UsageError(`--${name} needs ${needed.map(one => `--${one}`).join(' or ')}`)
   }
   for (const row of EXCLUSIVE) {
     const [one, other] = row.filter(name => given.has(name))
@@ -94,5 +102,6 @@ export function optionsOf(args: readonly string[]): Options {
     listsOnly: given.has('list'),
     hasCoverage: given.has('coverage'),
     savesCosts: given.has('save-costs'),
+    savesPasses: given.has('save-passes'),
   }
 }

@@ -12,21 +12,34 @@ type Tree = ReadonlyMap<string, string>
 /** By the name of each job that has passed: the digest of its inputs. */
 type Saved = Record<string, string>
 
-/** Recorded costs change no test, so they do not count. */
+export const PASSES_FILE = 'scripts/test.d/passes.json'
+/** Recorded costs and passes change no test, so they do not count. */
+export const isRecord = (path: string): boolean => path === COSTS_FILE || path === PASSES_FILE
+
 function readTree(root: string, paths: readonly string[]): Tree {
   return new Map(
-    paths.filter(path => path !== COSTS_FILE).map(
+    paths.filter(path => !isRecord(path)).map(
       path => [path, `${statSync(join(root, path)).mode & 0o100} ${hash('sha256', readFileSync(join(root, path)))}`],
     ),
   )
 }
 
-const hasFewReaders = (path: string): boolean => path.endsWith('.test.ts') || path === 'bench/README.md'
+export const hasFewReaders = (path: string): boolean => path.endsWith('.test.ts') || path === 'bench/README.md'
 
 /** The checks, the conventions among the unit tests, the tests of the tools, and the job that runs scripts/test. */
 function inspectsTree({ files, kind, subject }: Job): boolean {
   return (subject === null && kind !== 'native')
     || files.some(file => /^native-tests\/(tooling\/|package\/bare-debian\.)/.test(file))
+}
+
+/** Whether the content of a path counts for the job. */
+export function inputsOf(root: string, job: Job): (path: string) => boolean {
+  // A test of a guest names the test that it runs there.
+  const text = job.files.map(file => join(root, file)).filter(file => existsSync(file))
+    .map(file => readFileSync(file, 'utf8')).join()
+  return path =>
+    !hasFewReaders(path) || inspectsTree(job)
+    || job.files.includes(path) || text.includes(`'${path.replace(/^native-tests\/|\.test\.ts$/g, '')}'`)
 }
 
 export class Progress {
@@ -67,12 +80,7 @@ export class Progress {
   }
 
   #digestOf(job: Job, tree: Tree): string {
-    // A test of a guest names the test that it runs there.
-    const text = job.files.map(file => join(this.#root, file)).filter(file => existsSync(file))
-      .map(file => readFileSync(file, 'utf8')).join()
-    const isInput = (path: string): boolean =>
-      !hasFewReaders(path) || inspectsTree(job)
-      || job.files.includes(path) || text.includes(`'${path.replace(/^native-tests\/|\.test\.ts$/g, '')}'`)
+    const isInput = inputsOf(this.#root, job)
     return hash('sha256', JSON.stringify([...tree].map(([path, digest]) => isInput(path) ? [path, digest] : path)))
   }
 }

@@ -11,6 +11,7 @@ import { allJobs, atFullLoad, type Job } from './jobs.ts'
 import { newRunDirectory, shownPath } from './logs.ts'
 import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
+import { Passes } from './passes.ts'
 import { type Part, planOf } from './plan.ts'
 import { CACHE, interrupt, isInterrupted, ROOT } from './program.ts'
 import { Progress } from './progress.ts'
@@ -92,9 +93,14 @@ async function main(options: Options): Promise<number> {
   const progress = isRecorded
     ? new Progress(join(CACHE, 'release-progress.json'), ROOT, filesIn)
     : null
-  const done = options.resumes ? progress!.passed(all.map(atFullLoad)).map(({ name }) => name) : []
-  const parts = plan.parts.map(part => ({ ...part, jobs: part.jobs.filter(({ name }) => !done.includes(name)) }))
-  if (options.resumes) console.log(`resuming: ${done.length} jobs have passed on this tree`)
+  const passes = new Passes(ROOT)
+  const commit = options.savesPasses ? passes.head() : null
+  const whole = all.map(atFullLoad)
+  const done = new Set((options.resumes ? [...progress!.passed(whole), ...passes.passed(whole, options.since)] : [])
+    .map(({ name }) => name))
+  const parts = plan.parts.map(part => ({ ...part, jobs: part.jobs.filter(({ name }) => !done.has(name)) }))
+  const where = options.since === null ? 'on this tree' : `since ${options.since}`
+  if (options.resumes) console.log(`resuming: ${done.size} jobs have passed ${where}`)
   if (options.listsOnly) {
     print([...parts.flatMap(part => [partText(part, costs), ...jobLines(part.jobs, costs)]),
       ...leftOutLines(plan.leftOut)])
@@ -112,6 +118,7 @@ async function main(options: Options): Promise<number> {
     reports.push(report)
     const { cost, job, results } = report
     progress?.record(job, reports.filter(one => one.job === job).every(hasPassed))
+    if (commit !== null) passes.save(job, progress!.passed([job]).length > 0 ? commit : null)
     const hasRun = results.some(({ outcome }) => outcome === 'passed')
     if (options.savesCosts && hasRun && hasPassed(report)) saveCost(job.name, cost, names)
   }
