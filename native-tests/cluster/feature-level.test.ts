@@ -1,6 +1,7 @@
 // Two managers go from release 77db80c0 to this tree and back, with services that use every option of that release.
 import type { Test } from 'tap'
 import type { ServiceCreate } from '../../src/api/client.ts'
+import { FEATURE_LEVEL } from '../../src/cluster/features/level.ts'
 import { LEGACY_OPTIONS } from '../../src/cluster/legacy/capabilities.ts'
 import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { pushImage } from '../harness/images.ts'
@@ -122,7 +123,8 @@ lab.test('the release runs services with every option', async t => {
 
 lab.test('during the upgrade, the old and the new manager both take updates', async t => {
   await keepsTasks(t, 'the upgrade of node1', () => lab.daemon('node1', 'planned-restart'))
-  t.match(await lab.tapmesh('node1', 'cluster', 'feature-level'), /^Feature level: 3\n[^]*node1 +6\nnode2 +3/)
+  t.match(await lab.tapmesh('node1', 'cluster', 'feature-level'),
+    new RegExp(`^Feature level: 3\n[^]*node1 +${FEATURE_LEVEL}\nnode2 +3`))
   await t.rejects(lab.client('node1').updateService('full', { devicesAdd: ['/dev/zero'] }),
     /"devices" in service "full" needs feature level 4, but the cluster has level 3; upgrade or remove node node2$/)
   t.match((await lab.client('node1').clusterFlows()).notes.join(), /^no data from node2: /)

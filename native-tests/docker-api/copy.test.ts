@@ -24,8 +24,9 @@ lab.test('a container starts with the files that were copied into it, and keeps 
   t.equal(await sh('docker cp job:/ all; cat all/result'), '300000')
   t.equal(await sh('docker export job | tar -t | grep -E "^(result|data)"'), 'data/\nresult')
   t.match(await failure('docker cp job:/absent .'), 'Could not find the file /absent in container job')
-  t.match(await sh(`docker events --since 0 --until 0s --filter container=job --format '{{.Action}}' | uniq | xargs`),
-    /^create extract-to-dir .*die archive-path export$/)
+  // The CLI rounds a duration, such as 0s, down to a whole second.
+  const events = `docker events --since 0 --until $(date +%s.%N) --filter container=job --format '{{.Action}}'`
+  t.match(await sh(`${events} | uniq | xargs`), /^create extract-to-dir .*die archive-path export$/)
 })
 
 lab.test('any legal name is copied in and out', async t => {

@@ -174,6 +174,8 @@ lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants
     [FAR, /^kernel VXLAN device vx0 is also configured for UDP port 4789/])
   t.match(setting, /plane: \{udpSegment: false\}/)
   await lab.sh(FAR, `nft delete table inet site; ${mend}`)
+  // For the downgrade in the next test.
+  await lab.tapmesh(FAR, 'cluster', 'feature-level', '--max', '3')
   await lab.daemon(FAR, 'stop')
   await lab.sh(FAR, `${add}; ip link set vx0 up`)
   const { code, stderr, stdout } = await lab.run(FAR, 'timeout', '100', 'tapmesh', 'daemon')
