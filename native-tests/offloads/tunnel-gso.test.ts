@@ -56,7 +56,7 @@ lab.test('capture and trace see the traffic', async t => {
   const trace = lab.start('node2', 'tapmesh', 'trace', '--from', 'b', '--to', 'a', '--timeout', '10m')
   await until('the trace shows a connection', async () => {
     await framesThroughTun(lab, B, URL, 1_000_000)
-    return /through the tunnel to node1[^]*into a/.test(trace.stdout)
+    return /through the tunnel to node1[^]*delivered to a/.test(trace.stdout)
   })
   await Promise.all([trace.stop(), stream.stop()])
 }, { libpcap: true })

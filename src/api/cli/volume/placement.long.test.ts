@@ -63,7 +63,14 @@ test('a slot waits when its node changes, through other updates, until the owner
   await usedOn('node1')
   t.regex((await manager.run('doctor')).stdout.replaceAll(/\s+/g, ' '),
     /service db uses volume "data" on node1, and node2 has an older copy/)
+  const [{ id: replaced }] = await manager.client.serviceTasks('db')
   t.is(await update('--env-add', 'A=2'), '')
+  // If this task started after the next update, it would keep the slot on node1.
+  await until(
+    async () =>
+      (await manager.client.serviceTasks('db')).some(({ id, state }) => id !== replaced && state === 'running'),
+    'the updated task',
+  )
   t.regex(await update('--constraint-rm', 'node.role==manager', '--constraint-add', 'node.role==worker'),
     /returns to the older copy of volume "data" on node2, without its data on node1\n$/)
   await runsOn('node2')
