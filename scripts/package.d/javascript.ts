@@ -16,7 +16,7 @@ const SRC = join(ROOT, 'src')
  * script.
  */
 const LEFT_OUT = new RegExp('\\.test(?:-kit)?\\.(?:ts|py)$|\\.d\\.ts$|\\.wat$|^api/openapi/|^api/ui/page/.*(?:tsx?|json)$|'
-  + '^tsconfig\\.json$|^daemon/(?:\\w+/)*view(?:s|-parts)\\.ts$|(?:^|/)vectors(?:/|\\.)')
+  + '^tsconfig\\.json$|^daemon/(?:\\w+/)*view(?:s|-parts)\\.ts$|(?:^|/)(?:simulation/|vectors[/.])')
 /** Beside the JavaScript of a tree are the packages that were made of it. */
 const PACKAGES = 'packages'
 /** A module of ours, as imports and `new URL()` name it. */
