@@ -50,5 +50,5 @@ t.test('the demo runs on a minimal Debian, adds under 600 MB and starts no servi
   t.notOk(existsSync(join(root, 'usr/sbin/policy-rc.d')), 'the temporary policy is removed')
 
   // The linter and the type checker are binaries in optional packages, which the distribution's old npm may omit.
-  t.match(await output(ENTER, root, 'bash', '-ec', '/src/scripts/test --types'), /^4 passed, 0 failed/m)
+  t.match(await output(ENTER, root, 'bash', '-ec', '/src/scripts/test --types'), /^[1-9]\d* passed, 0 failed, 0 skipped/m)
 })
