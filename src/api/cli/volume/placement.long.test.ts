@@ -63,14 +63,9 @@ test('a slot waits when its node changes, through other updates, until the owner
   await usedOn('node1')
   t.regex((await manager.run('doctor')).stdout.replaceAll(/\s+/g, ' '),
     /service db uses volume "data" on node1, and node2 has an older copy/)
-  const [{ id: replaced }] = await manager.client.serviceTasks('db')
   t.is(await update('--env-add', 'A=2'), '')
-  // If this task started after the next update, it would keep the slot on node1.
-  await until(
-    async () =>
-      (await manager.client.serviceTasks('db')).some(({ id, state }) => id !== replaced && state === 'running'),
-    'the updated task',
-  )
+  // The task of that update is assigned to node1, and starts after the next update has excluded the node.
+  await until(async () => (await manager.client.serviceTasks('db'))[0].generation === 4, 'the next task')
   t.regex(await update('--constraint-rm', 'node.role==manager', '--constraint-add', 'node.role==worker'),
     /returns to the older copy of volume "data" on node2, without its data on node1\n$/)
   await runsOn('node2')

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Throttle } from '../../../base/throttle.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
+import { taskKey } from '../../../cluster/services/rows.ts'
 import { storageOf } from '../../../cluster/services/spec/volume-storage.ts'
 import { TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
   type VolumeUses } from '../../../cluster/services/volume-rows.ts'
@@ -113,10 +114,10 @@ export class VolumePublisher {
     const stored = this.#store.usesOf(name)
     const all = { ...stored }
     for (const task of tasks) {
-      const { createdAt, service } = task
+      const { service } = task
       if (service === null || phaseOf(task) === 'starting') continue
       const key = slotKey(service.service, service.slot)
-      all[key] = Math.max(all[key] ?? 0, Date.parse(createdAt), this.#outrankingMs(name, key, task))
+      all[key] = Math.max(all[key] ?? 0, this.#useMs(task), this.#outrankingMs(name, key, task))
     }
     const uses = Object.fromEntries(
       Object.entries(all)
@@ -129,6 +130,18 @@ export class VolumePublisher {
       this.#parts.log.warn({ volume: name, err: error }, 'failed to save which slots use a volume')
     }
     return uses
+  }
+
+  /**
+   * A task starts when the one before it has stopped, which can be long after its assignment. If the owner has given up
+   * this node's copy in between, that decision covers the task, so its start must not count as a later use.
+   */
+  #useMs({ createdAt, service }: TaskRecord): number {
+    const { nodeId, records } = this.#link!
+    const givenUpMs = records.facts.services.get(service!.service)?.givenUp?.[nodeId] ?? -Infinity
+    const row = records.tasks.get(taskKey(nodeId, service!.taskId))
+    const isCovered = row !== undefined && Math.max(row.createdAt, row.claimedAt) <= givenUpMs
+    return Math.min(Date.parse(createdAt), isCovered ? givenUpMs : Infinity)
   }
 
   /**
