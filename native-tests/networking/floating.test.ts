@@ -157,6 +157,9 @@ lab.test('constraints move the address, and doctor explains what limits it', asy
   await untilPage('client', `${FIRST}:443`, 'one')
   await lab.client('node1').updateNode(other, { availability: 'drain' })
   await untilEqual(lab)
+  // Only the holder of an address probes for other hosts.
+  await until(`${SECOND} has left the drained node`,
+    async () => ((await lab.client('node1').floatingAddress(SECOND)).node?.name ?? other) !== other)
   await lab.out('client', 'ip', 'address', 'add', `${SECOND}/32`, 'dev', 'eth1')
   t.match(await findings(), [`${FIRST} is on ${other}, and no other node could take it over`,
     `${SECOND} is not unique: the host with MAC 08:00:27:00:56:01`])
