@@ -136,6 +136,7 @@ t.test('a real Swarm', { skip: lacking({ tools: ['curl'] }) }, async t => {
     await manager(`${UPDATE} --env-add NEW=1 db`)
     const spread = 'swarm1 Running swarm3 Running'
     t.equal(await swarm.poll('swarm1', TASKS, spread), spread, 'but at the next update')
+    t.equal(await swarm.poll('swarm1', running, '1'), '1', 'which then stops the replaced task')
     t.match(await manager('ip xfrm state'), /dst 192\.168\.56\.13\s+proto esp/, 'an encrypted network uses IPsec')
   })
 
