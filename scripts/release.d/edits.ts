@@ -13,8 +13,14 @@ const TREE_VERSION: Places = {
   'docs/openapi.json': /(?<="title": "tapmesh",\s+"version": ")[^"]+/g,
 }
 const NODE_LIST = /(?<= Ready .* {2})\d+\.\d+\.\d+(?:-dev)?$/gm
+const APT_OUTPUT = /(?<= tapmesh \()[^)]+(?=\) \.\.\.$)/
 /** Output in the manual shows the last release. */
-const RELEASED_VERSION: Places = { 'docs/tutorial.md': NODE_LIST, 'docs/tutorial.zh-CN.md': NODE_LIST }
+const RELEASED_VERSION: Places = {
+  'docs/tutorial.md': NODE_LIST,
+  'docs/tutorial.zh-CN.md': NODE_LIST,
+  'docs/how-to/install.md': new RegExp(`${NODE_LIST.source}|${APT_OUTPUT.source}`, 'gm'),
+  'docs/how-to/production.md': /(?<=EngineVersion.* uniq -c\n +\d+ )\S+/g,
+}
 const CHANGELOG = 'CHANGELOG.md'
 const UNRELEASED = '## Unreleased'
 
