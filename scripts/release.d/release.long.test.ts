@@ -80,7 +80,10 @@ withDpkg('a release is tested, committed, packaged and tagged, and the next vers
     t.like(json('package.json'), { version })
     t.like(json('package-lock.json'), { version, packages: { '': { version } } })
     t.like(json('docs/openapi.json'), { info: { version } })
-    t.regex(project.git('show', `${revision}:docs/tutorial.md`), /Leader +1\.2\.0\n/)
+    for (const page of ['tutorial', 'tutorial.zh-CN', 'how-to/install', 'how-to/production']) {
+      const versions = project.git('show', `${revision}:docs/${page}.md`).match(/(?<=[ (])\d+\.\d+\.\d+(?=\)|$)/gm)
+      t.deepEqual([...new Set(versions)], ['1.2.0'], page)
+    }
   }
   t.is(project.git('show', 'HEAD:scripts/test.d/passes.json'), '{}')
   const undated = (revision: string): string =>
