@@ -14,7 +14,7 @@ export const THIRD_RELEASE = '77db80c0'
 export const FOURTH_RELEASE = '9bc6fe53'
 export const LEVEL_4_RELEASE = 'cd140290'
 /** The newest one. Only tests that work with any release use it, because each release changes it. */
-export const PREVIOUS_RELEASE = 'cd140290'
+export const PREVIOUS_RELEASE = '02b0def3'
 export type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof FOURTH_RELEASE
   | typeof LEVEL_4_RELEASE | typeof PREVIOUS_RELEASE
 

@@ -263,7 +263,7 @@ const subjects: readonly Subject[] = [
       ...under('src/api', 'schema/ client')],
     jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'cluster/old-release-77db80c0',
       'cluster/old-release-cd140290', 'docker-api/upgrade', 'cluster/old-release-voters', 'services/jobs',
-      'services/logs', 'conversations/upgrade', 'cluster/old-release-9bc6fe53'],
+      'services/logs', 'conversations/upgrade', 'cluster/old-release-9bc6fe53', 'cluster/old-release-level-4'],
   },
   {
     name: 'flows',
