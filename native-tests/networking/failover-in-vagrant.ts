@@ -43,11 +43,21 @@ const failover = new Failover({
     virsh('domif-setlink', domainOf(node), mac, isPlugged ? 'up' : 'down')
   },
   setPower: async (node, isOn) => virsh(isOn ? 'start' : 'destroy', domainOf(node)),
+  setWatchdog: (node, isOn) => sh(node, `systemctl service-watchdogs ${isOn}`),
 })
+
+const names = process.argv.slice(2)
+const known = failover.faults.map(({ name }) => name)
+const unknown = names.find(name => !known.includes(name))
+if (unknown !== undefined) {
+  console.error(`failover: unknown fault "${unknown}"; specify none for all, or some of: ${known.join(', ')}`)
+  process.exit(2)
+}
+const faults = failover.faults.filter(({ name }) => names.length === 0 || names.includes(name))
 
 await failover.setUp()
 let failed = 0
-for (const fault of failover.faults) {
+for (const fault of faults) {
   const verdicts = Object.entries(await failover.run(fault))
   const isGood = verdicts.every(([, [actual, expected]]) => isDeepStrictEqual(actual, expected))
   console.log(`${isGood ? 'ok  ' : 'FAIL'}  the holder is ${fault.name}`)
@@ -55,5 +65,5 @@ for (const fault of failover.faults) {
   if (!isGood) failed++
 }
 await failover.tearDown()
-console.log(`failover: ${failover.faults.length} faults, ${failover.faults.length - failed} passed, ${failed} failed`)
+console.log(`failover: ${faults.length} faults, ${faults.length - failed} passed, ${failed} failed`)
 process.exitCode = failed === 0 ? 0 : 1

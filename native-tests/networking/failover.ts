@@ -24,6 +24,8 @@ export type Site = Pick<Hosts, 'words'> & Readonly<{
   daemon: Readonly<Record<'kill' | 'start' | 'stop' | 'restart', Action>>
   setCable(node: string, isPlugged: boolean): Promise<unknown>
   setPower?(node: string, isOn: boolean): Promise<unknown>
+  /** A watchdog would replace a frozen daemon, and the test needs that daemon to continue after its lease has ended. */
+  setWatchdog?(node: string, isOn: boolean): Promise<unknown>
 }>
 
 export type Fault = Readonly<{
@@ -57,9 +59,18 @@ export class Failover {
   }
 
   get faults(): Fault[] {
-    const { daemon, setCable, setPower } = this.#site
-    const signal = (name: string): Action => node =>
+    const { daemon, setCable, setPower, setWatchdog } = this.#site
+    const signal = (node: string, name: string) =>
       this.#on(node, 'sh', '-c', `kill -${name} $(cat /run/tapmesh/tapmesh.pid)`)
+    const freeze: Action = async node => {
+      await setWatchdog?.(node, false)
+      await signal(node, 'STOP')
+    }
+    const thaw: Action = async node => {
+      await signal(node, 'CONT')
+      await this.#on(node, 'tapmesh', 'status') // by then, it has notified the watchdog
+      await setWatchdog?.(node, true)
+    }
     const set = (availability: string): Action => node =>
       this.#tapmesh('node', 'update', '--availability', availability, node)
     return [
@@ -67,7 +78,7 @@ export class Failover {
       { name: 'restarted', outcome: 'stay', begin: daemon.restart, end: async () => {} },
       { name: 'stopped', outcome: 'handover', begin: daemon.stop, end: daemon.start },
       { name: 'killed', outcome: 'move', begin: daemon.kill, end: daemon.start },
-      { name: 'frozen', outcome: 'move', begin: signal('STOP'), end: signal('CONT') },
+      { name: 'frozen', outcome: 'move', begin: freeze, end: thaw },
       { name: 'cut off', outcome: 'move', begin: node => this.#on(node, 'nft', CUT),
         end: node => this.#on(node, 'nft', 'delete table inet cut') },
       { name: 'unplugged', outcome: 'move', begin: node => setCable(node, false), end: node => setCable(node, true) },
