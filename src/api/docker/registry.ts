@@ -1,8 +1,8 @@
 // What the Docker Engine API asks of registries: the digest of an image, and the credentials of clients.
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
-import { hasRegistry, scopeOf } from '../../cluster/secrets/registry-logins.ts'
-import { checkImageName, digestOf, NO_REGISTRY, repositoryOf } from '../../cluster/services/spec/image-names.ts'
+import { fullName, scopeOf } from '../../cluster/secrets/registry-logins.ts'
+import { checkImageName, digestOf, repositoryOf } from '../../cluster/services/spec/image-names.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { Auths } from '../../daemon/runtime/images/logins.ts'
 import { decode } from './body.ts'
@@ -46,7 +46,7 @@ async function inspectDistribution(context: Context): Promise<object> {
   const image = context.params['name']!
   checkImageName(image)
   const auths = authsOf(context, image)
-  const { fault, name, reference } = await pin(context, image, auths === 'token' ? undefined : auths)
+  const { fault, name, reference } = await context.control.images.pin(image, auths === 'token' ? undefined : auths)
   if (digestOf(reference) !== '' && fault === null) return { Descriptor: { digest: digestOf(reference) }, Platforms: [] }
   if (!fault) throw new NotFoundError(`image ${name} was not found on its registry; check its name and tag`)
   throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)
@@ -54,17 +54,9 @@ async function inspectDistribution(context: Context): Promise<object> {
 
 /** Resolves the image of a service. Clients append the digest to the name, and tapmesh records the two apart. */
 export async function pinServiceImage(context: Context, image: string): Promise<PinnedImage> {
-  const pinned = await pin(context, image)
+  const pinned = await context.control.images.pin(image)
   const tagged = image.split('@')[0]!
   return pinned.fault === null && tagged !== repositoryOf(image) ? { ...pinned, name: tagged } : pinned
-}
-
-/** Clients remove "docker.io/" from a name, and podman may have no registry to search. */
-async function pin({ control }: Context, image: string, auths?: Auths): Promise<PinnedImage> {
-  const pinned = await control.images.pin(image, auths)
-  if (pinned.fault?.startsWith(NO_REGISTRY) !== true) return pinned
-  const { fault, reference } = await control.images.pin(fullName(image), auths)
-  return fault === null ? { ...pinned, fault, reference } : { ...pinned, fault }
 }
 
 /**
@@ -86,10 +78,6 @@ export async function shareCredentials(context: Context, image: string | undefin
     if (!(error instanceof ConflictError)) throw error
     return ignored(error.message)
   }
-}
-
-function fullName(image: string): string {
-  return hasRegistry(image) ? scopeOf(image) : `docker.io/${image.includes('/') ? '' : 'library/'}${image}`
 }
 
 const loginScope = (image: string): string => repositoryOf(fullName(image))

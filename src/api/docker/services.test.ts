@@ -120,16 +120,6 @@ test('registry credentials apply to one repository, and only a write stores them
   t.deepEqual(logins, [{ ...login, registry: 'registry.test:5000/team/web' }])
 })
 
-test('a short name that podman cannot resolve is on Docker Hub', async t => {
-  const { client, control, docker } = await swarmLab(t)
-  control.images.pin = async name => name.startsWith('docker.io/library/')
-    ? { name, reference: `docker.io/library/web@${digest('a')}`, fault: null }
-    : { name, reference: name, fault: 'the name has no registry; specify one' }
-  await docker.post('/services/create', specOf())
-  t.is((await client.service('web')).spec.image!.reference, `docker.io/library/web@${digest('a')}`)
-  t.like(await docker.call('GET', '/distribution/team/web:1/json'), { status: 500 })
-})
-
 test('neither read-only access nor a worker can write', async t => {
   const made = await lab(t)
   await made.docker.post('/services/create', specOf())

@@ -12,6 +12,9 @@ const rows: [image: string, scope: string, isIn: boolean][] = [
   ['a.example/teams/app:1', 'a.example/team', false],
   ['team/app:1', 'a.example', false],
   ['team/app:1', 'docker.io', true],
+  ['redis:7', 'docker.io/library/redis', true],
+  ['docker.io/redis:7', 'docker.io/library', true],
+  ['team/redis:7', 'docker.io/library', false],
 ]
 for (const [image, scope, isIn] of rows) {
   test(`${image} is ${isIn ? '' : 'not '}in ${scope}`, t => t.is(isInScope(image, scope), isIn))

@@ -29,9 +29,15 @@ export function hasRegistry(image: string): boolean {
   return /^(?:localhost|[^/]*[.:][^/]*)\//.test(image)
 }
 
+/** As Docker completes a name: "redis:7" is "docker.io/library/redis:7". */
+export function fullName(image: string): string {
+  const full = hasRegistry(image) ? scopeOf(image) : `${DEFAULT_REGISTRY}/${image}`
+  return full.replace(/^docker\.io\/(?=[^/]+$)/, '$&library/')
+}
+
 /** Whether a login applies to an image. */
 export function isInScope(image: string, scope: string): boolean {
-  const full = hasRegistry(image) ? scopeOf(image) : `${DEFAULT_REGISTRY}/${image}`
+  const full = fullName(image)
   return full.startsWith(`${scope}/`) || (scope.includes('/') && [':', '@'].some(end => full.startsWith(scope + end)))
 }
 

@@ -3,8 +3,6 @@ import { UsageError } from '../../../base/errors.ts'
 
 /** What a name may have at most; its repository has 255 by the distribution specification. */
 export const IMAGE_NAME_MAX = 512
-/** How the reason for a failed pull starts when podman cannot resolve a short name. */
-export const NO_REGISTRY = 'the name has no registry'
 
 const PART = String.raw`[a-zA-Z0-9][\w.-]*`
 const NAME = new RegExp(`^${PART}(?::\\d+(?=/))?(?:/${PART})*(?::\\w[\\w.-]{0,127})?(?:@sha256:[0-9a-f]{64})?$`)

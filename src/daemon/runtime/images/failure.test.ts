@@ -20,10 +20,8 @@ const rows: [what: string, name: string, output: string, says: string][] = [
     + 'connect: connection refused)'],
   ['a URL has a user name in its query', 'r.test/app', 'Error: Get "https://r.test/token?account=alice": EOF',
     'No such image: r.test/app (Get "https://r.test/token": EOF)'],
-  ['no registry for short names', 'app:1', 'Error: short-name "app:1" did not resolve to an alias and no unqualified-search registries '
-    + 'are defined in "/etc/containers/registries.conf"', 'No such image: app:1 (the name has no registry; specify '
-    + 'docker.io/library/app:1, or set unqualified-search-registries = ["docker.io"] in '
-    + '/etc/containers/registries.conf)'],
+  ['a short name needs a login', 'app:1', 'Trying to pull docker.io/library/app:1...\nError: requested access is denied',
+    'No such image: app:1 (pull access denied; run `tapmesh login docker.io` on this node or on a manager)'],
   ['it was ended', 'app:1', 'no response for 30 seconds', 'No such image: app:1 (no response for 30 seconds)'],
 ]
 for (const [what, name, output, says] of rows) {

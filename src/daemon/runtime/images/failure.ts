@@ -1,6 +1,6 @@
 // Why there is no image, in the words of Docker: podman's own are many.
 import { NotFoundError } from '../../../base/errors.ts'
-import { NO_REGISTRY } from '../../../cluster/services/spec/image-names.ts'
+import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 
 /** A task cannot begin for want of its image; later it may. */
 export class ImageError extends NotFoundError {}
@@ -19,9 +19,9 @@ const URL_QUERY = /(https?:\/\/[^\s"?]{1,2048})\?[^\s"]*/g
 export function pullFailure(name: string, output: string): string {
   const lines = output.split('\n').map(line => line.trim()).filter(line => /^(?:Error:|\*)/.test(line))
   const text = (lines.at(-1) ?? output.trim().split('\n').at(-1) ?? '').replace(/^(?:Error:|\*)\s*/, '')
-  const [registry = ''] = name.split('/')
   if (/unauthorized|authentication required|denied/i.test(text)) {
-    const shown = /[.:]/.test(registry) ? registry : 'REGISTRY'
+    const tried = [...output.matchAll(/^Trying to pull (\S+)/gm)].at(-1)?.[1] ?? name
+    const shown = hasRegistry(tried) ? tried.split('/')[0] : 'REGISTRY'
     return `pull access denied; run \`tapmesh login ${shown}\` on this node or on a manager`
   }
   if (/processing tar file.*operation not permitted/i.test(text)) {
@@ -29,10 +29,6 @@ export function pullFailure(name: string, output: string): string {
       + 'see docs/how-to/install.md'
   }
   if (/no space left on device/i.test(text)) return 'no space left on device'
-  if (/did not resolve to an alias|no unqualified-search registries/i.test(text)) {
-    return `${NO_REGISTRY}; specify docker.io/library/${name}, or set `
-      + 'unqualified-search-registries = ["docker.io"] in /etc/containers/registries.conf'
-  }
   if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''
   // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"
   return text.replace(/^(?:initializing source|copying system image from manifest list|reading manifest) [^ ]+: /, '')

@@ -3,7 +3,7 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { z } from 'zod'
 import { ConflictError } from '../../../base/errors.ts'
 import { Exclusive } from '../../common/exclusive.ts'
-import { isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
+import { fullName, isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
 import { type Podman, PodmanError } from './podman.ts'
 import type { Login } from './views.ts'
 
@@ -101,8 +101,18 @@ export class Logins {
     return scope ?? null
   }
 
-  /** Run `podman pull` with the given or the shared login, and with this node's own if the registry refuses that one. */
+  /** A short name for which podman has neither an alias nor a search registry is on Docker Hub. */
   async pull(image: string, onLine: (line: string) => void, given?: Auths): Promise<void> {
+    try {
+      await this.#pull(image, onLine, given)
+    } catch (error) {
+      if (!(error instanceof PodmanError) || !UNRESOLVED.test(error.message)) throw error
+      await this.#pull(fullName(image), onLine, given)
+    }
+  }
+
+  /** Run `podman pull` with the given or the shared login, and with this node's own if the registry refuses that one. */
+  async #pull(image: string, onLine: (line: string) => void, given?: Auths): Promise<void> {
     const podman = this.#podman
     const auths = given ?? await this.cluster?.authsFor(image) ?? {}
     if (Object.keys(auths).length > 0) {
@@ -128,5 +138,6 @@ export class Logins {
   }
 }
 
+const UNRESOLVED = /^Error: short-name "[^"]+" did not resolve to an alias/m
 /** Some registries answer "not found" to a user who may not see an image. */
 const REFUSED = /unauthorized|authentication required|denied|forbidden|invalid username|unknown|not found/i
