@@ -30,7 +30,7 @@ const TERMS: readonly Term[] = [
   // "answered" is also a hop of `capture`, listed after "dropped" or before a counter, and a verdict of `trace` and `flows`.
   [/(?<!dns |refused\||refused\|un|dropped,? (?:or |and )?)(?:un)?answer(?:s|ed|ing)?(?! (?:section|record|in \d|arp\.)|\x20{2})/,
     'response, respond, return'],
-  [/stands?(?! for)|stood|standing/, 'be stored, appear'],
+  [/stands?(?! for|-in)|stood|standing/, 'be stored, appear'],
   [/begins?(?! with)|began|begun|anew/, 'start, restart'],
   [/(?<!(?:user:?|-u) )(?:some|no|any|every)body|whoever|he|his|him|ours/, 'the actual actor'],
   [/folders?/, 'directory'],

@@ -2,6 +2,7 @@
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import { TASK_NAME_MAX } from '../../cluster/services/rows.ts'
 import { changeResources, requestedResources } from '../../cluster/services/spec/resources.ts'
+import { standsInFor } from '../../cluster/services/spec/stand-ins.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ImageFacts } from '../../daemon/runtime/images/image-config.ts'
 import { hasEnded } from '../../daemon/store/task-phase.ts'
@@ -22,7 +23,7 @@ function nameOf(query: URLSearchParams): string {
     + 'with a letter or digit')
 }
 
-/** It pulls nothing: after a 404, the client does, with its credentials. */
+/** It pulls no missing image: after a 404, the client does, with its credentials. */
 async function localImage({ tasks }: Control, config: Fields): Promise<ImageFacts> {
   const name = config.text('Image')
   if (name === undefined) throw config.error('Image', 'is required')
@@ -35,6 +36,7 @@ async function create({ body, control, query }: Context): Promise<object> {
   const image = await localImage(control, config)
   const { settings, spec } = parseContainer(control, config, image)
   const warnings = config.warnings()
+  if (standsInFor(image, config.text('Image')!)) warnings.push('the image cannot be pulled; using a stand-in')
   const [, architecture = image.Architecture] = query.get('platform')?.split('/') ?? []
   if (architecture !== image.Architecture) {
     warnings.push(`the requested platform is ignored: the image on this node is for ${image.Architecture}`)

@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { Turns } from '../../../base/turns.ts'
 import { checkImageName, digestOf, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { STAND_IN_RETRY_MS, standsInFor } from '../../../cluster/services/spec/stand-ins.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import { checkKnowsServices, serviceImages } from '../disk/service-needs.ts'
@@ -71,6 +72,8 @@ export class Images {
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
   /** By the reference, as long as the mount stands. */
   readonly #unpacked = new Map<string, Promise<Unpacked>>()
+  /** By the ID of a stand-in: when to try again to pull the real image. */
+  readonly #retryAtMs = new Map<string, number>()
   /** Images of tasks that are about to begin. */
   readonly #awaited: string[] = []
   /** Settles when all removals that have begun are over. Each removal replaces it. */
@@ -168,7 +171,11 @@ export class Images {
       return { name, reference: digest === undefined ? pulled : `${repository}@${digest}`, fault: null }
     } catch (error) {
       if (!(error instanceof PodmanError)) throw error
-      return { name, reference: name, fault: pullFailure(name, error.message) }
+      const fault = pullFailure(name, error.message)
+      const local = await this.inspect(name).catch(() => undefined)
+      if (local === undefined || !standsInFor(local, name)) return { name, reference: name, fault }
+      this.#keepStandIn(local, name, error)
+      return { name, reference: name, fault: `using a stand-in: ${fault || 'not found'}` }
     }
   }
 
@@ -231,7 +238,7 @@ export class Images {
   /** As inspect(), for a name from a user. @throws ImageError or UsageError */
   async local(name: string): Promise<ImageFacts> {
     checkImageName(name)
-    return this.inspect(name).catch(error => {
+    return this.#preferReal(name).catch(error => {
       throw error instanceof PodmanError ? noSuchImage(name, /not known/.test(error.message) ? '' : error.message) : error
     })
   }
@@ -258,7 +265,7 @@ export class Images {
   async #unpack(reference: string, name: string): Promise<Unpacked> {
     checkImageName(reference)
     const known = await this.#unpacked.get(reference)?.catch(() => undefined)
-    if (known !== undefined && isMountpoint(known.folder)) return known
+    if (known !== undefined && isMountpoint(known.folder) && !this.#isPullDue(known.facts, reference)) return known
     const unpacking = this.#mount(reference, name)
     this.#unpacked.set(reference, unpacking)
     unpacking.catch(() => this.#unpacked.delete(reference))
@@ -280,7 +287,7 @@ export class Images {
 
   async #ensure(reference: string, name: string): Promise<ImageFacts> {
     try {
-      return await this.inspect(reference)
+      return await this.#preferReal(reference)
     } catch (error) {
       if (!(error instanceof PodmanError)) throw error
     }
@@ -289,6 +296,28 @@ export class Images {
     } catch (error) {
       throw error instanceof PodmanError ? noSuchImage(name, error.message) : error
     }
+  }
+
+  /** As inspect(), but replaces a stand-in if the real image can be pulled. */
+  async #preferReal(name: string): Promise<ImageFacts> {
+    const facts = await this.inspect(name)
+    if (!this.#isPullDue(facts, name)) return facts
+    try {
+      return await this.inspect(await this.pull(withTag(name)))
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+      this.#keepStandIn(facts, name, error)
+      return this.inspect(name) // a load may have moved the tag meanwhile
+    }
+  }
+
+  #isPullDue(facts: ImageFacts, name: string): boolean {
+    return standsInFor(facts, name) && this.#clock.nowMs() >= (this.#retryAtMs.get(facts.Id) ?? 0)
+  }
+
+  #keepStandIn({ Id }: ImageFacts, name: string, { message }: PodmanError): void {
+    this.#retryAtMs.set(Id, this.#clock.nowMs() + STAND_IN_RETRY_MS)
+    this.#parts.log.info({ image: name, reason: pullFailure(name, message) }, 'image pull failed; using its stand-in')
   }
 
   /**

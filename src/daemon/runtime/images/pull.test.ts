@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
-import { systemClock } from '../../../base/clock.ts'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
+import { STAND_IN_RETRY_MS } from '../../../cluster/services/spec/stand-ins.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { Images } from './images.ts'
 import { PodmanError } from './podman.ts'
@@ -14,9 +15,12 @@ function setUp(t: ExecutionContext) {
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-images-'))
   t.teardown(() => rmSync(state, { recursive: true }))
   const parts = { config: { paths: { state, run: state } }, state: memoryState(), log: pino({ level: 'silent' }) }
-  const images = new Images(parts, systemClock)
+  const clock = new FakeClock()
+  const images = new Images(parts, clock)
   mkdirSync(images.podman.store, { recursive: true })
   const podman = { pulls: [] as { name: string; input?: string }[], failure: '' }
+  let local: object = { Id: 'stand-in', Config: { Labels: { 'tapmesh.stand-in': 'docker.io/library/busybox:latest' } } }
+  images.podman.ask = async () => [local]
   images.podman.run = async (words, { input, onLine } = {}) => {
     const name = words.at(-1)!
     podman.pulls.push({ name, input })
@@ -26,9 +30,10 @@ function setUp(t: ExecutionContext) {
         + 'registries are defined in "/etc/containers/registries.conf"', words)
     }
     onLine?.(`Trying to pull ${name}...`)
+    local = { Id: 'real' }
     return ''
   }
-  return { images, podman }
+  return { clock, images, podman }
 }
 
 test('a short name means Docker Hub, and keeps its login', async t => {
@@ -44,4 +49,21 @@ test('an image that a search registry lacks is not taken from Docker Hub', async
   podman.failure = 'Error: reading manifest 1 in registry.test/app: manifest unknown'
   await t.throwsAsync(images.pull('app:1'), { message: podman.failure })
   t.deepEqual(podman.pulls.map(({ name }) => name), ['app:1'])
+})
+
+test('a stand-in serves until the real image can be pulled', async t => {
+  const { clock, images, podman } = setUp(t)
+  podman.failure = 'Error: network is unreachable'
+  t.like(await images.pin('busybox'), { fault: 'using a stand-in: network is unreachable' })
+  t.like(await images.local('busybox'), { Id: 'stand-in' })
+  t.is(podman.pulls.length, 1)
+  podman.failure = ''
+  clock.advance(STAND_IN_RETRY_MS)
+  t.like(await images.local('busybox'), { Id: 'real' })
+})
+
+test("a user's image that inherited the label is never replaced", async t => {
+  const { images, podman } = setUp(t)
+  for (const name of ['mine', 'busybox:mine', 'team/busybox']) t.like(await images.local(name), { Id: 'stand-in' })
+  t.deepEqual(podman.pulls, [])
 })
