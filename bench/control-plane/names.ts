@@ -43,7 +43,7 @@ await runCommand(COMMAND, async (_, operands) => {
   const rounds = integerOf('ROUNDS', operands[0], 5, 100)
   const rate = integerOf('LOOKUPS_PER_SECOND', operands[1], 1000, 1_000_000)
   const close = async (): Promise<void> => void await lab('down')
-  await lab('up', '--nodes', '2')
+  await lab('up', '--bare', '--nodes', '2')
   closeOnSignals(close)
   try {
     await tapmesh('node1', 'network', 'create', 'demo')

@@ -31,7 +31,7 @@ export class PackageLab {
     await this.#guest.sh(`mkdir -p ${TREE} /tmp/lab/scripts
       cp -r scripts/lab scripts/lab.d /tmp/lab/scripts
       mount -t overlay -o lowerdir=/tmp/lab:${PACKAGE_DIRECTORY}/files${TREE} overlay ${TREE}
-      ${TREE}/scripts/lab up --nodes 2 --ipv6 --no-daemon`)
+      ${TREE}/scripts/lab up --bare --nodes 2 --ipv6 --no-daemon`)
     for (const node of NODES) {
       await this.sh(node,
         `echo "timers: {failureDetectionMultiplier: ${failureDetectionMultiplier}}" >>/etc/tapmesh/tapmesh.yaml`)

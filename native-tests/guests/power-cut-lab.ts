@@ -60,7 +60,7 @@ export class PowerCutLab {
     this.#qemuPid = Number(execFileSync('pgrep', ['--parent', String(process.pid), '^qemu-system']).toString())
     await this.sh(null, `mkdir -p ${TREE}
       mount -t overlay -o lowerdir=${DISK}/tree:${PACKAGE_DIRECTORY}/files${TREE} overlay ${TREE}
-      ${TREE}/scripts/lab up --nodes ${NODES.length} --no-daemon`)
+      ${TREE}/scripts/lab up --bare --nodes ${NODES.length} --no-daemon`)
     for (const node of NODES) {
       this.start(node, `cd /; mount --bind ${DISK}/${node} /var/lib/tapmesh
         echo 'timers: {failureDetectionMultiplier: 5}' >>/etc/tapmesh/tapmesh.yaml

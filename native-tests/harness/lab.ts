@@ -1,6 +1,6 @@
 // The lab of a test process: up before its first test, removed after its last (docs/reference/lab.md).
 import { spawn, type ChildProcess } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -42,6 +42,8 @@ export type LabOptions = Readonly<{
   needs?: Needs
   /** false: hosts only. */
   daemons?: boolean
+  /** false: with stand-in images and `DOCKER_HOST`, as users get it. */
+  bare?: boolean
   /** A registry of images on the client, in which nodes look for short names. */
   registry?: boolean
   /** The nodes behind 1:1 NAT, as for `scripts/lab up --nat`. Commands can run in their routers ("router2"). */
@@ -111,12 +113,14 @@ export class Lab {
   /** Without a word about peers, each node is told the VTEPs of the others. */
   constructor({
     nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, ipv6, tree = OWN_TREE,
-    timers = [ROOT, OWN_TREE].includes(tree) && {}, suffix = '',
+    timers = [ROOT, OWN_TREE].includes(tree) && {}, suffix = '', bare = true,
   }: LabOptions) {
     this.name = `t${process.pid.toString(36)}${suffix}`
     this.#tree = tree
     this.#script = scriptOf(tree)
     this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : [], ...nat ? ['--nat', nat] : [],
+      // The labs of older trees are always bare, and lack the option.
+      ...bare && existsSync(join(tree, 'scripts/lab.d/stand-ins')) ? ['--bare'] : [],
       ...ipv6 === undefined ? [] : [ipv6 === true ? '--ipv6' : `--ipv6-only=${ipv6}`]]
     this.#peers = daemons ? peers : null
     this.#timers = timers && { ...TEST_TIMERS, ...timers }

@@ -30,6 +30,10 @@ export function pullFailure(name: string, output: string): string {
   }
   if (/no space left on device/i.test(text)) return 'no space left on device'
   if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''
+  // scripts/lab sets this, because its nodes have no route to the internet.
+  const hint = process.env['TAPMESH_PULL_HINT']
+  const unreachable = /registry \S+ is blocked|dial tcp.*/.exec(text)?.[0]
+  if (hint && unreachable) return `${hint.replace('IMAGE', name)}; ${unreachable.slice(0, REASON_LENGTH_MAX)}`
   // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"
   return text.replace(/^(?:initializing source|copying system image from manifest list|reading manifest) [^ ]+: /, '')
     .replaceAll(URL_QUERY, '$1').slice(0, REASON_LENGTH_MAX)
