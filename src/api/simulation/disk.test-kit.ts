@@ -7,7 +7,7 @@ import { DatabaseSync } from 'node:sqlite'
 import type { Host } from './host.test-kit.ts'
 import { silently } from './network.test-kit.ts'
 
-/** As in docs/how-to/upgrade.md. */
+/** As in docs/how-to/upgrade-0.1.0.md. */
 const ARCHIVED = /^(?:identity|secrets|cluster\.db.*)$/
 
 /** How long a sync takes, by state directory. */
