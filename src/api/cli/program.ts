@@ -210,9 +210,18 @@ Example:
 `
 
 /** The command line with all commands loaded, for whoever reads it and does not run it. */
-export async function makeWholeProgram(): Promise<Command> {
+export function makeWholeProgram(): Promise<Command> {
+  return loadProgram(() => true)
+}
+
+/** Enough to complete `words`: all commands are listed, but only those named there have their options and arguments. */
+export function makeProgramFor(words: readonly string[]): Promise<Command> {
+  return loadProgram(name => name.split(' ').every(word => words.includes(word)))
+}
+
+async function loadProgram(isNeeded: (name: string) => boolean): Promise<Command> {
   const loads: Promise<void>[] = []
-  const program = makeProgram({ onDeclared: define => loads.push(define()) })
+  const program = makeProgram({ onDeclared: (define, name) => isNeeded(name) && loads.push(define()) })
   await Promise.all(loads)
   return program
 }
@@ -223,7 +232,7 @@ type ProgramOptions = {
   /** Is told of the command that was named, before it is loaded. */
   onAsked?(command: Command): void
   /** Is given, for each command, the function that loads and defines it. */
-  onDeclared?(define: () => Promise<void>): void
+  onDeclared?(define: () => Promise<void>, name: string): void
 }
 
 export function makeProgram({ more = [], onAsked, onDeclared }: ProgramOptions): Command {
@@ -254,7 +263,7 @@ export function makeProgram({ more = [], onAsked, onDeclared }: ProgramOptions):
       if (!WITHOUT_DAEMON.includes(words)) addSocketOption(command)
     }
     definers.set(command, define)
-    onDeclared?.(define)
+    onDeclared?.(define, words)
   }
   for (const [heading, rows] of SECTIONS) {
     program.commandsGroup(heading)

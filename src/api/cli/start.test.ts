@@ -15,3 +15,17 @@ for (const command of ['ps', 'run', 'service create', 'service update']) {
     t.false(imports.includes('zod'))
   })
 }
+
+const completions: [words: string[], candidate: string, loaded: string[]][] = [
+  [['serv'], 'service', []],
+  [['service', 'cr'], 'create', []],
+  [['service', 'create', '--replica'], '--replicas', ['./service/create.ts']],
+]
+for (const [words, candidate, loaded] of completions) {
+  test(`completing "${words.join(' ')}" loads no other command`, async t => {
+    const args = ['--import', LIST_IMPORTS, join(import.meta.dirname, 'main.ts'), '__complete', '--', ...words]
+    const { stderr, stdout } = await promisify(execFile)(process.execPath, args)
+    t.true(stdout.includes(`${candidate}\t`), stdout)
+    t.deepEqual(stderr.split('\n').filter(name => /^\.\/(?:service|network|task)\//.test(name)), loaded)
+  })
+}

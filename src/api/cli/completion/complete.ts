@@ -6,7 +6,7 @@ import { parseTaskName } from '../../../cluster/services/task-names.ts'
 import { makeClient, type Client } from '../../client.ts'
 import { socketPathOf } from '../connect.ts'
 import { print } from '../output.ts'
-import { makeWholeProgram } from '../program.ts'
+import { makeProgramFor } from '../program.ts'
 import { addExample } from '../words.ts'
 import { NO_FILES } from './completion.ts'
 
@@ -15,7 +15,7 @@ export function define(command: Command): void {
     .argument('[words...]', 'arguments after "tapmesh"; the last one is completed')
     .option('--mark-names', `print ${NO_FILES} if nothing fits and file names would not either`)
     .action(async (words: string[], { markNames }: { markNames?: boolean }) => {
-      const program = await makeWholeProgram()
+      const program = await makeProgramFor(words.slice(0, -1))
       const found = await completionsOf(program, words)
       if (markNames === true && found.length === 0 && takesName(program, words)) return print(NO_FILES)
       print(found.map(({ value, says }) => `${value}\t${says}`).join('\n'))

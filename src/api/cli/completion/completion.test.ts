@@ -5,7 +5,7 @@ import test from 'ava'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import { DEADLINE_MS, until } from '../../../base/until.test-kit.ts'
 import { lab } from '../cli.test-kit.ts'
-import { makeWholeProgram } from '../program.ts'
+import { makeProgramFor, makeWholeProgram } from '../program.ts'
 import { completionsOf, takesName } from './complete.ts'
 import { COMPLETION_SCRIPTS } from './completion.ts'
 
@@ -18,7 +18,7 @@ const NODE_OPTIONS = `--import=data:text/javascript,${
 
 const program = await makeWholeProgram()
 const valuesAt = async (...words: string[]): Promise<string[]> =>
-  (await completionsOf(program, words)).map(({ value }) => value)
+  (await completionsOf(await makeProgramFor(words.slice(0, -1)), words)).map(({ value }) => value)
 
 const rows: [words: string[], values: string[]][] = [
   [['netw'], ['network']],
