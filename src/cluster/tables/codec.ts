@@ -24,6 +24,8 @@ export const STEADY = 0x01
 export const WANTS_BULK = 0x02
 /** The sender lacks rows, so tables that equal its own prove nothing. Earlier releases neither set nor read it. */
 export const INCOMPLETE = 0x04
+/** No node had a complete copy, so a row that the sender lacks may still exist. Releases up to 0.3.0 ignore it. */
+export const KEEP_STALE = 0x08
 
 export type Header = Readonly<{
   flags: number

@@ -45,7 +45,7 @@ export type TablesEvent =
   | Readonly<{ type: 'rewrite' }>
   /** Asks these peers for their digests. */
   | Readonly<{ type: 'ask'; peers: readonly string[] }>
-  /** No peer will confirm the stale rows: `trust` keeps them, and `settle` drops them. */
+  /** No peer will confirm the stale rows. Both keep those that are not void; `settle` makes the peers keep theirs too. */
   | Readonly<{ type: 'trust' | 'settle' }>
   /** `from` is null when it came over a stream from where several members may be. */
   | Readonly<{ type: 'message'; from: string | null; octets: Uint8Array }>

@@ -4,7 +4,7 @@ import { forgetOldest } from '../../base/lru.ts'
 import { ReplayWindow } from '../mesh/replay-window.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 import { AWAY_MAX_MS, DECIDE_MS } from './away.ts'
-import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
+import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, KEEP_STALE, STEADY, WANTS_BULK } from './codec.ts'
 import type { Digests } from './digests.ts'
 import type { Gossiper } from './gossip.ts'
 import { hashText } from './hash.ts'
@@ -59,7 +59,7 @@ export class Mailbox {
 
   /** @param sender null when only the message itself can tell: it came over a stream */
   receive(sender: string | null, octets: Uint8Array): void {
-    const { counters, nowMs } = this.#parts
+    const { counters, nowMs, options, stale } = this.#parts
     counters.messagesIn += 1
     counters.octetsIn += octets.length
     const message = decodeMessage(octets)
@@ -81,6 +81,10 @@ export class Mailbox {
       return
     }
     if (standing === 'current' && !this.#isHere(from, header)) return
+    // A copy that this sender completes proves no deletion either.
+    if ((header.flags & KEEP_STALE) !== 0 && (!stale.isEmpty || options.isComplete?.() === false)) {
+      stale.settlingPeers = new Set(this.#gossiper.peers)
+    }
     for (const item of items) {
       if (item.kind === 'rows') this.#takeRows(from, item, isSmall)
     }
@@ -141,20 +145,23 @@ export class Mailbox {
     else this.#digests.differed(from)
   }
 
-  #compare(from: string, roots: readonly Root[], isComplete: boolean): void {
+  #compare(from: string, roots: readonly Root[], flags: number): void {
+    const isComplete = (flags & INCOMPLETE) === 0
+    if (isComplete) this.#parts.stale.settlingPeers.delete(from)
     const peer = this.#membership.peer(from)!
     this.#digests.compare(from, roots, isComplete)
     const owner = this.#parts.replica.owners.get(peer.node)
     if (owner !== undefined && this.#antiEntropy.isEqual(roots)) owner.equalEpoch = peer.epoch
-    this.#noteEqualTables(peer.node, roots, isComplete)
+    this.#noteEqualTables(peer.node, roots, isComplete, (flags & KEEP_STALE) !== 0)
     const announcements = roots.filter(({ table }) => table === RESTARTS_TABLE)
     if (this.#antiEntropy.isEqual(announcements)) this.#membership.restarts.agreed(peer)
   }
 
-  #noteEqualTables(node: string, roots: readonly Root[], isComplete: boolean): void {
-    const { agreedMs, nowMs, replica, replicated, stale, timers } = this.#parts
+  #noteEqualTables(node: string, roots: readonly Root[], isComplete: boolean, keepsStale: boolean): void {
+    const { agreedMs, nowMs, replica, replicated, runMs, stale, timers } = this.#parts
     const equal = new Set(roots.filter(root => this.#antiEntropy.isEqual([root])).map(({ table }) => table))
-    if (isComplete) stale.drop(table => equal.has(table))
+    if (isComplete && keepsStale) stale.keep(table => equal.has(table), row => this.#parts.isVoid(row), runMs)
+    else if (isComplete) stale.drop(table => equal.has(table))
     // A row that is written later must have a stamp above the mark.
     if (replica.newestUnownedMs <= replicated.ms || replica.newestUnownedMs >= agreedMs) return
     if (![...replica.tables()].every(({ name, owned }) => owned || equal.has(name))) return
@@ -164,7 +171,7 @@ export class Mailbox {
   }
 
   #answer(from: string, { flags }: Header, items: readonly Item[]): void {
-    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots, (flags & INCOMPLETE) === 0)
+    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots, flags)
     const rest = items.filter(item => item.kind !== 'rows' || !item.isNews)
     if (rest.length === 0) return
     // Only who saw a difference says more than its roots. What follows may be lost: ask again soon.

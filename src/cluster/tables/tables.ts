@@ -92,6 +92,7 @@ export class Tables {
       name: options.name, epoch: () => parts.epoch, wallMs: options.wallMs,
       isSteady: () => parts.away.isSteady(parts.nowMs) && parts.runMs >= TOMBSTONE_MS,
       isComplete: () => this.#absence === null && !this.#hasVoidRows && options.isComplete?.() !== false,
+      isSettlingWith: peer => parts.stale.settlingPeers.has(peer),
     }, counters)
     this.#gossiper = new Gossiper(this.#post, timers, random)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
@@ -279,9 +280,9 @@ export class Tables {
         for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
         return
       case 'trust':
-        this.#parts.stale.drop((_, row) => this.#parts.isVoid(row))
-        return this.#parts.stale.confirmAll(this.#parts.runMs)
-      case 'settle': return this.#parts.stale.drop(() => true)
+      case 'settle':
+        if (event.type === 'settle') this.#parts.stale.settlingPeers = new Set(this.#gossiper.peers)
+        return this.#parts.stale.keep(() => true, row => this.#parts.isVoid(row), this.#parts.runMs)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
       case 'awake': return this.#digests.advance()

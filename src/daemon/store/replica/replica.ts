@@ -108,7 +108,7 @@ export class Replica implements ReplicaView {
     const hasMatched = sources.some(({ allEqualMs }) => allEqualMs > -Infinity)
     if (history.state !== 'intact' && hasMatched) history.complete()
     else if (sources.length === 0 && (history.state !== 'intact' || tables.hasStaleRows)) {
-      // Nothing better can come when every node has the same doubtful copy.
+      // Nothing better can come when every copy is doubtful. Digests omit stale rows, so those may still differ.
       const isEqual = (id: string): boolean => peers.some(peer => peer.node === id && peer.isEqual === true)
       if (others.length > 0 && others.every(isEqual)) this.#completeTogether()
     }
@@ -131,9 +131,9 @@ export class Replica implements ReplicaView {
   }
 
   #completeTogether(): void {
-    const { history, step, tables } = this.#parts
+    const { history, step } = this.#parts
     history.complete()
-    if (tables.hasStaleRows) step({ type: 'settle' })
+    step({ type: 'settle' })
   }
 
   /** @returns the managers whose rows this one has not seen since the managers changed */
