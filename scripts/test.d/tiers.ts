@@ -470,7 +470,7 @@ const subjects: readonly Subject[] = [
     isReleaseOnly: true,
     paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'),
       ...under('src/api/server', 'service-life watchdog'), ...under('docs/how-to', 'install upgrade')],
-    jobs: ['package/debian'],
+    jobs: ['package/debian', 'package/host-files'],
   },
   {
     name: 'systemd and cgroup v2',
