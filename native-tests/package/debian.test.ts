@@ -138,8 +138,8 @@ t.test('installed, it is there and does not run', { skip }, async t => {
   t.equal(await host!.out('tapmesh', '--version'), versionLine().replace(/ \S+/, ' 1.0.0'))
   t.equal((await host!.run('systemctl', 'is-active', UNIT)).stdout, 'inactive\n')
   t.equal((await host!.run('systemctl', 'is-enabled', UNIT)).stdout, 'disabled\n')
-  t.equal(await host!.out('dpkg-query', '-W', '-f', '${Conffiles}', 'tapmesh').then(
-    text => text.trim().split(' ')[0]), '/etc/tapmesh/tapmesh.yaml')
+  t.same((await host!.out('dpkg-query', '-W', '-f', '${Conffiles}', 'tapmesh')).match(/\/\S+/g),
+    ['/etc/needrestart/conf.d/tapmesh.conf', '/etc/tapmesh/tapmesh.yaml'])
 })
 
 t.test('systemd finds no fault with the unit, and little exposed', { skip }, async t => {

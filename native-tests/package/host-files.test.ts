@@ -1,5 +1,5 @@
-// The Debian package's postrm, without building the package.
-import { mkdtempSync, rmdirSync } from 'node:fs'
+// The Debian package's postrm and needrestart configuration, without building the package.
+import { mkdtempSync, readdirSync, rmdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -9,6 +9,22 @@ import { lacking } from '../harness/needs.ts'
 const PACKAGING = join(import.meta.dirname, '../../packaging')
 const TIMEOUT_MS = 60_000
 const skip = lacking({ tools: ['unshare', 'chroot', 'perl'] })
+
+/** Evaluates the file as needrestart does, and prints the units that it exempts. */
+const EXEMPT = `my %nrconf = (override_rc => { qr(^dbus) => 0 });
+my $file = shift;
+eval do { local (@ARGV, $/) = $file; <> };
+die $@ if $@;
+for my $unit (@ARGV) {
+  print "$unit\\n" if grep { $unit =~ /$_/ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}};
+}`
+
+t.test('needrestart leaves out the unit of the tasks, and keeps its own exemptions', { skip }, async t => {
+  const units = ['dbus.service', ...readdirSync(`${PACKAGING}/systemd`)]
+  const { stderr, stdout } = await exec(['perl', '-e', EXEMPT, `${PACKAGING}/deb/needrestart.conf`, ...units],
+    TIMEOUT_MS)
+  t.equal(stdout + stderr, 'dbus.service\ntapmesh-tasks.service\n')
+})
 
 /** Runs $3 in a root directory in memory, which has only the host's /usr, read-only, and the files of a node. */
 const IN_ROOT = `mount -t tmpfs root "$1"
