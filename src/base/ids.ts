@@ -2,6 +2,7 @@
 // Swarm's objects do.
 import { createHash, randomBytes } from 'node:crypto'
 import { ConflictError, NotFoundError } from './errors.ts'
+import { similarName } from './similar-name.ts'
 
 export const HOSTNAME_DIGITS = 12
 
@@ -35,5 +36,7 @@ export function findNamed<T extends { id: string; name: string }>(kind: string, 
     throw new ConflictError(
       `${kind} ID prefix "${which}" is ambiguous (${matches.length} matches found); specify a longer prefix`, { which })
   }
-  throw new NotFoundError(`${kind} "${which}" not found`, { which })
+  // The CLI prints the suggestion. It is not in the message, which clients of the APIs may match.
+  const similar = similarName(which, all.map(({ name }) => name))
+  throw new NotFoundError(`${kind} "${which}" not found`, { which, ...similar !== undefined && { similar } })
 }

@@ -3,6 +3,7 @@
 import { CommanderError, type Command } from 'commander'
 import { TapmeshError, UsageError } from '../../base/errors.ts'
 import { printable } from '../../base/text.ts'
+import { describeUnknownCommand } from './command-hints.ts'
 import { absenceOf } from './docker-words.ts'
 import { columnsOf, wrapLine } from './wrap.ts'
 
@@ -46,7 +47,10 @@ export function complain(line: string): void {
 
 /** One line for any error; the stack too when nobody foresaw it, for the report of the fault. */
 export function lineOf(error: unknown): string {
-  if (error instanceof TapmeshError) return error.message.replaceAll(/\s*\n\s*/g, '; ')
+  if (error instanceof TapmeshError) {
+    const { similar } = error.facts
+    return error.message.replaceAll(/\s*\n\s*/g, '; ') + (similar === undefined ? '' : `; did you mean "${similar}"?`)
+  }
   if (!(error instanceof Error)) return String(error)
   return 'syscall' in error ? error.message : `unexpected: ${error.stack ?? error.message}`
 }
@@ -61,12 +65,14 @@ function pathOf(command: Command): string {
 }
 
 /** "error: unknown command 'x'\n(Did you mean y?)" -> "unknown command 'x' (did you mean y?)" */
-function wordsOf(error: CommanderError, { args, registeredArguments }: Command): string {
+function wordsOf(error: CommanderError, parent: Command): string {
+  const { args, registeredArguments } = parent
   if (error.code === 'commander.excessArguments') {
     return `too many arguments: unexpected "${args[registeredArguments.length]}"`
   }
   const [, command = ''] = /unknown command '([^']*)'/.exec(error.message) ?? []
   const absence = absenceOf(command)
   if (absence !== null) return `unsupported command '${command}': ${absence}`
-  return error.message.replace(/^error: /, '').replace(/\s*\n\s*\(Did/, ' (did').replace(/\.$/, '')
+  return describeUnknownCommand(parent, command)
+    ?? error.message.replace(/^error: /, '').replace(/\s*\n\s*\(Did/, ' (did').replace(/\.$/, '')
 }

@@ -7,7 +7,10 @@ const TOPICS = {
 The first argument is an image if it has a tag, digest or registry, or if no
 program of that name is installed. After "--" it is always a host program;
 --image always selects an image. Options override the image's entrypoint,
-command, environment, user, working directory and health check.`,
+command, environment, user, working directory and health check. They must come
+first: everything after the image or program is passed to it. To pass options
+that tapmesh also has without a warning, specify --image IMAGE -- ARG... or
+-- PROGRAM ARG...`,
 
   'Published ports': `
 8080:80            forward port 8080 on every node to port 80 of a task

@@ -3,6 +3,10 @@
 import type { Command } from 'commander'
 import { isImageName, isSurelyImage } from '../../cluster/services/spec/image-names.ts'
 import type { TaskRun } from '../client.ts'
+import { complain } from './failure.ts'
+
+/** Many programs have these letters as options too, so they count only with a value in Docker's form. */
+const SHORT_OPTION = /^(?:-p \S*\d:\d|-v \S+:\/|-e \w+=)/
 
 /** @param words what follows the options */
 export function imageWords(command: Command, words: string[],
@@ -11,8 +15,19 @@ export function imageWords(command: Command, words: string[],
   const [first, ...args] = words
   const isDecided = (image ?? rootfs ?? runtime) !== undefined || isAfterDashes(command, words)
   if (first === undefined || isDecided) return { command: words }
+  if (isSurelyImage(first) || isImageName(first)) warnOfLateOptions(command, first, args)
   return isSurelyImage(first) ? { command: args, image: first }
     : { command: words, orImage: isImageName(first) || undefined }
+}
+
+/** Only a warning, because the entrypoint may have options of the same names. Those after a command are its own. */
+function warnOfLateOptions({ options }: Command, image: string, args: readonly string[]): void {
+  if (args[0]?.startsWith('-') !== true) return
+  const late = args.map(word => word.split('=')[0]).filter((name, n) =>
+    options.some(({ hidden, long }) => !hidden && long === name) || SHORT_OPTION.test(`${name} ${args[n + 1]}`))
+  if (late.length === 0) return
+  complain(`warning: options after "${image}" are passed as its arguments (${[...new Set(late)].join(', ')}); `
+    + `if they are for tapmesh, put them before "${image}"`)
 }
 
 /** commander takes "--" away, but keeps all that was typed. */

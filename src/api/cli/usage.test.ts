@@ -10,6 +10,13 @@ import { commandOf } from '../values/words.ts'
 const usage: [what: string, words: string, line: RegExp][] = [
   ['an unknown command', 'statuss', /^tapmesh: unknown command 'statuss' \(did you mean status\?\); /],
   ['an unknown subcommand', 'network lss', /unknown command 'lss'.*see 'tapmesh network --help'$/],
+  ['drain', 'node drain node2', /unknown command 'drain'; run `tapmesh node update --availability drain NODE`; see/],
+  ['uncordon', 'node uncordon node2', /run `tapmesh node update --availability active NODE`/],
+  ['add for create', 'address add 192.0.2.1', /unknown command 'add' \(did you mean create\?\); see 'tapmesh address /],
+  ['create for add', 'vtep create', /\(did you mean add\?\)/],
+  ['delete for rm', 'service delete web', /\(did you mean rm\?\)/],
+  ['a synonym that the group lacks', 'lb add', /unknown command 'add'; see/],
+  ['drain in another group', 'volume drain', /unknown command 'drain'; see/],
   ['an unknown option', 'ps --colour', /unknown option '--colour'; see 'tapmesh ps --help'$/],
   ['a missing name', 'network create', /argument 'name'; see 'tapmesh network create --help'$/],
   ['an excess argument', 'network create a b', /too many arguments.*; see 'tapmesh network c/],
@@ -49,6 +56,49 @@ test('exit 1: no such network', async t => {
   const { code, stderr } = await run('network', 'rm', 'none')
   t.is(code, 1)
   t.regex(stderr, /^tapmesh: network "none" not found.*\n$/)
+})
+
+test('a mistyped name gets a suggestion', async t => {
+  const { client, run } = await clusterLab(t)
+  await client.createService({ name: 'shop', command: ['app'] })
+  const stderr = 'tapmesh: network "mynett" not found; did you mean "mynet"?\n'
+  for (const words of ['run -d --network mynett app', 'service create -d --network mynett app',
+    'service update -d --network-add mynett shop', 'network rm mynett']) {
+    t.like(await run(...words.split(' ')), { code: 1, stderr }, words)
+  }
+  for (const name of ['sop', 'shpo', 'shap', 'SHOP']) {
+    t.is((await run('service', 'ps', name)).stderr, `tapmesh: service "${name}" not found; did you mean "shop"?\n`)
+  }
+  t.is((await run('service', 'ps', 'snap')).stderr, 'tapmesh: service "snap" not found\n')
+  t.is((await run('node', 'rm', 'node2')).stderr, 'tapmesh: node "node2" not found\n')
+  await t.throwsAsync(client.network('mynett'), { message: 'network "mynett" not found' })
+})
+
+const afterImage: [words: string, options: string | undefined][] = [
+  ['service create --name hello nginx:1 --replicas 2 -p 8081:8080', '--replicas, -p'],
+  ['service create nginx -p 80:80', '-p'],
+  ['run nginx:1 -d --network=mynet -e A=b -v data:/data', '--network, -e, -v'],
+  ['run redis:7 --port 1 --help', undefined],
+  ['run memcached:1 -p 11211 -v', undefined],
+  ['run alpine:3 id --user', undefined],
+  ['run /bin/id --user', undefined],
+  ['run -- id --user', undefined],
+  ['run --image mysql:8 -- --user mysql', undefined],
+]
+for (const [words, options] of afterImage) {
+  test(`options after the image: ${words}`, async t => {
+    const { stderr } = await cli(words.split(' '), { TAPMESH_SOCKET: '/none' })
+    t.is(/warning: .* as its arguments \((.*)\)/.exec(stderr)?.[1], options)
+    t.regex(stderr, /cannot connect/)
+  })
+}
+
+test('options after the program still reach it', async t => {
+  const { client, run } = await clusterLab(t)
+  const { code, stderr } = await run('service', 'create', '-d', '--name', 'hello', 'app', '--replicas', '2')
+  t.is(code, 0)
+  t.regex(stderr, /^tapmesh: warning: options after "app"/)
+  t.deepEqual((await client.service('hello')).spec.task.command, ['app', '--replicas', '2'])
 })
 
 test('help and version, from a start of its own', async t => {

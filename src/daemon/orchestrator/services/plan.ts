@@ -400,7 +400,7 @@ function clusterNetwork({ localNetworks = [], networks }: PlanFacts, which: stri
     return findNamed('network', networks, which)
   } catch (error) {
     if (!(error instanceof NotFoundError)) throw error
-    const { name } = findNamed('network', localNetworks, which)
+    const { name } = findNamed('network', [...networks, ...localNetworks], which)
     throw new NotFoundError(`network "${name}" is local to this node, so services cannot use it; to make it a network `
       + `of the cluster, run \`tapmesh network rm ${name}\` and create it again`, { which })
   }
