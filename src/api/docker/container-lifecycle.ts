@@ -1,6 +1,7 @@
 // The routes that create, start and change containers.
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import { TASK_NAME_MAX } from '../../cluster/services/rows.ts'
+import { labelWarnings } from '../../cluster/services/spec/labels.ts'
 import { changeResources, requestedResources } from '../../cluster/services/spec/resources.ts'
 import { standsInFor } from '../../cluster/services/spec/stand-ins.ts'
 import type { Control } from '../../daemon/control.ts'
@@ -35,7 +36,7 @@ async function create({ body, control, query }: Context): Promise<object> {
   const config = new Fields(body)
   const image = await localImage(control, config)
   const { settings, spec } = parseContainer(control, config, image)
-  const warnings = config.warnings()
+  const warnings = [...config.warnings(), ...labelWarnings('container', spec)]
   if (standsInFor(image, config.text('Image')!)) warnings.push('the image cannot be pulled; using a stand-in')
   const [, architecture = image.Architecture] = query.get('platform')?.split('/') ?? []
   if (architecture !== image.Architecture) {

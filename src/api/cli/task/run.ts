@@ -1,10 +1,11 @@
 // tapmesh run: starts a task, and stays with it unless told to detach.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import { labelWarnings } from '../../../cluster/services/spec/labels.ts'
 import type { TaskRun } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { refuseOption } from '../docker-words.ts'
-import { ExitError } from '../failure.ts'
+import { complain, ExitError } from '../failure.ts'
 import { addFlags } from '../flag-table.ts'
 import { addHelpTopics } from '../help-topics.ts'
 import { imageWords } from '../image-words.ts'
@@ -39,6 +40,7 @@ export function define(command: Command): void {
         networks: [], runtime: request.rootfs === undefined ? 'process' : 'crun', stdin: stdinOf(options),
         remove: options.rm, ...request, ...imageWords(command, words, request),
       }
+      for (const line of labelWarnings('task', body)) complain(line)
       const hasProcess = words.length > 0 || body.image !== undefined
       const detachKeys = parseDetachKeys(options.detachKeys ?? DETACH_KEYS)
       if (hasProcess && options.detach !== true && (body.tty ?? options.interactive) === true) {

@@ -1,7 +1,9 @@
 // tapmesh volume create: prints the name, as Docker does.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import { labelWarnings } from '../../../cluster/services/spec/labels.ts'
 import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
 import { driverOptionsOf } from '../../values/mounts.ts'
 import { print } from '../output.ts'
 import { labelsOf } from '../../values/words.ts'
@@ -28,6 +30,7 @@ export function define(command: Command): void {
         throw new UsageError(`volume driver "${driver}" is not supported; ${LOCAL_DRIVER_HINT}`)
       }
       const body = { name, labels: labelsOf(label), options: driverOptionsOf(opt) }
+      for (const line of labelWarnings('volume', body)) complain(line)
       print((await clientOf(command).createVolume(body)).name)
     })
   addExample(command, 'tapmesh volume create --label team=blue data',

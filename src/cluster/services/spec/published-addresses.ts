@@ -34,6 +34,15 @@ export function withoutLabelAddresses<T extends Port>(ports: readonly T[], label
   })
 }
 
+/** For a label that is in its place, and still restricts nothing. */
+export function publishedAddressWarnings(labels: Labels, isOnHost: boolean): string[] {
+  const value = labels[PUBLISHED_ADDRESSES_LABEL]
+  if (value === undefined || (!isOnHost && /[^\s,]/.test(value))) return []
+  const problem = isOnHost ? 'has no effect on the host network; configure the address in the program itself'
+    : 'is empty, so a port without a host address listens on all addresses; specify an address, or remove the label'
+  return [`label ${PUBLISHED_ADDRESSES_LABEL} ${problem}`]
+}
+
 function addressesIn({ [PUBLISHED_ADDRESSES_LABEL]: value = '' }: Labels): string[] {
   const addresses = value.split(',').map(text => text.trim()).filter(text => text !== '')
   if (addresses.length > PUBLISHED_ADDRESSES_MAX) refuse(`it can have at most ${PUBLISHED_ADDRESSES_MAX} addresses`)

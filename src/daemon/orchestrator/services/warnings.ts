@@ -7,7 +7,9 @@ import { isChecked, serviceIdOf, type ServiceSpec } from '../../../cluster/servi
 import { isLive } from '../../../cluster/services/slots.ts'
 import { fits } from '../../../cluster/services/spec/constraints.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
+import { labelWarnings } from '../../../cluster/services/spec/labels.ts'
 import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
+import { publishedAddressWarnings } from '../../../cluster/services/spec/published-addresses.ts'
 import { unservedAddresses } from '../../network/ingress/host-ports.ts'
 import { hostGatewayWarnings } from '../../runtime/tasks/host-gateway.ts'
 import { nodeFacts } from '../../store/records/facts.ts'
@@ -20,6 +22,8 @@ import type { NamedService } from './show.ts'
 export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: ServiceSpec): string[] {
   return [
     ...lackOfRoom(spec, nodeFacts(records)),
+    ...labelWarnings('service', { ...spec.task, labels: spec.labels }),
+    ...publishedAddressWarnings(spec.labels, spec.task.hostNetwork === true),
     ...unservedAddresses(records, spec.ports),
     ...lostAddressWarnings(spec, before, records.networks),
     ...hostGatewayWarnings(spec, records.networks),
