@@ -8,8 +8,9 @@ readonly tree=$here/source swap=$here/swap
 [[ -z ${TAPMESH_PROXY-} ]] || export http_proxy=$TAPMESH_PROXY https_proxy=$TAPMESH_PROXY
 [[ -z ${TAPMESH_NPM_REGISTRY-} ]] || export npm_config_registry=$TAPMESH_NPM_REGISTRY
 
-# npm needs more memory than a node has.
+# npm needs more memory than a virtual machine has. In a container, the swap file would be the host's.
 add_swap() {
+  ! systemd-detect-virt --quiet --container || return 0
   trap remove_swap EXIT
   remove_swap
   install -m 600 /dev/null "$swap"

@@ -117,7 +117,8 @@ power_off() {
 
 power_on() {
   if [[ $lab == '' ]]; then
-    on "$1" sh -c "setsid -f sh -c 'sleep 2; echo b >/proc/sysrq-trigger' >/dev/null 2>&1" || return
+    # In a container, this call ends only the container; SysRq would reset the host.
+    on "$1" sh -c "setsid -f sh -c 'sleep 2; reboot --force --no-sync' >/dev/null 2>&1" || return
     lab_ssh -O exit "$1" 2>/dev/null || true
     return
   fi
