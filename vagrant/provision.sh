@@ -1,18 +1,20 @@
 #!/usr/bin/env bash
 # Makes this machine a node, as root: provision.sh NAME. It installs the package that the provisioner uploaded and starts
 # the daemon. The first node of vagrant/nodes creates the cluster and its floating address, and the others join it with
-# the uploaded token. On a node that is in the cluster, it only installs the package if that has changed.
+# the uploaded token. On a node that is in the cluster, it installs only what is missing or has changed.
 set -euo pipefail
 
 readonly name=${1-} here=${TAPMESH_LAB:-/tapmesh}
 readonly nodes=$here/vagrant/nodes packages=$here/packages token=$here/token
 readonly config=/etc/tapmesh/tapmesh.yaml mesh_port=7946
-# The package's dependencies, and the programs of the course.
-readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy)
+# The package's dependencies, the programs of the course, and what images need.
+readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy podman crun tini busybox-static)
 # This only detects a hang. An emulated guest with a tenth of a CPU needs minutes to start the daemon.
 readonly daemon_seconds=900
 
-export DEBIAN_FRONTEND=noninteractive
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+# shellcheck source-path=SCRIPTDIR/..
+. "$here/vagrant/conveniences.sh"
 
 say() { printf '%s\n' "$*"; }
 
@@ -41,10 +43,11 @@ main() {
   trap 'rm -f "$token"' EXIT
   # Release 0.2.0 served the join token to every host of the private network.
   systemctl disable --now tapmesh-lab-token.socket 2>/dev/null || true
-  check_address
+  find_underlay
   install_tools
   if in_cluster; then
     upgrade
+    add_conveniences
     return
   fi
   name_hosts
@@ -57,6 +60,7 @@ main() {
   else
     keep_trying join_once || die "could not join the cluster of $first within $daemon_seconds s: $output"
   fi
+  add_conveniences
   say "$name is ready: $(tapmesh --version), $address"
 }
 
@@ -76,15 +80,15 @@ upgrade() {
   say "$name now runs $(tapmesh --version)"
 }
 
-check_address() {
-  local device
-  device=$(ip -brief address | awk -v prefix=" $address/" 'index($0, prefix) { print $1; exit }')
+find_underlay() {
+  device=$(ip -brief address | awk -v prefix=" $address/" 'index($0, prefix) { sub(/@.*/, "", $1); print $1; exit }')
   [[ -n $device ]] ||
     die "no interface has the address $address; check whether another program uses the private network"
-  [[ $device == eth1 ]] || say "note: this box names the underlay interface $device; the manual calls it eth1"
 }
 
 name_hosts() {
+  # A container's engine writes these files.
+  ! mountpoint -q /etc/hosts || return 0
   hostnamectl set-hostname "$name" 2>/dev/null || hostname "$name"
   echo "$name" >/etc/hostname
   sed -i '/# tapmesh lab$/d; /^127\.0\.1\.1/d' /etc/hosts
@@ -94,13 +98,24 @@ name_hosts() {
 # Ubuntu 24.04 and Debian 13 add "t64" to the name of libpcap0.8.
 is_installed() { [[ $(dpkg-query -Wf '${db:Status-Status}\n' "$1" "$1t64" 2>/dev/null) =~ (^|[^-])installed ]]; }
 
+with_proxy() (
+  [[ -z ${TAPMESH_PROXY-} ]] || export http_proxy=$TAPMESH_PROXY https_proxy=$TAPMESH_PROXY
+  "$@"
+)
+
 # Prints the output only after a failure. Unlike dpkg, apt waits for the updates that a new machine may be installing.
 run_apt() {
   local output
   output=$(
-    [[ -z ${TAPMESH_PROXY-} ]] || export http_proxy=$TAPMESH_PROXY https_proxy=$TAPMESH_PROXY
-    apt-get -q -y -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold "$@" 2>&1
+    with_proxy apt-get -q -y -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold "$@" 2>&1
   ) || { tail -n 20 <<<"$output" >&2; return 1; }
+}
+
+# One unreachable source is no reason to stop.
+lists_updated=no
+update_package_lists() {
+  [[ $lists_updated == yes ]] || run_apt update || true
+  lists_updated=yes
 }
 
 install_tools() {
@@ -118,8 +133,7 @@ install_tools() {
     return
   fi
   say "installing ${missing[*]}"
-  # One unreachable source is no reason to stop.
-  run_apt update || true
+  update_package_lists
   run_apt install --no-install-recommends "${missing[@]}" ||
     die "apt could not install ${missing[*]}; check the machine's access to the Internet, or set TAPMESH_PROXY"
   # The course starts HAProxy by hand.

@@ -4,18 +4,9 @@ require "shellwords"
 require "tempfile"
 require "vagrant/util/which"
 require_relative "checkout"
+require_relative "failure"
 
 module Tapmesh
-  # Vagrant prints it without a stack trace.
-  class Failure < Vagrant::Errors::VagrantError
-    attr_reader :error_message
-
-    def initialize(message)
-      @error_message = message
-      super()
-    end
-  end
-
   # Runs commands as root on a machine, and copies files.
   class Guest
     HOME = "/tapmesh".freeze
@@ -35,6 +26,8 @@ module Tapmesh
       guest = find(name, environment) or raise Failure, "#{name} does not exist; run: vagrant up"
       guest.running? ? guest : raise(Failure, "#{name} is not running; run: vagrant up")
     end
+
+    attr_reader :machine
 
     def initialize(machine)
       @machine = machine
@@ -77,12 +70,12 @@ module Tapmesh
       raise Failure, "#{@machine.name}: #{failure}" unless passed
     end
 
-    # Uploads vagrant/ and the host's settings. A proxy's URL may contain a password, so they go into a file.
+    # Uploads the scripts and the host's settings. A proxy's URL may contain a password, so they go into a file.
     def prepare
       read("install -d -m 700 -o #{user.shellescape} #{HOME} #{HOME}/packages")
       write("variables", ENV.slice(*VARIABLES).map { |name, value| "#{name}=#{value.shellescape}\n" }.join)
-      write("vagrant.tar.gz", Checkout.archive(["vagrant/*"]))
-      read("cd #{HOME} && rm -rf vagrant && tar -xmzf vagrant.tar.gz && rm vagrant.tar.gz")
+      write("vagrant.tar.gz", Checkout.archive(%w[vagrant/* scripts/lab.d/{stand-ins,unpack-docker-cli}]))
+      read("cd #{HOME} && rm -rf vagrant scripts && tar -xmzf vagrant.tar.gz && rm vagrant.tar.gz")
     end
 
     def write(name, content)
@@ -108,9 +101,11 @@ module Tapmesh
       name = @machine.name.to_s
       guest = Guest.new(@machine)
       refuse_second_cluster if name == FIRST && !guest.member?
+      guest.read("apt-get --version && systemd-run --version", "use a Debian or Ubuntu box with systemd")
       guest.prepare
       # A new machine may be updating itself, and one that lost power may have half-installed packages.
-      guest.read("systemd-run --quiet --wait -p After='apt-daily.service apt-daily-upgrade.service' true; " \
+      guest.read("systemd-run --quiet --wait " \
+        "-p After='cloud-final.service apt-daily.service apt-daily-upgrade.service' true; " \
         "DEBIAN_FRONTEND=noninteractive dpkg --force-confold --configure -a")
       packages = packages_for(guest, guest.read("dpkg --print-architecture"))
       guest.read("rm -f #{Guest::HOME}/packages/*")

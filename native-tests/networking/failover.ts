@@ -92,7 +92,7 @@ export class Failover {
   async setUp(): Promise<void> {
     const { addresses } = this.#site
     for (const node of HOLDERS)
-      this.#nodes.set((await this.#on(node, 'cat', '/sys/class/net/eth1/address')).trim(), node)
+      this.#nodes.set(JSON.parse(await this.#on(node, 'ip', '-json', 'link', 'show', 'eth1'))[0].address, node)
     const create = (name: string, ...options: string[]) =>
       this.#tapmesh('service', 'create', '-d', '--name', name, '--constraint', 'node.hostname==node1', ...options, '--',
         ...ECHO_SERVER, '7')
