@@ -1,15 +1,15 @@
 # -*- mode: ruby -*-
-# Three virtual machines that form one tapmesh cluster. vagrant/README.md lists the hosts, providers and variables.
+# Three machines that form one tapmesh cluster. vagrant/README.md lists the hosts, providers and variables.
 #
-#   vagrant up
+#   vagrant up                      virtual machines
+#   vagrant up --provider=docker    containers, which need no box
 #   vagrant provision --provision-with smoke
 
-require_relative "vagrant/provisioners"
+require_relative "vagrant/triggers"
 
 memory = Integer(ENV.fetch("TAPMESH_MEMORY", "768"), exception: false)
 cpus = Integer(ENV.fetch("TAPMESH_CPUS", "1"), exception: false)
 emulate = ENV["TAPMESH_EMULATE"] == "1"
-arm64 = RbConfig::CONFIG["host_cpu"].match?(/aarch64|arm64/)
 
 abort "TAPMESH_MEMORY=#{ENV['TAPMESH_MEMORY']}: a node needs at least 512 MB; specify a number" if memory.to_i < 512
 abort "TAPMESH_CPUS=#{ENV['TAPMESH_CPUS']}: a node needs at least 1 CPU; specify a number" if cpus.to_i < 1
@@ -18,9 +18,7 @@ abort "TAPMESH_CPUS=#{ENV['TAPMESH_CPUS']}: a node needs at least 1 CPU; specify
 ENV["VAGRANT_NO_PARALLEL"] = "1"
 
 Vagrant.configure("2") do |config|
-  config.vm.box = ENV.fetch("TAPMESH_BOX", "bento/debian-12")
   config.vm.box_check_update = false
-  config.vm.guest = :debian
   config.vm.boot_timeout = emulate ? 1800 : 600
   config.vm.graceful_halt_timeout = 600 if emulate
   # vagrant-libvirt shuts the guest down despite --force, unless there is no time for that.
@@ -30,24 +28,22 @@ Vagrant.configure("2") do |config|
   config.vm.synced_folder ".", "/vagrant", disabled: true
 
   config.trigger.before :up do |trigger|
-    trigger.name = "check the provider"
-    trigger.ruby do |_, machine|
-      if machine.provider_name == :hyperv
-        raise Tapmesh::Failure, "Vagrant cannot create a private network on Hyper-V; " \
-          "install VirtualBox and run: vagrant up --provider=virtualbox"
-      end
-    end
+    trigger.name = "prepare the provider"
+    trigger.ruby { |_, machine| Tapmesh::Triggers.before_up(machine) }
+  end
+  config.trigger.after :destroy do |trigger|
+    trigger.name = "clean up"
+    trigger.ruby { |_, machine| Tapmesh::Triggers.after_destroy(machine) }
   end
 
+  # Without --provider, Vagrant uses the first of these that is installed.
   config.vm.provider :virtualbox do |machine|
     machine.memory = memory
     machine.cpus = cpus
     machine.linked_clone = true
     machine.default_nic_type = "virtio"
   end
-  config.vm.provider :libvirt do |machine, override|
-    # Bento's libvirt boxes are experimental, and Debian's own box is only for x86-64.
-    override.vm.box = ENV.fetch("TAPMESH_BOX", arm64 ? "cloud-image/debian-12" : "debian/bookworm64")
+  config.vm.provider :libvirt do |machine|
     machine.memory = memory
     machine.cpus = cpus
     machine.qemu_use_session = false
@@ -69,16 +65,35 @@ Vagrant.configure("2") do |config|
       machine.cpus = cpus
     end
   end
+  config.vm.provider :docker
+  # This includes the providers of other plugins.
+  hypervisors = Vagrant.plugin("2").manager.providers.keys - [:docker]
 
   Tapmesh::NODES.each do |name, address|
     first = name == Tapmesh::FIRST
     config.vm.define name, primary: first do |node|
-      # provision.sh sets the host name: Vagrant would restart every interface for it.
-      node.vm.network :private_network, ip: address, netmask: "255.255.255.0",
-        libvirt__network_name: "tapmesh-underlay", libvirt__forward_mode: "none",
-        libvirt__dhcp_enabled: false
+      # "vagrant validate --ignore-provider" needs a box without a provider.
+      node.vm.box = Tapmesh::Boxes::OWN
+      node.vm.provider :docker do |container, override|
+        override.vm.box = nil
+        Tapmesh::Containers.configure(container, override.vm, name)
+      end
+      hypervisors.each do |provider|
+        node.vm.provider provider do |_, override|
+          Tapmesh::Boxes.configure(override.vm, provider)
+          # provision.sh sets the host name: Vagrant would restart every interface for it.
+          override.vm.network :private_network, ip: address, netmask: "255.255.255.0",
+            libvirt__network_name: "tapmesh-underlay", libvirt__forward_mode: "none",
+            libvirt__dhcp_enabled: false
+        end
+      end
       node.vm.provision :tapmesh_node
       node.vm.provision "smoke", type: :tapmesh_smoke, run: "never" if first
+      next unless name == Tapmesh::NODES.keys.last
+      node.trigger.after :up do |trigger|
+        trigger.name = "first steps"
+        trigger.ruby { |environment, _| Tapmesh::Triggers.print_first_steps(environment) }
+      end
     end
   end
 end

@@ -9,6 +9,8 @@ module Tapmesh
   # Name => address.
   NODES = File.readlines(File.join(__dir__, "nodes")).grep(/^\s*[^#\s]/).to_h { |line| line.split.first(2) }
   FIRST = NODES.keys.first
+  # Of the web UI that conveniences.sh starts on the first node.
+  UI_PORT = 4781
 
   module Checkout
     # What `scripts/setup --build` and `scripts/package deb` read.

@@ -1,5 +1,5 @@
 // The host's half of `vagrant up`, from a checkout as Windows has it. Directories and scripts stand in for the machines.
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -23,6 +23,7 @@ const FILES = {
 }
 const PROGRAMS = {
   dpkg: 'echo arm64',
+  'apt-get': 'exit 0',
   'systemd-run': 'exit 0',
   tapmesh: 'test -e "$MACHINE/identity" || { echo "not in a cluster" >&2; exit 1; }; echo TMTKN-1',
 }
@@ -37,11 +38,8 @@ function windowsHost(t: Test) {
   t.teardown(() => rmSync(directory, { recursive: true }))
   const [project, machines] = [join(directory, 'Mes [Créations]'), join(directory, 'machines')]
   const edit = (path: string, text: string) => write(join(project, path), text.replaceAll('\n', '\r\n'))
-  cpSync(join(ROOT, 'vagrant'), join(project, 'vagrant'), { recursive: true })
-  for (const name of readdirSync(join(project, 'vagrant'))) {
-    const text = readFileSync(join(project, 'vagrant', name), 'utf8')
-    rmSync(join(project, 'vagrant', name))
-    edit(`vagrant/${name}`, text)
+  for (const entry of readdirSync(join(ROOT, 'vagrant'), { withFileTypes: true })) {
+    if (entry.isFile()) edit(`vagrant/${entry.name}`, readFileSync(join(ROOT, 'vagrant', entry.name), 'utf8'))
   }
   for (const [path, text] of Object.entries(FILES)) edit(path, text)
   write(join(project, 'docs/ui.png'), BINARY)

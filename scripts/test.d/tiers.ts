@@ -505,7 +505,7 @@ const subjects: readonly Subject[] = [
   { name: 'benchmarks', isReleaseOnly: true, paths: ['bench/'],
     jobs: ['tooling/bench-apps', 'tooling/bench-removal', 'bench/control-plane/change.long'] },
   { name: 'Vagrant', isReleaseOnly: true, paths: ['vagrant/', 'Vagrantfile'],
-    jobs: ['package/vagrant', 'package/vagrant-provisioners'] },
+    jobs: ['package/vagrant', 'package/vagrant-boxes', 'package/vagrant-provisioners'] },
   { name: 'lab', isReleaseOnly: true, paths: ['scripts/lab', 'scripts/demo'], jobs: ['tooling/demo', 'tooling/lab'] },
   {
     name: 'setup',

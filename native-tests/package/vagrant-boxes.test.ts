@@ -1,0 +1,81 @@
+// Where `vagrant up` gets its box. Vagrant and its download are real, and the hypervisors are not.
+import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import t, { type Test } from 'tap'
+import { exec } from '../../src/base/exec.ts'
+import { ROOT } from '../harness/lab.ts'
+import { lacking } from '../harness/needs.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
+
+const skip = lacking({ tools: ['vagrant', 'curl'] }) || (process.arch !== 'x64' && 'the default boxes are for x86-64')
+
+async function newHost(t: Test) {
+  const home = mkdtempSync(join(tmpdir(), 'tapmesh-boxes-'))
+  t.teardown(() => rmSync(home, { recursive: true }))
+  const write = (path: string, text: string) => {
+    mkdirSync(dirname(join(home, path)), { recursive: true })
+    writeFileSync(join(home, path), text)
+  }
+  cpSync(join(import.meta.dirname, 'fake-providers.rb'), join(home, 'Vagrantfile'))
+  write('metadata.json', '{"provider":"parallels"}')
+  const box = execFileSync('tar', ['-C', home, '-c', 'metadata.json'])
+  const requested = new Set<string>()
+  const server = createServer((request, response) => {
+    requested.add(request.url!)
+    response.end(box)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => server.close())
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const up = (provider: string, ...settings: string[]) =>
+    exec(['env', '-C', ROOT, `VAGRANT_HOME=${home}`, `VAGRANT_DOTFILE_PATH=${home}/state`, 'no_proxy=*',
+      `VAGRANT_SERVER_URL=${origin}/registry`, 'VAGRANT_CHECKPOINT_DISABLE=1', ...settings, 'vagrant', 'up', 'node1',
+      `--provider=${provider}`], 2 * DEADLINE_MS)
+  const install = (name: string, provider: string) =>
+    write(`boxes/${name.replace('/', '-VAGRANTSLASH-')}/0/${provider}/metadata.json`, JSON.stringify({ provider }))
+  return { install, origin, requested, sha256: createHash('sha256').update(box).digest('hex'), up, write }
+}
+
+t.test("an installed box comes first, then Ubuntu's server, and never a registry", { skip }, async t => {
+  const { install, requested, up } = await newHost(t)
+  t.match(await up('virtualbox'), { code: 0, stdout: /would download https:\/\/cloud-images\.ubuntu\.com\/.*\.box\n/ })
+  install('bento/debian-12', 'virtualbox')
+  t.match(await up('virtualbox'), { code: 0, stdout: 'installed bento/debian-12\n' })
+  t.match(await up('libvirt'), { code: 1, stderr: /vagrant up --provider=docker\n.*sudo vagrant\/vmlab box\n/s })
+  install('tapmesh/debian12', 'libvirt')
+  t.match(await up('libvirt'), { code: 0, stdout: 'installed tapmesh/debian12\n' })
+  install('my/own', 'libvirt')
+  t.match(await up('libvirt', 'TAPMESH_BOX=my/own'), { code: 0, stdout: 'installed my/own\n' })
+  t.same([...requested], [])
+})
+
+t.test('a box from a URL must have the given checksum, also after an earlier download', { skip }, async t => {
+  const { install, origin, requested, sha256, up } = await newHost(t)
+  const download = (sum: string) => up('parallels', `TAPMESH_BOX_URL=${origin}/a.box`, `TAPMESH_BOX_SHA256=${sum}`)
+  t.match(await download(sha256), { code: 0, stdout: 'installed tapmesh/download-' })
+  install('tapmesh/debian12', 'parallels')
+  t.match(await download('0'.repeat(64)), { code: 1, stderr: new RegExp(`checksum.*Received: ${sha256}`, 's') })
+  t.same([...requested], ['/a.box'])
+  requested.clear()
+  t.match(await download(sha256.toUpperCase()), { code: 0, stdout: 'installed tapmesh/download-' })
+  t.same([...requested], [], 'the box is downloaded once')
+})
+
+t.test('settings that cannot work are refused', { skip }, async t => {
+  const { sha256, up, write } = await newHost(t)
+  const cases = [
+    ['64 hexadecimal digits', 'TAPMESH_BOX_SHA256=abc'],
+    ['set TAPMESH_BOX_URL', `TAPMESH_BOX_SHA256=${sha256}`],
+    ['neither a URL nor a file', 'TAPMESH_BOX_URL=bento/debian-12'],
+    ['TAPMESH_BOX_SHA256 has no effect', 'TAPMESH_BOX=a', `TAPMESH_BOX_SHA256=${sha256}`],
+  ]
+  for (const [stderr, ...settings] of cases) t.match(await up('parallels', ...settings), { code: 1, stderr }, stderr)
+  write('state/machines/node2/parallels/id', '2')
+  t.match(await up('virtualbox'), { code: 1, stderr: /node2 uses parallels.*vagrant up --provider=parallels/ })
+})
