@@ -24,6 +24,9 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'virtlogd': 'exec sleep 1000',
   'slirp4netns': 'exec sleep 1000',
   'virsh': 'exit 0',
+  'sfdisk': 'exit 1',
+  'mkfs.ext4': 'exit 1',
+  'qemu-img': 'exit 1',
   'vagrant': 'echo "vagrant $1, TAPMESH_EMULATE=$TAPMESH_EMULATE"',
 }
 
@@ -33,7 +36,7 @@ export class FakeHypervisor {
 
   constructor(t: Test) {
     for (const directory of ['bin', 'box']) mkdirSync(join(this.home, directory))
-    writeFileSync(join(this.home, 'box', 'made'), '')
+    for (const file of ['made', 'box.box']) writeFileSync(join(this.home, 'box', file), '')
     for (const [name, script] of Object.entries(PROGRAMS)) this.program(name, script)
     t.teardown(async () => {
       await this.vmlab(['down'])

@@ -74,7 +74,7 @@ t.test('vmlab names what is not installed, and "all" installs it', { skip }, asy
     { mode: 0o755 })
   const vmlab = (verb: string) => exec(['env', `PATH=${bin}:${process.env['PATH']}`,
     `VMLAB_HOME=${folder}/vmlab`, join(ROOT, 'vagrant', 'vmlab'), verb])
-  for (const verb of ['box', 'up', 'smoke']) {
+  for (const verb of ['up', 'smoke']) {
     t.match(await vmlab(verb),
       { code: 1, stderr: /^vmlab: .* missing: vagrant .*; run: vagrant\/vmlab deps\n$/ }, verb)
   }
@@ -149,7 +149,7 @@ t.test('vmlab does not stop a process that has the pid of an earlier one', withF
   const pid = await until('its pid', () => bystander.stdout.trim() || null)
   mkdirSync(join(fake.home, 'state'))
   writeFileSync(join(fake.home, 'state', 'holder'), `${pid} another-boot/1\n`)
-  t.match(await fake.vmlab(['run', 'true']), { code: 1, stderr: 'libvirt is not running; run: vagrant/vmlab up' })
+  t.match(await fake.vmlab(['run', 'true']), { code: 1, stderr: 'the provider is not running; run: vagrant/vmlab up' })
   t.equal((await fake.vmlab(['down'])).code, 0)
   t.notOk(existsSync(join(fake.home, 'state')))
   t.match(readFileSync(`/proc/${pid}/stat`, 'utf8'), /\) [RSD] /)
@@ -169,14 +169,15 @@ t.test('vmlab does not use a half-built box', withFakes, async t => {
 /** Runs provision.sh with scripts in place of the guest's programs, and a private /etc and host name. */
 function provisionFakeGuest(node: string, programs: Record<string, string>, ...settings: string[]): Promise<ExecResult> {
   const guest = mkdtempSync(join(folder, 'guest-'))
-  for (const directory of ['bin', 'packages']) mkdirSync(join(guest, directory))
+  for (const directory of ['bin', 'packages', 'scripts/lab.d']) mkdirSync(join(guest, directory), { recursive: true })
+  writeFileSync(join(guest, 'scripts/lab.d/stand-ins'), '#!/bin/sh\n', { mode: 0o755 })
   cpSync(join(ROOT, 'vagrant'), join(guest, 'vagrant'), { recursive: true })
   writeFileSync(join(guest, 'packages', 'tapmesh_2_amd64.deb'), '2')
   const scripts = {
     'ip': 'echo "eth1 UP 192.168.56.11/24 192.168.56.12/24"',
     'apt-get': 'echo "apt-get $*" >&3',
     'dpkg-query': 'echo installed',
-    ...Object.fromEntries(['hostnamectl', 'systemctl'].map(name => [name, 'exit 0'])),
+    ...Object.fromEntries(['docker', 'hostnamectl', 'systemctl'].map(name => [name, 'exit 0'])),
     ...programs,
   }
   for (const [name, script] of Object.entries(scripts)) {
@@ -201,6 +202,15 @@ t.test('provisioning survives a request that the daemon completes after the clie
     { code: 0, stdout: 'node1 is ready: requests: init, ' })
   t.match(await provisionFakeGuest('node2', { tapmesh: slowly }),
     { code: 0, stdout: 'node2 is ready: requests: join, ' })
+})
+
+t.test('an underlay interface with another name is also eth1', { skip: lacking({ tools: ['unshare', 'ip'] }) }, async t => {
+  const real = 'PATH=/usr/sbin:/usr/bin ip'
+  const { stdout } = await provisionFakeGuest('node2', {
+    ip: `${real} link add enp0s8 type veth 2>/dev/null && ${real} address add 192.168.56.12/24 dev enp0s8; ${real} "$@"`,
+    tapmesh: 'case $1 in node) test -e /run/member ;; join) touch /run/member ;; --version) ip -br a show eth1 ;; esac',
+  })
+  t.match(stdout, /node2 is ready: enp0s8\S* +DOWN +192\.168\.56\.12\/24/)
 })
 
 t.test('only emulated nodes get slower failure detection', { skip: lacking({ tools: ['unshare'] }) }, async t => {
