@@ -55,6 +55,12 @@ t.test('another distribution: missing programs are listed, and without any it co
     { code: 0, stdout: /note: missing: .*serf.*skipped\n(.*\n)*setup: ready/ })
 })
 
+t.test('Fedora and Arch: the message has their package names', { skip }, async t => {
+  const prepare = 'for name in apt-get dig busybox tini-static; do uninstall $name; done; ln -s true /usr/bin/'
+  await checkRefusal(t, `${prepare}dnf`, ['scripts/setup'], /"sudo dnf install bind-utils busybox tini-static"/)
+  await checkRefusal(t, `${prepare}pacman`, ['scripts/setup'], /-S --needed bind busybox", install tini from the AUR/)
+})
+
 const useSource = (source: string) => `
   rm -rf /etc/apt/sources.list.d /etc/apt/apt.conf.d /var/lib/apt/lists/*; mkdir /etc/apt/apt.conf.d
   echo 'Acquire::Retries "0";' >/etc/apt/apt.conf.d/retries
@@ -121,6 +127,12 @@ t.test('after SIGKILL the next setup restores the policy of the machine', withAp
     kill -KILL $!; wait $! || true; touch /run/continue
     while pgrep -x apt-get >/dev/null; do sleep 0.1; done
     scripts/setup --demo >&2; cat /usr/sbin/policy-rc.d*`), { code: 0, stdout: /^exit 0\n$/ })
+})
+
+t.test('a distribution without netavark or a docker CLI is set up', withApt, async t => {
+  t.match(await onScratchMachine(`${servicePackage()}; uninstall docker
+    rm -rf /usr/lib{,exec}/podman/netavark node_modules/.docker-cli; scripts/setup; leftovers`),
+  { code: 0, stdout: /installing tcpdump \([^]*note: the lab has no docker CLI .*\nsetup: ready.*\n$/ })
 })
 
 t.test('--full notes a package that the distribution lacks, and succeeds', withApt, async t => {
