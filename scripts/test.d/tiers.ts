@@ -355,6 +355,7 @@ const subjects: readonly Subject[] = [
     jobs: ['networking/floating', 'networking/floating-failover', 'src/api/simulation/floating.simulation.long',
       'documents/floating-address-guide', 'kernel/leased-address'],
   },
+  { name: 'Swarm article', paths: ['scripts/lab', 'src/daemon/runtime/images/'], jobs: ['tooling/swarm-article'] },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   {
     name: 'tool guides',
