@@ -356,6 +356,7 @@ const subjects: readonly Subject[] = [
       'documents/floating-address-guide', 'kernel/leased-address'],
   },
   { name: 'Swarm article', paths: ['scripts/lab', 'src/daemon/runtime/images/'], jobs: ['tooling/swarm-article'] },
+  { name: 'README', paths: ['README.md', 'scripts/lab'], jobs: ['documents/readme'] },
   { name: 'IPv6 guide', paths: ['docs/how-to/ipv6.md'], jobs: ['documents/ipv6-guide'] },
   {
     name: 'tool guides',
