@@ -47,7 +47,7 @@ export function define(command: Command): void {
     .argument('[source]', 'the same as --from')
     .argument('[destination]', 'the same as --to')
     .option('--network <network>', 'match only this network')
-    .option('--from <source>', 'match this source task, service, node or address')
+    .option('--from <source>', 'match this source task, service, node or address; "client" is any external client')
     .option('--to <destination>', 'match this destination task, service (with its published ports), node or address')
     .addOption(new Option('--proto <protocol>', 'match only this protocol').choices(['icmp', 'tcp', 'udp']))
     .option('--dport <port>', 'match this destination port, published or target',
@@ -59,8 +59,9 @@ export function define(command: Command): void {
     .option('--timeout <duration>', `maximum time to wait (default: ${TRACE_MS / 1000}s)`,
       duration('--timeout', TRACE_MS_MAX))
     .option('--what-if <packet>', 'simulate a packet without sending it, such as "tcp a:5000 > web:80", '
-      + '"udp a > dns:53" (source port 40000) or "icmp a > b"; for IPv6, use tcp6, udp6, icmp6 or an IPv6 address')
-    .option('-v, --verbose', 'show addresses, MACs, VNI and forwarding table generation at each step')
+      + '"udp a > dns:53" (source port 40000), "icmp a > b" or "tcp client > node1:8080" (from 192.0.2.1); '
+      + 'for IPv6, use tcp6, udp6, icmp6 or an IPv6 address')
+    .option('-v, --verbose', 'show the headers at each step (+ added, - removed, * changed) and the table rows used')
     .option('--json', 'print one JSON object per line')
     .action(async (from: string | undefined, to: string | undefined, flags: Options) => {
       const options = from === undefined ? flags : withEnds(flags, from, to)

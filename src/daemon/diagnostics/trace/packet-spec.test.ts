@@ -1,7 +1,8 @@
 // Parsing of "tcp a:5000 > web:80": the sender, its node, and the errors for invalid input.
 import test from 'ava'
+import { NameResolver } from './names.ts'
 import { parsePacketSpec } from './packet-spec.ts'
-import { RESOLVER } from './trace.test-kit.ts'
+import { NAMES, RESOLVER } from './trace.test-kit.ts'
 
 const rows: [text: string, expected: string][] = [
   ['tcp a:5000 > web:80', 'tcp 10.0.1.2:5000 > 10.0.1.100:80 on node1 in 4097'],
@@ -11,6 +12,7 @@ const rows: [text: string, expected: string][] = [
   ['udp web.2 > 10.0.1.99:53', 'udp 10.0.1.4:40000 > 10.0.1.99:53 on node2 in 4097'],
   ['udp web > a:53', 'udp 10.0.1.3:40000 > 10.0.1.2:53 on node1 in 4097'],
   ['tcp 192.168.56.1 > node2:8080', 'tcp 192.168.56.1:40000 > 192.168.56.12:8080 on node2 in 4096 from the host'],
+  ['tcp client > node2:8080', 'tcp 192.0.2.1:40000 > 192.168.56.12:8080 on node2 in 4096 from the host'],
   ['tcp node1 > 192.168.56.12:8080', 'tcp 192.168.56.11:40000 > 192.168.56.12:8080 on node2 in 4096 from the host'],
   ['tcp a > node2:8080', 'tcp 10.0.1.2:40000 > 192.168.56.12:8080 on node1 in 4097 outside'],
   ['udp a > 8.8.8.8:53', 'udp 10.0.1.2:40000 > 8.8.8.8:53 on node1 in 4097 outside'],
@@ -23,6 +25,12 @@ for (const [text, expected] of rows) {
       + (isFromHost ? ' from the host' : '') + (isOutside ? ' outside' : ''), expected)
   })
 }
+
+test('a task named "client" is not taken for an external client', t => {
+  const resolver = new NameResolver({ ...NAMES, tasks: [{ ...NAMES.tasks[0]!, name: 'client', fullName: 'client' }] })
+  t.is(parsePacketSpec('tcp client > node2:8080', resolver).packet.from, '10.0.1.2')
+  t.throws(() => parsePacketSpec('tcp client > node2:8080', resolver, 'ingress'))
+})
 
 const refused: [text: string, message: RegExp][] = [
   ['', /invalid packet "": use a form such as/],

@@ -5,7 +5,7 @@ import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { SimulatedPacket } from './synthetic-frames.ts'
 import { address6Of, endpointsNamed, listedAddress, type NameResolver, type NamedTask, nameOfId, type Names,
   networksWith, nodeAddresses } from './names.ts'
-import { literalOf, unknownName, vniOf } from './selector.ts'
+import { literalOf, meansExternalClient, unknownName, vniOf } from './selector.ts'
 
 /** A packet to simulate, and where it starts. */
 export type PacketSpec = Readonly<{
@@ -22,6 +22,8 @@ export type PacketSpec = Readonly<{
 
 /** The default source port. It is in the ephemeral range, and does not need to be free. */
 const CLIENT_PORT = 40_000
+/** The source for "client": addresses for documentation (RFC 5737, RFC 3849). */
+const CLIENT_ADDRESSES = { 4: '192.0.2.1', 6: '2001:db8::1' } as const
 const PORT_MAX = 65_535
 /** A name, an IPv4 address, or an IPv6 address, which needs brackets before a port; then the port. */
 const ENDPOINT = String.raw`([^\s:>]+|\[[^\s\]]+\]|(?:[\da-f]*:){2,}[\da-f]*)(?::(\d{1,5}))?`
@@ -132,7 +134,8 @@ function targetOf(word: string, sender: NamedTask, family: Family, names: Names)
 function fromOutside(from: string, to: string, family: Family, transport: Transport,
   resolver: NameResolver): PacketSpec {
   const { names } = resolver
-  const client = names.nodes.has(from) ? nodeAddress(from, family, names) : from
+  const client = names.nodes.has(from) ? nodeAddress(from, family, names)
+    : meansExternalClient(from, names) ? CLIENT_ADDRESSES[family] : from
   if (literalOf(client) === null) throw unknownName(from, names)
   const holder = names.floating?.get(to)
   if (holder === null) {

@@ -32,6 +32,13 @@ for (const [query, filters] of rows) {
   test(`filters of ${JSON.stringify(query)}`, t => t.deepEqual(select(query).filters, filters))
 }
 
+test('"client" matches the senders that traces print as "client"', t => {
+  const { matches } = select({ from: 'client', to: 'web' })
+  const frames = ['192.168.56.1', '192.168.56.11', '10.0.0.6'].map(from => syn(from, '192.168.56.12', [4, 8080]))
+  t.deepEqual(frames.map(frame => matches(packetOf(frame, frame.length), INGRESS)), [true, false, false])
+  t.throws(() => select({ from: 'client', network: 'mynet' }), { message: /"client" not found/ })
+})
+
 test('a service also matches its published port', t => {
   const { filters, matches } = select({ to: 'web' })
   t.deepEqual(filters.at(-1), { vni: INGRESS, port: 8080 })

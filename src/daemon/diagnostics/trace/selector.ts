@@ -49,6 +49,7 @@ export function selectorOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, resolve
   }
   const { names } = resolver
   const vni = network === undefined ? undefined : vniOf(network, names)
+  if (from !== undefined && meansExternalClient(from, names)) return clientSelector(spec, resolver)
   const source = from === undefined ? undefined : sideOf(nameOfId(names, from), names, vni)
   const target = to === undefined ? undefined : sideOf(nameOfId(names, to), names, vni)
   // Filters see a packet as its sender wrote it, so a target port is found by the published ports that lead to it.
@@ -86,6 +87,24 @@ export function selectorOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, resolve
       ...where, ...port === undefined ? [] : [`for port ${port}`],
       network === undefined ? 'in all networks' : `in network ${network}`].join(' '),
   }
+}
+
+/** Traces call any sender outside the cluster "client". A task, service or node with that name takes precedence. */
+export function meansExternalClient(word: string, names: Names): boolean {
+  return word === 'client' && endpointsNamed(names, word).length === 0 && !names.nodes.has(word)
+    && !names.services.some(({ name }) => name === word) && names.onHost?.includes(word) !== true
+}
+
+function clientSelector(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, resolver: NameResolver): Selector {
+  const { names } = resolver
+  const network = spec.network ?? resolver.network(VNI_INGRESS)
+  // External clients appear in no other network.
+  if (network === undefined || vniOf(network, names) !== VNI_INGRESS) throw unknownName('client', names)
+  const { filters, matches, text } = selectorOf({ ...spec, from: undefined, network }, resolver)
+  return { filters, isExact: false, text: `${text}, from external clients`,
+    matches: (packet, vni, translatedTo) =>
+      resolver.nameOf(vni, packet.from) === packet.from
+      && matches(packet, vni, translatedTo) }
 }
 
 /** The VIPs that lead to the task with this name; none for any other word. */
