@@ -10,13 +10,14 @@ const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/se
   'api/server/stop-tasks.ts', 'api/kubernetes/options.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
 const DAEMON_SHARES =
-  /^daemon\/(?:diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)|runtime\/tasks\/exec-words|store\/task-phase)\.ts$/
+  /^daemon\/(?:diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings|trace\/labels)|runtime\/tasks\/exec-words|store\/task-phase)\.ts$/
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
 const VIEWS = /^daemon\/(?:\w+\/)*view(?:s|-parts)\.ts$/
 
 /** It runs in a browser, with what it shares with its server. */
 const PAGE = 'api/ui/page/'
-const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/diagnostics/counters/drops.ts']
+const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/diagnostics/counters/drops.ts',
+  'daemon/diagnostics/trace/labels.ts']
 const PAGE_PACKAGES = /^(?:preact|@dagrejs\/dagre)(?:\/|$)/
 
 /** `path` is relative to src/, with slashes. */

@@ -73,6 +73,8 @@ type Metadata = {
   unsegmentedCopies: number
   /** The trace mark for its VXLAN header, or 0. */
   mark: number
+  /** Whether a trace collects its details: trace/details.ts. */
+  isDetailed: boolean
   /** Its flow in the balancer, once that has been found. */
   flow: number
   /** Whether it is the reply of a backend. Only then do the next fields hold its new addresses and ports. */
@@ -87,7 +89,8 @@ export type Frame = Headers & Metadata
 export function makeFrame(): Frame {
   return {
     vtep: 0, outerTos: 0, vtepTraffic: 0, sourceStation: -1, mayBePartial: false, isSuperframe: false,
-    unsegmentedCopies: 0, mark: 0, flow: 0, isAnswer: false, answerSource: 0, answerDestination: 0, answerPorts: 0,
+    unsegmentedCopies: 0, mark: 0, isDetailed: false, flow: 0,
+    isAnswer: false, answerSource: 0, answerDestination: 0, answerPorts: 0,
     at: 0, lengthOctets: 0, vnetAt: 0,
     destinationHigh: 0, destinationLow: 0, sourceHigh: 0, sourceLow: 0, etherType: 0,
     l3At: 0, l3Octets: 0, ipHeaderOctets: 0, protocol: -1, l4At: 0, l4Octets: 0,
@@ -105,6 +108,7 @@ export function resetFrame(frame: Frame): void {
   frame.isSuperframe = false
   frame.unsegmentedCopies = 0
   frame.mark = 0
+  frame.isDetailed = false
   frame.flow = 0
   frame.isAnswer = false
 }

@@ -64,7 +64,9 @@ type Target = Readonly<{ address: string; port: number; isNode: boolean }>
 const HTTP_PORT = 80
 
 /** null: it is none of the cluster's, and nobody sends there from here */
-function addressOf({ networks, nodes, services, tasks }: View, to: string, sender: Sender | null): Target | null {
+function addressOf({ floating, networks, nodes, services, tasks }: View, to: string,
+  sender: Sender | null): Target | null {
+  if (floating.get(to)?.node) return { address: to, port: HTTP_PORT, isNode: true }
   for (const [name, { address, address6 }] of nodes) {
     if (to === address6) return { address: to, port: HTTP_PORT, isNode: true }
     if (to === address || to === name) return { address, port: HTTP_PORT, isNode: true }

@@ -27,6 +27,10 @@ export class DualStackPort implements Underlay {
     return (isSecond === true ? this.#ipv6 : this.#ipv4).receive()
   }
 
+  sourcePortOf(source: number, at: number): number {
+    return (isHandle(source) ? this.#ipv6 : this.#ipv4).sourcePortOf(source, at)
+  }
+
   setDestination(destination: number, address: number, port: number): void {
     this.#isIpv6[destination] = isHandle(address) ? 1 : 0
     this.#portOf(destination).setDestination(destination, address, port)

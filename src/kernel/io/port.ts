@@ -44,6 +44,8 @@ export interface Underlay {
    * @param isSecond from the IPv6 socket of a dual-stack node
    */
   receive(isSecond?: boolean): number
+  /** The UDP source port of the datagram from `source` that the last receive put at `at`; 0 for any other offset. */
+  sourcePortOf?(source: number, at: number): number
   /**
    * Where datagrams to `destination` go from now on; 0 <= destination < DESTINATIONS_MAX.
    * @param address IPv4, or a handle (ipv6-vteps.ts)

@@ -175,6 +175,12 @@ export class UdpPort implements Underlay {
     return count
   }
 
+  sourcePortOf(_source: number, at: number): number {
+    const offset = at - this.#in.slots
+    if (offset < 0 || offset >= this.#messages * SLOT_OCTETS) return 0
+    return this.#ring.view.getUint16(this.#in.names + (offset / SLOT_OCTETS | 0) * this.#nameBytes + 2, false)
+  }
+
   setDestination(destination: number, address: number, port: number): void {
     const view = this.#ring.view
     const name = this.#out.names + destination * this.#nameBytes

@@ -95,6 +95,10 @@ export class FaultyUnderlay implements Underlay {
     return cut.length === 0 && cutsAll < 0 ? count : this.#sieve(count)
   }
 
+  sourcePortOf(source: number, at: number): number {
+    return this.#parts.underlay.sourcePortOf?.(source, at) ?? 0
+  }
+
   setDestination(destination: number, address: number, port: number): void {
     this.#parts.underlay.setDestination(destination, address, port)
   }

@@ -28,6 +28,7 @@ import { isIpv6 } from '../frame.ts'
 import { hash3 } from '../hash.ts'
 import { drop, type Plane } from '../plane.ts'
 import { EGRESS } from '../policy/state.ts'
+import { recordChoice } from '../trace/details.ts'
 import { observe } from '../watch/observe.ts'
 import { STATE_NO_BACKEND } from '../watch/state.ts'
 import { destinationKey, findByReply, sourceKey } from './packet.ts'
@@ -79,6 +80,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   }
   const client = sourceKey(plane, network)
   const backend = pickBackend(flows, tables, service, kind, client, ports)
+  if (frame.isDetailed) recordChoice(plane, service, backend)
   const address = backendWord(tables, backend, BACKEND_ADDRESS)
   const source = shownAs(plane, slot, network, published, client, address)
   // The backend of a published port gets IPv6 only if it sees the client's address.

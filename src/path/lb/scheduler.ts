@@ -2,8 +2,8 @@
 import { CURSORS, type Shard } from '../conntrack/memory.ts'
 import type { Flows } from '../conntrack/table.ts'
 import {
-  BACKEND_WEIGHT, SCHEDULER_LC, SCHEDULER_MAGLEV, SCHEDULER_SH, SERVICE_AT_MAGLEV, SERVICE_AT_TURNS, SERVICE_MARK,
-  SERVICE_SCHEDULER, SERVICE_TURNS,
+  BACKEND_WEIGHT, SCHEDULER_LC, SCHEDULER_MAGLEV, SCHEDULER_SH, SCHEDULER_WRR, SERVICE_AT_MAGLEV, SERVICE_AT_TURNS,
+  SERVICE_MARK, SERVICE_SCHEDULER, SERVICE_TURNS,
 } from '../fib/services.ts'
 import { backendWord, serviceWord, type Tables } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
@@ -46,6 +46,14 @@ export function pickBackend(t: Flows, tables: Tables, service: number, kind: num
   const now = turn >= 0 && turn < turns ? turn : 0
   cursors[cursor] = now + 1
   return tables.words[serviceWord(tables, service, SERVICE_AT_TURNS) + (now + tables.firstTurn) % turns]!
+}
+
+/** The position among the service's turns of the backend that pickBackend() has just returned. */
+export function pickedTurn(t: Flows, tables: Tables, service: number, backend: number): number {
+  const at = serviceWord(tables, service, SERVICE_AT_TURNS)
+  // Only weighted round robin gives a backend several turns.
+  if (serviceWord(tables, service, SERVICE_SCHEDULER) !== SCHEDULER_WRR) return tables.words.indexOf(backend, at) - at
+  return (t.own.cursors[service & (CURSORS - 1)]! - 1 + tables.firstTurn) % serviceWord(tables, service, SERVICE_TURNS)
 }
 
 /** A service is new, or has another row after a restart. The cursor that is displaced stays in the table. */

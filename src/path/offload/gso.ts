@@ -30,6 +30,7 @@ import {
   countFrame, HEAD_LEAD_OCTETS, HEAD_SLOT_OCTETS, HEAD_SLOTS_MAX, headerOf, type Plane,
 } from '../plane.ts'
 import { sealFrame, sealSuperframe } from '../sealing/seal.ts'
+import { recordSent } from '../trace/details.ts'
 import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import { sendWhole } from './tunnel-gso.ts'
 
@@ -134,6 +135,7 @@ export function tunnelAlone(plane: Plane, network: number, member: number, flow:
   const type = virtioGsoType(view, frame.vnetAt)
   if (plane.gso !== null && (type === GSO_TCPV4 || type === GSO_TCPV6)
     && sendWhole(plane, plane.gso, network, member, flow, tos)) return
+  if (frame.isDetailed) recordSent(plane, member, flow)
   const start = virtioChecksumStart(view, frame.vnetAt)
   const headerAt = frame.mark === 0 ? headerOf(plane, network) : markedHeader(plane, network, member)
   if (memberWord(plane.tables, member, MEMBER_REMOTE_CHECKSUM) === 0

@@ -23,6 +23,7 @@ import type { Plane } from '../plane.ts'
 import { EGRESS, INGRESS } from '../policy/state.ts'
 import { isProbe } from '../probes.ts'
 import { awaitAnswer, chooseFilter, drawTrace, endAnswers, mayFollow, takeAnswer } from './choose.ts'
+import { attachDetails, recordReceived, startDetails } from './details.ts'
 import {
   FLAG_LEARNED, FLAG_NEW_FLOW, HEAD_OCTETS, HOP_ANSWERED, HOP_DROPPED, HOP_FROM_TASK, HOP_FROM_TUNNEL, HOP_TO_TASK,
   HOP_TO_TUNNEL, IS_ANSWER, KIND_DROPPED, KIND_NONE, KIND_TRACE, ON_ANSWERS, ON_PORTS,
@@ -63,6 +64,7 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   if (kind === KIND_NONE) return way(plane, slot, at, lengthOctets)
   if (kind === KIND_TRACE) flush(plane) // what waits is not to be taken for this one
   rememberCounters(plane)
+  if (needsDetails(plane, kind)) startDetails(plane)
   frame.mark = kind === KIND_TRACE ? id : 0
   way(plane, slot, at, lengthOctets)
   plane.policy.isExplaining = false
@@ -93,6 +95,11 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   if (on === 0) beginBatch(plane, on)
   if (kind === KIND_TRACE) stamp(plane, STAMP_FRAME)
   writeRecord(plane, HOP_FROM_TUNNEL, kind === KIND_TRACE ? STAMP_FRAME : STAMP_BATCH, kind === KIND_TRACE ? id : 0, source, vni, frame)
+  if (needsDetails(plane, kind)) {
+    startDetails(plane)
+    recordReceived(plane, at)
+    if (kind !== KIND_DROPPED) attachDetails(plane)
+  }
   if (kind !== KIND_DROPPED || (on & ON_RECORDER) !== 0) publishRecord(plane)
   if (kind === KIND_NONE) return way(plane, at, lengthOctets)
   if (kind !== KIND_DROPPED) flushBundles(plane)
@@ -122,6 +129,10 @@ export function recordFromTunnel(plane: Plane, at: number, lengthOctets: number)
   publishRecord(plane)
 }
 
+function needsDetails(plane: Plane, kind: number): boolean {
+  return kind === KIND_TRACE || kind === KIND_DROPPED || plane.trace.detailsCaptures
+}
+
 function rememberCounters(plane: Plane): void {
   const { before } = plane.trace
   plane.translation.at = -1
@@ -140,7 +151,10 @@ function noteDropped(plane: Plane, vni: number, at: number, lengthOctets: number
   let reason = DROP_MALFORMED
   while (reason < DROPS && growth(plane, reason) <= 0) reason += 1
   if (reason === DROPS) return
-  if (!isShown) publishRecord(plane)
+  if (!isShown) {
+    if (plane.frame.vtep !== 0) attachDetails(plane)
+    publishRecord(plane)
+  }
   parseOutcome(plane, at, lengthOctets)
   noteDrops(plane, 0, vni)
 }
@@ -212,5 +226,6 @@ function note(plane: Plane, hop: number, id: number, place: number, vni: number,
   if (isDenied || hop === HOP_TO_TASK || hop === HOP_TO_TUNNEL) setCheck(plane, EGRESS, isDenied)
   // Of several receivers, only the check of the last one is known.
   if ((isDenied || hop === HOP_TO_TASK) && copies === 1) setCheck(plane, INGRESS, isDenied)
+  attachDetails(plane)
   publishRecord(plane)
 }

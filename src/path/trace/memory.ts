@@ -20,6 +20,8 @@ export const RECORD_POLICY_IN = 1
 export const RECORD_TIME = 2
 /** The trace that follows it, IS_ANSWER added for an answer; 0: none. */
 export const RECORD_TRACE = 4
+/** From this bit on, that word holds the row of the record's details plus one, or 0. */
+export const SHIFT_DETAILS = 16
 /** Id of a port, or the address of a VTEP: which one, says the hop. */
 export const RECORD_PLACE = 5
 /** The same for an outgoing packet. */
@@ -66,8 +68,33 @@ export const HOP_ANSWERED = 5
 
 /** Records of a ring where nobody wants the past: 512 KiB. A power of two, as all sizes of rings. */
 export const RECORDS_LEAST = 4096
-/** Words in front of the records; the first says how many were written. */
-const RING_HEAD_WORDS = 32
+
+// The details of a record (details.ts). Only traces need them, so they have a small ring of their own, and take no
+// space from the flight recorder.
+/** Enough for a second in which a worker traces as many frames as it may. */
+export const DETAIL_ROWS = 2048
+/** As RECORD_NUMBER. */
+export const DETAIL_NUMBER = 0
+/** The remote address and port in the outer headers; 0 if not known. */
+export const DETAIL_PEER = 1
+export const DETAIL_PEER_PORT = 2
+export const DETAIL_IS_ENCRYPTED = 3
+/** It selects the sending socket. */
+export const DETAIL_FLOW_HASH = 4
+/** SERVICE_MARK; 0 if the frame was not balanced. */
+export const DETAIL_MARK = 5
+export const DETAIL_SCHEDULER = 6
+export const DETAIL_TURN = 7
+/** 0 if no scheduler ran. */
+export const DETAIL_TURNS = 8
+/** The backend addresses of the block of DETAIL_BACKENDS_MAX turns that contains DETAIL_TURN. */
+export const DETAIL_BACKENDS = 9
+export const DETAIL_BACKENDS_MAX = 10
+export const DETAIL_WORDS = DETAIL_BACKENDS + DETAIL_BACKENDS_MAX
+
+const DETAILS_AT = 32
+/** Words in front of the records: the number of records written, and the details. */
+const RING_HEAD_WORDS = DETAILS_AT + DETAIL_ROWS * DETAIL_WORDS
 
 // The control block.
 /** What is looked for, as ON_ bits; 0: nothing. All that the packet path reads while nobody looks. */
@@ -155,6 +182,12 @@ export type Trace = Readonly<{
   followed: Int32Array
   /** Where the socket addresses of a batch of IPv6 datagrams are in the worker's buffer; 0: there is no IPv6 socket. */
   senderNames: Int32Array
+  details: Int32Array
+  /** The details of the current frame, and the row that they get. */
+  pending: Int32Array
+  nextDetails: Int32Array
+  /** Captured frames get details too, as a simulation needs. */
+  detailsCaptures: boolean
 }>
 
 export type TraceMemory = Readonly<{ control: SharedArrayBuffer; ring: SharedArrayBuffer }>
@@ -170,10 +203,12 @@ export function makeTraceRing(records = RECORDS_LEAST): SharedArrayBuffer {
 }
 
 /** Words of a ring, as its writer and its readers have them. */
-export function openTraceRing(ring: SharedArrayBuffer): Pick<Trace, 'written' | 'records' | 'times' | 'view' | 'mask'> {
+export function openTraceRing(ring: SharedArrayBuffer,
+): Pick<Trace, 'written' | 'details' | 'records' | 'times' | 'view' | 'mask'> {
   const at = RING_HEAD_WORDS * 4
   return {
     written: new Int32Array(ring, 0, 1),
+    details: new Int32Array(ring, DETAILS_AT * 4, DETAIL_ROWS * DETAIL_WORDS),
     records: new Int32Array(ring, at),
     times: new Float64Array(ring, at),
     view: new DataView(ring, at),
@@ -181,7 +216,8 @@ export function openTraceRing(ring: SharedArrayBuffer): Pick<Trace, 'written' | 
   }
 }
 
-export function makeTrace({ control, ring }: TraceMemory, originMs: number, seed: number): Trace {
+export function makeTrace({ control, ring }: TraceMemory, originMs: number, seed: number,
+  detailsCaptures = false): Trace {
   return {
     ...openTraceRing(ring),
     control: new Int32Array(control),
@@ -191,5 +227,8 @@ export function makeTrace({ control, ring }: TraceMemory, originMs: number, seed
     chance: Int32Array.of(seed | 1),
     followed: new Int32Array(2),
     senderNames: new Int32Array(1),
+    pending: new Int32Array(DETAIL_WORDS),
+    nextDetails: new Int32Array(1),
+    detailsCaptures,
   }
 }

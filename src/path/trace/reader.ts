@@ -6,6 +6,7 @@ import { VERDICT_NAMES } from '../policy/reports.ts'
 import { EGRESS, INGRESS, VERDICT_ALLOWED, VERDICT_NONE } from '../policy/state.ts'
 import { vtepText } from '../vtep-numbers.ts'
 import { ipv6Key } from './address-key.ts'
+import { type DetailContext, readDetails, type RecordDetails } from './details-reader.ts'
 import {
   CHECK_BITS, CHECK_IS_REPLY, CHECK_VERDICT,
   CONTROL_ON, FILTER_FROM, FILTER_KIND, FILTER_LEFT, FILTER_PORT, FILTER_PROTOCOL, FILTER_TO, FILTER_VNI,
@@ -15,7 +16,7 @@ import {
   RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE,
   RECORD_POLICY_IN, RECORD_POLICY_OUT, RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS, SHIFT_CHECKS,
   SHIFT_COUNTER, SHIFT_HOP, FLAG_SENDER_IN_HEAD, SENDER_AT, SPOOFED_AT, SPOOFED_BYTES, SPOOFED_PORT, SPOOFED_SECONDS, SPOOFED_SOURCE,
-  SPOOFED_WORDS, TRACE_MAX,
+  SHIFT_DETAILS, SPOOFED_WORDS, TRACE_MAX,
 } from './memory.ts'
 
 export { FILTERS_MAX, HOPS } from './memory.ts'
@@ -62,6 +63,8 @@ export type PacketRecord = Readonly<{
   isLearned: boolean
   /** The sender's first. Absent if no policy applied. */
   checks?: PolicyCheck[] | undefined
+  /** Only of a frame that is traced, simulated or reported as dropped. */
+  details?: RecordDetails | undefined
   /** The first HEAD_OCTETS of the inner Ethernet frame, as it was at this hop. */
   head: Uint8Array
 }>
@@ -151,10 +154,13 @@ export class TraceReader {
   readonly #worker: number
   readonly #ring: ReturnType<typeof openTraceRing>
   readonly #policyNames: PolicyNames
+  readonly #context: DetailContext | undefined
   #next: number
 
   /** @param past records from before are read, too, as far as the ring reaches */
-  constructor(ring: SharedArrayBuffer, worker: number, past = false, policyNames: PolicyNames = String) {
+  constructor(ring: SharedArrayBuffer, worker: number, past = false, policyNames: PolicyNames = String,
+    context?: DetailContext) {
+    this.#context = context
     this.#policyNames = policyNames
     this.#worker = worker
     this.#ring = openTraceRing(ring)
@@ -201,6 +207,8 @@ export class TraceReader {
     const isAtPort = hop === HOP_FROM_TASK || hop === HOP_TO_TASK
     const sender = (flags & FLAG_SENDER_IN_HEAD) === 0 ? null : head.subarray(SENDER_AT)
     const isAtTunnel = hop === HOP_FROM_TUNNEL || hop === HOP_TO_TUNNEL
+    const vtep = isAtTunnel && place !== 0 ? vtepText(sender ?? place) : ''
+    const detailsRow = (trace >>> SHIFT_DETAILS) - 1
     return {
       worker: this.#worker,
       hop: HOPS[hop]!,
@@ -208,7 +216,7 @@ export class TraceReader {
       traceId: trace & TRACE_MAX,
       isAnswer: (trace & IS_ANSWER) !== 0,
       portId: isAtPort && place !== 0 ? place : -1,
-      vtep: isAtTunnel && place !== 0 ? vtepText(sender ?? place) : '',
+      vtep,
       reason: hop === HOP_DROPPED || hop === HOP_ANSWERED ? nameOf(flags >>> SHIFT_COUNTER) : '',
       lengthOctets,
       vni: words[RECORD_VNI]!,
@@ -217,6 +225,8 @@ export class TraceReader {
       isNewFlow: (flags & FLAG_NEW_FLOW) !== 0,
       isLearned: (flags & FLAG_LEARNED) !== 0,
       ...checks.length > 0 && { checks },
+      ...detailsRow >= 0 && this.#context !== undefined
+        && { details: readDetails(this.#ring.details, detailsRow, { number, hop, vtep }, this.#context) },
       // Behind a shorter frame stands what the ring held before: that of others.
       head: head.subarray(0, Math.min(lengthOctets, sender === null ? HEAD_OCTETS : SENDER_AT)),
     }

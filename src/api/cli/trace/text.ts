@@ -1,8 +1,9 @@
 // Formats a traced packet as text: the verdict, each hop, and the next step.
 import { styleText } from 'node:util'
 import { microsText, printableLine } from '../../../base/text.ts'
-import type { TraceStepView, TraceView } from '../../client.ts'
+import type { TraceView } from '../../client.ts'
 import { wrapAdvice, wrapLine } from '../wrap.ts'
+import { detailLines, LABEL_COLUMNS } from './details.ts'
 
 const TIME_COLUMNS = 9
 const GOOD: readonly TraceView['verdict'][] = ['answered', 'delivered', 'left']
@@ -33,8 +34,11 @@ export function traceText(view: TraceView, options: TraceTextOptions, group: rea
     const text = isBad ? paint('red', printableLine(step.text)) : printableLine(step.text)
     const indent = ' '.repeat(time.length + 2 + width)
     const line = wrapLine(`${time}  ${paint('dim', node)}${text}`, columns, indent)
-    return options.isVerbose
-      ? [line, paint('dim', wrapLine(`${indent}  ${detailsText(step)}`, columns, `${indent}  `))] : [line]
+    const details = (options.isVerbose ? detailLines(step) : []).map(detail =>
+      paint(/^[-+*]/.test(detail) ? 'yellow' : 'dim',
+        wrapLine(indent + printableLine(detail), columns, indent + ' '.repeat(LABEL_COLUMNS)))
+    )
+    return [line, ...details]
   })
   return [
     wrapLine(
@@ -62,17 +66,6 @@ function durationText(group: readonly TraceView[]): string {
   if (micros.length === 0) return ''
   const [shortest, longest] = [microsText(Math.min(...micros)), microsText(Math.max(...micros))]
   return ` in ${shortest}${shortest === longest ? '' : ` to ${longest}`}`
-}
-
-function detailsText(step: TraceStepView): string {
-  const { copies, from, fromMac, generation, isLearned, octets, to, toMac, vni, vtep, what } = step
-  const out = what === 'to-tunnel' || what === 'to-task'
-  return printableLine([
-    `${from} > ${to}`, `${fromMac} > ${toMac}`, `${octets} bytes`, `VNI ${vni}`, `generation ${generation}`,
-    ...vtep === null ? [] : [`VTEP ${vtep}`],
-    ...out ? [isLearned ? 'learned FDB entry' : 'static entry'] : [],
-    ...copies > 1 ? [`${copies} copies`] : [],
-  ].join(', '))
 }
 
 /** Times across nodes are only as accurate as the alignment of their clocks. */

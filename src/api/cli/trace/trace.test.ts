@@ -2,6 +2,9 @@
 import test, { type ExecutionContext } from 'ava'
 import { cli, lab, start, stubLab } from '../cli.test-kit.ts'
 import { microsText } from '../../../base/text.ts'
+import { describeTrace } from '../../../daemon/diagnostics/trace/describe.ts'
+import { DETAILED, RESOLVER } from '../../../daemon/diagnostics/trace/trace.test-kit.ts'
+import { detailLines } from './details.ts'
 import { grouped, medianOf, traceText } from './text.ts'
 import { answeredIn, LOST } from './traces.test-kit.ts'
 
@@ -121,7 +124,25 @@ test('names cannot control the terminal, and only a terminal gets colors', t => 
   t.true(traceText(LOST, { ...PLAIN, hasColour: true }).includes('\u001b[31mNEVER ARRIVED'))
 })
 
-test('--verbose shows the details of each step', t => {
+test('--verbose shows the headers, their changes and the table rows', t => {
+  const { steps } = describeTrace(DETAILED, { resolver: RESOLVER, watched: new Set() })
+  t.deepEqual(detailLines(steps[1]!), [
+    '+ outer IPv4  192.168.56.11 > 192.168.56.12',
+    '+ outer UDP   50176 > 4789',
+    '+ VXLAN       VNI 4096, payload encrypted',
+    '* Ethernet    02:42:0a:00:00:02 (was 02:42:c0:a8:38:01) > 02:42:0a:00:00:07 (was 02:42:c0:a8:38:0b)',
+    '* IPv4        10.0.0.2 (was 192.168.56.1) > 10.0.0.7 (was 192.168.56.11), TTL 64',
+    '* TCP         5000 > 80 (was 8080), flags SYN, seq 1',
+    '  frame       54 bytes, VNI 4096, generation 5',
+    '  balancer    mark 0x101 (web), round robin chose #2 of 2',
+    '  backends    #1 10.0.0.6 (web.1), #2 10.0.0.7 (web.2)',
+    '  FDB         02:42:0a:00:00:07 → VTEP 192.168.56.12 (node2), static entry',
+  ])
+  t.deepEqual(detailLines(steps[2]!).slice(0, 2),
+    ['  outer       IP and UDP headers not recorded', '  VXLAN       VNI 4096'], 'on a node of release 0.3.0')
+})
+
+test('--verbose shows a summary of each step if the daemon reports no headers', t => {
   t.is(traceText(answeredIn(559), { ...PLAIN, isVerbose: true }).split('\n')[4],
     '                     10.0.1.2 > 10.0.1.6, 02:42:0a:00:01:02 > 02:42:0a:00:01:06, 98 bytes, VNI 4097, '
       + 'generation 7, VTEP 192.168.56.13, static entry')

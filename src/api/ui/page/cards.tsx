@@ -1,7 +1,7 @@
 // A few nodes: a card for each with its tasks, and cables between them as thick as what flows.
 import { useMemo, useState } from 'preact/hooks'
 import type { DropItem, NodeItem, TaskItem, View } from '../model.ts'
-import { addressesText, bitsText, byName, compareNames } from './format.ts'
+import { addressesText, bitsText, byName, compareNames, floatingOn } from './format.ts'
 import { Chip } from './marks.tsx'
 import type { PacketState } from './following.ts'
 import { Link } from './parts.tsx'
@@ -56,6 +56,7 @@ export function Card({ name, node, packet, view, words }: Parts & { name: string
       {node.role !== '' && <span class="tag soft">{words.term(node.role)}</span>}
       {!node.isReady && <b class="tag bad">{words.down}</b>}
       {node.availability !== 'Active' && <b class="tag">{words.term(node.availability)}</b>}</h3>
+    {floatingOn(view, name).map(address => <small key={address}>{words.label.floatingAddress} {address}</small>)}
     <div class="chips">{chips}</div>
     {flow !== undefined && <p class="rate"><span><i>{words.in}</i> {bitsText(flow.in)}</span> <span><i>{words.out}</i> {
       bitsText(flow.out)}</span></p>}

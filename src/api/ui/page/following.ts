@@ -28,6 +28,8 @@ type Results = Readonly<{
   traced: readonly TraceView[]
   /** An index into `traced`; -1 until this trace has seen a packet. */
   shown: number
+  /** The user has selected the shown packet or one of its hops. */
+  isPinned: boolean
   simulated: TraceView | null
   /** Whether the server has sent a packet; null if not known. */
   isSent: boolean | null
@@ -46,7 +48,8 @@ export type PacketState = TraceState & Readonly<{
 }>
 
 const EMPTY: Form = { from: '', to: '', protocol: 'any', port: '' }
-const NO_RESULTS: Results = { isWaiting: false, waiting: '', traced: [], shown: -1, simulated: null, isSent: null, hints: [], error: '' }
+const NO_RESULTS: Results = { isWaiting: false, waiting: '', traced: [], shown: -1, isPinned: false, simulated: null,
+  isSent: null, hints: [], error: '' }
 /** The newest packets that can be looked at again. */
 const TRACED_MAX = 6
 const WAIT_MS = 60_000
@@ -69,7 +72,7 @@ export function useTrace(token: string): TraceState {
       running.current?.abort()
       setResults(now => ({ ...now, isWaiting: false }))
     },
-    show: shown => setResults(now => ({ ...now, shown })),
+    show: shown => setResults(now => ({ ...now, shown, isPinned: shown >= 0 })),
   }
 }
 
@@ -99,10 +102,11 @@ async function run({ trace, whatIf }: Probe, token: string, signal: AbortSignal,
   }
 }
 
-function withLine({ hints, shown, traced }: Results, line: TraceLine): Partial<Results> {
+function withLine({ hints, isPinned, shown, traced }: Results, line: TraceLine): Partial<Results> {
   if ('verdict' in line) {
-    // A failure stays on the screen when later packets arrive.
-    const isKept = ['refused', 'dropped', 'lost'].includes(traced[shown]?.verdict ?? '') && shown + 1 < TRACED_MAX
+    // A failure, or a packet that the user is reading, stays on the screen when later packets arrive.
+    const isKept = (isPinned || ['refused', 'dropped', 'lost'].includes(traced[shown]?.verdict ?? ''))
+      && shown + 1 < TRACED_MAX
     return { traced: [line, ...traced].slice(0, TRACED_MAX), shown: isKept ? shown + 1 : 0 }
   }
   if ('isSent' in line) return { isSent: line.isSent }

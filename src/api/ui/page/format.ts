@@ -1,4 +1,5 @@
 // Numbers and names as the page writes them.
+import type { View } from '../model.ts'
 
 const UNITS = ['bit/s', 'kbit/s', 'Mbit/s', 'Gbit/s', 'Tbit/s']
 
@@ -28,6 +29,11 @@ export function compareNames(a: string, b: string): number {
 
 export function addressesText({ address, address6 }: Readonly<{ address: string; address6?: string }>): string {
   return address6 === undefined ? address : `${address}, ${address6}`
+}
+
+/** The floating addresses that a node holds. */
+export function floatingOn({ floating }: View, node: string): string[] {
+  return [...floating].flatMap(([address, item]) => item.node === node ? address : [])
 }
 
 export function withPort(address: string, port: number): string {

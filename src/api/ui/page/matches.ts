@@ -1,10 +1,10 @@
 // Finds objects by name, address, port, VNI or rule.
 import type { View } from '../model.ts'
-import { addressesText, compareNames } from './format.ts'
+import { addressesText, compareNames, withPort } from './format.ts'
 import { hrefOf } from './route.ts'
 
 export type Match = Readonly<{
-  kind: 'stack' | 'service' | 'network' | 'policy' | 'node' | 'task'
+  kind: 'stack' | 'service' | 'network' | 'policy' | 'node' | 'task' | 'floatingAddress'
   name: string
   href: string
   details: readonly string[]
@@ -21,10 +21,12 @@ export function matchesOf(view: View, query: string): Match[] {
     .sort((a, b) => rankOf(a) - rankOf(b) || compareNames(a.name, b.name))
 }
 
-function* objectsOf({ networks, nodes, policies, services, tasks }: View): Generator<Match> {
+function* objectsOf({ floating, networks, nodes, policies, services, tasks }: View): Generator<Match> {
   for (const [name, { ports, vips }] of services) {
     const details = [...vips.map(addressesText),
-      ...ports.map(({ protocol, published, target }) => `${published}:${target}/${protocol}`)]
+      ...ports.map(({ hostIp, protocol, published, target }) =>
+        `${hostIp === undefined ? published : withPort(hostIp, published)}:${target}/${protocol}`
+      )]
     yield { kind: 'service', name, href: hrefOf('services', name), details }
   }
   for (const stack of new Set([...services.values()].flatMap(service => service.stack ?? []))) {
@@ -40,6 +42,9 @@ function* objectsOf({ networks, nodes, policies, services, tasks }: View): Gener
   }
   for (const [name, node] of nodes) {
     yield { kind: 'node', name, href: hrefOf('nodes', name), details: [addressesText(node), node.role] }
+  }
+  for (const [name, { node }] of floating) {
+    yield { kind: 'floatingAddress', name, href: hrefOf('nodes', node), details: [node] }
   }
   for (const { label, node, places, service } of tasks.values()) {
     const href = service === '' ? hrefOf('nodes', node) : hrefOf('services', service)

@@ -49,13 +49,15 @@ export function namesOf({ networks, nodes, services, tasks }: View): Names {
           : label === from || service === from
         if (isSender) return { name: key.split(' ')[0]!, label, node }
       }
-      return { name: from, label: from, node: '' }
+      // Unless a task has that name, "client" is any external client.
+      return { name: from === 'client' ? '' : from, label: from, node: '' }
     },
     factsOf: ({ steps }, index) => {
       const step = steps[index]!
+      const end = step.isAnswer ? 'from' : 'to'
       return { step, from: who(step.vni, step.from), to: who(step.vni, step.to),
         peer: step.vtep === null ? '' : byVtep.get(step.vtep) ?? step.vtep,
-        isTranslated: index > 0 && steps[index - 1]!.to !== step.to }
+        isTranslated: index > 0 && steps[index - 1]![end] !== step[end] }
     },
   }
 }

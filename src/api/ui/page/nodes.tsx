@@ -3,7 +3,7 @@ import { CARDS_MAX, type Sample, SELF } from '../model.ts'
 import { Cards } from './cards.tsx'
 import { Chart } from './chart.tsx'
 import { Drops } from './drops.tsx'
-import { addressesText } from './format.ts'
+import { addressesText, floatingOn } from './format.ts'
 import { Findings } from './health.tsx'
 import { Breadcrumb, Facts, Link, Missing, Panel, TaskPanel } from './parts.tsx'
 import { Tiles } from './tiles.tsx'
@@ -53,7 +53,7 @@ function NodeDetail({ route: { name }, view, words }: ViewProps) {
   const { label } = words
   const findings = view.doctor.get(SELF)?.findings
     .filter(one => one.node.split(/,? /).includes(name)) ?? []
-  const floating = [...view.floating].flatMap(([address, item]) => item.node === name ? address : []).join(', ')
+  const floating = floatingOn(view, name).join(', ')
   return (
     <>
       <Panel title={<Breadcrumb to="nodes" name={name} words={words} />}>

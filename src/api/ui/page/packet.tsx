@@ -1,9 +1,10 @@
 // "Where did my packet go?": three ways to begin with, a form, and the way of each packet that was followed.
-import { useEffect, useMemo, useRef } from 'preact/hooks'
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { View } from '../model.ts'
 import type { TraceView } from '../../client.ts'
 import { commandOf, type Form, hasPort, type PacketState, type TraceState } from './following.ts'
 import { compareNames, microsText } from './format.ts'
+import { Hop, notableHop } from './hop.tsx'
 import { Command, nodeColour } from './marks.tsx'
 import { stepPlaces } from './places.ts'
 import { namesOf, type Names } from './names.ts'
@@ -47,7 +48,8 @@ export function TraceResult({ children, trace, view, words }:
     {trace.traced.length > 1 && <div class="traced" role="group" aria-label={words.traced}>{trace.traced.map((one, n) =>
       <button key={one.startedAt} aria-pressed={n === trace.shown} class={isBad(one) ? 'bad' : ''} onClick={() => trace.show(n)}>
         {words.verdict(one, microsText(one.micros ?? 0))}</button>)}</div>}
-    {traced !== null && <Way traced={traced} view={view} words={words} names={names} />}
+    {traced !== null && <Way traced={traced} view={view} words={words} names={names}
+      onSelect={() => trace.show(trace.shown)} />}
   </>
 }
 
@@ -87,8 +89,9 @@ const LANE = 62, LEFT = 84, RIGHT = 26, TOP = 30, DOT = 11, DOTS_APART = 30
 /** Times that would stand upon each other are left to the list. */
 const TEXT_APART = 52
 
-/** A lane for each node, time to the right; and the same as a list. */
-function Way({ names, traced, view, words }: { traced: TraceView; view: View; words: Words; names: Names }) {
+/** A lane for each node, time to the right; the same as a list; and the headers at the selected hop. */
+function Way({ names, onSelect, traced, view, words }:
+  { traced: TraceView; view: View; words: Words; names: Names; onSelect: () => void }) {
   const { clocks, command, commandNode, lookAt, micros, steps } = traced
   const nodes = [...new Set(steps.map(({ node }) => node))]
   const times = steps.map((step, n) => step.micros ?? steps[n - 1]?.micros ?? n)
@@ -100,6 +103,12 @@ function Way({ names, traced, view, words }: { traced: TraceView; view: View; wo
   const isStepBad = (n: number): boolean => steps[n]!.what === 'dropped' || steps[n]!.what === 'missing'
   const colour = (n: number): string => isStepBad(n) ? 'var(--bad)' : nodeColour(view.nodes, steps[n]!.node)
   const bound = Math.max(0, ...clocks.map(({ boundMicros }) => boundMicros ?? 0))
+  const [picked, setPicked] = useState<{ traced: TraceView; index: number } | null>(null)
+  const selected = picked?.traced === traced ? picked.index : notableHop(steps)
+  const select = (index: number): void => {
+    setPicked({ traced, index })
+    onSelect()
+  }
   let textEnd = -Infinity
   const isSimulated = traced.startedAt === null
   return <div class="way" data-simulated={isSimulated}>
@@ -115,16 +124,18 @@ function Way({ names, traced, view, words }: { traced: TraceView; view: View; wo
       {steps.map((step, n) => {
         const hasText = step.micros !== null && places[n]! - textEnd >= TEXT_APART
         if (hasText) textEnd = places[n]!
-        return <g key={n}><circle cx={places[n]} cy={y(step.node)} r={DOT} fill={colour(n)} />
+        return <g key={n} class={n === selected ? 'dot selected' : 'dot'} onClick={() => select(n)}>
+          <circle cx={places[n]} cy={y(step.node)} r={DOT} fill={colour(n)} />
           <text class="number" x={places[n]} y={y(step.node) + 4} text-anchor="middle">{n + 1}</text>
           {hasText && <text class="time" x={places[n]} y={timeY(step.node)} text-anchor="middle">{
             microsText(step.micros!)}</text>}</g>
       })}
     </svg>}</div>
     <ol>{steps.map((step, n) => <li key={n} class={isStepBad(n) ? 'bad' : ''}>
-      <i style={{ background: colour(n) }} aria-hidden="true">{n + 1}</i>
+      <button aria-pressed={n === selected} onClick={() => select(n)}><i style={{ background: colour(n) }} aria-hidden="true">{n + 1}</i>
       <span class="time">{step.micros === null ? '' : microsText(step.micros)}</span>
-      <span>{step.node !== steps[n - 1]?.node && <b>{step.node} </b>}{words.step(names.factsOf(traced, n))}</span></li>)}</ol>
-    {clocks.length > 1 && bound > 0 && <p class="soft">{words.clocks(microsText(bound))}</p>}
+      <span>{step.node !== steps[n - 1]?.node && <b>{step.node} </b>}{words.step(names.factsOf(traced, n))}</span></button></li>)}</ol>
+    <Hop steps={steps} index={selected} select={select} text={words.hop} />
+    <p class="soft">{words.hop.hint} {clocks.length > 1 && bound > 0 && words.clocks(microsText(bound))}</p>
   </div>
 }

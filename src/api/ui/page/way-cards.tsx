@@ -71,8 +71,9 @@ function ServiceWay({ packet, way: { backends, from, name, port, vip }, words }:
 }
 
 function PublishedWay({ packet, way, words }: WayParts<'published'>) {
-  const { address, backend, isAway, name, node, port, target } = way
-  return <WayCard title={words.way3} packet={packet} words={words} text={words.way3Text(name, port, node, isAway)}
+  const { address, backend, isAway, isBound, name, node, port, target } = way
+  return <WayCard title={words.way3} packet={packet} words={words}
+    text={words.way3Text(name, port, node, isAway, isBound ? address : null)}
     form={{ from: '', to: address, protocol: 'tcp', port: String(port) }}>
     <Header name={words.asked} from={words.client} to={withPort(address, port)} />
     {backend !== null && <Header name={words.chosen} from={node} to={`${backend.place.address}:${target} (${backend.task.label})`} />}

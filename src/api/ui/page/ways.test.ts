@@ -1,6 +1,10 @@
 // The three ways are told with what there is: tasks on two nodes, a service, a port of a node without a task.
 import test from 'ava'
 import { commandOf, probeOf } from './following.ts'
+import { makeFlow } from '../map.test-kit.ts'
+import { graphOf } from './map/graph.ts'
+import { probeOf as probeOfFlow } from './map/probe.ts'
+import { matchesOf } from './matches.ts'
 import { namesOf } from './names.ts'
 import { layoutView, task } from './view.test-kit.ts'
 import { waysOf } from './ways.ts'
@@ -34,6 +38,19 @@ test('a port with a host address is shown with it, and is not offered on every n
   const services = new Map([['service2', { ...layoutView().services.get('service2')!, ports: [port] }]])
   t.is(waysOf(layoutView({ services })).published, null)
   t.deepEqual([WORDS.en.port(port), WORDS.zh.port(port)], ['port 127.0.0.1:8080 → 80', '端口 127.0.0.1:8080 → 80'])
+})
+
+test('a port on a floating address can be traced, searched for and seen on the map', t => {
+  const ports = [{ published: 80, target: 8000, protocol: 'tcp', hostIp: '10.8.0.20' }]
+  const services = new Map([['service2', { ...layoutView().services.get('service2')!, ports }]])
+  const heldBy = (node: string) => layoutView({ services, floating: new Map([['10.8.0.20', { node }]]) })
+  const view = heldBy('node2')
+  t.like(waysOf(view).published, { node: 'node2', address: '10.8.0.20', port: 80, isAway: false, isBound: true })
+  t.is(waysOf(heldBy('')).published, null)
+  t.deepEqual(matchesOf(view, '10.8.0.20').map(({ href }) => href), ['#/nodes/node2', '#/services/service2'])
+  t.is(graphOf(view, []).boxes.get('service:service2')!.address, '10.8.0.20:80')
+  const flow = makeFlow('outside:192.0.2.9', 'service:service2', 8000, { publishedPort: 80 })
+  t.regex(probeOfFlow(flow, 'node1', 1, ports)!.whatIf!.packet, /> 10\.8\.0\.20:80$/)
 })
 
 test('what sends such a packet can be typed', t => {

@@ -1,5 +1,5 @@
 // The three ways that the tutorial teaches, found in what the reader has: names and addresses of his own.
-import { type Place, SELF, type ServiceItem, type TaskItem, type View } from '../model.ts'
+import { type Place, type Port, SELF, type ServiceItem, type TaskItem, type View } from '../model.ts'
 import { byName, compareNames } from './format.ts'
 
 type End = Readonly<{ task: TaskItem; place: Place }>
@@ -9,9 +9,12 @@ export type Ways = Readonly<{
   direct: Readonly<{ from: End; to: End; vni: number }> | null
   /** A task, and a service in its network. `port` is null if the service is not known to listen. */
   service: Readonly<{ from: End; name: string; vip: string; port: number | null; backends: readonly End[] }> | null
-  /** A node that answers on a published port, without a task of the service if there is such a node. */
+  /**
+   * A node that answers on a published port, without a task of the service if there is such a node.
+   * `isBound`: the port has only this address.
+   */
   published: Readonly<{ name: string; node: string; address: string; port: number; isAway: boolean; backend: End | null
-    target: number }> | null
+    target: number; isBound: boolean }> | null
 }>
 
 export function waysOf(view: View): Ways {
@@ -67,16 +70,19 @@ function serviceWay(ends: readonly End[], { services }: View): Ways['service'] {
   return null
 }
 
-function publishedWay({ nodes, services, tasks }: View): Ways['published'] {
+function publishedWay({ floating, nodes, services, tasks }: View): Ways['published'] {
+  const ready = byName(nodes).filter(([, { isReady }]) => isReady)
+  const listeners = ({ hostIp }: Port) => ready.filter(([node, { address, address6 }]) =>
+    hostIp === undefined || hostIp === address || hostIp === address6 || floating.get(hostIp)?.node === node)
   for (const [name, { ports }] of byName(services)) {
-    const port = ports.find(({ hostIp, protocol }) => protocol === 'tcp' && hostIp === undefined)
+    const port = ports.find(one => one.protocol === 'tcp' && listeners(one).length > 0)
     const own = [...tasks.values()].filter(({ service }) => service === name)
     if (port === undefined || own.length === 0) continue
-    const ready = byName(nodes).filter(([, { isReady }]) => isReady)
-    const away = ready.find(([node]) => own.every(task => task.node !== node))
-    const [node, { address }] = away ?? ready[0]!
+    const away = listeners(port).find(([node]) => own.every(task => task.node !== node))
+    const [node, { address }] = away ?? listeners(port)[0]!
     const task = own.find(one => one.node !== node) ?? own[0]!
-    return { name, node, address, port: port.published, target: port.target, isAway: away !== undefined,
+    return { name, node, address: port.hostIp ?? address, port: port.published, target: port.target,
+      isAway: away !== undefined, isBound: port.hostIp !== undefined,
       backend: task.places[0] === undefined ? null : { task, place: task.places.at(-1)! } }
   }
   return null

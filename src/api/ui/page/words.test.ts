@@ -35,8 +35,9 @@ test('the way of a packet in Chinese, with names for addresses', t => {
   const names = namesOf(layoutView())
   const told = TRACED.steps.map((_, n) => WORDS.zh.step(names.factsOf(TRACED, n)))
   t.deepEqual(told, [
-    'service1.1:40000 发往 service2:80', '新连接，选中 service2.1:80，经隧道发往 node2', '收到来自 node1 的数据包',
-    '送达 service2.1:80', 'service2.1:80 应答', '经隧道发往 node1', '收到来自 node2 的数据包', '送达 service1.1:40000',
+    'service1.1:40000 发往 service2:80', '新连接，选中 service2.1（10.10.0.1:80），经隧道发往 node2', '收到来自 node1 的数据包',
+    '送达 service2.1:80', 'service2.1:80 应答', '经隧道发往 node1', '收到来自 node2 的数据包',
+    '源地址改写为 10.9.0.1:80，送达 service1.1:40000',
   ])
 })
 

@@ -6,6 +6,7 @@ import type { TraceStepView, TraceView } from '../../client.ts'
 import { CHECKS_ZH } from './checks-zh.ts'
 import { DROPS_ZH, type DropTexts } from './drops-zh.ts'
 import { withPort } from './format.ts'
+import { HOP_EN, HOP_ZH } from './hop-words.ts'
 
 export type Language = 'en' | 'zh'
 export type Words = typeof en
@@ -60,6 +61,7 @@ const en = {
     tasks: 'Tasks', node: 'Node', network: 'Network', policy: 'Policy', state: 'State',
     since: 'Since', role: 'Role', availability: 'Availability', version: 'Version', addresses: 'Addresses',
     floating: 'Floating addresses',
+    floatingAddress: 'Floating address',
     vips: 'Virtual IPs', ports: 'Published ports', update: 'Last update', details: 'Details', logs: 'Logs',
     subnets: 'Subnets', encryption: 'Encryption', options: 'Options', mode: 'Mode', targets: 'Applies to',
     ingress: 'Allows from', egress: 'Allows to', lastSeen: 'Last seen', actions: 'Actions',
@@ -190,6 +192,7 @@ const en = {
   copied: 'Copied',
   nextStep: (node?: string) => node === undefined ? 'Next step:' : `Next step, on ${node}:`,
   traced: 'Traced packets',
+  hop: HOP_EN,
   verdict: ({ from, outcome, protocol, to, verdict }: TraceView, time: string) =>
     `${protocol === 'icmp' ? 'ping' : protocol} ${from} → ${to} · ${outcome}${
       verdict === 'answered' || verdict === 'refused' ? ` in ${time}` : ''}`,
@@ -206,8 +209,9 @@ const en = {
   way2Text: (a: string, service: string, vip: string, node: string, count: number) =>
     `${vip} is the virtual IP of service ${service}. For each new connection from ${a}, ${node} selects a backend `
       + `(${count} available) and rewrites the destination address.`,
-  way3Text: (service: string, port: number, node: string, isAway: boolean) =>
-    `Every node listens on port ${port}. ${node}${isAway ? ', which runs no task of this service,' : ''} accepts the `
+  way3Text: (service: string, port: number, node: string, isAway: boolean, address: string | null) =>
+    (address === null ? `Every node listens on port ${port}. ` : `Port ${port} is published on ${address}, which ${node} holds. `)
+      + `${node}${isAway ? ', which runs no task of this service,' : ''} accepts the `
       + `connection and forwards it to a task of ${service}. Replies return along the same path.`,
   outer: 'outer header',
   inner: 'inner header',
@@ -254,6 +258,7 @@ const zh: Words = {
     tasks: '任务', node: '节点', network: '网络', policy: '策略', state: '状态',
     since: '起始时间', role: '角色', availability: '可用性', version: '版本', addresses: '地址',
     floating: '浮动地址',
+    floatingAddress: '浮动地址',
     vips: '虚拟 IP', ports: '发布端口', update: '最近更新', details: '详情', logs: '日志',
     subnets: '子网', encryption: '加密', options: '选项', mode: '模式', targets: '作用对象',
     ingress: '允许的来源', egress: '允许的目标', lastSeen: '最近出现', actions: '操作',
@@ -380,6 +385,7 @@ const zh: Words = {
   copied: '已复制',
   nextStep: node => node === undefined ? '下一步：' : `下一步（在 ${node} 上运行）：`,
   traced: '已跟踪的数据包',
+  hop: HOP_ZH,
   verdict: ({ from, micros, protocol, to, verdict }, time) => {
     const end = { answered: '已应答', refused: '被拒绝', delivered: '已送达', dropped: '被丢弃', lost: '丢失',
       left: '已发出' }[verdict]
@@ -387,7 +393,10 @@ const zh: Words = {
       micros === null || verdict === 'dropped' || verdict === 'lost' || verdict === 'left' ? '' : ` ${time}`}`
   },
   step: ({ from, isTranslated, peer, step, to }) => {
-    const chosen = isTranslated && !step.isAnswer ? `${step.isNewFlow ? '新连接，选中' : '已有连接，'} ${to}，` : ''
+    const choice = step.balancer?.choice
+    const how = step.isNewFlow ? `新连接，${choice ? HOP_ZH.schedulers[choice.scheduler] : ''}选中` : '已有连接，发往'
+    const backend = to === step.to ? to : `${to.replace(/:\d+$/, '')}（${step.to}）`
+    const chosen = !isTranslated ? '' : step.isAnswer ? `源地址改写为 ${step.from}，` : `${how} ${backend}，`
     const checks = step.checks?.map(checkInChinese).join('') ?? ''
     switch (step.what) {
       case 'from-task': return step.isAnswer ? `${from} 应答` : `${from} 发往 ${to}`
@@ -411,8 +420,9 @@ const zh: Words = {
       + `${node2} 解封装后交给 ${b}。`,
   way2Text: (a, service, vip, node, count) =>
     `${vip} 是服务 ${service} 的虚拟 IP。${a} 每发起一个新连接，${node} 就从 ${count} 个后端中选择一个，并改写目的地址。`,
-  way3Text: (service, port, node, isAway) =>
-    `每个节点都监听端口 ${port}。${node}${isAway ? '（未运行该服务的任务）' : ' '}接受连接后转发给 ${service} 的某个任务，响应沿原路径返回。`,
+  way3Text: (service, port, node, isAway, address) =>
+    (address === null ? `每个节点都监听端口 ${port}。` : `端口 ${port} 发布在 ${address} 上，该地址由 ${node} 持有。`)
+      + `${node}${isAway ? '（未运行该服务的任务）' : ' '}接受连接后转发给 ${service} 的某个任务，响应沿原路径返回。`,
   outer: '外层报头',
   inner: '内层报头',
   chosen: 'NAT 之后',

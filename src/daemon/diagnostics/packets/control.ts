@@ -50,7 +50,7 @@ async function* linesOf(parts: Parts, batches: AsyncIterable<ClusterRecords>): A
 }
 
 function recordView(parts: Parts, networks: ReadonlyMap<number, string>, record: NodeRecord): PacketRecordView {
-  const { head, portId, ...shown } = record
+  const { details: _, head, portId, ...shown } = record
   const { nodeId, vni } = shown
   return { ...shown, network: networks.get(vni) ?? `vni ${vni}`, task: taskAt(parts, nodeId, portId),
     head: Buffer.from(head.buffer, head.byteOffset, head.length).toString('base64') }

@@ -11,6 +11,7 @@ import { HOPS, type PacketFilter, type PacketRecord } from '../../../path/trace/
 import type { Config } from '../../common/config.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import { detailsShape } from './details.ts'
 import { RecordMerger, type NodeClock, type NodeRecord } from './merger.ts'
 import { matchesRequest, LocalRecords, type RecordResponse, type RecordRequest } from './local-records.ts'
 import { checkShape } from './policy.ts'
@@ -377,6 +378,7 @@ function recordIn(value: unknown): PacketRecord[] {
     isLearned: record.isLearned === true,
     head: Buffer.from(record.head, 'base64'),
     ...record.checks !== undefined && { checks: checkShape.array().max(2).safeParse(record.checks).data },
+    ...record.details !== undefined && { details: detailsShape.parse(record.details) },
   }]
 }
 

@@ -3,9 +3,10 @@
 import { isIPv6 } from 'node:net'
 import { microsText } from '../../../base/text.ts'
 import { type LabeledNode, localityOf, nearestKeyOf, nearestValueOf } from '../../../cluster/services/spec/nearest.ts'
-import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { NextStep } from '../counters/drops.ts'
 import { dropReason, senderErrorOf } from './drop-reasons.ts'
+import { describeHop, type Step } from './hop.ts'
+import { SCHEDULER_NAMES } from './labels.ts'
 import type { NameResolver, NamedService } from './names.ts'
 import { nextStepFields } from './next-step.ts'
 import { inOrder, type TraceRecord } from './order.ts'
@@ -23,18 +24,8 @@ export type DescribeParts = Readonly<{
   isSimulated?: boolean
 }>
 
-/** The names of the load balancing schedulers. */
-const SCHEDULER_NAMES: Readonly<Record<Scheduler, string>> = {
-  rr: 'round robin',
-  wrr: 'weighted round robin',
-  lc: 'least connections',
-  sh: 'source hash',
-  maglev: 'Maglev hash',
-}
 const PROTOCOL_TCP = 'tcp'
 const PROTOCOL_UDP = 'udp'
-
-type Step = Readonly<{ record: TraceRecord; packet: Packet }>
 
 /** What all steps of one trace have in common. */
 type Context = Readonly<{
@@ -115,6 +106,7 @@ function describeSteps(steps: readonly Step[], context: Context): TraceStepView[
       isNewFlow: record.isNewFlow,
       isLearned: record.isLearned,
       ...record.checks && { checks: record.checks },
+      ...describeHop(step, steps.slice(0, n), context.parts.resolver, context.parts.isSimulated === true),
     }
   })
 }
@@ -177,7 +169,8 @@ function forwardText({ packet, record }: Step, before: Step | undefined, context
   if (isChanged && !record.isAnswer) {
     const target = `${resolver.nameOf(record.vni, packet.to)} (${withPort(packet.to, packet.toPort)})`
     const flow = packet.protocol === PROTOCOL_UDP ? 'flow' : 'connection'
-    const choice = SCHEDULER_NAMES[service?.scheduler ?? 'rr'] + nearestText({ packet, record }, context)
+    const scheduler = record.details?.balancer?.choice?.scheduler ?? service?.scheduler ?? 'rr'
+    const choice = SCHEDULER_NAMES[scheduler] + nearestText({ packet, record }, context)
     phrases.push(record.isNewFlow ? `new ${flow}, ${choice}: ${target}` : `existing ${flow}: ${target}`)
   }
   if (packet.fromPort !== previous.fromPort && !record.isAnswer) {
@@ -225,9 +218,9 @@ function lostAt(steps: readonly Step[], { parts: { resolver, isSimulated, watche
 function withMissing(views: TraceStepView[], steps: readonly Step[], context: Context): TraceStepView[] {
   const lost = lostAt(steps, context)
   if (lost === undefined) return views
-  const { checks: _, ...last } = views.at(-1)!
+  const { balancer: _balancer, checks: _checks, fdb: _fdb, ...last } = views.at(-1)!
   return [...views, { ...last, micros: null, node: lost.to, what: 'missing', vtep: null, copies: 0, isNewFlow: false,
-    isLearned: false, text: `NEVER ARRIVED from ${lost.from}` }]
+    isLearned: false, headers: [], text: `NEVER ARRIVED from ${lost.from}` }]
 }
 
 type Outcome = Pick<TraceView, 'verdict' | 'outcome'> & Readonly<{ nextStep: NextStep | null }>

@@ -30,6 +30,8 @@ export type NamedTask = Readonly<{
   /** The VNI of the endpoint's network. */
   vni: number
   address: string
+  /** The endpoint's port on its node. */
+  portId?: number
 }>
 
 export type NamedService = Readonly<{
@@ -92,8 +94,8 @@ export function namesOf(parts: NameParts): Names {
       onHost,
       ids,
       tasks: state.tasks.list().flatMap(({ endpoints, id, name }) =>
-        endpoints.map(({ address, network }) => ({ ...own, id, name, fullName: name, service: null, address,
-          vni: vnis.get(network) ?? 0 })
+        endpoints.map(({ address, network, portId }) => ({ ...own, id, portId, name, fullName: name, service: null,
+          address, vni: vnis.get(network) ?? 0 })
         )
       ),
       services: [],
@@ -117,10 +119,11 @@ export function namesOf(parts: NameParts): Names {
       .map(({ address, key, labels, network, task, taskId }) => {
         const pod = labels && parts.plane.publisher.policies.kubernetes.podOf(labels)
         const node = nodeName(ownerOf(key))
+        const portId = Number(key.slice(key.indexOf('/') + 1))
         const named = taskId === HOST_TASK_ID ? { name: node, service: null }
           : pod !== undefined ? { name: `${pod.namespace}/${pod.name}`, service: null }
           : { name: shortTaskName({ fullName: task, node }), service: parseTaskName(task)?.service ?? null }
-        return { address, id: taskId, fullName: task, node, vni: vniOf(network), ...named }
+        return { address, id: taskId, fullName: task, node, vni: vniOf(network), portId, ...named }
       }),
     services: servedFacts(link.records).map(({ id, spec, vips }) => ({
       id,
@@ -220,6 +223,11 @@ export class NameResolver {
 
   task(vni: number, address: string): NamedTask | undefined {
     return this.#tasks.get(`${vni} ${listedAddress(this.names, vni, address)}`)
+  }
+
+  /** The name of the task at a port of a node, or of the node for its own port. */
+  port(node: string, portId: number): string | undefined {
+    return this.names.tasks.find(task => task.portId === portId && task.node === node)?.name
   }
 
   /** The service with this virtual address. */

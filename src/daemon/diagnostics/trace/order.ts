@@ -4,6 +4,7 @@ import type { PacketRecord } from '../../../path/trace/reader.ts'
 
 /** The fields of a packet record that a trace uses. */
 export type TraceRecord = Omit<PacketRecord, 'monotonicMs' | 'portId'> & Readonly<{
+  portId?: number
   /** Name of the node. */
   node: string
   /** Unix time in milliseconds, by the clock of the node that runs the trace. */

@@ -41,14 +41,18 @@ const PROTOCOLS: Readonly<Record<number, string>> = { [PROTOCOL_ICMP]: 'icmp', [
 const NDP_TYPES = { first: 134, last: 137 }
 
 /** @param lengthOctets the length of the whole frame, which starts with `head` */
-export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
+export function parseHead(head: Uint8Array, lengthOctets: number): { view: DataView; frame: Frame; isValid: boolean } {
   const length = Math.min(lengthOctets, PARSED_BYTES_MAX)
   // The parser follows IPv6 extension headers, which may lead beyond the head.
   const buffer = new Uint8Array(Math.max(BUFFER_BYTES_MIN, length))
   buffer.set(head.subarray(0, BUFFER_BYTES_MIN))
   const view = new DataView(buffer.buffer)
   const frame = makeFrame()
-  const isValid = parseFrame(view, 0, length, frame)
+  return { view, frame, isValid: parseFrame(view, 0, length, frame) }
+}
+
+export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
+  const { frame, isValid, view } = parseHead(head, lengthOctets)
   const base = {
     kind: 'data',
     from: '',

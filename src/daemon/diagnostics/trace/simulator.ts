@@ -13,6 +13,7 @@ import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import { MEMBER_ADDRESS, NETWORK_LEARNED_MAX, NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
 import { memberWord, networkWord, portWord, type Tables } from '../../../path/fib/tables.ts'
 import { adoptTables, makePlane, type Plane } from '../../../path/plane.ts'
+import type { DetailContext } from '../../../path/trace/details-reader.ts'
 import { makeTrace, makeTraceControl, makeTraceRing } from '../../../path/trace/memory.ts'
 import { type PacketRecord, type PolicyNames, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
 import { vtepText } from '../../../path/vtep-numbers.ts'
@@ -31,6 +32,7 @@ export type WorkerCopy = Readonly<{
   /** This node's VTEP address. */
   underlay: number
   policyNames?: PolicyNames
+  detailContext?: DetailContext | undefined
 }>
 
 export type SimulationResult = Readonly<{
@@ -53,7 +55,7 @@ export class Simulator {
   /** By the clock of the worker's flow table. */
   readonly #nowSeconds: number
 
-  constructor({ flows, learned, policyNames, seed, tables, underlay }: WorkerCopy) {
+  constructor({ detailContext, flows, learned, policyNames, seed, tables, underlay }: WorkerCopy) {
     const ring = lastRing?.deref()
       ?? makeRing(new WebAssembly.Memory({ initial: RING_PAGES, maximum: RING_PAGES }), 0)
     lastRing = new WeakRef(ring)
@@ -61,7 +63,7 @@ export class Simulator {
     ring.taken[0] = 0
     const memory = { control: makeTraceControl(), ring: makeTraceRing() }
     new TraceFilters(memory.control).add({ kind: 'capture' })
-    this.#reader = new TraceReader(memory.ring, flows.mine, false, policyNames)
+    this.#reader = new TraceReader(memory.ring, flows.mine, false, policyNames, detailContext)
     const port = new MemoryUnderlay(ring, underlay, this.#wires)
     this.#inbound = port.inbound
     this.#waiter.makeWatched(TOKEN_UNDERLAY, port.inbound)
@@ -76,7 +78,7 @@ export class Simulator {
       offload: { tcp: true, udp: true },
       seed,
       flows,
-      trace: makeTrace(memory, 0, seed),
+      trace: makeTrace(memory, 0, seed, true),
     })
     this.#nowSeconds = this.#plane.flows.own.head[SHARD_NOW_SECONDS]!
     this.tables = tables

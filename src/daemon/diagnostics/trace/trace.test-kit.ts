@@ -121,3 +121,16 @@ export const PUBLISHED: readonly TraceRecord[] = (() => {
     seen(253, 'node1', 'to-task', syn(host, client, [8080, 40_000], 0x12), { ...vni, ...ANSWER }),
   ]
 })()
+
+const TRANSLATED_SYN = syn('10.0.0.2', '10.0.0.7', [5000, 80])
+/** A request to a published port. node2 records no details, like release 0.3.0. */
+export const DETAILED: readonly TraceRecord[] = [
+  seen(0, 'node1', 'from-task', syn('192.168.56.1', VTEPS.node1, [5000, 8080]), { vni: INGRESS }),
+  seen(1, 'node1', 'to-tunnel', TRANSLATED_SYN, { vni: INGRESS, vtep: 'node2', isNewFlow: true, details: {
+    outer: { from: VTEPS.node1, to: VTEPS.node2, fromPort: 50_176, toPort: 4789, isEncrypted: true },
+    balancer: { mark: 257, service: 'web',
+      choice: { scheduler: 'rr', turn: 1, turns: 2, first: 0, backends: ['10.0.0.6', '10.0.0.7'] } },
+  } }),
+  seen(2, 'node2', 'from-tunnel', TRANSLATED_SYN, { vni: INGRESS, vtep: 'node1' }),
+  seen(3, 'node2', 'to-task', TRANSLATED_SYN, { vni: INGRESS, portId: 1 }),
+]

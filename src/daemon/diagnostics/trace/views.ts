@@ -1,9 +1,44 @@
 // The request and the results of a trace: the path of each packet, hop by hop, with a verdict.
 import { z } from 'zod'
+import { SCHEDULERS } from '../../../path/fib/rows.ts'
 import { count } from '../../common/view-parts.ts'
 import { checkShape } from './policy.ts'
 
 export const TRACE_VERDICTS = ['answered', 'refused', 'delivered', 'dropped', 'lost', 'left'] as const
+
+const fieldShape = z.strictObject({
+  name: z.enum(['source', 'destination', 'vni', 'vlan', 'etherType', 'ttl', 'hopLimit', 'tos', 'protocol', 'flags',
+    'sequence', 'mss', 'length', 'type', 'code', 'id', 'operation', 'sender', 'target']),
+  value: z.string(),
+  previous: z.string().optional().describe('The value before this hop; absent if the hop did not change it'),
+})
+
+const headerShape = z.strictObject({
+  protocol: z.enum(['Ethernet', 'ARP', 'IPv4', 'IPv6', 'TCP', 'UDP', 'ICMP', 'ICMPv6', 'VXLAN']),
+  isOuter: z.boolean().describe('Whether the header belongs to the tunnel'),
+  change: z.enum(['added', 'removed']).optional().describe('What this hop did; a removed header has no fields'),
+  isEncrypted: z.boolean().optional().describe('For VXLAN, whether the payload is encrypted; absent if not recorded'),
+  fields: z.array(fieldShape).describe('The main fields, as far as they were recorded'),
+}).meta({ id: 'TraceHeader' })
+
+const balancerShape = z.strictObject({
+  mark: count.describe('The mark of the service on this node'),
+  service: z.string(),
+  choice: z.strictObject({
+    scheduler: z.enum(SCHEDULERS),
+    position: count.describe('The position of the chosen backend, from 1'),
+    positions: count.describe('The number of eligible backends; for "wrr", the number of turns in a round'),
+    backends: z.array(z.strictObject({ position: count, address: z.string(), task: z.string().nullable() }))
+      .describe('Up to 10 consecutive positions, including the chosen one, with their IPv4 addresses'),
+  }).optional().describe('Absent for an existing connection'),
+})
+
+const fdbShape = z.strictObject({
+  mac: z.string(),
+  vtep: z.string().nullable().describe('null for a local port'),
+  name: z.string().nullable().describe('The node or task that the entry leads to; null if unknown'),
+  isLearned: z.boolean(),
+})
 
 const stepShape = z.strictObject({
   micros: z.number().nullable().describe('Microseconds since the first step; null for a missing or simulated step'),
@@ -25,6 +60,9 @@ const stepShape = z.strictObject({
   isNewFlow: z.boolean().describe('Whether the packet opened a connection to a service'),
   isLearned: z.boolean().describe('Whether the destination came from a learned FDB entry'),
   checks: z.array(checkShape).optional().describe('The verdicts of network policies; absent if none applied'),
+  headers: z.array(headerShape).optional().describe('The recorded headers, outermost first; absent from older nodes'),
+  balancer: balancerShape.optional().describe('The load balancer entry used; absent if none was recorded'),
+  fdb: fdbShape.optional().describe('The FDB entry used; absent unless the hop forwarded to one known destination'),
 }).meta({ id: 'TraceStep' })
 
 export const traceShape = z.strictObject({
@@ -68,6 +106,10 @@ export const traceLineShape = z.union([
   }),
 ]).meta({ id: 'TraceLine' })
 
+export interface TraceFieldView extends z.output<typeof fieldShape> {}
+export interface TraceHeaderView extends z.output<typeof headerShape> {}
+export interface TraceBalancerView extends z.output<typeof balancerShape> {}
+export interface TraceFdbView extends z.output<typeof fdbShape> {}
 export interface TraceStepView extends z.output<typeof stepShape> {}
 export interface TraceView extends z.output<typeof traceShape> {}
 export type TraceLineView = z.output<typeof traceLineShape>

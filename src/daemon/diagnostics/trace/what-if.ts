@@ -13,15 +13,17 @@ import { PORT_GUARDED, PORT_WORDS } from '../../../path/fib/image.ts'
 import { hasPermits } from '../../../path/fib/permits.ts'
 import { findNetwork } from '../../../path/fib/tables.ts'
 import { flowHash, makeFrame as makeParsed, parseFrame } from '../../../path/frame.ts'
+import { makePrivatePeers, wireAddress } from '../../../path/private-peers.ts'
 import { workerOf } from '../../../path/steering.ts'
 import { HOPS, type PacketRecord, type PolicyCheck } from '../../../path/trace/reader.ts'
-import { vtepNumber } from '../../../path/vtep-numbers.ts'
+import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import { VXLAN_HEADER_OCTETS, vxlanVni } from '../../../wire/vxlan.ts'
 import { netnsOf, withRtnetlink } from '../../network/endpoints/endpoints.ts'
 import type { Lookups } from '../../network/fqdn/lookups.ts'
 import type { Needs } from '../../network/parts.ts'
 import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/cluster-ports/rules.ts'
 import { clusterPortsPlan } from '../../network/cluster-ports/cluster-ports.ts'
+import { detailsShape } from './details.ts'
 import { dropReason } from './drop-reasons.ts'
 import { makeFrame, makeNeighborRequest, type Mac } from './synthetic-frames.ts'
 import { isPodName, isPublishedAt, listedAddress, type NameParts, NameResolver, type Names, namesOf,
@@ -87,6 +89,7 @@ const responseShape = z.object({
     isLearned: z.boolean(),
     head: z.base64(),
     checks: z.array(checkShape).max(2).optional(),
+    details: detailsShape,
   })).max(1000),
   onward: z.array(z.object({ vtep: ip, datagram: z.base64() })).max(10_000),
   egress: checkShape.optional(),
@@ -233,9 +236,21 @@ async function simulateLocally(parts: Parts, request: SimulationRequest): Promis
     ? await fromTunnel(parts, vtepNumber(request.vtep), Buffer.from(request.datagram, 'base64'))
     : await fromPort(parts, request)
   return {
-    records: result.records.map(record => ({ ...record, head: Buffer.from(record.head).toString('base64') })),
+    records: result.records.map(record => ({ ...onTheWire(parts, record),
+      head: Buffer.from(record.head).toString('base64') })
+    ),
     onward: result.onward.map(({ datagram, vtep }) => ({ vtep, datagram: Buffer.from(datagram).toString('base64') })),
   }
+}
+
+/** The simulator neither encrypts nor uses the private addresses of nodes behind NAT, but a packet worker would. */
+function onTheWire({ plane, state }: Parts, record: PacketRecord): PacketRecord {
+  const { details, hop, vni } = record
+  if (details?.outer === undefined) return record
+  const end = hop === 'to-tunnel' ? 'to' : 'from'
+  const peer = wireAddress(makePrivatePeers(plane.tunnel.privatePeers), vtepNumber(details.outer[end]) | 0)
+  const isEncrypted = state.networks.list().some(one => one.vni === vni && one.encrypted)
+  return { ...record, details: { ...details, outer: { ...details.outer, [end]: vtepText(peer), isEncrypted } } }
 }
 
 async function fromTunnel(parts: Parts, source: number, datagram: Uint8Array): Promise<SimulationResult> {
@@ -331,5 +346,6 @@ function simulatorOf(parts: Parts, learned: readonly LearnedRow[], worker: numbe
     underlay: vtepNumber(underlay.address),
     flows: copyFlows(datapath.flows, SEED, worker, addresses),
     policyNames: parts.plane.tunnel.watches.policyNames,
+    detailContext: parts.plane.tunnel.watches.detailContext,
   })
 }

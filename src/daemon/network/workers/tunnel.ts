@@ -137,6 +137,7 @@ export class Tunnel {
     const sockets = openSockets(this.#spec, underlay, this.underlay === NO_UNDERLAY ? undefined : this.sockets)
     this.#parts.journal?.discard()
     await this.stop()
+    this.watches.read() // the remaining records refer to the old sockets
     try {
       await this.#start(underlay, { sockets })
       this.#privatePeers = []

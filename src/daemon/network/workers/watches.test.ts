@@ -78,5 +78,5 @@ test('the recorder has as many records as fit into its memory', t => {
   t.false(new Watches(1, 0).hasRecorder)
   const { hasRecorder, memories } = new Watches(2, 4_000_000)
   t.true(hasRecorder)
-  t.deepEqual(memories.map(({ ring }) => Math.floor(ring.byteLength / 128)), [8193, 8193])
+  t.deepEqual(memories.map(({ ring }) => openTraceRing(ring).records.byteLength / 128), [8192, 8192])
 })

@@ -2,6 +2,7 @@
 // the workers themselves.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LimitError } from '../../../base/errors.ts'
+import type { DetailContext } from '../../../path/trace/details-reader.ts'
 import { type TraceMemory, makeTraceControl, makeTraceRing, CONTROL_ON, ON_RECORDER, RECORD_WORDS, RECORDS_LEAST } from '../../../path/trace/memory.ts'
 import {
   FILTERS_MAX, lastSpoofed, type PacketFilter, type PacketRecord, type PolicyNames, TraceFilters, TraceReader,
@@ -37,6 +38,7 @@ export class Watches {
   onFirst: () => void = () => {}
   /** Set before the first watch. The workers start before the policies are known. */
   policyNames: PolicyNames = () => undefined
+  detailContext: DetailContext | undefined
 
   /** @param recorderOctets for the headers of the last frames of all workers; 0: none are kept */
   constructor(workers: number, recorderOctets: number) {
@@ -107,7 +109,8 @@ export class Watches {
 
   #begin(): void {
     this.onFirst()
-    this.#readers = this.memories.map(({ ring }, worker) => new TraceReader(ring, worker, false, this.policyNames))
+    this.#readers = this.memories.map(({ ring }, worker) =>
+      new TraceReader(ring, worker, false, this.policyNames, this.detailContext))
     this.#timer = setInterval(() => this.read(), READ_MS)
     this.#timer.unref()
   }

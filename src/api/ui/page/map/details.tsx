@@ -107,7 +107,8 @@ function EdgeDetails({ edge, ...props }: Props & { edge: Edge }) {
   const { graph, text, token, view, words } = props
   const trace = useTrace(token)
   const isMixed = hasFailed(edge) && !edge.flows.every(hasFailed)
-  const probe = probeOf(edge.flows[0]!, view.about.get(SELF)!.node, isMixed ? MIXED_COUNT : 1)
+  const ports = graph.boxes.get(edge.to)?.service?.ports.filter(({ hostIp = '' }) => view.floating.has(hostIp))
+  const probe = probeOf(edge.flows[0]!, view.about.get(SELF)!.node, isMixed ? MIXED_COUNT : 1, ports)
   useEffect(() => {
     if (probe !== null) trace.start(probe)
   }, [edge.verdict])

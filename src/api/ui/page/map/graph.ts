@@ -1,7 +1,7 @@
 // The boxes and edges of the service map, derived from the services and flows of the cluster.
 import type { ClusterFlowView, FlowEndView, FlowVerdict } from '../../../client.ts'
 import type { ProblemItem, ServiceItem, View } from '../../model.ts'
-import { compareNames } from '../format.ts'
+import { compareNames, withPort } from '../format.ts'
 
 export type Box = Readonly<{
   /** "service:web" */
@@ -13,6 +13,7 @@ export type Box = Readonly<{
   label: string
   /** "stack:NAME", "namespace:NAME", or one of the fixed groups in words.ts. */
   group: string
+  /** For a service, the floating address and port on which it is published. */
   address: string | null
   service: ServiceItem | null
   problems: readonly ProblemItem[]
@@ -66,7 +67,10 @@ export function graphOf(view: View, flows: readonly ClusterFlowView[]): Graph {
         isFailing: problems.length > 0 })
     return id
   }
-  for (const [name, { stack }] of services) add('service', name, stack, null)
+  for (const [name, { ports, stack }] of services) {
+    const port = ports.find(({ hostIp = '' }) => view.floating.has(hostIp))
+    add('service', name, stack, port === undefined ? null : withPort(port.hostIp!, port.published))
+  }
   for (const { label, node, places, service } of tasks.values()) {
     // A node's own endpoint, as exposures.ts names it. Its flows belong to the box of the node.
     if (label === `${node.slice(0, 58)}-host`) continue

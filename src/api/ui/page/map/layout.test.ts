@@ -16,6 +16,8 @@ import { MAP_WORDS, portText, verdictOf } from './words.ts'
 const graphWith = (...flows: ClusterFlowView[]): Graph => graphOf(emptyView(), flows)
 const anyOverlap = (all: readonly Rect[]): boolean => all.some((a, n) => all.slice(0, n).some(b => overlap(a, b)))
 
+const SERVICE = { stack: null, ports: [] } as unknown as ServiceItem
+
 test('boxes are grouped by stack, namespace and kind', t => {
   const { boxes } = graphWith(makeFlow('outside:*', 'shop_web', 80),
     makeFlow('pod:prod/api', 'outside:example.com', 443), makeFlow('task:a', 'db', 1))
@@ -33,7 +35,7 @@ test('one failing replica marks the edge, and rates add up', t => {
 })
 
 test('a removed service leaves the map once its connections stop', t => {
-  const view = { ...emptyView(), services: new Map([['db', { stack: null } as ServiceItem]]) }
+  const view = { ...emptyView(), services: new Map([['db', SERVICE]]) }
   const idle = { verdict: 'refused', ratePerSecond: 0 } as const
   const { boxes, edges } = graphOf(view, [makeFlow('old', 'db', 1, idle), makeFlow('db', 'old', 1, idle),
     makeFlow('task:a', 'db', 1, idle), makeFlow('new', 'db', 1)])
@@ -51,8 +53,7 @@ test('the texts blame neither scaling for a global service nor the load balancer
 
 test('a crash is listed once, and a closed port is a problem but a denial is not', t => {
   const refused = { verdict: 'refused' } as const
-  const graph = graphOf({ ...emptyView(),
-    services: new Map(['a', 'b', 'mailer', 'off'].map(name => [name, { stack: null } as ServiceItem])),
+  const graph = graphOf({ ...emptyView(), services: new Map(['a', 'b', 'mailer', 'off'].map(name => [name, SERVICE])),
     problems: new Map([['', { kind: 'crashLoop', subject: 'mailer' } as ProblemItem]]) }, [
     makeFlow('a', 'mailer', 25, refused), makeFlow('b', 'mailer', 25, { ...refused, hasNoBackend: true }),
     makeFlow('a', 'mailer', null, { ...refused, protocol: 'dns', hasNoBackend: true }),

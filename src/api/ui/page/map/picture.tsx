@@ -177,16 +177,18 @@ function BoxShape({ box, isLit, rect, ...props }: DrawingProps & { box: Box; rec
   const em = isFar ? 1 : 1.14
   const fontSize = Math.max(isFar ? 15 : 11, Math.min(isFar ? 22 : 14, Math.floor(room / em / widthOf(label))))
   const [shownName, shownStatus] = [shortened(label, room / em / fontSize), shortened(status, room / 11)]
-  const [x, y] = [rect.x + rect.width / 2, rect.y + rect.height / 2]
+  const address = isFar || box.service === null || box.address === null ? '' : ` ${shortened(box.address, room / 11)}`
+  const [x, y] = [rect.x + rect.width / 2, rect.y + rect.height / 2 - (address === '' ? 0 : 5)]
   return (
     <a data-id={box.id} href={linkTo({ select: box.id })} aria-current={box.id === state.select}
-      aria-label={`${shownName} ${shownStatus}${shownName === name ? '' : `, ${name}`}`}
+      aria-label={`${shownName} ${shownStatus}${address}${shownName === name ? '' : `, ${name}`}`}
       class={classes('map-box', { failing: box.isFailing, lit: isLit })}
     >
       <title>{name}</title>
       <rect {...rect} rx={box.kind === 'client' || box.kind === 'outside' ? rect.height / 2 : 8} />
       <text class="map-name" x={x} y={y + (isFar ? 7 : -2)} font-size={fontSize}>{`${shownName} `}</text>
-      {!isFar && <text class="map-status" x={x} y={y + 14}>{shownStatus}</text>}
+      {!isFar && <text class="map-status" x={x} y={y + (address === '' ? 14 : 11)}>{shownStatus}</text>}
+      {address !== '' && <text class="map-status" x={x} y={y + 23}>{address}</text>}
     </a>
   )
 }
