@@ -22,28 +22,31 @@ import {
  */
 export const FOLLOWED_PER_SECOND = 1000
 
-/** The KIND_ of the first filter that wants plane.frame. */
-export function chooseFilter(plane: Plane, vni: number, isFromPort: boolean): number {
+/** The lowest KIND_ of the filters that match plane.frame. Its records include those that the higher kinds need. */
+export function chooseFilter(plane: Plane, vni: number, mayTrace: boolean): number {
   const { frame } = plane
   const { control } = plane.trace
   const view = plane.ring.view
   const source = sourceKey(view, frame)
   const destination = destinationKey(view, frame)
   const port = hasPorts(frame) ? view.getUint16(frame.l4At + 2) : -2
+  let chosen = KIND_NONE
+  let chosenAt = 0
   for (let at = FILTERS_AT; at < FILTERS_END; at += FILTER_WORDS) {
     const kind = control[at + FILTER_KIND]!
-    if (kind === KIND_NONE || control[at + FILTER_LEFT] === 0) continue
-    if (kind === KIND_TRACE && !(isFromPort && beginsFlow(view, frame))) continue
+    if (kind === KIND_NONE || control[at + FILTER_LEFT] === 0 || (chosen !== KIND_NONE && kind >= chosen)) continue
+    if (kind === KIND_TRACE && !(mayTrace && beginsFlow(view, frame))) continue
     if (control[at + FILTER_VNI] !== -1 && control[at + FILTER_VNI] !== vni) continue
     if (!fitsProtocol(control[at + FILTER_PROTOCOL]!, frame.protocol, kind === KIND_CAPTURE)) continue
     if (control[at + FILTER_FROM] !== 0 && control[at + FILTER_FROM] !== source) continue
     if (control[at + FILTER_TO] !== 0 && control[at + FILTER_TO] !== destination) continue
     if (control[at + FILTER_PORT] !== -1 && control[at + FILTER_PORT] !== port) continue
-    // Of several workers two may take the last one: one too many is followed then.
-    if (control[at + FILTER_LEFT]! > 0) Atomics.sub(control, at + FILTER_LEFT, 1)
-    return kind
+    chosen = kind
+    chosenAt = at
   }
-  return KIND_NONE
+  // Of several workers two may take the last one: one too many is followed then.
+  if (chosen !== KIND_NONE && control[chosenAt + FILTER_LEFT]! > 0) Atomics.sub(control, chosenAt + FILTER_LEFT, 1)
+  return chosen
 }
 
 /** ICMP stands for ICMPv6 too, except in a capture. @param wanted -1: any */

@@ -91,6 +91,21 @@ test('a frame for all, and one whose place nobody knows, are never marked', t =>
   t.is(Buffer.from(two.underlay.inbound.shift()!.octets).readUInt16BE(2), 0)
 })
 
+test('an earlier filter does not hide frames from one that needs more', t => {
+  for (const [first, second] of [['dropped', 'trace'], ['capture', 'trace'], ['dropped', 'capture']] as const) {
+    const { lab, one, a, b, readers } = pair()
+    const filters = filtersOf(one)
+    for (const kind of [first, second]) filters.add({ kind })
+    a.send(udpFrame(a, b, payloadOf(10)))
+    lab.run()
+    t.deepEqual(readers[0].read().records.map(({ traceId }) => traceId > 0), [second === 'trace', second === 'trace'])
+    one.plane.trace.followed[1] = FOLLOWED_PER_SECOND
+    a.send(udpFrame(a, b, payloadOf(10)))
+    lab.run()
+    t.is(readers[0].read().records.length, [first, second].includes('capture') ? 2 : 0, 'above the limit of traces')
+  }
+})
+
 test('marks of strangers say nothing', t => {
   const { lab, one, two, a, b, readers } = pair()
   for (const member of two.rows.members) member.takesMarks = false

@@ -54,7 +54,10 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   const vni = networkWord(tables, network, NETWORK_VNI)
   let id = (on & ON_ANSWERS) === 0 ? 0 : takeAnswer(plane)
   let kind = id !== 0 ? KIND_TRACE : (on & ON_PORTS) === 0 ? KIND_NONE : chooseFilter(plane, vni, true)
-  if (kind === KIND_TRACE && !mayFollow(plane)) kind = KIND_NONE
+  if (kind === KIND_TRACE && !mayFollow(plane)) {
+    id = 0
+    kind = chooseFilter(plane, vni, false)
+  }
   if (kind === KIND_NONE && (on & ON_RECORDER) === 0) return way(plane, slot, at, lengthOctets)
   if (kind === KIND_TRACE && id === 0) id = drawTrace(plane)
   // A batch has one time; what is followed may have waited for the frames in front of it.
@@ -88,9 +91,12 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   const network = findNetwork(tables, vni)
   const member = network < 0 ? -1 : findMember(tables, network, source)
   // Only nodes mark what they follow; what others write into reserved bits says nothing.
-  const id = member >= 0 && memberWord(tables, member, MEMBER_TAKES_MARKS) !== 0 ? vxlanMark(view, at) : 0
+  let id = member >= 0 && memberWord(tables, member, MEMBER_TAKES_MARKS) !== 0 ? vxlanMark(view, at) : 0
   let kind = id !== 0 ? KIND_TRACE : (on & ON_TUNNEL) === 0 ? KIND_NONE : chooseFilter(plane, vni, false)
-  if (kind === KIND_TRACE && !mayFollow(plane)) kind = KIND_NONE
+  if (kind === KIND_TRACE && !mayFollow(plane)) {
+    id = 0
+    kind = chooseFilter(plane, vni, false)
+  }
   if (kind === KIND_NONE && (on & ON_RECORDER) === 0) return way(plane, at, lengthOctets)
   if (on === 0) beginBatch(plane, on)
   if (kind === KIND_TRACE) stamp(plane, STAMP_FRAME)
