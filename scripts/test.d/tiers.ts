@@ -276,7 +276,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/diagnostics/', 'src/path/trace/', 'src/cluster/packets/',
       ...under('src/api', 'cli/trace/ cli/top/ metrics/ ui/'), 'monitoring/'],
     jobs: ['observability/doctor', 'observability/trace-cases observability/capture', 'observability/ipv6',
-      'observability/missing-addons', 'observability/ui'],
+      'observability/missing-addons', 'observability/ui', 'observability/trace-headers'],
   },
   {
     name: 'service map',
