@@ -27,6 +27,9 @@ const varying: Placeholders = [
   // The digest of a table.
   [/\b[\da-f]{16}$/g, 'DIGEST'],
   [/(?<=^held by )node\d/g, 'HOLDER'],
+  // In `trace -v`: ephemeral ports, and whose turn it is.
+  [/(?<=\b(?:TCP|UDP) .*)(?<!seq )\b\d{5}\b/g, 'PORT'],
+  [/(?<=chose #)\d/g, 'TURN'],
   // Either backend.
   [/\b10\.9\.0\.1[45]\b/g, 'BACKEND'],
 ]
