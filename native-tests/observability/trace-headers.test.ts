@@ -207,6 +207,12 @@ lab.test('the picture works in both languages, and on a phone', async t => {
   t.same(errors, [])
 })
 
+lab.test('a simulated packet for the egress interface has no field of the overlay', async t => {
+  const text = await lab.out('node1', 'tapmesh', 'trace', '-v', '--what-if', 'tcp a > 192.168.56.1:80')
+  t.match(text, /IPv4 +destination 192\.168\.56\.1\n/)
+  t.notMatch(text, /Ethernet|VNI/)
+})
+
 lab.test('an encrypted network', async t => {
   const { vni } = await lab.client('node1').createNetwork({ name: 'secret', subnet: '10.0.3.0/24', encrypted: true })
   await untilEqual(lab)

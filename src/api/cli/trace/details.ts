@@ -1,5 +1,5 @@
 // Formats what `trace --verbose` adds to a step: its headers, outermost first, and the table rows that decided.
-import { fdbTarget, FIELD_NAMES, headerName, lacksOuterHeaders, markText,
+import { fdbTarget, FIELD_NAMES, hasFrame, headerName, lacksOuterHeaders, markText,
   SCHEDULER_NAMES } from '../../../daemon/diagnostics/trace/labels.ts'
 import type { TraceBalancerView, TraceFieldView, TraceHeaderView } from '../../../daemon/diagnostics/trace/views.ts'
 import type { TraceStepView } from '../../client.ts'
@@ -12,14 +12,13 @@ const line = (marker: string, name: string, text: string): string => `${marker} 
 export function detailLines(step: TraceStepView): string[] {
   const { balancer, copies, fdb, generation, headers, octets, vni } = step
   if (headers === undefined) return [`  ${summaryText(step)}`]
-  if (headers.length === 0) return []
+  const frame = `${octets} bytes, VNI ${vni}, generation ${generation}${copies > 1 ? `, ${copies} copies` : ''}`
   const removed = headers.filter(({ change }) => change === 'removed')
   return [
     ...lacksOuterHeaders(step) ? [line(' ', 'outer', 'IP and UDP headers not recorded')] : [],
     ...removed.length > 0 ? [`- ${removed.map(headerName).join(', ')}`] : [],
     ...headers.filter(one => !removed.includes(one)).map(headerLine),
-    line(' ', 'frame',
-      `${octets} bytes, VNI ${vni}, generation ${generation}${copies > 1 ? `, ${copies} copies` : ''}`),
+    ...hasFrame(step) ? [line(' ', 'frame', frame)] : [],
     ...balancer ? balancerLines(balancer) : [],
     ...fdb ? [line(' ', 'FDB', `${fdb.mac} → ${fdbTarget(fdb)}, ${fdb.isLearned ? 'learned' : 'static'} entry`)] : [],
   ]

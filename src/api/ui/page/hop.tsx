@@ -1,5 +1,5 @@
 // One hop of a trace: the packet as nested headers, with the changes marked, and the table rows that decided.
-import { fdbTarget, lacksOuterHeaders, markText } from '../../../daemon/diagnostics/trace/labels.ts'
+import { fdbTarget, hasFrame, lacksOuterHeaders, markText } from '../../../daemon/diagnostics/trace/labels.ts'
 import type { TraceBalancerView, TraceFieldView, TraceHeaderView } from '../../../daemon/diagnostics/trace/views.ts'
 import type { TraceStepView } from '../../client.ts'
 import type { Words } from './words.ts'
@@ -29,7 +29,8 @@ export function Hop({ index, select, steps, text }: HopProps) {
       <div class="hop-packet">
         {lacksOuterHeaders(step) && <p class="soft">{text.noOuterHeaders}</p>}
         <Headers headers={headers} text={text} />
-        <small>{headers.length === 0 ? text.noHeaders : text.frame(octets, vni, generation, copies)}</small>
+        {headers.length === 0 && <p class="soft">{text.noHeaders}</p>}
+        {hasFrame(step) && <small>{text.frame(octets, vni, generation, copies)}</small>}
       </div>
       <div class="hop-tables">
         {balancer && <Balancer balancer={balancer} text={text} />}

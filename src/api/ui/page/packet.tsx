@@ -108,6 +108,8 @@ function Way({ names, onSelect, traced, view, words }:
   const select = (index: number): void => {
     setPicked({ traced, index })
     onSelect()
+    // In a narrow window, the headers are below the list.
+    box.current?.parentElement?.querySelector('.hop-view')?.scrollIntoView({ block: 'nearest' })
   }
   let textEnd = -Infinity
   const isSimulated = traced.startedAt === null

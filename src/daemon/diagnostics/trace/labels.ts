@@ -46,3 +46,6 @@ export function fdbTarget({ name, vtep }: TraceFdbView, localPort = 'local port'
 /** The packet is in the tunnel, but its outer IP and UDP headers were not recorded. */
 export const lacksOuterHeaders = ({ headers, what }: TraceStepView): boolean =>
   (what === 'to-tunnel' || what === 'from-tunnel') && headers?.[0]?.protocol === 'VXLAN'
+
+/** False if nothing was recorded, and for a simulated packet that never becomes a frame in the overlay. */
+export const hasFrame = ({ headers = [] }: TraceStepView): boolean => headers.some(one => one.protocol === 'Ethernet')

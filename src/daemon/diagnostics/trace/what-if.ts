@@ -163,9 +163,10 @@ async function withoutPacketPath(parts: Parts, { isFromHost, isOutside, node, pa
     )
   if (!isOutside && (!isFromHost || isPublished)) return null
   const frame = makeFrame(packet, NO_MAC, NO_MAC)
-  const view = describeTrace([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
-    reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
+  const described = describeTrace([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false,
+    vtep: '', reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
     head: frame }], { resolver, watched: new Set(), isSimulated: true })
+  const view = isOutside ? { ...described, steps: described.steps.map(withoutSourceAddress) } : described
   const blocked = isOutside ? blockedPort(clusterPortsPlan(parts), protocol, { address: to, port: toPort }) : null
   if (blocked !== null) return withBlockedPort(view, node, blocked, resolver)
   const response = isOutside ? await simulateOn(parts, node, { isFromHost, isOutside, packet, vni }, true) : undefined
@@ -182,6 +183,11 @@ async function withoutPacketPath(parts: Parts, { isFromHost, isOutside, node, pa
     : `would be handled by the host ${node}: no service publishes this port${familyOf(to) === 6 ? ' for IPv6' : ''}`
   return { ...view, title: `${view.about}: ${outcome}`, outcome,
     ...nextStepFields({ words: isOutside ? STATUS : ['tapmesh', 'lb', 'rules'], node }, resolver.names.node) }
+}
+
+/** A task sends from the address of its egress interface, not from the overlay address that identifies it here. */
+function withoutSourceAddress({ headers: [ip, ...inner] = [], ...step }: TraceStepView): TraceStepView {
+  return { ...step, headers: [{ ...ip!, fields: ip!.fields.filter(({ name }) => name !== 'source') }, ...inner] }
 }
 
 /** kube-proxy translates the addresses of Services before any policy applies, and tapmesh does not know them. */
