@@ -86,6 +86,11 @@ test('what it was given comes in place of what all have, and after what it lies 
   ])
 })
 
+test('a read-only mount with submounts is read-only also for a crun that ignores "rro"', t => {
+  const { mounts } = configOf({ mounts: [own('/', '/host', { isReadonly: true })] })
+  t.deepEqual(mounts.find(({ destination }) => destination === '/host')?.options, ['rbind', 'rprivate', 'ro', 'rro'])
+})
+
 test('the hook of an image reads all of its stdin, so that crun never gets EPIPE', t => {
   const [{ args: [argv0, ...args], path }] = ociConfig({ ...task, root: '/no/such/layer' }).hooks.createContainer
   // More than the kernel buffers.
