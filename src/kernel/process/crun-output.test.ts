@@ -23,3 +23,10 @@ test('a piece without an end is not lost', t => {
   const output = new CrunOutput()
   t.is(`${output.take(Buffer.from(`a${HEAD}b`))}|${output.rest}`, `a|${HEAD}b`)
 })
+
+test('a piece with the longer timestamp of crun 0.17 is restored, also if its last byte arrives late', t => {
+  const output = new CrunOutput()
+  const text = 'x'.repeat(255)
+  t.is(output.take(Buffer.from(`\u001b[1;31m2027-01-02T09:48:25.000427308Z: ${text}\u001b[0m`)).length, 0)
+  t.is(output.take(Buffer.from('\n')).toString(), text)
+})

@@ -2,12 +2,13 @@
 // behind a time. This makes it the command's output again.
 
 // oxlint-disable no-control-regex
-const HEAD = /\u001b\[1;31m\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z: /
+/** crun 0.17 pads the microseconds to nine digits. */
+const HEAD = /\u001b\[1;31m\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6,9}Z: /
 /** The terminal is still raw then. Real errors, and what the command prints itself, end in "\r\n". */
 const TAIL = '\u001b[0m\n'
 const OTHER_TAIL = '\u001b[0m\r\n'
 const PIECE = new RegExp(`${HEAD.source}([^]{1,255}?)\u001b\\[0m\n`, 'g')
-const PIECE_OCTETS_MAX = 36 + 255 + TAIL.length
+const PIECE_OCTETS_MAX = 39 + 255 + TAIL.length
 
 export class CrunOutput {
   #held = ''
