@@ -18,6 +18,10 @@ RUN rm -f /usr/sbin/policy-rc.d \
  && useradd --create-home --shell /bin/bash vagrant \
  && echo 'vagrant ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/vagrant
 
+# After "poweroff", the container must exit with code 0, or the engine restarts it as after "reboot".
+RUN mkdir /etc/systemd/system/systemd-poweroff.service.d \
+ && printf '[Unit]\nSuccessAction=exit-force\n' >/etc/systemd/system/systemd-poweroff.service.d/exit.conf
+
 # The checkout may have CRLF line endings.
 COPY boot.sh /usr/local/sbin/
 RUN sed -i 's/\r$//' /usr/local/sbin/boot.sh

@@ -5,6 +5,9 @@ set -eu
 # systemd leaves this to the container's engine. Network namespaces and volumes need it.
 mount --make-rshared /
 
+# At its start, systemd would raise the host's limits on open files.
+mount --bind -o ro /proc/sys/fs /proc/sys/fs
+
 # The daemon recognizes a reboot by this ID, but the kernel's own outlasts the container.
 cat /proc/sys/kernel/random/uuid >/run/boot_id
 mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
