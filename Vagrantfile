@@ -16,6 +16,8 @@ abort "TAPMESH_CPUS=#{ENV['TAPMESH_CPUS']}: a node needs at least 1 CPU; specify
 
 # The other machines need the package and the join token of the first.
 ENV["VAGRANT_NO_PARALLEL"] = "1"
+# Without access to Windows, Vagrant's search for VirtualBox makes every command fail in WSL.
+ENV["VAGRANT_DEFAULT_PROVIDER"] ||= "docker" if Vagrant::Util::Platform.wsl? && !Vagrant::Util::Platform.wsl_windows_access?
 
 Vagrant.configure("2") do |config|
   config.vm.box_check_update = false

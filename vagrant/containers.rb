@@ -12,6 +12,7 @@ module Tapmesh
     IMAGE = "tapmesh-node".freeze
     NETWORK = "tapmesh-underlay".freeze
     SUBNET = "#{IPAddr.new(NODES[FIRST]).mask(24)}/24".freeze
+    FIRST_SSH_PORT = 22_011
     PORTS = ENV.fetch("TAPMESH_PORTS", "8000,8080").split(",").map { |port| Integer(port, 10, exception: false).to_i }.uniq
 
     module_function
@@ -29,6 +30,9 @@ module Tapmesh
       ] + NODES.map { |other, address| "--add-host=#{other}:#{address}" }
       container.create_args << "--memory=#{ENV['TAPMESH_MEMORY']}m" if ENV["TAPMESH_MEMORY"]
       container.create_args << "--cpus=#{ENV['TAPMESH_CPUS']}" if ENV["TAPMESH_CPUS"]
+      # A container keeps its ports, and Vagrant would give those of a halted one, from 2222 on, to the next machine.
+      vm.network :forwarded_port, id: "ssh", guest: 22, host: FIRST_SSH_PORT + NODES.keys.index(name),
+        host_ip: "127.0.0.1", auto_correct: true
       return unless name == FIRST
       # Docker Desktop does not route the nodes' addresses to the host.
       (PORTS | [UI_PORT]).each do |port|
@@ -46,14 +50,29 @@ module Tapmesh
         raise Failure, "this Docker engine uses a user namespace, in which a node cannot run; " \
           "select an engine that runs as root with: docker context use NAME"
       end
+      remove_unstarted(machine)
+      refuse_taken_name(machine)
       build_image(machine)
       create_network(machine)
+    end
+
+    # Vagrant does not record a container whose first start failed. Such a container has no data.
+    def remove_unstarted(machine)
+      find(machine, "name=^#{machine.provider_config.name}$", "status=created")
+        .each { |id| docker(machine, "rm", "--volumes", id) }
+    end
+
+    def refuse_taken_name(machine)
+      name = machine.provider_config.name
+      return if find(machine, "name=^#{name}$").empty?
+      raise Failure, "the container #{name} exists, but this directory has no record of it; run \"vagrant destroy\" " \
+        "in the directory that created it, or delete it and its data with: docker rm --force --volumes #{name}"
     end
 
     def build_image(machine)
       proxy = %w[http_proxy https_proxy].to_h { |name| [name, ENV["TAPMESH_PROXY"]] }
       # A proxy's URL may contain a password, so the values go into the environment.
-      arguments = proxy.merge("BASE" => ENV["TAPMESH_BASE_IMAGE"]).compact
+      arguments = proxy.merge("BASE" => ENV["TAPMESH_BASE_IMAGE"]).reject { |_, value| value.to_s.empty? }
       machine.ui.detail("Building the image #{IMAGE}. The first build takes a few minutes.")
       result = Vagrant::Util::Subprocess.execute("docker", "build", "--tag", IMAGE,
         *arguments.keys.map { |name| "--build-arg=#{name}" }, File.join(ROOT, "vagrant", "container"), env: arguments)
@@ -83,16 +102,21 @@ module Tapmesh
       machine.provider_config.env["AUTHORIZED_KEY"] = public_key
     end
 
-    def remove_unused_network(machine)
+    def clean_up(machine)
+      remove_unstarted(machine)
       return unless machine.provider.driver.existing_named_network?(NETWORK)
-      return unless docker(machine, "ps", "--all", "--quiet", "--filter", "network=#{NETWORK}").strip.empty?
-      docker(machine, "network", "rm", NETWORK)
+      docker(machine, "network", "rm", NETWORK) if find(machine, "network=#{NETWORK}").empty?
     end
 
     # The node's port => "ADDRESS:PORT" on the host. Vagrant chooses another port if one is taken.
     def forwarded_ports(machine)
       docker(machine, "port", machine.id).scan(%r{^(\d+)/tcp -> (\S+)}).to_h { |port, target| [port.to_i, target] }
         .reject { |port, _| port == 22 }
+    end
+
+    # The IDs of the containers that match all filters.
+    def find(machine, *filters)
+      docker(machine, "ps", "--all", "--quiet", *filters.map { |filter| "--filter=#{filter}" }).split
     end
 
     def docker(machine, *arguments)

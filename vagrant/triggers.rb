@@ -7,6 +7,14 @@ module Tapmesh
   module Triggers
     module_function
 
+    # By itself, Vagrant chooses for each new machine separately. On macOS and Windows, it also tries to install
+    # VirtualBox although another provider is usable.
+    def choose_provider(environment)
+      ENV["VAGRANT_DEFAULT_PROVIDER"] ||= (environment.active_machines.dig(0, 1) || environment.default_provider).to_s
+    rescue Vagrant::Errors::NoDefaultProvider
+      raise Failure, "Vagrant found no usable provider; start Docker, or install a provider that vagrant/README.md lists"
+    end
+
     def before_up(machine)
       return unless [nil, "preparing"].include?(machine.id)
       provider = machine.provider_name
@@ -20,7 +28,7 @@ module Tapmesh
     end
 
     def after_destroy(machine)
-      Containers.remove_unused_network(machine) if machine.provider_name == :docker
+      Containers.clean_up(machine) if machine.provider_name == :docker
     end
 
     def print_first_steps(environment)
@@ -34,6 +42,14 @@ module Tapmesh
       steps = File.readlines(File.join(ROOT, "scripts", "lab.d", "first-steps.txt"), chomp: true, encoding: "UTF-8")
       lines += ["", "Open a root shell with \"vagrant ssh #{FIRST}\" and \"sudo -s\", and try:", ""]
       environment.ui.info(["", *lines, *steps.map { |step| "  #{step}" }].join("\n"))
+    end
+
+    class Plugin < Vagrant.plugin("2")
+      name "tapmesh provider"
+      action_hook(:tapmesh_provider, :environment_load) do |hook|
+        next unless ARGV.grep_v(/\A-/).first == "up" && ARGV.none?(/\A(--provider|--help|-h)/)
+        hook.append(->(env) { Triggers.choose_provider(env[:env]) })
+      end
     end
   end
 end

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -36,10 +36,10 @@ async function newHost(t: Test) {
   const up = (provider: string, ...settings: string[]) =>
     exec(['env', '-C', ROOT, `VAGRANT_HOME=${home}`, `VAGRANT_DOTFILE_PATH=${home}/state`, 'no_proxy=*',
       `VAGRANT_SERVER_URL=${origin}/registry`, 'VAGRANT_CHECKPOINT_DISABLE=1', ...settings, 'vagrant', 'up', 'node1',
-      `--provider=${provider}`], 2 * DEADLINE_MS)
+      ...provider ? [`--provider=${provider}`] : []], 2 * DEADLINE_MS)
   const install = (name: string, provider: string) =>
     write(`boxes/${name.replace('/', '-VAGRANTSLASH-')}/0/${provider}/metadata.json`, JSON.stringify({ provider }))
-  return { install, origin, requested, sha256: createHash('sha256').update(box).digest('hex'), up, write }
+  return { home, install, origin, requested, sha256: createHash('sha256').update(box).digest('hex'), up, write }
 }
 
 t.test("an installed box comes first, then Ubuntu's server, and never a registry", { skip }, async t => {
@@ -78,4 +78,29 @@ t.test('settings that cannot work are refused', { skip }, async t => {
   for (const [stderr, ...settings] of cases) t.match(await up('parallels', ...settings), { code: 1, stderr }, stderr)
   write('state/machines/node2/parallels/id', '2')
   t.match(await up('virtualbox'), { code: 1, stderr: /node2 uses parallels.*vagrant up --provider=parallels/ })
+})
+
+t.test('without --provider, a new machine gets the provider of the others', { skip }, async t => {
+  const { install, up, write } = await newHost(t)
+  install('bento/debian-13', 'parallels')
+  write('state/machines/node2/parallels/id', '2')
+  t.match(await up(''), { code: 0, stdout: 'installed bento/debian-13\n' })
+})
+
+t.test('WSL uses Docker, and only a container that never started is replaced', { skip }, async t => {
+  const { home, up, write } = await newHost(t)
+  write('Vagrantfile', 'Vagrant::Util::Platform.define_singleton_method(:wsl?) { true }')
+  write('bin/docker', `#!/bin/sh
+    case $* in
+      ps*status=created*) grep -x created ${home}/container || true ;;
+      ps*) cat ${home}/container ;;
+      rm*) : >${home}/container ;;
+      build*) exit 1 ;;
+    esac`)
+  chmodSync(join(home, 'bin/docker'), 0o755)
+  const path = `PATH=${home}/bin:${process.env.PATH}`
+  write('container', 'exited')
+  t.match(await up('', path), { code: 1, stderr: 'docker rm --force --volumes tapmesh-node1' })
+  write('container', 'created')
+  t.match(await up('', path), { stdout: 'Building the image' })
 })
