@@ -92,6 +92,16 @@ module Tapmesh
       docker(machine, "network", "create", "--subnet", SUBNET, NETWORK)
     end
 
+    # "docker network prune" removes the network of halted nodes, and a container refers to its network by ID.
+    def reconnect(machine)
+      create_network(machine)
+      driver = machine.provider.driver
+      id = driver.inspect_container(machine.id).dig("NetworkSettings", "Networks", NETWORK, "NetworkID")
+      return if id == driver.inspect_network(NETWORK).dig(0, "Id")
+      driver.disconnect_network(NETWORK, machine.id) if id
+      docker(machine, "network", "connect", "--ip", NODES[machine.name.to_s], NETWORK, machine.id)
+    end
+
     # A privileged container gives root on the host, so it never accepts Vagrant's well-known key.
     def authorize(machine)
       _, private_key, public_key = Vagrant::Util::Keypair.create

@@ -16,8 +16,9 @@ module Tapmesh
     end
 
     def before_up(machine)
-      return unless [nil, "preparing"].include?(machine.id)
       provider = machine.provider_name
+      Containers.reconnect(machine) if provider == :docker && machine.state.id == :stopped
+      return unless [nil, "preparing"].include?(machine.id)
       name, other = machine.env.active_machines.find { |_, active| active != provider }
       raise Failure, "#{name} uses #{other}, and all nodes need the same provider; run: vagrant up --provider=#{other}" if name
       if provider == :hyperv
