@@ -18,8 +18,9 @@ type ImageOptions = Readonly<{
 
 /** Make an image in `host` and push it to the registry of the lab. */
 export async function pushImage(lab: Lab, host: string, name: string,
-  { architecture = 'amd64', ballast = 0, changes = [], more = [], word = name }: ImageOptions = {}): Promise<void> {
+  { architecture, ballast = 0, changes = [], more = [], word = name }: ImageOptions = {}): Promise<void> {
   const all = ['CMD ["httpd","-f","-h","/www"]', ...changes].map(change => `-c '${change}'`).join(' ')
+  const arch = architecture === undefined ? '' : `--arch ${architecture}` // podman 3 lacks this option
   await lab.sh(host, `
     at=$(mktemp -d /run/image.XXXXXX); cd "$at"; mkdir -p root/bin root/etc root/www root/tmp root/data
     cp /bin/busybox root/bin; chroot root /bin/busybox --install -s /bin
@@ -28,9 +29,9 @@ export async function pushImage(lab: Lab, host: string, name: string,
     echo 'Hostname: ${word}' >root/www/index.html; echo first >root/data/file
     head -c ${ballast} /dev/urandom >root/ballast
     tar -C root -cf root.tar .
-    ${PODMAN} import -q --arch ${architecture} ${all} root.tar registry:5000/${name}
+    ${PODMAN} import -q ${arch} ${all} root.tar registry:5000/${name}
     printf '%s\\n' 'FROM registry:5000/${name}' ${more.map(line => `'${line}'`).join(' ')} >Dockerfile
-    ${more.length === 0 ? '' : `${PODMAN} build -q --pull=never --format docker -t registry:5000/${name} .`}
+    ${more.length === 0 ? '' : `${PODMAN} build -q --pull-never --format docker -t registry:5000/${name} .`}
     ${PODMAN} push -q registry:5000/${name}
     cd /; rm -r "$at"`)
 }
