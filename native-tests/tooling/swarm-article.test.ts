@@ -27,8 +27,11 @@ lab.test('init, join and an overlay network', async t => {
 
 lab.test('services from busybox and whoami: names, VIP and routing mesh', async t => {
   await sh('docker service create --name util --network mynet --mode global busybox sleep 1000000000')
-  t.match(await sh('docker service create --name web --network mynet -p 8080:80 --replicas 2 containous/whoami 2>&1'),
-    /using a stand-in[^]*converged/)
+  const output = await sh(
+    'docker service create --name web --network mynet -p 8080:80 --replicas 2 containous/whoami 2>&1',
+  )
+  t.match(output, /using a stand-in[^]*converged/)
+  t.notMatch(output, /could not be accessed[^]*could not be accessed/)
   t.match(await sh('docker service ls'), /web +replicated +2\/2 +containous\/whoami:latest +\*:8080->80\/tcp/)
   t.equal((await inUtil('nslookup -type=a tasks.web')).match(/10\.0\.1\.\d+/g)?.length, 2)
   t.match(await inUtil('ping -c 1 web'), 'ttl=64')
@@ -50,6 +53,7 @@ lab.test('a failed pull names the command that loads the image, which takes it f
   t.match(await exec(['env', variable, 'podman', 'load', '-i', `${store}/redis.tar`], DEADLINE_MS), { code: 0 })
   t.match(await load('redis:7', variable), { code: 0, stdout: /^node3: Loaded image: .*redis:7$/m })
   t.equal(await sh('docker run --rm redis:7 echo loaded 2>&1', 'node2'), 'loaded')
+  t.notMatch(await sh('docker service create -d --replicas 0 redis:7 2>&1'), 'scripts/lab load')
   t.match(await load('./none.tar'), { code: 1, stderr: 'none.tar: no such file' })
   t.match(await load(`${store}/storage.conf`), { code: 1, stderr: 'was not loaded on every node' })
 })

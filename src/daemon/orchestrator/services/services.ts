@@ -513,6 +513,9 @@ function imageOf(image: PinnedImage | undefined, program: string | undefined, be
     return { image: { name, reference: recorded }, notes: [`image ${name} could not be accessed on `
       + `a registry${fault === '' ? '' : ` (${fault})`}. The service keeps its recorded digest`] }
   }
+  if (image.isStandIn) {
+    return { image, notes: [`image ${name} cannot be pulled (${fault || 'not found'}); using a stand-in`] }
+  }
   return { image, notes: [(program === undefined ? '' : `executable "${program}" not found on any node, and `)
     + `image ${name} could not be accessed on a registry to record its digest`
     + ` (${fault === '' ? 'not found' : fault}). Each node will access it independently, possibly leading to different `

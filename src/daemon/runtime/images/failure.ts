@@ -15,8 +15,11 @@ const REASON_LENGTH_MAX = 300
 /** That of a token request has the user name of the login, and that of a layer may have a signature. */
 const URL_QUERY = /(https?:\/\/[^\s"?]{1,2048})\?[^\s"]*/g
 
-/** "": a registry has answered that there is none. */
-export function pullFailure(name: string, output: string): string {
+/**
+ * "": a registry has answered that there is none.
+ * @param isLoaded this node has the image, so advice on loading it would mislead
+ */
+export function pullFailure(name: string, output: string, isLoaded = false): string {
   const lines = output.split('\n').map(line => line.trim()).filter(line => /^(?:Error:|\*)/.test(line))
   const text = (lines.at(-1) ?? output.trim().split('\n').at(-1) ?? '').replace(/^(?:Error:|\*)\s*/, '')
   if (/unauthorized|authentication required|denied/i.test(text)) {
@@ -31,7 +34,7 @@ export function pullFailure(name: string, output: string): string {
   if (/no space left on device/i.test(text)) return 'no space left on device'
   if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''
   // scripts/lab sets this, because its nodes have no route to the internet.
-  const hint = process.env['TAPMESH_PULL_HINT']
+  const hint = isLoaded ? undefined : process.env['TAPMESH_PULL_HINT']
   const unreachable = /registry \S+ is blocked|dial tcp.*/.exec(text)?.[0]
   if (hint && unreachable) return `${hint.replace('IMAGE', name)}; ${unreachable.slice(0, REASON_LENGTH_MAX)}`
   // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"

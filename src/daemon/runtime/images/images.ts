@@ -37,6 +37,7 @@ export type PinnedImage = Readonly<{
   reference: string
   /** Why it has no digest; null: it has one. */
   fault: string | null
+  isStandIn?: true
 }>
 
 type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
@@ -171,11 +172,12 @@ export class Images {
       return { name, reference: digest === undefined ? pulled : `${repository}@${digest}`, fault: null }
     } catch (error) {
       if (!(error instanceof PodmanError)) throw error
-      const fault = pullFailure(name, error.message)
       const local = await this.inspect(name).catch(() => undefined)
-      if (local === undefined || !standsInFor(local, name)) return { name, reference: name, fault }
+      if (local === undefined || !standsInFor(local, name)) {
+        return { name, reference: name, fault: pullFailure(name, error.message, local !== undefined) }
+      }
       this.#keepStandIn(local, name, error)
-      return { name, reference: name, fault: `using a stand-in: ${fault || 'not found'}` }
+      return { name, reference: name, fault: pullFailure(name, error.message), isStandIn: true }
     }
   }
 

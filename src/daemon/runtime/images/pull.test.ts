@@ -54,7 +54,7 @@ test('an image that a search registry lacks is not taken from Docker Hub', async
 test('a stand-in serves until the real image can be pulled', async t => {
   const { clock, images, podman } = setUp(t)
   podman.failure = 'Error: network is unreachable'
-  t.like(await images.pin('busybox'), { fault: 'using a stand-in: network is unreachable' })
+  t.like(await images.pin('busybox'), { fault: 'network is unreachable', isStandIn: true })
   t.like(await images.local('busybox'), { Id: 'stand-in' })
   t.is(podman.pulls.length, 1)
   podman.failure = ''
