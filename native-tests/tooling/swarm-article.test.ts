@@ -54,6 +54,7 @@ lab.test('a failed pull names the command that loads the image, which takes it f
   t.match(await load('redis:7', variable), { code: 0, stdout: /^node3: Loaded image: .*redis:7$/m })
   t.equal(await sh('docker run --rm redis:7 echo loaded 2>&1', 'node2'), 'loaded')
   t.notMatch(await sh('docker service create -d --replicas 0 redis:7 2>&1'), 'scripts/lab load')
+  t.match(await load('redis:7@sha256:0', variable), { code: 1, stderr: 'loses its digest' })
   t.match(await load('./none.tar'), { code: 1, stderr: 'none.tar: no such file' })
   t.match(await load(`${store}/storage.conf`), { code: 1, stderr: 'was not loaded on every node' })
 })
