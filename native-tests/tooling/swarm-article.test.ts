@@ -37,6 +37,7 @@ lab.test('services from busybox and whoami: names, VIP and routing mesh', async 
   t.match(await inUtil('ping -c 1 web'), 'ttl=64')
   t.match(await inUtil('wget -qO- web'), /^RemoteAddr: 10\.0\.1\.\d+:\d+$/m)
   for (const node of lab.nodes) t.match(await sh(`curl -s ${node}:8080`, 'client'), /^RemoteAddr: 10\.0\.0\.[234]:/m)
+  t.match(await sh('curl -si node1:8080/x', 'client'), /404[^]*load the real image/)
   t.match(await sh('docker network inspect ingress docker_gwbridge'), /"4096"[^]*172\.18\.0\.0\/16/)
   await sh('docker service create --name whoami -p 8000:8000 -d jwilder/whoami; docker service scale whoami=3')
   t.equal(await sh(`for n in 1 2 3; do curl -s 127.0.0.1:8000; done | sort -u | grep -c "^I'm "`), '3')
