@@ -20,6 +20,10 @@ for (const [spec, hint] of rows) {
   })
 }
 
+test('a trace of pings mentions that fragments do not match', t => {
+  t.regex(hintsOf({ isDropped: false, count: 1, timeoutMs: 1, protocol: 'icmp' }, RESOLVER).join(), /fragmented/)
+})
+
 test('advice about pods uses kubectl, or --what-if within one node', t => {
   const tasks = [['web', 'node1'], ['near', 'node2'], ['db', 'node2']].map(([name, node], n) => ({ ...NAMES.tasks[0]!,
     name: `shop/${name}`, node: node!, address: `10.0.1.${n + 2}` })

@@ -32,5 +32,6 @@ export function hintsOf(spec: TraceSpec, resolver: NameResolver): string[] {
     'only the first packet of a connection is traced; open a new connection, for example: '
     + example.map(shellWord).join(' '),
     'run `tapmesh trace --dropped` to see packets that are dropped as they leave the task',
+    ...protocol === 'tcp' ? [] : ['fragmented packets are not traced; send one that fits the MTU of the network'],
   ]
 }
