@@ -1,6 +1,7 @@
 // Why there is no image, in the words of Docker: podman's own are many.
 import { NotFoundError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
+import { familiarName } from '../../../cluster/services/spec/image-names.ts'
 
 /** A task cannot begin for want of its image; later it may. */
 export class ImageError extends NotFoundError {}
@@ -36,7 +37,9 @@ export function pullFailure(name: string, output: string, isLoaded = false): str
   // scripts/lab sets this, because its nodes have no route to the internet.
   const hint = isLoaded ? undefined : process.env['TAPMESH_PULL_HINT']
   const unreachable = /registry \S+ is blocked|dial tcp.*/.exec(text)?.[0]
-  if (hint && unreachable) return `${hint.replace('IMAGE', name)}; ${unreachable.slice(0, REASON_LENGTH_MAX)}`
+  if (hint && unreachable) {
+    return `${hint.replace('IMAGE', familiarName(name))}; ${unreachable.slice(0, REASON_LENGTH_MAX)}`
+  }
   // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"
   return text.replace(/^(?:initializing source|copying system image from manifest list|reading manifest) [^ ]+: /, '')
     .replaceAll(URL_QUERY, '$1').slice(0, REASON_LENGTH_MAX)
