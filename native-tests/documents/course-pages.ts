@@ -17,8 +17,8 @@ const retried = new RegExp(String.raw`^(?:ping|tapmesh (?:fdb|vtep ls|doctor|tra
   + String.raw`|exec \S+ -- getent))\b`)
 
 const varying: Placeholders = [
-  // The underlay's MAC addresses.
-  [/^(?!02:42)[\da-f:]{17} > [\da-f:]{17}/g, 'MAC > MAC'],
+  // The underlay's MAC addresses. Under Docker they start with 02:42 too.
+  [/^(?!02:42:0a)[\da-f:]{17} > [\da-f:]{17}/g, 'MAC > MAC'],
   // These depend on the version of ping, and on whether a neighbour entry has expired.
   [/^ping: .*essage too long.*/g, 'TOO LONG'],
   [/\+1 errors, /g, ''],
