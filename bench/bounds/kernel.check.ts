@@ -1,7 +1,7 @@
 // The round trip that the ICMP echo socket reports across one router.
 import t from 'tap'
 import { lacking } from '../../native-tests/harness/needs.ts'
-import { Asker, makeHosts, removeHosts, ROUTER_MTU } from '../../native-tests/kernel/echo.test-kit.ts'
+import { Asker, makeHosts, removeHosts, ROUTER_MTU } from '../../native-tests/kernel/echo.gate.test-kit.ts'
 import { checkBound } from './bound.ts'
 
 t.test('ICMP echo across a router', { skip: lacking({ tools: ['ip'], rawSocket: true }) }, async t => {

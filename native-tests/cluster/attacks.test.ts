@@ -1,4 +1,5 @@
 // What somebody on the underlay can do without a key, or with what was heard before: nothing.
+// job: partitions 2
 import {
   clusterOf, DEATH_DEADLINE_MS, joinThrough, rowsOf, stateOf, untilEqual, untilWhole,
 } from '../harness/cluster.ts'

@@ -1,5 +1,6 @@
 // The commands of networks, as people know them from Docker Swarm. The rows are those of the
 // checklist of behaviours: A for the cluster and its members, B for networks and addresses.
+// job: cluster-commands 1
 import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { BULK, TUNNELLED } from '../harness/tcpdump.ts'

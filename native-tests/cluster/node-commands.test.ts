@@ -1,5 +1,6 @@
 // The commands of the cluster and its nodes, as people know them from Docker Swarm. The rows are
 // those of group A of the checklist of behaviours.
+// job: cluster-commands 2
 import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
 import { clusterOf, joinThrough, stateOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { until } from '../harness/wait.ts'

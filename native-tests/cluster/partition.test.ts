@@ -1,4 +1,5 @@
 // A network that falls apart and heals: with --on-partition continue both sides go on, and are one again soon after.
+// job: partitions 1
 import { cut, DEATH_DEADLINE_MS, digestsOf, nodesOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilRunning } from '../harness/services.ts'

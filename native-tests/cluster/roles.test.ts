@@ -1,4 +1,5 @@
 // A worker takes over the cluster from its only manager, while its task keeps running.
+// job: cluster-commands 3
 import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
 import { clusterOf, joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { placeOf, serviceOutput, untilRunning } from '../harness/services.ts'

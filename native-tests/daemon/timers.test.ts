@@ -1,5 +1,5 @@
 // The settings `timers.reconcileSeconds` and `timers.failureDetectionMultiplier` in running daemons.
-// cluster/keys.test.ts covers `timers.keyRotationGapSeconds`.
+// cluster/keys.gate.test.ts covers `timers.keyRotationGapSeconds`.
 //
 // A shorter interval can only be shown by measuring the machine. These tests lengthen the timers instead, and show
 // that nothing has happened when the default interval is over.

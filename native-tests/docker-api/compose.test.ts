@@ -1,4 +1,5 @@
 // The life of a project of the real Docker Compose, on a manager.
+// job: docker-clients
 import { writeFileSync } from 'node:fs'
 import { useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'

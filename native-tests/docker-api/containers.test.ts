@@ -1,5 +1,6 @@
 // The real docker CLI against the tasks of a node: exec through pipes and terminals, and logs. DOCKER_CLI selects
 // another version of the client.
+// job: docker-clients
 import { join } from 'node:path'
 import { makeRootfs } from '../harness/images.ts'
 import { ROOT, useLab } from '../harness/lab.ts'

@@ -1,5 +1,6 @@
 // Traefik and Prometheus find tasks through the default socket. The stack file is that of docs/how-to/docker-api.md.
 // Both programs are mounted into a small image, because loading them as layers would take longer than the tests.
+// job: docker-socket 2
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'

@@ -152,7 +152,7 @@ lab.test('without cgroup v2, a running task is moved into v1 cgroups if there ar
   await freezeCgroups(groups, 'busy', systemClock)
   try {
     t.equal((await dockerStats('busy')).CPUPerc, '0.00%')
-    // With --save-costs, the daemon is in a foreign cpuacct cgroup, which its tasks must not leave.
+    // The daemon may be in a foreign cpuacct cgroup, which its tasks must not leave.
     const isMetered = /cpuacct.*tapmesh-test-/.test(readOrEmpty('/proc/self/cgroup'))
     if (!isMetered) t.equal((await oneShot('busy')).cpu_stats.cpu_usage.total_usage, counter(groups, 'cpuacct.usage'))
   } finally {

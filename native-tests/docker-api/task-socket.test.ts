@@ -1,4 +1,5 @@
 // What a task can do with a bind mount of /var/run/docker.sock. Each node of a lab has its own /run.
+// job: docker-socket 1
 import { existsSync } from 'node:fs'
 import type { TaskRun } from '../../src/api/client.ts'
 import { ROUTES } from '../../src/api/docker/routes.ts'

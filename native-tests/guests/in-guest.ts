@@ -1,4 +1,4 @@
-// Runs another native test in a guest, as `scripts/test --kernel` does, so that a tier can contain such a run.
+// Runs another native test in a guest, as `scripts/test --kernel` does, so that the release set can contain such a run.
 import { join } from 'node:path'
 import t from 'tap'
 import { ROOT } from '../harness/lab.ts'

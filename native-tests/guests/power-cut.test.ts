@@ -11,7 +11,7 @@ import { ROOT, SOCKET } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
 import { DISK, NODES, PowerCutLab } from './power-cut-lab.ts'
 
-/** An emulated boot takes about four minutes, and the default must fit into a shard of the release tier. */
+/** An emulated boot takes about four minutes. */
 const CUTS = Number(process.env['POWER_CUTS'] ?? 3)
 /** In each boot, before the cut: by each manager, and by PostgreSQL. */
 const CHANGES_MIN = 3

@@ -64,7 +64,7 @@ export type LabOptions = Readonly<{
 /** The lab of the previous file in this process. */
 let previous: Lab | undefined
 
-/** A lab for the calling file. Files that run in one process share it: scripts/test.d/tiers.ts. */
+/** A lab for the calling file. Files with the same "// job:" line share it. */
 export function useLab(options: LabOptions): Lab {
   const lab = new Lab(options)
   if (lab.lacks !== false) return lab

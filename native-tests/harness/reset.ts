@@ -6,7 +6,7 @@ import { until } from './wait.ts'
 
 const isRemovable = ({ name, vni }: NetworkView): boolean => vni !== 0 && name !== 'ingress'
 
-/** Removes every fault, service, task, secret, config, volume and network that a test can create. */
+/** Removes every fault, policy, service, task, secret, config, volume and network that a test can create. */
 export async function removeObjects(lab: Lab): Promise<void> {
   await until('the objects of the previous test file are removed', async () => {
     let found = 0
@@ -32,6 +32,7 @@ async function removeOnce(client: Client): Promise<number> {
   }
   await client.removeFaults()
   if (await client.cluster() !== null) {
+    await removeAll((await client.policies()).map(({ spec }) => spec), client.removePolicy)
     await removeAll(await client.services(), client.removeService)
     await removeAll(await client.secrets(), client.removeSecret)
     await removeAll(await client.configs(), client.removeConfig)

@@ -1,5 +1,6 @@
 // Containers of Docker's own engine in networks of tapmesh: names, virtual addresses, published ports, two nodes; and
 // what is left when the daemon or the engine is killed.
+// job: engines 2
 import { dirname } from 'node:path'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'

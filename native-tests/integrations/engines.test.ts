@@ -1,5 +1,6 @@
 // Containers of other engines in networks of tapmesh: a namespace that somebody else has made, the plugins called by
 // hand as engines call them, and podman with CNI.
+// job: engines 1
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'

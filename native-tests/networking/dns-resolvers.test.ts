@@ -1,5 +1,6 @@
 // DNS with other resolvers (drill, musl), long answers, upstream servers, internal networks and daemon restarts.
 // It changes the resolv.conf of node2 and node3.
+// job: dns-and-ingress 2
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
 // A new name is answered on every node, also to clients that have asked for it before it existed.
+// job: dns-and-ingress 1
 import { useLab } from '../harness/lab.ts'
 import { DnsLab } from './dns-lab.ts'
 import { firstAnswerTimes } from './name-arrival.ts'

@@ -1,4 +1,5 @@
 // Exposed networks: what the host and its neighbors can reach, and what survives a restart.
+// job: host-access
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { curl, untilReached } from '../harness/traffic.ts'

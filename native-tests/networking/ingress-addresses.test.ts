@@ -1,4 +1,5 @@
 // Ports that are published on one address: who reaches them, and who does not.
+// job: dns-and-ingress 4
 import { untilEqual } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'

@@ -1,4 +1,5 @@
 // Published ports beyond the defaults: preserved sources, mode "host", long datagrams, port conflicts and HAProxy.
+// job: dns-and-ingress 3
 import { rowsOf } from '../harness/cluster.ts'
 import { undeploy, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'

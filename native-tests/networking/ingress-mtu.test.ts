@@ -1,4 +1,5 @@
 // Long responses through published ports when a path is narrow. It changes MTUs, so it is the last file of its lab.
+// job: flows 4
 import type { Test } from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { type Deployment, undeploy } from '../harness/deploy.ts'

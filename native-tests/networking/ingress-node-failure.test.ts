@@ -1,4 +1,5 @@
 // Published ports when a node with tasks dies. That daemon stays down, so this is the last file of its lab.
+// job: node-failure 2
 import { untilServing } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { underLoad } from '../harness/request-load.ts'

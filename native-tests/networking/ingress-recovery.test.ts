@@ -1,5 +1,6 @@
 // Published ports against a firewall and a daemon that is killed or stopped; and what is left on the host afterwards.
 // It removes the ingress network, so it must be the last file of its lab.
+// job: dns-and-ingress 5
 import { ConflictError } from '../../src/api/client.ts'
 import { rowsOf } from '../harness/cluster.ts'
 import { undeploy } from '../harness/deploy.ts'

@@ -1,4 +1,5 @@
 // Published ports under many connections, and while tasks are replaced or scaled.
+// job: flows 2
 import { join } from 'node:path'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { undeploy } from '../harness/deploy.ts'

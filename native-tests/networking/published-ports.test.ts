@@ -1,4 +1,5 @@
 // Ports that are published by the thousand, and addresses that a host gets while they are.
+// job: host-access
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { steeredPorts, untilConverged, untilLed } from '../harness/services.ts'

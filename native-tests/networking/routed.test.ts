@@ -1,5 +1,6 @@
 // Routed pods without Kubernetes: plain namespaces, NAT rules like those of kube-proxy, strict rp_filter, and hosts
 // that are not routers.
+// job: host-access
 import { useLab } from '../harness/lab.ts'
 import { curl, untilListens, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'

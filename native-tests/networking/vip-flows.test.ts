@@ -1,4 +1,5 @@
 // Connections through a VIP: bulk data, a backend that goes, a forged reset, and a restart of the daemon.
+// job: flows 1
 import { join } from 'node:path'
 import { undeploy, untilBalanced } from '../harness/deploy.ts'
 import { FAMILIES } from '../harness/families.ts'

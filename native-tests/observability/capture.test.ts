@@ -1,5 +1,6 @@
 // Packets at each hop of three nodes: what tshark reads of them is what was sent, in the order of their way.
 // It leaves the daemon of node2 down, so it is the last file of its lab.
+// job: traces 2
 import { nodesOf, untilWhole } from '../harness/cluster.ts'
 import { deployNetwork } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'

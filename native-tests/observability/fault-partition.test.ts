@@ -1,4 +1,5 @@
 // Injected partitions, as ping and the list of peers show them.
+// job: node-failure 1
 import { aliveFor, peersOf, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'

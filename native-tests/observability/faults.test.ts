@@ -1,4 +1,5 @@
 // Injected faults, as the tools of a user see them: ping, iperf3 and tcpdump.
+// job: flows 3
 import { useLab } from '../harness/lab.ts'
 import { tcpdump, type Tcpdump } from '../harness/tcpdump.ts'
 import { iperf, iperfServer, untilReached } from '../harness/traffic.ts'

@@ -1,5 +1,6 @@
 // Figures of traffic, as people and Prometheus read them: they are what was sent.
 // It stops the daemon of node1, so it is the last file of its lab.
+// job: host-access
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

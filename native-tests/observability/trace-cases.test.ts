@@ -1,5 +1,6 @@
 // Traces in a cluster with a worker: under load, of lost packets, past a foreign VTEP; and that a prediction of
 // `--what-if` is what then happens.
+// job: traces 1
 import { untilEqual } from '../harness/cluster.ts'
 import { deploy, untilBalanced } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'

@@ -1,5 +1,6 @@
 // A TAP's own queue that is full: nothing blocks, and what the kernel dropped in front of the daemon
 // is counted, to the frame.
+// job: packet-io
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'

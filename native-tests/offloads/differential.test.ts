@@ -1,5 +1,6 @@
 // The same super-frames, and the same stream of TCP, through the kernel's VXLAN device and through
 // ours: what is on the wire inside is the same.
+// job: packet-io
 import fc from 'fast-check'
 import {
   A, ACK, B, faultOf, payloadAt, segmentsOf, shapeOf, TCP, UDP,

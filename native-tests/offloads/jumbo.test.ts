@@ -1,5 +1,6 @@
 // An underlay with an MTU of 9000: tasks have 8950, and segments and trains are of that size.
 // It leaves that MTU, so it comes last in a shared lab.
+// job: segmentation
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'

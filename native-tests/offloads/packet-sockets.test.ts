@@ -1,5 +1,6 @@
 // A sender like a virtual machine: it gives the kernel frames with virtio headers, whose checksums
 // are partial and which stand for several datagrams. And what a task may try with such headers.
+// job: packet-io
 import { station } from '../../src/path/frames.test-kit.ts'
 import {
   A, B, firstDifference, type Passed, UDP, virtioHeader, virtioWords,

@@ -1,5 +1,6 @@
 // Super-frames and trains on real traffic, with the offloads of the underlay on (as veth and virtio
 // have them) and off (as a plain wire): what is sent arrives, and no checksum on the wire is wrong.
+// job: segmentation
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
 // Services from the command line: the walk that users of Swarm know, row by row, and the errors for bad input.
+// job: service-commands 2
 import { answerMisfit, operations } from '../../src/api/openapi/answers.test-kit.ts'
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'

@@ -1,5 +1,6 @@
 // Tasks that stop, while they are called: no request is lost, connections that last are told in the
 // end, and meanwhile people see how many there are.
+// job: service-commands 1
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, underLoad } from '../harness/request-load.ts'

@@ -1,4 +1,5 @@
 // Health checks of services under load: only healthy tasks get connections, and no request is lost.
+// job: service-health
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, underLoad } from '../harness/request-load.ts'

@@ -1,4 +1,5 @@
 // Services near the size limit, from the API, the CLI and a stack file.
+// job: service-commands 3
 import { writeFileSync } from 'node:fs'
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'

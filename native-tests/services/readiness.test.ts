@@ -1,5 +1,6 @@
 // Servers that listen long after their process has begun: scaled, updated and moved to another node, and
 // each request is answered.
+// job: service-health
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, type Load, underLoad, type UntilServers } from '../harness/request-load.ts'

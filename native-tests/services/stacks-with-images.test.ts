@@ -1,5 +1,6 @@
 // Stack files of the kinds that people publish, and the first steps of tutorials as they are printed: both with
 // images under their usual names, small ones that the test makes.
+// job: service-images
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { untilEqual } from '../harness/cluster.ts'

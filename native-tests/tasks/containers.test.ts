@@ -1,5 +1,6 @@
 // Where containers must behave as Docker's do, with images that are unusual or hostile, and shared registry logins.
 // It makes node2 a worker, so it is the last file of its lab.
+// job: containers 5
 import { joinThrough, untilEqual } from '../harness/cluster.ts'
 import { AUTH, PASSWORD, REGISTRY, startCraftedRegistry, USER } from '../harness/crafted-registry.ts'
 import { useLab } from '../harness/lab.ts'

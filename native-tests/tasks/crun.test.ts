@@ -1,5 +1,6 @@
 // Tasks in a root file system, run by crun: what they see, how they end, who may enter them, and
 // that they outlive the daemon.
+// job: task-io
 import { makeRootfs } from '../harness/images.ts'
 import { type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'

@@ -1,4 +1,5 @@
 // --device, as containers observe it. The device files have the numbers of /dev/zero and /dev/full.
+// job: task-privileges
 import type { TaskRun } from '../../src/api/client.ts'
 import { loadImage, makeRootfs } from '../harness/images.ts'
 import { useLab } from '../harness/lab.ts'

@@ -1,5 +1,6 @@
 // --init, --stop-signal, --cap-add, --cap-drop, --host, --dns, --dns-search, --sysctl, --group and --container-label,
 // as a host process, a task with --rootfs and a task of an image observe them.
+// job: containers 2
 import { join } from 'node:path'
 import type { TaskRun } from '../../src/api/client.ts'
 import { untilEqual } from '../harness/cluster.ts'

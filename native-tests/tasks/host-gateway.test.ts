@@ -1,4 +1,5 @@
 // --host NAME:host-gateway, with connections to a server on the node that listens on all addresses.
+// job: task-privileges
 import { useLab } from '../harness/lab.ts'
 import { untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'

@@ -1,4 +1,5 @@
 // Tasks on the host network: they see the node's network, and nothing that happens to them changes the node.
+// job: containers 6
 import { makeRootfs } from '../harness/images.ts'
 import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'

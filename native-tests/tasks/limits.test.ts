@@ -1,4 +1,5 @@
 // Limits of tasks: the kernel keeps them, and who goes beyond one is ended, named, and harms nobody else.
+// job: containers 4
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'

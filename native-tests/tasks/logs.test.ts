@@ -1,4 +1,5 @@
 // The output of tasks: no line is lost to a reopened stream, a rotation, or a daemon or copier that is killed.
+// job: task-io
 import { text as textOf } from 'node:stream/consumers'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { makeRootfs } from '../harness/images.ts'

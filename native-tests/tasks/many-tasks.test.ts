@@ -1,5 +1,6 @@
 // A hundred tasks on one node come up one after the other, and all go away, and leave nothing: no
 // process, namespace, device, mount, control group, folder, address, and no memory.
+// job: processes
 import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveMemoryKb } from '../harness/live-memory.ts'

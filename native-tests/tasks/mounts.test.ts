@@ -1,5 +1,6 @@
 // Mounts of tasks: files of the host, volumes and memory, for plain commands and in root file systems;
 // volumes that outlive tasks, and slots of services that stay where theirs are.
+// job: containers 3
 import type { Test } from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual } from '../harness/cluster.ts'

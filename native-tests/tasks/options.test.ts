@@ -1,5 +1,6 @@
 // What a task is made of: files of its own in /etc, a user, a host name, a control group, a time to
 // stop in.
+// job: processes
 import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { taskOutput } from '../harness/services.ts'

@@ -1,4 +1,5 @@
 // A task between its creation and its command: who waits for its setup, and who does not.
+// job: containers 1
 import { STARTS_AT_ONCE } from '../../src/daemon/runtime/tasks/tasks.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { makeRootfs } from '../harness/images.ts'

@@ -1,4 +1,5 @@
 // Terminals and stdin of tasks, driven through a pseudo terminal as by a person.
+// job: task-io
 import { join } from 'node:path'
 import { makeRootfs } from '../harness/images.ts'
 import { ROOT, useLab } from '../harness/lab.ts'

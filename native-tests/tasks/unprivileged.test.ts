@@ -1,4 +1,5 @@
 // What a task with --user cannot do: read the cluster's keys, use the API, or make root act on its input.
+// job: task-privileges
 import type { TaskRun } from '../../src/api/client.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { useLab } from '../harness/lab.ts'

@@ -45,7 +45,6 @@ export function developmentEdits(read: Read, version: string): Edits {
   return {
     ...setVersion(read, TREE_VERSION, version),
     [CHANGELOG]: read(CHANGELOG).replace(/^## /m, `${UNRELEASED}\n\n## `),
-    'scripts/test.d/passes.json': '{}\n',
   }
 }
 

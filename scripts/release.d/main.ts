@@ -4,11 +4,10 @@ import { messageOf } from '../../src/base/errors.ts'
 import { Checkout } from './checkout.ts'
 import { release } from './release.ts'
 
-const USAGE = `usage: scripts/release VERSION [--since CANDIDATE]
+const USAGE = `usage: scripts/release VERSION
 
-Runs the jobs of the release tier that have not passed on this tree, commits VERSION with its changelog, builds the
+Runs the jobs of the release set that have not passed on this tree, commits VERSION with its changelog, builds the
 packages in dist/packages/VERSION, tags the commit, and starts the next development version. It pushes nothing.
-With --since, saved passes from that commit on count unless a later change selects the job.
 After a failure, run it again with the same VERSION. See docs/releasing.md.`
 const VERSION = /^(?:0|[1-9]\d{0,8})(?:\.(?:0|[1-9]\d{0,8})){2}$/
 
@@ -18,7 +17,7 @@ function main(args: readonly string[]): number {
     return 0
   }
   const at = args.slice(0, -1).indexOf('--since')
-  const since = at < 0 ? [] : args.slice(at, at + 2)
+  if (at >= 0) console.error('release: note: --since has no effect: every job must pass on this tree')
   const versions = at < 0 ? args : args.toSpliced(at, 2)
   const [version = ''] = versions
   if (versions.length !== 1 || !VERSION.test(version)) {
@@ -29,7 +28,7 @@ function main(args: readonly string[]): number {
   // Ctrl-C also reaches the running command. Its failure ends the release, after uncommitted edits are undone.
   process.on('SIGINT', () => {})
   try {
-    release(new Checkout(join(import.meta.dirname, '..', '..')), version, since)
+    release(new Checkout(join(import.meta.dirname, '..', '..')), version)
     return 0
   } catch (error) {
     console.error(`release: ${messageOf(error)}`)

@@ -1,4 +1,4 @@
-// scripts/release in a scratch repository that has this tree's versioned files. Scripts stand in for the release tier
+// scripts/release in a scratch repository that has this tree's versioned files. Scripts stand in for the release set
 // and for packaging, which have their own tests.
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
@@ -37,7 +37,6 @@ class Project extends ScratchRepository {
     this.commit({
       ...versionEdits(readOwn, '1.2.0-dev'),
       '.git/calls': '',
-      'scripts/test.d/passes.json': '{ "checks": "0" }\n',
       '.gitignore': 'dist/\n',
       'CHANGELOG.md': `# Changelog\n\n## Unreleased\n\n### Fixed\n\n- Newer.\n\n${OLDER}`,
     })
@@ -61,7 +60,7 @@ class Project extends ScratchRepository {
 
 const withDpkg = spawnSync('dpkg-deb', ['--version']).status === 0 ? test : test.skip
 const RELEASED = ['Start version 1.2.1-dev', 'Release 1.2.0 (tag: v1.2.0)', 'Change']
-const TIER = 'test --release --resume'
+const TESTS = 'test --release --resume'
 const BUILDS = ['package deb', 'package deb', 'package npm']
 
 test('every file that has the version of the tree has the same one', t => {
@@ -74,7 +73,7 @@ withDpkg('a release is tested, committed, packaged and tagged, and the next vers
   const project = new Project(t)
   t.like(project.release('1.2.0'), { status: 0, stderr: '' })
   t.deepEqual(project.state(), RELEASED)
-  t.deepEqual(project.calls(), [TIER, ...BUILDS])
+  t.deepEqual(project.calls(), [TESTS, ...BUILDS])
   for (const [revision, version] of [['v1.2.0', '1.2.0'], ['HEAD', '1.2.1-dev']]) {
     const json = (path: string): unknown => JSON.parse(project.git('show', `${revision}:${path}`))
     t.like(json('package.json'), { version })
@@ -85,7 +84,6 @@ withDpkg('a release is tested, committed, packaged and tagged, and the next vers
       t.deepEqual([...new Set(versions)], ['1.2.0'], page)
     }
   }
-  t.is(project.git('show', 'HEAD:scripts/test.d/passes.json'), '{}')
   const undated = (revision: string): string =>
     `${project.git('show', `${revision}:CHANGELOG.md`).replace(/\d{4}-\d\d-\d\d/, 'DATE')}\n`
   const entries = `## 1.2.0 (DATE)\n\n### Fixed\n\n- Newer.\n\n${OLDER}`
@@ -98,7 +96,7 @@ withDpkg('a release is tested, committed, packaged and tagged, and the next vers
   })
   t.regex(project.release('1.2.0').stderr, /^release: version 1\.2\.0 is not later than 1\.2\.1-dev/)
   t.regex(project.release('1.3.0').stderr, /^release: CHANGELOG\.md has no entries/)
-  t.deepEqual(project.calls(), [TIER, ...BUILDS])
+  t.deepEqual(project.calls(), [TESTS, ...BUILDS])
 })
 
 test('a bad version, a dirty tree, an existing tag and a detached HEAD are refused before the tests', t => {
@@ -120,12 +118,12 @@ test('a bad version, a dirty tree, an existing tag and a detached HEAD are refus
   t.deepEqual(project.calls(), [])
 })
 
-test('the release tier gets the candidate', t => {
+test('--since is accepted, and skips no test', t => {
   const project = new Project(t)
   project.write({ '.git/before-test': 'exit 1' })
   t.is(project.release('1.2.0', '--since').status, 2)
-  t.is(project.release('--since', 'HEAD', '1.2.0').status, 1)
-  t.deepEqual(project.calls(), [`${TIER} --since HEAD`])
+  t.regex(project.release('--since', 'HEAD', '1.2.0').stderr, /--since has no effect/)
+  t.deepEqual(project.calls(), [TESTS])
 })
 
 withDpkg('after a failure at any step, the next run continues', t => {
@@ -138,7 +136,7 @@ withDpkg('after a failure at any step, the next run continues', t => {
     t.deepEqual(project.state(), state)
     rmSync(join(project.root, path))
   }
-  failsWith('.git/before-test', 'exit 1', /the release tier has not passed/, ['Change'])
+  failsWith('.git/before-test', 'exit 1', /the release set has not passed/, ['Change'])
   failsWith('.git/before-test', 'git commit -q --amend -m Change -m Again', /HEAD moved during the tests/, ['Change'])
   failsWith('.git/hooks/pre-commit', 'exit 1', /git commit failed/, ['Change'])
   failsWith('.git/before-package', '[ "$3" != arm64 ] || exit 1', /did not build .*arm64/, ['Release 1.2.0', 'Change'])

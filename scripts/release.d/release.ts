@@ -10,8 +10,7 @@ import { developmentEdits, nextDevelopmentVersion, releaseEdits } from './edits.
 /** scripts/package omits these if it finds no compiler for the architecture. */
 const ADDONS = ['cap/build/Release/cap.node', 'raw-socket/build/Release/raw.node']
 
-/** @param testOptions further options of the release tier */
-export function release(checkout: Checkout, version: string, testOptions: readonly string[]): void {
+export function release(checkout: Checkout, version: string): void {
   const tag = `v${version}`
   const directory = `dist/packages/${version}`
   const subject = `Release ${version}`
@@ -31,7 +30,7 @@ export function release(checkout: Checkout, version: string, testOptions: readon
   }
 
   if (isCommitted) report(`continuing from the commit "${subject}"`)
-  else testAndCommit(checkout, version, subject, testOptions)
+  else testAndCommit(checkout, version, subject)
   if (tagged === '' || !existsSync(join(checkout.root, directory))) buildPackages(checkout, version, directory)
   // The tag follows the build, so that a commit that cannot be packaged never gets one.
   if (tagged === '') checkout.git('tag', '--annotate', '--message', `tapmesh ${version}`, tag)
@@ -41,14 +40,14 @@ export function release(checkout: Checkout, version: string, testOptions: readon
   report(`nothing was pushed; to publish, run: git push --atomic origin ${branch} ${tag}`)
 }
 
-function testAndCommit(checkout: Checkout, version: string, subject: string, testOptions: readonly string[]): void {
+function testAndCommit(checkout: Checkout, version: string, subject: string): void {
   const edits = () => releaseEdits(path => checkout.read(path), version, new Date().toISOString().slice(0, 10))
-  // The tier can take hours: report an empty changelog first.
+  // The tests can take hours: report an empty changelog first.
   edits()
-  report('checking the release tier')
+  report('checking the release set')
   unchangedDuring(checkout, 'the tests', () => {
-    if (checkout.run('scripts/test', '--release', '--resume', ...testOptions)) return
-    throw new Error('the release tier has not passed; fix the failures above and run this again')
+    if (checkout.run('scripts/test', '--release', '--resume')) return
+    throw new Error('the release set has not passed; fix the failures above and run this again')
   })
   checkout.commit(edits(), subject)
 }

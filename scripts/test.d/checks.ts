@@ -1,10 +1,7 @@
-// The checks of the source: tiers, linters, formatter and type checker.
+// The checks of the source: linters, formatter and type checker.
 import { filesIn, read } from '../conventions/files.ts'
-import { readCosts } from './costs.ts'
 import { type JobContext, npmProgram, runProgram } from './program.ts'
 import { EXEMPT_LIST, findingsIn, scriptsAmong, SHELLCHECK } from './shell.ts'
-import { tierProblems } from './tier-check.ts'
-import { TIERS } from './tiers.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 const TSC = [npmProgram('tsc'), '--noEmit', '--pretty', 'false']
@@ -40,12 +37,9 @@ async function shellProblems(paths: readonly string[], context: JobContext): Pro
   ]
 }
 
-/** @param savesCosts the run is about to record the costs, so they may be missing or out of date */
-export async function runChecks(context: JobContext, savesCosts: boolean): Promise<void> {
+export async function runChecks(context: JobContext): Promise<void> {
   const report = (name: string, problems: readonly string[]): void =>
     context.onResult({ name, outcome: problems.length === 0 ? 'passed' : 'failed', text: problems.join('\n').trim() })
-  const paths = filesIn()
-  report('tiers', tierProblems(paths, TIERS, savesCosts ? null : readCosts()))
   for (const [name, commands] of Object.entries(COMMANDS)) report(name, await problemsOf(commands, context))
-  report('shellcheck', await shellProblems(paths, context))
+  report('shellcheck', await shellProblems(filesIn(), context))
 }

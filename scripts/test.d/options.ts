@@ -3,43 +3,47 @@ import { parseArgs } from 'node:util'
 import { UsageError } from '../../src/base/errors.ts'
 import { ROOT } from './program.ts'
 
-const TIERS = ['changed', 'release', 'full', 'full-only'] as const
+const SCOPES = ['ci', 'release', 'full', 'full-only'] as const
 const STAGES = ['types', 'unit', 'native', 'package'] as const
-const SWITCHES = [...TIERS, ...STAGES, 'resume', 'list', 'coverage', 'save-costs', 'save-passes'] as const
+const SWITCHES = [...SCOPES, ...STAGES, 'changed', 'resume', 'list', 'coverage', 'save-costs', 'save-passes'] as const
 const VALUED = ['since', 'shard', 'repeat', 'kernel'] as const
 const REPEAT_MAX = 10_000
 const SHARDS_MAX = 100
+const SHARDS_DEFAULT = 8
 
 type Name = typeof SWITCHES[number] | typeof VALUED[number]
 export type Stage = typeof STAGES[number]
 export type Options = Readonly<{
-  tier: typeof TIERS[number] | 'gate'
+  scope: typeof SCOPES[number] | 'gate'
   /** Empty: all. */
   stages: readonly Stage[]
   filters: readonly string[]
-  since: string | null
-  /** `number` counts from 1. Without `count`, there are as few shards as the budget allows. */
-  shard: Readonly<{ number: number; count: number | null }> | null
+  /** `number` counts from 1. */
+  shard: Readonly<{ number: number; count: number }> | null
   repeat: number
   kernel: string | null
   resumes: boolean
   listsOnly: boolean
   hasCoverage: boolean
-  savesCosts: boolean
-  savesPasses: boolean
+  /** About obsolete options, for stderr. */
+  notes: readonly string[]
 }>
 
+/** Released options that are still accepted. */
+const OBSOLETE: Readonly<Partial<Record<Name, string>>> = {
+  'changed': 'is now --ci, which runs the same tests for every change',
+  'since': 'has no effect: changes do not select tests',
+  'save-costs': 'has no effect: the time of each file is in results.json, beside the logs',
+  'save-passes': 'has no effect: --resume uses the passes of this checkout',
+}
 /** The first option of a row needs one of the others. */
 const NEEDS: readonly (readonly [Name, ...Name[]])[] = [
-  ['since', 'changed', 'resume'],
-  ['shard', 'release'],
+  ['shard', 'ci', 'release'],
   ['resume', 'release'],
-  ['save-passes', 'release'],
 ]
-/** At most one option of each row. Guests and coverage would distort costs, and are no proof for a release. */
+/** At most one option of each row. A run in a guest or with coverage is no proof for a release. */
 const EXCLUSIVE: readonly (readonly Name[])[] = [
-  TIERS,
-  ['kernel', 'coverage', 'save-costs'],
+  SCOPES,
   ['kernel', 'coverage', 'release'],
   ['resume', 'repeat'],
   ...STAGES.map(stage => ['release', stage] as const),
@@ -53,8 +57,8 @@ function countOf(option: string, text: string, max: number): number {
 
 function shardOf(text: string): Options['shard'] {
   const [, number = '', total] = /^([^/]*)(?:\/(.*))?$/s.exec(text)!
-  const count = total === undefined ? null : countOf('shard', total, SHARDS_MAX)
-  return { number: countOf('shard', number, count ?? SHARDS_MAX), count }
+  const count = total === undefined ? SHARDS_DEFAULT : countOf('shard', total, SHARDS_MAX)
+  return { number: countOf('shard', number, count), count }
 }
 
 export function optionsOf(args: readonly string[]): Options {
@@ -75,6 +79,7 @@ export function optionsOf(args: readonly string[]): Options {
     if (needsValue && given.has(name)) throw new UsageError(`--${name} is given twice`)
     given.set(name, token.value ?? '')
   }
+  if (given.has('changed')) given.set('ci', '')
   for (const [name, ...needed] of NEEDS) {
     if (!given.has(name) || needed.some(one => given.has(one))) continue
     throw new UsageError(`--${name} needs ${needed.map(one => `--${one}`).join(' or ')}`)
@@ -84,24 +89,18 @@ export function optionsOf(args: readonly string[]): Options {
     if (other !== undefined) throw new UsageError(`--${one} and --${other} cannot be combined`)
   }
   if (positionals.includes('')) throw new UsageError('a FILE is empty, which would match every test')
-  const tier = TIERS.find(name => given.has(name)) ?? 'gate'
-  if (positionals.length > 0 && (tier === 'changed' || given.has('shard'))) {
-    throw new UsageError(
-      `--${given.has('shard') ? 'shard' : tier} selects the files itself; remove it or "${positionals[0]}"`,
-    )
-  }
+  if (positionals.length > 0 && given.has('shard'))
+    throw new UsageError(`--shard selects the files itself; remove it or "${positionals[0]}"`)
   return {
-    tier,
+    scope: SCOPES.find(name => given.has(name)) ?? 'gate',
     stages: STAGES.filter(name => given.has(name)),
     filters: positionals.map(word => word.replace(`${ROOT}/`, '').replace(/^\.\//, '')),
-    since: given.get('since') ?? null,
     shard: given.has('shard') ? shardOf(given.get('shard')!) : null,
     repeat: countOf('repeat', given.get('repeat') ?? '1', REPEAT_MAX),
     kernel: given.get('kernel') ?? null,
     resumes: given.has('resume'),
     listsOnly: given.has('list'),
     hasCoverage: given.has('coverage'),
-    savesCosts: given.has('save-costs'),
-    savesPasses: given.has('save-passes'),
+    notes: [...given.keys()].filter(name => name in OBSOLETE).map(name => `--${name} ${OBSOLETE[name]}`),
   }
 }

@@ -1,49 +1,72 @@
 import test from 'ava'
-import { BUDGET_SECONDS, estimateSeconds } from './costs.ts'
-import { COSTS, JOBS, namesOf, native, TEST_FILES, TIERS } from './example.test-kit.ts'
 import { allJobs } from './jobs.ts'
 import { optionsOf } from './options.ts'
 import { planOf } from './plan.ts'
 
-const GATE = ['checks', 'unit', 'x/one x/two']
-const SLOW = ['path/a', 'path/b', 'src/path/fuzz.long', 'tasks/a', 'tasks/b', 'package/deb']
-const changes = () => ({ paths: ['src/path/a.ts'], source: 'a change', seed: null })
-const partsOf = (line: string, costs = COSTS, jobs = JOBS) =>
-  planOf(jobs, optionsOf(line.split(' ').filter(Boolean)), costs, changes).parts.map(part => part.jobs)
+const native = (name: string) => `native-tests/${name}.test.ts`
+const TEST_FILES = [
+  ...['a', 'b', 'daemons.ci', 'fuzz.long'].map(name => `src/path/${name}.test.ts`),
+  ...['x/two.gate', 'x/one.gate', 'x/three', 'new/a', 'new/soak.long', 'package/deb', 'tooling/demo.ci', 'guests/old']
+    .map(native),
+]
+const JOBS = allJobs([...TEST_FILES, 'src/path/a.ts', 'src/path/a.test-kit.ts'],
+  path => path.includes('/x/') ? '// A test.\n// job: shared\n' : '')
+const GATE = ['checks', 'unit', 'shared.gate']
+const CI = ['new/a', 'shared.ci', 'tooling/demo.ci', 'src/path/daemons.ci']
+const SLOW = [...CI, 'new/soak.long', 'package/deb', 'src/path/fuzz.long']
+const optionsIn = (line: string) => optionsOf(line.split(' ').filter(Boolean))
+const jobsOf = (line: string) => planOf(JOBS, optionsIn(line))
+const filesOf = (line: string) => jobsOf(line).flatMap(({ files }) => files)
 
 for (const [line, names] of [
   ['', GATE],
   ['--types --unit', ['checks', 'unit']],
+  ['--ci', CI],
+  ['--ci new/', ['new/a']],
   ['--full', [...GATE, ...SLOW]],
   ['--full-only', SLOW],
+  ['--release', [...GATE, ...SLOW, 'guests/old']],
   ['--package', ['package/deb']],
-  ['--changed', ['path/a', 'N=1 path/b', 'src/path/fuzz.long']],
-  ['x/two guests/', ['x/two', 'guests/old']],
-  ['path/b', ['path/b']],
-  ['--release x/two path/b', ['x/one x/two', 'path/b']],
-  ['--save-costs path/b', ['N=1 path/b', 'path/b']],
-  ['--kernel 6.1', ['x/one x/two']],
+  ['x/two guests/', ['shared.gate', 'guests/old']],
+  ['--kernel 6.1', ['shared.gate']],
 ]) {
-  test(`jobs of "${line}"`, t => t.deepEqual(partsOf(line).map(namesOf), [names]))
+  test(`jobs of "${line}"`, t => t.deepEqual(jobsOf(line).map(({ name }) => name).sort(), names.toSorted()))
 }
 
-test('only --changed reduces the load', t => {
-  t.deepEqual([partsOf('--changed')[0][1].env, partsOf('path/b')[0][0].env], [{ N: '1' }, {}])
+test('a name selects single files, except in the release set, which resumes whole jobs', t => {
+  t.deepEqual(filesOf('x/two'), [native('x/two.gate')])
+  t.deepEqual(filesOf('--release x/two'), ['x/one.gate', 'x/two.gate'].map(native))
 })
 
-test('a file that is in no tier yet can be run', t => {
-  t.deepEqual(partsOf('x/new', COSTS, allJobs([...TEST_FILES, native('x/new')], TIERS))[0][0].files, [native('x/new')])
+test('the files of a job run by position, and those without one follow by path', t => {
+  const positions = { [native('d')]: '', [native('c')]: ' 2', [native('b')]: ' 10', [native('a')]: '' }
+  const [, job] = allJobs(Object.keys(positions), path => `// job: shared${positions[path]}\n`)
+  t.deepEqual(job.files, ['c', 'b', 'a', 'd'].map(native))
 })
 
-test('the shards of the release tier have every file once, and each meets the budget', t => {
-  const costs = { ...COSTS, ...Object.fromEntries(SLOW.map(name => [name, { seconds: 800, cpuSeconds: 1600 }])) }
-  const shards = partsOf('--release', costs)
-  t.is(shards.length, 3)
-  t.deepEqual(shards.flat().flatMap(job => job.files).sort(), TEST_FILES.toSorted())
-  t.true(shards.every(shard => estimateSeconds(shard, costs) <= BUDGET_SECONDS.shard))
-  t.deepEqual([1, 2, 3].flatMap(n => partsOf(`--release --shard ${n}`, costs)), shards)
-  t.is([1, 2].flatMap(n => partsOf(`--release --shard ${n}/2`, costs)).flat().length, JOBS.length)
+test('a path selects its file without the suffix of its set', t => {
+  t.deepEqual(filesOf(native('x/two')), [native('x/two.gate')])
 })
+
+test('any number of shards has every file once', t => {
+  for (const count of [1, 2, 3, 8, 100]) {
+    const shards = Array.from({ length: count }, (_, n) => filesOf(`--release --shard ${n + 1}/${count}`))
+    t.deepEqual(shards.flat().sort(), TEST_FILES.toSorted())
+  }
+  t.deepEqual(jobsOf('--release --shard 2'), jobsOf('--release --shard 2/8'))
+})
+
+for (const [line, same, noted] of [
+  ['--changed --since main', '--ci', ['--changed', '--since']],
+  ['--save-costs new/a', 'new/a', ['--save-costs']],
+  ['--release --resume --save-passes --since main', '--release --resume', ['--save-passes', '--since']],
+]) {
+  test(`"${line}" runs "${same}", with a note for each obsolete option`, t => {
+    const { notes, ...options } = optionsIn(line)
+    t.deepEqual({ ...options, notes: [] }, optionsIn(same))
+    t.deepEqual(notes.map(note => note.split(' ')[0]), noted)
+  })
+}
 
 for (const [line, message] of [
   ['--fast', 'unknown option "--fast"'],
@@ -53,18 +76,15 @@ for (const [line, message] of [
   ['--repeat 0', '--repeat: "0" is not a number from 1 to 10000'],
   ['--repeat 2 --repeat 3', '--repeat is given twice'],
   ['--resume', '--resume needs --release'],
-  ['--since main', '--since needs --changed or --resume'],
-  ['--save-passes', '--save-passes needs --release'],
   ['--release --unit', '--release and --unit cannot be combined'],
-  ['--changed x/one', '--changed selects the files itself; remove it or "x/one"'],
   ['--release --shard 1 x/one', '--shard selects the files itself; remove it or "x/one"'],
   ['--release --shard 3/2', '--shard: "3" is not a number from 1 to 2'],
-  ['--release --shard 9', '--shard: the last shard of the release tier is 1'],
+  ['--release --shard 9', '--shard: "9" is not a number from 1 to 8'],
   ['--kernel 6.1 src/path/a', '--kernel excludes every test file that matches "src/path/a"'],
   ['--full-only --types', '--full-only --types selects no test'],
   ['nothing', 'no test file\'s path contains "nothing"'],
 ]) {
   test(`refuses "${line}"`, t => {
-    t.throws(() => partsOf(line), { code: 'TM_USAGE', message })
+    t.throws(() => jobsOf(line), { code: 'TM_USAGE', message })
   })
 }

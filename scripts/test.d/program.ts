@@ -17,8 +17,6 @@ const KILL_AFTER_MS = 10_000
 export type Exit = Readonly<{ problem: string | null; stderr: string }>
 type Surroundings = Readonly<{
   env?: Readonly<Record<string, string>>
-  /** A command that runs the program. */
-  prefix?: readonly string[]
   /** Gets all of stdout and stderr. */
   logFile?: string
 }>
@@ -43,8 +41,8 @@ export function interrupt(): void {
 }
 
 export function runProgram(command: readonly string[], options: RunOptions): Promise<Exit> {
-  const { env, logFile = '/dev/null', onLine, prefix = [], timeoutMs } = options
-  const [program = '', ...args] = [...prefix, ...command]
+  const { env, logFile = '/dev/null', onLine, timeoutMs } = options
+  const [program = '', ...args] = command
   const log = openSync(logFile, 'a')
   const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
   const child = spawn(program, args, {

@@ -17,7 +17,7 @@ function isAllowed(skip: Result): boolean {
   })
 }
 
-/** In CI and in the release tier, a skipped test fails unless it is listed. */
+/** In CI and in the release set, a skipped test fails unless it is listed. */
 export function judgeSkip(result: Result): Result {
   if (result.outcome !== 'skipped' || isAllowed(result)) return result
   return { name: result.name, outcome: 'failed', text: `skipped, and not listed in ${SKIPS_ALLOWED}: ${result.text}` }

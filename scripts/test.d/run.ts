@@ -1,141 +1,121 @@
 // Entry of scripts/test: plans the run, installs what it needs, runs it, and ends with one line of totals.
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UsageError } from '../../src/base/errors.ts'
-import { filesIn } from '../conventions/files.ts'
-import { findChanges } from './changes.ts'
-import { readCosts, saveCost } from './costs.ts'
+import { filesIn, read } from '../conventions/files.ts'
 import { newCoverageDirectory, reportCoverage } from './coverage.ts'
-import { allJobs, atFullLoad, type Job } from './jobs.ts'
+import { allJobs, type Job } from './jobs.ts'
 import { newRunDirectory, shownPath } from './logs.ts'
 import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
-import { Passes } from './passes.ts'
-import { type Part, planOf } from './plan.ts'
+import { planOf } from './plan.ts'
 import { CACHE, interrupt, isInterrupted, ROOT } from './program.ts'
-import { Progress } from './progress.ts'
+import { digestOfTree, Progress } from './progress.ts'
 import { durationText, totals } from './report.ts'
 import { type JobReport, type Run, runJobs } from './runner.ts'
-import { failureLines, jobLines, leftOutLines, partText } from './summary.ts'
-import { TIERS } from './tiers.ts'
-import { driftLines, readUnitCosts, saveUnitCosts, unitCostsOf } from './unit-costs.ts'
+import { countText, failureLines, jobLine, planText } from './summary.ts'
 
 const print = (lines: readonly string[]): void => lines.forEach(line => console.log(line))
 const hasPassed = ({ results }: JobReport): boolean => results.every(({ outcome }) => outcome !== 'failed')
 
 /** scripts/test has installed only what the checks and the unit tests need. */
-function installFor(jobs: readonly Job[], { kernel, savesCosts }: Options): void {
+function installFor(jobs: readonly Job[], { kernel }: Options): void {
   const native = jobs.filter(({ kind }) => kind === 'native')
-  if (process.getuid?.() !== 0 && (native.length > 0 || savesCosts)) {
-    const command = ['sudo scripts/test', ...process.argv.slice(2)].join(' ')
-    throw new Error(`${savesCosts ? '--save-costs needs' : 'kernel tests need'} root; run "${command}"`)
-  }
   if (native.length === 0) return
-  const args = native.some(({ subject }) => subject !== null) ? ['--full'] : []
+  if (process.getuid?.() !== 0) {
+    const command = ['sudo scripts/test', ...process.argv.slice(2)].join(' ')
+    throw new Error(`kernel tests need root; run "${command}"`)
+  }
+  const args = native.some(({ set }) => set !== 'gate') ? ['--full'] : []
   if (spawnSync(join(ROOT, 'scripts', 'setup'), args, { stdio: 'inherit' }).status !== 0) process.exit(1)
   if (kernel === null) return
   const { status } = spawnSync(join(ROOT, 'scripts', 'guest'), ['prepare', kernel], { stdio: ['ignore', 'ignore', 2] })
   if (status !== 0) process.exit(status === 2 ? 2 : 1)
 }
 
-/** Labs run the packaged form of the tree, except for coverage, which needs the source files. */
-async function environmentFor(jobs: readonly Job[], coverage: string | null): Promise<Run['envOf']> {
-  if (coverage !== null) return () => ({ NODE_V8_COVERAGE: coverage })
-  const isPackaged = (job: Job): boolean => job.kind === 'native'
-  const packaged = jobs.some(isPackaged) ? { PACKAGED_TREE: await buildPackagedTree() } : null
-  return job => isPackaged(job) ? packaged! : {}
+/** Where the jobs share the trees of earlier releases. Node strips no types below node_modules, which has the cache. */
+function newReleasesDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-releases-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  return directory
 }
 
-/** @returns the time of each part, as lines of the summary */
-async function runParts(parts: readonly Part[], run: Run): Promise<string[]> {
-  const { repeat } = run.options
-  const lines: string[] = []
-  for (const part of parts) {
-    if (isInterrupted()) break
-    const startMs = performance.now()
-    console.log(partText(part, run.costs))
-    let failedRounds = 0
-    for (let round = 1; round <= repeat && !isInterrupted(); round++) {
-      if (repeat > 1) console.log(`round ${round}/${repeat}`)
-      let hasFailed = false
-      await runJobs(part.jobs, {
-        ...run,
-        onJob: report => {
-          hasFailed ||= !hasPassed(report)
-          run.onJob(report)
-        },
-      })
-      failedRounds += Number(hasFailed)
-    }
-    const outcome = repeat > 1 ? `${failedRounds} of ${repeat} rounds failed` : failedRounds > 0 ? 'failed' : 'passed'
-    if (part.jobs.length > 0)
-      lines.push(`${part.title}: ${outcome} in ${durationText((performance.now() - startMs) / 1000)}`)
+async function environmentFor(jobs: readonly Job[], { scope }: Options,
+  coverage: string | null): Promise<Run['envOf']> {
+  const common: Record<string, string> = coverage === null ? {} : { NODE_V8_COVERAGE: coverage }
+  const sized = scope === 'gate' || scope === 'ci' ? common : { ...common, TAPMESH_SIZE: 'full' }
+  const native: Record<string, string> = { ...sized }
+  if (jobs.some(({ kind }) => kind === 'native')) {
+    native['RELEASE_TREES'] = newReleasesDirectory()
+    // Coverage needs the source files.
+    if (coverage === null) native['PACKAGED_TREE'] = await buildPackagedTree()
   }
-  return lines
+  // A unit test of the gate has a long file that runs it at its full size.
+  return ({ kind, set }) => kind === 'native' ? native : set === 'ci' ? sized : common
 }
 
-/** Compares a whole and successful run of the gate's unit tests with the record, or records it. */
-function unitCostLines(reports: readonly JobReport[], { hasCoverage, savesCosts }: Options): string[] {
-  const report = reports.find(({ job }) => job.name === 'unit')
-  if (report === undefined || !hasPassed(report) || hasCoverage) return []
-  if (savesCosts) saveUnitCosts(unitCostsOf(report.times))
-  return driftLines(unitCostsOf(report.times), readUnitCosts())
+/** @returns the outcome and the time, for the summary */
+async function runRounds(jobs: readonly Job[], run: Run): Promise<string> {
+  const { repeat } = run.options
+  const startMs = performance.now()
+  const failedRounds = new Set<number>()
+  for (let round = 1; round <= repeat && !isInterrupted(); round++) {
+    if (repeat > 1) console.log(`round ${round}/${repeat}`)
+    await runJobs(jobs, {
+      ...run,
+      onJob: report => {
+        if (!hasPassed(report)) failedRounds.add(round)
+        run.onJob(report)
+      },
+    })
+  }
+  const { size } = failedRounds
+  const outcome = repeat > 1 ? `${size} of ${repeat} rounds failed` : size > 0 ? 'failed' : 'passed'
+  return `${outcome} in ${durationText((performance.now() - startMs) / 1000)}`
+}
+
+function titleOf({ filters, kernel, scope, shard, stages }: Options): string {
+  if (shard !== null) return `shard ${shard.number}/${shard.count}`
+  return filters.length === 0 && stages.length === 0 && kernel === null ? scope : 'tests'
 }
 
 async function main(options: Options): Promise<number> {
-  const costs = readCosts()
-  const all = allJobs(filesIn().filter(path => path.endsWith('.test.ts')), TIERS)
-  const plan = planOf(all, options, costs, () => findChanges(ROOT, options.since))
-  // CI is as strict about skipped tests as the release tier, so a job that it runs whole need not run again.
-  const isRecorded = options.tier === 'release'
-    || (process.env['CI'] === 'true' && options.kernel === null && !options.hasCoverage)
-  const progress = isRecorded
-    ? new Progress(join(CACHE, 'release-progress.json'), ROOT, filesIn)
+  for (const note of options.notes) console.error(`test: note: ${note}`)
+  const planned = planOf(allJobs(filesIn(), read), options)
+  const progress = options.scope === 'release'
+    ? new Progress(join(CACHE, 'passed-jobs'), () => digestOfTree(ROOT, filesIn()))
     : null
-  const passes = new Passes(ROOT)
-  const commit = options.savesPasses ? passes.head() : null
-  const whole = all.map(atFullLoad)
-  const done = new Set((options.resumes ? [...progress!.passed(whole), ...passes.passed(whole, options.since)] : [])
-    .map(({ name }) => name))
-  const parts = plan.parts.map(part => ({ ...part, jobs: part.jobs.filter(({ name }) => !done.has(name)) }))
-  const where = options.since === null ? 'on this tree' : `since ${options.since}`
-  if (options.resumes) console.log(`resuming: ${done.size} jobs have passed ${where}`)
+  const jobs = planned.filter(({ name }) => !(options.resumes && progress!.hasPassed(name)))
+  if (options.resumes) console.log(`resuming: ${countText(planned.length - jobs.length, 'job')} passed on this tree`)
+  const title = titleOf(options)
+  console.log(`${title}: ${planText(jobs)}`)
   if (options.listsOnly) {
-    print([...parts.flatMap(part => [partText(part, costs), ...jobLines(part.jobs, costs)]),
-      ...leftOutLines(plan.leftOut)])
+    print(jobs.map(jobLine))
     return 0
   }
 
-  const jobs = parts.flatMap(part => part.jobs)
   installFor(jobs, options)
   const coverage = options.hasCoverage ? newCoverageDirectory() : null
-  const envOf = await environmentFor(jobs, coverage)
+  const envOf = await environmentFor(jobs, options, coverage)
   const logDirectory = newRunDirectory()
-  const names = new Set(all.flatMap(job => [job.name, atFullLoad(job).name]))
   const reports: JobReport[] = []
   const onJob = (report: JobReport): void => {
     reports.push(report)
-    const { cost, job, results } = report
-    progress?.record(job, reports.filter(one => one.job === job).every(hasPassed))
-    if (commit !== null) passes.save(job, progress!.passed([job]).length > 0 ? commit : null)
-    const hasRun = results.some(({ outcome }) => outcome === 'passed')
-    if (options.savesCosts && hasRun && hasPassed(report)) saveCost(job.name, cost, names)
+    progress?.record(report.job.name, reports.filter(({ job }) => job === report.job).every(hasPassed))
   }
   // A second signal ends the run without a summary.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, interrupt)
-  const partLines = await runParts(parts, { options, costs, logDirectory, envOf, onJob })
+  const outcome = await runRounds(jobs, { options, logDirectory, envOf, onJob })
   if (coverage !== null && !isInterrupted()) await reportCoverage(coverage)
 
   const results = reports.flatMap(report => report.results)
   const times = reports.flatMap(report => report.times)
   writeFileSync(join(logDirectory, 'results.json'), JSON.stringify({ times, results }, null, 1))
-  print(['', ...unitCostLines(reports, options), ...leftOutLines(plan.leftOut), ...failureLines(reports),
-    ...partLines, `logs: ${shownPath(logDirectory)}`])
-  console.log(totals(results))
+  print(['', ...failureLines(reports), `${title}: ${outcome}`, `logs: ${shownPath(logDirectory)}`, totals(results)])
   if (isInterrupted()) throw new Error('interrupted; the remaining tests did not run')
-  if (options.tier === 'release' && progress!.hasTreeChanged())
-    throw new Error('the tree changed during the release tier; run it again')
+  if (progress?.hasTreeChanged()) throw new Error('the tree changed during the release set; run it again')
   return reports.every(hasPassed) ? 0 : 1
 }
 

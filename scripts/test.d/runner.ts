@@ -1,13 +1,12 @@
 // Runs jobs, several at a time, and prints each failure as it happens.
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { runChecks } from './checks.ts'
-import { type Cost, type Costs, longestFirst, PARALLEL_JOBS, runsFirst } from './costs.ts'
-import { openCpuMeter } from './cpu-meter.ts'
-import { type Job, labelOf } from './jobs.ts'
+import { hasGuest, type Job, runsFirst } from './jobs.ts'
 import { newJobDirectory, shownPath } from './logs.ts'
 import { runNative } from './native.ts'
 import type { Options } from './options.ts'
-import { type FileTime, isInterrupted, type JobContext } from './program.ts'
+import { type FileTime, isInterrupted, type JobContext, ROOT } from './program.ts'
 import { durationText, failuresText, judgeSkip, resultLine, totals } from './report.ts'
 import type { Result } from './tap.ts'
 import { runUnit } from './unit.ts'
@@ -16,40 +15,35 @@ export type JobReport = Readonly<{
   job: Job
   results: readonly Result[]
   times: readonly FileTime[]
-  /** `cpuSeconds` is measured only with --save-costs. */
-  cost: Cost
   logDirectory: string
 }>
 export type Run = Readonly<{
   options: Options
-  costs: Costs
   logDirectory: string
   envOf: (job: Job) => Readonly<Record<string, string>>
   onJob: (report: JobReport) => void
 }>
 
+/** Native tests often wait, so more jobs run at a time than there are CPUs. */
+const PARALLEL_JOBS = 5
 /** These only detect hangs. */
-const TIMEOUT_SECONDS = { gate: 1200, other: 3000, guest: 7200 }
+const TIMEOUT_SECONDS = { gate: 1200, ci: 3000, release: 3000, guest: 7200 }
 
-function start(job: Job, context: JobContext, { kernel, savesCosts }: Options): Promise<FileTime[]> {
-  if (job.kind === 'checks') return runChecks(context, savesCosts).then(() => [])
+function start(job: Job, context: JobContext, { kernel }: Options): Promise<FileTime[]> {
+  if (job.kind === 'checks') return runChecks(context).then(() => [])
   if (job.kind === 'unit') return runUnit(job.files, context)
-  const hasGuest = kernel !== null || job.name.startsWith('guests/')
-  const timeoutSeconds = TIMEOUT_SECONDS[hasGuest ? 'guest' : job.subject === null ? 'gate' : 'other']
+  const timeoutSeconds = TIMEOUT_SECONDS[kernel !== null || hasGuest(job) ? 'guest' : job.set]
   return runNative(job.files, { ...context, timeoutSeconds, kernel })
 }
 
 async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, options }: Run): Promise<void> {
   if (isInterrupted()) return
   const startMs = performance.now()
-  const label = labelOf(job)
-  const logDirectory = newJobDirectory(runDirectory, label)
-  const meter = options.savesCosts ? openCpuMeter() : null
-  const isStrict = process.env['CI'] === 'true' || options.tier === 'release'
+  const logDirectory = newJobDirectory(runDirectory, job.name)
+  const isStrict = process.env['CI'] === 'true' || options.scope === 'release'
   const results: Result[] = []
   const times = await start(job, {
-    env: { ...envOf(job), ...job.env, TEST_LOGS: logDirectory },
-    prefix: meter?.prefix,
+    env: { ...envOf(job), TEST_LOGS: logDirectory },
     logFile: join(logDirectory, 'output.log'),
     onResult: found => {
       const result = isStrict ? judgeSkip(found) : found
@@ -61,16 +55,25 @@ async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, opti
   }, options)
   // A job that was cut short has not passed, whatever its tests reported so far.
   if (isInterrupted() && results.every(({ outcome }) => outcome !== 'failed')) {
-    results.push({ name: label, outcome: 'failed', text: 'interrupted' })
+    results.push({ name: job.name, outcome: 'failed', text: 'interrupted' })
   }
-  const cost = { seconds: (performance.now() - startMs) / 1000, cpuSeconds: meter?.close() ?? 0 }
-  console.log(`  ${label}: ${totals(results)} (${durationText(cost.seconds)})`)
-  onJob({ job, results, times, cost, logDirectory })
+  console.log(`  ${job.name}: ${totals(results)} (${durationText((performance.now() - startMs) / 1000)})`)
+  onJob({ job, results, times, logDirectory })
+}
+
+/**
+ * A long job that starts last would leave CPUs idle. Guests take the longest, then release tests and simulations.
+ * Among the other jobs, the amount of test code is a good enough estimate.
+ */
+function longestFirst(jobs: readonly Job[]): Job[] {
+  const rankOf = (job: Job): number => hasGuest(job) ? 3 : job.set === 'release' ? 2 : Number(job.kind === 'unit')
+  const bytesOf = ({ files }: Job): number => files.reduce((sum, file) => sum + statSync(join(ROOT, file)).size, 0)
+  return jobs.toSorted((a, b) => rankOf(b) - rankOf(a) || bytesOf(b) - bytesOf(a))
 }
 
 export async function runJobs(jobs: readonly Job[], run: Run): Promise<void> {
   await Promise.all(jobs.filter(runsFirst).map(job => runJob(job, run)))
-  const waiting = longestFirst(jobs.filter(job => !runsFirst(job)), run.costs)
+  const waiting = longestFirst(jobs.filter(job => !runsFirst(job)))
   // An emulated guest keeps a CPU busy.
   await Promise.all(Array.from({ length: run.options.kernel === null ? PARALLEL_JOBS : 2 }, async () => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) await runJob(job, run)

@@ -1,9 +1,6 @@
 // What a run prints before its first job and after its last.
-import { costOf, type Costs, estimateSeconds } from './costs.ts'
-import type { Job } from './jobs.ts'
+import { type Job, shortName } from './jobs.ts'
 import { shownPath } from './logs.ts'
-import type { Part } from './plan.ts'
-import { durationText } from './report.ts'
 import type { JobReport } from './runner.ts'
 
 const FAILURES_SHOWN = 20
@@ -13,28 +10,17 @@ const LINE_LENGTH_MAX = 200
 /** Daemon logs, and the lines of a TAP diagnostic that only name its parts. */
 const NOISE = /^\s*(#|$|name: |assertion: |message: ''|[\w'() ,+:-]+:( [|>][\d+-]*)?$|--- expected|\+\+\+ actual|@@ )/
 
-const countText = (jobs: readonly Job[]): string => `${jobs.length} ${jobs.length === 1 ? 'job' : 'jobs'}`
+export const countText = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
-/** Files that are picked from a job have no recorded cost. */
-export function partText({ jobs, title }: Part, costs: Costs): string {
-  const isKnown = jobs.length > 0 && jobs.every(({ name }) => name in costs)
-  return `${title}: ${countText(jobs)}${isKnown ? `, recorded cost ${durationText(estimateSeconds(jobs, costs))}` : ''}`
+export function planText(jobs: readonly Job[]): string {
+  const filesText = (kind: Job['kind']): string =>
+    countText(jobs.filter(job => job.kind === kind).flatMap(job => job.files).length, `${kind} file`)
+  return `${countText(jobs.length, 'job')} with ${filesText('unit')} and ${filesText('native')}`
 }
 
-export function jobLines(jobs: readonly Job[], costs: Costs): string[] {
-  return jobs.map(job =>
-    `  ${(job.name in costs ? durationText(costOf(job, costs).seconds) : '').padStart(11)}  ${job.name}`
-  )
-}
-
-export function leftOutLines(jobs: readonly Job[]): string[] {
-  if (jobs.length === 0) return []
-  const namesOf = (job: Job): string => job.files.map(file => file.replace(/^native-tests\/|\.ts$/g, '')).join(' ')
-  return [
-    `left out: ${countText(jobs)} that the change selects, over the budget. To run them:`,
-    ...[...Map.groupBy(jobs, job => job.subject?.name)]
-      .map(([subject, ofSubject]) => `  scripts/test ${ofSubject.map(namesOf).join(' ')}  # ${subject}`),
-  ]
+export function jobLine({ files, kind, name, set }: Job): string {
+  const names = files.map(shortName).join(' ')
+  return `  ${set.padEnd(7)}  ${name}${kind === 'native' && names !== name ? `: ${names}` : ''}`
 }
 
 /** Each failure in a few lines; its full text was printed when it happened. */

@@ -1,6 +1,7 @@
 // Decides which unit test files share a process. Starting Node and loading the code under test costs more than the
 // tests of most files: about 3 s of CPU time for the daemon.
 import { dirname, join } from 'node:path'
+import { setOf } from './sets.ts'
 
 /** Short enough that no process is left running alone at the end. */
 const FILES_MAX = 20
@@ -30,7 +31,7 @@ function kitsOf(file: string, read: Read): string[] {
 /** Files with the same key may share a process: each finds it changed by the same kits as when it runs alone. */
 function keyOf(file: string, read: Read): string {
   const kits = kitsOf(file, read)
-  const isAlone = file.endsWith('.long.test.ts') || PROCESS_WIDE.test(read(file))
+  const isAlone = setOf(file) !== 'gate' || PROCESS_WIDE.test(read(file))
     || [file, ...kits].some(path => NEEDS_AVA.test(read(path)))
   if (isAlone) return file
   return [...dirname(file).split('/').slice(0, 2), ...kits.filter(kit => PROCESS_WIDE.test(read(kit))).sort()].join(' ')

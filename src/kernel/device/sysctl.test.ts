@@ -1,4 +1,4 @@
-// What is refused before a file is opened; the files themselves: native-tests/kernel/netlink.test.ts.
+// What is refused before a file is opened; the files themselves: native-tests/kernel/netlink.gate.test.ts.
 import test from 'ava'
 import type { SysctlPath } from './sysctl.ts'
 import { readSysctl, writeSysctl } from './sysctl.ts'
