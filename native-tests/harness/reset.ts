@@ -1,13 +1,12 @@
 // Empties a lab between two test files that share it.
 import { type Client, ConflictError, type NetworkView, NotFoundError } from '../../src/api/client.ts'
-import { untilEqual } from './cluster.ts'
-import type { Lab } from './lab.ts'
+import { type LabApi, untilEqual } from './cluster.ts'
 import { until } from './wait.ts'
 
 const isRemovable = ({ name, vni }: NetworkView): boolean => vni !== 0 && name !== 'ingress'
 
 /** Removes every fault, policy, service, task, secret, config, volume and network that a test can create. */
-export async function removeObjects(lab: Lab): Promise<void> {
+export async function removeObjects(lab: LabApi): Promise<void> {
   await until('the objects of the previous test file are removed', async () => {
     let found = 0
     for (const node of lab.nodes) found += await removeOnce(lab.client(node))
