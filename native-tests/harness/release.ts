@@ -1,6 +1,6 @@
 // The releases with which everything goes on working, as working trees beside this one, and what to
 // compare with them.
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -29,25 +29,56 @@ const failureDetectionOf = (commit: Release) => ({
 const LAB_DEADLINES = { 'scripts/lab.d/daemons': ['daemon_answers_seconds', 'daemon_stops_seconds'] }
 const LAB_DEADLINE_FACTOR = 5
 
+const BUILD_TIMEOUT_MS = 600_000
+
+/** scripts/test provides one directory for all jobs of a run. */
+function treesDirectory(): string {
+  const shared = process.env['RELEASE_TREES']
+  if (shared !== undefined) return shared
+  const own = mkdtempSync(join(tmpdir(), 'tapmesh-releases-'))
+  t.teardown(() => rmSync(own, { recursive: true, force: true }))
+  return own
+}
+
 /**
- * Where the tree of the release stands from the first test to the last, with the packages of this one.
+ * The source tree of a release, with the packages of this one. It exists from the first test on. Jobs share it, so a
+ * test must not change it.
  * @param isThere false: there is no such commit, and nothing is unpacked
  * @param failureDetectionMultiplier has the effect of today's setting, by changing constants in the unpacked copy
  */
-export function useRelease(isThere: boolean, failureDetectionMultiplier = 1, commit: Release = RELEASE): string {
-  const tree = mkdtempSync(join(tmpdir(), 'tapmesh-release-'))
-  t.teardown(() => rmSync(tree, { recursive: true, force: true }))
-  if (!isThere) return tree
-  t.before(async () => {
-    const { code, stderr } = await exec(['bash', '-euo', 'pipefail', '-c',
-      'git -C "$0" archive "$1" bin scripts src package.json package-lock.json | tar -xC "$2"', ROOT, commit, tree])
-    if (code !== 0) throw new Error(`commit ${commit} cannot be unpacked: ${stderr}`)
-    symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
-    if (hasTimers(commit)) return
-    scaleConstants(tree, failureDetectionOf(commit), failureDetectionMultiplier)
-    scaleConstants(tree, LAB_DEADLINES, LAB_DEADLINE_FACTOR)
-  })
+export function useReleaseSource(isThere: boolean, failureDetectionMultiplier: number, commit: Release): string {
+  const tree = join(treesDirectory(), hasTimers(commit) ? commit : `${commit}-${failureDetectionMultiplier}`)
+  if (isThere) t.before(() => existsSync(tree) ? undefined : build(tree, failureDetectionMultiplier, commit))
   return tree
+}
+
+/** The `tree` of a lab that runs a release: packaged, except for the first two releases, which run from source. */
+export function useRelease(isThere: boolean, failureDetectionMultiplier = 1, commit: Release = RELEASE): string {
+  const source = useReleaseSource(isThere, failureDetectionMultiplier, commit)
+  return hasTimers(commit) ? join(source, 'packaged') : source
+}
+
+/** The tree gets its name only when it is complete. If two jobs build it at once, the first one wins. */
+async function build(tree: string, failureDetectionMultiplier: number, commit: Release): Promise<void> {
+  const partial = mkdtempSync(`${tree}.partial-`)
+  const run = async (script: string): Promise<void> => {
+    const { code, stderr } = await exec(
+      ['env', '-u', 'NODE_OPTIONS', 'bash', '-euo', 'pipefail', '-c', script, ROOT, commit, partial], BUILD_TIMEOUT_MS)
+    if (code !== 0) throw new Error(`cannot build release ${commit}: ${stderr}`)
+  }
+  await run('git -C "$0" archive "$1" bin scripts src package.json package-lock.json | tar -xC "$2"')
+  symlinkSync(join(ROOT, 'node_modules'), join(partial, 'node_modules'))
+  if (hasTimers(commit)) {
+    await run('"$2/scripts/package" tree --out "$2/packaged"; ln -sfn "$0/node_modules" "$2/packaged/node_modules"')
+  } else {
+    scaleConstants(partial, failureDetectionOf(commit), failureDetectionMultiplier)
+    scaleConstants(partial, LAB_DEADLINES, LAB_DEADLINE_FACTOR)
+  }
+  try {
+    renameSync(partial, tree)
+  } catch (error) {
+    if (!existsSync(tree)) throw error
+  }
 }
 
 /** Multiplies the number in "NAME: 123" or "NAME=123". @param names by file */

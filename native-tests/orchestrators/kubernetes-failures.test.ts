@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { untilWhole } from '../harness/cluster.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
-import { THIRD_RELEASE, useRelease } from '../harness/release.ts'
+import { THIRD_RELEASE, useReleaseSource } from '../harness/release.ts'
 import { isReady, type Pod, PODS } from './kubernetes-api.ts'
 import { HOME } from './kubernetes-config.ts'
 import { PAGE, server } from './kubernetes-pods.ts'
@@ -15,7 +15,7 @@ import { agentLog, agentOn, buildImage, IMAGE, loadImage, MANIFEST, NEW_IMAGE, o
 const POLICIES = '/apis/networking.k8s.io/v1/namespaces/default/networkpolicies'
 
 const lab = useLab({ nodes: 4, daemons: false, ipv6: true, needs: { ...KUBERNETES_NEEDS, commit: THIRD_RELEASE } })
-const release = useRelease(lab.lacks === false, 1, THIRD_RELEASE)
+const release = useReleaseSource(lab.lacks === false, 1, THIRD_RELEASE)
 const cluster = new Kubernetes(lab)
 const addresses = new Map<string, string>()
 let managers: string[]
