@@ -10,9 +10,6 @@ import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine
 import type { Mode, Plan } from './plan.ts'
 import { PLANS, PROBES } from './plan.ts'
 import { nebula } from './peers/nebula.ts'
-import { ovsAfxdp, ovsTap } from './peers/ovs.ts'
-import { quicktun } from './peers/quicktun.ts'
-import { tinc, tincCipher } from './peers/tinc.ts'
 import { wireguardGo } from './peers/wireguard.ts'
 import type { Report } from './report.ts'
 import { insaneValues, reportOf } from './report.ts'
@@ -24,8 +21,7 @@ import { targetsOf, textOf } from './text.ts'
 import { writePages } from '../pages/pages.ts'
 
 const REFERENCES: readonly Subject[] = [veth, kvxlan, kvxlanBridge]
-const PEERS: readonly Subject[] = [tinc, quicktun, ovsTap, ovsAfxdp]
-const ENCRYPTING_PEERS: readonly Subject[] = [tincCipher, nebula, wireguardGo]
+const ENCRYPTING_PEERS: readonly Subject[] = [nebula, wireguardGo]
 const SETTINGS: readonly Setting[] = ['A', 'B', 'C']
 const RESULTS = join(import.meta.dirname, '..', 'results')
 
@@ -42,9 +38,7 @@ const COMMAND = {
     subjects: { short: 'p', value: 'LIST', help: `any of ${knownSubjects().map(({ name }) => name).join(', ')}` },
     metrics: { short: 'm', value: 'LIST',
       help: `measure "all" or only these in every round: ${Object.keys(PROBES).join(', ')}` },
-    peers: {
-      help: 'also measure other userspace tunnels; needs tinc, quicktun, nebula,\nwireguard-go and openvswitch-switch',
-    },
+    peers: { help: 'also measure Nebula and wireguard-go, which must be installed' },
     tree: { value: 'TREE', help: 'measure the daemon of this working tree or unpacked package' },
     before: { value: 'TREE', help: 'also measure the daemon of another working tree' },
     json: { help: 'print JSON instead of tables' },
@@ -67,7 +61,7 @@ type Options = Readonly<{
 
 function knownSubjects(tree?: string): Subject[] {
   return [...REFERENCES, limit, plainSubject('tapmesh', tree), encryptedSubject('sealed', tree),
-    ...[2, 4].map(workers => plainSubject(`tapmesh-w${workers}`, tree, workers)), ...PEERS, ...ENCRYPTING_PEERS]
+    ...[2, 4].map(workers => plainSubject(`tapmesh-w${workers}`, tree, workers)), ...ENCRYPTING_PEERS]
 }
 
 function readOptions(values: Values<typeof COMMAND.options>): Options {
@@ -84,7 +78,7 @@ function readOptions(values: Values<typeof COMMAND.options>): Options {
     ...named.some(({ name }) => name === 'sealed') ? [encryptedSubject('sealed-before', resolve(values.before))] : []]
   const metrics = values.metrics === 'all' ? undefined : values.metrics
   const only = select('metric', metrics, Object.keys(PROBES), String).map(name => PROBES[name]!)
-  const subjects = [...new Set([...named, ...before, ...values.peers ? [...PEERS, ...ENCRYPTING_PEERS] : []])]
+  const subjects = [...new Set([...named, ...before, ...values.peers ? ENCRYPTING_PEERS : []])]
   const roundsMin = values.rounds === undefined ? plan.roundsMin : rounds
   return { plan: { ...plan, rounds, roundsMin, ...values.metrics !== undefined && { only } }, settings, subjects }
 }
@@ -101,7 +95,7 @@ async function measure(options: Options): Promise<Report> {
   const outcome = await session.measure(settings, subjects)
   const names = (all: readonly Subject[]) => all.map(subject => subject.name)
   const run = {
-    when, mode: plan.mode, settings, subjects: names(subjects), peers: names(PEERS), versions,
+    when, mode: plan.mode, settings, subjects: names(subjects), versions,
     encryptingPeers: names(ENCRYPTING_PEERS), machine: await machineNow(loadBefore),
   }
   return reportOf(run, outcome)

@@ -52,7 +52,7 @@ const NOTES = [
   + 'copies single frames between two TAPs.',
   'byRound holds the lower quartile, median and upper quartile of ratios within each round.',
   'A ratio is the median of tapmesh divided by that of a reference: kvxlan for ROW_SETTING, kvxlan-br for '
-  + 'ROW_SETTING_br, the best other tunnel for ROW_SETTING_peer, and the named subject for ROW_SETTING_limit and '
+  + 'ROW_SETTING_br, and the named subject for ROW_SETTING_limit and '
   + 'ROW_SETTING_before. ROW_SETTING_sealed divides encrypted by unencrypted tapmesh, and ROW_SETTING_sealed_peer by '
   + 'the best other encrypted tunnel.',
   'Higher is better, except for ping*, rr_p50, rr_p99, *_loss, cpu, cpu_tunnel and rss.',
@@ -67,14 +67,13 @@ type Run = Readonly<{
   mode: Mode
   settings: readonly Setting[]
   subjects: readonly string[]
-  peers: readonly string[]
   encryptingPeers: readonly string[]
   machine: Machine
   versions: Readonly<Record<string, string>>
 }>
 
 export function reportOf(run: Run, outcome: Outcome): Report {
-  const { peers, encryptingPeers, ...said } = run
+  const { encryptingPeers, ...said } = run
   const figures: Record<string, Record<string, Figures>> = {}
   for (const setting of run.settings) {
     const bySubject: Record<string, Figures> = figures[setting] = {}
@@ -88,7 +87,7 @@ export function reportOf(run: Run, outcome: Outcome): Report {
   return {
     ...said, seconds: round(outcome.seconds), waitedSeconds: round(outcome.waitedSeconds),
     notes: NOTES, repeated: outcome.repeated, disturbed,
-    ratios: ratiosOf(figures, peers, encryptingPeers), byRound: roundRatiosOf(outcome.samples), figures,
+    ratios: ratiosOf(figures, encryptingPeers), byRound: roundRatiosOf(outcome.samples), figures,
     failures: outcome.failures,
   }
 }
@@ -112,8 +111,7 @@ export function figureOf(
   return { unit, median: round(median(values)), min, max, values, foreignCores }
 }
 
-function ratiosOf(figures: Report['figures'], peers: readonly string[], encryptingPeers: readonly string[],
-): Record<string, number> {
+function ratiosOf(figures: Report['figures'], encryptingPeers: readonly string[]): Record<string, number> {
   const ratios: Record<string, number> = {}
   for (const [setting, bySubject] of Object.entries(figures)) {
     for (const row of ROWS) {
@@ -125,7 +123,6 @@ function ratiosOf(figures: Report['figures'], peers: readonly string[], encrypti
         if (ratio !== undefined) ratios[`${row.key}_${setting}${suffix}`] = ratio
       }
       for (const [suffix, other] of Object.entries(COMPARED)) compare(suffix, OURS, [other])
-      compare('_peer', OURS, peers)
       compare('_sealed', SEALED, [OURS])
       compare('_sealed_peer', SEALED, encryptingPeers)
     }

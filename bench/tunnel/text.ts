@@ -22,15 +22,10 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   sealed: 'tapmesh with `--opt encrypted`. 1400-byte datagrams exceed its MTU and are fragmented',
   before: 'tapmesh from the tree given with `--before`',
   'sealed-before': 'the same on an encrypted network',
-  tinc: 'without encryption',
-  quicktun: 'without encryption',
-  'ovs-tap': 'the Open vSwitch userspace datapath with TAP devices',
-  'ovs-afxdp': 'the Open vSwitch userspace datapath with AF_XDP',
-  'tinc-cipher': 'tinc with encryption',
   nebula: 'with encryption',
   'wireguard-go': 'with encryption',
 }
-const OTHER_TUNNELS = new Set(['tinc', 'quicktun', 'ovs-tap', 'ovs-afxdp', 'tinc-cipher', 'nebula', 'wireguard-go'])
+const OTHER_TUNNELS = new Set(['nebula', 'wireguard-go'])
 
 /** `sealed` remains the name in the JSON and on the command line. */
 export function labelOf(subject: string): string {
