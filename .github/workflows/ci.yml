@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -31,7 +31,7 @@ jobs:
 
   # Debian has every program that the kernel tests need, and Ubuntu does not. A skipped test would fail.
   kernel:
-    name: ${{ matrix.shard && format('Release tier, shard {0}', matrix.shard) || 'Gate and selected tests' }}
+    name: ${{ matrix.shard && format('Release set, shard {0}', matrix.shard) || 'CI set' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:
@@ -40,28 +40,25 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Shard 0 stands for .ci/run. Nightly and manual runs test the release tier instead.
+        # Shard 0 stands for .ci/run. Nightly and manual runs test the release set instead.
         shard: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '[0]' || '[1, 2, 3, 4, 5, 6, 7, 8]') }}
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
-      # The tests of earlier releases and the selection need the history.
-      - uses: actions/checkout@v4
+      # The tests of earlier releases need the history.
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - if: matrix.shard == 0
-        env:
-          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
-        # The base is unknown after the first push and after a forced one.
-        run: if git cat-file -e "$BASE^{commit}"; then .ci/run --since "$BASE"; else .ci/run; fi
+        run: .ci/run
       - if: matrix.shard != 0
         run: scripts/test --release --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - if: ${{ !success() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ matrix.shard }}
           path: node_modules/.cache/tapmesh/logs
