@@ -48,7 +48,7 @@ const COMMAND = {
 a bridge and a veth pair as in Docker, "tapmesh-wN" tapmesh with N packet workers, "sealed" tapmesh on
 an encrypted network, and "limit" a C program that only copies packets.
 
-bench/run --check [FILE…] checks the latency and throughput bounds in bench/bounds.
+bench/run --check [FEATURE…] checks how much a feature slows TCP traffic.
 
 Example: bench/run --quick --json | jq .ratios`,
 } as const

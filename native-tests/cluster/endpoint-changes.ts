@@ -1,4 +1,4 @@
-// Scenarios with endpoint rows, shared by shared-networks.test.ts and the benchmark's bounds.
+// Scenarios with endpoint rows, for shared-networks.gate.test.ts.
 import { rowsOf } from '../harness/cluster.ts'
 import type { Lab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'

@@ -1,4 +1,4 @@
-// The mixed load of soak.test.ts, which the benchmark's bounds use too.
+// The mixed load of soak.long.test.ts.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import type { Lab } from '../harness/lab.ts'

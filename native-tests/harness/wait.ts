@@ -5,7 +5,7 @@ const LOOK_EVERY_MS = 20
 /** The polling interval grows with the wait, which leaves the CPU to what is being waited for. */
 const LOOK_EVERY_MAX_MS = 250
 const LOOKS_PER_AGE = 8
-/** Detects a hang. It is no bound on speed: those are in bench/bounds. */
+/** Detects a hang. It is no bound on speed: benchmarks check those. */
 export const DEADLINE_MS = 60_000
 
 /**

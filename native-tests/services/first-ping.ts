@@ -1,4 +1,4 @@
-// A new service as a client task sees it, for the test and the speed check.
+// A new service as a client task sees it.
 import type { Lab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 

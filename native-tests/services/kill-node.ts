@@ -1,4 +1,4 @@
-// Kills a node together with its tasks, for the test and the speed check of what follows.
+// Kills a node together with its tasks.
 import type { ServiceTaskView } from '../../src/api/client.ts'
 import type { Lab } from '../harness/lab.ts'
 import { liveTasksOf } from '../harness/services.ts'

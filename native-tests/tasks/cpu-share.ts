@@ -1,4 +1,4 @@
-// How much CPU time a task gets, for the test and the speed check of its limit.
+// How much CPU time a task gets.
 import type { Lab } from '../harness/lab.ts'
 
 /** USER_HZ on every Linux port. */
