@@ -1,7 +1,10 @@
 // The house rule for hot files: they make no garbage. It sees what is written there, not what is
 // called from there.
 import { type Code, codeOf, isMark, isWord, valueMayBegin } from './tokens.test-kit.ts'
-import { isTest, type Source } from './imports.test-kit.ts'
+import { isTest } from './files.ts'
+
+/** `path` is relative to src/. */
+export type Source = Readonly<{ path: string; text: string }>
 
 export function isHot(text: string): boolean {
   return text.startsWith('// hot:')

@@ -4,14 +4,10 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
-import { garbageFaults, isHot } from './allocations.test-kit.ts'
-import {
-  benchImportFaults, importCircles, importFaults, isTest, roomOf, type Rule, type Source,
-} from './imports.test-kit.ts'
+import { garbageFaults, isHot, type Source } from './allocations.test-kit.ts'
+import { isTest } from './files.ts'
 
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
-const BENCH = '../bench'
-const NATIVE_TESTS = '../native-tests'
 
 // ---- the tree ----
 
@@ -24,28 +20,13 @@ function sources(folder = ''): Source[] {
 }
 
 const tree = sources()
-const rules: [name: string, rule: Rule][] = [
-  ['rooms import one way', importFaults],
-  ['hot files make no garbage', garbageFaults],
-]
-for (const [name, rule] of rules) {
-  test(`the tree: ${name}`, t => t.deepEqual(tree.flatMap(rule), []))
-}
 
-test('the tree: imports close no circle', t => {
-  t.deepEqual(importCircles([...tree, ...sources(BENCH)]), [])
-})
+test('the tree: hot files make no garbage', t => t.deepEqual(tree.flatMap(garbageFaults), []))
 
 test('the tree: only store/replica/ judges whether the tables can be trusted', t => {
   const evidence = /\b(?:hasStaleRows|wasAway|allEqualMs|sharedEqualMs|isRestored)\b|has-peers/
   const owners = /^(?:cluster\/tables|daemon\/store\/replica)\/|^daemon\/store\/restored\.ts$|\.test(?:-kit)?\.tsx?$/
   t.deepEqual(tree.filter(({ path, text }) => evidence.test(text) && !owners.test(path)).map(({ path }) => path), [])
-})
-
-test('the tree: native tests import nothing from bench/', t => {
-  const tests = sources(NATIVE_TESTS)
-  t.true(tests.length > 0)
-  t.deepEqual(tests.flatMap(benchImportFaults), [])
 })
 
 test('every file that docs/explanation/architecture.md names is there', t => {
@@ -60,7 +41,7 @@ test('every file that docs/explanation/architecture.md names is there', t => {
 
 test('the tree has been found', t => {
   t.true(tree.some(({ path }) => path === 'daemon/daemon.ts'))
-  t.true(tree.some(({ text, path }) => isHot(text) && roomOf(path) === 'wire'))
+  t.true(tree.some(({ text, path }) => isHot(text) && path.startsWith('wire/')))
 })
 
 test('every golden frame is named in a test of its own, besides the fuzzing', t => {
@@ -72,106 +53,6 @@ test('every golden frame is named in a test of its own, besides the fuzzing', t 
 })
 
 // ---- planted faults, and what must not be taken for one ----
-
-const imports: [name: string, path: string, text: string, why: RegExp | undefined][] = [
-  ['leftwards', 'path/a.ts', "import { a } from '../wire/ether.ts'", undefined],
-  ['own room', 'kernel/netlink/a.ts', "import { a } from '../sys.ts'", undefined],
-  ['upwards', 'wire/a.ts', "import { a } from '../path/b.ts'", /wire imports nothing/],
-  ['upwards from base', 'base/log.ts', "import { a } from '../daemon/b.ts'", /left of daemon/],
-  ['upwards over lines', 'kernel/a.ts', "import {\n  a,\n  b,\n} from '../path/b.ts'", /left of/],
-  ['upwards by re-export', 'kernel/a.ts', "export { a } from '../path/b.ts'", /left of/],
-  ['upwards by re-export of all', 'kernel/a.ts', "export * from '../path/b.ts'", /left of/],
-  ['upwards at run time', 'kernel/a.ts', "const a = await import('../path/b.ts')", /left of/],
-  ['upwards for a type', 'kernel/a.ts', "import type { A } from '../path/b.ts'", /left of/],
-  ['upwards in an inline type', 'kernel/a.ts', "type A = import('../path/b.ts').A", /left of/],
-  ['upwards behind others', 'kernel/a.ts', "import a from 'a'\nimport '../path/b.ts'", /left of/],
-  ['upwards in a test', 'kernel/a.test.ts', "import { a } from '../path/b.ts'", undefined],
-  ['in a comment', 'kernel/a.ts', "// import { a } from '../path/b.ts'", undefined],
-  ['in a string', 'kernel/a.ts', 'const a = "import \'../path/b.ts\'"', undefined],
-  ['wire, assert', 'wire/a.ts', "import { assert } from '../base/assert.ts'", undefined],
-  ['wire, rest of base', 'wire/a.ts', "import { a } from '../base/text.ts'", /nothing but/],
-  ['wire, Node', 'wire/a.ts', "import { a } from 'node:fs'", /wire imports nothing/],
-  ['wire, Node in a test kit', 'wire/a.test-kit.ts', "import { a } from 'node:fs'", undefined],
-  ['path, port', 'path/a.ts', "import type { A } from '../kernel/io/port.ts'", undefined],
-  ['path, ring', 'path/a.ts', "import { a } from '../kernel/io/ring.ts'", undefined],
-  ['path, tap', 'path/a.ts', "import { a } from '../kernel/io/tap.ts'", /only port\.ts and ring/],
-  ['cluster, path', 'cluster/a.ts', "import { a } from '../path/a.ts'", /cluster knows neither/],
-  ['cluster, kernel', 'cluster/a.ts', "import { a } from '../kernel/a.ts'", /cluster knows/],
-  ['api, daemon', 'api/client.ts', "import { a } from '../daemon/a.ts'", /only server\.ts/],
-  ['api, daemon for a type', 'api/a.ts', "import type { A } from '../daemon/a.ts'", undefined],
-  ['api, daemon for a type inside', 'api/a.ts', "import { type A } from '../daemon/a.ts'", /only/],
-  ['api, a value called type', 'api/a.ts', "import type from '../daemon/a.ts'", /only server/],
-  ['api, shared definitions', 'api/a.ts', "import { a } from '../daemon/diagnostics/counters/drops.ts'", undefined],
-  ['shared definitions, daemon', 'daemon/diagnostics/doctor/findings.ts', "import { a } from './doctor.ts'", /clients load/],
-  ['routes, daemon', 'api/server/routes.ts', "import { a } from '../daemon/a.ts'", undefined],
-  ['a namesake of routes', 'api/cli/routes.ts', "import { a } from '../../daemon/a.ts'", /only/],
-  ['views, for a type', 'daemon/a.ts', "import type { A } from './views.ts'", undefined],
-  ['views, loaded', 'daemon/network/lb/a.ts', "import { a } from './views.ts'", /for their types/],
-  ['views, loaded by the server', 'api/server/routes.ts',
-    "import { a } from '../../daemon/views.ts'", /for their types/],
-  ['views, loaded by others', 'daemon/views.ts', "import { a } from './lb/views.ts'", undefined],
-  ['views, loaded for openapi', 'api/openapi/a.ts', "import { a } from '../../daemon/network/lb/views.ts'",
-    undefined],
-  ['syscalls outside', 'daemon/a.ts', "import { a } from '../kernel/syscalls.ts'", /kernel alone/],
-  ['syscalls inside', 'kernel/a.ts', "import { sys } from './syscalls.ts'", undefined],
-  ['native package', 'daemon/a.ts', "import koffi from 'koffi'", /belong to kernel/],
-  ['part of a native package', 'api/a.ts', "import a from 'netlink/lib/a.js'", /belong to kernel/],
-  ['native package in kernel', 'kernel/a.ts', "import koffi from 'koffi'", undefined],
-  ['native package, required', 'api/a.ts', "const cap = require('cap')", /belong to kernel/],
-  ['native package in a test', 'api/a.test.ts', "import koffi from 'koffi'", /belong to kernel/],
-  ['a package that only begins so', 'api/a.ts', "import a from 'capital'", undefined],
-  ['http', 'api/a.ts', "import { request } from 'node:http'", /loads far more/],
-  ['http beside a type', 'api/a.ts', "import { request, type Server } from 'http'", /far more/],
-  ['http for a type', 'api/a.ts', "import type { Server } from 'node:http'", undefined],
-  ['http in a test', 'api/a.test.ts', "import { request } from 'node:http'", undefined],
-  ['a test kit in the product', 'path/a.ts', "import { a } from './b.test-kit.ts'", /not in the packages/],
-  ['a type of a test kit', 'path/a.ts', "import type { A } from './b.test-kit.ts'", /not in the packages/],
-  ['a test kit in a test kit', 'path/a.test-kit.ts', "import { a } from './b.test-kit.ts'", undefined],
-  ['fast-check without a seed', 'path/a.test.ts', "import fc from 'fast-check'", /sets a seed/],
-  ['no ending', 'path/a.ts', "import { a } from './b'", /ends in \.ts/],
-  ['wrong ending', 'path/a.test.ts', "import { a } from './b.js'", /ends in \.ts/],
-  ['the page, its server', 'api/ui/page/a.tsx', "import { a } from '../server.ts'", /runs in a browser/],
-  ['the page, Node', 'api/ui/page/a.ts', "import { a } from 'node:fs'", /runs in a browser/],
-  ['the page, a type', 'api/ui/page/a.ts', "import type { A } from '../trace.ts'", undefined],
-  ['the page, its own parts', 'api/ui/page/a.tsx', "import { useState } from 'preact/hooks'\nimport './b.tsx'", undefined],
-  ['the page in Node', 'api/ui/a.ts', "import { a } from './page/b.ts'", /only the browser/],
-  ['outside', 'api/a.ts', "import { a } from '../../bench/a.ts'", /outside of src/],
-  ['package.json', 'api/a.ts', "import a from '../../package.json' with { type: 'json' }",
-    undefined],
-]
-for (const [name, path, text, why] of imports) {
-  test(`import: ${name}`, t => {
-    const faults = importFaults({ path, text })
-    if (why === undefined) t.deepEqual(faults, [])
-    else t.regex(faults.join('\n'), why)
-  })
-}
-
-test('import: bench/ in a native test', t => {
-  const faults = (target: string) =>
-    benchImportFaults({ path: `${NATIVE_TESTS}/cluster/a.test.ts`, text: `import { a } from '${target}'` })
-  t.regex(faults('../../bench/bounds/bound.ts').join(), /nothing from bench/)
-  t.deepEqual(faults('../harness/lab.ts'), [])
-  t.deepEqual(faults('./bench/a.ts'), [])
-})
-
-const circles: [name: string, texts: Record<string, string>, found: string[]][] = [
-  ['a chain', { 'a/b.ts': "import { c } from './c.ts'", 'a/c.ts': "import { d } from '../d.ts'" }, []],
-  ['two ways to one file', { 'a.ts': "import './b.ts'\nimport './c.ts'",
-    'b.ts': "import './d.ts'", 'c.ts': "import './d.ts'", 'd.ts': '' }, []],
-  ['two files', { 'a.ts': "import { b } from './b.ts'", 'b.ts': "export * from './a.ts'" },
-    ['a.ts -> b.ts -> a.ts']],
-  ['closed by a type', { 'x.ts': "import './a/b.ts'", 'a/b.ts': "import { c } from './c.ts'",
-    'a/c.ts': "import type { B } from './b.ts'" }, ['a/b.ts -> a/c.ts -> a/b.ts']],
-  ['closed when it runs', { 'a.ts': "const b = await import('./a.ts')" }, ['a.ts -> a.ts']],
-  ['closed by a test', { 'a.ts': "import './b.ts'", 'b.ts': '', 'b.test.ts': "import './a.ts'" }, []],
-]
-for (const [name, texts, found] of circles) {
-  test(`circle: ${name}`, t => {
-    const all = Object.entries(texts).map(([path, text]) => ({ path, text }))
-    t.deepEqual(importCircles(all), found)
-  })
-}
 
 const HOT = '// hot: a snippet\n'
 const garbages: [name: string, code: string, what: RegExp | undefined][] = [

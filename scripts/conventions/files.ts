@@ -19,6 +19,10 @@ export function read(path: string): string {
   return readFileSync(resolve(ROOT, path), 'utf8')
 }
 
+export function isTest(path: string): boolean {
+  return /\.test(?:-kit)?\.tsx?$/.test(path)
+}
+
 /** A translation has a language tag in its name, like tutorial.zh-CN.md. */
 export function isEnglishMarkdown(path: string): boolean {
   return path.endsWith('.md') && !/\.[a-z]{2}(?:-[A-Z]{2})?\.md$/.test(path)

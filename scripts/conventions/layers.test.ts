@@ -1,11 +1,10 @@
 // The linter's rules for the layers of src/daemon and src/api, tried on planted imports between every two directories.
-import { spawnSync } from 'node:child_process'
-import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { globSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import test from 'ava'
+import { ROOT } from './files.ts'
+import { type File, lintImports } from './lint.test-kit.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
 const LAYERS = ['common', 'store', 'network', 'runtime', 'orchestrator', 'diagnostics', '.']
 /** Inside network/. The directories of one layer do not import each other. */
 const NETWORK_LAYERS = ['directory host workers', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
@@ -40,20 +39,14 @@ for (const [root, directories, isForbidden] of [
 ] as const) {
   test(`the linter reports every upward import in ${root}, and no other`, t => {
     t.timeout(600_000)
-    const tree = mkdtempSync(join(tmpdir(), 'tapmesh-layers-'))
-    t.teardown(() => rmSync(tree, { recursive: true }))
-    copyFileSync(join(ROOT, '.oxlintrc.json'), join(tree, '.oxlintrc.json'))
+    const files: File[] = []
     const upward = directories.flatMap(from => {
       const filename = join(root, from, 'planted.ts')
-      mkdirSync(dirname(join(tree, filename)), { recursive: true })
-      writeFileSync(join(tree, filename), directories.map((to, n) =>
-        `import type { T${n} } from '${`./${relative(from, join(to, 'views.ts'))}`.replace(/^\.\/\.\./, '..')}'\n`).join(''))
+      files.push([filename, directories.map((to, n) =>
+        `import type { T${n} } from '${`./${relative(from, join(to, 'views.ts'))}`.replace(/^\.\/\.\./, '..')}'\n`).join('')])
       return directories.filter(to => isForbidden(from, to)).map(to => `${filename} -> ${to}`)
     })
-    const { stdout } = spawnSync(process.execPath, [join(ROOT, 'node_modules/.bin/oxlint'), '--format', 'unix',
-      '--allow', 'no-unused-vars'], { cwd: tree, encoding: 'utf8' })
-    const reported = [...stdout.matchAll(/^(\S+):(\d+):\d+: .*no-restricted-imports/gm)]
-      .map(([, filename, line]) => `${filename} -> ${directories[Number(line) - 1]}`)
+    const reported = lintImports(files).map(({ line, path }) => `${path} -> ${directories[line - 1]}`)
     t.true(upward.length > directories.length)
     t.deepEqual(reported.sort(), upward.sort())
   })

@@ -7,7 +7,7 @@ import { tokensOf } from './tokens.test-kit.ts'
 /** `line` is where `text` starts. */
 export type Passage = Readonly<{ line: number; text: string }>
 
-const TEST = /\.(?:test|test-kit|check)\.\w+$/
+const TEST = /\.(?:test|test-kit)\.\w+$/
 /** These files quote the terms that they reject. */
 const CHECKS = 'scripts/conventions/'
 /** Literals that cannot change: SQL with stored column names, and the JSON value of `obstacles[].hinders`. */
