@@ -108,6 +108,23 @@ t.test('output that ends within a test is a failure', async t => {
   }])
 })
 
+t.test('a failure is reported before the next test starts', async t => {
+  const names: string[] = []
+  const reader = new TapReader('nested', ({ name }) => names.push(name))
+  for (const line of ['# Subtest: a', '    not ok 1 - b', 'not ok 7 - a', '']) reader.line(line)
+  t.same(names, ['a'])
+})
+
+t.test('unusual output hides no failure', async t => {
+  const outputs = ['not ok 7 - no plan', '1..0\nnot ok 1 - after the plan', 'not ok 1 - a\u2028b', 'not ok 1 - a {',
+    'not ok 1 - a # skips a line', 'not ok 1\n  ---\n  a: [\n  ...', 'not ok 1\n  ---\n  a: cut', '    Bail out!']
+  for (const style of ['flat', 'nested'] as const) {
+    for (const [n, output] of outputs.entries()) {
+      t.same(read(style, output).map(({ outcome }) => outcome), ['failed'], `${style} ${n}`)
+    }
+  }
+})
+
 t.test('the logs of all failed tests come before their assertions', async t => {
   const failed = [['a', 'not ok: one\n# node1: log'], ['b', 'not ok: two'], ['c', '# node2: log']]
     .map(([name, text]) => ({ name, outcome: 'failed', text }))

@@ -1,5 +1,7 @@
-// Reads the Test Anything Protocol as ava (flat) and node-tap (nested) write it, and tells of every
-// test, not of every assertion. Specification: TAP version 14.
+// Reads the Test Anything Protocol as ava (flat) and node-tap (nested) write it, and reports every test.
+// tap-parser parses the lines. Its stream parser would delay or lose failures: it holds a test point until the next
+// test prints, ignores those after a plan, and stalls at a U+2028.
+import { lineType, Parser, Result as TestPoint } from 'tap-parser'
 
 export type Outcome = 'passed' | 'failed' | 'skipped'
 export type Result = Readonly<{ name: string; outcome: Outcome; text: string }>
@@ -10,21 +12,14 @@ export type Style = 'flat' | 'nested'
 type Point = { ok: boolean; title: string; skip: string | null; detail: string[] }
 type Open = { indent: number; title: string; tests: number; failed: number; notes: string[] }
 
-const POINT = /^( *)(not ok|ok)\b(?: +\d+)?(?: +- )?(.*)$/
-const SUBTEST = /^( *)# Subtest: (.*)$/
-const DIRECTIVE = /(?<!\\) # *(skip|todo)\b:?(.*)$/i
-const TIME = /(?<!\\) # time=.*$/
+/** A test point needs a parser, but only for its name. */
+const UNNAMED = new Parser()
 
-function pointOf(rest: string, ok: boolean): Point {
-  const bare = rest.replace(TIME, '')
-  const directive = DIRECTIVE.exec(bare)
-  const title = (directive === null ? bare : bare.slice(0, directive.index))
-  return {
-    ok,
-    title: plain(title),
-    skip: directive === null ? null : plain(directive[2]?.trim() || directive[1]!.toLowerCase()),
-    detail: [],
-  }
+function pointOf(match: RegExpMatchArray): Point {
+  const { name, ok, skip, todo } = new TestPoint(match, UNNAMED)
+  // ava does not escape "#", so the title of a failed test can resemble a SKIP directive.
+  const reason = todo === true ? 'todo' : todo || (ok && (skip === true ? 'skip' : skip))
+  return { ok, title: name, skip: reason || null, detail: [] }
 }
 
 function plain(text: string): string {
@@ -47,16 +42,16 @@ export class TapReader {
   line(text: string): void {
     if (this.#takeDetail(text)) return
     this.#judge()
-    const subtest = SUBTEST.exec(text)
-    const point = POINT.exec(text)
-    if (subtest !== null) {
-      const [, spaces = '', words = ''] = subtest
-      const title = plain(words)
-      this.#open.push({ indent: spaces.length, title, tests: 0, failed: 0, notes: [] })
-    } else if (point !== null) {
-      const [, spaces = '', word, rest = ''] = point
-      this.#point = { indent: spaces.length, point: pointOf(rest, word === 'ok') }
-    } else if (text.startsWith('Bail out!')) {
+    const content = text.trimStart()
+    const indent = text.length - content.length
+    const parsed = lineType(`${content.replace(/[\r\u2028\u2029]/g, ' ')}\n`)
+    if (parsed === null) return
+    const [type, match] = parsed
+    if (type === 'subtest') {
+      this.#open.push({ indent, title: plain(match[1] ?? ''), tests: 0, failed: 0, notes: [] })
+    } else if (type === 'testPoint') {
+      this.#point = { indent, point: pointOf(match) }
+    } else if (type === 'bailout') {
       this.#tell({ name: this.#path('Bail out'), outcome: 'failed', text })
     } else if (/^ *# (?!time=|\{)/.test(text)) {
       this.#open.at(-1)?.notes.push(text.trim())
@@ -94,7 +89,7 @@ export class TapReader {
     const open = this.#open.at(-1)
     if (open !== undefined && open.indent === indent) this.#close(open, point)
     else if (point.skip !== null) this.#count('skipped', this.#path(point.title), point.skip)
-    else if (this.#style === 'flat') {
+    else if (this.#style === 'flat' || (open === undefined && !point.ok)) {
       this.#count(point.ok ? 'passed' : 'failed', this.#path(point.title), point.detail.join('\n'))
     } else if (!point.ok) {
       open?.notes.push(`not ok: ${point.title}`, ...point.detail.map(line => `  ${line}`))
