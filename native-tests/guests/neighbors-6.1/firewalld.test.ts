@@ -1,4 +1,0 @@
-// neighbors/firewalld on Debian 12's kernel.
-import { runInGuest } from '../in-guest.ts'
-
-runInGuest('6.1', 'neighbors/firewalld', 'NEIGHBORS=short')

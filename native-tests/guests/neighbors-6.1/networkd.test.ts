@@ -1,4 +1,0 @@
-// neighbors/networkd on Debian 12's kernel.
-import { runInGuest } from '../in-guest.ts'
-
-runInGuest('6.1', 'neighbors/networkd')

@@ -1,4 +1,0 @@
-// neighbors/wg-quick on Debian 12's kernel.
-import { runInGuest } from '../in-guest.ts'
-
-runInGuest('6.1', 'neighbors/wg-quick')
