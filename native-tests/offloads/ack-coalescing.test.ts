@@ -2,6 +2,7 @@
 // next to them. No connection notices, what is sent is right, and it can be switched off.
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { BULK, tcpdump, TUNNELLED } from '../harness/tcpdump.ts'
 import { settled, until } from '../harness/wait.ts'
@@ -15,6 +16,8 @@ const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const [A, B, NEAR] = ['node1/a', 'node2/b', 'node1/near'] as const
 const [A_ADDRESS, B_ADDRESS, NEAR_ADDRESS] = ['10.0.1.11', '10.0.1.12', '10.0.1.13'] as const
 const NODE_ADDRESS: Record<string, string> = { node1: '192.168.56.11', node2: '192.168.56.12' }
+/** Numbers of connections. */
+const [MANY, SOME, HALF_CLOSED] = sized([600, 300, 200], [3000, 1000, 400])
 const [FIN, SYN, ACK] = [0x01, 0x02, 0x10] as const
 /** tshark says 1 for a good checksum, and shows what it is, and should be, of one that is not. */
 const CHECKSUM = ['tcp.checksum.status', 'tcp.checksum', 'tcp.checksum_calculated']
@@ -166,9 +169,9 @@ lab.test('a client, and a server on each node', async () => {
   for (const address of [B_ADDRESS, NEAR_ADDRESS]) await untilAnswered(address)
 })
 
-lab.test('thousands of short connections: none fails, and what is folded is right', async t => {
+lab.test('many short connections: none fails, and what is folded is right', async t => {
   const stop = await capture()
-  const counts = await added(() => ask(t, 'short', B_ADDRESS, 3000, 32))
+  const counts = await added(() => ask(t, 'short', B_ADDRESS, MANY, 32))
   const [one, two] = counts
   t.ok(one.acks > 0, `${one.acks} acknowledgments of the client are folded`)
   t.ok(two.fins > 0, `${two.fins} FINs of the server are folded`)
@@ -177,7 +180,7 @@ lab.test('thousands of short connections: none fails, and what is folded is righ
   checkSent(t, counts, rows)
   t.equal(withFin(segments, B_ADDRESS).length, two.fins, 'segments with data and FIN')
   t.equal(withFin(segments, A_ADDRESS).length, 0)
-  checkEnds(t, segments, 3000)
+  checkEnds(t, segments, MANY)
   checkSums(t, segments)
   for (const node of lab.nodes) {
     const { underlay } = await lab.status(node)
@@ -187,7 +190,7 @@ lab.test('thousands of short connections: none fails, and what is folded is righ
 })
 
 lab.test('between two tasks of one node it is the same', async t => {
-  const [one, two] = await added(() => ask(t, 'short', NEAR_ADDRESS, 1000, 32))
+  const [one, two] = await added(() => ask(t, 'short', NEAR_ADDRESS, SOME, 32))
   t.ok(one.acks > 0 && one.fins > 0, `folded are ${one.acks} and ${one.fins}`)
   t.equal(one.read - one.acks - one.fins, one.delivered)
   t.match([one, two], [{ sent: 0, drops: 0 }, { read: 0, sent: 0, drops: 0 }])
@@ -208,13 +211,13 @@ lab.test('when the server speaks first, the handshake has its three segments', a
 
 lab.test('who says that it is done, and then receives, gets everything', async t => {
   const stop = await capture(FINS, countFlows)
-  const [one, two] = await added(() => ask(t, 'half', B_ADDRESS, 400, 8))
-  const { segments } = await stop(800)
-  checkEnds(t, segments, 400)
+  const [one, two] = await added(() => ask(t, 'half', B_ADDRESS, HALF_CLOSED, 8))
+  const { segments } = await stop(2 * HALF_CLOSED)
+  checkEnds(t, segments, HALF_CLOSED)
   checkSums(t, segments)
   // Kernels put a FIN into data themselves, where some still waits to be sent.
   for (const [from, { fins, acks }] of [[A_ADDRESS, one], [B_ADDRESS, two]] as const) {
-    t.ok(acks <= 400, `${acks} folded: of those that others follow, none`)
+    t.ok(acks <= HALF_CLOSED, `${acks} folded: of those that others follow, none`)
     t.ok(fins > 0, `${fins} FINs of ${from} are folded`)
     t.ok(withFin(segments, from).length >= fins, 'segments with data and FIN')
   }
@@ -234,12 +237,12 @@ lab.test('so it does when the window of the server closes and opens', async t =>
 lab.test('with foldSegments off, and with two source ports, all travels', async t => {
   await restart('plane: {foldSegments: false}', 'underlay:', '  sourcePorts: 2')
   const stop = await capture()
-  const counts = await added(() => ask(t, 'short', B_ADDRESS, 1000, 64))
+  const counts = await added(() => ask(t, 'short', B_ADDRESS, SOME, 64))
   t.match(await settledCounts(), [{ acks: 0, fins: 0 }, { acks: 0, fins: 0 }])
   const { rows, segments } = await stop(counts[0].sent + counts[1].sent)
   checkSent(t, counts, rows)
   t.same(withFin(segments, B_ADDRESS), [])
-  checkEnds(t, segments, 1000)
+  checkEnds(t, segments, SOME)
   for (const node of lab.nodes) {
     const { underlay } = await lab.status(node)
     t.equal(underlay.sourcePorts.length, 2)

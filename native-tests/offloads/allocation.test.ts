@@ -1,6 +1,7 @@
 // The packet workers of a real daemon allocate nothing. src/path/garbage.test.ts covers more kinds of traffic, but
 // without sockets, TAP devices and system calls.
 import { join } from 'node:path'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { iperf, iperfServer, ping, untilReached } from '../harness/traffic.ts'
@@ -21,7 +22,7 @@ const DAEMON = [process.execPath, '--min-semi-space-size=64', '--max-semi-space-
 const PER_BATCH = { name: 'batch', counters: ['plane.breaths'], count: 2000, bytesMax: 4 }
 /** For a longer run, set PACKETS and raise TAP_TIMEOUT. */
 const PER_FRAME = { name: 'frame', counters: ['frames.underlay_in', 'frames.underlay_out'],
-  count: Number(process.env['PACKETS'] ?? 1_000_000), bytesMax: 0.25 }
+  count: Number(process.env['PACKETS'] ?? sized(300_000, 1_000_000)), bytesMax: 0.25 }
 /** Interpreted code allocates its numbers, so a measurement is repeated until V8 has compiled the code it runs. */
 const ATTEMPTS_MAX = 60
 
@@ -116,6 +117,6 @@ const SETUPS = [
   ['two workers, over an IPv6 underlay', 2, 'node3/c', PLAIN],
   ['an encrypted network', 1, 'node2/b', ENCRYPTED],
 ]
-for (const [name, ...setup] of SETUPS.slice(0, Number(process.env['SETUPS'] ?? SETUPS.length))) {
+for (const [name, ...setup] of SETUPS.slice(0, Number(process.env['SETUPS'] ?? sized(1, SETUPS.length)))) {
   lab.test(name, t => check(t, ...setup))
 }

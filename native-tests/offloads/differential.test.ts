@@ -242,6 +242,10 @@ lab.test('a stream of TCP is on the wire as the kernel has it', async t => {
   t.ok(ours.short < 50 && kernels.short < 50, `${ours.short}, ${kernels.short} short ones`)
 })
 
+lab.test('the kernel\'s device is removed', async () => {
+  await lab.sh('client', 'ip -n tm-kernel link delete vx0; ip netns delete tm-kernel')
+})
+
 /** The first difference of two lists, in few words, or ''. */
 function firstDifference(got: string[], expected: string[]): string {
   if (got.length !== expected.length) return `${got.length}, not ${expected.length}`

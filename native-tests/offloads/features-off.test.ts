@@ -1,6 +1,7 @@
 // Each feature of the packet path switched off: all works without it, as on a kernel that lacks it,
 // and status says so. The other node keeps all of them.
 import type { Test } from 'tap'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -17,7 +18,7 @@ const A = 'node1/a'
 const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = 20_000_000
+const OCTETS = sized(4_000_000, 20_000_000)
 const HASH = streamHash(OCTETS)
 
 async function featuresOf(node: string): Promise<Record<string, boolean>> {
@@ -75,7 +76,7 @@ lab.test('with all features: status shows them, and they are used', async t => {
   t.same(shown.plane.features, without([]), 'this kernel has them all')
   t.ok(await sendsTrains())
   const [segmented, coalesced] = await inSuperFrames()
-  t.ok(segmented > 5000 && coalesced > 5000, `${segmented} segmented, ${coalesced} coalesced`)
+  t.ok(Math.min(segmented, coalesced) > OCTETS / 4000, `${segmented} segmented, ${coalesced} coalesced`)
 })
 
 lab.test('single frames use the flow cache, unless it is disabled', async t => {
@@ -89,7 +90,13 @@ lab.test('single frames use the flow cache, unless it is disabled', async t => {
   t.equal(await hits(), 0)
 })
 
-for (const off of [...FEATURES.map(feature => [feature]), [...FEATURES]]) {
+/** Each feature is off in one half, while the feature that it works with is on. */
+const HALVES: Feature[][] = [
+  ['tcpSegmentation', 'udpGro', 'uringReads'],
+  ['udpSegmentation', 'udpSegment', 'multiQueue', 'uringWrites'],
+]
+
+for (const off of [...sized(HALVES, FEATURES.map(feature => [feature])), [...FEATURES]]) {
   lab.test(`without ${off.join(', ')}`, async t => {
     await restartWithout(lab, 'node1', off)
     t.same(await featuresOf('node1'), without(off))

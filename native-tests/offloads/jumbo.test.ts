@@ -1,6 +1,7 @@
 // An underlay with an MTU of 9000: tasks have 8950, and segments and trains are of that size.
 // It leaves that MTU, so it comes last in a shared lab.
 // job: segmentation
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -18,7 +19,7 @@ const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const A_IPV6 = 'fe80::42:aff:fe00:10b'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = 100_000_000
+const OCTETS = sized(10_000_000, 100_000_000)
 const HASH = streamHash(OCTETS)
 
 lab.test('tasks have the MTU of the underlay less 50', async t => {
@@ -42,7 +43,7 @@ lab.test('8950 octets pass in one piece, and no more', async t => {
 })
 
 for (const setting of ['on', 'off'] as const) {
-  lab.test(`100 MB both ways, by checksum: offloads of the underlay ${setting}`, async t => {
+  lab.test(`${OCTETS / 1e6} MB both ways, by checksum: offloads of the underlay ${setting}`, async t => {
     await setOffloads(lab, setting, lab.nodes)
     const before = await lab.status('node1')
     t.equal(await download(lab, B, URL, OCTETS), HASH)
@@ -71,3 +72,5 @@ lab.test('datagrams fill the wire: 9000 octets each', async t => {
   t.equal(Math.max(...lengths), UNDERLAY_MTU)
   t.ok(lengths.filter(length => length === UNDERLAY_MTU).length > 20)
 })
+
+lab.test('the underlay returns to an MTU of 1500', () => setUnderlayMtu(lab, 1500))

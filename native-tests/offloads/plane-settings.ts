@@ -11,6 +11,11 @@ export type Feature = typeof FEATURES[number]
 export async function restartWith(lab: Lab, node: string, plane: Partial<Config['plane']>,
   how: 'stop' | 'kill' = 'stop'): Promise<void> {
   await lab.daemon(node, how)
+  await startWith(lab, node, plane)
+}
+
+/** The same for a daemon that is not running. */
+export async function startWith(lab: Lab, node: string, plane: Partial<Config['plane']>): Promise<void> {
   const path = lab.path(node, '/etc/tapmesh/tapmesh.yaml')
   writeFileSync(path, `${readFileSync(path, 'utf8').replace(/^plane: .*\n/m, '')}plane: ${JSON.stringify(plane)}\n`)
   await lab.daemon(node, 'start')

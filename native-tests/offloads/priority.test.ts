@@ -5,7 +5,7 @@ import { exec } from '../../src/base/exec.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
-import { restartWith } from './plane-settings.ts'
+import { restartWith, startWith } from './plane-settings.ts'
 import { floodScript, REALTIME_REFUSED, TRY_REALTIME, WORKER_POLICIES } from './priority-scripts.ts'
 
 const lab = useLab({ nodes: 2, needs: { tools: ['chrt', 'perl', 'ping', 'setpriv', 'taskset'] } })
@@ -26,13 +26,14 @@ function realtimeTest(name: string, body: Parameters<typeof lab.test>[1]): void 
 
 /** Runs the daemon behind `prefix` while `action` runs. */
 async function withDaemon(prefix: string[], action: (daemon: ReturnType<typeof lab.start>) => Promise<void>) {
-  await lab.daemon(NODE, 'stop')
   const daemon = lab.start(NODE, ...prefix, 'tapmesh', 'daemon')
   await until('the daemon responds', () => lab.status(NODE).catch(() => false))
-  await action(daemon)
-  await lab.sh(NODE, 'kill -KILL "$(cat /run/tapmesh/tapmesh.pid)"')
-  await daemon.exited()
-  await lab.daemon(NODE, 'start')
+  try {
+    await action(daemon)
+  } finally {
+    await lab.sh(NODE, 'kill -KILL "$(cat /run/tapmesh/tapmesh.pid)"')
+    await daemon.exited()
+  }
 }
 
 async function outputOfTask(name: string, script: string, options = {}): Promise<string> {
@@ -66,7 +67,7 @@ realtimeTest('a flooded worker is a normal thread until the flood ends, and the 
   await lab.bareTask(NODE, 'flood', 'mynet', { command: ['sh', '-c', floodScript(B_ADDRESS)] })
   await untilWorkers('other R')
   t.match(await lab.out(NODE, ...ON_ONE_CPU, 'tapmesh', 'status'), /^Priority +real-time/m)
-  await lab.tapmesh(NODE, 'rm', '-f', 'flood')
+  await lab.client(NODE).removeTask('flood', true)
   await untilWorkers('fifo S')
 })
 
@@ -79,6 +80,29 @@ realtimeTest('the standby of a planned restart is real-time', async t => {
   await untilWorkers('fifo S')
   t.pass('and so is the next daemon')
 })
+
+realtimeTest('a daemon that is moved to a cgroup without a real-time budget uses the fallback', async t => {
+  if (!existsSync('/sys/fs/cgroup/cpu/cpu.rt_runtime_us')) {
+    return void t.pass('cgroup', { skip: 'needs cgroup v1 and CONFIG_RT_GROUP_SCHED' })
+  }
+  const group = `/run/cpu/tapmesh-test-${process.pid}`
+  const { pid } = await lab.status(NODE)
+  await lab.sh(NODE,
+    `mkdir /run/cpu; mount -t cgroup -o "$(grep -oP '^\\d+:\\Kcpu(,cpuacct)?(?=:)' /proc/self/cgroup)" none /run/cpu
+    mkdir ${group}`)
+  t.teardown(() =>
+    lab.sh(NODE, `for pid in $(cat ${group}/cgroup.procs); do echo $pid >/run/cpu/cgroup.procs; done; rmdir ${group}`)
+  )
+  // The kernel refuses to move the worker while it is real-time.
+  await lab.bareTask(NODE, 'flood', 'mynet', { command: ['sh', '-c', floodScript(B_ADDRESS)] })
+  await until('the daemon is moved',
+    () => lab.sh(NODE, `echo ${pid} >${group}/cgroup.procs`).then(() => true, () => false))
+  await lab.client(NODE).removeTask('flood', true)
+  await until('the fallback', async () => /^nice -7.*; not real-time: .*cgroup/.test(await priorityLine() ?? ''))
+  await untilReached(lab, 'node1/a', B_ADDRESS)
+})
+
+lab.test('the daemon stops, because each remaining test starts its own', () => lab.daemon(NODE, 'stop'))
 
 realtimeTest('a worker that loops forever loses its priority, also if the daemon has only its CPU', async t => {
   await withDaemon([...ON_ONE_CPU, 'env', `NODE_OPTIONS=--require ${join(import.meta.dirname, 'hang-worker.cjs')}`],
@@ -106,29 +130,8 @@ lab.test('a limit that would kill a real-time worker leads to the fallback', asy
   })
 })
 
-realtimeTest('a daemon that is moved to a cgroup without a real-time budget uses the fallback', async t => {
-  if (!existsSync('/sys/fs/cgroup/cpu/cpu.rt_runtime_us')) {
-    return void t.pass('cgroup', { skip: 'needs cgroup v1 and CONFIG_RT_GROUP_SCHED' })
-  }
-  const group = `/run/cpu/tapmesh-test-${process.pid}`
-  const { pid } = await lab.status(NODE)
-  await lab.sh(NODE,
-    `mkdir /run/cpu; mount -t cgroup -o "$(grep -oP '^\\d+:\\Kcpu(,cpuacct)?(?=:)' /proc/self/cgroup)" none /run/cpu
-    mkdir ${group}`)
-  t.teardown(() =>
-    lab.sh(NODE, `for pid in $(cat ${group}/cgroup.procs); do echo $pid >/run/cpu/cgroup.procs; done; rmdir ${group}`)
-  )
-  // The kernel refuses to move the worker while it is real-time.
-  await lab.bareTask(NODE, 'flood', 'mynet', { command: ['sh', '-c', floodScript(B_ADDRESS)] })
-  await until('the daemon is moved',
-    () => lab.sh(NODE, `echo ${pid} >${group}/cgroup.procs`).then(() => true, () => false))
-  await lab.tapmesh(NODE, 'rm', '-f', 'flood')
-  await until('the fallback', async () => /^nice -7.*; not real-time: .*cgroup/.test(await priorityLine() ?? ''))
-  await untilReached(lab, 'node1/a', B_ADDRESS)
-})
-
 lab.test('the settings change the priority of each worker', async t => {
-  await restartWith(lab, NODE, { workers: 2, nice: 5 })
+  await startWith(lab, NODE, { workers: 2, nice: 5 })
   await untilWorkers('other S', 'other S')
   t.equal(await priorityLine(), 'nice 5')
   await restartWith(lab, NODE, { workers: 2, realtimePercent: 0 })

@@ -6,13 +6,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { EXPERIMENT, frame, hex, sendFrames } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { BULK, tcpdump } from '../harness/tcpdump.ts'
 import { iperf, iperfServer, ONE_REPLY, ping, pingEach, untilReached } from '../harness/traffic.ts'
 import { echoUdp } from '../harness/udp-echo.ts'
-import { CLIENT_ADDRESS, setOffloads } from '../harness/underlay.ts'
+import { CLIENT_ADDRESS, resetUnderlay, setOffloads } from '../harness/underlay.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 2, needs: {
@@ -30,15 +31,19 @@ const PEER = '10.0.1.101'
 const PEER_MAC = '02:42:0a:00:01:65'
 const URL = `http://${A_ADDRESS}:8000`
 /** FILE_MEGABYTES makes the transfers longer, for example 1000 (raise TAP_TIMEOUT with it). */
-const MEGABYTES = Number(process.env['FILE_MEGABYTES'] ?? 200)
+const MEGABYTES = Number(process.env['FILE_MEGABYTES'] ?? sized(10, 200))
 const FILE_OCTETS = MEGABYTES * 1_000_000
-const SMALL_OCTETS = 20_000_000
+const SMALL_OCTETS = sized(5_000_000, 20_000_000)
 const FILE_HASH = streamHash(FILE_OCTETS)
 const SMALL_HASH = streamHash(SMALL_OCTETS)
+/** The socket buffers of eight streams must hold less than half of a transfer. */
+const WINDOW = MEGABYTES < 200 ? ['--window', '128K'] : []
+/** What each node had dropped before this file began. */
+const earlierDrops = new Map<string, Readonly<Record<string, number>>>()
 
 /** iperf3 ends when the sender has written all, so what is still under way then is not counted. */
 async function checkIperf(t: Test, from: string, ...words: string[]): Promise<void> {
-  const { end } = await iperf(lab, from, A_ADDRESS, '-n', String(FILE_OCTETS), ...words)
+  const { end } = await iperf(lab, from, A_ADDRESS, '-n', String(FILE_OCTETS), ...WINDOW, ...words)
   const { sum_sent: { bytes: sent }, sum_received: { bytes: received } } = end
   t.ok(sent >= FILE_OCTETS && received >= FILE_OCTETS / 2, `${sent} sent, ${received} received`)
 }
@@ -49,12 +54,14 @@ async function checkDrops(t: Test): Promise<void> {
     const { drops } = await lab.status(node)
     for (const reason of ['malformed', 'too_large', 'bad_flags', 'truncated', 'tap_down',
       'underlay_too_large', 'underlay_refused', 'spoofed_mac', 'spoofed_address']) {
-      t.equal(drops[reason], 0, `${node}: ${reason}`)
+      t.equal(drops[reason]! - earlierDrops.get(node)![reason]!, 0, `${node}: ${reason}`)
     }
   }
 }
 
 lab.test('a network with a task on each node', async () => {
+  await resetUnderlay(lab)
+  for (const node of lab.nodes) earlierDrops.set(node, (await lab.status(node)).drops)
   await lab.createNetwork('mynet', lab.nodes)
   await lab.runTask('node1', 'a', `mynet,ip=${A_ADDRESS}`, ...streamServer(8000))
   await lab.bareTask('node2', 'b', `mynet,ip=${B_ADDRESS}`)
@@ -109,7 +116,7 @@ for (const setting of ['on', 'off'] as const) {
   lab.test(`UDP in super-frames, of datagrams and of fragments: ${where}`, async t => {
     await setOffloads(lab, setting, lab.nodes)
     for (const length of [1400, 8000, 200]) {
-      const count = Math.ceil(2_000_000 / length)
+      const count = Math.ceil(sized(400_000, 2_000_000) / length)
       t.equal(await echoUdp(lab, { from: B, to: A, address: A_ADDRESS, length, count }), count, `${length} bytes each`)
     }
   })

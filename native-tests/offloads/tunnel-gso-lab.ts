@@ -1,10 +1,11 @@
 // What the tests of tunnel GSO share. On a kernel without it, they check that the sockets carry the traffic.
 import type { Test } from 'tap'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import type { Lab } from '../harness/lab.ts'
 import { download, streamHash } from '../harness/stream-server.ts'
 import { until } from '../harness/wait.ts'
 
-export const BYTES = 10_000_000
+export const BYTES = sized(4_000_000, 10_000_000)
 const HASH = streamHash(BYTES)
 
 export async function hasTunnelGso(lab: Lab): Promise<boolean> {

@@ -1,9 +1,10 @@
 // Tunnel GSO towards static VTEPs, its setting, and the life of its device.
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { streamServer, untilStreams } from '../harness/stream-server.ts'
 import { CLIENT_ADDRESS, setOffloads } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
-import { restartWith } from './plane-settings.ts'
+import { restartWith, startWith } from './plane-settings.ts'
 import { checkUsesTun, framesThroughTun, hasTunnelGso, untilReason } from './tunnel-gso-lab.ts'
 
 const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 1 },
@@ -41,12 +42,12 @@ lab.test('a kernel VXLAN device does not reply to the probe', async t => {
   t.equal(await framesThroughTun(lab, 'client', URL), 0)
 })
 
-lab.test('with the setting on, it receives 50 MB intact, unsegmented and segmented', async t => {
+lab.test('with the setting on, it receives a download intact, unsegmented and segmented', async t => {
   await restartWith(lab, 'node1', { tunnelGso: 'on' })
   await untilStreams(lab, 'client', URL)
   for (const offloads of ['on', 'off'] as const) {
     await setOffloads(lab, offloads, ['node1', 'client'])
-    const frames = await framesThroughTun(lab, 'client', URL, 50_000_000)
+    const frames = await framesThroughTun(lab, 'client', URL, sized(10_000_000, 50_000_000))
     t.equal(frames > 0, await hasTunnelGso(lab), `${frames} frames with offloads ${offloads}`)
   }
 })
@@ -54,8 +55,7 @@ lab.test('with the setting on, it receives 50 MB intact, unsegmented and segment
 lab.test('the device ends with a killed daemon, and the setting off creates none', async t => {
   await lab.daemon('node1', 'kill')
   await until('the device is gone', async () => !await hasDevice())
-  await lab.daemon('node1', 'start')
-  await restartWith(lab, 'node1', { tunnelGso: 'off' })
+  await startWith(lab, 'node1', { tunnelGso: 'off' })
   await untilStreams(lab, B, URL)
   t.equal(await framesThroughTun(lab, B, URL), 0)
   t.notOk(await hasDevice())

@@ -2,6 +2,7 @@
 // daemon does without. It leaves the daemon of node1 stopped, so it comes last in a shared lab.
 // job: packet-io
 import { join } from 'node:path'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
 import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
@@ -88,7 +89,7 @@ const HOSTS: [name: string, words: string[], log: RegExp, writes: boolean][] = [
   ['no memory may be locked', refusing('io_uring_setup', 'ENOMEM'), /LimitMEMLOCK/, false],
 ]
 
-for (const [name, words, log, writes] of HOSTS) {
+for (const [name, words, log, writes] of sized([HOSTS[0]!, HOSTS[3]!], HOSTS)) {
   lab.test(`${name}: the daemon does without, and says why`, async t => {
     const daemon = lab.start('node1', ...words, 'tapmesh', 'daemon')
     t.teardown(() => daemon.stop())
@@ -100,3 +101,5 @@ for (const [name, words, log, writes] of HOSTS) {
     t.ok(received >= 32, text)
   })
 }
+
+lab.test('the usual daemon starts again', () => lab.daemon('node1', 'start'))

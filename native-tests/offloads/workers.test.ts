@@ -1,13 +1,15 @@
 // Several packet workers: all that passes with one passes, no flow is ever out of order, what one
 // worker learned all know, and a task survives every change of their number.
 import type { Test } from 'tap'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { iperf, iperfServer, pingEach, untilReached } from '../harness/traffic.ts'
+import { addressOf, setVteps } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
-import { restartWith } from './plane-settings.ts'
+import { restartWith, startWith } from './plane-settings.ts'
 
-const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 2 }, needs: {
+const lab = useLab({ nodes: 2, daemons: false, timers: { reconcileSeconds: 2 }, needs: {
   tools: ['ping', 'curl', 'iperf3', 'tc', 'nstat', 'perl', 'ip', 'ss'],
 } })
 const A = 'node1/a'
@@ -15,7 +17,7 @@ const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const B_ADDRESS = '10.0.1.12'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = 100_000_000
+const OCTETS = sized(10_000_000, 100_000_000)
 const HASH = streamHash(OCTETS)
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const FLOWS = 64
@@ -52,7 +54,10 @@ async function sendFlows(): Promise<void> {
 }
 
 lab.test('two workers on each node, and a queue for each', async t => {
-  await Promise.all(lab.nodes.map(node => restartWith(lab, node, { workers: 2 })))
+  for (const node of lab.nodes) {
+    await startWith(lab, node, { workers: 2 })
+    await setVteps(lab, node, lab.nodes.filter(other => other !== node).map(addressOf))
+  }
   // A kernel solicits routers and reports its groups at times of its own: frames for all, and here
   // those of the test are counted.
   const disableIpv6 = (where: string) => lab.out(where, 'sysctl', '-qw', 'net.ipv6.conf.eth0.disable_ipv6=1')
@@ -90,7 +95,7 @@ lab.test('both workers carry flows, and what one learned the other knows', async
   t.equal(JSON.parse(await lab.tapmesh('node1', 'fdb', 'ls', '--json')).length, 1)
 })
 
-lab.test('pings of all sizes, and 100 MB both ways', async t => {
+lab.test(`pings of all sizes, and ${OCTETS / 1e6} MB both ways`, async t => {
   for (const octets of ['56', '4000', '60000']) {
     const { received, text } = await pingEach(lab, B, A_ADDRESS, 5, '-s', octets)
     t.equal(received, 5, text)
@@ -104,7 +109,7 @@ for (const streams of ['1', '8']) {
   lab.test(`TCP of ${streams} streams both ways stays in order`, async t => {
     const server = await iperfServer(lab, A)
     for (const direction of [[], ['-R']]) {
-      const { end } = await iperf(lab, B, A_ADDRESS, '-n', '400M', '-P', streams, ...direction)
+      const { end } = await iperf(lab, B, A_ADDRESS, '-n', sized('80M', '400M'), '-P', streams, ...direction)
       t.ok(end.sum_received.bytes > 1_000_000)
     }
     await server.stop()
@@ -115,7 +120,8 @@ for (const streams of ['1', '8']) {
 type UdpStreams = { end: { streams: { udp: { packets: number; out_of_order: number } }[] } }
 
 // At this rate the datagrams of a stream take longer than the 3 s after which the kernel would choose another queue.
-const UDP_STREAM = { datagrams: 20_000, words: ['--udp', '--bitrate', '50M', '--length', '1200'] }
+const UDP_STREAM = { datagrams: sized(2000, 20_000),
+  words: ['--udp', '--bitrate', sized('5M', '50M'), '--length', '1200'] }
 
 lab.test('UDP both ways stays in order, also while its answers are rare', async t => {
   const server = await iperfServer(lab, A)
@@ -123,7 +129,7 @@ lab.test('UDP both ways stays in order, also while its answers are rare', async 
     const { end } = await iperf(lab, B, A_ADDRESS, ...UDP_STREAM.words, '-P', String(streams),
       '--blockcount', String(streams * UDP_STREAM.datagrams), ...direction) as unknown as UdpStreams
     const packets = end.streams.reduce((sum, { udp }) => sum + udp.packets, 0)
-    t.ok(packets > streams * 10_000, `${packets} packets`)
+    t.ok(packets > streams * UDP_STREAM.datagrams / 2, `${packets} packets`)
     for (const { udp } of end.streams) {
       t.ok(udp.packets > 0)
       t.equal(udp.out_of_order, 0)
@@ -156,7 +162,7 @@ lab.test('a task and its connections outlive kills and other numbers of workers'
   talk.write('connected\n')
   await until('the connection', () => talk.stdout.includes('connected\n'))
   await lab.out(A, 'ip', 'route', 'add', '10.99.0.0/16', 'via', B_ADDRESS)
-  for (const workers of [4, 1, 3, 2]) {
+  for (const workers of sized([1, 3], [4, 1, 3, 2])) {
     await restartWith(lab, 'node1', { workers }, 'kill')
     await untilReached(lab, B, A_ADDRESS)
     talk.write(`with ${workers}\n`)
