@@ -2,6 +2,7 @@
 // pending at each handover.
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { untilWhole } from '../harness/cluster.ts'
 import { deployNetwork, untilBalanced } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
@@ -12,7 +13,8 @@ import { DnsLab, INET, PATIENT } from '../networking/dns-lab.ts'
 import { OUTSIDE_ADDRESS, OUTSIDE_NAME } from '../networking/name-server.ts'
 import type { Lookup } from './lookup-client.ts'
 
-const RESTART_MS = 30_000
+/** Longer than a resolver drains its pending queries. */
+const RESTART_MS = sized(6000, 30_000)
 const UPSTREAM_DELAY_MS = '200'
 const PORT = 7000
 const TASK_SERVER = '127.0.0.11'

@@ -1,16 +1,20 @@
-// Traefik in 100 networks, one for each application. Four services stand for the applications: each joins 25 of the
-// networks, has another name in each, and replies with the address of its client.
+// Traefik in up to 100 networks, one for each application. Four services stand for the applications: each joins a
+// quarter of the networks, has another name in each, and replies with the address of its client.
 import { writeFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { stringify } from 'yaml'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { untilConverged, untilUpdate } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { DOCKER_SOCKET, loadBox, useSocketLab } from './box.ts'
 
 const lab = useSocketLab()
-const NUMBERS = Array.from({ length: 100 }, (_, n) => n + 1)
-const GROUPS = [0, 1, 2, 3].map(group => NUMBERS.slice(25 * group, 25 * group + 25))
+/** Even the quick size exceeds FEW_NETWORKS_MAX, and includes an encrypted network. */
+const PER_GROUP = sized(3, 25)
+const COUNT = 4 * PER_GROUP
+const NUMBERS = Array.from({ length: COUNT }, (_, n) => n + 1)
+const GROUPS = [0, 1, 2, 3].map(group => NUMBERS.slice(PER_GROUP * group, PER_GROUP * (group + 1)))
 const NETWORKS = NUMBERS.map(n => `edge_net${n}`)
 const PROXY_URL = 'http://192.168.56.12:8000'
 const APP = "mkdir /www/cgi-bin; printf '#!/bin/sh\\necho; echo $REMOTE_ADDR\\n' >/www/cgi-bin/index.cgi; "
@@ -79,13 +83,13 @@ async function replies(query: string): Promise<string[]> {
 async function untilAllReply(): Promise<void> {
   const expected = await inspectedAddresses((await proxyTask()).id)
   let got: string[] = []
-  await until('all applications reply', async () => isDeepStrictEqual(got = await replies('app=[1-100]'), expected))
+  await until('all applications reply', async () => isDeepStrictEqual(got = await replies(`app=[1-${COUNT}]`), expected))
     .catch((error: Error) => {
       throw new Error(`${error.message}: got ${got.join(', ')}`)
     })
 }
 
-lab.test('Traefik reaches an application by name in each of its 100 networks', async t => {
+lab.test('Traefik reaches an application by name in each of its networks', async t => {
   for (const node of lab.nodes) await loadBox(lab, node, 'localhost/box:1', { Cmd: ['sh', '/run.sh'] }, APP)
   writeFileSync(lab.path('node1', '/run/routes.yml'), stringify(ROUTES))
   writeFileSync(lab.path('node1', '/run/stack.yml'), stringify(STACK))
@@ -94,8 +98,8 @@ lab.test('Traefik reaches an application by name in each of its 100 networks', a
   const { endpoints, id } = await proxyTask()
   t.same(endpoints.map(({ network }) => network).toSorted(), [...NETWORKS, 'ingress'].toSorted())
   const addresses = await inspectedAddresses(id)
-  t.equal(new Set(addresses).size, 100)
-  t.equal(JSON.parse(await docker('service', 'inspect', 'edge_proxy'))[0].Endpoint.VirtualIPs.length, 101)
+  t.equal(new Set(addresses).size, COUNT)
+  t.equal(JSON.parse(await docker('service', 'inspect', 'edge_proxy'))[0].Endpoint.VirtualIPs.length, COUNT + 1)
   await until('the Swarm provider uses the network that each label names',
     async () => isDeepStrictEqual(await replies('group=[0-3]'), GROUPS.map(group => addresses[group.at(-1)! - 1])))
 })
@@ -107,11 +111,11 @@ lab.test('a policy applies on every interface', async t => {
       '80')
   const statuses = async (): Promise<string[]> =>
     (await lab.sh('client', 'curl -s --parallel --parallel-immediate '
-      + `--parallel-max 100 -o /dev/null -w '%{url} %{http_code}\\n' '${PROXY_URL}/?app=[1-100]' | sort -V`))
+      + `--parallel-max 100 -o /dev/null -w '%{url} %{http_code}\\n' '${PROXY_URL}/?app=[1-${COUNT}]' | sort -V`))
       .trim().split('\n').map(line => line.split(' ')[1]!)
   await allow(0, 3)
-  await until('Traefik times out in the other 50 networks',
-    async () => isDeepStrictEqual(await statuses(), NUMBERS.map(n => n <= 25 || n > 75 ? '200' : '504')))
+  await until('Traefik times out in the other half of the networks',
+    async () => isDeepStrictEqual(await statuses(), NUMBERS.map(n => n <= PER_GROUP || n > 3 * PER_GROUP ? '200' : '504')))
   await allow(1, 2)
   await t.resolves(untilAllReply())
 })
@@ -134,10 +138,10 @@ lab.test('a task that fails is replaced, and a start-first update adds a network
   await lab.tapmesh('node1', 'service', 'update', '-d', '--network-add', 'more', 'edge_proxy')
   await untilUpdate(lab, 'node1', 'edge_proxy', 'completed')
   await untilAllReply()
-  t.equal((await proxyTask()).endpoints.length, 102)
+  t.equal((await proxyTask()).endpoints.length, COUNT + 2)
 })
 
-lab.test('a Compose container joins the 100 networks, is connected to another one, and restarts', async t => {
+lab.test('a Compose container joins all the networks, is connected to another one, and restarts', async t => {
   const networks = Object.fromEntries(NETWORKS.map(name => [name, { external: true }]))
   writeFileSync(lab.path('node1', '/run/compose.yml'),
     stringify({ services: { box: { image: 'localhost/box:1', container_name: 'box', networks: NETWORKS } }, networks }))
@@ -148,9 +152,9 @@ lab.test('a Compose container joins the 100 networks, is connected to another on
   const addresses = await inspectedAddresses('box')
   await until('all applications reply to the container', async () => {
     const text = await docker(
-      "exec box sh -c 'for n in $(seq 100); do timeout 5 wget -qO- http://app$n || break; done'",
+      `exec box sh -c 'for n in $(seq ${COUNT}); do timeout 5 wget -qO- http://app$n || break; done'`,
     )
     return isDeepStrictEqual(text.trim().split('\n'), addresses)
   })
-  t.equal((await lab.client('node1').task('box')).endpoints.length, 101)
+  t.equal((await lab.client('node1').task('box')).endpoints.length, COUNT + 1)
 })

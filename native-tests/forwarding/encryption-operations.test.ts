@@ -1,4 +1,5 @@
 // Encrypted networks in operation: captures, bad paths, services, key rotation, damaged state and an old release.
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { RELEASE, useRelease } from '../harness/release.ts'
@@ -20,6 +21,8 @@ const old = new Lab({ nodes: 3, tree: useRelease(lab.lacks === false) })
 
 /** After the outages of several slow restarts, TCP may wait this long before it retransmits. */
 const TCP_RTO_MAX_MS = 120_000
+const BYTES = sized(2_000_000, OCTETS)
+const PINGS_PER_SECOND = sized(25, 100)
 const FORGET_KEYS = 'rm -f /run/tapmesh/forwarding/encryption-*'
 const sealedDrops = async (node: string) =>
   Object.entries((await lab.status(node)).drops).filter(([name]) => name.includes('sealed'))
@@ -58,7 +61,7 @@ lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read t
 })
 
 lab.test('streams pass in trains and without, over a wire that loses, and over a narrow path', async t => {
-  await checkStreams(t, lab, 'node1/a', URL)
+  await checkStreams(t, lab, 'node1/a', URL, BYTES)
   t.ok(await lab.count('node2', 'records.pieces_joined') > 0, 'super-frames went whole')
   t.equal((await ping(lab, 'node1/a', B, ...ONE_REPLY, '-Mdo', '-s', '1388')).received, 1)
   for (const node of lab.nodes) await lab.out(node, 'ethtool', '-K', 'eth1', 'tx', 'off', 'gso', 'off', 'gro', 'off')
@@ -72,7 +75,7 @@ lab.test('streams pass in trains and without, over a wire that loses, and over a
   for (const node of lab.nodes) {
     await until(`${node} has the lower MTU`, async () => (await lab.client(node).network('private')).mtu === 1316)
   }
-  await checkStreams(t, lab, 'node1/a', URL)
+  await checkStreams(t, lab, 'node1/a', URL, BYTES)
   await until('the task has the lower MTU', async () =>
     await lab.out('node1/a', 'cat', '/sys/class/net/eth0/mtu') === '1316\n')
 })
@@ -86,11 +89,11 @@ lab.test('a virtual address and published ports, also with the address of the cl
   const { vip } = (await lab.api<{ name: string; vip: string }[]>('node1',
     'networks/private/services')).find(({ name }) => name === 'web')
   await untilStreams(lab, 'node1/a', `http://${vip}:8000`)
-  await checkStreams(t, lab, 'node1/a', `http://${vip}:8000`)
+  await checkStreams(t, lab, 'node1/a', `http://${vip}:8000`, BYTES)
   for (const port of [8080, 8081]) {
     await untilSteered(lab, 'node3', port)
     await untilStreams(lab, 'client', `http://${NODE3}:${port}`)
-    await checkStreams(t, lab, 'client', `http://${NODE3}:${port}`)
+    await checkStreams(t, lab, 'client', `http://${NODE3}:${port}`, BYTES)
     t.equal(await showsMarker(lab, 'client', `http://${NODE3}:${port}`), false)
   }
   await lab.client('node1').removeService('web')
@@ -100,9 +103,9 @@ lab.test('a rotation under load loses no frame; a restart, also from a copied fo
   await lab.shWithDaemonPaused('node2', `mkdir /run/copy; cp -a ${STATE}/{identity,cluster.db*} /run/copy`)
   await iperfServer(lab, 'node2/b')
   const earlier = await echoes()
-  const stream = lab.start('node1/a', 'iperf3', '-c', B, '--bidir', '-b', '20M', '-t', '1500', '--rcv-timeout',
-    '600000', '--forceflush')
-  const pings = lab.start('node1/a', 'ping', '-q', '-i', '0.01', B)
+  const stream = lab.start('node1/a', 'iperf3', '-c', B, '--bidir', '-b', sized('2M', '20M'), '-t', '1500',
+    '--rcv-timeout', '600000', '--forceflush')
+  const pings = lab.start('node1/a', 'ping', '-q', '-i', String(1 / PINGS_PER_SECOND), B)
   await until('the stream flows', () => / [KM]bits\/sec/.test(stream.stdout))
   const before = [await sealedDrops('node1'), await sealedDrops('node2')]
   const [first] = await keysOn(lab, 'node2')
@@ -110,7 +113,8 @@ lab.test('a rotation under load loses no frame; a restart, also from a copied fo
   for (const node of ['node2', 'node1']) {
     await until(`the old key is gone on ${node}`, async () => !(await keysOn(lab, node)).includes(first))
   }
-  await until('more than 300 pings are answered', async () => (await echoes()).answered > earlier.answered + 300)
+  await until('the pings of three seconds are answered', async () =>
+    (await echoes()).answered > earlier.answered + 3 * PINGS_PER_SECOND)
   await pings.stop('SIGINT')
   await untilSame(t, 'every ping is answered', async () => {
     const { answered, sent } = await echoes()

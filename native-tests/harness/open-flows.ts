@@ -1,11 +1,12 @@
 // Keeps many TCP connections and UDP flows open from several clients (flow-peer.ts), and checks them on request.
 import { join } from 'node:path'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import type { Report, Target } from './flow-peer.ts'
 import type { Running } from './running.ts'
 import { DEADLINE_MS, until } from './wait.ts'
 
 export const FLOW_PEER = join(import.meta.dirname, 'flow-peer.ts')
-export const TCP_CONNECTIONS = Number(process.env['CONNECTIONS'] ?? 1000)
+export const TCP_CONNECTIONS = Number(process.env['CONNECTIONS'] ?? sized(360, 1000))
 export const UDP_FLOWS = Math.ceil(TCP_CONNECTIONS / 10)
 
 export type FlowClient = Readonly<{

@@ -3,6 +3,9 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { exec } from '../../src/base/exec.ts'
 import { leaseMs, lifetimeSeconds } from '../../src/cluster/floating/timings.ts'
+import type { FloatingAddressView } from '../../src/daemon/network/floating/views.ts'
+import type { NodeView } from '../../src/daemon/orchestrator/membership/views.ts'
+import type { ServiceView } from '../../src/daemon/orchestrator/services/views.ts'
 import type { Hosts } from '../harness/examples.ts'
 import { Running } from '../harness/running.ts'
 import { tsharkFields } from '../harness/tcpdump.ts'
@@ -41,6 +44,7 @@ export type Verdicts = Record<string, readonly [actual: unknown, expected: unkno
 
 /** node1 runs the server, and does not fail. */
 const HOLDERS = ['node2', 'node3']
+const SOCKET = '/run/tapmesh/tapmesh.sock'
 const PORT = 7000
 const CUT = `table inet cut {
   chain input { type filter hook input priority -500; ip saddr 192.168.56.11-192.168.56.13 drop; }
@@ -170,10 +174,10 @@ export class Failover {
   async #untilReady(): Promise<void> {
     for (const node of ['node1', ...HOLDERS]) {
       await this.#until(`${node} sees all nodes, and both tasks`, async () => {
-        const [nodes, services] = await Promise.all(
-          ['node', 'service'].map(kind => this.#on(node, 'tapmesh', kind, 'ls').catch(() => '')),
-        )
-        return nodes!.match(/ Ready /g)?.length === 3 && services!.match(/ 1\/1 /g)?.length === 2
+        const nodes = await this.#api<NodeView[]>(node, 'nodes').catch(() => [])
+        const services = await this.#api<ServiceView[]>(node, 'services').catch(() => [])
+        return nodes.filter(({ status }) => status === 'Ready').length === 3
+          && services.filter(({ running }) => running === 1).length === 2
       })
     }
     await pause(1.5 * this.#leaseMs)
@@ -181,7 +185,12 @@ export class Failover {
 
   /** As node1 knows it; empty if there is none. */
   async #holderOf(address: string): Promise<string> {
-    return JSON.parse(await this.#tapmesh('address', 'inspect', address))[0].node?.name ?? ''
+    return (await this.#api<FloatingAddressView>('node1', `floating-addresses/${address}`)).node?.name ?? ''
+  }
+
+  /** For polling, where the CLI would take the CPU from the daemons. */
+  async #api<T>(node: string, path: string): Promise<T> {
+    return JSON.parse(await this.#on(node, 'curl', '-sSf', '--unix-socket', SOCKET, `http://tapmesh/v1/${path}`))
   }
 
   #until(what: string, look: () => boolean | Promise<boolean>): Promise<unknown> {

@@ -1,5 +1,6 @@
 // Floating addresses of both families while their holder fails: see failover.ts.
 import { setTimeout as pause } from 'node:timers/promises'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { leaseMs, lifetimeSeconds } from '../../src/cluster/floating/timings.ts'
 import { useLab } from '../harness/lab.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
@@ -8,13 +9,13 @@ import { Failover } from './failover.ts'
 const MULTIPLIER = 2
 
 const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true, timers: { failureDetectionMultiplier: MULTIPLIER },
-  needs: { tools: ['perl', 'python3', 'tcpdump', 'tshark', 'nft'] } })
+  needs: { tools: ['curl', 'perl', 'python3', 'tcpdump', 'tshark', 'nft'] } })
 
 const failover = new Failover({
   addresses: ['192.168.56.10', 'fd00:56::10'],
   device: 'eth1',
   multiplier: MULTIPLIER,
-  gapMs: 50,
+  gapMs: sized(100, 50),
   patienceMs: DEADLINE_MS,
   words: (host, command) => lab.words(host, command),
   setCable: (node, isPlugged) => lab.setCable(node, isPlugged),

@@ -23,7 +23,7 @@ export async function openBrowser(lab: Lab, host: string): Promise<Browser> {
 
 /** What axe-core finds that keeps people out: a line for each. */
 export async function barriersOf(page: Page): Promise<string[]> {
-  await page.evaluate(AXE)
+  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(AXE)
   return page.evaluate(async () => {
     type Found = { impact: string; id: string; nodes: { html: string; failureSummary: string }[] }
     const { axe } = globalThis as unknown as { axe: { run(): Promise<{ violations: Found[] }> } }

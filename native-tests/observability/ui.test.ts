@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import t from 'tap'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { barriersOf, openBrowser } from './browser.ts'
 import { DEATH_DEADLINE_MS } from '../harness/cluster.ts'
 import { deployNetwork, untilBalanced, untilServing, WHOAMI } from '../harness/deploy.ts'
@@ -27,7 +28,9 @@ const complaints: string[] = []
 t.teardown(() => browser?.close())
 
 async function openPage(url = URL, options: Parameters<typeof browser.newPage>[0] = {}): Promise<Page> {
-  const opened = await browser.newPage({ viewport: { width: 1440, height: 1000 }, locale: 'en-US', ...options })
+  // Without a GPU, animations keep a CPU busy.
+  const opened = await browser.newPage({ viewport: { width: 1440, height: 1000 }, locale: 'en-US',
+    reducedMotion: sized('reduce', 'no-preference'), ...options })
   opened.setDefaultTimeout(DEADLINE_MS)
   opened.on('console', message => {
     const { url } = message.location()

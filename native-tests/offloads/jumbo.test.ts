@@ -1,5 +1,4 @@
 // An underlay with an MTU of 9000: tasks have 8950, and segments and trains are of that size.
-// It leaves that MTU, so it comes last in a shared lab.
 // job: segmentation
 import { sized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'

@@ -1,5 +1,5 @@
 // TAPs by io_uring: it spares system calls, counts what is refused, leaves nothing, and where a host forbids it the
-// daemon does without. It leaves the daemon of node1 stopped, so it comes last in a shared lab.
+// daemon does without.
 // job: packet-io
 import { join } from 'node:path'
 import { sized } from '../../src/base/sizes.test-kit.ts'

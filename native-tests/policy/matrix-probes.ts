@@ -1,6 +1,7 @@
 // Drives probe.py, which is the program of every task and also runs on the client, and judges what it logs.
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { FAMILIES } from '../harness/families.ts'
 import type { Lab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
@@ -10,6 +11,8 @@ const DIRECTORY = '/run/matrix'
 export const PROBE: string[] = ['python3', '-IS', join(import.meta.dirname, 'probe.py'), DIRECTORY]
 export const CLIENT = 'client'
 
+/** A probe that has not got through is repeated once in this many sweeps. */
+const SWEEP_PARTS = sized(7, 1)
 const KINDS: readonly Kind[] = ['tcp/80', 'tcp/5432', 'udp/5000', 'icmp']
 /** The published port of a service, for both TCP port 80 and UDP port 5000. */
 export const publishedPort = (service: string): number => 8000 + Object.keys(SERVICES).indexOf(service)
@@ -147,7 +150,7 @@ export class Probes {
       for (const target of targets) this.#targets.set(target.text, target)
       const path = this.#lab.path(host, `${DIRECTORY}/plan`)
       writeFileSync(`${path}.new`, JSON.stringify({ round: this.#round, targets: targets.map(({ text }) => text),
-        held: this.#held?.node === host ? [this.#held.target] : [] }))
+        parts: SWEEP_PARTS, held: this.#held?.node === host ? [this.#held.target] : [] }))
       renameSync(`${path}.new`, path)
     }
   }

@@ -120,8 +120,10 @@ def send(target, line, is_held=False):
     deadlines[sock] = time.monotonic() + CONNECT_SECONDS
 
 
-def sweep(plan):
-    for kind, targets in (('reached', plan['targets']), ('held', plan['held'])):
+def sweep(plan, number):
+    # The first sweep of a round sends every probe. The later ones take turns, each with one of the plan's "parts".
+    parts = plan['parts'] if number > 0 else 1
+    for kind, targets in (('reached', plan['targets'][number % parts::parts]), ('held', plan['held'])):
         for target in targets:
             line = f'{kind} {plan["round"]} {NAME} {target}'
             try:
@@ -160,7 +162,7 @@ while True:
     if polls % POLLS_PER_SWEEP == 0:
         for sock in [sock for sock, end in deadlines.items() if polls == 0 or end < time.monotonic()]:
             close(sock)
-        sweep(plan)
+        sweep(plan, polls // POLLS_PER_SWEEP)
     serve(POLL_SECONDS)
     polls += 1
     if polls == 2:

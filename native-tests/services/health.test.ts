@@ -1,5 +1,6 @@
 // Health checks of services under load: only healthy tasks get connections, and no request is lost.
 // job: service-health
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, underLoad } from '../harness/request-load.ts'
@@ -10,10 +11,10 @@ import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['curl'] } })
 const NODE = 'node1'
-const LOAD = { ...ADAPTIVE, perSecond: 50 }
+const LOAD = { ...ADAPTIVE, perSecond: sized(15, 50) }
 const urls = ['192.168.56.11', '192.168.56.12'].map(address => `http://${address}:8080/`)
 /** It says that it is there long before it listens. */
-const slow = (word: string) => `sleep 4; exec env WORD=${word} tapmesh whoami`
+const slow = (word: string) => `sleep ${sized(2, 4)}; exec env WORD=${word} tapmesh whoami`
 
 lab.test('who listens late gets no connection before: scaled and updated under load', async t => {
   await lab.createNetwork('mynet', [NODE])

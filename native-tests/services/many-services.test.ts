@@ -4,9 +4,10 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import type { ServiceCreate } from '../../src/api/client.ts'
 import type { TapmeshError } from '../../src/base/errors.ts'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import type { NetworkView } from '../../src/daemon/network/networks/views.ts'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
-import { rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { joinThrough, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
 import { liveTasksOf, servicesOf, untilConverged } from '../harness/services.ts'
@@ -14,18 +15,18 @@ import { curl, pingEach, untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { createUntilPinged } from './first-ping.ts'
 
-const SERVICES = 30
-const REPLICAS = 10
+const SERVICES = sized(6, 30)
+const REPLICAS = sized(5, 10)
 /** Detects a hang while hundreds of tasks start or stop. */
 const ALL_TASKS_MS = 600_000
 /** What a daemon may hold more than before its first task, the room of its tables included. */
 const GROWTH_KB = 98_304
 /** Networks and services that two nodes create at once. */
-const SAME = 50
+const SAME = sized(10, 50)
 const REST_SECONDS = 1
 const ROOT = '/var/lib/box'
 
-const lab = useLab({ nodes: 3, peers: 'cluster',
+const lab = useLab({ nodes: 3, daemons: false,
   needs: { tools: ['ping', 'curl', 'crun', 'nsenter', 'pgrep', 'getent'], files: ['/bin/busybox'] } })
 
 const names = (what: string, count: number) =>
@@ -70,8 +71,10 @@ lab.test('three nodes, which let an address rest for a second only', async t => 
   for (const node of lab.nodes) {
     await lab.sh(node,
       `printf 'addresses: {restSeconds: ${REST_SECONDS}}\\n' >>/etc/tapmesh/tapmesh.yaml`)
-    await lab.daemon(node, 'restart')
+    await lab.daemon(node, 'start')
   }
+  await lab.client('node1').initCluster({ name: 'lab' })
+  for (const node of ['node2', 'node3']) await joinThrough(lab, 'node1', node, 'manager')
   await untilWhole(lab)
   await lab.createNetwork('mynet', ['node1'])
   await untilEqual(lab)

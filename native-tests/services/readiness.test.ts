@@ -1,6 +1,7 @@
 // Servers that listen long after their process has begun: scaled, updated and moved to another node, and
 // each request is answered.
 // job: service-health
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, type Load, underLoad, type UntilServers } from '../harness/request-load.ts'
@@ -9,9 +10,10 @@ import {
 } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const LATE_SECONDS = 25
+/** Longer than READY_REST_MS, the shorter of the daemon's two waits. */
+const LATE_SECONDS = sized(12, 25)
 /** Of each service, by each way. */
-const PER_SECOND = 20
+const PER_SECOND = sized(4, 20)
 const NODE = 'node1'
 const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ip'] } })
 
@@ -56,7 +58,7 @@ async function bothWays(ports: readonly number[], names: readonly string[],
   return [outer, ...inner]
 }
 
-/** They need half a minute, in which the first test has something else to look at. */
+/** They need LATE_SECONDS, in which the first test has something else to look at. */
 let created: Promise<string[]>
 
 lab.test('a task that SIGSTOP has stopped gets no connection after its check has failed', async t => {
@@ -77,7 +79,7 @@ lab.test('a task that SIGSTOP has stopped gets no connection after its check has
   await untilNotLed(lab, victim!)
   for (const name of lab.nodes) await untilSteered(lab, name, 8083)
   const { answers, faults } = await underLoad(lab, published(8083), () => untilRunning(lab, NODE, 'frozen', 2),
-    ADAPTIVE)
+    { ...ADAPTIVE, perSecond: sized(40, 200) })
   t.same(faults, [], `${answers} answers`)
   await until('it has ended', async () =>
     (await lab.client(NODE).serviceTasks('frozen')).some(({ state }) => state === 'failed'))
@@ -86,7 +88,7 @@ lab.test('a task that SIGSTOP has stopped gets no connection after its check has
   await lab.client(NODE).removeService('frozen')
 })
 
-lab.test('who listens after 25 s gets no connection before: scaled from 2 to 4, and updated', async t => {
+lab.test('a server that listens late gets no connection before: scaled from 2 to 4, and updated', async t => {
   await lab.bareTask(NODE, 'asker', 'mynet')
   const shown = await created
   t.match(shown[0], /1\/2: starting\n[^]*1\/2: running\n[^]*verify: Service converged/)

@@ -2,6 +2,7 @@
 // job: task-io
 import { text as textOf } from 'node:stream/consumers'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
@@ -57,10 +58,10 @@ lab.test('lines have times, by which they can be selected', async t => {
   await client().removeTask('timed')
 })
 
-lab.test('a million lines, five rotations and a killed daemon: each line appears once, in order', async t => {
+lab.test('many lines, several rotations and a killed daemon: each line appears once, in order', async t => {
   // A batch fits the limit, so each line is seen before it is rotated out.
-  const [batches, batchLines, recordBytes] = [8, 125_000, 55]
-  const id = await lab.runTask(NODE, 'million', 'mynet', 'sh', '-c', `for n in $(seq 0 ${batches - 1}); do
+  const [batches, batchLines, recordBytes] = [sized(4, 8), 125_000, 55]
+  const id = await lab.runTask(NODE, 'lines', 'mynet', 'sh', '-c', `for n in $(seq 0 ${batches - 1}); do
     ${gate('/run/go-$n')}; first=$((10000000 + n * ${batchLines}))
     seq $first $((first + ${batchLines - 1})) | sed 's/^/line: /'; touch /run/done-$n; done; exit 1`)
   for (let batch = 0; batch < batches; batch += 1) {
@@ -73,15 +74,17 @@ lab.test('a million lines, five rotations and a killed daemon: each line appears
     const written = (batch + 1) * batchLines
     const lineOf = (n: number): string => `line: ${10_000_000 + n}`
     await until(`batch ${batch} is in the log`, async () =>
-      await textOf(client().taskLog('million', { tail: 1 })) === `${lineOf(written - 1)}\n`)
-    const lines = (await taskOutput(lab, NODE, 'million')).split('\n')
+      await textOf(client().taskLog('lines', { tail: 1 })) === `${lineOf(written - 1)}\n`)
+    const lines = (await taskOutput(lab, NODE, 'lines')).split('\n')
     t.ok(lines.length >= Math.min(written, LOG_BYTES_MAX / recordBytes * 0.99), `${lines.length} lines are kept`)
     t.equal(lines.findIndex((line, n) => line !== lineOf(written - lines.length + n)), -1, 'each once, in order')
   }
-  t.same(logFilesOf(id).map(name => Math.floor(Number(name.slice(-16)) / LOG_BYTES_MAX)), [4, 5], 'five rotations')
-  await client().waitTask('million')
-  t.equal((await tapmesh('logs', '-n', '2', 'million')).stdout, 'line: 10999998\nline: 10999999\n')
-  await client().removeTask('million')
+  t.same(logFilesOf(id).map(name => Math.floor(Number(name.slice(-16)) / LOG_BYTES_MAX)), sized([1, 2], [4, 5]),
+    'the files of the last two rotations')
+  await client().waitTask('lines')
+  const end = 10_000_000 + batches * batchLines
+  t.equal((await tapmesh('logs', '-n', '2', 'lines')).stdout, `line: ${end - 2}\nline: ${end - 1}\n`)
+  await client().removeTask('lines')
 })
 
 lab.test('run in the foreground delivers everything to a reader that is more than two rotations behind', async t => {

@@ -1,6 +1,7 @@
-// A hundred tasks on one node come up one after the other, and all go away, and leave nothing: no
+// Many tasks on one node come up one after the other, and all go away, and leave nothing: no
 // process, namespace, device, mount, control group, folder, address, and no memory.
 // job: processes
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveMemoryKb } from '../harness/live-memory.ts'
@@ -8,7 +9,7 @@ import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 1, needs: { tools: ['pgrep'] } })
 const NODE = 'node1'
-const MANY = Number(process.env['TASKS'] ?? 100)
+const MANY = Number(process.env['TASKS'] ?? sized(25, 100))
 /** What the daemon may hold more after the second round than after the first. */
 const GROWTH_KB = 4096
 

@@ -1,6 +1,7 @@
 // Terminals and stdin of tasks, driven through a pseudo terminal as by a person.
 // job: task-io
 import { join } from 'node:path'
+import { sized } from '../../src/base/sizes.test-kit.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { taskOutput } from '../harness/services.ts'
@@ -50,7 +51,7 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
   })
 
   lab.test(`run -i: a pipe ${place} takes any amount, and passes on its end`, async t => {
-    await lab.sh(NODE, 'test -e /var/lib/tty-much || head -c 40000000 /dev/urandom >/var/lib/tty-much')
+    await lab.sh(NODE, `test -e /var/lib/tty-much || head -c ${sized(4, 40)}MB /dev/urandom >/var/lib/tty-much`)
     const run = `tapmesh run -i --rm ${[...IN, ...words].join(' ')}`
     t.equal(await lab.sh(NODE, `echo hi | ${run} -- cat`), 'hi\n')
     t.equal(await lab.sh(NODE, `${run} -- cat </var/lib/tty-much | { sleep 1; sha256sum; }`),
@@ -231,4 +232,6 @@ lab.test('tasks of a service have terminals, too', async t => {
   const [task] = (await lab.tapmesh(NODE, 'ps', '-q')).split('\n')
   t.match((await atTerminal([['see', 'tick\r'], ['signal', 'INT'], ['end']], 'attach', task!)).output, /tick\r/)
   await lab.tapmesh(NODE, 'service', 'rm', 'clock')
+  await until('its task is removed', async () => (await lab.client(NODE).tasks()).length === 0)
+  await lab.client(NODE).leaveCluster(true)
 })
