@@ -83,7 +83,8 @@ async function replies(query: string): Promise<string[]> {
 async function untilAllReply(): Promise<void> {
   const expected = await inspectedAddresses((await proxyTask()).id)
   let got: string[] = []
-  await until('all applications reply', async () => isDeepStrictEqual(got = await replies(`app=[1-${COUNT}]`), expected))
+  await until('all applications reply',
+    async () => isDeepStrictEqual(got = await replies(`app=[1-${COUNT}]`), expected))
     .catch((error: Error) => {
       throw new Error(`${error.message}: got ${got.join(', ')}`)
     })
@@ -114,8 +115,9 @@ lab.test('a policy applies on every interface', async t => {
       + `--parallel-max 100 -o /dev/null -w '%{url} %{http_code}\\n' '${PROXY_URL}/?app=[1-${COUNT}]' | sort -V`))
       .trim().split('\n').map(line => line.split(' ')[1]!)
   await allow(0, 3)
+  const expected = NUMBERS.map(n => n <= PER_GROUP || n > 3 * PER_GROUP ? '200' : '504')
   await until('Traefik times out in the other half of the networks',
-    async () => isDeepStrictEqual(await statuses(), NUMBERS.map(n => n <= PER_GROUP || n > 3 * PER_GROUP ? '200' : '504')))
+    async () => isDeepStrictEqual(await statuses(), expected))
   await allow(1, 2)
   await t.resolves(untilAllReply())
 })
