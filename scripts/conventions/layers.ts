@@ -4,8 +4,10 @@ import type { OxlintOverride } from 'oxlint'
 import { filesIn, isTest, ROOT } from './files.ts'
 
 /** `regex` and the globs of `group` match the import as it is written. */
-type Pattern = { message: string; regex?: string; group?: string[]; allowTypeImports?: boolean }
+type Pattern = { message: string; regex?: string; group?: string[]; allowTypeImports?: boolean;
+  allowImportNames?: string[] }
 
+const WIRE_RULE = "wire imports nothing but base/assert.ts and zlib's crc32."
 /** Lowest first. "." is the files directly in the directory. The directories of one layer do not import each other. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'src': ['base', 'wire', 'kernel', 'path', 'cluster', 'daemon', 'api'],
@@ -58,7 +60,7 @@ function* forbidden(path: string): Generator<Pattern> {
   yield* higherLayers(path)
   yield { regex: '\\.test(-kit)?\\.tsx?$', message: 'Tests and test kits are not in the packages.' }
   yield { regex: '^(node:)?https?$', allowTypeImports: true, message: 'It loads far more than api/node-http.ts.' }
-  if (isIn('wire')) yield { regex: '^[^.]', message: 'wire imports nothing but base/assert.ts.' }
+  if (isIn('wire')) yield { regex: '^[^.]', allowImportNames: ['crc32'], message: WIRE_RULE }
   if (isIn('cluster')) yield { regex: '\\.\\./(kernel|path)/', message: 'cluster imports neither kernel nor path.' }
   if (!isIn('kernel')) yield { regex: '/kernel/syscalls\\.ts$', message: 'Only kernel makes system calls.' }
   if (!isIn('api/ui/page')) yield { regex: '(\\.|/ui)/page/', message: 'Only the browser runs the web UI.' }
@@ -74,7 +76,7 @@ function groupWithExceptions(path: string): Pattern | null {
   const deny = (target: string): string => specifier(path, target)
   const allow = (target: string): string => `!${specifier(path, target)}`
   if (path.startsWith('src/wire/')) {
-    return { group: [deny('**'), allow('base/assert.ts')], message: 'wire imports nothing but base/assert.ts.' }
+    return { group: [deny('**'), allow('base/assert.ts')], message: WIRE_RULE }
   }
   if (path.startsWith('src/path/')) {
     const group = [deny('kernel/**'), allow('kernel/io/{port,ring,shared-file}.ts')]

@@ -3,7 +3,6 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { hexOf, octetsOf } from '../vectors.test-kit.ts'
-import { crc32 } from './checksum.ts'
 import { decodeMessage } from './decode.ts'
 import type { MemberlistFault } from './faults.ts'
 import {
@@ -141,7 +140,7 @@ test('as Go does it: checksum', t => {
   t.is(hexOf(withChecksum(PING)), hexOf(golden))
   t.deepEqual(openEnvelopes(golden), { messages: [messageOf(PING)], faults: [] })
   // The check value of CRC-32 in every catalogue of them.
-  t.is(crc32(text('123456789')), 0xcbf43926)
+  t.is(hexOf(withChecksum(text('123456789')).subarray(1, 5)), 'cbf43926')
 })
 
 test('many messages are compounds that the oldest member counts rightly', t => {

@@ -1,8 +1,8 @@
 // What memberlist puts around messages, from the inside out: several become one compound, that is
 // packed by LZW, a packet gets a checksum. Then it is sealed, which is not the business of this
 // room, and a label says in clear which mesh it belongs to (util.go, net.go; label.go since 0.3.0).
+import { crc32 } from 'node:zlib'
 import { assert } from '../../base/assert.ts'
-import { crc32 } from './checksum.ts'
 import { decodeMessage } from './decode.ts'
 import type { MemberlistFault } from './faults.ts'
 import { FieldReader } from './fields.ts'
