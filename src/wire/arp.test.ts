@@ -2,7 +2,7 @@
 import test from 'ava'
 import {
   arpOperation, arpSenderAddress, arpSenderMacHigh, arpSenderMacLow, arpTargetAddress,
-  arpTargetMacHigh, arpTargetMacLow, turnArpIntoReply, writeArp, ARP_OCTETS, ARP_REPLY, ARP_REQUEST,
+  turnArpIntoReply, writeArp, ARP_OCTETS, ARP_REPLY, ARP_REQUEST,
 } from './arp.ts'
 import {
   AT, hexAt, hexOf, INNER_FRAME, INNER_PACKET, overNoise, ringOf, vector,
@@ -18,7 +18,7 @@ for (const [name, operation] of [['arp-request', ARP_REQUEST], ['arp-reply', ARP
     t.is(hexOf(golden), overNoise(ARP_OCTETS, noise => writeArp(
       noise, AT, operation,
       arpSenderMacHigh(dv, AT), arpSenderMacLow(dv, AT), arpSenderAddress(dv, AT),
-      arpTargetMacHigh(dv, AT), arpTargetMacLow(dv, AT), arpTargetAddress(dv, AT),
+      dv.getUint16(AT + 18), dv.getInt32(AT + 20), arpTargetAddress(dv, AT),
     )))
   })
 }

@@ -39,14 +39,6 @@ export function arpSenderAddress(dv: DataView, at: number): number {
   return dv.getInt32(at + ARP_SENDER_ADDRESS)
 }
 
-export function arpTargetMacHigh(dv: DataView, at: number): number {
-  return dv.getUint16(at + ARP_TARGET_MAC)
-}
-
-export function arpTargetMacLow(dv: DataView, at: number): number {
-  return dv.getInt32(at + ARP_TARGET_MAC + 2)
-}
-
 export function arpTargetAddress(dv: DataView, at: number): number {
   return dv.getInt32(at + ARP_TARGET_ADDRESS)
 }

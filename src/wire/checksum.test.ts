@@ -4,7 +4,6 @@ import test from 'ava'
 import { makeRandom, pick } from '../base/prng.ts'
 import {
   complementSum, foldSum, pseudoSumIpv4, pseudoSumIpv6, sumOctets, updateChecksum16,
-  updateChecksum32,
 } from './checksum.ts'
 import { ipv4HeaderOctets, PROTOCOL_ICMP } from './ipv4.ts'
 import { ipv6PayloadOctets, ipv6Upper } from './ipv6.ts'
@@ -83,19 +82,8 @@ test('an update by difference gives what a new sum gives', t => {
     const { dv, at } = atEnd(Uint8Array.from({ length: 40 }, () => random()))
     const checksum = complementSum(sumOctets(dv, at, 40, 0))
     const place = at + 2 * pick(random, 19)
-    const before = dv.getInt32(place)
-    // Every other round only the first half changes, now and then to what has the same sum.
-    const after = round % 2 === 0 ? random() | 0 : (random() << 16) | (before & 0xffff)
-    dv.setInt32(place, after)
-    const anew = complementSum(sumOctets(dv, at, 40, 0))
-    t.is(updateChecksum32(checksum, before, after), anew, `round ${round}`)
-    if (round % 2 === 1) {
-      t.is(updateChecksum16(checksum, before >>> 16, after >>> 16), anew, `round ${round}`)
-    }
+    const [before, after] = [dv.getUint16(place), random() & 0xffff]
+    dv.setUint16(place, after)
+    t.is(updateChecksum16(checksum, before, after), complementSum(sumOctets(dv, at, 40, 0)), `round ${round}`)
   }
-})
-
-test('an update takes signed and unsigned words alike', t => {
-  const [before, after] = [0xc0a8380b, 0x0a000108]
-  t.is(updateChecksum32(0x1234, before, after), updateChecksum32(0x1234, before | 0, after))
 })

@@ -67,9 +67,3 @@ export function pseudoSumIpv6(
 export function updateChecksum16(checksum: number, before: number, after: number): number {
   return ~foldSum((~checksum & 0xffff) + (~before & 0xffff) + (after & 0xffff)) & 0xffff
 }
-
-/** The checksum after two adjoining 16-bit words, such as an IPv4 address, changed. */
-export function updateChecksum32(checksum: number, before: number, after: number): number {
-  return ~foldSum((~checksum & 0xffff) + (~before >>> 16) + (~before & 0xffff)
-    + (after >>> 16) + (after & 0xffff)) & 0xffff
-}

@@ -1,7 +1,7 @@
 // Ethernet headers and VLAN tags: golden frames, tags of all depths, frames that end too early.
 import test from 'ava'
 import {
-  isBroadcastMac, isGroupMac, macHigh, macLow, swapMacs, typeFieldAt, vlanIdentifier, vlanPriority,
+  isGroupMac, macHigh, macLow, swapMacs, typeFieldAt, vlanIdentifier, vlanPriority,
   writeEtherHeader, writeMac, ETHER_HEADER_OCTETS, ETHER_SOURCE, ETHER_TYPE,
 } from './ether.ts'
 import {
@@ -38,7 +38,6 @@ for (const [name, octets, high, low, group] of macs) {
     t.is(macLow(dv, AT), low)
     t.is(Int32Array.of(low)[0], macLow(dv, AT), 'an Int32Array holds the same number')
     t.is(isGroupMac(dv, AT), group)
-    t.is(isBroadcastMac(dv, AT), octets === 'ffffffffffff')
     t.is(overNoise(6, noise => writeMac(noise, AT, high, low)), octets)
   })
 }

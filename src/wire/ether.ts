@@ -35,10 +35,6 @@ export function isGroupMac(dv: DataView, at: number): boolean {
   return (dv.getUint8(at) & 1) === 1
 }
 
-export function isBroadcastMac(dv: DataView, at: number): boolean {
-  return dv.getInt32(at + 2) === -1 && dv.getUint16(at) === 0xffff
-}
-
 /** Exchange destination and source of the frame at `frameAt`. */
 export function swapMacs(dv: DataView, frameAt: number): void {
   const high = dv.getUint16(frameAt)

@@ -6,13 +6,13 @@ import { makeRandom, pick } from '../base/prng.ts'
 import type { Random32 } from '../base/prng.ts'
 import {
   arpOperation, arpSenderAddress, arpSenderMacHigh, arpSenderMacLow, arpTargetAddress,
-  arpTargetMacHigh, arpTargetMacLow, turnArpIntoReply, ARP_REQUEST,
+  turnArpIntoReply, ARP_REQUEST,
 } from './arp.ts'
 import { foldSum, pseudoSumIpv4, pseudoSumIpv6, sumOctets } from './checksum.ts'
 import { frameLine, vxlanLine } from './dump.ts'
 import { ecnInner, ecnOuter } from './ecn.ts'
 import {
-  isBroadcastMac, isGroupMac, macHigh, macLow, swapMacs, typeFieldAt, vlanIdentifier, vlanPriority,
+  isGroupMac, macHigh, macLow, swapMacs, typeFieldAt, vlanIdentifier, vlanPriority,
   ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, ETHER_TYPE,
 } from './ether.ts'
 import {
@@ -22,15 +22,15 @@ import {
 import {
   ipv4ChecksumHolds, ipv4Destination, ipv4DontFragment, ipv4FragmentOffset, ipv4HeaderOctets,
   ipv4Identification, ipv4IsFragment, ipv4MoreFragments, ipv4Protocol, ipv4Source, ipv4Tos,
-  ipv4TotalOctets, ipv4Ttl, setIpv4Destination, setIpv4Source, setIpv4Tos, PROTOCOL_ICMP,
+  ipv4TotalOctets, ipv4Ttl, setIpv4Tos, PROTOCOL_ICMP,
   PROTOCOL_TCP, PROTOCOL_UDP,
 } from './ipv4.ts'
 import {
-  ipv6FlowLabel, ipv6HopLimit, ipv6NextHeader, ipv6PayloadOctets, ipv6TrafficClass, ipv6Upper,
+  ipv6HopLimit, ipv6NextHeader, ipv6PayloadOctets, ipv6TrafficClass, ipv6Upper,
   ipv6Word, isIpv6Multicast, setIpv6TrafficClass, IPV6_DESTINATION, PROTOCOL_ICMPV6,
 } from './ipv6.ts'
 import {
-  tcpAcknowledgment, tcpChecksum, tcpDestinationPort, tcpFlags, tcpHeaderOctets, tcpSequence,
+  tcpAcknowledgment, tcpDestinationPort, tcpFlags, tcpHeaderOctets, tcpSequence,
   tcpSourcePort, tcpWindow,
 } from './tcp.ts'
 import { udpChecksum, udpDestinationPort, udpOctets, udpSourcePort } from './udp.ts'
@@ -49,7 +49,6 @@ function readFrame(dv: DataView, at: number, octets: number): void {
   const typeAt = typeFieldAt(dv, at, octets)
   if (typeAt < 0) return
   seen += macHigh(dv, at) + macLow(dv, at) + Number(isGroupMac(dv, at))
-  seen += Number(isBroadcastMac(dv, at))
   if (typeAt > at + ETHER_TYPE) {
     seen += vlanIdentifier(dv, at + ETHER_TYPE) + vlanPriority(dv, at + ETHER_TYPE)
   }
@@ -65,7 +64,7 @@ function readArp(dv: DataView, frameAt: number, at: number, octets: number): voi
   const operation = arpOperation(dv, at, octets)
   if (operation < 0) return
   seen += arpSenderAddress(dv, at) + arpSenderMacHigh(dv, at) + arpSenderMacLow(dv, at)
-  seen += arpTargetAddress(dv, at) + arpTargetMacHigh(dv, at) + arpTargetMacLow(dv, at)
+  seen += arpTargetAddress(dv, at)
   if (operation === ARP_REQUEST) turnArpIntoReply(dv, frameAt, at, 0x0242, 0x0a000109)
 }
 
@@ -76,8 +75,7 @@ function readIpv4(dv: DataView, at: number, octets: number): void {
   seen += ipv4Ttl(dv, at) + ipv4Identification(dv, at) + Number(ipv4DontFragment(dv, at))
   seen += Number(ipv4IsFragment(dv, at)) + Number(ipv4MoreFragments(dv, at))
   setIpv4Tos(dv, at, Math.max(0, ecnInner(ecnOuter(ipv4Tos(dv, at)), 3)))
-  setIpv4Source(dv, at, ipv4Destination(dv, at))
-  setIpv4Destination(dv, at, ~ipv4Source(dv, at))
+  seen += ipv4Source(dv, at) + ipv4Destination(dv, at)
   if (held !== ipv4ChecksumHolds(dv, at, headerOctets)) throw new Error('checksum not kept')
   const payloadOctets = ipv4TotalOctets(dv, at) - headerOctets
   const protocol = ipv4Protocol(dv, at)
@@ -91,7 +89,7 @@ function readIpv4(dv: DataView, at: number, octets: number): void {
 function readIpv6(dv: DataView, at: number, octets: number): void {
   const payloadOctets = ipv6PayloadOctets(dv, at, octets)
   if (payloadOctets < 0) return
-  seen += ipv6HopLimit(dv, at) + ipv6FlowLabel(dv, at) + ipv6NextHeader(dv, at)
+  seen += ipv6HopLimit(dv, at) + ipv6NextHeader(dv, at)
   for (let word = 0; word < 8; word += 1) seen += ipv6Word(dv, at, word)
   seen += Number(isIpv6Multicast(dv, at + IPV6_DESTINATION))
   setIpv6TrafficClass(dv, at, ~ipv6TrafficClass(dv, at))
@@ -108,7 +106,7 @@ function readIpv6(dv: DataView, at: number, octets: number): void {
 function readTransport(dv: DataView, at: number, octets: number, protocol: number): void {
   if (protocol === PROTOCOL_TCP && tcpHeaderOctets(dv, at, octets) > 0) {
     seen += tcpSourcePort(dv, at) + tcpDestinationPort(dv, at) + tcpSequence(dv, at)
-    seen += tcpAcknowledgment(dv, at) + tcpFlags(dv, at) + tcpWindow(dv, at) + tcpChecksum(dv, at)
+    seen += tcpAcknowledgment(dv, at) + tcpFlags(dv, at) + tcpWindow(dv, at)
   }
   if (protocol === PROTOCOL_UDP) readUdp(dv, at, octets)
   const isIcmp = protocol === PROTOCOL_ICMP || protocol === PROTOCOL_ICMPV6

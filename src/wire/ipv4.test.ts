@@ -4,7 +4,7 @@ import { makeRandom } from '../base/prng.ts'
 import {
   ipv4ChecksumHolds, ipv4Destination, ipv4DontFragment, ipv4FragmentOffset, ipv4HeaderOctets,
   ipv4Identification, ipv4IsFragment, ipv4MoreFragments, ipv4Protocol, ipv4Source, ipv4Tos,
-  ipv4TotalOctets, ipv4Ttl, setIpv4Destination, setIpv4Source, setIpv4Tos, writeIpv4Header,
+  ipv4TotalOctets, ipv4Ttl, setIpv4Tos, writeIpv4Header,
   IPV4_HEADER_OCTETS, PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP,
 } from './ipv4.ts'
 import {
@@ -121,14 +121,10 @@ test('a change keeps the checksum right, options included', t => {
   for (let round = 0; round < 2000; round += 1) {
     const [name, , headerOctets] = inner[round % inner.length]!
     const dv = ringOf(vector(name).subarray(INNER_PACKET))
-    const [tos, source, destination] = [random() & 255, random() | 0, random() | 0]
+    const tos = random() & 255
     setIpv4Tos(dv, AT, tos)
-    setIpv4Source(dv, AT, source)
-    setIpv4Destination(dv, AT, destination)
     t.is(ipv4Tos(dv, AT), tos)
-    t.is(ipv4Source(dv, AT), source)
-    t.is(ipv4Destination(dv, AT), destination)
-    t.true(ipv4ChecksumHolds(dv, AT, headerOctets), `${name} ${tos} ${source} ${destination}`)
+    t.true(ipv4ChecksumHolds(dv, AT, headerOctets), `${name} ${tos}`)
   }
 })
 
@@ -136,7 +132,5 @@ test('setting what is there already changes nothing', t => {
   const golden = vector('udp-datagram').subarray(INNER_PACKET)
   const dv = ringOf(golden)
   setIpv4Tos(dv, AT, ipv4Tos(dv, AT))
-  setIpv4Source(dv, AT, ipv4Source(dv, AT))
-  setIpv4Destination(dv, AT, ipv4Destination(dv, AT))
   t.is(hexAt(dv, AT, golden.length), hexOf(golden))
 })

@@ -1,9 +1,7 @@
 // hot: every IPv4 packet is classified, and some are rewritten, by this file.
 // The IPv4 header: RFC 791 section 3.1; its checksum is kept by difference (RFC 1624).
 // Addresses are signed 32-bit numbers, as an Int32Array holds them.
-import {
-  complementSum, foldSum, sumOctets, updateChecksum16, updateChecksum32,
-} from './checksum.ts'
+import { complementSum, foldSum, sumOctets, updateChecksum16 } from './checksum.ts'
 
 export const IPV4_HEADER_OCTETS = 20
 export const IPV4_SOURCE = 12
@@ -98,23 +96,6 @@ export function setIpv4Tos(dv: DataView, at: number, tos: number): void {
   dv.setUint8(at + TOS, tos)
   const checksum = dv.getUint16(at + CHECKSUM)
   dv.setUint16(at + CHECKSUM, updateChecksum16(checksum, before, dv.getUint16(at)))
-}
-
-/** Change the source address; a checksum of UDP or TCP inside is the caller's to update. */
-export function setIpv4Source(dv: DataView, at: number, address: number): void {
-  setAddress(dv, at, IPV4_SOURCE, address)
-}
-
-/** Change the destination; a checksum of UDP or TCP inside is the caller's to update. */
-export function setIpv4Destination(dv: DataView, at: number, address: number): void {
-  setAddress(dv, at, IPV4_DESTINATION, address)
-}
-
-function setAddress(dv: DataView, at: number, field: number, address: number): void {
-  const before = dv.getInt32(at + field)
-  dv.setInt32(at + field, address)
-  const checksum = dv.getUint16(at + CHECKSUM)
-  dv.setUint16(at + CHECKSUM, updateChecksum32(checksum, before, address))
 }
 
 /**

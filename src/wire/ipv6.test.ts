@@ -1,7 +1,7 @@
 // IPv6: golden headers read and written again, the walk over extension headers, refusals.
 import test from 'ava'
 import {
-  ipv6FlowLabel, ipv6HopLimit, ipv6NextHeader, ipv6PayloadOctets, ipv6TrafficClass, ipv6Upper,
+  ipv6HopLimit, ipv6NextHeader, ipv6PayloadOctets, ipv6TrafficClass, ipv6Upper,
   ipv6Word, isIpv6Multicast, setIpv6TrafficClass, writeIpv6Address, writeIpv6Header,
   IPV6_DESTINATION, IPV6_EXTENSIONS_MAX, IPV6_HEADER_OCTETS, IPV6_HOP_BY_HOP, IPV6_SOURCE,
   PROTOCOL_ICMPV6,
@@ -24,7 +24,7 @@ for (const name of names) {
           ipv6Word(dv, AT, first + 2), ipv6Word(dv, AT, first + 3))
       }
       writeIpv6Header(noise, AT, ipv6PayloadOctets(dv, AT, golden.length), ipv6NextHeader(dv, AT),
-        ipv6HopLimit(dv, AT), ipv6TrafficClass(dv, AT), ipv6FlowLabel(dv, AT),
+        ipv6HopLimit(dv, AT), ipv6TrafficClass(dv, AT), dv.getUint32(AT) & 0xfffff,
         AT + IPV6_SOURCE, AT + IPV6_DESTINATION)
     }))
   })
@@ -42,7 +42,7 @@ test('a header written over itself may exchange its addresses', t => {
 test('the traffic class stands between version and flow label', t => {
   const dv = ringOf('6a5b cdef'.padEnd(80, '0'))
   t.is(ipv6TrafficClass(dv, AT), 0xa5)
-  t.is(ipv6FlowLabel(dv, AT), 0xbcdef)
+  t.is(dv.getUint32(AT) & 0xfffff, 0xbcdef)
   setIpv6TrafficClass(dv, AT, 0x03)
   t.is(hexAt(dv, AT, 4), '603bcdef')
   setIpv6TrafficClass(dv, AT, 0xff)

@@ -45,10 +45,6 @@ export function setIpv6TrafficClass(dv: DataView, at: number, trafficClass: numb
   dv.setUint16(at, (dv.getUint16(at) & 0xf00f) | ((trafficClass & 0xff) << 4))
 }
 
-export function ipv6FlowLabel(dv: DataView, at: number): number {
-  return dv.getUint32(at) & 0xfffff
-}
-
 /** Word `which` of the addresses, signed: 0 to 3 of the source, 4 to 7 of the destination. */
 export function ipv6Word(dv: DataView, at: number, which: number): number {
   return dv.getInt32(at + IPV6_SOURCE + (which << 2))

@@ -3,7 +3,7 @@ import test from 'ava'
 import { complementSum, pseudoSumIpv4, sumOctets } from './checksum.ts'
 import { PROTOCOL_TCP } from './ipv4.ts'
 import {
-  tcpAcknowledgment, tcpChecksum, tcpDestinationPort, tcpFlags, tcpHeaderOctets, tcpSequence,
+  tcpAcknowledgment, tcpDestinationPort, tcpFlags, tcpHeaderOctets, tcpSequence,
   tcpSourcePort, tcpWindow, writeTcpHeader, TCP_ACK, TCP_CHECKSUM_FIELD, TCP_HEADER_OCTETS, TCP_PSH,
   TCP_SYN,
 } from './tcp.ts'
@@ -28,9 +28,9 @@ for (const [name, headerOctets, flags] of segments) {
     const fixed = golden.subarray(INNER_IPV4_PAYLOAD, INNER_IPV4_PAYLOAD + TCP_HEADER_OCTETS)
     t.is(hexOf(fixed), overNoise(TCP_HEADER_OCTETS, noise => writeTcpHeader(
       noise, AT, tcpSourcePort(dv, at), tcpDestinationPort(dv, at), tcpSequence(dv, at),
-      tcpAcknowledgment(dv, at), headerOctets, flags, tcpWindow(dv, at), tcpChecksum(dv, at),
+      tcpAcknowledgment(dv, at), headerOctets, flags, tcpWindow(dv, at), dv.getUint16(at + 16),
     )))
-    const sent = tcpChecksum(dv, at)
+    const sent = dv.getUint16(at + 16)
     dv.setUint16(at + TCP_CHECKSUM_FIELD, 0)
     const pseudo = pseudoSumIpv4(dv, AT + INNER_PACKET, PROTOCOL_TCP, octets)
     t.is(complementSum(sumOctets(dv, at, octets, pseudo)), sent)

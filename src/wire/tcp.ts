@@ -64,10 +64,6 @@ export function setTcpWindow(dv: DataView, at: number, window: number): void {
   dv.setUint16(at + WINDOW, window)
 }
 
-export function tcpChecksum(dv: DataView, at: number): number {
-  return dv.getUint16(at + TCP_CHECKSUM_FIELD)
-}
-
 /**
  * Write the fixed part; options, if any, are the caller's. The urgent pointer becomes 0.
  * @param headerOctets  20 to 60, a multiple of 4: with the options that follow
