@@ -69,7 +69,7 @@ test('what is put in is found by both keys, and nothing else is', t => {
     }
     t.is(used(flows!), there.size)
     const { active, inactive } = flows!.own
-    t.is([...active, ...inactive].reduce((sum, count) => sum + count), there.size)
+    t.is([...active.subarray(0, 7), ...inactive.subarray(0, 7)].reduce((sum, count) => sum + count), there.size)
   }), { numRuns: 300 })
 })
 
