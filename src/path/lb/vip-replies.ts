@@ -48,8 +48,9 @@ export function answerEcho(plane: Plane, slot: number): void {
   if (!frame.isLaterFragment) {
     const at = frame.transportAt
     const reply = isIpv6(frame) ? ICMPV6_ECHO_REPLY : ICMP_ECHO_REPLY
+    // 0xffff is valid wherever 0 is, and it is the only valid checksum of a reply that is all zeros.
     view.setUint16(at + ICMP_CHECKSUM,
-      updateChecksum16(view.getUint16(at + ICMP_CHECKSUM), icmpType(view, at) << 8, reply << 8))
+      updateChecksum16(view.getUint16(at + ICMP_CHECKSUM), icmpType(view, at) << 8, reply << 8) || 0xffff)
     view.setUint8(at, reply)
     plane.counters[COUNT_VIP_ECHOED]! += 1
   }
