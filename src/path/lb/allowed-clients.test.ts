@@ -2,9 +2,10 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { IpAddress, Prefix } from '../../base/ip.ts'
-import { type Ends, UDP } from '../../wire/translate.test-kit.ts'
+import { type Ends, reversed, UDP } from '../../wire/translate.test-kit.ts'
 import type { PublishedRow } from '../fib/rows.ts'
-import { address4, address6, packetOf, scene, type Scene } from './translate.test-kit.ts'
+import { words6 } from '../ipv6.test-kit.ts'
+import { address4, address6, NODE, packetOf, scene, type Scene } from './translate.test-kit.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 
@@ -73,4 +74,13 @@ test('the verdict equals a search of the CIDRs, also when they overlap or are re
     return clients.every(client => reaches(one, String(client), port++) === prefixes.some(cidr => cidr.contains(client)))
   }), { seed: SEED, numRuns: 60 })
   t.pass()
+})
+
+test('every word of an IPv6 client is compared, also for a port with its own address', t => {
+  const one = scene(false, { address6: words6(NODE), allow: allow('2001:db8:1:2:3:4:5:6/128') })
+  t.deepEqual(['2002:db8:1:2:3:4:5:6', '2001:db8:0:2:3:4:5:6', '2001:db8:1:2:0:4:5:6', '2001:db8:1:2:3:4:0:6',
+    '2001:db8:1:2:3:4:5:6'].map(client => reaches(one, client)), [false, false, false, false, true])
+  change(one, allow())
+  one.reply(packetOf(reversed(one.inside), UDP))
+  t.deepEqual(one.drops(), { client_not_allowed: 5 })
 })
