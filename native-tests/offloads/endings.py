@@ -101,8 +101,15 @@ def connect(host, kind):
     return socket.create_connection((host, PORTS[kind]), DEADLINE_SECONDS)
 
 def ask_short(host, n):
-    with connect(host, 'short') as sock:
-        sock.sendall(f'{n}\n'.encode())
+    question = f'{n}\n'.encode()
+    with socket.socket() as sock:
+        sock.settimeout(DEADLINE_SECONDS)
+        # Three in four hold back the handshake's ACK until just before the question. Otherwise the
+        # two share a batch only if this process is scheduled before the packet worker's next read.
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, n % 4 == 0)
+        sock.connect((host, PORTS['short']))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+        sock.sendall(question)
         return rest_of(sock) == short_answer(n)
 
 def half_question(n):
