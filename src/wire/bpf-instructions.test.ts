@@ -33,7 +33,9 @@ test('arithmetic is unsigned and has 32 bits, with a constant or with X', t => {
 test('conditional jumps compare with a constant or with X', t => {
   for (const [code, taken] of [[0x15, [2]], [0x25, [3, 4]], [0x35, [2, 3, 4]], [0x45, [2, 3]]] as const) {
     t.deepEqual([1, 2, 3, 4].filter(a => run(op(LD, a), [code, 1, 0, 2], op(RET)) === a), [...taken])
-    t.deepEqual([1, 2, 3, 4].filter(a => run(op(LD, a), op(LDX, 2), [code | WITH_X, 1, 0, 0], op(RET)) === a), [...taken])
+    t.deepEqual([1, 2, 3, 4].filter(a => run(op(LD, a), op(LDX, 2), [code | WITH_X, 1, 0, 0], op(RET)) === a), [
+      ...taken,
+    ])
   }
 })
 

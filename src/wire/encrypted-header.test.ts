@@ -46,7 +46,8 @@ test('encryption takes 34 more bytes of the MTU, and IPv6 takes 20', t => {
 test('a capture lists each fragment of a UDP GSO batch, up to 128', t => {
   const batch = concat(...Array.from({ length: 130 }, (_, n) => concat(header(130, 130, n), [0])))
   t.deepEqual(linesOf(batch),
-    Array.from({ length: 128 }, (_, n) => `VXLAN vni 4097: encrypted, spi 81020304, length 130, fragment ${n + 1} of 130`))
+    Array.from({ length: 128 },
+      (_, n) => `VXLAN vni 4097: encrypted, spi 81020304, length 130, fragment ${n + 1} of 130`))
 })
 
 test('a capture decrypts only complete datagrams with a valid header', t => {

@@ -19,7 +19,8 @@ const isLocal = (type: number, hopLimit: number, ends: Ends) =>
 test('IGMP needs a multicast destination and a TTL of 1', t => {
   const isIgmp = (protocol: number, to: string, hopLimit: number) =>
     isLinkIgmp(ringOf(ipPacket(between('0a', to, 4), protocol, new Uint8Array(), { hopLimit })), AT)
-  t.deepEqual([isIgmp(2, 'e0', 1), isIgmp(UDP, 'e0', 1), isIgmp(2, 'f0', 1), isIgmp(2, 'e0', 2)], [true, false, false, false])
+  t.deepEqual([isIgmp(2, 'e0', 1), isIgmp(UDP, 'e0', 1), isIgmp(2, 'f0', 1), isIgmp(2, 'e0', 2)], [true, false, false,
+    false])
 })
 
 test('NDP needs a hop limit of 255, and MLD a hop limit of 1 and a multicast destination', t => {
@@ -42,7 +43,8 @@ test('NDP needs an address of link scope, or two addresses in one /64', t => {
 })
 
 test('an NDP option has a length above 0, and ends within its message', t => {
-  const length = (units: number, bytes: number) => ndpOptionOctets(atEnd(new Uint8Array(bytes).fill(units)).dv, AT, AT + bytes)
+  const length = (units: number, bytes: number) =>
+    ndpOptionOctets(atEnd(new Uint8Array(bytes).fill(units)).dv, AT, AT + bytes)
   t.deepEqual([length(1, 8), length(2, 24), length(0, 8), length(2, 15), length(1, 1)], [8, 16, -1, -1, -1])
   t.deepEqual(['00', '01', '02', '03'].map(type => isLinkLayerOption(ringOf(type), AT)), [false, true, true, false])
 })
@@ -53,7 +55,9 @@ test('an address is unspecified only if all its bytes are 0', t => {
 })
 
 test('extension headers are found by type, whatever the reserved byte of a fragment header is', t => {
-  const view = ringOf(ipPacket(between('', ''), UDP, new Uint8Array(), { extensions: [[0, 2], [44, 1], [60, 1]] }).with(57, 9))
+  const view = ringOf(
+    ipPacket(between('', ''), UDP, new Uint8Array(), { extensions: [[0, 2], [44, 1], [60, 1]] }).with(57, 9),
+  )
   t.deepEqual([0, 44, 60, UDP].map(type => ipv6ExtensionAt(view, AT, AT + 72, type)), [AT + 40, AT + 56, AT + 64, -1])
   t.deepEqual([56, 72].map(end => hasIpv6FragmentHeader(view, AT, AT + end)), [false, true])
 })

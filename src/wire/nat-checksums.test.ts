@@ -7,8 +7,8 @@ import { concat, type Ends, icmpMessage, ipPacket, TCP, transport, type Transpor
 import { addressSum4, addressSum6, rewriteTransport } from './translate.ts'
 import { AT, atEnd, hexAt, hexOf } from './vectors.test-kit.ts'
 
-const endsOf = (bytes: number, n: number): Ends =>
-  ({ source: new Uint8Array(bytes).fill(n), destination: new Uint8Array(bytes).fill(n + 1), ports: [n, 80] })
+const endsOf = (bytes: number, n: number): Ends => ({ source: new Uint8Array(bytes).fill(n),
+  destination: new Uint8Array(bytes).fill(n + 1), ports: [n, 80] })
 const [OLD4, NEW4, OLD6, NEW6] = [endsOf(4, 1), endsOf(4, 5), endsOf(16, 1), endsOf(16, 5)]
 const [SOURCE, DESTINATION, PORTS] = [0x05050505, 0x06060606, 5 << 16 | 80]
 
@@ -31,15 +31,19 @@ function setAddresses6(view: DataView, l3At: number): number {
 
 type Rewrite = (view: DataView, l4Bytes: number, protocol: number, isPartial: boolean) => void
 const REWRITES: [name: string, from: Ends, to: Ends, rewrite: Rewrite][] = [
-  ['IPv4 NAT', OLD4, NEW4, (view, bytes, protocol, isPartial) =>
-    rewriteIpv4(view, AT, AT + 20, bytes, protocol, SOURCE, DESTINATION, PORTS, isPartial)],
-  ['IPv6 NAT', OLD6, NEW6, (view, bytes, protocol, isPartial) =>
-    rewriteIpv6(view, AT, AT + 40, bytes, protocol, setAddresses6(view, AT), PORTS, isPartial)],
-  ['a port change', OLD4, { ...OLD4, ports: NEW4.ports }, (view, bytes, protocol, isPartial) =>
-    rewritePorts(view, AT + 20, bytes, protocol, 0, PORTS, isPartial)],
-  ['translation', OLD6, NEW4, (view, bytes, protocol, isPartial) =>
-    rewriteTransport(view, AT + 40, bytes, protocol, addressSum6(view, AT + 8), addressSum4(SOURCE, DESTINATION), PORTS,
-      isPartial)],
+  ['IPv4 NAT', OLD4, NEW4,
+    (view, bytes, protocol, isPartial) =>
+      rewriteIpv4(view, AT, AT + 20, bytes, protocol, SOURCE, DESTINATION, PORTS, isPartial)],
+  ['IPv6 NAT', OLD6, NEW6,
+    (view, bytes, protocol, isPartial) =>
+      rewriteIpv6(view, AT, AT + 40, bytes, protocol, setAddresses6(view, AT), PORTS, isPartial)],
+  ['a port change', OLD4, { ...OLD4, ports: NEW4.ports },
+    (view, bytes, protocol, isPartial) => rewritePorts(view, AT + 20, bytes, protocol, 0, PORTS, isPartial)],
+  ['translation', OLD6, NEW4,
+    (view, bytes, protocol, isPartial) =>
+      rewriteTransport(view, AT + 40, bytes, protocol, addressSum6(view, AT + 8), addressSum4(SOURCE, DESTINATION),
+        PORTS,
+        isPartial)],
 ]
 
 /** A payload with which the computed checksum is 0. */
@@ -95,10 +99,11 @@ test('the same rules apply to the packet that an ICMP error quotes', t => {
   type Change = (view: DataView, bytes: number, protocol: number) => void
   const changes: [Ends, Ends, Change][] = [
     [OLD4, NEW4, (view, bytes) => rewriteQuoted(view, AT, bytes, SOURCE, DESTINATION, PORTS)],
-    [OLD6, NEW6, (view, bytes) =>
-      rewriteQuoted6(view, AT, bytes, quotedUpper6(view, AT, bytes), setAddresses6(view, AT + 8), PORTS)],
-    [OLD4, { ...OLD4, ports: NEW4.ports }, (view, bytes, protocol) =>
-      rewriteOnlyQuotedPorts(view, AT, bytes, AT + 28, protocol, PORTS)],
+    [OLD6, NEW6,
+      (view, bytes) =>
+        rewriteQuoted6(view, AT, bytes, quotedUpper6(view, AT, bytes), setAddresses6(view, AT + 8), PORTS)],
+    [OLD4, { ...OLD4, ports: NEW4.ports },
+      (view, bytes, protocol) => rewriteOnlyQuotedPorts(view, AT, bytes, AT + 28, protocol, PORTS)],
   ]
   for (const [from, to, change] of changes) {
     const quotes: [number, (ends: Ends) => Uint8Array][] = [

@@ -5,7 +5,8 @@ import { concat, type Ends, type Header, icmpMessage, ipPacket, UDP } from './tr
 import { makePacket6, parsePacket6 } from './translate.ts'
 import { AT, atEnd } from './vectors.test-kit.ts'
 
-const endsOf = (bytes: number): Ends => ({ source: new Uint8Array(bytes), destination: new Uint8Array(bytes), ports: [1, 2] })
+const endsOf = (bytes: number): Ends => ({ source: new Uint8Array(bytes), destination: new Uint8Array(bytes),
+  ports: [1, 2] })
 const packet4 = (bytes: number) => ipPacket(endsOf(4), UDP, new Uint8Array(bytes))
 const packet6 = (bytes: number, header?: Header) => ipPacket(endsOf(16), UDP, new Uint8Array(bytes), header)
 const parses = (packet: Uint8Array) => parsePacket6(atEnd(packet).dv, AT, packet.length, makePacket6())
@@ -24,7 +25,9 @@ function problem(quote: Uint8Array, pointer: number): { bytes: number; pointer: 
 }
 
 test('an IPv6 packet needs all its headers, and a quote also its ports', t => {
-  const headers: Header[] = [{}, { extensions: [[60, 1]] }, { extensions: [[60, 2]] }, { fragment: { offset: 0, hasMore: true } }]
+  const headers: Header[] = [{}, { extensions: [[60, 1]] }, { extensions: [[60, 2]] }, {
+    fragment: { offset: 0, hasMore: true },
+  }]
   for (const header of headers) {
     const packet = packet6(8, header)
     const error = icmpMessage(endsOf(16), [1, 4, 0], packet)

@@ -1,12 +1,13 @@
-// Flows whose backend leaves the tables.
+// Flows that are idle, or whose backend leaves the tables.
 import test from 'ava'
 import { COUNT_FLOWS_UNSERVED } from '../counters.ts'
 import { serviceLab } from '../lb/services.test-kit.ts'
 import { ageFlows, BACKEND_AWAITED, backendOf, followTables, hasFlowTimers, NO_BACKEND, sweepFlows } from './ageing.ts'
 import { add, FLOW, listed, twoWorkers } from './flows.test-kit.ts'
-import { ORPHAN_SECONDS } from './memory.ts'
+import { DATAGRAMS_SECONDS, ORPHAN_SECONDS, PHASE_DATAGRAMS } from './memory.ts'
 import { flowsOfBackend } from './rows.ts'
 import { isHolding, removeFlow, ROW_MASK } from './table.ts'
+import { touchFlow } from './tracking.ts'
 
 const tablesWith = (...ids: number[]) => serviceLab(ids.map(id => ({ id, address: '10.0.1.9' }))).one.plane.tables
 const EMPTY = tablesWith()
@@ -65,4 +66,26 @@ test('a worker needs a timer only while it has flows or waits for backends', t =
   followTables(owner, EMPTY, true, false)
   removeFlow(owner, flow & ROW_MASK)
   t.true(hasFlowTimers(owner))
+})
+
+test('flows expire in the order of their last packets', t => {
+  const { owner } = twoWorkers()
+  const flows = [0, 1, 2, 3].map(mark => add(owner, { mark, state: PHASE_DATAGRAMS }))
+  t.false(ageFlows(owner, 0, 8), 'there is no work left')
+  for (const [n, mark] of [1, 1, 3, 0].entries()) touchFlow(owner, flows[mark]!, n + 1)
+  for (const [seconds, left] of [[0, 1, 3], [0, 1, 3], [0, 3], [0], []].entries()) {
+    t.false(ageFlows(owner, DATAGRAMS_SECONDS + seconds, 8))
+    t.deepEqual(listed(owner).map(({ mark }) => mark), left)
+  }
+})
+
+test('another worker refreshes a flow without writing the lists of its owner', t => {
+  const { other, owner } = twoWorkers()
+  const flow = add(owner)
+  add(owner)
+  const head = owner.own.head.slice()
+  touchFlow(other, flow, 5)
+  t.deepEqual(owner.own.head, head)
+  ageFlows(owner, 7, 8)
+  t.deepEqual(listed(owner).map(({ idleSeconds }) => idleSeconds), [2, 7])
 })

@@ -115,3 +115,15 @@ test('a client with very many direct conversations blocks no port of other clien
   for (let port = 0; port < 30_000; port++) noteDirect(owner, FLOW.kind, 1, 2, port, 0)
   for (let client = 3; client < 100; client++) t.false(isUsedDirectly(owner, FLOW.kind, 1, client, 80))
 })
+
+test('a lookup reads at most 64 rows of a chain, and removed flows leave their chains', t => {
+  for (const [name, key, find] of KEYS) {
+    const { other, owner } = twoWorkers(128)
+    const flow = add(owner, key)
+    const newer = Array.from({ length: 64 }, () => add(owner, key))
+    for (const one of newer) discardFlow(other, one, 0)
+    t.is(find(owner, key), NO_FLOW, name)
+    removeFlow(owner, newer[9]! & ROW_MASK)
+    t.is(find(owner, key), flow, name)
+  }
+})

@@ -15,7 +15,8 @@ export const framed = (from: Station, to: Station, packet: Uint8Array): Uint8Arr
 export const segment = (ends: Ends, flags: number): Uint8Array => packetOf(ends, TCP, undefined, { flags })
 
 /** The type and code in IPv4, and in IPv6. */
-const ICMP = { echo: [[8, 0], [128, 0]], echoReply: [[0, 0], [129, 0]], noHost: [[3, 1], [1, 3]], noPort: [[3, 3], [1, 4]] } as const
+const ICMP = { echo: [[8, 0], [128, 0]], echoReply: [[0, 0], [129, 0]], noHost: [[3, 1], [1, 3]],
+  noPort: [[3, 3], [1, 4]] } as const
 
 export function icmp(ends: Ends, kind: keyof typeof ICMP, body: Uint8Array, header?: Header): Uint8Array {
   const isIpv4 = ends.source.length === 4
@@ -37,8 +38,8 @@ export function conversation(family: typeof FAMILIES[number], options: LabOption
   const parts = serviceLab([{ id: 0, address: '10.0.1.3' }], 'rr', { ipv6: true, ...options })
   const { client, here, lab } = parts
   const address = family === 'IPv4' ? address4 : address6
-  const between = (from: Station, to: Station, port = 5000): Ends =>
-    ({ source: address(from.address), destination: address(to.address), ports: [port, 80] })
+  const between = (from: Station, to: Station, port = 5000): Ends => ({ source: address(from.address),
+    destination: address(to.address), ports: [port, 80] })
   /** Returns a function that sends a packet, and returns in hex what `receiver` gets. */
   const path = (from: LabEndpoint, to: Station, receiver: LabEndpoint) => (packet: Uint8Array): string => {
     from.send(framed(from, to, packet))

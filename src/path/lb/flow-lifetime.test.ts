@@ -1,8 +1,9 @@
 // Which packets create, refresh and end the flows of VIPs and of direct conversations.
 import test from 'ava'
 import { reversed, UDP } from '../../wire/translate.test-kit.ts'
-import { DATAGRAMS_SECONDS } from '../conntrack/memory.ts'
+import { DATAGRAMS_SECONDS, FLOW_CLIENT, FLOW_KIND, FLOW_SHIFT, KIND_IPV6 } from '../conntrack/memory.ts'
 import { conversation, FAMILIES, phases, segment } from './conversation.test-kit.ts'
+import { applyAnswer } from './reverse-nat.ts'
 import { ACK, RST, serviceRow, SYN } from './services.test-kit.ts'
 import { hex, packetOf } from './translate.test-kit.ts'
 
@@ -64,4 +65,19 @@ test('with Maglev, a segment without a flow starts an established one, unless it
   t.deepEqual([toVip(segment(virtual, RST)), phases(one)], ['', []])
   toVip(segment(virtual, ACK))
   t.deepEqual(phases(one), ['established'])
+})
+
+test('a waiting IPv6 reply is not rewritten with a row that another flow has taken', t => {
+  for (const [word, change] of [[FLOW_CLIENT, 1], [FLOW_KIND, KIND_IPV6]] as const) {
+    const { one: { plane }, real, toClient, toVip, virtual } = conversation('IPv6', { hasCache: false })
+    const { flows, frame, ring } = plane
+    const reply = packetOf(reversed(real), UDP)
+    toVip(packetOf(virtual, UDP))
+    toClient(reply)
+    // plane.frame still describes the reply, as while it waits for GRO.
+    ring.octets.set(reply, frame.l3At)
+    flows.own.rows[(frame.flow << FLOW_SHIFT) + word]! ^= change
+    applyAnswer(plane, frame, false)
+    t.is(hex(ring.octets.subarray(frame.l3At, frame.l3At + reply.length)), hex(reply))
+  }
 })

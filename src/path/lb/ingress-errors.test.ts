@@ -1,6 +1,7 @@
 // What published ports drop, and the header fields of the packets that they translate.
 import test from 'ava'
-import { concat, type Ends, icmpMessage, ipPacket, reversed, TCP, transport, UDP } from '../../wire/translate.test-kit.ts'
+import { concat, type Ends, icmpMessage, ipPacket, reversed, TCP, transport,
+  UDP } from '../../wire/translate.test-kit.ts'
 import { ether, payloadOf, station, viewOf } from '../frames.test-kit.ts'
 import { type Passed, virtioHeader, virtioWords } from '../offload/offload.test-kit.ts'
 import { conversation, framed, icmp, segment, takeDrops } from './conversation.test-kit.ts'
@@ -93,7 +94,8 @@ test('the host passes on only ICMP errors of a valid size that can be translated
 
 test('the ingress network suppresses listener reports, and carries only IP between known endpoints', t => {
   const { back, entry, host, lab, outside, task } = connected()
-  const report = ipPacket({ ...outside, source: new Uint8Array(16), destination: concat([0xff, 2], new Uint8Array(13), [0x16]) },
+  const report = ipPacket({ ...outside, source: new Uint8Array(16),
+    destination: concat([0xff, 2], new Uint8Array(13), [0x16]) },
     58, payloadOf(8, 143), { hopLimit: 1, extensions: [[0, 1]] })
   for (const end of [host, task]) end.send(ether('33:33:00:00:00:16', end.mac, 0x86dd, report))
   lab.run()
@@ -108,7 +110,8 @@ test('a port that is not published resets TCP, and does not reply to UDP', t => 
   const { host, request } = connected()
   const ends: Ends = { ...OUTSIDE4, ports: [5000, 1] }
   request(segment(ends, SYN), segment(ends, SYN | FIN), packetOf(ends, UDP, new Uint8Array(20).fill(0x50)))
-  t.deepEqual(received(host).map(packet => [packet[33], viewOf(packet).getUint32(28)]), [[RST | ACK, 2], [RST | ACK, 3]])
+  t.deepEqual(received(host).map(packet => [packet[33], viewOf(packet).getUint32(28)]), [[RST | ACK, 2], [RST | ACK,
+    3]])
 })
 
 test('translated requests use one identification for each segment, and DF above 1,280 bytes', t => {
@@ -124,7 +127,8 @@ test('translated requests use one identification for each segment, and DF above 
 test('fragments of replies are identified by their backend and datagram, and TCP is not fragmented', t => {
   const { back, host, outside, reply } = connected()
   reply(offloaded(back, UDP, payloadOf(2600), 1300, { id: 0xffff }))
-  t.deepEqual(received(host).map(packet => viewOf(packet).getUint32(44)), [0x0107ffff, 0x0107ffff, 0x01070000, 0x01070000])
+  t.deepEqual(received(host).map(packet => viewOf(packet).getUint32(44)), [0x0107ffff, 0x0107ffff, 0x01070000,
+    0x01070000])
   reply(offloaded(back, UDP, payloadOf(2464), 1232))
   t.is(host.takeAll().length, 1, 'a GSO packet whose datagrams fit stays whole')
   reply(offloaded(back, UDP, payloadOf(2465), 1233), packetOf(back, TCP, payloadOf(1400)))
@@ -135,7 +139,8 @@ test('fragments of replies are identified by their backend and datagram, and TCP
 
 test('a translated reply is counted with its new length, and its MSS only if it is lowered', t => {
   const { back, entry, reply } = connected()
-  for (const [flags, mss] of [[SYN | ACK, 1391], [SYN | ACK, 1390], [ACK, 1391]]) reply(packetOf(back, TCP, undefined, { flags, mss }))
+  for (const [flags, mss] of [[SYN | ACK, 1391], [SYN | ACK, 1390], [ACK, 1391]])
+    reply(packetOf(back, TCP, undefined, { flags, mss }))
   t.like(entry.counts(), { 'tcp.mss_clamped': 1, 'frames.tap_out': 3, 'octets.tap_out': 3 * 78 })
 })
 
@@ -153,8 +158,35 @@ test('a trace can read the last translated frame, and no frame inherits the offl
     send()
     const { at, bodyAt, bytes, headBytes } = translation
     t.deepEqual(receiver.take(), {
-      octets: concat(ring.octets.subarray(at, at + headBytes), ring.octets.subarray(bodyAt, bodyAt + bytes - headBytes)),
+      octets: concat(ring.octets.subarray(at, at + headBytes),
+        ring.octets.subarray(bodyAt, bodyAt + bytes - headBytes)),
       vnetHeader: virtioHeader({}),
     })
   }
+})
+
+test('a checksum is partial only if the offload is requested for that header, not for a tunneled one', t => {
+  const { inside, outside, request, task } = connected()
+  for (const [ends, l4At] of [[outside, 54], [OUTSIDE4, 34]] as const) {
+    for (const offload of [{ flags: 1, start: l4At + 8 }, { flags: 0, start: l4At }]) {
+      request({ octets: packetOf({ ...ends, ports: [l4At, 8080] }, UDP, payloadOf(20)),
+        header: virtioHeader({ ...offload, offset: 6 }) })
+      t.is(hex(task.take()!.octets.subarray(34)), hex(transport({ ...inside, ports: [l4At, 80] }, UDP, payloadOf(20))))
+    }
+  }
+})
+
+test('zeros in a TCP reply are not taken for a missing UDP checksum', t => {
+  const { back, host, outside, reply } = connected()
+  for (const fragment of [undefined, { offset: 0, hasMore: true }]) {
+    reply(packetOf(back, TCP, payloadOf(4), { sequence: 0, fragment }))
+    t.is(hex(received(host)[0]!.subarray(-24)), hex(transport(reversed(outside), TCP, payloadOf(4), { sequence: 0 })))
+  }
+})
+
+test('a client of a published port can reset an old connection that the task still has', t => {
+  const { back, outside, reply, request, task } = connected()
+  reply(segment(back, ACK))
+  request(segment(outside, RST))
+  t.is(received(task).length, 1)
 })

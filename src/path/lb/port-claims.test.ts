@@ -10,13 +10,16 @@ import { RST, SYN } from './services.test-kit.ts'
 import { candidatePorts, PORT_TRIES_MAX } from './source-port.ts'
 
 const BACKEND = 0x0a000103
-const candidate = (n: number, called = FLOW.virtual) => candidatePorts(80 << 16 | 5000, n, hash3(0, FLOW.client, called, 0)) & 0xffff
+const candidate = (n: number, called = FLOW.virtual) =>
+  candidatePorts(80 << 16 | 5000, n, hash3(0, FLOW.client, called, 0)) & 0xffff
 
 /** A node with a second worker, which holds and marks source ports of the client. */
 function setUp() {
   const capacity = 256
   const { other } = twoWorkers(capacity)
-  const parts = conversation('IPv4', { flows: { memories: other.shards.map(({ memory }) => memory), mine: 1, capacity } })
+  const parts = conversation('IPv4', {
+    flows: { memories: other.shards.map(({ memory }) => memory), mine: 1, capacity },
+  })
   const { flows } = parts.one.plane
   const rival = { ...other, seed: flows.seed }
   const hold = (port: number) =>
@@ -34,7 +37,8 @@ function setUp() {
     },
     /** Runs `race` after each new flow is published, and before the worker checks for conflicts. */
     onClaim(race: (port: number) => void): void {
-      const counters = Object.defineProperty({}, COUNT_FLOWS_MADE, { set: () => race(listed(flows).at(-1)!.sourcePort) })
+      const set = () => race(listed(flows).at(-1)!.sourcePort)
+      const counters = Object.defineProperty({}, COUNT_FLOWS_MADE, { set })
       Object.assign(flows, { counters })
     },
   }

@@ -21,7 +21,9 @@ function setUp() {
   const node = parts.lab.host(1)
   /** Gives the n-th possible source port to another connection. */
   const hold = (n: number) => add(node.plane.flows, {
-    kind: TCP << 24 | 4096, backend: parseIpv4(parts.task.address), source: parseIpv4(CLIENT),
+    kind: TCP << 24 | 4096,
+    backend: parseIpv4(parts.task.address),
+    source: parseIpv4(CLIENT),
     replyPorts: candidatePorts(80 << 16 | 5000, n, parseIpv4(parts.host.address)),
   })
   return { ...parts, node, hold }

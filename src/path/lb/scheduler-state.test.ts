@@ -8,7 +8,9 @@ import { pickBackend, pickedTurn } from './scheduler.ts'
 import { MARK, serviceLab } from './services.test-kit.ts'
 
 function setUp(scheduler: Scheduler, firstTurn = 0) {
-  const { one } = serviceLab(['10.0.1.3', '10.0.1.9', '10.0.1.10'].map((address, id) => ({ id, address, weight: id + 1 })), scheduler)
+  const { one } = serviceLab(
+    ['10.0.1.3', '10.0.1.9', '10.0.1.10'].map((address, id) => ({ id, address, weight: id + 1 })), scheduler,
+  )
   one.rows.firstTurn = firstTurn
   one.adopt()
   const { flows, tables } = one.plane

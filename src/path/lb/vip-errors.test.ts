@@ -2,6 +2,7 @@
 import test from 'ava'
 import { concat, type Ends, ipPacket, reversed, TCP, transport, UDP } from '../../wire/translate.test-kit.ts'
 import { payloadOf } from '../frames.test-kit.ts'
+import { enforce, guard } from '../policy/policy.test-kit.ts'
 import { watch } from '../watch/watch.test-kit.ts'
 import { conversation, FAMILIES, icmp, segment, takeDrops } from './conversation.test-kit.ts'
 import { ACK, FIN, GATEWAY, RST, serviceRow, SYN, VIP } from './services.test-kit.ts'
@@ -18,7 +19,9 @@ for (const family of FAMILIES) {
     const { client, one, path, virtual } = conversation(family)
     const send = path(client, VIP, client)
     const reset = (flags: number) => {
-      const reply = Buffer.from(send(packetOf(virtual, TCP, payloadOf(5), { flags, sequence: 100 })), 'hex').subarray(headerBytes)
+      const reply = Buffer.from(send(packetOf(virtual, TCP, payloadOf(5), { flags, sequence: 100 })), 'hex').subarray(
+        headerBytes,
+      )
       return [reply[13], reply.readUint32BE(4), reply.readUint32BE(8)]
     }
     t.deepEqual([ACK, 0, FIN].map(reset), [[RST, 1, 0], [RST | ACK, 0, 105], [RST | ACK, 0, 106]])
@@ -34,7 +37,8 @@ for (const family of FAMILIES) {
     one.plane.icmpLeft = 2
     // The first byte of this port is the type of an error in both families.
     const requests = [packetOf({ ...virtual, ports: [0x0300, 80] }, UDP), icmp(virtual, 'echo', NONE)]
-    for (const request of requests) t.is(send(request), hex(icmp(reversed(virtual), 'noHost', request, { dontFragment: true })))
+    for (const request of requests)
+      t.is(send(request), hex(icmp(reversed(virtual), 'noHost', request, { dontFragment: true })))
     t.is(send(requests[0]!), '')
     t.like(one.counts(), { 'vip.unreachable_sent': 2, 'vip.unreachable_limited': 1 })
     t.deepEqual(one.drops(), { vip_no_backend: 4 })
@@ -47,7 +51,8 @@ for (const family of FAMILIES) {
     for (const [name, packet, reason] of [
       ['another address', packetOf(real, UDP), 'vip_protocol'],
       ['GRE', ipPacket(virtual, 47, payloadOf(8)), 'vip_protocol'],
-      ['a later fragment of GRE', ipPacket(virtual, 47, payloadOf(8), LATER), family === 'IPv4' ? 'vip_protocol' : 'vip_fragment'],
+      ['a later fragment of GRE', ipPacket(virtual, 47, payloadOf(8), LATER),
+        family === 'IPv4' ? 'vip_protocol' : 'vip_fragment'],
       ['short TCP', ipPacket(virtual, TCP, payloadOf(19)), 'malformed'],
       ['short ICMP', ipPacket(virtual, ICMP, payloadOf(7)), 'malformed'],
       ['an echo reply', icmp(virtual, 'echoReply', reply), 'vip_protocol'],
@@ -110,13 +115,15 @@ test('an echo reply that consists of zeros has the checksum 0xffff', t => {
 test('a watch reports pings of a VIP, balanced connections and missing backends', t => {
   const { between, client, here, one, path, real, serve, toClient, toVip, virtual } = conversation('IPv4')
   const take = watch(one.plane)
-  const reports = () => take().map(({ destination, isAtDestination, state }) => `${isAtDestination ? 'in' : 'out'} ${destination} ${state}`)
+  const reports = () =>
+    take().map(({ destination, isAtDestination, state }) => `${isAtDestination ? 'in' : 'out'} ${destination} ${state}`)
   path(client, GATEWAY, client)(icmp(between(client, GATEWAY), 'echo', NONE))
   toVip(icmp(virtual, 'echo', NONE))
   t.deepEqual(reports(), ['out 10.0.1.100 answered'])
   toVip(segment(virtual, SYN))
   toClient(segment(reversed(real), SYN | ACK))
-  t.deepEqual(reports(), ['out 10.0.1.3 pending', 'in 10.0.1.3 pending', 'in 10.0.1.3 answered', 'out 10.0.1.3 answered'])
+  t.deepEqual(reports(), ['out 10.0.1.3 pending', 'in 10.0.1.3 pending', 'in 10.0.1.3 answered',
+    'out 10.0.1.3 answered'])
   path(here, VIP, here)(segment(between(here, VIP), SYN))
   path(here, GATEWAY, here)(segment(reversed(between(GATEWAY, here)), SYN | ACK))
   t.deepEqual(reports(), ['out 10.0.1.3 pending', 'out 10.0.1.3 answered'])
@@ -124,4 +131,24 @@ test('a watch reports pings of a VIP, balanced connections and missing backends'
   toVip(packetOf(virtual, UDP))
   path(here, VIP, here)(icmp(between(here, VIP), 'echo', NONE))
   t.deepEqual(reports(), ['out 10.0.1.100 no-backend', 'out 10.0.1.100 no-backend'])
+})
+
+test('the gateway replies to pings without any service', t => {
+  const { between, client, path, serve } = conversation('IPv4')
+  const ends = between(client, GATEWAY)
+  serve(serviceRow([]))
+  t.is(path(client, GATEWAY, client)(icmp(ends, 'echo', payloadOf(4))),
+    hex(icmp(reversed(ends), 'echoReply', payloadOf(4))))
+})
+
+test('"unreachable" in IPv4 has at most 576 bytes', t => {
+  const { client, path, serve, virtual } = conversation('IPv4')
+  serve(serviceRow([]))
+  t.is(path(client, VIP, client)(packetOf(virtual, UDP, payloadOf(1000))).length / 2, 576)
+})
+
+test("a VIP does not bypass its backend's policy", t => {
+  const { here, one, toVip, virtual } = conversation('IPv4')
+  guard(one, here, { ingress: enforce() })
+  t.is(toVip(segment(virtual, SYN)), '')
 })

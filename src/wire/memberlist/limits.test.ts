@@ -42,27 +42,33 @@ test('lists and maps are skipped completely, up to a depth of 3 and 1,024 values
     const value = reader.fields().get('k')
     return reader.fault ?? (reader.at === reader.octets.length ? value : 'incomplete')
   }
-  for (const hex of ['80', '90', 'de0001 0102', 'df00000001 0102', '919190', `dc0400${'00'.repeat(1024)}`]) t.is(read(hex), 'skipped')
+  for (const hex of ['80', '90', 'de0001 0102', 'df00000001 0102', '919190', `dc0400${'00'.repeat(1024)}`])
+    t.is(read(hex), 'skipped')
   t.deepEqual(['91919190', 'dc0401', 'e0', 'c2'].map(read), ['too-deep', 'too-deep', -32, false])
 })
 
 test('a map may have 32 fields, a name 255 bytes and metadata 512', t => {
   t.is(new FieldReader(new MsgpackReader(octetsOf(`de0020${'a000'.repeat(32)}`))).fault, undefined)
-  const fields = new FieldReader(new MsgpackReader(encodeFields([['Meta', new Uint8Array(512)], ['Node', 'n'.repeat(255)]])))
+  const fields = new FieldReader(
+    new MsgpackReader(encodeFields([['Meta', new Uint8Array(512)], ['Node', 'n'.repeat(255)]])),
+  )
   t.deepEqual([fields.name('Node').length, fields.meta('Meta').length, fields.bool('Absent')], [255, 512, false])
   t.deepEqual([fields.bool('Node'), fields.fault], [false, 'bad-value'])
 })
 
 test('after one invalid compressed part, no other part of the packet is decompressed', t => {
   const valid = encodeCompressed(octetsOf('086869'))
-  t.deepEqual(openEnvelopes(encodeCompound([valid.subarray(0, -1), valid])), { messages: [], faults: ['cut', 'too-large'] })
+  t.deepEqual(openEnvelopes(encodeCompound([valid.subarray(0, -1), valid])), { messages: [],
+    faults: ['cut', 'too-large'] })
 })
 
 test('a stream is decoded as it arrives', t => {
   const bytes = Uint8Array.of(6, ...encodeFields([['UserStateLen', 2]]), 1, 2)
   const decoder = new StreamMessageDecoder()
   for (let end = 1; end < bytes.length; end++) t.deepEqual(decoder.decode(bytes.subarray(0, end)), { fault: 'cut' })
-  t.deepEqual(decoder.decode(bytes), { message: { type: 'push-pull', join: false, nodes: [], userState: Uint8Array.of(1, 2) } })
+  t.deepEqual(decoder.decode(bytes), {
+    message: { type: 'push-pull', join: false, nodes: [], userState: Uint8Array.of(1, 2) },
+  })
   t.deepEqual(decodeStreamMessage(octetsOf('0881')), { fault: 'cut' })
 })
 
