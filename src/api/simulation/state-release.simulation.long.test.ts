@@ -1,4 +1,4 @@
-// As many histories of state.simulation.long.test.ts as fit in SIMULATION_MINUTES, from SIMULATION_SEED on.
+// As many histories of state.simulation.ci.test.ts as fit in SIMULATION_MINUTES, from SIMULATION_SEED on.
 import test from 'ava'
 import { checkHistory, FIRST_SEED } from './history.test-kit.ts'
 import { STATE, StateOperator } from './state-operator.test-kit.ts'

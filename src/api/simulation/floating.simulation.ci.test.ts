@@ -1,4 +1,4 @@
-// Whole daemons with floating addresses, under the faults of state.simulation.long.test.ts and with drains and planned
+// Whole daemons with floating addresses, under the faults of state.simulation.ci.test.ts and with drains and planned
 // restarts: no two hosts ever have an address, and one does once a majority is connected.
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
