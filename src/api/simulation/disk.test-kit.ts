@@ -1,6 +1,8 @@
-// Faults of a host's state directory: slow syncs, crashes, and files that are lost, damaged or restored.
+// Faults of a host's state directory: slow syncs, crashes, power cuts, and files that are lost, damaged or restored.
+// A power cut returns each file directly in that directory to its content at its last sync. Subdirectories and file
+// names are not modeled: they count as synced at once.
 import { execFileSync } from 'node:child_process'
-import fs, { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
@@ -9,24 +11,70 @@ import { silently } from './network.test-kit.ts'
 
 /** As in docs/how-to/upgrade-0.1.0.md. */
 const ARCHIVED = /^(?:identity|secrets|cluster\.db.*)$/
+const SYNCHRONOUS_FULL = 2
 
 /** How long a sync takes, by state directory. */
 export const syncTimesMs = new Map<string, number>()
 /** The last connection that has used each file. */
 const databases = new Map<string | null, DatabaseSync>()
 
-// The files are in memory, so the real call would do nothing.
+/** What is on disk, by inode, so that it follows a rename. `serial` orders syncs that overlap. */
+const synced = new Map<string, Readonly<{ content: Buffer; serial: number }>>()
+let syncCount = 0
+
+function inodeOf(path: string): string {
+  const { birthtimeMs, ino } = statSync(path)
+  return `${ino} ${birthtimeMs}`
+}
+
+/** A sync covers only what was written before it began. @returns what completes it */
+function beginSync(path: string, content: Buffer = readFileSync(path)): () => void {
+  const [inode, serial] = [inodeOf(path), ++syncCount]
+  return () => {
+    if (serial > (synced.get(inode)?.serial ?? 0)) synced.set(inode, { content, serial })
+  }
+}
+
+function syncNow(path: string): void {
+  if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) beginSync(path)()
+}
+
+/** SQLite writes to the main file only in a checkpoint, which syncs it. */
+const contentOnDisk = (path: string): Buffer =>
+  path.endsWith('.db') ? readFileSync(path) : synced.get(inodeOf(path))?.content ?? Buffer.alloc(0)
+
+// The files are in memory, so the real calls would do nothing.
 Object.assign(fs, {
+  fsyncSync: (fd: number): void => syncNow(`/proc/self/fd/${fd}`),
   fdatasync(fd: number, done: (error: null) => void): void {
-    setTimeout(done, syncTimesMs.get(dirname(readlinkSync(`/proc/self/fd/${fd}`))) ?? 0, null)
+    const link = `/proc/self/fd/${fd}`
+    const complete = beginSync(link)
+    setTimeout(() => {
+      complete()
+      done(null)
+    }, syncTimesMs.get(dirname(readlinkSync(link))) ?? 0)
   },
 })
 syncBuiltinESMExports()
 
-const { prepare } = DatabaseSync.prototype
+// SQLite's own syncs cannot be intercepted, so they are inferred. It syncs the log before a checkpoint, which any commit
+// may start, and in every commit with `synchronous = FULL`.
+const { exec, prepare } = DatabaseSync.prototype
+
 DatabaseSync.prototype.prepare = function(...args) {
   databases.set(this.location(), this)
+  if (args[0].startsWith('PRAGMA wal_checkpoint')) syncNow(`${this.location()}-wal`)
   return prepare.apply(this, args)
+}
+
+DatabaseSync.prototype.exec = function(sql) {
+  const path = this.location()
+  if (sql !== 'COMMIT' || path === null) return exec.call(this, sql)
+  const modifiedMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs
+  const beforeMs = modifiedMs()
+  exec.call(this, sql)
+  const isFull = Number(prepare.call(this, 'PRAGMA synchronous').get()!['synchronous']) >= SYNCHRONOUS_FULL
+  if (isFull || modifiedMs() !== beforeMs) syncNow(`${path}-wal`)
 }
 
 export const pathIn = ({ config }: Host, name: string): string => `${config.paths.state}/${name}`
@@ -39,16 +87,34 @@ const filesIn = (directory: string): string[] =>
 /** SQLite does this by itself after some hundred changes. */
 export function checkpoint(host: Host): void {
   const database = databases.get(pathIn(host, 'cluster.db'))
-  if (database?.isOpen === true) database.exec('PRAGMA wal_checkpoint')
+  if (database?.isOpen === true) database.prepare('PRAGMA wal_checkpoint').all()
+}
+
+/** The kernel does this by itself after about half a minute. */
+export function writeBack({ config }: Host): void {
+  for (const path of filesIn(config.paths.state)) syncNow(path)
 }
 
 /** Like SIGKILL: the daemon stops unheard, and its files get back the contents of this moment, in the same inodes. */
 export async function kill(host: Host): Promise<void> {
   const { state } = host.config.paths
-  const contents = new Map(filesIn(state).map(path => [path, readFileSync(path)]))
+  const contents = new Map(
+    filesIn(state).map(path => [path, { written: readFileSync(path), onDisk: contentOnDisk(path) }]),
+  )
   await silently(host.address, () => host.stop())
   for (const path of filesIn(state)) if (!contents.has(path)) rmSync(path)
-  for (const [path, content] of contents) writeFileSync(path, content, { mode: 0o600 })
+  for (const [path, { onDisk, written }] of contents) {
+    writeFileSync(path, written, { mode: 0o600 })
+    // Overrides the syncs of the orderly stop, and those that are still running.
+    beginSync(path, onDisk)()
+  }
+}
+
+/** Like kill(), but the tasks end too, and what was not synced is lost. */
+export async function cutPower(host: Host): Promise<void> {
+  await kill(host)
+  for (const path of filesIn(host.config.paths.state)) writeFileSync(path, contentOnDisk(path))
+  await host.powerOff()
 }
 
 export function deleteFiles(host: Host, names: readonly string[]): void {
@@ -79,4 +145,5 @@ export function untar(host: Host, archive: string): void {
 export function forgetDisks(): void {
   syncTimesMs.clear()
   databases.clear()
+  synced.clear()
 }

@@ -2,6 +2,7 @@
 // restarts: no two hosts ever have an address, and one does once a majority is connected.
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
+import { sized } from '../../base/sizes.test-kit.ts'
 import { lanHosts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { kill } from './disk.test-kit.ts'
 import { checkHistory, FIRST_SEED, stepsIn } from './history.test-kit.ts'
@@ -9,7 +10,7 @@ import { answering, forgetAddresses, overlaps } from './lan.test-kit.ts'
 import { StateCluster } from './state-cluster.test-kit.ts'
 import { StateOperator } from './state-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 3)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(1, 3))
 const ADDRESSES = ['192.0.3.1', '192.0.3.2', '192.0.3.3']
 /** A planned restart that does not end, and some seconds. */
 const PATIENCE_MS = 90_000

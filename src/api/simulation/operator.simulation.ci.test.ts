@@ -2,6 +2,7 @@
 // command announced it. history.test-kit.ts lists the variables that choose other histories.
 import { readFileSync, rmSync } from 'node:fs'
 import test from 'ava'
+import { sized } from '../../base/sizes.test-kit.ts'
 import { journalPath } from './application.test-kit.ts'
 import { Cluster } from './cluster.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, runHistory, stepsIn } from './history.test-kit.ts'
@@ -9,7 +10,7 @@ import { Operator } from './operator.test-kit.ts'
 import { VolumeChecker } from './volume-checker.test-kit.ts'
 
 const VOLUMES = { Cluster, checkers: [VolumeChecker] }
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 12)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(3, 12))
 const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 20)
 
 if (REPLAY !== undefined) {

@@ -7,7 +7,8 @@ import type { Ended } from '../cli/cli.test-kit.ts'
 import { journalOf } from './application.test-kit.ts'
 import { type Change, Clients, OBJECTS } from './clients.test-kit.ts'
 import { Cluster, type Outcome, PATIENCE_MS } from './cluster.test-kit.ts'
-import { checkpoint, damage, deleteFiles, forgetDisks, kill, syncTimesMs, tar, untar } from './disk.test-kit.ts'
+import { checkpoint, cutPower, damage, deleteFiles, forgetDisks, kill, syncTimesMs, tar, untar,
+  writeBack } from './disk.test-kit.ts'
 import type { Host } from './host.test-kit.ts'
 import { cut, hasCuts, heal, loseLargeDatagrams, split } from './network.test-kit.ts'
 
@@ -80,9 +81,11 @@ const writing = (run: Action[1]): Action[1] => context => {
   return run(context)
 }
 
-const forgetting = (run: Action[1]): Action[1] => context => {
+const forgetting = (run: Action[1]): Action[1] => async context => {
   context.period.forgetful.add(context.host)
-  return run(context)
+  const result = await run(context)
+  writeBack(context.host)
+  return result
 }
 
 const backingUp = (run: Action[1]): Action[1] => context => {
@@ -106,10 +109,10 @@ const request = (kind: Change): Action => [mayWrite, writing(async ({ args: [obj
   if (background === undefined) await response
 })]
 
-async function crash({ cluster, host }: Context): Promise<void> {
+const crash = (end: (host: Host) => Promise<void>): Action => [isUp, ({ cluster, host }) => {
   cluster.clients.disconnect(host)
-  await kill(host)
-}
+  return end(host)
+}]
 
 /** By the first words of a step. Other commands are changes on a manager. */
 const ACTIONS: Readonly<Record<string, Action>> = {
@@ -120,8 +123,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   '!remove': request('remove'),
   '!start': [({ host }) => !host.isUp, ({ cluster, host }) => cluster.start(host)],
   '!stop': [isUp, ({ host }) => host.stop()],
-  '!kill': [isUp, crash],
-  '!power-off': [isUp, context => crash(context).then(() => context.host.powerOff())],
+  '!kill': crash(kill),
+  '!power-off': crash(cutPower),
   /** HOST: only the link to it fails. */
   '!cut': [always, context => cut(context.host.address, targetOf(context).address)],
   /** HOST…: the others on its side. */
@@ -274,6 +277,7 @@ export class StateCluster extends Cluster {
     if (this.unsettled !== null) return
     for (const host of this.members) {
       host.isCurrent = true
+      writeBack(host)
       await Promise.all(OBJECTS.map(object => this.clients.request(host, 'read', object)))
     }
     this.period = new Period((await this.members[0]!.client.cluster())!.voters?.length ?? 0)

@@ -34,7 +34,8 @@ export class StateOperator {
   /** Each history favors other moves, which reaches states that an even mix rarely does. */
   *steps(): Steps {
     const weights = [[2, this.#partition], [2, this.#crash], [7, this.#forget], [2, this.#force], [3, this.#join],
-      [2, this.#changeRole], [1, this.#slowDown], [1, this.#skew], [1, this.#deploy], [1, this.#backUp]] as const
+      [2, this.#changeRole], [1, this.#slowDown], [1, this.#skew], [1, this.#deploy], [1, this.#backUp], [4,
+      this.#cutPower]] as const
     const favored = weights.flatMap(([weight, move]) => Array<typeof move>(weight * this.#oneOf([1, 1, 3])).fill(move))
     yield* this.#setUp()
     for (let n = 0; n < MOVES; n += 1) {
@@ -152,6 +153,25 @@ export class StateOperator {
     yield* this.#write()
     for (const { name } of this.#shuffled(hosts)) yield `${name}: !start`
     yield* this.#write()
+  }
+
+  /**
+   * A manager with a slow disk loses power just after a change that needed its vote was acknowledged. Then it forms a
+   * majority with a manager that has missed the change.
+   */
+  *#cutPower(): Steps {
+    const [victim, witness = victim!, ...others] = this.#managers
+    yield* this.#isolate(witness)
+    yield `${victim!.name}: !slow-disk ${this.#oneOf([0.3, 1, 1])}`
+    const writer = this.#oneOf([victim!, ...others, ...others])
+    // One of the two is a change, whether or not the object exists.
+    const change = ({ name }: Host): Steps => [`${name}: !create ${OBJECTS[0]}`, `${name}: !add ${OBJECTS[0]}`]
+    yield* change(writer)
+    yield `${victim!.name}: !power-off`
+    yield* this.#isolate(victim!, witness, ...others.slice(1))
+    yield `${victim!.name}: !start`
+    yield this.#wait(3, 8)
+    yield* change(witness)
   }
 
   *#harm(host: Host): Steps {

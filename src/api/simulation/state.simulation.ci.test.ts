@@ -3,17 +3,18 @@
 // that choose other histories.
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'ava'
+import { sized } from '../../base/sizes.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 import { STATE, StateOperator } from './state-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 4)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(2, 4))
 const HISTORIES = `${import.meta.dirname}/histories`
 
 if (REPLAY !== undefined) {
   test.serial(`the history in ${REPLAY}`, t =>
     checkHistory(t, STATE, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
 } else {
-  // Each has found a fault. Its first line states the rule.
+  // Each has found a real or a planted bug. Its first line states the rule.
   for (const name of process.env['SIMULATION_SEED'] === undefined ? readdirSync(HISTORIES) : []) {
     const text = readFileSync(`${HISTORIES}/${name}`, 'utf8')
     test.serial(`${name}: ${text.slice(2, text.indexOf('\n'))}`, t => checkHistory(t, STATE, 1, () => stepsIn(text)))
