@@ -299,3 +299,16 @@ test('a change that would begin the voting is not made if a manager does not rep
   await cluster.finish(put(one, 'mode', 'majority'))
   t.is(one.agreement.voters.length, 3)
 })
+
+test('a power cut loses an unsynced vote, but no acknowledged change', async t => {
+  const cluster = await settled(3)
+  const [one, two, three] = cluster.all
+  for (const manager of cluster.all) manager.syncMs = 300
+  cluster.world.cut([one.node], [two.node, three.node])
+  await cluster.finish(put(one, 'a', 1))
+  void two.agreement.handle(one.id, { type: 'prepare', ballot: { round: 999, by: 'x' } })
+  for (const manager of cluster.all) manager.cutPower()
+  t.not(two.votes.promised.round, 999)
+  for (const manager of [two, three]) manager.start()
+  t.true(await cluster.until(() => two.read('a') === 1))
+})

@@ -32,6 +32,8 @@ export class Manager {
   counters = { entries: 0, forwarded: 0, ballots: 0 }
   /** How long a vote takes to reach the disk. */
   syncMs = 0
+  /** For each save that is not synced yet, what was stored before it. */
+  #unsynced = []
 
   constructor(cluster, node) {
     this.cluster = cluster
@@ -94,11 +96,16 @@ export class Manager {
       save: alive(votes => {
         if (this.isDiskFull) throw new Error('the disk is full')
         step({ type: 'flush' })
+        this.#unsynced.push({ votes: this.votes, wasVoter: this.wasVoter })
         this.votes = votes
         if (votes.head.position > 0) this.wasVoter = votes.head.voters.length > 0
         cluster.noteHead(votes.head)
       }),
-      syncVotes: async () => this.syncMs > 0 && sleep(clock, this.syncMs),
+      syncVotes: async () => {
+        const last = this.#unsynced.at(-1)
+        if (this.syncMs > 0) await sleep(clock, this.syncMs)
+        this.#unsynced.splice(0, this.#unsynced.indexOf(last) + 1)
+      },
       syncRows: async () => {},
       call: async (...request) => alive(() => cluster.call(this, ...request))(),
       acceptsEntries: () => true,
@@ -136,10 +143,18 @@ export class Manager {
     this.cluster.world.kill(this.node)
   }
 
+  /** Unlike kill(), it loses the votes that were not synced. */
+  cutPower() {
+    this.kill()
+    Object.assign(this, this.#unsynced[0])
+    this.#unsynced = []
+  }
+
   /** @param disk an earlier copy of the rows */
   loseVotes(disk = { meta: null, rows: new Map() }) {
     this.node.disk = disk
     this.votes = null
+    this.#unsynced = []
   }
 }
 

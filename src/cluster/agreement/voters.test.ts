@@ -1,7 +1,8 @@
 import test from 'ava'
 import { EPOCH_POSITIONS } from '../tables/log-order.ts'
 import type { VotersRow } from './messages.ts'
-import { newEpoch } from './voters.ts'
+import { votersOf } from './voters.test-kit.ts'
+import { checkRemaining, newEpoch, nextStarts, nextVoters } from './voters.ts'
 
 const NOW_MS = Date.UTC(2027, 0, 1)
 const YEAR_MS = 365 * 86_400_000
@@ -29,4 +30,32 @@ test('an epoch is far above the previous one, whatever the clock shows', t => {
     t.true(Number.isSafeInteger(next.position))
     row = next
   }
+})
+
+test('a manager adds only itself, and three to nine managers vote', t => {
+  const next = (names: string, excluded = '', isEnabled = true) => {
+    const electorate = { isEnabled, managers: [...'abcdez'], isExcluded: (node: string) => excluded.includes(node) }
+    return nextVoters(votersOf(names), electorate as never, 'b', votersOf('b')[0]!).map(({ node }) => node).join('')
+  }
+  t.deepEqual([next('acd'), next('abcd', 'c'), next('abcd', 'b'), next('acdefghij')], ['abcd', 'abd', 'acd',
+    'acdefghij'])
+  t.deepEqual([next('abc', 'c'), next('abc', '', false)], ['', ''])
+})
+
+test('a voter that is up may go only if the others keep a majority', t => {
+  const check = (after: string, down: string) => () =>
+    checkRemaining({ isDown: node => down.includes(node), nameOf: String }, votersOf('abcd'), votersOf(after))
+  t.throws(check('abc', 'bc'), { message: /without manager d, .* remove b, c$/ })
+  for (const allowed of [check('abc', 'c'), check('abc', 'bcd'), check('', 'bc')]) t.notThrows(allowed)
+})
+
+test('the order starts when all nodes can read positions, and again whenever voting begins', t => {
+  const [old, added] = [{ position: 1, after: 0, ms: 1 }, { position: 9, after: 8, ms: 5 }]
+  const next = (starts, allowsPositions, names, begins?) =>
+    nextStarts({ votersRow: () => ({ starts }), rows: { latestStampMs: 5 } }, { allowsPositions }, 9, votersOf(names),
+      begins)
+  t.deepEqual([next(undefined, true, 'abc'), next([old], null, 'abc'), next([old], true, 'abc', true)], [[added], [old],
+    [old, added]])
+  for (const none of [next(undefined, null, 'abc'), next(undefined, true, ''), next([old], false, 'abc')])
+    t.is(none, undefined)
 })
