@@ -1,7 +1,7 @@
 // One machine whose clock, peers and messages the test makes itself.
 import { makeRandom } from '../../base/prng.ts'
 import { Bodies, encodeRow } from './bodies.ts'
-import { decodeMessage, encodeMessage, type Message, STEADY } from './codec.ts'
+import { decodeMessage, encodeMessage, INCOMPLETE, type Message, STEADY } from './codec.ts'
 import { encodeOwnerEpoch } from './epochs.ts'
 import type { Change, Notice, Peer, Persist, TablesEffect, TablesEvent, TablesOptions }
   from './events.ts'
@@ -111,6 +111,12 @@ export class Bench {
     const flags = this.sent.map(({ octets }) => messageOf(octets).header.flags & STEADY)
     if (new Set(flags).size !== 1) throw new Error(`${flags.length} messages, of two minds`)
     return flags[0] !== 0
+  }
+
+  /** Whether its messages report a complete copy. */
+  reportsComplete(): boolean {
+    this.pass(1100)
+    return (messageOf(this.sent.at(-1)!.octets).header.flags & INCOMPLETE) === 0
   }
 
   /** The text of a row that is shown. */

@@ -1,0 +1,192 @@
+// What the header and the digests of a message cause.
+import test from 'ava'
+import { AWAY_MAX_MS } from './away.ts'
+import { decodeMessage, encodeMessage, INCOMPLETE, KEEP_STALE, STEADY, WANTS_BULK } from './codec.ts'
+import { makeCounters } from './counters.ts'
+import { hashText } from './hash.ts'
+import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
+import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
+import { Post } from './post.ts'
+import { NO_OCTETS } from './rows.ts'
+import { ENDPOINTS, SPECS, TABLE_SPECS, WALL_START_MS } from './simulation.test-kit.ts'
+
+const spec = (key, ms = 0, text = 'x') => rowOf('b', SPECS, key, text, ms)
+const lastSent = a => decodeMessage(a.sent.at(-1).octets)
+const receive = (a, name, body, flags) =>
+  a.step({ type: 'message', from: name, octets: a.wrap(peer(name), body, flags) })
+
+/** A peer sends the digests of this node, except for one table. */
+function compare(a, name, flags = 0, differing = null) {
+  receive(a, name, NO_OCTETS)
+  receive(a, name,
+    encodeRoots(lastSent(a).items[0].roots.map(root => root.table === differing ? { ...root, low: 1 } : root)), flags)
+}
+
+function metaOf(a) {
+  a.step({ type: 'flush' })
+  return a.persisted.at(-1).meta
+}
+
+/** It was away for over a day, and has these rows from before. */
+function returned(rows = [spec('k', -1e9)]) {
+  const meta = { runMs: 0, wallMs: WALL_START_MS, awayMs: AWAY_MAX_MS + 1, contactMs: WALL_START_MS }
+  const a = new Bench('a', { restored: { meta, rows: rows.map(row => ({ row, bornRunMs: 0 })) } })
+  a.peers(peer('b'), peer('c'))
+  receive(a, 'b', NO_OCTETS, STEADY)
+  return a
+}
+
+test('a header reports the state of its sender, and a sequence number for each receiver', t => {
+  const counters = makeCounters()
+  let isSet = false
+  const post = new Post({ name: 'a', epoch: () => 7, wallMs: () => 9.5, isSteady: () => isSet, isComplete: () => !isSet,
+    isSettlingWith: () => isSet }, counters)
+  const body = { octets: encodeWant('t', []) }
+  for (const to of 'bbc') post.send(1000, to, body)
+  isSet = true
+  post.send(1050, 'b', body, true)
+  t.like(post.take().map(({ octets }) => decodeMessage(octets).header), [
+    { flags: 0, from: hashText('a'), to: hashText('b'), epoch: 7, wallMs: 9, sequence: 0 }, { sequence: 1 },
+    { sequence: 0 },
+    { flags: STEADY | WANTS_BULK | INCOMPLETE | KEEP_STALE, sequence: 50 },
+  ])
+  t.like(counters, { messagesOut: 4, octetsOut: 4 * 31 })
+})
+
+test('a large message may be overtaken by a minute of datagrams, and none is accepted twice', t => {
+  const a = new Bench('a')
+  a.peers(peer('b'))
+  let bytes = 0
+  for (const [sequence, length, replayed] of [[70_000, 1200, 0], [10_000, 1200, 1], [9999, 1201, 2], [10_000, 1201, 2],
+    [10_000, 1201, 3]]) {
+    const body = encodeWant('t', [...Array(5).fill('k'.repeat(199)), 'k'.repeat(length - 1032)])
+    a.step({ type: 'message', from: null,
+      octets: encodeMessage({ flags: 0, from: hashText('b'), to: hashText('a'), epoch: 100, sequence, wallMs: 0 },
+        body) })
+    t.like(a.tables.counters, { replayed, octetsIn: bytes += length })
+  }
+  t.is(a.tables.counters.messagesIn, 5)
+})
+
+test('only new rows from a datagram are passed on, and gossip gets no reply', t => {
+  const a = acquainted()
+  for (const [row, receivers] of [[spec('k', 1), ['c']], [spec('k', 1), []], [spec('k'), []], [
+    spec('large', 0, 'x'.repeat(2000)),
+    [],
+  ]]) {
+    a.sent = []
+    a.get(peer('b'), [row], 0, true)
+    t.deepEqual(a.sent.map(({ to }) => to), receivers)
+  }
+})
+
+test('the next digest follows a repair after 200 ms, and gossip after 300', t => {
+  for (const [row, isNews, ms] of [[spec('k'), false, 200], [spec('k'), true, 300], [epochRow('b', 100), false,
+    1000]]) {
+    const a = acquainted({ random: () => 100 })
+    a.pass(2100)
+    a.get(peer('b'), [row], 0, isNews)
+    a.sent = []
+    a.pass(ms - 1)
+    t.deepEqual(a.said(), [])
+    a.pass(1)
+    t.is(a.said()[0].kind, 'roots')
+  }
+})
+
+test('only a peer that asks for a transfer gets all rows at once', t => {
+  const a = acquainted()
+  a.get(peer('b'), Array.from({ length: 130 }, (_, n) => spec(`k${n}`)))
+  for (const [flags, count] of [[0, 128], [WANTS_BULK, 130]]) {
+    a.sent = []
+    receive(a, 'c', encodeList(SPECS, 0, 2 ** 32 - 1, []), flags)
+    t.is(a.said().flatMap(({ rows }) => rows).length, count)
+  }
+})
+
+test('the time of the last contact moves while most nodes are up, which is checked once a second', t => {
+  const a = acquainted()
+  for (const [ms, peers, contactMs] of [[1000, [peer('b')], 1000], [999, [peer('b', 'failed')], 1999], [1, [
+    peer('b', 'failed'),
+  ], 1999]]) {
+    a.peers(...peers)
+    a.pass(ms)
+    receive(a, 'b', NO_OCTETS)
+    t.is(metaOf(a).contactMs, WALL_START_MS + contactMs)
+  }
+})
+
+test('rows count as replicated when their time has passed and a majority has equal shared tables', t => {
+  const a = acquainted()
+  a.write(SPECS, 'k', 'x')
+  compare(a, 'b')
+  a.pass(1)
+  compare(a, 'b', 0, SPECS)
+  t.is(metaOf(a).replicatedMs, 0)
+  compare(a, 'b', 0, ENDPOINTS)
+  for (const [ms, replicatedMs] of [[4999, 0], [1, WALL_START_MS]]) {
+    a.pass(ms)
+    t.like(a.persisted.at(-1).meta, { replicatedMs })
+  }
+  t.like(a.tables.peers(), [{ name: 'b', isEqual: false, sharedEqualMs: 1, clockAheadMs: 0 }, { isEqual: null }])
+  a.peers(peer('b', 'failed'))
+  t.like(a.tables.peers(), [{ isEqual: null }])
+})
+
+test('a returning node listens for half a second, and then doubts the rows that the others had', t => {
+  const a = returned([spec('old', -300_000), spec('recent', -299_999), spec('deleted', -1e9, null)])
+  a.pass(499)
+  t.deepEqual([a.tables.wasAway, a.said()], [true, []])
+  a.pass(1)
+  const awayMs = AWAY_MAX_MS + 501
+  t.deepEqual([a.notices, a.said().length], [[{ what: 'stale', awayMs, rows: 2 }], 2])
+  t.like(a.persisted.at(-1), { removed: [{ key: 'deleted' }], meta: { awayMs } })
+  t.false(a.reportsComplete())
+  compare(a, 'b')
+  t.like(a.persisted.at(-1), { removed: [{ key: 'old' }], meta: { awayMs: 0 } })
+  t.deepEqual([a.reportsComplete(), a.tables.counters.staleDropped], [true, 2])
+})
+
+test('only an equal table of a complete peer decides on a stale row', t => {
+  for (const [flags, differing, text, isStale] of [[0, ENDPOINTS, null, false], [0, SPECS, 'x', true], [INCOMPLETE,
+    null, 'x', true], [KEEP_STALE, null, 'x', false]]) {
+    const a = returned()
+    a.pass(500)
+    compare(a, 'b', flags, differing)
+    t.deepEqual([a.text(SPECS, 'k'), a.tables.hasStaleRows], [text, isStale])
+  }
+})
+
+test('a node that settles, or that such a node completes, asks each incomplete peer to keep its rows', t => {
+  const fromSettled = a => receive(a, 'b', NO_OCTETS, KEEP_STALE)
+  for (const [isComplete, act, asks] of [[true, a => a.step({ type: 'settle' }), true], [true,
+    a => a.step({ type: 'trust' }), false], [false, fromSettled, true], [true, fromSettled, false]]) {
+    const a = acquainted({ isComplete: () => isComplete })
+    act(a)
+    for (const [flags, isAsked] of [[INCOMPLETE, asks], [0, false]]) {
+      compare(a, 'c', flags)
+      a.step({ type: 'ask', peers: ['c'] })
+      t.deepEqual([lastSent(a).header.flags, lastSent(a).items], [
+        (isAsked ? KEEP_STALE : 0) | (isComplete ? 0 : INCOMPLETE),
+        [],
+      ])
+    }
+  }
+})
+
+test('peers are asked every 100 ms until their digests show the announcement of a restart', t => {
+  const a = acquainted({ tables: [...TABLE_SPECS, { name: 'restarts', owned: true }] })
+  const askedIn = ms => {
+    a.sent = []
+    a.pass(ms)
+    return a.sent.filter(({ octets }) => decodeMessage(octets).items.length === 0).map(({ to }) => to).join('')
+  }
+  t.deepEqual(a.step({ type: 'restart', waitMs: 5000 }).find(({ type }) => type === 'restarting').nodes,
+    new Set(['a-id']))
+  t.is(askedIn(101), 'bcbc')
+  compare(a, 'b', 0, SPECS)
+  compare(a, 'c', 0, 'restarts')
+  t.deepEqual([askedIn(100), a.tables.isRestartKnown], ['c', false])
+  compare(a, 'c')
+  t.deepEqual([askedIn(100), a.tables.isRestartKnown], ['', true])
+})
