@@ -53,6 +53,8 @@ export class Intake {
     }
     const entry = replica.get(row.table, row.key)
     const order = entry === undefined ? 1 : compareVersions(row, entry.row)
+    // A peer that has not learned of a removal still sends the void rows. That must not confirm or renew them.
+    if (order === 0 && this.#parts.isVoid(row)) return 'known'
     if (order === 0) stale.confirm(entry!, runMs)
     if (order === 0 && isDead(row)) this.#renew(entry!, ageMs)
     if (order === 0 || (order < 0 && !this.#yields(entry!))) return 'known'
