@@ -26,7 +26,7 @@ test('an entry that was accepted for another position is not completed', t => {
 })
 
 for (const [names, down, isEnough] of [['abc', 'c', true], ['abc', 'bc', false], ['abcd', 'cd', false]]) {
-  test(`${names.length - down.length} of ${names.length} voters are ${isEnough ? 'a' : 'no'} majority in either phase`, async t => {
+  test(`${names.length - down.length} of ${names.length} voters are ${isEnough ? 'a' : 'no'} majority`, async t => {
     const { a, group } = new Group(names)
     group.down = down
     t.is(await prepare(a) === 'done', isEnough)

@@ -1,4 +1,4 @@
-// Managers without gossip or delays, so that a test decides which request reaches whom. They are named a, b, c and so on.
+// Managers without gossip or delays, so that a test decides which request reaches whom. Each name is a letter.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { NotManagerError } from '../../base/errors.ts'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'

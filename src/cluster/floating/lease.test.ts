@@ -301,3 +301,12 @@ test('a node that could not ask in its turn waits for a new one', t => {
     t.is(host.untilRequest(), 20)
   }
 })
+
+test('a message of another type, or with trailing bytes or an excessive lifetime, is malformed', t => {
+  const { counters, election } = new Host()
+  const request = seconds =>
+    encodeFloating({ kind: 'request', from: AHEAD, round: 1, claims: [{ address, seconds, heldSinceMs: 0 }] })
+  for (const bytes of [request(3600), request(3601), request(3).with(0, 0), Uint8Array.of(...request(3), 0)])
+    election.hear(AHEAD, bytes)
+  t.is(counters.malformed, 3)
+})

@@ -1,6 +1,6 @@
 // When the tables persist and send what they have.
 import test from 'ava'
-import { acquainted, Bench, peer, rowOf } from './pair.test-kit.ts'
+import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { ENDPOINTS, SPECS, WALL_START_MS } from './simulation.test-kit.ts'
 
 const spec = (key, ms = 0) => rowOf('b', SPECS, key, 'x', ms)
@@ -80,4 +80,19 @@ test('hidden rows are listed only on request, and an unknown table is empty', t 
   ])
   t.deepEqual([a.tables.digest('none'), a.tables.digest(SPECS), a.tables.isOverdue('b-id')], ['', '0'.repeat(16),
     false])
+})
+
+test('a start drops the own rows of the previous boot, and the void rows of absent nodes', t => {
+  const rows = [...Array.from('ab', name => rowOf(name, ENDPOINTS, `${name}-id/e`, 'x', 0, 99)), epochRow('b', 100)]
+  const a = new Bench('a', { restored: { rows: rows.map(row => ({ row, bornRunMs: 0 })) } })
+  t.deepEqual([...a.tables.allRows(ENDPOINTS)], [])
+})
+
+test('asking for digests does not trust stale rows, and void rows hasten the next digest', t => {
+  const a = acquainted({ random: () => 100, voidFromMs: () => WALL_START_MS + 1 })
+  a.get(peer('b'), [spec('k', 1)])
+  a.pass(2100)
+  a.tables.noteRemoval()
+  for (let n = 0; n < 2; n += 1) a.step({ type: 'ask', peers: ['b'] })
+  t.deepEqual([a.tables.hasStaleRows, a.tables.nextMs()], [true, 2300])
 })

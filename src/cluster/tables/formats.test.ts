@@ -1,8 +1,10 @@
 // Hashes and encodings that nodes of different releases must compute alike.
 import test from 'ava'
+import { encodeRow } from './bodies.ts'
 import { hashRow, hashText } from './hash.ts'
 import { OctetReader, OctetWriter } from './octets.ts'
 import { rowOf } from './pair.test-kit.ts'
+import { readRow } from './row-codec.ts'
 
 test('the hashes of keys and rows do not change', t => {
   const hashOf = text => {
@@ -30,5 +32,14 @@ test('invalid UTF-8 and excessive numbers are refused', t => {
   for (const [type, hex, value] of [['text', '0261ff', ''], ['varint', '808080808000', 0], ['varint', '0a', 0]]) {
     const reader = new OctetReader(Buffer.from(hex, 'hex'))
     t.deepEqual([reader[type](9), reader.isGood], [value, false])
+  }
+})
+
+test('a row with unknown flags is refused', t => {
+  const bytes = encodeRow(rowOf('b', 't', 'key', 'value'), 0)
+  for (const flipped of [0, 0x08, 0x80]) {
+    const reader = new OctetReader(bytes)
+    readRow(reader, 't', reader.u8() ^ flipped)
+    t.is(reader.isGood, flipped === 0)
   }
 })

@@ -122,3 +122,8 @@ test('an agreed row from the future moves only the stamps of its own key', t => 
       true])
   }
 })
+
+test('a proof without a whole mark has no position', t => {
+  for (const proof of [new Uint8Array(64).fill(1), marked(spec('k'), 1).proof.subarray(0, 9)])
+    t.is(markOf({ proof }), null)
+})

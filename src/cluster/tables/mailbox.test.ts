@@ -190,3 +190,28 @@ test('peers are asked every 100 ms until their digests show the announcement of 
   compare(a, 'c')
   t.deepEqual([askedIn(100), a.tables.isRestartKnown], ['', true])
 })
+
+test('the rows of a replayed message are ignored', t => {
+  const a = acquainted()
+  a.get(peer('b', 'alive', 99), [spec('k')])
+  t.is(a.text(SPECS, 'k'), null)
+})
+
+test('a row that peers keep sending is not gossiped further', t => {
+  const a = acquainted()
+  for (let n = 0; n < 3; n += 1) a.get(peer('b'), [spec('k'), epochRow('b', 100), epochRow('c', 100)], 0, true)
+  a.pass(100)
+  t.is(a.tables.sizes().relayedNews, 0)
+})
+
+test('the rows of a previous boot stay while the tables of their owner differ', t => {
+  const a = new Bench('a')
+  a.peers({ ...peer('b', 'alive', 99), keepsRows: true })
+  a.get(peer('b'), [rowOf('b', ENDPOINTS, 'b-id/e', 'x', 0, 99)])
+  a.peers({ ...peer('b'), keepsRows: true })
+  for (const [differing, text] of [[ENDPOINTS, 'x'], [null, null]]) {
+    compare(a, 'b', 0, differing)
+    a.pass(200)
+    t.is(a.text(ENDPOINTS, 'b-id/e'), text)
+  }
+})

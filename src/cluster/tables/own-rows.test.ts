@@ -102,3 +102,13 @@ test('a repair of the clock rewrites own rows in their order, and lets peers rep
   ]])
   t.is(take(other('future', 1)), 'accepted')
 })
+
+test('after a repair of the clock, only the valid rows without owners can count as replicated', t => {
+  const rows = [[SPECS, 9], [SPECS, 5], [SPECS, 1e6], [ENDPOINTS, 20]].map(([table, ms]) => ({
+    row: rowOf('b', table, `b-id/${ms}`, 'x', ms),
+  }))
+  const { own, parts, peerClocks, replica } = started([], { restored: { rows } })
+  peerClocks.heard(START_MS, 'b', WALL_START_MS)
+  repairClock(parts, own)
+  t.is(replica.newestUnownedMs, WALL_START_MS + 9)
+})
