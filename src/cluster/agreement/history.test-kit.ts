@@ -22,6 +22,7 @@ class History {
       : { ...QUIET_NETWORK, lossPerMille: 200, dupPerMille: 50, latePerMille: 30, delaySpreadMs: 20 }
     this.cluster = new Managers(seed, managers, 5 - managers, network)
     this.cluster.isEnabled = isEnabled
+    for (const manager of this.cluster.all) manager.syncMs = this.any([0, 10, 100])
   }
 
   below(count) {
@@ -58,7 +59,7 @@ class History {
     const { cluster, cluster: { all, world } } = this
     const [one, two, three] = all.map(manager => [this.random(), manager]).sort(([a], [b]) => a - b).map(([, x]) => x)
     const restart = (change = () => {}) => {
-      if (one.isUp) one.kill()
+      if (one.isUp) this.any([() => one.kill(), () => one.cutPower()])()
       change()
       world.at(world.nowMs + this.below(4000), () => one.isUp || one.start())
     }
@@ -86,7 +87,7 @@ class History {
         }
       },
       () => {
-        for (const manager of all) if (manager.isUp) manager.kill()
+        for (const manager of all) manager.cutPower()
         world.at(world.nowMs + 500, () => all.forEach(manager => manager.isUp || manager.start()))
       },
       () => {
@@ -174,7 +175,7 @@ class History {
       const outcome = labels === null ? 'refused' : 'ok'
       operations.push({ object, kind: 'read', startMs: world.nowMs, endMs: world.nowMs, outcome, labels })
     }
-    return [this.crash ?? [], cluster.split ?? [], violationsOf(operations)].flat()
+    return [this.crash ?? [], cluster.split ?? [], cluster.lostVote ?? [], violationsOf(operations)].flat()
   }
 }
 

@@ -6,7 +6,7 @@ import { makeRandom } from '../../base/prng.ts'
 import { QUIET_NETWORK, SPECS, World } from '../tables/simulation.test-kit.ts'
 import { Agreement } from './agreement.ts'
 import { BackgroundWrites } from './background.ts'
-import { replyShape, requestShape } from './messages.ts'
+import { compareBallots, replyShape, requestShape } from './messages.ts'
 import { DismissedError, UnreachableError } from './parts.ts'
 import { AgreedRows } from './rows.ts'
 
@@ -34,6 +34,8 @@ export class Manager {
   syncMs = 0
   /** For each save that is not synced yet, what was stored before it. */
   #unsynced = []
+  /** The last vote that it has sent. */
+  sentVote = null
 
   constructor(cluster, node) {
     this.cluster = cluster
@@ -62,6 +64,8 @@ export class Manager {
   start() {
     const { cluster, cluster: { world }, id, node } = this
     world.start(node)
+    // A start syncs the database, because it writes rows.
+    this.#unsynced = []
     const { life, tables } = node
     const alive = run => (...values) => {
       if (node.life !== life) throw new Error('killed')
@@ -148,12 +152,15 @@ export class Manager {
     this.kill()
     Object.assign(this, this.#unsynced[0])
     this.#unsynced = []
+    const { sentVote: sent, votes } = this
+    if (sent === null || (votes !== null && compareBallots(votes.promised, sent.promised) >= 0)) return
+    this.cluster.lostVote ??= `a power cut took back a vote that ${this.node.name} had sent`
   }
 
   /** @param disk an earlier copy of the rows */
   loseVotes(disk = { meta: null, rows: new Map() }) {
     this.node.disk = disk
-    this.votes = null
+    this.votes = this.sentVote = null
     this.#unsynced = []
   }
 }
@@ -166,6 +173,8 @@ export class Managers {
   drops = () => false
   /** The first two entries that were chosen for one position. */
   split = null
+  /** The first promise that was sent, and then lost in a power cut. */
+  lostVote = null
   #chosen = new Map()
   #cuts = new Set()
 
@@ -242,7 +251,11 @@ export class Managers {
         })
         let cancelPending = wait()
         to.agreement.handle(from.id, requestShape.parse(request)).finally(() => cancelPending()).then(
-          reply => to.node.life === life && answer(reply, () => resolve(replyShape.parse(reply))),
+          reply => {
+            if (to.node.life !== life) return
+            if ('ballot' in request) to.sentVote = reply
+            answer(reply, () => resolve(replyShape.parse(reply)))
+          },
           error => answer({}, () => reject(error)),
         )
       }))
