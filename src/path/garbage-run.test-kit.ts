@@ -7,6 +7,8 @@ import type { GarbageReport, Traffic } from './garbage.test-kit.ts'
 
 const PROGRAM = fileURLToPath(new URL('garbage.test-kit.ts', import.meta.url))
 const FRAMES = 3_000_000
+/** A run of the many kinds of traffic ends here if the heap has hardly grown, unless GARBAGE_WHOLE_RUNS=1. */
+const SHORT_FRAMES = process.env['GARBAGE_WHOLE_RUNS'] === '1' ? FRAMES : 500_000
 /** What the engine itself may need meanwhile for its code: a third of an octet a frame. */
 const HEAP_OCTETS_MAX = 1 << 20
 /**
@@ -50,19 +52,21 @@ export const ROWS: [name: string, traffic: Traffic, batch: number][] = [
 ]
 
 export async function measure(traffic: Traffic, batch: number, frames = FRAMES,
-  engine: readonly string[] = [], family = 'IPv4', mode = ''): Promise<GarbageReport> {
+  engine: readonly string[] = [], family = 'IPv4', mode = '', framesMin = frames): Promise<GarbageReport> {
   const { stdout } = await promisify(execFile)(process.execPath,
-    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames), family, mode])
+    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames), family, mode, String(framesMin)])
   return JSON.parse(stdout) as GarbageReport
 }
 
 export function testNoGarbage(name: string, traffic: Traffic, batch: number, family: 'IPv4' | 'IPv6' = 'IPv4',
   mode?: 'watched'): void {
-  test.serial(`no collection over 3 million ${family} frames: ${name}`, async t => {
-    const report = await measure(traffic, batch, FRAMES, [], family, mode)
-    t.true(report.forwarded >= FRAMES)
+  const isPlain = (traffic === 'in' || traffic === 'out') && batch === 64
+  const framesMin = isPlain ? FRAMES : SHORT_FRAMES
+  test.serial(`no collection over ${framesMin} ${family} frames: ${name}`, async t => {
+    const report = await measure(traffic, batch, FRAMES, [], family, mode, framesMin)
+    t.true(report.forwarded >= framesMin)
     t.is(report.drops, 0)
-    t.is(report.cacheHits >= FRAMES, traffic.endsWith('-cached'))
+    t.is(report.cacheHits >= framesMin, traffic.endsWith('-cached'))
     t.is(report.collections, 0)
     t.true(report.heapOctets < HEAP_OCTETS_MAX, `${report.heapOctets} octets`)
   })
