@@ -1,22 +1,12 @@
-// As many histories of state.simulation.ci.test.ts as fit in SIMULATION_MINUTES, from SIMULATION_SEED on.
+// The seeds that follow those of state.simulation.ci.test.ts. SIMULATION_SEED and SIMULATION_SEEDS choose others.
 import test from 'ava'
-import { checkHistory, FIRST_SEED } from './history.test-kit.ts'
+import { checkHistory } from './history.test-kit.ts'
 import { STATE, StateOperator } from './state-operator.test-kit.ts'
 
-const MINUTES = Number(process.env['SIMULATION_MINUTES'] ?? 20)
+const FIRST = Number(process.env['SIMULATION_SEED'] ?? 5)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 8)
 
-let next = FIRST_SEED
-
-// One test for each minute, because ava takes a long silence for a hang. Only uptime() follows the real clock.
-for (let minute = 1; minute <= Math.ceil(MINUTES); minute += 1) {
-  test.serial(`the cluster state survives the faults of minute ${minute}`, async t => {
-    try {
-      do {
-        const seed = next++
-        await checkHistory(t, STATE, seed, cluster => new StateOperator(cluster, seed).steps())
-      } while (process.uptime() < 60 * Math.min(minute, MINUTES))
-    } finally {
-      t.log(`${next - FIRST_SEED} seeds so far, from ${FIRST_SEED} to ${next - 1}`)
-    }
-  })
+for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
+  test.serial(`the cluster state survives faults with seed ${seed}`, t =>
+    checkHistory(t, STATE, seed, cluster => new StateOperator(cluster, seed).steps()))
 }

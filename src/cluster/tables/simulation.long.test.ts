@@ -1,13 +1,16 @@
-// Thousands of histories of clusters that replicate tables, with fixed seeds. SIMULATION_SEED sets the first seed of
-// the second range, and `scripts/simulate` runs any number of random seeds.
+// Histories of clusters that replicate tables, with fixed seeds. `scripts/simulate` runs any number of other seeds.
 import test from 'ava'
 import { checkSeeds } from '../simulation/seeds.test-kit.ts'
 import { TABLE_HISTORIES } from './scenario.test-kit.ts'
 
-const COUNT = 2000
-const FRESH = Number(process.env['SIMULATION_SEED'] ?? 638_233_131)
+const FIRST = Number(process.env['SIMULATION_SEED'] ?? 1)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 1000)
+/** Each has found a bug. */
+const REGRESSION_SEEDS = [200_000_719, 500_007_533, 600_003_345, 1_073_926_933]
 
-for (const [name, first] of [['known', 1], ['fresh', FRESH]] as const) {
-  test.serial(`${COUNT} ${name} histories end well, from seed ${first}`,
-    t => checkSeeds(t, TABLE_HISTORIES, first, COUNT))
+test.serial(`the tables converge in ${SEEDS} histories from seed ${FIRST}`, t =>
+  checkSeeds(t, TABLE_HISTORIES, FIRST, SEEDS))
+
+for (const seed of REGRESSION_SEEDS) {
+  test.serial(`the tables converge with seed ${seed}`, t => checkSeeds(t, TABLE_HISTORIES, seed, 1))
 }

@@ -1,4 +1,4 @@
-// A few histories of clusters that replicate tables. simulation.long.test.ts has thousands.
+// A few histories of clusters that replicate tables. simulation.long.test.ts has more.
 import test from 'ava'
 import { checkSeeds } from '../simulation/seeds.test-kit.ts'
 import { TABLE_HISTORIES } from './scenario.test-kit.ts'

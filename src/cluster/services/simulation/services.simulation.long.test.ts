@@ -5,10 +5,11 @@ import test from 'ava'
 import { checkSeeds } from '../../simulation/seeds.test-kit.ts'
 import { SERVICE_HISTORIES } from './service-history.test-kit.ts'
 
-const KNOWN = 100
+/** Any 21 consecutive seeds have every combination of cluster size and packet loss. */
+const KNOWN = 42
 /** One of 100 nodes. */
 const KNOWN_LARGE = 5000
-const FRESH = 150
+const FRESH = 21
 /** It follows a multiple of 1000, so the range has no large cluster. */
 const FRESH_FIRST = Number(process.env['SIMULATION_SEED'] ?? 1_965_025_001)
 

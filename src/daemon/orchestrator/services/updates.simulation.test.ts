@@ -1,4 +1,4 @@
-// A few histories of overlapping commands. updates.simulation.long.test.ts has 2,000.
+// A few histories of overlapping commands. updates.simulation.long.test.ts has more.
 import test from 'ava'
 import { sized } from '../../../base/sizes.test-kit.ts'
 import { checkUpdateHistories } from './update-history.test-kit.ts'
