@@ -2,7 +2,9 @@
 // the order of every message.
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
+import type { Transform } from 'node:stream'
 import { clearTimeout, setTimeout as setRealTimeout } from 'node:timers'
+import zlib from 'node:zlib'
 import { makeRandom } from '../../base/prng.ts'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { lengthenSocketTimeouts } from '../../base/patient-timeouts.test-kit.ts'
@@ -28,8 +30,26 @@ for (const name of ['digest', 'exportKey', 'generateKey', 'importKey', 'sign', '
   }
 }
 
+/** Streams that are compressing or decompressing a chunk, as for a backup. */
+const zlibJobs = new Set<Transform>()
+for (const prototype of [zlib.Gzip.prototype, zlib.Gunzip.prototype]) {
+  const real = prototype['_transform']
+  prototype['_transform'] = function(chunk, encoding, done) {
+    zlibJobs.add(this)
+    real.call(this, chunk, encoding, (...args) => {
+      zlibJobs.delete(this)
+      done(...args)
+    })
+  }
+}
+
+/** With a full buffer it waits for its reader instead, which may need time to pass. */
+const usesThread = (stream: Transform): boolean =>
+  !stream.destroyed && stream.readableLength < stream.readableHighWaterMark
+
 const waitsForThreads = (): boolean =>
-  cryptoJobs > 0 || process.getActiveResourcesInfo().some(name => /^(?:FSReq|CloseReq|ProcessWrap)/.test(name))
+  cryptoJobs > 0 || zlibJobs.values().some(usesThread)
+  || process.getActiveResourcesInfo().some(name => /^(?:FSReq|CloseReq|ProcessWrap)/.test(name))
 
 /**
  * Every timer and clock of this process follows the turns of the event loop, and stops while another thread works for
