@@ -6,7 +6,7 @@ import { makeRandom } from '../../base/prng.ts'
 import { QUIET_NETWORK, SPECS, World } from '../tables/simulation.test-kit.ts'
 import { Agreement } from './agreement.ts'
 import { BackgroundWrites } from './background.ts'
-import { compareBallots, replyShape, requestShape } from './messages.ts'
+import { compareBallots, emptyVotes, replyShape, requestShape } from './messages.ts'
 import { DismissedError, UnreachableError } from './parts.ts'
 import { AgreedRows } from './rows.ts'
 
@@ -34,8 +34,6 @@ export class Manager {
   syncMs = 0
   /** For each save that is not synced yet, what was stored before it. */
   #unsynced = []
-  /** The last vote that it has sent. */
-  sentVote = null
 
   constructor(cluster, node) {
     this.cluster = cluster
@@ -152,15 +150,19 @@ export class Manager {
     this.kill()
     Object.assign(this, this.#unsynced[0])
     this.#unsynced = []
-    const { sentVote: sent, votes } = this
-    if (sent === null || (votes !== null && compareBallots(votes.promised, sent.promised) >= 0)) return
-    this.cluster.lostVote ??= `a power cut took back a vote that ${this.node.name} had sent`
+  }
+
+  /** A random power cut rarely falls between a reply and its sync, so every reply is checked. */
+  checkSynced({ promised }) {
+    const { votes } = this.#unsynced[0] ?? this
+    if (compareBallots((votes ?? emptyVotes('')).promised, promised) < 0)
+      this.cluster.lostVote ??= `${this.node.name} sent a promise that a power cut would take back`
   }
 
   /** @param disk an earlier copy of the rows */
   loseVotes(disk = { meta: null, rows: new Map() }) {
     this.node.disk = disk
-    this.votes = this.sentVote = null
+    this.votes = null
     this.#unsynced = []
   }
 }
@@ -173,7 +175,7 @@ export class Managers {
   drops = () => false
   /** The first two entries that were chosen for one position. */
   split = null
-  /** The first promise that was sent, and then lost in a power cut. */
+  /** The first promise that was sent while a power cut could still take it back. */
   lostVote = null
   #chosen = new Map()
   #cuts = new Set()
@@ -253,7 +255,7 @@ export class Managers {
         to.agreement.handle(from.id, requestShape.parse(request)).finally(() => cancelPending()).then(
           reply => {
             if (to.node.life !== life) return
-            if ('ballot' in request) to.sentVote = reply
+            if ('ballot' in request) to.checkSynced(reply)
             answer(reply, () => resolve(replyShape.parse(reply)))
           },
           error => answer({}, () => reject(error)),
