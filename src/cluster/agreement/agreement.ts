@@ -184,6 +184,7 @@ export class Agreement {
     const { result, writes } = plan()
     // A change that turns the voting on is the first entry, so that it is made with the voters or not at all.
     if (writes.length > 0 && this.#founders(writes).length > 0 && this.#founders([]).length === 0) {
+      checkManager()
       return await this.#run(stalls => this.#beginVoting(plan, stalls)).then(made =>
         made ? made.value : this.change(plan)
       )

@@ -300,3 +300,15 @@ test('a manager without votes follows the first newer head, without waiting for 
   // Only its first phase 1 waits.
   t.is(group.tookMs, 1000)
 })
+
+test('a demoted manager that promotes itself is refused at once', async t => {
+  const { a, group } = new Group().start()
+  a.isManager = () => false
+  a.electorate = writes => ({ ...group.electorate, managers: writes.length > 0 ? [...'abc'] : [...'bc'] })
+  let runs = 0
+  const change = a.agreement.change(() => {
+    if (++runs > 10) throw new Error('it is planned again and again')
+    return { writes: [writeOf('role', 'manager')] }
+  })
+  await t.throwsAsync(change, { message: /worker/ })
+})
