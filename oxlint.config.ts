@@ -7,6 +7,7 @@ export default {
   plugins: ['import', 'oxc', 'typescript', 'unicorn'],
   rules: {
     'import/no-cycle': ['error', { ignoreTypes: false, ignoreExternal: true }],
+    'no-restricted-properties': ['error', { object: 'test', property: 'only', message: 'It hides the other tests.' }],
     // The type checker does this, and also understands computed names.
     'import/namespace': 'off',
   },

@@ -88,13 +88,14 @@ export function optionsOf(args: readonly string[]): Options {
     const [one, other] = row.filter(name => given.has(name))
     if (other !== undefined) throw new UsageError(`--${one} and --${other} cannot be combined`)
   }
-  if (positionals.includes('')) throw new UsageError('a FILE is empty, which would match every test')
+  const filters = positionals.map(word => word.replace(`${ROOT}/`, '').replace(/^\.\//, ''))
+  if (filters.includes('')) throw new UsageError('a FILE is empty, which would match every test')
   if (positionals.length > 0 && given.has('shard'))
     throw new UsageError(`--shard selects the files itself; remove it or "${positionals[0]}"`)
   return {
     scope: SCOPES.find(name => given.has(name)) ?? 'gate',
     stages: STAGES.filter(name => given.has(name)),
-    filters: positionals.map(word => word.replace(`${ROOT}/`, '').replace(/^\.\//, '')),
+    filters,
     shard: given.has('shard') ? shardOf(given.get('shard')!) : null,
     repeat: countOf('repeat', given.get('repeat') ?? '1', REPEAT_MAX),
     kernel: given.get('kernel') ?? null,

@@ -5,7 +5,7 @@ import { planOf } from './plan.ts'
 
 const native = (name: string) => `native-tests/${name}.test.ts`
 const TEST_FILES = [
-  ...['a', 'b', 'daemons.ci', 'fuzz.long'].map(name => `src/path/${name}.test.ts`),
+  ...['a', 'fuzz', 'daemons.ci', 'fuzz.long'].map(name => `src/path/${name}.test.ts`),
   ...['x/two.gate', 'x/one.gate', 'x/three', 'new/a', 'new/soak.long', 'package/deb', 'tooling/demo.ci', 'guests/old']
     .map(native),
 ]
@@ -23,6 +23,10 @@ for (const [line, names] of [
   ['--types --unit', ['checks', 'unit']],
   ['--ci', CI],
   ['--ci new/', ['new/a']],
+  ['--changed --types', []],
+  ['shared.gate', ['shared.gate']],
+  ['path/daemons.long', ['src/path/daemons.ci']],
+  ['src/path/fuzz.test.ts', ['unit']],
   ['--full', [...GATE, ...SLOW]],
   ['--full-only', SLOW],
   ['--release', [...GATE, ...SLOW, 'guests/old']],
@@ -82,6 +86,7 @@ for (const [line, message] of [
   ['--release --shard 9', '--shard: "9" is not a number from 1 to 8'],
   ['--kernel 6.1 src/path/a', '--kernel excludes every test file that matches "src/path/a"'],
   ['--full-only --types', '--full-only --types selects no test'],
+  ['./', 'a FILE is empty, which would match every test'],
   ['nothing', 'no test file\'s path contains "nothing"'],
 ]) {
   test(`refuses "${line}"`, t => {

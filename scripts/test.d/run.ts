@@ -42,13 +42,14 @@ function newReleasesDirectory(): string {
   return directory
 }
 
-async function environmentFor(jobs: readonly Job[], { scope }: Options,
+async function environmentFor(jobs: readonly Job[], { kernel, scope }: Options,
   coverage: string | null): Promise<Run['envOf']> {
   const common: Record<string, string> = coverage === null ? {} : { NODE_V8_COVERAGE: coverage }
   const sized = scope === 'gate' || scope === 'ci' ? common : { ...common, TAPMESH_SIZE: 'full' }
   const native: Record<string, string> = { ...sized }
   if (jobs.some(({ kind }) => kind === 'native')) {
-    native['RELEASE_TREES'] = newReleasesDirectory()
+    // A guest has its own /tmp.
+    if (kernel === null) native['RELEASE_TREES'] = newReleasesDirectory()
     // Coverage needs the source files.
     if (coverage === null) native['PACKAGED_TREE'] = await buildPackagedTree()
   }
@@ -105,8 +106,10 @@ async function main(options: Options): Promise<number> {
     reports.push(report)
     progress?.record(report.job.name, reports.filter(({ job }) => job === report.job).every(hasPassed))
   }
+  // An earlier pass must not outlast a run that fails and is then killed.
+  for (const { name } of jobs) progress?.record(name, false)
   // A second signal ends the run without a summary.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, interrupt)
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, interrupt)
   const outcome = await runRounds(jobs, { options, logDirectory, envOf, onJob })
   if (coverage !== null && !isInterrupted()) await reportCoverage(coverage)
 

@@ -4,7 +4,7 @@
 export type TestSet = 'gate' | 'ci' | 'release'
 
 const SET_OF_SUFFIX: Readonly<Record<string, TestSet>> = { gate: 'gate', ci: 'ci', long: 'release' }
-const SUFFIX = /\.(gate|ci|long)(?=\.test\.ts$)/
+const SUFFIX = /\.(gate|ci|long)(?=(?:\.test(?:\.ts)?)?$)/
 /** Below native-tests/. */
 const RELEASE_DIRECTORIES = ['documents', 'guests', 'integrations', 'neighbors', 'orchestrators', 'package', 'tooling']
 

@@ -40,7 +40,11 @@ export async function runUnit(files: readonly string[], context: JobContext): Pr
     const unexplained = outcomes.has('failed') ? null : problem ?? (outcomes.size === 0 ? 'ran no test' : null)
     if (unexplained !== null)
       context.onResult({ name: 'unit', outcome: 'failed', text: `${unexplained}\n${stderr}`.trim() })
-    return timesIn(timesFile)
+    const times = timesIn(timesFile)
+    // ava silently ignores some names, such as those that start with "_", and so the rest of their group.
+    const ignored = problem === null ? files.filter(file => !times.some(({ name }) => name === file)) : []
+    for (const name of ignored) context.onResult({ name, outcome: 'failed', text: 'ava did not run this file' })
+    return times
   } finally {
     rmSync(directory, { recursive: true })
   }
