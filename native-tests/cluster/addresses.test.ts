@@ -35,8 +35,9 @@ async function hostsOf(node: string, network: string): Promise<number[]> {
 type Clash = Readonly<{ address: string; other: string; early: string; late: string }>
 
 /**
- * An address that both sides of a split without node3 may give: the early one because it has not
- * noticed yet, the late one because its share has it. And `other`, which its share has not.
+ * An address that both sides of a split may allocate: `early`, the network's allocator, because it has not noticed the
+ * split yet, and `late` because the address is in its share. `other` is not in that share. `late` is the node to cut
+ * off, because a majority may also allocate fixed addresses outside its share.
  */
 async function clashOf(networkName: string): Promise<Clash> {
   const { networks } = await lab.status('node1')
@@ -44,19 +45,16 @@ async function clashOf(networkName: string): Promise<Clash> {
   const nodes = (await nodesOf(lab, 'node1')).map((node): NodeFact =>
     ({ id: node.id, name: node.name, role: node.role, isAlive: true, availability: 'active',
       labels: {} }))
-  const node3 = nodes.find(({ name }) => name === 'node3')!
-  const isEarly3 = allocatorOf(id, nodes) === node3.id
-  const lateOnes = nodes.filter(node => (node !== node3) === isEarly3)
-  const share = shareOf(id, parsePrefix(subnet), nodes.map(node => node.id),
-    allocatorOf(id, lateOnes)!)
+  const early = nodes.find(node => node.id === allocatorOf(id, nodes))!
+  const late = nodes.find(({ name }) => name === (early.name === 'node3' ? 'node1' : 'node3'))!
+  const share = shareOf(id, parsePrefix(subnet), nodes.map(node => node.id), late.id)
   const { last } = parsePrefix(subnet)
   const of = (isShared: boolean): string => {
     let address = last.plus(-1)
     while (share(address) !== isShared) address = address.plus(-1)
     return address.toString()
   }
-  return { address: of(true), other: of(false), early: isEarly3 ? 'node3' : 'node1',
-    late: isEarly3 ? 'node1' : 'node3' }
+  return { address: of(true), other: of(false), early: early.name, late: late.name }
 }
 
 const distinct = (hosts: readonly number[]): boolean => new Set(hosts).size === hosts.length
@@ -102,13 +100,14 @@ lab.test('both sides of a split give addresses, and none twice', async t => {
   await lab.createNetwork('split', ['node1'])
   await untilEqual(lab)
   clash = await clashOf('split')
-  await cut(lab, 'node3', true)
+  await cut(lab, clash.late, true)
   await lab.bareTask(clash.early, 'elder', `split,ip=${clash.address}`)
   await until('both sides see it', async () => {
     const seen = await Promise.all(lab.nodes.map(node => nodesOf(lab, node)))
-    return seen.map(nodes => nodes.filter(node => node.status === 'Down').length).join() === '1,1,2'
+    return seen.every((nodes, n) =>
+      nodes.filter(node => node.status === 'Down').length === (lab.nodes[n] === clash.late ? 2 : 1))
   }, DEATH_DEADLINE_MS)
-  const sides = ['node1', 'node3']
+  const sides = [clash.early, clash.late]
   await Promise.all(sides.map(node => runMany(node, `s-${node}`, 'split', SPLIT_TASKS)))
   const halves = await Promise.all(sides.map(node => hostsOf(node, 'split')))
   t.equal(halves.flat().length, 2 * SPLIT_TASKS + 1)
@@ -119,7 +118,7 @@ lab.test('both sides of a split give addresses, and none twice', async t => {
   t.match(answer.stderr, /cannot allocate address \S+: it belongs to the range of an unreachable manager/)
   // Between the cut and its discovery the other side has given this one.
   await lab.runTask(clash.late, 'younger', `split,ip=${clash.address}`, 'sleep', '10000')
-  await cut(lab, 'node3', false)
+  await cut(lab, clash.late, false)
   await untilWhole(lab)
   await untilEqual(lab)
   const after = await until('all tasks have addresses, and none twice', async () => {
