@@ -1,4 +1,4 @@
-// A few histories, and the proof that the checker notices a missing safeguard. More seeds are in the release tier.
+// A few histories, and the proof that the checker notices a missing safeguard. More seeds are in the release set.
 import test from 'ava'
 import { checkSeeds } from '../../simulation/seeds.test-kit.ts'
 import { GUARANTEES_HISTORIES, runGuaranteesHistory, type Safeguard } from './guarantees-history.test-kit.ts'
