@@ -2,6 +2,8 @@
 // of a network namespace, so that many namespaces can be looked at in one go.
 import { readFileSync } from 'node:fs'
 import { readOrEmpty } from '../../base/read-file.ts'
+import { readQdiscDrops } from './qdisc-drops.ts'
+import { kernelHasBackpressure } from './tap-device.ts'
 
 /** Columns of numbers behind a device's name: include/linux/netdevice.h, dev_seq_printf_stats(). */
 const COLUMNS = 16
@@ -18,7 +20,13 @@ export type DeviceCounts = Readonly<{
 
 /** By device, of the network namespace of the calling thread. */
 export function readDeviceCounts(): Map<string, DeviceCounts> {
-  return parseDeviceCounts(readFileSync('/proc/thread-self/net/dev', 'utf8'))
+  const counts = parseDeviceCounts(readFileSync('/proc/thread-self/net/dev', 'utf8'))
+  // The dump waits for the lock that every change of a device holds, so it is skipped where it cannot find anything.
+  for (const [name, dropped] of kernelHasBackpressure() ? readQdiscDrops() : []) {
+    const device = counts.get(name)
+    if (device !== undefined) counts.set(name, { ...device, sendDropped: device.sendDropped + dropped })
+  }
+  return counts
 }
 
 /** `sendDropped` of one device of the host, without reading the others; undefined if it does not exist. */

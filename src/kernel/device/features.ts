@@ -22,7 +22,7 @@ export type TapFeatures = Readonly<{
 }>
 
 /** What the TAPs of a daemon have in common; `count` descriptors of each are wanted. */
-export type TapKind = Pick<TapSpec, 'count' | 'steering'> & { offload: TapFeatures }
+export type TapKind = Pick<TapSpec, 'count' | 'steering' | 'hasBackpressure'> & { offload: TapFeatures }
 
 /** Is told of each feature that was asked for and is not there. */
 export type OnLack = (feature: string, why: unknown) => void

@@ -2,16 +2,20 @@
 import { fstatSync, statSync } from 'node:fs'
 import { KernelError } from '../../base/errors.ts'
 import {
-  EBUSY, EINVAL, ENOENT, EPERM, F_DUPFD_CLOEXEC, IFF_MULTI_QUEUE, IFF_NO_PI, IFF_PERSIST, IFF_TAP, IFF_VNET_HDR,
-  O_CLOEXEC, O_NONBLOCK, O_RDWR, TUNGETDEVNETNS, TUNGETIFF, TUNSETIFF, TUNSETOFFLOAD, TUNSETPERSIST,
+  AF_INET, EBUSY, EINVAL, ENOENT, EPERM, F_DUPFD_CLOEXEC, IFF_MULTI_QUEUE, IFF_NO_PI, IFF_PERSIST, IFF_TAP, IFF_VNET_HDR,
+  O_CLOEXEC, O_NONBLOCK, O_RDWR, SOCK_CLOEXEC, SOCK_DGRAM, TUNGETDEVNETNS, TUNGETIFF, TUNSETIFF, TUNSETOFFLOAD, TUNSETPERSIST,
   TUNSETSTEERINGEBPF,
 } from '../constants.ts'
-import { close, fcntl, ioctl, ioctlValue, open } from '../syscalls.ts'
+import { close, fcntl, ioctl, ioctlValue, open, socket } from '../syscalls.ts'
 
 const TUN_DEVICE = '/dev/net/tun'
 const IFNAME_OCTETS = 16
 const IFREQ_OCTETS = 40
 const NO_PROGRAM = -1
+/** Linux 7.3. Older kernels ignore it. */
+const IFF_BACKPRESSURE = 0x80
+const SIOCGIFTXQLEN = 0x8942
+const SIOCSIFTXQLEN = 0x8943
 
 export type TapSpec = Readonly<{
   /** 1 to 15 octets, no slash. */
@@ -22,6 +26,10 @@ export type TapSpec = Readonly<{
   count: number
   /** Program that chooses among that many queues, or -1: a device is to have one queue. */
   steering: number
+  /** A full queue makes the sending sockets wait, as that of a NIC does, and no longer drops their packets. */
+  hasBackpressure?: boolean
+  /** The least `txqueuelen`. */
+  queueFrames?: number
 }>
 
 export type Tap = Readonly<{
@@ -33,6 +41,10 @@ export type Tap = Readonly<{
 
 /** TAPs of which makeTap() returns duplicates, by the inode of their namespace and their name. */
 const shared = new Map<string, Tap>()
+let hasSeenBackpressure = false
+
+/** Whether a TAP that makeTap() has returned has backpressure. */
+export const kernelHasBackpressure = (): boolean => hasSeenBackpressure
 
 /**
  * Create or attach to a persistent TAP in the calling thread's network namespace. It outlives this
@@ -46,17 +58,19 @@ const shared = new Map<string, Tap>()
  * @source Linux Documentation/networking/tuntap.rst 3.1 and 3.3, linux/if_tun.h
  */
 export function makeTap(spec: TapSpec): Tap {
-  const { name, offload, count, steering } = spec
+  const { name, offload, count, steering, hasBackpressure = false, queueFrames } = spec
   const isWanted = count > 1 && steering >= 0
   const fds: number[] = []
   try {
-    const isMultiQueue = duplicateShared(name, fds) ?? attachAny(name, isWanted, fds)
+    const isMultiQueue = duplicateShared(name, fds) ?? attachAny(name, isWanted, hasBackpressure, fds)
     const first = fds[0]!
+    hasSeenBackpressure ||= ((describe(first)?.flags ?? 0) & IFF_BACKPRESSURE) !== 0
     check('TUNSETPERSIST', ioctlValue(first, TUNSETPERSIST, 1), name)
     check('TUNSETOFFLOAD', ioctlValue(first, TUNSETOFFLOAD, offload), name)
+    if (queueFrames !== undefined) lengthenQueue(name, queueFrames)
     if (isMultiQueue) steer(first, isWanted ? steering : NO_PROGRAM, name)
     while (fds.length < count) {
-      if (isMultiQueue && isWanted) attach(name, true, fds)
+      if (isMultiQueue && isWanted) attach(name, true, hasBackpressure, fds)
       else fds.push(duplicate(first, name))
     }
     return { fds, isMultiQueue: isMultiQueue && isWanted }
@@ -71,17 +85,17 @@ export function makeTap(spec: TapSpec): Tap {
  * @param isMultiQueue as it was last opened
  * @returns null if there is no such device
  */
-export function reopenTap(name: string, count: number, isMultiQueue: boolean): Tap | null {
+export function reopenTap(name: string, count: number, isMultiQueue: boolean, hasBackpressure = false): Tap | null {
   const fds: number[] = []
   try {
-    attachAny(name, isMultiQueue, fds)
+    attachAny(name, isMultiQueue, hasBackpressure, fds)
     // If it is not persistent, it has just been created, and disappears with its descriptor.
     if (((describe(fds[0]!)?.flags ?? 0) & IFF_PERSIST) === 0) {
       closeTap({ fds })
       return null
     }
     while (fds.length < count) {
-      if (isMultiQueue) attach(name, true, fds)
+      if (isMultiQueue) attach(name, true, hasBackpressure, fds)
       else fds.push(duplicate(fds[0]!, name))
     }
     return { fds, isMultiQueue }
@@ -147,28 +161,41 @@ const currentNetns = (): number => statSync('/proc/thread-self/ns/net').ino
 const duplicate = (fd: number, name: string): number => check('F_DUPFD_CLOEXEC', fcntl(fd, F_DUPFD_CLOEXEC, 0), name)
 
 /** Attach to the device as it is, or make it as wanted. @returns whether it has many queues */
-function attachAny(name: string, isWanted: boolean, fds: number[]): boolean {
+function attachAny(name: string, isWanted: boolean, hasBackpressure: boolean, fds: number[]): boolean {
   try {
-    attach(name, isWanted, fds)
+    attach(name, isWanted, hasBackpressure, fds)
     return isWanted
   } catch (error) {
     if (!(error instanceof KernelError && error.errno === EINVAL)) throw error
   }
-  attach(name, !isWanted, fds)
+  attach(name, !isWanted, hasBackpressure, fds)
   return !isWanted
 }
 
 /** One more queue of the device, at the end of `fds`. */
-function attach(name: string, isMultiQueue: boolean, fds: number[]): void {
+function attach(name: string, isMultiQueue: boolean, hasBackpressure: boolean, fds: number[]): void {
   const fd = check('open', open(TUN_DEVICE, O_RDWR | O_NONBLOCK | O_CLOEXEC), name)
   const request = new Uint8Array(IFREQ_OCTETS)
   request.set(new TextEncoder().encode(name).subarray(0, IFNAME_OCTETS - 1))
   const flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | (isMultiQueue ? IFF_MULTI_QUEUE : 0)
+    | (hasBackpressure ? IFF_BACKPRESSURE : 0)
   new DataView(request.buffer).setUint16(IFNAME_OCTETS, flags, true)
   const made = ioctl(fd, TUNSETIFF, request)
   if (made < 0) close(fd)
   check('TUNSETIFF', made, name)
   fds.push(fd)
+}
+
+/** A refusal, as in a user namespace, only leaves the queue shorter. */
+function lengthenQueue(name: string, frames: number): void {
+  const fd = check('socket', socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), name)
+  const request = Buffer.alloc(IFREQ_OCTETS)
+  request.write(name)
+  if (ioctl(fd, SIOCGIFTXQLEN, request) >= 0 && request.readInt32LE(IFNAME_OCTETS) < frames) {
+    request.writeInt32LE(frames, IFNAME_OCTETS)
+    ioctl(fd, SIOCSIFTXQLEN, request)
+  }
+  close(fd)
 }
 
 function steer(fd: number, program: number, name: string): void {

@@ -31,9 +31,9 @@ const SUBNET6_METRIC = 128
 /** Of one family. `hostAddress` is that of the host in the network. */
 type Addresses = Readonly<{ address: string; gateway: string; subnet: string; hostAddress: string | null | undefined }>
 
-/** Opens the task's TAP, new or existing. */
+/** Opens the task's TAP, new or existing. The host forwards into it, so there is no socket that could wait. */
 export function openRouted({ task }: TaskPort, kind: TapKind): Tap {
-  return makeTap({ ...kind, name: tapOf(task), offload: tapOffload(kind.offload) })
+  return makeTap({ ...kind, name: tapOf(task), offload: tapOffload(kind.offload), hasBackpressure: false })
 }
 
 /** An intact veth pair is kept, with what chained CNI plugins added to it. */
