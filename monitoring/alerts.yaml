@@ -56,7 +56,7 @@ groups:
       - alert: TapmeshFramesDropped
         expr: >-
           sum by (job, instance, reason)
-          (rate(tapmesh_dropped_frames_total{reason!~"no_vtep|ingress_apart|ingress_no_flow|policy_ingress|policy_egress|client_not_allowed"}[5m])) > 1
+          (rate(tapmesh_dropped_frames_total{reason!~"congestion|no_vtep|ingress_apart|ingress_no_flow|policy_ingress|policy_egress|client_not_allowed"}[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:

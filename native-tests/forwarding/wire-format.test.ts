@@ -62,7 +62,7 @@ lab.test('four pings are four requests and four replies in VXLAN 4097', async t 
   }
 })
 
-lab.test('the outer source port is of the flow: steady within, different between', async t => {
+lab.test('light flows share one outer source port', async t => {
   const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and src host 192.168.56.11')
   await lab.sh(A, `for port in {1..${FLOWS}}; do
     for n in 1 2 3; do echo "$n" >/dev/udp/${B}/$port; done; done`)
@@ -81,7 +81,7 @@ lab.test('the outer source port is of the flow: steady within, different between
     t.equal(ports.size, 1, flow)
     for (const port of ports) outer.add(port)
   }
-  t.ok(outer.size > 1, `${portsOf.size} flows over ports ${[...outer].join(' ')}`)
+  t.equal(outer.size, 1, `${portsOf.size} flows over ports ${[...outer].join(' ')}`)
   const known = (await lab.status('node1')).underlay.sourcePorts
   for (const port of outer) t.ok(known.includes(Number(port)) && Number(port) >= 49_152)
 })

@@ -185,7 +185,7 @@ lab.test('many short connections: none fails, and what is folded is right', asyn
   for (const node of lab.nodes) {
     const { underlay } = await lab.status(node)
     t.equal(underlay.sourcePorts.length, 4)
-    t.same(sourcePorts(rows, node), underlay.sourcePorts.toSorted((a, b) => a - b))
+    t.same(sourcePorts(rows, node), underlay.sourcePorts.slice(0, 1), 'light flows share one port')
   }
 })
 

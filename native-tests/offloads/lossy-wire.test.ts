@@ -18,8 +18,8 @@ const A_ADDRESS = '10.0.1.11'
 const URL = `http://${A_ADDRESS}:8000`
 const OCTETS = sized(2_000_000, 10_000_000)
 const HASH = streamHash(OCTETS)
-/** The kernel drops frames for these reasons whenever a daemon waits too long for the CPU. */
-const FULL_QUEUES = ['underlay_receive_full', 'tap_queue_full']
+/** Frames are dropped for these reasons whenever a daemon waits too long for the CPU. */
+const FULL_QUEUES = ['underlay_receive_full', 'tap_queue_full', 'congestion']
 /** What each node had dropped before this file began. */
 const earlierDrops = new Map<string, Readonly<Record<string, number>>>()
 

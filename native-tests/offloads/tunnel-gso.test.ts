@@ -38,7 +38,8 @@ lab.test('tcpdump on port 4789 shows standard VXLAN', async t => {
     '-s', '128')
   await checkUsesTun(t, lab, B, URL)
   await capture.stop()
-  const { networks, underlay: { sourcePorts } } = await lab.status('node1')
+  const { networks, underlay } = await lab.status('node1')
+  const sourcePorts = [...underlay.sourcePorts, ...underlay.bulkSourcePorts!]
   t.ok(capture.frames().every(frame => frame[22] === 64 && sourcePorts.includes(frame.readUInt16BE(34))),
     'the TTL and source ports of the sockets')
   writeFileSync(lab.path('node2', '/run/bulk.pcap'), capture.file())

@@ -76,7 +76,7 @@ lab.test('two workers on each node, and a queue for each', async t => {
   t.match(await lab.tapmesh('node1', 'status'), /, 2 workers\n/)
   t.match(await lab.out(A, 'ip', '-d', 'link', 'show', 'eth0'), /multi_queue/)
   const receivers = await lab.sh('node1', 'ss -ulnH sport = :4789 | wc -l')
-  t.equal(Number(receivers), 2)
+  t.equal(Number(receivers), 4, 'a light and a bulk socket for each')
 })
 
 lab.test('both workers carry flows, and what one learned the other knows', async t => {

@@ -234,6 +234,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
       fault: plane.underlayFault,
       udpChecksum: config.underlay.udpChecksum,
       sourcePorts: plane.tunnel.sockets.ports,
+      bulkSourcePorts: plane.tunnel.sockets.bulk?.ports ?? [],
     },
     plane: {
       generation: plane.publisher.generation,

@@ -89,6 +89,7 @@ function probeTapKind({ plane, underlay }: Config, onLack: OnLack): TapKind {
     offload: probeTap({ tcp: tcpSegmentation, udp: udpSegmentation }, onLack),
     steering: multiQueue ? steer() : -1,
     count: workers,
+    hasBackpressure: plane.queueing,
   }
 }
 

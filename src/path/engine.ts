@@ -15,7 +15,9 @@ export const TOKEN_WAKE = 0
 export const TOKEN_UNDERLAY = 1
 /** The IPv6 socket of a dual-stack node. */
 export const TOKEN_SECOND_UNDERLAY = 2
-export const TOKEN_FIRST_PORT = 3
+export const TOKEN_BULK = 3
+export const TOKEN_SECOND_BULK = 4
+export const TOKEN_FIRST_PORT = 5
 
 /** Entries that may age out in one breath, so that it stays short. */
 const AGED_PER_BREATH = 256
@@ -43,7 +45,10 @@ export function longestWaitMs(plane: Plane): number {
 export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolean {
   const { backlog, separateFrames } = plane.ring
   const hadBacklog = backlog[0] !== 0
-  const ready = waiter.wait(hadBacklog ? 0 : timeoutMs)
+  const { queueing } = plane
+  const isBehind = queueing !== null && (queueing.taps.hadFullRead || queueing.receivers.hadFullRead)
+  const ready = waiter.wait(hadBacklog || isBehind ? 0 : timeoutMs)
+  queueing?.taps.beginIteration()
   tick(plane)
   hear(plane)
   if (plane.flows.sweep[0] !== 0) sweepFlows(plane.flows, plane.tables)
@@ -51,10 +56,7 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   let received = 0
   separateFrames[0] = 0
   if (hadBacklog) fromUnderlay(plane, plane.isSecondBacklog)
-  for (let i = 0; i < ready && !hadBacklog; i++) {
-    const token = waiter.ready[i]!
-    if (token === TOKEN_UNDERLAY || token === TOKEN_SECOND_UNDERLAY) fromSocket(plane, token !== TOKEN_UNDERLAY)
-  }
+  else fromSockets(plane, waiter, ready)
   for (let i = 0; i < ready; i++) {
     const token = waiter.ready[i]!
     if (token === TOKEN_WAKE) woken = true
@@ -68,11 +70,24 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   return woken && backlog[0] === 0
 }
 
-/** The two sockets of a dual-stack node read into the same memory, so the backlog of the other one comes first. */
-function fromSocket(plane: Plane, isSecond: boolean): void {
-  while (plane.ring.backlog[0] !== 0) fromUnderlay(plane, plane.isSecondBacklog)
+/** The light sockets come first. */
+function fromSockets(plane: Plane, waiter: Waiter, ready: number): void {
+  let tokens = 0
+  for (let i = 0; i < ready; i++) if (waiter.ready[i]! < TOKEN_FIRST_PORT) tokens |= 1 << waiter.ready[i]!
+  plane.queueing?.receivers.beginIteration()
+  if ((tokens >> TOKEN_UNDERLAY & 1) !== 0) fromSocket(plane, false, false)
+  if ((tokens >> TOKEN_SECOND_UNDERLAY & 1) !== 0) fromSocket(plane, true, false)
+  if ((tokens >> TOKEN_BULK & 1) !== 0) fromSocket(plane, false, true)
+  if ((tokens >> TOKEN_SECOND_BULK & 1) !== 0) fromSocket(plane, true, true)
+}
+
+/** All sockets read into the same memory, so the backlog of another one comes first. Only a light one leaves any. */
+function fromSocket(plane: Plane, isSecond: boolean, isBulk: boolean): void {
+  const { backlog } = plane.ring
+  while (backlog[0] !== 0) fromUnderlay(plane, plane.isSecondBacklog)
   plane.isSecondBacklog = isSecond
-  fromUnderlay(plane, isSecond)
+  fromUnderlay(plane, isSecond, isBulk)
+  if (isBulk) while (backlog[0] !== 0) fromUnderlay(plane, isSecond, true)
 }
 
 /** The clock is read once a breath. What is too much to age in one breath goes on in the next. */

@@ -59,13 +59,13 @@ export async function measure(traffic: Traffic, batch: number, frames = FRAMES,
 }
 
 export function testNoGarbage(name: string, traffic: Traffic, batch: number, family: 'IPv4' | 'IPv6' = 'IPv4',
-  mode?: 'watched'): void {
+  mode?: 'watched' | 'congested'): void {
   const isPlain = (traffic === 'in' || traffic === 'out') && batch === 64
   const framesMin = isPlain ? FRAMES : SHORT_FRAMES
   test.serial(`no collection over ${framesMin} ${family} frames: ${name}`, async t => {
     const report = await measure(traffic, batch, FRAMES, [], family, mode, framesMin)
     t.true(report.forwarded >= framesMin)
-    t.is(report.drops, 0)
+    t.is(report.drops > 0, mode === 'congested')
     t.is(report.cacheHits >= framesMin, traffic.endsWith('-cached'))
     t.is(report.collections, 0)
     t.true(report.heapOctets < HEAP_OCTETS_MAX, `${report.heapOctets} octets`)

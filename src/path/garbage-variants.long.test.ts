@@ -14,3 +14,6 @@ for (const [name, traffic, batch] of ROWS.filter(row => ALSO_WATCHED.includes(ro
   testNoGarbage(`${name}, while flows are watched`, traffic, batch, 'IPv4', 'watched')
 }
 testNoGarbage('new connections, while flows are watched', 'out-vip-begin', 64, 'IPv6', 'watched')
+
+testNoGarbage('from a TAP and into a socket whose queues stand', 'out-super', 8, 'IPv4', 'congested')
+testNoGarbage('from a socket whose queue stands', 'in-train', 64, 'IPv4', 'congested')

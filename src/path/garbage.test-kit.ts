@@ -21,6 +21,7 @@ import { FAMILIES, fragments6, frame6, LAB_IPV6, solicitation } from './ipv6.tes
 import { adoptPrivatePeers, adoptTables, makePlane, type Plane } from './plane.ts'
 import { allow, cidr, enforce, groupOf, port } from './policy/policy.test-kit.ts'
 import type { RuleSetRow } from './policy/rows.ts'
+import { makeQueueing } from './queueing/state.ts'
 import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
 import { watch } from './watch/watch.test-kit.ts'
 
@@ -67,6 +68,8 @@ const FLOWS = 4096
 const SEGMENT_OCTETS = 1380
 const FAMILY = FAMILIES.find(({ name }) => name === process.argv[5]) ?? FAMILIES[0]
 const IS_TRANSLATED = FAMILY.ipv6 && process.argv[2]!.includes('host')
+/** Every queue stands. */
+const IS_CONGESTED = process.argv[6] === 'congested'
 const L4 = FAMILY.l4At
 const HEAD_OCTETS = L4 + 20
 /** 1,460: more than fits, so each frame that begins a flow is changed. */
@@ -154,7 +157,7 @@ class ReplayPort implements FramePort {
   receive(): number {
     const { at, view } = this.#ring
     const count = this.#replay.receive()
-    if (this.#isVirtual) this.#replay.restore()
+    if (this.#isVirtual || IS_CONGESTED) this.#replay.restore()
     for (let n = 0; n < count; n++) {
       const header = at[n]! - VNET_HEADER_OCTETS
       if (this.#isBeginning) {
@@ -234,6 +237,10 @@ class ReplayUnderlay implements Underlay {
     bodyBytes: number): boolean {
     this.queue(destination, flow, 0, headAt, headBytes, bodyAt, bodyBytes)
     return true
+  }
+
+  queuedBytes(): number {
+    return IS_CONGESTED ? 1 << 28 : 0
   }
 
   flush(): void {}
@@ -346,7 +353,8 @@ function makeTarget(traffic: string, batch: number): Plane {
     ? { memories: [makeFlowMemory(FLOWS)], mine: 0, capacity: FLOWS } : undefined
   const plane = makePlane({ ring, underlay, counters: makeCounters(), clock: quickClock,
     inheritDscp: true, offload: { tcp: true, udp: true }, folds: true, seed: OWN_ADDRESS, hasCache,
-    ...flows && { flows } })
+    queueing: makeQueueing(), ...flows && { flows } })
+  ring.isFullRead[0] = IS_CONGESTED ? 1 : 0
   if (traffic.endsWith('-recorded')) plane.trace.control[CONTROL_ON] = ON_RECORDER
   const Port = traffic === 'wasteful' ? WastefulPort : ReplayPort
   plane.ports[0] = new Port(ring, outgoing(traffic), batch, traffic)

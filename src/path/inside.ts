@@ -22,8 +22,11 @@ import { clampFromPort, hasSyn } from './mss.ts'
 import { enforceMtu } from './mtu.ts'
 import { switchArp, switchSolicitation } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
+import { largestSegment } from './offload/gso.ts'
 import { countFrame, drop, outerTos, type Plane } from './plane.ts'
 import { maySend } from './policy/guard.ts'
+import { MS_MASK } from './queueing/codel.ts'
+import { LARGE_BYTES, signalAfterRead } from './queueing/signal.ts'
 import { isForRouter, route } from './router.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
 import { mayBeBackend, toPlace } from './to-place.ts'
@@ -66,6 +69,8 @@ function switchBatch(plane: Plane, slot: number, count: number): number {
   }
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
+  const taps = plane.queueing?.taps
+  taps?.noteRead(slot, plane.ring.isFullRead[0] === 1, plane.nowMs[0]! & MS_MASK)
   if (count > 2) orderFragments(plane.ring, count)
   if (count > 1 && plane.folds && (on & ON_EACH) === 0) foldBatch(plane, count)
   for (let i = 0; i < count; i++) {
@@ -74,12 +79,25 @@ function switchBatch(plane: Plane, slot: number, count: number): number {
     if (lengthOctets === FOLDED) continue
     countFrame(plane.counters, COUNT_TAP_IN, lengthOctets)
     resetFrame(plane.frame)
-    if (on !== 0) followFromPort(plane, slot, at, lengthOctets, on, isHost ? fromHost : switchFromPort)
+    const isDue = taps !== undefined && taps.due >= 0
+    if (on !== 0) followFromPort(plane, slot, at, lengthOctets, on, isDue ? fromBacklog : isHost ? fromHost : switchFromPort)
+    else if (isDue) fromBacklog(plane, slot, at, lengthOctets)
     else if (isHost) fromHost(plane, slot, at, lengthOctets)
     else switchFromPort(plane, slot, at, lengthOctets)
   }
   flushMany(plane)
   return count
+}
+
+/** Switches a frame from a TAP that is due for a congestion signal. */
+function fromBacklog(plane: Plane, slot: number, at: number, length: number): void {
+  const { frame } = plane
+  const { view } = plane.ring
+  const segmentBytes = length >= LARGE_BYTES && parseFrame(view, at, length, frame) ? largestSegment(view, frame) : -1
+  if (segmentBytes >= 0 && !signalAfterRead(plane, plane.queueing!.taps, segmentBytes)) return
+  const rest = segmentBytes < 0 ? length : frame.lengthOctets
+  if (portWord(plane.tables, slot, PORT_ROLE) === ROLE_HOST) fromHost(plane, slot, at, rest)
+  else switchFromPort(plane, slot, at, rest)
 }
 
 function switchFromPort(plane: Plane, slot: number, at: number, lengthOctets: number): void {

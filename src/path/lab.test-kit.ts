@@ -22,6 +22,7 @@ import type { Station, Words4 } from './frames.test-kit.ts'
 import { LAB_IPV6 } from './ipv6.test-kit.ts'
 import { adoptTables, makePlane, makeWritesWait, type Plane } from './plane.ts'
 import type { PolicyMemory } from './policy/state.ts'
+import { makeQueueing } from './queueing/state.ts'
 
 export const VNI = 4097
 export const MTU = 1450
@@ -44,6 +45,7 @@ export type LabOptions = {
   inheritDscp?: boolean
   folds?: boolean
   hasCache?: boolean
+  hasQueueing?: boolean
   faults?: WireFaults
   /** Frames that may wait for an endpoint or in front of a host. */
   queueMax?: number
@@ -156,7 +158,7 @@ export class LabHost {
     this.#area = makeMemoryArea(ring)
     this.plane = makePlane({ ring, underlay: this.underlay, counters: makeCounters(),
       clock: lab.clock, inheritDscp, offload: { tcp: true, udp: true }, folds, seed: 7,
-      hasCache: options.hasCache ?? true, policy: options.policy,
+      hasCache: options.hasCache ?? true, policy: options.policy, queueing: options.hasQueueing ? makeQueueing() : null,
       flows: options.flows
         ?? { memories: [makeFlowMemory(LAB_FLOWS)], mine: 0, capacity: LAB_FLOWS },
       ...options.news && { news: options.news, workers: options.workers ?? 1 } })

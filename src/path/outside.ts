@@ -1,6 +1,6 @@
 // hot: datagrams of other VTEPs: checked, opened, handed to local ports, never back to the tunnel
 import { ecnInner } from '../wire/ecn.ts'
-import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, isGroupMac } from '../wire/ether.ts'
+import { ETHER_HEADER_OCTETS, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isGroupMac } from '../wire/ether.ts'
 import { setIpv4Tos } from '../wire/ipv4.ts'
 import { setIpv6TrafficClass } from '../wire/ipv6.ts'
 import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
@@ -16,7 +16,7 @@ import {
 } from './counters.ts'
 import { findLearned, FROM_UNDERLAY, learn } from './fdb/fdb.ts'
 import {
-  MEMBER_MARKS_PARTIAL, MEMBER_TRAFFIC, NETWORK_LEARNED_MAX, NETWORK_SEALED, NETWORK_SERVICES, PLACE_HOST,
+  MEMBER_MARKS_PARTIAL, MEMBER_TRAFFIC, NETWORK_LEARNED_MAX, NETWORK_MTU, NETWORK_SEALED, NETWORK_SERVICES, PLACE_HOST,
   STATION_PLACE,
 } from './fib/image.ts'
 import { findMember, findNetwork, findStation, memberWord, networkWord, stationWord } from './fib/tables.ts'
@@ -35,6 +35,9 @@ import { countFrame, deliver, drop, innerTos, type Plane } from './plane.ts'
 import { mayReceive } from './policy/guard.ts'
 import { identifySender } from './private-peers.ts'
 import { fromNoNetwork } from './probes.ts'
+import { MS_MASK } from './queueing/codel.ts'
+import type { ReadQueues } from './queueing/read-queues.ts'
+import { signalAfterRead } from './queueing/signal.ts'
 import { unseal } from './sealing/unseal.ts'
 import { IS_FOR_CLIENT, IS_UNKNOWN, vtepSourceFault } from './source-guard.ts'
 import { beginBatch, followFromTunnel, recordFromTunnel } from './trace/follow.ts'
@@ -42,9 +45,10 @@ import { CONTROL_ON, ON_RECORDER, ON_TUNNEL } from './trace/memory.ts'
 import { countTraffic, TRAFFIC_IN_FRAMES } from './traffic.ts'
 
 /** Receive one batch of datagrams and hand every frame to the local ports it is for. */
-export function fromUnderlay(plane: Plane, isSecond = false): number {
-  const count = plane.underlay.receive(isSecond)
+export function fromUnderlay(plane: Plane, isSecond = false, isBulk = false): number {
+  const count = plane.underlay.receive(isSecond, isBulk)
   const { frame, privatePeers, ring } = plane
+  plane.queueing?.receivers.noteRead((isSecond ? 1 : 0) + (isBulk ? 2 : 0), ring.isFullRead[0] === 1, plane.nowMs[0]! & MS_MASK)
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
   plane.isSingle = count === 1 && on === 0 && plane.hasCache
@@ -92,7 +96,7 @@ function takeWithoutVni(plane: Plane, at: number, lengthBytes: number): void {
 }
 
 function open(plane: Plane, at: number, lengthOctets: number): void {
-  const { frame, tables } = plane
+  const { frame, queueing, tables } = plane
   const tos = frame.outerTos
   const view = plane.ring.view
   if (lengthOctets === -1 - VXLAN_HEADER_OCTETS) return drop(plane, DROP_TRUNCATED)
@@ -123,6 +127,7 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   const fault = vtepSourceFault(plane, network, member)
   if (fault >= 0) return drop(plane, fault)
   if ((tos & 3) !== 0 && !mergeEcn(plane, frame, tos & 3)) return drop(plane, DROP_ECN_CONGESTION)
+  if (queueing !== null && queueing.receivers.due >= 0 && !signalBacklog(plane, queueing.receivers, network)) return
   frame.mayBePartial = memberWord(tables, member, MEMBER_MARKS_PARTIAL) === 0
     || vxlanHasRemoteChecksum(view, at)
   if (hasSyn(frame)) clampFromTunnel(plane, network)
@@ -134,6 +139,14 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   if (isGroupMac(view, frame.at)) toGroup(plane, network)
   else if (takeUnsegmented(plane, network)) toOneUnsegmented(plane, network, vni)
   else toOne(plane, network, vni)
+}
+
+/** Returns false if the frame was dropped. */
+function signalBacklog(plane: Plane, receivers: ReadQueues, network: number): boolean {
+  const bytes = plane.frame.lengthOctets
+  const segmentBytes = networkWord(plane.tables, network, NETWORK_MTU) + ETHER_HEADER_OCTETS
+  // What remains of an unsegmented packet is recognized only if it still exceeds the MTU.
+  return (bytes > segmentBytes && bytes <= 2 * segmentBytes) || signalAfterRead(plane, receivers, segmentBytes)
 }
 
 function toOneUnsegmented(plane: Plane, network: number, vni: number): void {

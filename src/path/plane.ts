@@ -31,6 +31,7 @@ import { followSelections } from './policy/selection.ts'
 import { makePolicyState, type PolicyMemory, type PolicyState } from './policy/state.ts'
 import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
+import type { Queueing } from './queueing/state.ts'
 import type { Sealing } from './sealing/associations.ts'
 import { makeTrace, makeTraceControl, makeTraceRing, type Trace } from './trace/memory.ts'
 import { makeTraffic, type Traffic } from './traffic.ts'
@@ -62,6 +63,8 @@ export type Plane = CacheState & {
   /** null: it has no TUN for tunnel GSO. */
   gso: GsoSender | null
   privatePeers: PrivatePeers | null
+  /** null: plane.queueing is off. */
+  readonly queueing: Queueing | null
   readonly learned: Learned
   readonly flows: Flows
   readonly fragments: Fragments
@@ -140,6 +143,7 @@ type PlaneParts = Pick<Plane,
   /** Reads `clock` in a cheaper way. */
   stamp?: Stamp
   hasCache?: boolean
+  queueing?: Queueing | null
 }
 
 export function makePlane(parts: PlaneParts): Plane {
@@ -161,6 +165,7 @@ export function makePlane(parts: PlaneParts): Plane {
     sealing: null,
     gso: null,
     privatePeers: null,
+    queueing: parts.queueing ?? null,
     learned: makeLearned(seed, parts.counters, news, () => clearCache(plane, parts.ring.words)),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),

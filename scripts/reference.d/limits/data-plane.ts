@@ -5,6 +5,8 @@ import { GOSSIP_WAITING_MAX } from '../../../src/daemon/diagnostics/faults/gossi
 import { STANDBY_STOP_MS } from '../../../src/daemon/network/restart/holder.ts'
 import { SNAPSHOT_AGE_MS_MAX } from '../../../src/daemon/network/workers/journal.ts'
 import { STANDBY_START_MS } from '../../../src/daemon/network/restart/standby.ts'
+import { HOST_QUEUE_FRAMES } from '../../../src/daemon/network/host/tap.ts'
+import { BULK_SENDERS } from '../../../src/kernel/io/port.ts'
 import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
 import { CACHE_ROWS } from '../../../src/path/cache/state.ts'
 import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
@@ -24,6 +26,7 @@ import { PORT_TRIES } from '../../../src/path/lb/relayed.ts'
 import { PORT_TRIES_MAX } from '../../../src/path/lb/source-port.ts'
 import { TURNS_MAX } from '../../../src/path/lb/round-robin.ts'
 import { ICMP_PER_SECOND } from '../../../src/path/plane.ts'
+import { TRACKED_FLOWS } from '../../../src/path/queueing/bulk-flows.ts'
 import { FIRST_MARK, LEDGER_DOUBLES } from '../../../src/path/sealing/ledger.ts'
 import { REASSEMBLED_MAX } from '../../../src/path/sealing/reassembly.ts'
 import { REPLAY_WINDOW_RECORDS } from '../../../src/path/sealing/replay-window.ts'
@@ -41,6 +44,10 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Idle time of a learned MAC address', seconds(AGEING_SECONDS), 'The FDB entry expires; counter `fdb.aged`.'],
   ['Remote VTEPs multiplied by the networks in which they have endpoints', count(MEMBERS_MAX), OMITTED],
   ["Transmit queue of a task's interface", 'its `txqueuelen`', 'Drop `tap_queue_full`.'],
+  ['Queue of the published ports, and of each exposed network', `${count(HOST_QUEUE_FRAMES)} packets`,
+    'TX drops in `ip -s link` on the host.'],
+  ['Bulk flows of a packet worker', `${count(BULK_SENDERS)} with their own source port, up to ${count(TRACKED_FLOWS)} in all`,
+    'They share ports; beyond that, a flow stays light.'],
   ['Buffer of each underlay socket', bytes(SOCKET_BUFFER_OCTETS), 'Drop `underlay_receive_full` or `underlay_full`.'],
   ['VLAN tags in a frame', count(VLAN_TAGS_MAX), 'Drop `too_many_tags`, unless the sender may use any address.'],
   ['IPv6 extension headers', count(IPV6_EXTENSIONS_MAX), 'Drop `malformed`, unless the sender may use any address.'],

@@ -8,6 +8,7 @@ import { LOG_FORMATS, LOG_LEVELS } from '../../base/log.ts'
 import { ROTATE_GAP_MS } from '../../cluster/identity/keyring.ts'
 import { checkPoolSubnet, REST_MS } from '../../cluster/networks/ipam.ts'
 import { RESTART_MAX_MS } from '../../cluster/tables/restarts.ts'
+import { SOURCE_PORTS_PER_WORKER } from '../../kernel/io/port.ts'
 import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
 import { FLOWS_DEFAULT, FLOWS_MAX } from '../../path/conntrack/memory.ts'
 import { CONNECTIONS_DEFAULT, CONNECTIONS_MAX } from '../../path/policy/connections.ts'
@@ -45,9 +46,7 @@ const NICE = -7
 /** A flood must exceed it, although the kernel and interrupts take a part of the CPU. */
 const REALTIME_PERCENT_MAX = 80
 
-/** Frames of one port share system calls and trains: docs/explanation/architecture.md. */
-export const SOURCE_PORTS_PER_WORKER = 4
-export const SOURCE_PORTS = [1, 2, 4, 8, 16]
+const SOURCE_PORTS = [1, 2, 4, 8, 16]
 
 /** Headers of eight million frames. */
 const RECORDER_OCTETS_MAX = 2 ** 30
@@ -144,7 +143,8 @@ export const configSchema = z.strictObject({
     sourcePorts: z.literal(SOURCE_PORTS, `not one of ${SOURCE_PORTS.join(', ')}`).optional()
       .meta({ defaultText: `${SOURCE_PORTS_PER_WORKER} per packet worker, rounded up, at most ${SENDERS_MAX}` })
       .describe('Number of outer UDP source ports, which let routers spread flows over paths (ECMP). '
-        + 'More ports shorten UDP GSO batches. Must be at least `plane.workers`.'),
+        + 'More ports shorten UDP GSO batches. Must be at least `plane.workers`. With `plane.queueing`, bulk flows have '
+        + 'further ports, and at the default number the light flows of a worker share one.'),
   }),
   mesh: section({
     advertiseAddress: advertised.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
@@ -195,6 +195,8 @@ export const configSchema = z.strictObject({
       .describe('Share of a CPU up to which a packet worker is a real-time thread, which preempts tasks. Above it, the '
         + 'worker competes with them. Only half of it applies unless two to seven flows use the tunnel. '
         + '`0` disables real-time scheduling. `tapmesh status` shows what is in effect.'),
+    queueing: yesNo.default(true)
+      .describe('Queue bulk flows apart from light ones, and keep their queues short with ECN marks or drops.'),
     flowCache: yesNo.default(true)
       .describe('Reuse forwarding decisions for frames that arrive singly, which lowers latency.'),
     coalesceAcks,

@@ -7,8 +7,8 @@ import type { z } from 'zod'
 import { codePointOf, encodingOf, UNUSUAL_SPACE } from '../../base/encoding.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { storageText } from '../../base/storage-error.ts'
-import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
-import { ALIASES, configSchema, SETTINGS, SOURCE_PORTS, SOURCE_PORTS_PER_WORKER } from './config-schema.ts'
+import { defaultSenders } from '../../kernel/io/port.ts'
+import { ALIASES, configSchema, SETTINGS } from './config-schema.ts'
 import { defaultRealtimePercent } from '../../base/realtime-default.ts'
 
 export const DEFAULT_CONFIG_PATH = '/etc/tapmesh/tapmesh.yaml'
@@ -93,8 +93,7 @@ function applyAliases(written: unknown, file: File): void {
 
 /** @throws ConfigError when there are fewer than workers: each needs one of its own */
 function sourcePortsOf({ underlay, plane: { workers } }: File, where: string): number {
-  const enough = SOURCE_PORTS.find(ports => ports >= SOURCE_PORTS_PER_WORKER * workers)
-  const { sourcePorts = enough ?? SENDERS_MAX } = underlay
+  const { sourcePorts = defaultSenders(workers) } = underlay
   if (sourcePorts >= workers) return sourcePorts
   throw new ConfigError(`${where}: underlay.sourcePorts: must be at least plane.workers (${workers}), `
     + 'because each packet worker needs its own source port', { path: where, faults: 1 })

@@ -23,8 +23,8 @@ export class DualStackPort implements Underlay {
     this.lateErrors = ipv4.lateErrors
   }
 
-  receive(isSecond?: boolean): number {
-    return (isSecond === true ? this.#ipv6 : this.#ipv4).receive()
+  receive(isSecond?: boolean, isBulk?: boolean): number {
+    return (isSecond === true ? this.#ipv6 : this.#ipv4).receive(isSecond, isBulk)
   }
 
   sourcePortOf(source: number, at: number): number {
@@ -49,6 +49,10 @@ export class DualStackPort implements Underlay {
   sendSingle(destination: number, flow: number, headAt: number, headBytes: number, bodyAt: number,
     bodyBytes: number): boolean {
     return this.#portOf(destination).sendSingle(destination, flow, headAt, headBytes, bodyAt, bodyBytes)
+  }
+
+  queuedBytes(destination: number, flow: number): number {
+    return this.#portOf(destination).queuedBytes(destination, flow)
   }
 
   close(): void {

@@ -12,7 +12,7 @@ import { EAFNOSUPPORT } from '../constants.ts'
 import { writev } from '../syscalls.ts'
 import { type Ipv6Vteps, isHandle } from './ipv6-vteps.ts'
 import { IOVEC_LENGTH, IOVEC_OCTETS, writePointer, writePointerLow } from './message-header.ts'
-import type { GsoPort } from './port.ts'
+import { type GsoPort, senderOf } from './port.ts'
 import { ADDRESS_STEP_OCTETS, makeAddressedRoom, type Ring } from './ring.ts'
 
 // struct virtio_net_hdr_v1_hash_tunnel, linux/virtio_net.h
@@ -27,7 +27,7 @@ const GSO_UDP_TUNNEL_IPV6 = 0x40
 const TUNNEL_BYTES = UDP_HEADER_OCTETS + VXLAN_HEADER_OCTETS
 
 /** The outer source address, and the source ports of the sending sockets. */
-type Source<Address> = Readonly<{ address: Address; ports: readonly number[] }>
+type Source<Address> = Readonly<{ address: Address; ports: readonly number[]; bulkPorts?: readonly number[] | undefined }>
 
 export type GsoTunSpec = Readonly<{
   fd: number
@@ -73,12 +73,12 @@ export class GsoTunPort implements GsoPort {
     const hops = ttl < 255 ? ttl + 1 : ttl
     if (!isIpv6 && ipv4 !== null) {
       writeIpv4Header(view, ip, outerBytes + bytes, PROTOCOL_UDP, hops, tos, ipv4.address, address, 0, true)
-      view.setUint16(udp, ipv4.ports[flow & (ipv4.ports.length - 1)]!)
+      view.setUint16(udp, senderOf(flow, ipv4.ports, ipv4.bulkPorts))
       view.setUint16(udp + 6, foldSum(pseudoSumIpv4(view, ip, PROTOCOL_UDP, udpBytes)))
     } else if (ipv6 !== null && this.#vteps.write(address, view, ip + IPV6_DESTINATION)) {
       octets.set(ipv6.address, ip + IPV6_SOURCE)
       writeIpv6Header(view, ip, udpBytes, PROTOCOL_UDP, hops, tos, 0, ip + IPV6_SOURCE, ip + IPV6_DESTINATION)
-      view.setUint16(udp, ipv6.ports[flow & (ipv6.ports.length - 1)]!)
+      view.setUint16(udp, senderOf(flow, ipv6.ports, ipv6.bulkPorts))
       view.setUint16(udp + 6, foldSum(pseudoSumIpv6(view, ip, PROTOCOL_UDP, udpBytes)))
     } else return -EAFNOSUPPORT
     writeVirtioGso(view, this.#head,

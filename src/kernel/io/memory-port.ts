@@ -28,9 +28,13 @@ function receiveInto(ring: Ring, area: number, queue: MemoryQueue, lead: number,
   const room = SLOT_OCTETS_MAX - lead
   let start = area + (taken?.[0] ?? 0)
   let count = 0
+  ring.isFullRead[0] = 1
   for (; count < MEMORY_BATCH && start + SLOT_OCTETS_MAX <= area + AREA_OCTETS; count++) {
     const delivery = queue.shift()
-    if (delivery === undefined) break
+    if (delivery === undefined) {
+      ring.isFullRead[0] = 0
+      break
+    }
     const at = start + lead
     const fits = delivery.octets.length <= room
     ring.octets.fill(0, start, at)

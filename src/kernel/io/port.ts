@@ -42,8 +42,9 @@ export interface Underlay {
    * Fill ring.at, length, source and tos from index 0 with UDP payloads; answers how many. They
    * stay until the next receive. Length -1 is a datagram that did not fit and was cut.
    * @param isSecond from the IPv6 socket of a dual-stack node
+   * @param isBulk also from the socket for bulk flows; repeat it while `ring.backlog` is not 0
    */
-  receive(isSecond?: boolean): number
+  receive(isSecond?: boolean, isBulk?: boolean): number
   /** The UDP source port of the datagram from `source` that the last receive put at `at`; 0 for any other offset. */
   sourcePortOf?(source: number, at: number): number
   /**
@@ -66,6 +67,8 @@ export interface Underlay {
    */
   sendSingle?(destination: number, flow: number, headAt: number, headBytes: number, bodyAt: number,
     bodyBytes: number): boolean
+  /** What the socket of this flow has in the host's qdisc and NIC, including the kernel's overhead. */
+  queuedBytes?(destination: number, flow: number): number
   /** Datagrams refused since the start, by errno; at index 0 all together. */
   readonly refused: Float64Array
   /** Octets, heads and bodies, of those datagrams; at index 0. */
@@ -75,6 +78,28 @@ export interface Underlay {
   /** How often somebody has said that datagrams which the kernel took did not arrive; at index 0. */
   readonly lateErrors: Float64Array
   close(): void
+}
+
+/** The receiving sockets of a worker: a light and a bulk one in each family. */
+export const RECEIVERS = 4
+/** The sending sockets of a worker for bulk flows, in each family. */
+export const BULK_SENDERS = 12
+export const SOURCE_PORTS_PER_WORKER = 4
+
+/** The default of underlay.sourcePorts. */
+export function defaultSenders(workers: number): number {
+  return SOURCE_PORTS_PER_WORKER * (workers > 2 ? 4 : workers)
+}
+
+// Without bulk sockets, a `flow` is a hash, whose lowest four bits select the sending socket. With them, the bits from
+// FLOW_BULK_SHIFT on are the number of a bulk socket plus 1, or 0.
+export const FLOW_HASH_BITS = 0xfff0
+export const FLOW_BULK_SHIFT = 16
+
+/** The socket or the source port of a flow. */
+export function senderOf(flow: number, light: readonly number[], bulk: readonly number[] | undefined): number {
+  const number = flow >> FLOW_BULK_SHIFT
+  return bulk === undefined || number === 0 ? light[flow & light.length - 1]! : bulk[number - 1]!
 }
 
 /** With its outer IPv4, UDP and VXLAN headers, a GSO packet must fit the IPv4 length field. */

@@ -45,6 +45,8 @@ export type Ring = Readonly<{
   backlog: Int32Array
   /** The frames of the underlay's last receive(), with all segments of a bulk transfer as one; at index 0. */
   separateFrames: Int32Array
+  /** 1 if the last receive() of a port or the underlay stopped before its queue was empty; at index 0. */
+  isFullRead: Int32Array
   /** The underlay sets one bit for each flow that it sends, and the worker's Priority clears them; at index 0. */
   flowBits: Int32Array
 }>
@@ -68,6 +70,7 @@ export function makeRing(source: WebAssembly.Memory, base: number): Ring {
     taken: new Int32Array(1),
     backlog: new Int32Array(1),
     separateFrames: new Int32Array(1),
+    isFullRead: new Int32Array(1),
     flowBits: new Int32Array(1),
   }
 }

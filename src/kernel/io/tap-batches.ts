@@ -56,7 +56,10 @@ export class BatchedReads {
       for (let i = 0; i < reads; i++) {
         const octets = uring.results[i]!
         if (octets < 0 || octets > BATCHED_OCTETS_MAX) isLast = true
-        if (octets < 0) continue
+        if (octets < 0) {
+          ring.isFullRead[0] = 0
+          continue
+        }
         ring.at[count] = this.#slots + (first + i) * TAP_SLOT_OCTETS + VNET_HEADER_OCTETS
         ring.length[count] = Math.max(0, octets - VNET_HEADER_OCTETS)
         ring.taken[0]! += (octets + 63) & ~63

@@ -55,6 +55,7 @@ export class TapPort implements FramePort {
     let count = 0
     let smallFrames = 0
     const { reads, writes } = this.#area
+    ring.isFullRead[0] = expectsOne ? 0 : 1
     writes?.drain() // they share one queue
     if (ring.taken[0] === 0) reads?.release()
     while (count < TAP_BATCH_FRAMES && at <= end) {
@@ -65,6 +66,7 @@ export class TapPort implements FramePort {
       const octets = read(this.fd, ring.addresses[at / ADDRESS_STEP_OCTETS] as number,
         TAP_SLOT_OCTETS)
       if (octets < 0) {
+        ring.isFullRead[0] = 0
         if (count === 0 && octets !== -EAGAIN) return octets
         break
       }

@@ -8,14 +8,14 @@ import {
   AF_INET, AF_INET6, EAGAIN, EINVAL, EIO, ENOBUFS, IP_TOS, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, IPV6_TCLASS,
   MSG_DONTWAIT, MSG_TRUNC, UDP_GRO, UDP_SEGMENT,
 } from '../constants.ts'
-import { recvmmsg, sendmmsg } from '../syscalls.ts'
+import { ioctlValue, recvmmsg, sendmmsg } from '../syscalls.ts'
 import { HANDLE_UNKNOWN, IPV6_ADDRESS_BYTES, type Ipv6Vteps, isHandle, unknownSenderAt } from './ipv6-vteps.ts'
 import {
   CMSG_DATA, CMSG_LEVEL, CMSG_TYPE, CONTROL, CONTROL_OCTETS, FLAGS, IOV, IOV_COUNT, IOVEC_LENGTH,
   IOVEC_OCTETS, MESSAGE_OCTETS, NAME, NAME_OCTETS, RECEIVED_OCTETS, SOCKADDR_OCTETS, SOCKADDR6_ADDRESS,
   SOCKADDR6_BYTES, vectorOctets, writePointer, writePointerLow,
 } from './message-header.ts'
-import { DESTINATIONS_MAX, ERRNO_MAX, type Underlay } from './port.ts'
+import { BULK_SENDERS, DESTINATIONS_MAX, ERRNO_MAX, FLOW_BULK_SHIFT, senderOf, type Underlay } from './port.ts'
 import { ADDRESS_STEP_OCTETS, FRAMES_MAX, makeAddressedRoom, makeRoom, type Ring } from './ring.ts'
 import { closeUnderlay, SENDERS_MAX, type UnderlaySockets } from './underlay.ts'
 
@@ -26,9 +26,12 @@ const TRAIN_MAX = 64
  * may have changed since. One refusal in so many costs nothing that could be measured.
  */
 export const TRAIN_RETRY_DATAGRAMS = 16_384
+/** Consecutive full reads of the light socket for which bulk messages wait. */
+const HEAD_START_READS = 64
 /** Octets of one train: what fits into one IPv4 packet behind its headers. */
 const TRAIN_OCTETS_MAX = 65_507
 const ONE_CONTROL_OCTETS = 24 // CMSG_SPACE of a short or an int
+const SIOCOUTQ = 0x5411 // linux/sockios.h
 
 /** 255.255.255.255, which no VTEP has. */
 const BROADCAST = -1
@@ -40,6 +43,9 @@ const PART_FRAMES = 20
 const PARTS_MAX = 4
 /** Datagrams of this size that arrive together are taken for segments of one transfer. */
 const BULK_BYTES_MIN = 1200
+/** One read of the bulk socket returns about this much, so that light flows wait little for their turn. */
+const BULK_READ_BYTES = 512 << 10
+const BULK_READ_FRAMES = 384
 /** A slot holds the largest train; the odd stride keeps slots off the same cache sets. */
 export const SLOT_OCTETS = 65_536 + 576
 /** A frame inside VXLAN then begins at a slot's 10th octet, and its IP header is 4-aligned. */
@@ -69,6 +75,8 @@ type SendHeaders = Readonly<{
   controls: number
   /** The message of sendSingle(), followed by its two vectors. */
   single: number
+  /** The result of SIOCOUTQ. */
+  queued: number
 }>
 
 // What waits in each sender: a row of STATE_WORDS numbers in one list, to share a cache line.
@@ -81,6 +89,8 @@ const DESTINATION = 3
 const TOS = 4
 const COUNT = 5
 const OCTETS = 6
+/** The socket. Light ones take the rows from the first on, and bulk ones from the last, so two may share a row. */
+const SOCKET = 7
 
 type Errors = Pick<Underlay, 'refused' | 'refusedOctets' | 'refusedTrains' | 'lateErrors'>
 export type UdpArea = Readonly<{ receive: ReceiveHeaders; send: SendHeaders; errors: Errors; vteps: Ipv6Vteps | null }>
@@ -115,6 +125,8 @@ export class UdpPort implements Underlay {
   readonly #ring: Ring
   readonly #sockets: UnderlaySockets
   readonly #receiver: number
+  readonly #bulkReceiver: number
+  readonly #bulkSenders: readonly number[] | undefined
   readonly #low: number
   readonly #in: ReceiveHeaders
   readonly #out: SendHeaders
@@ -128,6 +140,10 @@ export class UdpPort implements Underlay {
   readonly #addresses = new Int32Array(DESTINATIONS_MAX)
   /** Of the last recvmmsg(). */
   #messages = 0
+  /** The messages to read from the bulk socket, and those that were read last. */
+  #bulkBatch = 1
+  #bulkMessages = 0
+  #fullLightReads = 0
 
   /** @param receiver which of the receiving sockets this worker reads */
   constructor(ring: Ring, sockets: UnderlaySockets, receiver = 0, area = makeUdpArea(ring)) {
@@ -140,6 +156,8 @@ export class UdpPort implements Underlay {
     this.#ring = ring
     this.#sockets = sockets
     this.#receiver = sockets.receivers[receiver]!
+    this.#bulkReceiver = sockets.bulk?.receivers[receiver] ?? -1
+    this.#bulkSenders = sockets.bulk?.senders
     this.#low = (ring.base % 2 ** 32) | 0
     this.#in = area.receive
     this.#out = area.send
@@ -147,13 +165,10 @@ export class UdpPort implements Underlay {
   }
 
   /** Returns a part of what one system call has read. The rest stays in `ring.backlog`. */
-  receive(): number {
+  receive(_isSecond?: boolean, isBulk = false): number {
+    if (isBulk) return this.#receiveBulk()
     const ring = this.#ring
-    const view = ring.view
-    if (ring.backlog[0] === 0) {
-      const address = ring.addresses[this.#in.messages / ADDRESS_STEP_OCTETS] as number
-      ring.backlog[0] = this.#messages = Math.max(0, recvmmsg(this.#receiver, address, RECEIVE_BATCH, MSG_DONTWAIT))
-    }
+    if (ring.backlog[0] === 0) ring.backlog[0] = this.#messages = this.#read(this.#receiver, 0, RECEIVE_BATCH)
     const messages = this.#messages
     const start = messages - ring.backlog[0]!
     // After a full read the socket's queue may be growing, so nothing else gets a turn.
@@ -162,16 +177,13 @@ export class UdpPort implements Underlay {
     let separate = 0
     let i = start
     for (; i < messages && (separate < PART_FRAMES || (i - start) * PARTS_MAX < messages || isBehind); i++) {
-      const message = this.#in.messages + i * MESSAGE_OCTETS
-      const octets = view.getInt32(message + RECEIVED_OCTETS, true)
-      const cut = (view.getInt32(message + FLAGS, true) & MSG_TRUNC) !== 0
       const first = count
-      count = this.#cutApart(i, octets, cut, count)
+      count = this.#cutApart(i, count)
       separate += ring.length[first]! < BULK_BYTES_MIN ? count - first : 1
-      view.setInt32(message + CONTROL_OCTETS, RECEIVE_CONTROL_OCTETS, true)
     }
     ring.backlog[0] = messages - i
     ring.separateFrames[0] = isBehind ? 0 : separate
+    ring.isFullRead[0] = isBehind ? 1 : 0
     return count
   }
 
@@ -197,12 +209,19 @@ export class UdpPort implements Underlay {
   queue(destination: number, flow: number, tos: number, headAt: number, headOctets: number,
     bodyAt: number, bodyOctets: number): void {
     const state = this.#state
-    const sender = flow & (this.#sockets.senders.length - 1)
+    const { senders } = this.#sockets
+    const fd = senderOf(flow, senders, this.#bulkSenders)
+    const bulk = this.#bulkSenders === undefined ? 0 : flow >> FLOW_BULK_SHIFT
+    const sender = bulk === 0 ? flow & (senders.length - 1) : SENDERS_MAX - 1 - bulk % BULK_SENDERS
     const row = sender * STATE_WORDS
     const octets = headOctets + bodyOctets
-    this.#ring.flowBits[0]! |= 1 << flow
-    if (state[row + PAIRS] === SEND_PAIRS) this.#flushSender(sender)
-    if (!this.#joinTrain(sender, destination, tos, octets)) {
+    this.#ring.flowBits[0]! |= 1 << (flow >> 4)
+    if (state[row + PAIRS] === SEND_PAIRS || state[row + SOCKET] !== fd) this.#flushSender(sender)
+    state[row + SOCKET] = fd
+    // The receiver divides its work only between messages, and all light flows would be in one.
+    const isPartFull = state[row + COUNT]! >= PART_FRAMES && bulk === 0 && this.#bulkSenders !== undefined
+      && state[row + SEGMENT]! < BULK_BYTES_MIN
+    if (isPartFull || !this.#joinTrain(sender, destination, tos, octets)) {
       this.#beginMessage(sender, destination, tos, octets)
     }
     const pair = (this.#out.vectors
@@ -216,7 +235,7 @@ export class UdpPort implements Underlay {
   }
 
   flush(): void {
-    for (let sender = 0; sender < this.#sockets.senders.length; sender++) {
+    for (let sender = 0; sender < SENDERS_MAX; sender++) {
       if (this.#state[sender * STATE_WORDS + MESSAGES] !== 0) this.#flushSender(sender)
     }
   }
@@ -228,15 +247,22 @@ export class UdpPort implements Underlay {
     const { names, single } = this.#out
     const vector = single + MESSAGE_OCTETS
     const lateErrors = this.lateErrors[0]
-    this.#ring.flowBits[0]! |= 1 << flow
+    this.#ring.flowBits[0]! |= 1 << (flow >> 4)
     view.setInt32(single + NAME, this.#low + names + destination * this.#nameBytes, true)
     view.setInt32(vector, this.#low + headAt, true)
     view.setInt32(vector + IOVEC_LENGTH, headBytes, true)
     view.setInt32(vector + IOVEC_OCTETS, this.#low + bodyAt, true)
     view.setInt32(vector + IOVEC_OCTETS + IOVEC_LENGTH, bodyBytes, true)
-    const sent = this.#send(senders[flow & (senders.length - 1)]!, single, 1)
+    const sent = this.#send(senderOf(flow, senders, this.#bulkSenders), single, 1)
     if (sent <= 0) this.#refuse(-sent, single)
     return sent > 0 && this.lateErrors[0] === lateErrors
+  }
+
+  queuedBytes(_destination: number, flow: number): number {
+    const { addresses, words } = this.#ring
+    const { queued } = this.#out
+    const fd = senderOf(flow, this.#sockets.senders, this.#bulkSenders)
+    return ioctlValue(fd, SIOCOUTQ, addresses[queued / ADDRESS_STEP_OCTETS] as number) < 0 ? 0 : words[queued >> 2]!
   }
 
   /** Whether trains are in use on the way there: a device or a tunnel of the host may take none. */
@@ -248,14 +274,50 @@ export class UdpPort implements Underlay {
     closeUnderlay(this.#sockets)
   }
 
+  /**
+   * A flow that has just become bulk may have earlier frames in the light socket. So that socket is read after the bulk
+   * one, into the remaining slots, and its frames are returned first.
+   */
+  #receiveBulk(): number {
+    const ring = this.#ring
+    if (ring.backlog[0] === 0) this.#bulkMessages = this.#read(this.#bulkReceiver, 0, this.#bulkBatch)
+    const bulk = this.#bulkMessages
+    this.#messages = bulk + this.#read(this.#receiver, bulk, RECEIVE_BATCH - bulk)
+    this.#fullLightReads = this.#messages < RECEIVE_BATCH ? 0 : Math.min(this.#fullLightReads + 1, HEAD_START_READS)
+    const mustWait = this.#fullLightReads > 0 && this.#fullLightReads < HEAD_START_READS
+    ring.backlog[0] = mustWait ? bulk : 0
+    ring.isFullRead[0] = !mustWait && bulk === this.#bulkBatch ? 1 : 0
+    let count = 0
+    for (let i = bulk; i < this.#messages; i++) count = this.#cutApart(i, count)
+    if (mustWait || bulk === 0) return count
+    const lightFrames = count
+    let bytes = 1
+    for (let i = 0; i < bulk; i++) {
+      bytes += ring.view.getInt32(this.#in.messages + i * MESSAGE_OCTETS + RECEIVED_OCTETS, true)
+      count = this.#cutApart(i, count)
+    }
+    const fitting = Math.min(bulk * BULK_READ_BYTES / bytes | 0, bulk * BULK_READ_FRAMES / (count - lightFrames) | 0)
+    this.#bulkBatch = Math.max(1, Math.min(fitting, 2 * this.#bulkBatch, RECEIVE_BATCH >> 1))
+    return count
+  }
+
+  /** Returns how many messages were read into the slots from `first` on. */
+  #read(fd: number, first: number, messagesMax: number): number {
+    const address = this.#ring.addresses[(this.#in.messages + first * MESSAGE_OCTETS) / ADDRESS_STEP_OCTETS] as number
+    return Math.max(0, recvmmsg(fd, address, messagesMax, MSG_DONTWAIT))
+  }
+
   /** Lay the datagrams of message `i` into the ring's lists from index `count` on. */
-  #cutApart(i: number, octets: number, cut: boolean, count: number): number {
+  #cutApart(i: number, count: number): number {
     const ring = this.#ring
     const view = ring.view
     const source = this.#senderOf(i)
     const control = this.#in.controls + i * RECEIVE_CONTROL_OCTETS
     const message = this.#in.messages + i * MESSAGE_OCTETS
     const end = control + view.getInt32(message + CONTROL_OCTETS, true)
+    const octets = view.getInt32(message + RECEIVED_OCTETS, true)
+    const cut = (view.getInt32(message + FLAGS, true) & MSG_TRUNC) !== 0
+    view.setInt32(message + CONTROL_OCTETS, RECEIVE_CONTROL_OCTETS, true)
     let tos = 0
     let segment = octets
     for (let at = control; at + CMSG_DATA < end; at += (view.getInt32(at, true) + 7) & ~7) {
@@ -344,7 +406,7 @@ export class UdpPort implements Underlay {
   #flushSender(sender: number): void {
     const state = this.#state
     const row = sender * STATE_WORDS
-    const fd = this.#sockets.senders[sender]!
+    const fd = state[row + SOCKET]!
     const count = state[row + MESSAGES]!
     const first = this.#out.messages + sender * SEND_BATCH * MESSAGE_OCTETS
     let done = 0
@@ -461,6 +523,7 @@ function makeSendHeaders(ring: Ring, isIpv6: boolean): SendHeaders {
     vectors: makeRoom(ring, SENDERS_MAX * SEND_PAIRS * 2 * IOVEC_OCTETS),
     controls: makeRoom(ring, SENDERS_MAX * SEND_BATCH * SEND_CONTROL_OCTETS),
     single: makeAddressedRoom(ring, MESSAGE_OCTETS + 2 * IOVEC_OCTETS),
+    queued: makeAddressedRoom(ring, 4),
   }
   for (const at of [NAME, IOV, MESSAGE_OCTETS, MESSAGE_OCTETS + IOVEC_OCTETS]) {
     writePointer(ring, headers.single + at, headers.single + MESSAGE_OCTETS)

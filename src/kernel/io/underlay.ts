@@ -14,6 +14,8 @@ import { socketAddressOf } from '../socket/address.ts'
 import { attachFilter, REFUSE_ALL } from '../socket/filter.ts'
 import { heldPorts, programsOf } from '../socket/port-holders.ts'
 import { bind, close, getsockopt, setsockopt, socket } from '../syscalls.ts'
+import { firstBulkPort, receiverProgram } from './bulk-ports.ts'
+import { BULK_SENDERS } from './port.ts'
 
 /**
  * RFC 7348 section 5 gives 49152 to 65535. The first of them is left out: tcpdump takes it for a
@@ -24,6 +26,7 @@ const SOURCE_PORTS = 16_383
 /** Sending sockets at most; there is always a power of two of them. */
 export const SENDERS_MAX = 16
 export const SOCKET_BUFFER_OCTETS = 8 << 20
+const SO_ATTACH_REUSEPORT_CBPF = 51 // asm-generic/socket.h
 const SK_MEMINFO_DROPS = 8 // linux/sock_diag.h
 
 export type UnderlaySpec = Readonly<{
@@ -50,7 +53,12 @@ export type UnderlaySpec = Readonly<{
   receivers: number
   /** Sockets that send, each from a source port of its own: a power of two. */
   senders: number
+  /** Whether bulk flows have sockets of their own. */
+  hasBulk?: boolean
 }>
+
+/** One receiver and BULK_SENDERS senders for each worker. */
+type BulkSockets = Readonly<{ receivers: number[]; senders: number[]; ports: number[] }>
 
 export type UnderlaySockets = Readonly<{
   address: string
@@ -61,6 +69,7 @@ export type UnderlaySockets = Readonly<{
   segmentMax: number
   /** Whether trains arrive whole. */
   gro: boolean
+  bulk?: BulkSockets
   /** The IPv6 sockets of a dual-stack node. */
   second?: UnderlaySockets
 }>
@@ -91,11 +100,40 @@ export function openUnderlay(spec: UnderlaySpec, current?: UnderlaySockets): Und
     return { ...copy, segmentMax: segmentMax({ ...spec, address }, copy.senders[0]!) }
   }
   try {
-    return { ...open(spec.address), ...spec.address6 !== undefined && { second: open(spec.address6) } }
+    return addBulkSockets(spec, { ...open(spec.address), ...spec.address6 !== undefined && { second: open(spec.address6) } })
   } catch (error) {
     for (const fd of opened) close(fd)
     throw error
   }
+}
+
+/** Opens the bulk sockets that are wanted and missing, as after a takeover from an older release. */
+export function addBulkSockets(spec: UnderlaySpec, sockets: UnderlaySockets): UnderlaySockets {
+  if (spec.hasBulk !== true) return sockets
+  const opened: number[] = []
+  const complete = (one: UnderlaySockets): UnderlaySockets =>
+    ({ ...one, bulk: one.bulk ?? openBulk({ ...spec, address: one.address }, one, opened) })
+  try {
+    return { ...complete(sockets), ...sockets.second !== undefined && { second: complete(sockets.second) } }
+  } catch (error) {
+    for (const fd of opened) close(fd)
+    throw error
+  }
+}
+
+function openBulk(spec: UnderlaySpec, light: UnderlaySockets, opened: number[]): BulkSockets {
+  const workers = light.receivers.length
+  const senders = Array.from({ length: workers * BULK_SENDERS }, () => openSender(spec, opened))
+  const ports = senders.map((fd, n) => {
+    const lightPort = light.ports[Math.ceil(Math.floor(n / BULK_SENDERS) * light.ports.length / workers)]!
+    // If other programs hold the range, any port will do: only the receiver's separate queue is lost.
+    return bindSourcePort(fd, spec, firstBulkPort(lightPort))
+  })
+  set(light.receivers[0]!, SOL_SOCKET, SO_REUSEPORT, 1)
+  const receivers = light.receivers.map(() => openReceiver(spec, false, opened))
+  attachFilter(receivers[0]!, receiverProgram(familyOf(spec.address), workers), SO_ATTACH_REUSEPORT_CBPF)
+  if (light.gro) for (const fd of receivers) set(fd, IPPROTO_UDP, UDP_GRO, 1)
+  return { receivers, senders, ports }
 }
 
 function openFamily(spec: UnderlaySpec, opened: number[]): UnderlaySockets {
@@ -104,21 +142,24 @@ function openFamily(spec: UnderlaySpec, opened: number[]): UnderlaySockets {
     receivers.push(openReceiver(spec, receivers.length === 0, opened))
   }
   const gro = spec.gro && receivers.every(fd => trySet(fd, IPPROTO_UDP, UDP_GRO, 1))
-  const ports: number[] = []
-  const senders: number[] = []
-  for (let i = 0; i < spec.senders; i++) {
-    const sender = openSocket(spec, opened)
-    attachFilter(sender, REFUSE_ALL) // it must not collect what strangers send to its port
-    hearErrors(sender, optionsOf(spec))
-    ports.push(bindSourcePort(sender, spec, i))
-    senders.push(sender)
-  }
+  const senders = Array.from({ length: spec.senders }, () => openSender(spec, opened))
+  const part = Math.floor(SOURCE_PORTS / spec.senders)
+  const ports = senders.map((fd, n) => bindSourcePort(fd, spec, SOURCE_PORT_FIRST + n * part))
   return { address: spec.address, receivers, senders, ports, gro, segmentMax: segmentMax(spec, senders[0]!) }
+}
+
+function openSender(spec: UnderlaySpec, opened: number[]): number {
+  const sender = openSocket(spec, opened)
+  attachFilter(sender, REFUSE_ALL) // it must not collect what strangers send to its port
+  hearErrors(sender, optionsOf(spec))
+  return sender
 }
 
 /** The same sockets of both families, with the descriptors that `map` returns. */
 export function mapDescriptors(sockets: UnderlaySockets, map: (fd: number) => number): UnderlaySockets {
-  return { ...sockets, receivers: sockets.receivers.map(fd => map(fd)), senders: sockets.senders.map(fd => map(fd)),
+  const mapped = <Sockets extends BulkSockets>(one: Sockets): Sockets =>
+    ({ ...one, receivers: one.receivers.map(fd => map(fd)), senders: one.senders.map(fd => map(fd)) })
+  return { ...mapped(sockets), ...sockets.bulk !== undefined && { bulk: mapped(sockets.bulk) },
     ...sockets.second !== undefined && { second: mapDescriptors(sockets.second, map) } }
 }
 
@@ -134,7 +175,7 @@ export function closeUnderlay(sockets: UnderlaySockets): void {
 export function takeOverPathMtu(sockets: UnderlaySockets, ours: boolean): void {
   const mode = ours ? IP_PMTUDISC_PROBE : IP_PMTUDISC_DO
   const { level, mtuDiscover } = optionsOf(sockets)
-  for (const fd of sockets.senders) set(fd, level, mtuDiscover, mode)
+  for (const fd of [...sockets.senders, ...sockets.bulk?.senders ?? []]) set(fd, level, mtuDiscover, mode)
   if (sockets.second !== undefined) takeOverPathMtu(sockets.second, ours)
 }
 
@@ -209,12 +250,11 @@ function holderOf(port: number): string {
     : 'a kernel VXLAN device (check `ip -d link show type vxlan`; Docker keeps its own in other namespaces)'
 }
 
-/** The i-th part of the source port range, from its first free port on. */
-function bindSourcePort(fd: number, spec: UnderlaySpec, i: number): number {
-  const part = Math.floor(SOURCE_PORTS / spec.senders)
-  const first = SOURCE_PORT_FIRST + i * part
+/** Binds to the first free port from `first` on, wrapping around at the end of the range. */
+function bindSourcePort(fd: number, spec: UnderlaySpec, first: number): number {
   let result = 0
-  for (let port = first; port < first + part; port++) {
+  for (let n = 0; n < SOURCE_PORTS; n++) {
+    const port = SOURCE_PORT_FIRST + (first - SOURCE_PORT_FIRST + n) % SOURCE_PORTS
     if (port === spec.port) continue
     result = bind(fd, socketAddressOf(spec.address, port))
     if (result >= 0) return port

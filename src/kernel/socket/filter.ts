@@ -163,7 +163,7 @@ export function withoutLearnedRoutes(widePrefixMax: number): readonly Instructio
 export const DROP_ALL: readonly Instruction[] = [[BPF_RET_K, 0, 0, 0]]
 
 /** @throws KernelError */
-export function attachFilter(fd: number, program: readonly Instruction[]): void {
+export function attachFilter(fd: number, program: readonly Instruction[], option = SO_ATTACH_FILTER): void {
   // struct sock_fprog and its instructions in one memory: what only an address refers to could be
   // collected before the kernel reads it.
   const octets = new Uint8Array(SOCK_FPROG_OCTETS + program.length * SOCK_FILTER_OCTETS)
@@ -178,6 +178,6 @@ export function attachFilter(fd: number, program: readonly Instruction[]): void 
     view.setUint32(at + 4, value, true)
   })
   const head = octets.subarray(0, SOCK_FPROG_OCTETS)
-  const result = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, head)
-  if (result < 0) throw new KernelError('setsockopt SO_ATTACH_FILTER', -result)
+  const result = setsockopt(fd, SOL_SOCKET, option, head)
+  if (result < 0) throw new KernelError('setsockopt SO_ATTACH_FILTER', -result, { option })
 }

@@ -19,6 +19,7 @@ import { mapDirect } from '../lb/direct.ts'
 import { applyAnswer, findAnswer } from '../lb/reverse-nat.ts'
 import { countFrame, headerOf, type Plane, sendTo } from '../plane.ts'
 import { EGRESS, INGRESS } from '../policy/state.ts'
+import { admitCached, DROPPED } from '../queueing/admit.ts'
 import { toPlace } from '../to-place.ts'
 import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import { observe } from '../watch/observe.ts'
@@ -36,7 +37,7 @@ const CHECKSUM_START = 0xffff
 
 /** Sends the only frame that was read, from the port in `slot`. Returns false, with nothing changed, on a miss. */
 export function forwardFromPort(plane: Plane, slot: number, at: number, length: number): boolean {
-  const { counters, ring, underlay } = plane
+  const { counters, queueing, ring, underlay } = plane
   const { view, words } = ring
   const isIpv6 = isIpv6At(view, at)
   const l4 = isIpv6 ? AT_L4_IPV6 : AT_L4
@@ -50,6 +51,8 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   const network = words[row + ROW_NETWORK]!
   const place = words[row + ROW_PLACE]!
   const flags = words[row + ROW_FLAGS]!
+  countFrame(counters, COUNT_TAP_IN, length)
+  counters[COUNT_CACHE_HITS]! += 1
   if ((flags & IS_PLAIN) === 0 || underlay.sendSingle === undefined) {
     resetFrame(plane.frame)
     parseFrame(view, at, length, plane.frame)
@@ -57,7 +60,13 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
     flushAll(plane)
   } else if (flags !== IS_PLAIN && !prepareCached(plane, slot, row, at, length)) flushAll(plane)
   else {
-    const flow = isIpv6 ? flowHash6(plane, at, length) : flowHash4(view, at)
+    const hash = isIpv6 ? flowHash6(plane, at, length) : flowHash4(view, at)
+    const flow = queueing === null ? hash
+      : admitCached(plane, queueing, ~place, hash, isIpv6 ? protocol6At(view, at) : protocolAt(view, at), at, length)
+    if (flow === DROPPED) {
+      ring.taken[0] = 0
+      return true
+    }
     if ((offload & NEEDS_CHECKSUM) !== 0) {
       const sum = ~ring.sum(at + l4, length - l4) & 0xffff
       view.setInt16(at + field, sum === 0 ? 0xffff : sum)
@@ -68,8 +77,6 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
     if (isClean) ring.taken[0] = 0
     else flushAll(plane) // counts the errors
   }
-  countFrame(counters, COUNT_TAP_IN, length)
-  counters[COUNT_CACHE_HITS]! += 1
   return true
 }
 

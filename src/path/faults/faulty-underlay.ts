@@ -89,14 +89,18 @@ export class FaultyUnderlay implements Underlay {
     this.#waiting = null
   }
 
-  receive(isSecond?: boolean): number {
-    const count = this.#parts.underlay.receive(isSecond)
+  receive(isSecond?: boolean, isBulk?: boolean): number {
+    const count = this.#parts.underlay.receive(isSecond, isBulk)
     const { cut, cutsAll } = this.#aims
     return cut.length === 0 && cutsAll < 0 ? count : this.#sieve(count)
   }
 
   sourcePortOf(source: number, at: number): number {
     return this.#parts.underlay.sourcePortOf?.(source, at) ?? 0
+  }
+
+  queuedBytes(destination: number, flow: number): number {
+    return this.#parts.underlay.queuedBytes?.(destination, flow) ?? 0
   }
 
   setDestination(destination: number, address: number, port: number): void {

@@ -27,8 +27,9 @@ import { memberWord } from '../fib/tables.ts'
 import { flush } from '../flush.ts'
 import type { Frame } from '../frame.ts'
 import {
-  countFrame, HEAD_LEAD_OCTETS, HEAD_SLOT_OCTETS, HEAD_SLOTS_MAX, headerOf, type Plane,
+  countFrame, HEAD_LEAD_OCTETS, HEAD_SLOT_OCTETS, HEAD_SLOTS_MAX, headerOf, outerTos, type Plane,
 } from '../plane.ts'
+import { admit, DROPPED, lightFlow } from '../queueing/admit.ts'
 import { sealFrame, sealSuperframe } from '../sealing/seal.ts'
 import { recordSent } from '../trace/details.ts'
 import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
@@ -112,7 +113,7 @@ function standsAt(view: DataView, frame: Frame, l4At: number, protocol: number):
 /** Queue plane.frame for one VTEP, in as many datagrams as it takes. `tos` is outerTos() of it. */
 export function tunnel(plane: Plane, network: number, member: number, flow: number,
   tos: number): void {
-  tunnelBehind(plane, headerOf(plane, network), member, flow, tos)
+  tunnelBehind(plane, headerOf(plane, network), member, plane.queueing === null ? flow : lightFlow(plane.queueing, flow), tos)
 }
 
 function tunnelBehind(plane: Plane, headerAt: number, member: number, flow: number,
@@ -128,12 +129,24 @@ function tunnelBehind(plane: Plane, headerAt: number, member: number, flow: numb
  * As tunnel(), for the only VTEP that gets this frame: one that agreed to finish checksums gets
  * them partial. A frame for several must not be, for all of them share its octets.
  */
-export function tunnelAlone(plane: Plane, network: number, member: number, flow: number,
+export function tunnelAlone(plane: Plane, network: number, member: number, hash: number,
   tos: number): void {
+  const { frame, queueing } = plane
+  if (queueing === null) return tunnelAdmitted(plane, network, member, hash, tos, true)
+  const { view } = plane.ring
+  const isGso = virtioGsoType(view, frame.vnetAt) !== GSO_NONE
+  const flow = admit(plane, queueing, member, hash, isGso ? largestSegment(view, frame) : frame.lengthOctets)
+  if (flow === DROPPED) return
+  // A frame that supports ECN may have been marked.
+  tunnelAdmitted(plane, network, member, flow, tos === 0 ? 0 : outerTos(plane, frame), queueing.mayBypassSocket)
+}
+
+function tunnelAdmitted(plane: Plane, network: number, member: number, flow: number, tos: number,
+  mayBypassSocket: boolean): void {
   const { frame } = plane
   const view = plane.ring.view
   const type = virtioGsoType(view, frame.vnetAt)
-  if (plane.gso !== null && (type === GSO_TCPV4 || type === GSO_TCPV6)
+  if (plane.gso !== null && mayBypassSocket && (type === GSO_TCPV4 || type === GSO_TCPV6)
     && sendWhole(plane, plane.gso, network, member, flow, tos)) return
   if (frame.isDetailed) recordSent(plane, member, flow)
   const start = virtioChecksumStart(view, frame.vnetAt)

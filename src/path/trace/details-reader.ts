@@ -1,7 +1,7 @@
 // Reads what details.ts attaches to a record, and translates the numbers that only this node understands.
 import { type Family, familyOf } from '../../base/ip.ts'
 import { formatIpv4 } from '../../base/text.ts'
-import { isUnknownSender } from '../../kernel/io/port.ts'
+import { isUnknownSender, senderOf } from '../../kernel/io/port.ts'
 import { type Scheduler, SCHEDULERS } from '../fib/rows.ts'
 import { UNKNOWN_VTEP, vtepText } from '../vtep-numbers.ts'
 import { DETAIL_BACKENDS, DETAIL_BACKENDS_MAX, DETAIL_FLOW_HASH, DETAIL_IS_ENCRYPTED, DETAIL_MARK, DETAIL_NUMBER,
@@ -21,9 +21,13 @@ export type BalancerRow = Readonly<{ mark: number; service: string; choice?: Cho
 
 export type RecordDetails = Readonly<{ outer?: OuterHeaders | undefined; balancer?: BalancerRow | undefined }>
 
+type BoundSockets = Readonly<
+  { address: string; port: number; sourcePorts: readonly number[]; bulkPorts?: readonly number[] | undefined }
+>
+
 export type DetailContext = Readonly<{
   /** What the underlay sockets are bound to. */
-  socketsOf(family: Family): Readonly<{ address: string; port: number; sourcePorts: readonly number[] }> | undefined
+  socketsOf(family: Family): BoundSockets | undefined
   /** @param rowMark the mark in the forwarding tables */
   serviceOf(rowMark: number): Omit<BalancerRow, 'choice'> | undefined
 }>
@@ -46,11 +50,10 @@ function outerOf(words: Int32Array, { hop, vtep }: Owner, context: DetailContext
   const peer = isUnknownSender(words[DETAIL_PEER]!) ? vtep : vtepText(words[DETAIL_PEER]!)
   const sockets = peer === UNKNOWN_VTEP ? undefined : context.socketsOf(familyOf(peer))
   if (sockets === undefined) return undefined
-  const { address, port, sourcePorts } = sockets
+  const { address, bulkPorts, port, sourcePorts } = sockets
   const [peerPort, isEncrypted] = [words[DETAIL_PEER_PORT]!, words[DETAIL_IS_ENCRYPTED] !== 0]
   if (hop === HOP_FROM_TUNNEL) return { from: peer, to: address, fromPort: peerPort, toPort: port, isEncrypted }
-  // The port of the socket that UdpPort.queue() selects.
-  const fromPort = sourcePorts[words[DETAIL_FLOW_HASH]! & (sourcePorts.length - 1)] ?? 0
+  const fromPort = senderOf(words[DETAIL_FLOW_HASH]!, sourcePorts, bulkPorts)
   return { from: address, to: peer, fromPort, toPort: peerPort, isEncrypted }
 }
 

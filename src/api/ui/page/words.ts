@@ -28,9 +28,9 @@ export function isDenial({ reason }: Pick<DropItem, 'reason'>): boolean {
   return reason === 'policy_ingress' || reason === 'policy_egress'
 }
 
-/** A policy that denies a connection is doing its job. */
+/** A policy that denies a connection is doing its job, and so is a congestion signal. */
 export function isAlarmingDrop(drop: Pick<DropItem, 'frames' | 'reason'>): boolean {
-  return !isCommonDrop(drop) && !isDenial(drop)
+  return !isCommonDrop(drop) && !isDenial(drop) && drop.reason !== 'congestion'
 }
 
 /** The node itself lacks capacity, a route or a key. Other drops are caused by tasks, services or other nodes. */

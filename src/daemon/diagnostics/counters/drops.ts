@@ -107,6 +107,12 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
     remedy: 'RFC 6040 requires this drop. Check the underlay for congestion.',
     nextStep: peers,
   },
+  congestion: {
+    description: 'a bulk flow sends faster than the link or a packet worker can carry',
+    remedy: 'This is normal in a transfer: the sender slows down, and other flows keep a short delay. A flow that uses ECN '
+      + 'is marked instead. `plane.queueing: false` turns it off.',
+    nextStep: sender,
+  },
   tap_full: {
     description: 'the receive queue of the task is full',
     remedy: 'The task is not reading fast enough. Check its load.',

@@ -34,6 +34,7 @@ export const PATH_TEXTS: CounterTexts<(typeof COUNT_NAMES)[number]> = {
   'underlay.late_errors': ['Asynchronous errors from the kernel or a router about datagrams already sent.',
     'A node does not respond to ARP or its VXLAN port is closed. Run `ip neigh` and `tapmesh node ls`.'],
   'underlay.join_probes': 'Datagrams with which a manager tested the VXLAN port when this node joined.',
+  'congestion.marked': 'Packets of bulk flows that got an ECN mark in place of the drop `congestion`.',
   'records.sealed': 'Frames and GSO packets encrypted.',
   'records.opened': 'Frames and GSO packets decrypted.',
   'records.pieces_joined': 'Datagrams reassembled into an encrypted GSO packet, excluding the first of each.',

@@ -22,6 +22,7 @@ export const statusShape = z.strictObject({
     fault: z.string().nullable(),
     udpChecksum: z.boolean(),
     sourcePorts: z.array(z.int()),
+    bulkSourcePorts: z.array(z.int()).optional(),
   }),
   plane: z.strictObject({
     generation: count.describe('Generation of the forwarding tables in use by the packet workers'),

@@ -24,7 +24,8 @@ export function detailContextOf({ config, plane }: Needs<'config' | 'plane'>): D
     socketsOf: family => {
       const { sockets } = plane.tunnel
       const own = [sockets, sockets.second].find(one => one !== undefined && familyOf(one.address) === family)
-      return own && { address: own.address, port: config.underlay.port, sourcePorts: own.ports }
+      return own
+        && { address: own.address, port: config.underlay.port, sourcePorts: own.ports, bulkPorts: own.bulk?.ports }
     },
     serviceOf: rowMark => {
       const found = plane.balancing.all.find(({ row }) => row.mark === rowMark)

@@ -7,7 +7,7 @@ import { ConflictError, KernelError } from '../../../base/errors.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { closeTap, reopenTap, shareTap, stopSharingTaps, type Tap } from '../../../kernel/device/tap-device.ts'
 import { tryLock } from '../../../kernel/file-lock.ts'
-import { closeUnderlay } from '../../../kernel/io/underlay.ts'
+import { addBulkSockets, closeUnderlay } from '../../../kernel/io/underlay.ts'
 import { primeThreadPool, withNetns } from '../../../kernel/namespace/netns.ts'
 import { isProcess, processStart, signalProcess } from '../../../kernel/process/processes.ts'
 import { vtepNumbers } from '../../../path/vtep-numbers.ts'
@@ -15,7 +15,7 @@ import type { UnderlayAddress } from '../workers/underlay.ts'
 import { copyOffered, type Descriptors, type Offer, readOffer, type Role, withdrawOffer, writeOffer } from './offer.ts'
 import { PacketThread } from '../workers/packet-worker.ts'
 import { removeSnapshot, type SavedPort, type Snapshot } from '../workers/snapshot.ts'
-import { openSockets, Tunnel, type TunnelSpec } from '../workers/tunnel.ts'
+import { openSockets, Tunnel, type TunnelSpec, underlaySpecOf } from '../workers/tunnel.ts'
 
 /** A process that does not expect it ignores it. */
 const STOP_SIGNAL = 'SIGURG'
@@ -80,7 +80,7 @@ export class Holder {
       lock = await takeLock(directory, clock, from === 'standby' ? offer : null)
       descriptors ??= await reopen(spec, snapshot)
       const { held, taps } = descriptors
-      const sockets = descriptors.sockets!
+      const sockets = addBulkSockets(underlaySpecOf(spec, snapshot.origin.underlay), descriptors.sockets!)
       const ports = snapshot.ports.flatMap(port => port.slot in taps ? [{ ...port, tap: taps[port.slot]! }] : [])
       descriptors = { held, taps: {}, sockets: null } // the rest is the tunnel's
       const tunnel = await Tunnel.resume(spec, { ...snapshot, ports }, sockets, threads)
@@ -152,16 +152,16 @@ async function reopen(spec: HolderSpec, { origin, ports }: Snapshot): Promise<De
   const taps: Record<number, Tap> = {}
   for (const port of ports) {
     // A device that is missing, as after the exit of its task, is left to the control plane.
-    const tap = await whenFree(clock, endMs - clock.nowMs(), () => reopenPort(port, config.plane.workers))
+    const tap = await whenFree(clock, endMs - clock.nowMs(), () => reopenPort(port, config))
       .catch(() => null)
     if (tap !== null) taps[port.slot] = tap
   }
   return { sockets, taps, held: {} }
 }
 
-function reopenPort({ device, isMultiQueue, netns }: SavedPort, count: number): Tap | null {
+function reopenPort({ device, isMultiQueue, netns }: SavedPort, { plane }: HolderSpec['config']): Tap | null {
   const open = (): Tap | null => {
-    const tap = reopenTap(device, count, isMultiQueue)
+    const tap = reopenTap(device, plane.workers, isMultiQueue, netns !== null && plane.queueing !== false)
     if (tap !== null) shareTap(tap)
     return tap
   }

@@ -32,6 +32,18 @@ test('an offer counts only while its process runs; one of another version names 
   for (const text of ['', '{', 'null', '[]']) t.is(read(text), null)
 })
 
+test('bulk sockets are taken only from a release that holds them', t => {
+  const directory = directoryOf(t)
+  const light = OFFER.descriptors.sockets
+  const both = { ...light, bulk: { receivers: [8], senders: [9] } }
+  const offer = { ...OFFER, descriptors: { ...OFFER.descriptors, sockets: { ...both, second: both } } }
+  writeOffer(directory, 'standby', offer)
+  const copied = copyOffered(directory, 'standby', readOffer(directory, 'standby'), (_, fd) => fd + 100)
+  t.deepEqual(copied.sockets.second.bulk, { receivers: [108], senders: [109] })
+  writeFileSync(`${directory}/standby.json`, JSON.stringify({ ...offer, version: 2 }))
+  t.deepEqual(readOffer(directory, 'standby').descriptors.sockets, { ...light, second: light })
+})
+
 test('all descriptors are copied, or none stays open', t => {
   const directory = directoryOf(t)
   writeOffer(directory, 'daemon', OFFER)

@@ -28,24 +28,33 @@ export type Offer = Readonly<{
   descriptors?: Descriptors | undefined
 }>
 
+/** A release without `hasBulk` does not copy the bulk sockets of a newer one, but offers their stale numbers again. */
+type SavedOffer = Offer & Readonly<{ version: number; hasBulk?: true }>
+
 const pathOf = (directory: string, role: Role): string => `${directory}/${role}.json`
 
 export function writeOffer(directory: string, role: Role, offer: Offer): void {
   const fresh = `${pathOf(directory, role)}.new`
-  writeFileSync(fresh, JSON.stringify({ version: VERSION, ...offer }), { mode: 0o600 })
+  writeFileSync(fresh, JSON.stringify({ version: VERSION, hasBulk: true, ...offer }), { mode: 0o600 })
   renameSync(fresh, pathOf(directory, role))
 }
 
 /** @returns null unless its process is running */
 export function readOffer(directory: string, role: Role): Offer | null {
   try {
-    const { version, ...offer } = JSON.parse(readFileSync(pathOf(directory, role), 'utf8')) as Offer & { version: number }
+    const { version, hasBulk, ...offer } = JSON.parse(readFileSync(pathOf(directory, role), 'utf8')) as SavedOffer
     if (!Number.isInteger(offer.pid) || offer.pid <= 1) return null
     if (typeof offer.start !== 'string' || !isProcess(offer.pid, offer.start)) return null
-    return version === VERSION ? offer : { ...offer, descriptors: undefined }
+    const descriptors = version === VERSION ? offer.descriptors : undefined
+    if (hasBulk === true && version === VERSION) return offer
+    return { ...offer, descriptors: descriptors && { ...descriptors, sockets: withoutBulk(descriptors.sockets) } }
   } catch {
     return null
   }
+}
+
+function withoutBulk({ bulk: _bulk, second, ...sockets }: UnderlaySockets): UnderlaySockets {
+  return { ...sockets, ...second !== undefined && { second: withoutBulk(second) } }
 }
 
 /** Call it before closing an offered descriptor. */

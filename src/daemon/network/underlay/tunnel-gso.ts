@@ -135,8 +135,10 @@ export class TunnelGso implements HostFeature {
     const words = makeGsoMemory(config.plane.workers)
     this.#given = { datapath, words, hasIpv6 }
     datapath.setGsoTun({ fd: this.#fd, ttl: config.underlay.ttl, isForced: config.plane.tunnelGso === 'on', words,
-      ipv4: ipv4 === undefined ? null : { address: vtepNumber(ipv4.address) | 0, ports: ipv4.ports },
-      ipv6: ipv6 === undefined ? null : { address: Uint8Array.from(octetsOfIp(ipv6.address)), ports: ipv6.ports } })
+      ipv4: ipv4 === undefined ? null : { address: vtepNumber(ipv4.address) | 0, ports: ipv4.ports,
+        bulkPorts: ipv4.bulk?.ports },
+      ipv6: ipv6 === undefined ? null : { address: Uint8Array.from(octetsOfIp(ipv6.address)), ports: ipv6.ports,
+        bulkPorts: ipv6.bulk?.ports } })
   }
 
   /** The underlay's sockets of this family, if they use UDP GSO and therefore checksums. */

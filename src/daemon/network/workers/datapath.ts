@@ -233,8 +233,9 @@ export class Datapath {
   }
 
   #socketDrops(): number {
-    const { receivers, second } = this.#sockets
-    return [...receivers, ...second?.receivers ?? []].reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)
+    const { bulk, second } = this.#sockets
+    return [this.#sockets, bulk, second, second?.bulk].flatMap(sockets => sockets?.receivers ?? [])
+      .reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)
   }
 
   #sum(which: number): number {

@@ -25,7 +25,7 @@ import { openUringQueues } from '../../../kernel/io/uring-queues.ts'
 import { AesOcb } from '../../../kernel/libcrypto.ts'
 import { COUNT_TAP_IN, COUNT_UNDERLAY_IN } from '../../../path/counters.ts'
 import {
-  breathe, longestWaitMs, TOKEN_FIRST_PORT, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE,
+  breathe, longestWaitMs, TOKEN_BULK, TOKEN_FIRST_PORT, TOKEN_SECOND_BULK, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE,
 } from '../../../path/engine.ts'
 import { PlaneFaults } from '../../../path/faults/plane-faults.ts'
 import { forget } from '../../../path/fdb/fdb.ts'
@@ -41,6 +41,7 @@ import { adoptPrivatePeers, adoptTables, adoptWatch, makePlane, makeWritesWait }
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import { sendProbes } from '../../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../../path/probes-state.ts'
+import { makeQueueing } from '../../../path/queueing/state.ts'
 import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.ts'
 import { makeTrace } from '../../../path/trace/memory.ts'
 import { warmTrace } from '../../../path/trace/warm.ts'
@@ -68,6 +69,7 @@ const plane = makePlane({
   inheritDscp: spec.inheritDscp,
   folds: spec.folds,
   hasCache: spec.hasCache,
+  queueing: spec.sockets.bulk === undefined ? null : makeQueueing(spec.worker, spec.workers, spec.sockets.senders.length),
   offload: spec.offload,
   seed: spec.seed,
   news: makeNews(spec.news, spec.worker),
@@ -91,8 +93,10 @@ const closing: TapPort[] = []
 let uring: Uring | null = null
 
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
-epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
-if (spec.sockets.second !== undefined) epoll.makeWatched(spec.sockets.second.receivers[spec.worker]!, TOKEN_SECOND_UNDERLAY)
+for (const [sockets, token] of [[spec.sockets, TOKEN_UNDERLAY], [spec.sockets.second, TOKEN_SECOND_UNDERLAY],
+  [spec.sockets.bulk, TOKEN_BULK], [spec.sockets.second?.bulk, TOKEN_SECOND_BULK]] as const) {
+  if (sockets !== undefined) epoll.makeWatched(sockets.receivers[spec.worker]!, token)
+}
 say({ type: 'ready', scheduling: priority.scheduling, guarded: priority.guarded, uringFault: openUring() })
 if (!spec.isResumed || resume()) run()
 

@@ -17,3 +17,10 @@ test('the default real-time budget is saved as 0.2.0 saves its settings, and ano
   t.deepEqual([realtimePercentOf(usual.config), realtimePercentOf(other.config)], [50, 0])
   t.notDeepEqual(withNewSettings(usual, other), other)
 })
+
+test('plane.queueing is saved only when it is off, and a change prevents resuming', t => {
+  const [on, off] = ['{}', 'plane: {queueing: false}'].map(text => ({ config: tunnelConfigOf(parseConfig(text, 'x.yaml')) }))
+  t.false('queueing' in on.config.plane)
+  t.notDeepEqual(withNewSettings(on, off), off)
+  t.notDeepEqual(withNewSettings(off, on), on)
+})

@@ -10,8 +10,8 @@ const UNDERLAY = ['dscp', 'port', 'sourcePorts', 'ttl', 'udpChecksum'] as const
 
 export type TunnelSettings = Readonly<{
   config: Readonly<{
-    /** The default `realtimePercent` is omitted, because 0.2.0 does not resume with a setting that it does not know. */
-    plane: Pick<Config['plane'], (typeof PLANE)[number]> & { realtimePercent?: number }
+    /** Newer settings are omitted at their defaults, because a release does not resume with one that it does not know. */
+    plane: Pick<Config['plane'], (typeof PLANE)[number]> & { realtimePercent?: number; queueing?: false }
     underlay: Pick<Config['underlay'], (typeof UNDERLAY)[number]>
   }>
   offload: TapFeatures
@@ -19,9 +19,9 @@ export type TunnelSettings = Readonly<{
 }>
 
 export function tunnelConfigOf({ plane, underlay }: Config): TunnelSettings['config'] {
-  const { nice, realtimePercent } = plane
-  return { plane: { ...pick(plane, PLANE), ...realtimePercent !== defaultRealtimePercent(nice) && { realtimePercent } },
-    underlay: pick(underlay, UNDERLAY) }
+  const { nice, queueing, realtimePercent } = plane
+  return { plane: { ...pick(plane, PLANE), ...realtimePercent !== defaultRealtimePercent(nice) && { realtimePercent },
+    ...!queueing && { queueing } }, underlay: pick(underlay, UNDERLAY) }
 }
 
 export function realtimePercentOf({ plane }: TunnelSettings['config']): number {
@@ -30,7 +30,7 @@ export function realtimePercentOf({ plane }: TunnelSettings['config']): number {
 
 /** `saved`, completed with the settings that the release which saved it did not have. */
 export function withNewSettings(saved: TunnelSettings, { config }: TunnelSettings): TunnelSettings {
-  const { realtimePercent: _, ...plane } = config.plane
+  const { realtimePercent: _, queueing: _queueing, ...plane } = config.plane
   return { ...saved, config: {
     plane: { ...plane, ...saved.config.plane }, underlay: { ...config.underlay, ...saved.config.underlay },
   } }

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
 import { closeTap, stopSharingTaps } from '../../../kernel/device/tap-device.ts'
-import { closeUnderlay, openUnderlay, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
+import { closeUnderlay, openUnderlay, type UnderlaySockets, type UnderlaySpec } from '../../../kernel/io/underlay.ts'
 import { wholeUpdate } from '../../../path/fib/editor.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import { NO_UNDERLAY, type UnderlayAddress } from './underlay.ts'
@@ -194,13 +194,17 @@ export class Tunnel {
   }
 }
 
-export function openSockets({ config }: TunnelSettings, underlay: UnderlayAddress, current?: UnderlaySockets,
+export function openSockets(settings: TunnelSettings, underlay: UnderlayAddress, current?: UnderlaySockets,
 ): UnderlaySockets {
+  return openUnderlay(underlaySpecOf(settings, underlay), current)
+}
+
+export function underlaySpecOf({ config }: TunnelSettings, underlay: UnderlayAddress): UnderlaySpec {
   const { port, ttl, udpChecksum, sourcePorts } = config.underlay
   const { udpSegment, udpGro, workers } = config.plane
-  return openUnderlay({
+  return {
     address: underlay.address, address6: underlay.address6, port: underlay === NO_UNDERLAY ? 0 : port, ttl,
     udpChecksum, mtu: underlay.mtu, segment: udpSegment,
-    gro: udpGro, receivers: workers, senders: sourcePorts,
-  }, current)
+    gro: udpGro, receivers: workers, senders: sourcePorts, hasBulk: config.plane.queueing !== false,
+  }
 }

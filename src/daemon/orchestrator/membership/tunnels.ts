@@ -241,7 +241,7 @@ export class ClusterTunnels {
     target = this.#paths.targetOf(to)): void {
     const end = this.#ends.get(to)
     if (end === undefined) return
-    this.#flow += 1
+    this.#flow = this.#flow + 1 & 0xff // higher bits would select a bulk socket
     const address = vtepNumber(target ?? end.address)
     this.#host.plane.tunnel.datapath.sendProbes({ address, port: end.port, flow: this.#flow,
       contents: contents.map(octets => this.#node.mesh.seal(octets)), sizeOctets: 0, isTrain: false, ...how })

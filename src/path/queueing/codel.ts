@@ -1,0 +1,77 @@
+// hot: CoDel's control law (RFC 8289): when to signal congestion to the senders of a queue that does not drain.
+//
+// The queues are the kernel's, so the caller cannot see how long a packet has waited. It only reports whether a queue
+// is above its target. The first signal is due after one interval above it, and the n-th an interval / √n later.
+
+/** Times are whole milliseconds that wrap around, because larger numbers would be allocated. */
+export const MS_MASK = 0x3fff_ffff
+
+const SIGNALS_MAX = 255
+/** Congestion that returns within this many intervals continues at half the earlier count. */
+const MEMORY_INTERVALS = 16
+
+// The words of a queue.
+const OBSERVED_MS = 0
+/** The time above the target since the last signal, or -1 while the queue is below it. */
+const WAITED_MS = 1
+const SIGNALS = 2
+const SIGNALED_MS = 3
+/** 1 from the first signal until the queue is below its target. */
+const IS_SIGNALING = 4
+const WORDS = 5
+
+export function elapsedMs(sinceMs: number, nowMs: number): number {
+  return nowMs - sinceMs & MS_MASK
+}
+
+export class Codel {
+  readonly #words: Int32Array
+  readonly #intervalMs: number
+  readonly #stepMsMax: number
+  /** By the number of signals so far. */
+  readonly #spacingMs: Int32Array
+
+  /** @param stepMsMax the most that the time between two observations counts for */
+  constructor(queues: number, intervalMs: number, stepMsMax = intervalMs) {
+    this.#words = new Int32Array(queues * WORDS)
+    this.#intervalMs = intervalMs
+    this.#stepMsMax = stepMsMax
+    this.#spacingMs = Int32Array.from({ length: SIGNALS_MAX + 1 }, (_, n) => Math.ceil(intervalMs / Math.sqrt(n || 1)))
+    for (let queue = 0; queue < queues; queue++) this.observeBelow(queue)
+  }
+
+  observeBelow(queue: number): void {
+    this.#words[queue * WORDS + WAITED_MS] = -1
+    this.#words[queue * WORDS + IS_SIGNALING] = 0
+  }
+
+  observeAbove(queue: number, nowMs: number): void {
+    const words = this.#words
+    const row = queue * WORDS
+    const waitedMs = words[row + WAITED_MS]!
+    const stepMs = Math.min(elapsedMs(words[row + OBSERVED_MS]!, nowMs), this.#stepMsMax)
+    words[row + WAITED_MS] = waitedMs < 0 ? 0 : Math.min(waitedMs + stepMs, this.#intervalMs)
+    words[row + OBSERVED_MS] = nowMs
+  }
+
+  isSignaling(queue: number): boolean {
+    return this.#words[queue * WORDS + IS_SIGNALING] === 1
+  }
+
+  isDue(queue: number): boolean {
+    const signals = this.isSignaling(queue) ? this.#words[queue * WORDS + SIGNALS]! : 0
+    return this.#words[queue * WORDS + WAITED_MS]! >= this.#spacingMs[signals]!
+  }
+
+  noteSignal(queue: number): void {
+    const words = this.#words
+    const row = queue * WORDS
+    const nowMs = words[row + OBSERVED_MS]!
+    const isRecent = elapsedMs(words[row + SIGNALED_MS]!, nowMs) < MEMORY_INTERVALS * this.#intervalMs
+    const earlier = this.isSignaling(queue) ? words[row + SIGNALS]! : isRecent ? words[row + SIGNALS]! >> 1 : 0
+    words[row + SIGNALS] = Math.min(earlier + 1, SIGNALS_MAX)
+    words[row + SIGNALED_MS] = nowMs
+    words[row + WAITED_MS] = 0
+    words[row + IS_SIGNALING] = 1
+  }
+}

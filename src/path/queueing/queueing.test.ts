@@ -1,0 +1,170 @@
+// Queueing in the whole packet path, in virtual time.
+import test from 'ava'
+import fc from '../../base/fast-check.test-kit.ts'
+import { FLOW_BULK_SHIFT } from '../../kernel/io/port.ts'
+import { ECN_CE, ECN_ECT_0 } from '../../wire/ecn.ts'
+import { breathe, TOKEN_BULK, TOKEN_UNDERLAY } from '../engine.ts'
+import { parseFrame } from '../frame.ts'
+import { payloadOf, udpFrame } from '../frames.test-kit.ts'
+import { Lab } from '../lab.test-kit.ts'
+import { A, ACK, B, faultOf, payloadAt, PSH, shapeOf, TCP, unpacked } from '../offload/offload.test-kit.ts'
+import { anySpec, specOf, superFrame } from '../offload/superpacket.test-kit.ts'
+import { signalCongestion } from './signal.ts'
+import { RECEIVE_INTERVAL_MS, TAP_INTERVAL_MS } from './state.ts'
+
+const socketOf = ({ flow }) => flow >> FLOW_BULK_SHIFT
+const stream = over => superFrame(specOf({ size: 1300, segments: 10, ...over }))
+const datagram = (bytes, over) => ({ octets: udpFrame(A, B, payloadOf(bytes), over) })
+
+/** Task A sends to task B through a FIFO that drains at this rate. */
+function linkLab(bytesPerMs, hasQueueing = true) {
+  const lab = new Lab({ strict: true, hasQueueing })
+  const [near, far] = lab.hosts
+  const a = near.addEndpoint(A.address)
+  far.addEndpoint(B.address)
+  lab.share()
+  const [queue, sent] = [[], []]
+  const bytesOf = some => some.reduce((sum, { octets }) => sum + octets.length, 0)
+  near.underlay.queuedBytes = (_, flow) => bytesOf(queue.filter(one => socketOf(one) === socketOf({ flow })))
+  let credit = 0
+  /** Sends these frames in each of `ms` milliseconds. */
+  const send = (ms, ...frames) => {
+    for (let n = 0; n < ms; n++) {
+      for (const { header, octets } of frames)
+        a.port.inbound.push({ octets, vnetHeader: header, source: 0, tos: 0, flow: 0 })
+      lab.clock.advance(1)
+      breathe(near.plane, near.waiter, 0)
+      while (far.underlay.inbound.length > 0) queue.push(far.underlay.inbound.shift())
+      for (credit += bytesPerMs; queue.length > 0 && credit > 0; sent.push(queue.shift()))
+        credit -= queue[0].octets.length
+      credit = Math.min(credit, 0)
+    }
+  }
+  return { lab, near, far, send, sent, queuedBytes: () => bytesOf(queue) }
+}
+
+test('light flows share one socket and replay window, and each bulk flow has others', t => {
+  const { send, sent } = linkLab(Infinity)
+  const frames = [stream({ sourcePort: 1 }), stream({ sourcePort: 2 }), stream({ segments: 1, flags: ACK | PSH }),
+    datagram(20)]
+  send(200, ...frames)
+  t.deepEqual([-22, -12, -2, -1].map(n => [socketOf(sent.at(n)), sent.at(n).flow & 3]), [[1, 1], [2, 2], [0, 0], [0,
+    0]])
+})
+
+test('steady flows and bursts on a link with room lose nothing', t => {
+  const { near, send } = linkLab(16_000)
+  send(400, stream(), datagram(1400))
+  for (let burst = 0; burst < 3; burst++) {
+    send(20, ...Array(50).fill(datagram(1400)))
+    send(100)
+  }
+  t.deepEqual([near.drops(), near.count('congestion.marked')], [{}, 0])
+})
+
+for (const version of [4, 6]) {
+  test(`a stream that fills the link loses single segments, and a light flow none: IPv${version}`, t => {
+    const { near, send, sent } = linkLab(10_000)
+    send(300, stream({ version }), datagram(20))
+    send(200)
+    t.deepEqual(near.drops(), { congestion: 3 })
+    t.is(sent.length, 300 * 11 - 3)
+    t.is(sent.filter(({ octets }) => octets.length < 100).length, 300)
+    t.is(near.count('frames.tap_in') + near.count('frames.segmented'), sent.length + 3)
+  })
+
+  test(`with ECN it is marked instead: IPv${version}`, t => {
+    const { near, send, sent } = linkLab(10_000)
+    send(300, stream({ version, tos: ECN_ECT_0 }))
+    send(200)
+    t.deepEqual([near.drops(), near.count('congestion.marked')], [{}, 3])
+    const marked = sent.filter(({ tos }) => tos === ECN_CE).map(({ octets }) => octets.subarray(8))
+    t.deepEqual(marked.map(frame => [faultOf(frame), frame[15] >> (version === 4 ? 0 : 4) & 3]),
+      Array(30).fill(['', ECN_CE]))
+  })
+}
+
+test('the last segment of a message is never dropped', t => {
+  const { near, send } = linkLab(1000)
+  send(40, stream())
+  send(300, stream({ segments: 1, flags: ACK | PSH }))
+  t.deepEqual(near.drops(), {})
+  send(1, stream())
+  t.deepEqual(near.drops(), { congestion: 1 })
+})
+
+for (const [name, frames, tos] of [['in batches', 8, 0], ['by the flow cache', 1, 0], ['with ECN', 8, ECN_ECT_0]]) {
+  test(`UDP that ignores signals keeps a bounded queue and a full link: ${name}`, t => {
+    const { near, queuedBytes, send, sent } = linkLab(725 * frames)
+    send(1000, ...Array(frames).fill(datagram(1400, { tos })))
+    t.true(queuedBytes() < 170_000)
+    t.true(sent.length >= 499 * frames)
+    t.is(near.count('flow_cache.hits') > 0, frames === 1)
+  })
+}
+
+test('with queueing off, nothing is dropped', t => {
+  const { near, send } = linkLab(10_000, false)
+  send(300, stream())
+  t.deepEqual(near.drops(), {})
+})
+
+test('a TAP that never drains signals to TCP, but drops no UDP', t => {
+  const { near, send } = linkLab(Infinity)
+  const frames = [...Array(63).fill(datagram(1400)), stream()]
+  send(TAP_INTERVAL_MS, ...frames)
+  t.deepEqual(near.drops(), {})
+  send(5, ...Array(64).fill(datagram(1400)))
+  t.deepEqual(near.drops(), {})
+  send(1, ...frames)
+  t.deepEqual(near.drops(), { congestion: 1 })
+})
+
+test('so does a receiving socket', t => {
+  const { far, lab, near, send, sent } = linkLab(Infinity)
+  send(1, stream({ segments: 32 }), stream({ segments: 32 }))
+  const receive = ms => {
+    for (let n = 0; n < ms; n++) {
+      for (const { octets } of sent) far.receive(octets, near.address)
+      lab.advance(1)
+    }
+    return far.drops()
+  }
+  t.deepEqual([receive(RECEIVE_INTERVAL_MS), receive(1)], [{}, { congestion: 1 }])
+})
+
+test('the light socket is read first, and the worker does not sleep after a full read', t => {
+  const { plane } = new Lab({ hasQueueing: true }).host(0)
+  let calls = ''
+  plane.underlay.receive = (_, isBulk) => {
+    calls += isBulk ? 'B' : 'L'
+    plane.ring.isFullRead[0] = 1
+    return 0
+  }
+  const wait = timeoutMs => {
+    if (timeoutMs > 0) calls += 'sleep '
+    return 2
+  }
+  for (let n = 0; n < 2; n++) breathe(plane, { ready: Int32Array.of(TOKEN_BULK, TOKEN_UNDERLAY), wait }, 1000)
+  t.is(calls, 'sleep LBLB')
+})
+
+test('a GSO packet without its first segment has the other segments, with valid checksums', t => {
+  const { plane } = new Lab().host(0)
+  const at = plane.heads
+  const contents = frame => {
+    const shape = shapeOf(frame)
+    const bytes = Buffer.from(frame)
+    return [faultOf(frame), bytes.readUInt32BE(shape.l4At + 4), bytes.toString('base64', payloadAt(frame, shape))]
+      .join()
+  }
+  fc.assert(fc.property(anySpec, spec => {
+    const whole = superFrame({ ...spec, protocol: TCP, tos: 0, flags: ACK,
+      options: spec.version === 6 ? 0 : spec.options, segments: 3 + spec.segments % 8 })
+    plane.ring.octets.set(whole.octets, at)
+    parseFrame(plane.ring.view, at, whole.octets.length, plane.frame)
+    t.true(signalCongestion(plane, whole.octets.length - whole.payload.length + whole.size))
+    const rest = { header: whole.header, octets: plane.ring.octets.slice(at, at + plane.frame.lengthOctets) }
+    t.deepEqual(unpacked(rest).map(contents), unpacked(whole).slice(1).map(contents))
+  }))
+})

@@ -1,0 +1,44 @@
+// The queueing state of one packet worker. docs/explanation/queueing.md describes the rules.
+import { BULK_SENDERS, defaultSenders, RECEIVERS } from '../../kernel/io/port.ts'
+import { PORTS_MAX } from '../fib/image.ts'
+import { BulkFlows } from './bulk-flows.ts'
+import { ReadQueues } from './read-queues.ts'
+import { SendQueues } from './send-queues.ts'
+
+/** Shorter than for the sockets, because a task's light flows wait in the same TAP. */
+export const TAP_INTERVAL_MS = 20
+export const RECEIVE_INTERVAL_MS = 100
+
+export type Queueing = {
+  readonly flows: BulkFlows
+  readonly sockets: SendQueues
+  /** By slot. */
+  readonly taps: ReadQueues
+  readonly receivers: ReadQueues
+  /** The number of light sockets of all workers. */
+  readonly senders: number
+  /** A light flow takes the socket `lightSender | hash & lightMask`. */
+  readonly lightSender: number
+  readonly lightMask: number
+  /** This worker's first among the bulk sockets of all workers. */
+  readonly firstBulkSender: number
+  /** Whether the frame that was admitted last may use tunnel GSO. */
+  mayBypassSocket: boolean
+}
+
+/** With the default number of source ports, the light flows of a worker share one, and so their UDP GSO batches. */
+export function makeQueueing(worker = 0, workers = 1, senders = defaultSenders(workers)): Queueing {
+  const sockets = new SendQueues()
+  const isSpread = senders !== defaultSenders(workers)
+  return {
+    flows: new BulkFlows(sockets),
+    sockets,
+    taps: new ReadQueues(PORTS_MAX, TAP_INTERVAL_MS),
+    receivers: new ReadQueues(RECEIVERS, RECEIVE_INTERVAL_MS),
+    senders,
+    lightSender: isSpread ? 0 : Math.ceil(worker * senders / workers),
+    lightMask: isSpread ? senders - 1 : 0,
+    firstBulkSender: worker * BULK_SENDERS,
+    mayBypassSocket: true,
+  }
+}
