@@ -26,7 +26,7 @@ import { largestSegment } from './offload/gso.ts'
 import { countFrame, drop, outerTos, type Plane } from './plane.ts'
 import { maySend } from './policy/guard.ts'
 import { MS_MASK } from './queueing/codel.ts'
-import { LARGE_BYTES, signalAfterRead } from './queueing/signal.ts'
+import { signalAfterRead } from './queueing/signal.ts'
 import { isForRouter, route } from './router.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
 import { mayBeBackend, toPlace } from './to-place.ts'
@@ -93,8 +93,8 @@ function switchBatch(plane: Plane, slot: number, count: number): number {
 function fromBacklog(plane: Plane, slot: number, at: number, length: number): void {
   const { frame } = plane
   const { view } = plane.ring
-  const segmentBytes = length >= LARGE_BYTES && parseFrame(view, at, length, frame) ? largestSegment(view, frame) : -1
-  if (segmentBytes >= 0 && !signalAfterRead(plane, plane.queueing!.taps, segmentBytes)) return
+  const segmentBytes = parseFrame(view, at, length, frame) ? largestSegment(view, frame) : -1
+  if (!signalAfterRead(plane, plane.queueing!.taps, segmentBytes)) return
   const rest = segmentBytes < 0 ? length : frame.lengthOctets
   if (portWord(plane.tables, slot, PORT_ROLE) === ROLE_HOST) fromHost(plane, slot, at, rest)
   else switchFromPort(plane, slot, at, rest)

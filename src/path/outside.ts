@@ -146,7 +146,7 @@ function signalBacklog(plane: Plane, receivers: ReadQueues, network: number): bo
   const bytes = plane.frame.lengthOctets
   const segmentBytes = networkWord(plane.tables, network, NETWORK_MTU) + ETHER_HEADER_OCTETS
   // What remains of an unsegmented packet is recognized only if it still exceeds the MTU.
-  return (bytes > segmentBytes && bytes <= 2 * segmentBytes) || signalAfterRead(plane, receivers, segmentBytes)
+  return signalAfterRead(plane, receivers, bytes > segmentBytes && bytes <= 2 * segmentBytes ? -1 : segmentBytes)
 }
 
 function toOneUnsegmented(plane: Plane, network: number, vni: number): void {

@@ -12,7 +12,7 @@ const BULK_OFFSET = 512
 const BULK_PORTS = 64
 
 // linux/bpf_common.h, linux/filter.h
-const LOAD_BYTE = 0x30
+const LOAD_WORD = 0x20
 const LOAD_HALF = 0x28
 const ADD = 0x04
 const ADD_X = 0x0c
@@ -37,10 +37,12 @@ export function firstBulkPort(lightPort: number): number {
 export function receiverProgram(family: 4 | 6, workers: number): Instruction[] {
   const step = (code: number, value = 0): Instruction => [code, 0, 0, value]
   const port = [step(LOAD_HALF, NETWORK_HEADER + (family === 4 ? 20 : 40)), step(ADD, BLOCK_LEAD)]
-  const lastSourceByte = step(LOAD_BYTE, NETWORK_HEADER + (family === 4 ? 15 : 23))
+  const sourceHash = [step(LOAD_WORD, NETWORK_HEADER + (family === 4 ? 12 : 20)), step(MULTIPLY, 0x9e3779b1),
+    step(SHIFT_RIGHT, 16),
+    step(MULTIPLY, workers), step(SHIFT_RIGHT, 16)]
   const sendingWorker = [...port, step(SHIFT_RIGHT, BLOCK_BITS), step(AND, 15), step(MULTIPLY, workers),
     step(SHIFT_RIGHT, 4)]
-  const worker = [...sendingWorker, step(A_TO_X), lastSourceByte, step(ADD_X), step(MODULO, workers), step(A_TO_X)]
+  const worker = [...sendingWorker, step(A_TO_X), ...sourceHash, step(ADD_X), step(MODULO, workers), step(A_TO_X)]
   const light = [step(X_TO_A), step(RETURN_A)]
   const bulk = [step(X_TO_A), step(ADD, workers), step(RETURN_A)]
   return [...worker, ...port, step(AND, BLOCK_MASK & -BULK_PORTS), [JUMP_IF_EQUAL, light.length, 0, BULK_OFFSET],

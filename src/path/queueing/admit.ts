@@ -2,11 +2,14 @@
 import { FLOW_BULK_SHIFT, FLOW_HASH_BITS } from '../../kernel/io/port.ts'
 import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
 import { DROP_CONGESTION } from '../counters.ts'
+import { MEMBER_ADDRESS } from '../fib/image.ts'
+import { memberWord } from '../fib/tables.ts'
 import { flush } from '../flush.ts'
 import { parseFrame } from '../frame.ts'
 import { drop, type Plane } from '../plane.ts'
 import { LIGHT } from './bulk-flows.ts'
 import { MS_MASK } from './codel.ts'
+import { SHARED_SOCKET } from './send-queues.ts'
 import { isStreaming, LARGE_BYTES, signalCongestion } from './signal.ts'
 import type { Queueing } from './state.ts'
 
@@ -20,7 +23,7 @@ export function admit(plane: Plane, queueing: Queueing, member: number, hash: nu
   const { frame } = plane
   const bytes = frame.protocol !== PROTOCOL_TCP ? datagramWeight(frame.lengthOctets)
     : isStreaming(frame, segmentBytes) ? frame.lengthOctets : 0
-  const socket = queueing.flows.add(hash, bytes, member, plane.nowMs[0]! & MS_MASK)
+  const socket = classify(plane, queueing, member, hash, bytes)
   queueing.mayBypassSocket = true
   return socket === LIGHT ? lightFlow(queueing, hash) : admitBulk(plane, queueing, socket, member, hash, segmentBytes)
 }
@@ -33,7 +36,7 @@ export function admitCached(plane: Plane, queueing: Queueing, member: number, ha
     return admit(plane, queueing, member, hash, length)
   }
   const bytes = protocol === PROTOCOL_TCP ? 0 : datagramWeight(length)
-  const socket = queueing.flows.add(hash, bytes, member, plane.nowMs[0]! & MS_MASK)
+  const socket = classify(plane, queueing, member, hash, bytes)
   if (socket === LIGHT) return lightFlow(queueing, hash)
   parseFrame(plane.ring.view, at, length, plane.frame)
   return admitBulk(plane, queueing, socket, member, hash, length)
@@ -41,6 +44,10 @@ export function admitCached(plane: Plane, queueing: Queueing, member: number, ha
 
 export function lightFlow(queueing: Queueing, hash: number): number {
   return hash & (FLOW_HASH_BITS | queueing.lightMask) | queueing.lightSender
+}
+
+function classify(plane: Plane, queueing: Queueing, member: number, hash: number, bytes: number): number {
+  return queueing.flows.add(hash, bytes, memberWord(plane.tables, member, MEMBER_ADDRESS), plane.nowMs[0]! & MS_MASK)
 }
 
 /** Other protocols do not show whether a frame is a whole message. They count less, so that voice calls stay light. */
@@ -53,18 +60,19 @@ function admitBulk(plane: Plane, queueing: Queueing, socket: number, member: num
   const { frame } = plane
   const { senders, sockets } = queueing
   const nowMs = plane.nowMs[0]! & MS_MASK
-  // On encrypted networks the low bits select the replay window. Light frames overtake these, so it must be another.
+  // On encrypted networks the low bits select the replay window. Light frames overtake these, so they avoid the usual light one.
   const lane = senders === 1 ? 0 : queueing.lightSender + 1 + socket % (senders - 1) & senders - 1
   const flow = queueing.firstBulkSender + socket + 1 << FLOW_BULK_SHIFT | hash & FLOW_HASH_BITS | lane
-  const isTcp = frame.protocol === PROTOCOL_TCP
+  // The shared socket's queue may be another peer's, so only TCP, which retransmits, gets its signals.
+  const mayDropAny = frame.protocol !== PROTOCOL_TCP && socket !== SHARED_SOCKET
   if (sockets.hasNewFlow) flush(plane) // its earlier frames wait for the light socket
   sockets.hasNewFlow = false
   sockets.sample(socket, plane.underlay, member, flow, nowMs)
-  if (!isTcp && sockets.isOverrun(socket)) {
+  if (mayDropAny && sockets.isOverrun(socket)) {
     drop(plane, DROP_CONGESTION)
     return DROPPED
   }
-  if (sockets.codel.isDue(socket) && (!isTcp || isStreaming(frame, segmentBytes))) {
+  if (sockets.codel.isDue(socket) && (mayDropAny || isStreaming(frame, segmentBytes))) {
     sockets.codel.noteSignal(socket)
     if (!signalCongestion(plane, segmentBytes)) return DROPPED
   }

@@ -19,7 +19,7 @@ const WORDS = 4
 const SET_WORDS = 4 * WORDS
 
 export interface SocketSource {
-  assign(destination: number, nowMs: number): number
+  assign(peer: number, nowMs: number): number
 }
 
 export class BulkFlows {
@@ -31,7 +31,7 @@ export class BulkFlows {
   }
 
   /** Adds `bytes`, which may be 0, to the flow's bucket. Returns its bulk socket, or LIGHT. */
-  add(hash: number, bytes: number, destination: number, nowMs: number): number {
+  add(hash: number, bytes: number, peer: number, nowMs: number): number {
     const words = this.#words
     const set = hash >> 8 & TRACKED_FLOWS * WORDS - SET_WORDS
     let row = set
@@ -41,7 +41,7 @@ export class BulkFlows {
     const level = this.#levelOf(row, nowMs)
     if (level === 0) words[row + SOCKET] = 0
     else if (level >= BULK_BYTES && words[row + SOCKET] === 0) {
-      words[row + SOCKET] = this.#sockets.assign(destination, nowMs) + 1
+      words[row + SOCKET] = this.#sockets.assign(peer, nowMs) + 1
     }
     if (bytes > 0) {
       words[row + LEVEL] = Math.min(level + bytes, 2 * BULK_BYTES)

@@ -109,12 +109,16 @@ test('with queueing off, nothing is dropped', t => {
   t.deepEqual(near.drops(), {})
 })
 
-test('a TAP that never drains signals to TCP, but drops no UDP', t => {
+test('a UDP flood in a TAP causes no signal to the TCP beside it', t => {
   const { near, send } = linkLab(Infinity)
-  const frames = [...Array(63).fill(datagram(1400)), stream()]
-  send(TAP_INTERVAL_MS, ...frames)
+  send(5 * TAP_INTERVAL_MS, ...Array(63).fill(datagram(20)), stream())
   t.deepEqual(near.drops(), {})
-  send(5, ...Array(64).fill(datagram(1400)))
+})
+
+test('a TAP that never drains signals to TCP', t => {
+  const { near, send } = linkLab(Infinity)
+  const frames = Array(64).fill(stream({ segments: 2 }))
+  send(TAP_INTERVAL_MS, ...frames)
   t.deepEqual(near.drops(), {})
   send(1, ...frames)
   t.deepEqual(near.drops(), { congestion: 1 })

@@ -1,10 +1,9 @@
 // The control law, the classification of flows and the choice of sockets, in virtual time.
 import test from 'ava'
-import { BULK_SENDERS } from '../../kernel/io/port.ts'
 import { BULK_BYTES, BulkFlows, IDLE_MS, LIGHT, LIGHT_BYTES_PER_MS } from './bulk-flows.ts'
 import { Codel, MS_MASK } from './codel.ts'
 import { ReadQueues } from './read-queues.ts'
-import { SendQueues, TARGET_MS } from './send-queues.ts'
+import { SendQueues, SHARED_SOCKET, TARGET_MS } from './send-queues.ts'
 
 const range = length => [...Array(length).keys()]
 
@@ -48,7 +47,7 @@ test('a read queue stands only while every iteration reads a full batch', t => {
   t.is(firstDue(1000, n => n < 4), undefined, 'stalls of the worker')
 })
 
-const makeFlows = () => new BulkFlows({ assign: destination => destination })
+const makeFlows = () => new BulkFlows({ assign: peer => peer })
 
 test('a flow is bulk from when it is far ahead of the light rate until it pauses', t => {
   const flows = makeFlows()
@@ -73,16 +72,16 @@ test('short flows in the same set do not add up, hide a bulk flow or displace on
   t.deepEqual([...sockets, flows.add(1, 0, 9, 0)], [0, 1, 2, LIGHT, LIGHT, 5])
 })
 
-test('bulk flows get a socket each, and then share those of their destination', t => {
+test('bulk flows get a socket each, and then share those of their peer', t => {
   const queues = new SendQueues()
-  const start = (destination, nowMs) => {
-    const socket = queues.assign(destination, nowMs)
-    queues.sample(socket, {}, destination, 0, nowMs)
+  const start = (peer, nowMs) => {
+    const socket = queues.assign(peer, nowMs)
+    queues.sample(socket, {}, peer, 0, nowMs)
     return socket
   }
-  t.deepEqual(range(BULK_SENDERS).map(n => start(n % 6, 1)), range(BULK_SENDERS))
-  t.deepEqual(range(3).map(() => start(4, 2)), [4, 10, 4])
-  t.deepEqual(range(2).map(() => start(4, 1000)), [0, 1])
+  t.deepEqual(range(10).map(() => start(7, 1)), [...range(8), 0, 1])
+  t.deepEqual([1, 2, 1, 3, 4, 5].map(peer => start(peer, 2)), [8, 9, 8, 10, SHARED_SOCKET, SHARED_SOCKET])
+  t.deepEqual([start(4, IDLE_MS), start(4, IDLE_MS + 1)], [SHARED_SOCKET, 0])
 })
 
 /** Sends a frame each millisecond for a second. Returns how many could use tunnel GSO, and whether a signal is due. */

@@ -3,7 +3,7 @@
 // A TAP releases a packet from its socket at once, so neither TCP Small Queues nor a send buffer limits a task. The
 // kernel does charge our own socket until the packet has left, so a socket for each flow measures that flow's queue.
 import { BULK_SENDERS, type Underlay } from '../../kernel/io/port.ts'
-import type { SocketSource } from './bulk-flows.ts'
+import { IDLE_MS, type SocketSource } from './bulk-flows.ts'
 import { Codel, elapsedMs } from './codel.ts'
 
 /** It must exceed the round-trip time, or a flow is slowed several times for one excess. */
@@ -16,13 +16,14 @@ const WINDOW_MS = 32
 /** A frame that is still charged to its socket after this time shows that the link has a queue. */
 const PROBE_MS = 2
 const QUEUE_MEMORY_MS = 500
-/** A socket that has not been used for this long is free for another flow. */
-const FREE_MS = 200
+/** The socket of all peers for which no other is free. */
+export const SHARED_SOCKET = BULK_SENDERS - 1
+/** A peer that has a socket leaves this many free for others. */
+const RESERVED_SOCKETS = 3
 
 class SendQueue {
-  destination = -1
-  assignedNumber = 0
-  sampledMs = -FREE_MS
+  peer = 0
+  sampledMs = -IDLE_MS
   queuedBytes = 0
   targetBytes = TARGET_BYTES_MIN
   windowMs = -WINDOW_MS
@@ -38,32 +39,33 @@ export class SendQueues implements SocketSource {
   /** Set by assign(), for the caller to clear. */
   hasNewFlow = false
   readonly #queues: readonly SendQueue[]
-  #assigned = 0
+  #lastAssigned = -1
 
   constructor() {
     this.#queues = Array.from({ length: BULK_SENDERS }, () => new SendQueue())
   }
 
   /**
-   * Chooses the socket of a new bulk flow, in turn among the free ones. Flows that must share one get each other's
-   * signals, so they should have the same destination.
+   * Chooses the socket of a new bulk flow: a free one, or else the next one of the same peer. Flows that share a socket
+   * get each other's signals, so a slow or dead peer must not share one with a healthy peer.
    */
-  assign(destination: number, nowMs: number): number {
-    let best = 0
-    let bestScore = -1
-    for (let socket = 0; socket < BULK_SENDERS; socket++) {
-      const queue = this.#queues[socket]!
-      const rank = elapsedMs(queue.sampledMs, nowMs) >= FREE_MS ? 3
-        : queue.destination === destination ? 2 : queue.queuedBytes === 0 ? 1 : 0
-      const score = rank << 16 | this.#assigned - queue.assignedNumber & 0xffff
-      if (score <= bestScore) continue
-      best = socket
-      bestScore = score
+  assign(peer: number, nowMs: number): number {
+    let own = -1
+    let free = -1
+    let freeCount = 0
+    for (let step = SHARED_SOCKET; step > 0; step--) {
+      const socket = (this.#lastAssigned + step) % SHARED_SOCKET
+      if (elapsedMs(this.#queues[socket]!.sampledMs, nowMs) >= IDLE_MS) {
+        free = socket
+        freeCount += 1
+      } else if (this.#queues[socket]!.peer === peer) own = socket
     }
-    this.#queues[best]!.destination = destination
-    this.#queues[best]!.assignedNumber = this.#assigned = this.#assigned + 1 & 0xffff
     this.hasNewFlow = true
-    return best
+    const socket = own < 0 || freeCount > RESERVED_SOCKETS ? free : own
+    if (socket < 0) return SHARED_SOCKET
+    this.#queues[socket]!.peer = peer
+    this.#lastAssigned = socket
+    return socket
   }
 
   /** Measures the socket's queue, at most once a millisecond. @param flow as for Underlay.queue() */

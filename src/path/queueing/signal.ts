@@ -43,13 +43,14 @@ export function signalCongestion(plane: Plane, segmentBytes: number): boolean {
 }
 
 /**
- * As signalCongestion(), for a frame from the queue that is due. It signals only to TCP: the frame has already waited,
- * so dropping it is useless unless the sender reacts.
+ * As signalCongestion(), for the next frame from the queue that is due. Only TCP gets the signal: the frame has already
+ * waited, so a drop is useless unless the sender reacts. Any other frame uses the signal up, or a UDP flood would
+ * direct all signals at the few TCP flows beside it.
+ * @param segmentBytes -1 for a frame that must stay as it is
  */
 export function signalAfterRead(plane: Plane, queues: ReadQueues, segmentBytes: number): boolean {
-  if (!isStreaming(plane.frame, segmentBytes)) return true
   queues.noteSignal()
-  return signalCongestion(plane, segmentBytes)
+  return segmentBytes < 0 || !isStreaming(plane.frame, segmentBytes) || signalCongestion(plane, segmentBytes)
 }
 
 /** The payload moves, so that every offset in plane.frame stays valid. Returns false if it is no GSO packet. */

@@ -1,7 +1,7 @@
 // hot: which sequence numbers have been seen: RFC 6479, a window for each lane of a sender
 //
-// All workers share them, for who sends a datagram again chooses its source port, and so the worker. A lane comes
-// from one port: only then do two workers meet at its lock.
+// All workers share them, for who sends a datagram again chooses its source port, and so the worker. Otherwise a lane
+// normally reaches one worker, so its lock is not contended.
 import { sealedLane, SEQUENCE_HIGH, SEQUENCE_LOW } from '../../wire/sealed.ts'
 import { LEDGER_FACTOR, LEDGER_OFFSET } from './ledger.ts'
 
