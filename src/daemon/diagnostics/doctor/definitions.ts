@@ -35,7 +35,8 @@ export const DOCTOR_CHECKS = [
       + 'blocked gossip port; reports that this node lacks the majority of nodes that services need.' },
   { id: 'majority', severity: 'error', scope: 'cluster', title: 'a majority of the managers is reachable',
     description: 'Reports that this manager cannot change the cluster, and which managers it lacks; warns if three or '
-      + 'more managers should vote on changes but do not, and if the disk or the agreement is slow.' },
+      + 'more managers should vote on changes but do not, and if the disk or the agreement is slow, by limits that '
+      + 'grow with timers.failureDetectionMultiplier.' },
   { id: 'gossip', severity: 'error', scope: 'node', title: 'gossip works in both directions',
     description: 'Reports pairs of nodes between which UDP gossip is blocked in one direction, and peers whose gossip '
       + 'arrives from another address or port than they advertise.' },

@@ -36,10 +36,12 @@ async function refusal(link: ClusterLink, { clock }: DoctorParts): Promise<Probl
   return [{ text: `this manager cannot change the cluster: ${reason.slice(0, at)}`, mend: reason.slice(at + 2) }]
 }
 
-function slowness({ cluster }: DoctorParts): Problem[] {
+/** The times include waits for a CPU, so the limits grow with the timers of a host that is known to be overloaded. */
+export function slowness({ cluster, config }: DoctorParts): Problem[] {
   const { agreementMs = null, diskMs = null } = cluster.view()?.latency ?? {}
-  const isDiskSlow = (diskMs ?? 0) >= SLOW_MS.disk
-  if (!isDiskSlow && (agreementMs ?? 0) < SLOW_MS.agreement) return []
+  const multiplier = config.timers.failureDetectionMultiplier
+  const isDiskSlow = (diskMs ?? 0) >= SLOW_MS.disk * multiplier
+  if (!isDiskSlow && (agreementMs ?? 0) < SLOW_MS.agreement * multiplier) return []
   const times = [...diskMs === null ? [] : [`a sync of cluster.db takes ${Math.round(diskMs)} ms`],
     ...agreementMs === null ? [] : [`a change takes ${Math.round(agreementMs)} ms to reach a majority`]]
   return [{ severity: 'warning', text: times.join(', and '),
