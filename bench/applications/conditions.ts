@@ -16,13 +16,24 @@ const BUSY_PROCESSES_PER_CPU = 2
  */
 export async function placeHost(host: Host, layout: Layout): Promise<void> {
   const core = host.index - 1
-  const cpus = layout === 'separate' ? String(core) : `0-${availableParallelism() - 1}`
+  const cpus = cpusOf(host, layout)
   // A process can exit meanwhile.
   await exec(['sh', '-c', 'for pid; do taskset --all-tasks --pid --cpu-list "$0" "$pid"; done', cpus, ...pidsOf(host)])
   const queues = fileIn(host, `/sys/class/net/${UNDERLAY_DEVICE}/queues`)
   for (const queue of readdirSync(queues).filter(name => name.startsWith('rx-'))) {
     writeFileSync(`${queues}/${queue}/rps_cpus`, layout === 'separate' ? String(1 << core) : '0')
   }
+}
+
+/** For commands that start after placeHost(): each runs on the host's CPUs, in its own session as a task does. */
+export function pinned(host: Host, layout: Layout): Host {
+  const prefix = ['taskset', '--cpu-list', cpusOf(host, layout), 'setsid', '--wait']
+  return { ...host, run: (argv, ...rest) => host.run([...prefix, ...argv], ...rest),
+    start: (argv, ...rest) => host.start([...prefix, ...argv], ...rest) }
+}
+
+function cpusOf(host: Host, layout: Layout): string {
+  return layout === 'separate' ? String(host.index - 1) : `0-${availableParallelism() - 1}`
 }
 
 function pidsOf(host: Host): string[] {

@@ -48,7 +48,7 @@ export async function deploy(platform: Platform, hosts: Hosts['pair'],
  * With autogroup scheduling, CPU time is divided among sessions. Each tapmesh task has its own, so the reference's
  * servers and all daemons get one too.
  */
-function withSessions(host: Host): Host {
+export function withSessions(host: Host): Host {
   return { ...host, start: (argv, ...rest) => host.start(['setsid', ...argv], ...rest) }
 }
 

@@ -41,7 +41,7 @@ export const kernelPlatform: Platform = {
   },
 }
 
-async function addOverlay(hosts: Hosts['pair'], vni: number): Promise<Overlay> {
+export async function addOverlay(hosts: Hosts['pair'], vni: number): Promise<Overlay> {
   const bridge = `br${vni}`
   const mtu = TUNNEL_MTU
   for (const [index, host] of hosts.entries()) {
@@ -56,7 +56,7 @@ async function addOverlay(hosts: Hosts['pair'], vni: number): Promise<Overlay> {
   return { bridge, mtu, prefix: `10.78.${vni}` }
 }
 
-async function addContainer(host: Host, { bridge, mtu }: Overlay, name: string, address: string): Promise<void> {
+export async function addContainer(host: Host, { bridge, mtu }: Overlay, name: string, address: string): Promise<void> {
   await host.run(['sh', '-ec', `
     ip netns add ${name}
     ip link add name ${name} mtu ${mtu} type veth peer name eth0 mtu ${mtu} netns ${name}

@@ -1,15 +1,15 @@
 // Entry of bench/apps: reads the options, measures, and prints and stores the report.
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { UsageError } from '../../src/base/errors.ts'
 import { compile } from '../common/compile.ts'
 import { takeLock } from '../common/lock.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'
 import { FOREIGN_CORES_MAX } from '../common/quiet.ts'
 import { closeOnSignals, integerOf, roundsOf, runCommand, select, type Values } from '../common/runner.ts'
-import { BENCH, writePages } from '../pages/pages.ts'
-import { commandOf, ROOT } from '../tunnel/tapmesh.ts'
+import { APPS_PARTIAL, BENCH, writePages } from '../pages/pages.ts'
+import { ROOT, treeOf } from '../tunnel/tapmesh.ts'
 import { LAYOUTS } from './conditions.ts'
 import { kernelPlatform } from './kernel.ts'
 import { PEER_PLATFORMS } from './peers.ts'
@@ -35,7 +35,10 @@ const OPTIONS = {
   before: { value: 'TREE', help: 'also measure another one' },
   smoke: { help: 'check that every row works: one turn without a warm-up' },
   json: { help: 'print every turn as JSON instead of tables' },
-  write: { help: 'update bench/results/apps-latest.json and the generated pages' },
+  write: {
+    help:
+      'store the run in bench/results, and update the generated pages;\na partial run is stored beside the last complete one',
+  },
 } as const
 
 function planOf(values: Values<typeof OPTIONS>): Plan {
@@ -44,9 +47,7 @@ function planOf(values: Values<typeof OPTIONS>): Plan {
   if (!(turnMs >= 20 && turnMs <= TURN_SECONDS_MAX * 1000)) {
     throw new UsageError(`--seconds ${values.seconds}: must be from 0.02 to ${TURN_SECONDS_MAX}`)
   }
-  if (values.write && (smoke || (values.rows ?? values.subjects ?? values.layouts) !== undefined)) {
-    throw new UsageError('--write needs a complete run; omit --smoke, --rows, --subjects and --layouts')
-  }
+  if (values.write && smoke) throw new UsageError('--write cannot store a smoke run; omit --smoke')
   const layouts = select('layout', values.layouts, LAYOUTS, String)
   if (layouts.includes('separate') && availableParallelism() < 2) {
     throw new UsageError('the layout "separate" needs two CPUs; specify --layouts shared')
@@ -60,11 +61,6 @@ function planOf(values: Values<typeof OPTIONS>): Plan {
   return { rows, layouts, turnMs, smoke, rounds: roundsOf(values.rounds, smoke ? 1 : 2),
     turns: integerOf('--turns', values.turns, smoke ? 1 : 20, TURNS_MAX),
     platforms: named.filter(({ accesses }) => rows.some(({ service }) => accesses.includes(service.access))) }
-}
-
-function treeOf(option: string, path: string): string {
-  if (existsSync(commandOf(path))) return resolve(path)
-  throw new UsageError(`${option} ${path}: bin/tapmesh not found; specify a working tree or an unpacked package`)
 }
 
 async function measure(plan: Plan, tree: string): Promise<AppsReport> {
@@ -117,7 +113,9 @@ await runCommand({
   if (!values.smoke) writeFileSync(join(BENCH, 'results', `${report.when.replaceAll(/[:.]/g, '-')}-apps.json`), json)
   if (report.failures.length > 0) return 1
   if (values.write) {
-    writeFileSync(join(BENCH, 'results', 'apps-latest.json'), json)
+    const isComplete = (values.rows ?? values.subjects ?? values.layouts) === undefined
+    writeFileSync(join(BENCH, 'results', isComplete ? 'apps-latest.json' : APPS_PARTIAL), json)
+    if (isComplete) rmSync(join(BENCH, 'results', APPS_PARTIAL), { force: true })
     writePages()
   }
   return 0

@@ -20,6 +20,7 @@ export type Server = Pick<Subject, 'name' | 'needs' | 'version'> & Readonly<{
 export const HTTP_PORT = 8080
 export const FILE_BYTES = { small: 600, large: 100_000, download: 8_000_000 } as const
 const PREPARE_TIMEOUT_MS = 60_000
+const CURL_TIMED_OUT = 28
 const NOBODY = 65_534
 const UNPRIVILEGED = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
 
@@ -35,6 +36,7 @@ export const nginx: Server = {
     for (const [name, bytes] of Object.entries(FILE_BYTES)) {
       writeFileSync(fileIn(host, `${directory}/${name}`), randomBytes(bytes))
     }
+    await host.run(['truncate', '--size', '1T', `${directory}/endless`])
     writeFileSync(fileIn(host, `${directory}/nginx.conf`), `
       daemon off; master_process off; pid ${directory}/pid; error_log stderr;
       events { worker_connections 4096; }
@@ -45,6 +47,12 @@ export const nginx: Server = {
     return ['nginx', '-c', `${directory}/nginx.conf`]
   },
   prepare: target => run(target, ['curl', '-fsSI', '-m', '2', '--noproxy', '*', urlOf(target, 'small')]),
+}
+
+/** Downloads a sparse file from nginx for this long. Rejects if the download does not start, or ends earlier. */
+export async function downloadFor(target: Target, durationMs: number): Promise<void> {
+  const curl = `curl -sS --noproxy '*' -o /dev/null -m ${durationMs / 1000} -w '%{http_code} %{exitcode}'`
+  await run(target, ['sh', '-c', `test "$(${curl} ${urlOf(target, 'endless')})" = '200 ${CURL_TIMED_OUT}'`])
 }
 
 function urlOf({ address }: Target, file: string): string {

@@ -12,6 +12,12 @@ export function threeDigits(value: number): string {
   return value.toLocaleString('en-US', { minimumSignificantDigits: 3, maximumSignificantDigits: 3 })
 }
 
+/** The median of the turns' ratios, with its confidence interval. */
+export function ratioOf(values: readonly number[], reference: readonly number[]): string {
+  const { high, low, median: middle } = estimate(ratios(values, reference))
+  return `${middle.toFixed(2)} [${low.toFixed(2)}–${high.toFixed(2)}]`
+}
+
 export function appsTextOf(report: AppsReport): string {
   const { failures, rounds, turnMs, turns, versions, when } = report
   return [
@@ -66,10 +72,7 @@ function comparisonOf(report: AppsReport, layout: Layout, rows: readonly Row[]):
     return [
       row.title,
       ...subjects.map(subject => `${threeDigits(median(valuesOf(subject)))}${row.unit === '/s' ? '' : ' '}${row.unit}`),
-      ...references.map(reference => {
-        const { high, low, median: middle } = estimate(ratios(valuesOf('tapmesh'), valuesOf(reference)))
-        return `${middle.toFixed(2)} [${low.toFixed(2)}–${high.toFixed(2)}]`
-      }),
+      ...references.map(reference => ratioOf(valuesOf('tapmesh'), valuesOf(reference))),
     ]
   })])
 }

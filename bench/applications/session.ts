@@ -5,8 +5,9 @@ import { memoryOf, processesOf, programName } from '../common/memory.ts'
 import { median } from '../common/statistics.ts'
 import { takeTurns } from '../common/turns.ts'
 import { type Client, type Load, startClient } from './client.ts'
-import { keepBusy, type Layout, limitLink, placeHost } from './conditions.ts'
+import { keepBusy, type Layout, limitLink, pinned, placeHost } from './conditions.ts'
 import { deploy, type Deployment, type Platform } from './deployment.ts'
+import { downloadFor } from './programs.ts'
 import { type Failure, type MemorySample, Results } from './results.ts'
 import type { Row, Unit } from './rows.ts'
 
@@ -23,6 +24,8 @@ export type Plan = Readonly<{
 
 /** Load before the measured part of a turn, in which caches and the scheduler adapt to the subject. */
 const LEAD_MS = 30
+/** The same beside a download, whose queue needs time to build up. */
+const DOWNLOAD_LEAD_MS = 500
 /** Pings are 10 ms apart, and a busy CPU runs each process for milliseconds, so these rows need longer turns. */
 const SLOW_ROW_FACTOR = 3
 /** For each subject with daemons, divided among the rows: V8 needs this long to compile the packet path. */
@@ -78,11 +81,17 @@ export class Session {
   async #measureRow(all: readonly Deployment[], row: Row, layout: Layout, round: number): Promise<void> {
     const deployments = all.filter(({ targets }) => targets.has(row.service))
     const measuredMs = this.#plan.turnMs * (row.isBusy === true || row.unit === 'µs' ? SLOW_ROW_FACTOR : 1)
-    const sides = deployments.map(one => ({ subject: one.subject, client: clientOf(one, row) }))
+    const leadMs = row.hasDownload === true ? DOWNLOAD_LEAD_MS : LEAD_MS
+    const sides = deployments.map(one => ({ subject: one.subject, client: clientOf(one, row),
+      target: one.targets.get(row.service)! })
+    )
     const label = `round ${round + 1} ${layout} ${row.key}`
-    const takeTurn = async ({ client, subject }: (typeof sides)[number]): Promise<Load & { cpuUs: number }> => {
+    const takeTurn = async ({ client, subject, target }: (typeof sides)[number]): Promise<Load & { cpuUs: number }> => {
       const startUs = busyMicros()
-      const load = await client.turn(LEAD_MS, measuredMs).catch((error: Error) => {
+      const [load] = await Promise.all([
+        client.turn(leadMs, measuredMs),
+        row.hasDownload === true && downloadFor({ ...target, host: pinned(target.host, layout) }, leadMs + measuredMs),
+      ]).catch((error: Error) => {
         throw new BenchError(`${subject}: ${error.message}`)
       })
       return { ...load, cpuUs: busyMicros() - startUs }

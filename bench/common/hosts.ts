@@ -74,12 +74,13 @@ export async function waitUntil(
   }
 }
 
-export async function openHosts(setting: Setting): Promise<Hosts> {
+/** @param roundTripMs the delay that the cable of setting C adds */
+export async function openHosts(setting: Setting, roundTripMs = 0): Promise<Hosts> {
   const holders: ChildProcess[] = []
   const close = async () => void await Promise.all(holders.map(closeHolder))
   try {
     const pair = [await openHost(1, holders), await openHost(2, holders)] as const
-    await (setting === 'C' ? connectByCable(pair, holders) : connectByVeth(pair))
+    await (setting === 'C' ? connectByCable(pair, holders, roundTripMs) : connectByVeth(pair))
     for (const host of pair) await configureUnderlay(host, setting)
     return { pair, close }
   } catch (error) {
@@ -120,9 +121,9 @@ async function openHost(index: 1 | 2, holders: ChildProcess[]): Promise<Host> {
   }
 }
 
-async function connectByCable(pair: Hosts['pair'], holders: ChildProcess[]): Promise<void> {
+async function connectByCable(pair: Hosts['pair'], holders: ChildProcess[], roundTripMs: number): Promise<void> {
   await compile('common/cable')
-  const cable = spawn(programOf('cable'), pair.map(({ pid }) => String(pid)))
+  const cable = spawn(programOf('cable'), [...pair.map(({ pid }) => String(pid)), String(roundTripMs)])
   holders.push(cable)
   await watch(cable, 1).until(/^ready$/m, 'cable')
 }

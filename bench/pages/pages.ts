@@ -1,5 +1,5 @@
 // The result pages of bench/ and the table of the README, generated from the reports that --write stored in bench/results.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { appsTextOf } from '../applications/report.ts'
 import type { AppsReport } from '../applications/results.ts'
@@ -13,6 +13,8 @@ import { headlineOf, withHeadline } from './headline.ts'
 
 export const BENCH = join(import.meta.dirname, '..')
 export const README = join(BENCH, '..', 'README.md')
+/** A run of some rows of bench/apps that is newer than the complete one. */
+export const APPS_PARTIAL = 'apps-partial.json'
 
 /** The contents of each generated file, by its path below bench/. */
 export function pages(): Record<string, string> {
@@ -26,19 +28,31 @@ export function pages(): Record<string, string> {
     'BALANCE.md': headOf('Load balancer benchmark', 'bench/balance', 'balance-latest.json')
       + balanceTextOf(balance, balancers),
     'APPS.md': headOf('Application benchmark', 'bench/apps', 'apps-latest.json')
-      + appsTextOf(withoutBefore(stored<AppsReport>('apps-latest.json'))),
+      + appsTextOf(withoutBefore(stored<AppsReport>('apps-latest.json'))) + partialSection(),
   }
 }
 
 /** The README with the stored figures in its table. */
 export function readme(): string {
-  const headline = headlineOf(stored<AppsReport>('apps-latest.json'))
+  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), partialRun())
   return withHeadline(readFileSync(README, 'utf8'), headline)
 }
 
 export function writePages(): void {
   for (const [path, text] of Object.entries(pages())) writeFileSync(join(BENCH, path), text)
   writeFileSync(README, readme())
+}
+
+function partialRun(): AppsReport | undefined {
+  return existsSync(join(BENCH, 'results', APPS_PARTIAL)) ? withoutBefore(stored<AppsReport>(APPS_PARTIAL)) : undefined
+}
+
+/** Without memory, which depends on the rows that ran. */
+function partialSection(): string {
+  const partial = partialRun()
+  if (partial === undefined) return ''
+  return `\n## Rows of a later run\n\nIts samples are in [results/${APPS_PARTIAL}](results/${APPS_PARTIAL}).\n`
+    + appsTextOf({ ...partial, memory: [] }).replaceAll(/^## /gm, '### ')
 }
 
 function stored<T>(file: string): T {

@@ -1,6 +1,7 @@
 // The subject of it all: one daemon per host, started and told what to do as a user does.
 import { existsSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
+import { UsageError } from '../../src/base/errors.ts'
 import { exec } from '../../src/base/exec.ts'
 import { SEALED_OVERHEAD_OCTETS } from '../../src/wire/sealed.ts'
 import type { Host, Hosts, Running } from '../common/hosts.ts'
@@ -16,6 +17,11 @@ const VIP_TIMEOUT_MS = 15_000
 const STATUS_TIMEOUT_MS = 20_000
 /** Until some 12 s after a start V8 compiles, and collects what the start has left, on up to a sixth of a processor. */
 const WARM_UP_SECONDS = 8
+
+export function treeOf(option: string, path: string): string {
+  if (existsSync(commandOf(path))) return resolve(path)
+  throw new UsageError(`${option} ${path}: bin/tapmesh not found; specify a working tree or an unpacked package`)
+}
 
 /** The daemons of a working tree or package, on a plain network. */
 export function plainSubject(name: string, tree = ROOT, workers = 1): Subject {

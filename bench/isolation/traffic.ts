@@ -1,0 +1,78 @@
+// The bulk traffic of bench/queueing, and the probes that run beside it.
+import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { BenchError, waitUntil } from '../common/hosts.ts'
+import { median } from '../common/statistics.ts'
+import type { End } from '../tunnel/subjects.ts'
+
+export type Pair = readonly [from: End, to: End]
+/** Values by their label, which includes the unit. */
+export type Readings = Readonly<Record<string, number>>
+/** The streams last `seconds`, an integer, of which the first `leadSeconds` are not measured. */
+export type Streams = Readonly<{ count: number; leadSeconds: number; seconds: number }>
+
+type Interval = Readonly<{ sum: { bytes: number; seconds: number } }>
+type IperfReport = Readonly<{
+  error?: string
+  end: { sum_sent: { bytes: number; retransmits: number } }
+  start: { tcp_mss_default: number }
+  server_output_json: { intervals: Interval[] }
+}>
+
+const INTERVAL_SECONDS = 0.5
+const PINGS_PER_SECOND = 50
+const MARGIN_MS = 30_000
+
+export async function startReceiver([, to]: Pair): Promise<void> {
+  await to.host.start(['iperf3', '--server', '--json', '--interval', String(INTERVAL_SECONDS)], to.netns)
+}
+
+/** Sends TCP streams, and runs the probe during their measured part. The rate is the receiver's. */
+export async function beside([from, to]: Pair, { count, leadSeconds, seconds }: Streams,
+  probe: (seconds: number) => Promise<Readings> = async () => ({})): Promise<Readings> {
+  // The server reopens its socket after each test.
+  const isIdle = async (): Promise<boolean> =>
+    /^LISTEN.*\n$/.test(await to.host.run(['ss', '-Htn', 'state', 'listening', 'state', 'established'], to.netns))
+  await waitUntil(isIdle, MARGIN_MS, 'the iperf3 server')
+  const [output, readings] = await Promise.all([
+    from.host.run(['iperf3', '--json', '--get-server-output', '-i0', '-C', 'cubic', '-c', to.address, `-P${count}`,
+      `-t${seconds}`],
+      from.netns, seconds * 1000 + MARGIN_MS),
+    sleep(leadSeconds * 1000).then(() => probe(seconds - leadSeconds)),
+  ])
+  const { end, error, server_output_json: server, start } = JSON.parse(output) as IperfReport
+  if (error !== undefined) throw new BenchError(`iperf3: ${error}`)
+  const measured = server.intervals.slice(leadSeconds / INTERVAL_SECONDS, seconds / INTERVAL_SECONDS)
+  const total = (field: keyof Interval['sum']): number => measured.reduce((sum, one) => sum + one.sum[field], 0)
+  return { ...readings, 'Mbit/s': total('bytes') * 8 / 1e6 / total('seconds'),
+    'retransmitted, %': 100 * end.sum_sent.retransmits * start.tcp_mss_default / end.sum_sent.bytes }
+}
+
+/** The median round trip. A lost ping counts as infinitely slow. */
+export async function pingMs([from, to]: Pair, seconds: number): Promise<number> {
+  // ping rounds its interval up to the kernel's tick, and must end before the streams do.
+  const count = Math.floor(seconds * PINGS_PER_SECOND * 0.8)
+  const output = await from.host.run(['ping', '-n', `-c${count}`, `-i${1 / PINGS_PER_SECOND}`, '-W3', to.address],
+    from.netns)
+  const times = [...output.matchAll(/time=([\d.]+)/g)].map(([, ms]) => Number(ms))
+  return median(Array.from({ length: count }, (_, n) => times[n] ?? Infinity))
+}
+
+export async function delayedPercent([from, to]: Pair): Promise<number> {
+  const firstPort = String(randomInt(10_000, 30_000))
+  return Number(
+    await from.host.run(['python3', join(import.meta.dirname, 'flows.py'), to.address, firstPort], from.netns),
+  )
+}
+
+/** Of both daemons, since their start. */
+export async function suspicions(pair: Pair): Promise<number> {
+  let sum = 0
+  for (const { host } of pair) {
+    const metrics = await host.run(['curl', '-fsS', '--unix-socket', '/run/tapmesh/tapmesh.sock',
+      'http://tapmesh/v1/metrics'])
+    sum += Number(/^tapmesh_swim_suspicions_total\S* (\d+)$/m.exec(metrics)?.[1])
+  }
+  return sum
+}
