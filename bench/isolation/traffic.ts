@@ -20,6 +20,7 @@ type IperfReport = Readonly<{
   server_output_json: { intervals: Interval[] }
 }>
 
+const IPERF_PORT = '5201'
 const INTERVAL_SECONDS = 0.5
 const PINGS_PER_SECOND = 50
 const MARGIN_MS = 30_000
@@ -33,7 +34,9 @@ export async function beside([from, to]: Pair, { count, leadSeconds, seconds }: 
   probe: (seconds: number) => Promise<Readings> = async () => ({})): Promise<Readings> {
   // The server reopens its socket after each test.
   const isIdle = async (): Promise<boolean> =>
-    /^LISTEN.*\n$/.test(await to.host.run(['ss', '-Htn', 'state', 'listening', 'state', 'established'], to.netns))
+    /^LISTEN.*\n$/.test(
+      await to.host.run(['ss', '-Htn', 'state', 'listening', 'state', 'established', 'sport', IPERF_PORT], to.netns),
+    )
   await waitUntil(isIdle, MARGIN_MS, 'the iperf3 server')
   const [output, readings] = await Promise.all([
     from.host.run(['iperf3', '--json', '--get-server-output', '-i0', '-C', 'cubic', '-c', to.address, `-P${count}`,
