@@ -6,6 +6,8 @@ export const LIGHT_BYTES_PER_MS = 25
 export const BULK_BYTES = 128 << 10
 /** A flow is light again when its bucket is empty, or when it has added nothing for this long. */
 export const IDLE_MS = 1000
+/** The same while its socket has a queue. */
+export const BACKLOG_MS = 10_000
 export const TRACKED_FLOWS = 8192
 export const LIGHT = -1
 
@@ -20,6 +22,7 @@ const SET_WORDS = 4 * WORDS
 
 export interface SocketSource {
   assign(peer: number, nowMs: number): number
+  isBacklogged(socket: number, nowMs: number): boolean
 }
 
 export class BulkFlows {
@@ -52,6 +55,10 @@ export class BulkFlows {
 
   #levelOf(row: number, nowMs: number): number {
     const idleMs = elapsedMs(this.#words[row + ADDED_MS]!, nowMs)
+    const socket = this.#words[row + SOCKET]! - 1
+    // A flow that waits for its own queue only looks slow.
+    if (socket >= 0 && idleMs < BACKLOG_MS && this.#sockets.isBacklogged(socket, nowMs))
+      return this.#words[row + LEVEL]!
     return idleMs >= IDLE_MS ? 0 : Math.max(0, this.#words[row + LEVEL]! - idleMs * LIGHT_BYTES_PER_MS)
   }
 

@@ -47,7 +47,7 @@ test('a read queue stands only while every iteration reads a full batch', t => {
   t.is(firstDue(1000, n => n < 4), undefined, 'stalls of the worker')
 })
 
-const makeFlows = () => new BulkFlows({ assign: peer => peer })
+const makeFlows = () => new BulkFlows({ assign: peer => peer, isBacklogged: () => false })
 
 test('a flow is bulk from when it is far ahead of the light rate until it pauses', t => {
   const flows = makeFlows()
@@ -62,6 +62,18 @@ test('a flow that slows down becomes light when its bucket is empty', t => {
   for (let n = 0; n < 1000; n++) flows.add(1, 65_000, 5, 0)
   t.is(range(100).findIndex(n => flows.add(1, 10, 5, 500 * n) === LIGHT),
     Math.ceil(2 * BULK_BYTES / LIGHT_BYTES_PER_MS / 500))
+})
+
+test('a flow stays bulk while its own queue delays it by seconds', t => {
+  const queues = new SendQueues()
+  const flows = new BulkFlows(queues)
+  flows.add(1, BULK_BYTES, 5, 0)
+  const sockets = range(10).map(n => {
+    const socket = flows.add(1, 3000, 5, 3000 * n)
+    queues.sample(0, { queuedBytes: () => n < 8 ? 3000 : 0 }, 0, 0, 3000 * n)
+    return socket
+  })
+  t.deepEqual(sockets, [...Array(9).fill(0), LIGHT])
 })
 
 test('short flows in the same set do not add up, hide a bulk flow or displace one', t => {

@@ -3,7 +3,7 @@
 // A TAP releases a packet from its socket at once, so neither TCP Small Queues nor a send buffer limits a task. The
 // kernel does charge our own socket until the packet has left, so a socket for each flow measures that flow's queue.
 import { BULK_SENDERS, type Underlay } from '../../kernel/io/port.ts'
-import { IDLE_MS, type SocketSource } from './bulk-flows.ts'
+import { BACKLOG_MS, IDLE_MS, type SocketSource } from './bulk-flows.ts'
 import { Codel, elapsedMs } from './codel.ts'
 
 /** It must exceed the round-trip time, or a flow is slowed several times for one excess. */
@@ -55,7 +55,7 @@ export class SendQueues implements SocketSource {
     let freeCount = 0
     for (let step = SHARED_SOCKET; step > 0; step--) {
       const socket = (this.#lastAssigned + step) % SHARED_SOCKET
-      if (elapsedMs(this.#queues[socket]!.sampledMs, nowMs) >= IDLE_MS) {
+      if (elapsedMs(this.#queues[socket]!.sampledMs, nowMs) >= IDLE_MS && !this.isBacklogged(socket, nowMs)) {
         free = socket
         freeCount += 1
       } else if (this.#queues[socket]!.peer === peer) own = socket
@@ -66,6 +66,11 @@ export class SendQueues implements SocketSource {
     this.#queues[socket]!.peer = peer
     this.#lastAssigned = socket
     return socket
+  }
+
+  isBacklogged(socket: number, nowMs: number): boolean {
+    const queue = this.#queues[socket]!
+    return queue.queuedBytes > 0 && elapsedMs(queue.sampledMs, nowMs) < BACKLOG_MS
   }
 
   /** Measures the socket's queue, at most once a millisecond. @param flow as for Underlay.queue() */
