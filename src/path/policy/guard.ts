@@ -10,7 +10,7 @@ import {
   COUNT_POLICY_ALLOWED, COUNT_POLICY_AUDITED, COUNT_POLICY_REPORTS_LOST, COUNT_POLICY_UNTRACKED, DROP_POLICY_EGRESS,
   DROP_POLICY_FRAGMENT, DROP_POLICY_INGRESS, DROP_POLICY_TABLE_FULL,
 } from '../counters.ts'
-import { NETWORK_VNI, PORT_GUARDED, PORT_ID, PORT_NETWORK, PORT_TASK } from '../fib/image.ts'
+import { NETWORK_VNI, PORT_GUARDED, PORT_ID, PORT_NETWORK, PORT_ROLE, PORT_TASK, ROLE_PUBLISHED } from '../fib/image.ts'
 import { networkWord, portWord } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
 import { connectionSeconds, drop, type Plane } from '../plane.ts'
@@ -104,7 +104,8 @@ function checkTracked(plane: Plane, slot: number, way: number, kind: number): nu
     save(plane, way, connection, stamp, verdict)
   }
   if (verdict !== VERDICT_DENIED) noteProgress(connections, connection, way, plane.frame.tcpFlags)
-  extendLifetime(connections, connection, protocolOfKey(packet.key), connectionSeconds(plane))
+  extendLifetime(connections, connection, protocolOfKey(packet.key), connectionSeconds(plane),
+    portWord(plane.tables, slot, PORT_ROLE) === ROLE_PUBLISHED)
   return verdict
 }
 

@@ -37,12 +37,14 @@ export function isRepeatedSyn(t: Connections, connection: number, way: number): 
   return way === directionOf(connection) && (t.rows[rowOf(connection) + ROW_PROGRESS]! & ~ANSWERED) === 0
 }
 
-export function extendLifetime(t: Connections, connection: number, protocol: number, nowSeconds: number): void {
+/** @param isPublished its UDP rows are not protected: clients that get one source port in turn look like one conversation */
+export function extendLifetime(t: Connections, connection: number, protocol: number, nowSeconds: number,
+  isPublished = false): void {
   const lease = leaseOf(t, connection)
   const progress = t.rows[rowOf(connection) + ROW_PROGRESS]!
   const isClosed = (progress & ANY_RESET) !== 0 || (progress & BOTH_FINISHED) === BOTH_FINISHED
   const isInUse = !isClosed && (progress & CONFIRMED) !== 0
   const seconds = isClosed ? CLOSED_SECONDS : !isInUse ? OPENING_SECONDS
     : protocol === PROTOCOL_TCP ? ESTABLISHED_SECONDS : DATAGRAMS_SECONDS
-  renewConnection(t, connection, lease, nowSeconds + seconds, isInUse)
+  renewConnection(t, connection, lease, nowSeconds + seconds, isInUse && (protocol === PROTOCOL_TCP || !isPublished))
 }
