@@ -15,7 +15,9 @@ import { ICMP_HEADER_OCTETS } from '../../wire/icmp.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header } from '../../wire/ipv6.ts'
 import { ICMP_ERROR_BYTES_MAX } from '../../wire/translate-icmp.ts'
-import { isTranslated } from '../conntrack/table.ts'
+import { revalidateFlow } from '../conntrack/ageing.ts'
+import { FLOW_VIRTUAL } from '../conntrack/memory.ts'
+import { findReply6, flowWord, isTranslated } from '../conntrack/table.ts'
 import {
   COUNT_MLD_SUPPRESSED, DROP_CLIENT_NOT_ALLOWED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP,
   DROP_VIP_PROTOCOL,
@@ -38,8 +40,11 @@ import { deliverBundled } from '../offload/gro.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { maySend } from '../policy/guard.ts'
+import { EGRESS } from '../policy/state.ts'
+import { observe } from '../watch/observe.ts'
+import { STATE_PENDING } from '../watch/state.ts'
 import { allowsReply, allowsRequest } from './allowed-clients.ts'
-import { hasPartialChecksum, setPorts } from './packet.ts'
+import { destinationKey, hasPartialChecksum, kindOf, setPorts, sourceKey } from './packet.ts'
 import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
 import { deliverTranslated } from './translate-reply.ts'
 import { requestFault } from './translate-request.ts'
@@ -148,10 +153,26 @@ export function fromPublished(plane: Plane, slot: number, network: number): void
   if (place !== PLACE_HOST && place !== PLACE_GATEWAY && (place >= 0 || place <= NOWHERE || isBalanced(tables, station))) {
     return drop(plane, DROP_INGRESS_APART)
   }
+  if (plane.watch !== null && (place === PLACE_HOST || place === PLACE_GATEWAY) && dropsWatched(plane, slot, network)) return
   if (!maySend(plane, slot)) return
   if (place === PLACE_HOST) return answerToHost(plane, network)
   if (place === PLACE_GATEWAY) return answerToClient(plane, network)
   tunnelAlone(plane, network, ~place, flowHash(plane.ring.view, frame), outerTos(plane, frame))
+}
+
+/** Drops a task's packet that can reach no client before maySend() reports it as a reply. Returns whether it did. */
+function dropsWatched(plane: Plane, slot: number, network: number): boolean {
+  const { flows, frame, tables } = plane
+  const { view } = plane.ring
+  if (frame.portedProtocol < 0) return false
+  const flow = findReply6(flows, kindOf(plane, network, frame.portedProtocol), sourceKey(plane, network),
+    destinationKey(plane, network), view, frame.l3At + IPV6_DESTINATION, view.getInt32(frame.transportAt))
+  const hasFlow = revalidateFlow(flows, flow, tables)
+  const isRelayed = hasFlow && findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) >= 0
+  if (isRelayed || (hasFlow && allowsReply(plane, flow))) return false
+  if (frame.portedProtocol === PROTOCOL_UDP) observe(plane, slot, EGRESS, STATE_PENDING)
+  drop(plane, hasFlow ? DROP_CLIENT_NOT_ALLOWED : DROP_INGRESS_NO_FLOW)
+  return true
 }
 
 /** A frame from the tunnel for the host: it answers a client that has asked this node. */

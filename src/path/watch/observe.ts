@@ -8,9 +8,10 @@ import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { isInitialSyn, TCP_FIN, TCP_RST, TCP_SYN, tcpSequence } from '../../wire/tcp.ts'
 import { FLOW_KIND, FLOW_VIRTUAL } from '../conntrack/memory.ts'
 import { flowWord } from '../conntrack/table.ts'
-import { NETWORK_VNI, PORT_NETWORK, PORT_ROLE, ROLE_HOST, ROLE_TASK } from '../fib/image.ts'
+import { NETWORK_VNI, PORT_NETWORK, PORT_ROLE, ROLE_HOST, ROLE_PUBLISHED, ROLE_TASK } from '../fib/image.ts'
 import { findStationByAddress, networkWord, portWord } from '../fib/tables.ts'
 import { isIpv6 } from '../frame.ts'
+import { allowsReply } from '../lb/allowed-clients.ts'
 import { connectionSeconds, type Plane } from '../plane.ts'
 import { addConnection, directionOf, findConnection, GUEST, hashKey, leaseOf, NO_CONNECTION, renewConnection,
   renewGuest, ROW_PROGRESS, rowOf } from '../policy/connections.ts'
@@ -89,7 +90,7 @@ export function observeBalancedReply(plane: Plane, flow: number): void {
   if ((flowWord(flows, flow, FLOW_KIND) & 0xffffff) !== networkWord(tables, network, NETWORK_VNI)) return
   // The client has connected to another node: see noteClient().
   if (findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) >= 0) return
-  observe(plane, tables.hostSlot, INGRESS, 0)
+  if (allowsReply(plane, flow)) observe(plane, tables.hostSlot, INGRESS, 0)
 }
 
 function isStale(plane: Plane, word: number): boolean {
@@ -111,6 +112,9 @@ function open(plane: Plane, slot: number, way: number, marks: number, hash: numb
   const { tcpFlags } = plane.frame
   if ((tcpFlags & TCP_RST) !== 0 || isGroupMac(plane.ring.view, plane.frame.at)) return
   const decided = marks & STATE_MASK
+  // Only the client's node knows whether this datagram is a reply, and that node reports it.
+  if (decided === 0 && way === EGRESS && protocolOfKey(key) === PROTOCOL_UDP
+    && portWord(plane.tables, slot, PORT_ROLE) === ROLE_PUBLISHED) return
   const isStart = isInitialSyn(tcpFlags) || protocolOfKey(key) !== PROTOCOL_TCP
   const direction = decided === STATE_DENIED ? plane.policy.direction
     : decided !== 0 || isInitialSyn(tcpFlags) ? way : guessDirection(plane, watch, slot, way)
