@@ -92,10 +92,6 @@ lab.test('tshark accepts every checksum at the client and at the task', async t 
   const offload = (where: string, device: string, state: string): Promise<string> =>
     lab.out(where, 'ethtool', '-K', device, 'tx', state)
   for (const where of ['client', ...lab.nodes]) await offload(where, 'eth1', 'off')
-  // A host routes fragments by port only if it reassembles them, which connection tracking does.
-  for (const node of lab.nodes) {
-    await lab.out(node, 'nft', 'add table ip6 test { chain in { type filter hook prerouting priority 0; ct state new counter; }; }')
-  }
   const outside = await tcpdump(lab, 'client', 'eth1', `ip6 and host ${CLIENT}`, '-s', '1600')
   for (const node of lab.nodes) {
     await exchangeDatagrams(t, node)

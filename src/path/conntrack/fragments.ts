@@ -8,6 +8,8 @@ import { type Flows, flowWord, NO_FLOW } from './table.ts'
 
 /** Datagrams in parts that are known at one time, a power of two. */
 export const FRAGMENTS_MAX = 1024
+/** Datagrams with the same hash. A burst has dozens in progress, because fragment-order.ts delays last fragments. */
+const WAYS = 8
 /** How long the parts of a datagram may take: net.ipv4.ipfrag_time of the kernel. */
 export const FRAGMENT_SECONDS = 30
 
@@ -20,20 +22,24 @@ export type Fragments = Readonly<{
   flow: Int32Array
   /** The flow's FLOW_CHECK, which changes when its row is freed or reused. */
   check: Int32Array
+  /** At the first index of each set, the way that was written last. */
+  newest: Int32Array
 }>
 
 export function makeFragments(): Fragments {
   const list = () => new Int32Array(FRAGMENTS_MAX)
   return {
     kind: list(), source: list(), destination: list(), identification: list(), sinceSeconds: list(), flow: list(),
-    check: list(),
+    check: list(), newest: list(),
   }
 }
 
-/** Note the flow of a first fragment. The datagram that was noted in its place is forgotten. */
+/** Note the flow of a first fragment. The oldest datagram of its set is forgotten. */
 export function noteFragment(t: Fragments, flows: Flows, kind: number, source: number, destination: number,
   identification: number, flow: number, nowSeconds: number): void {
-  const n = placeOf(kind, source, destination, identification)
+  const first = placeOf(kind, source, destination, identification)
+  t.newest[first] = t.newest[first]! + 1 & WAYS - 1
+  const n = first + t.newest[first]!
   t.kind[n] = kind
   t.source[n] = source
   t.destination[n] = destination
@@ -46,14 +52,18 @@ export function noteFragment(t: Fragments, flows: Flows, kind: number, source: n
 /** The flow that a later fragment belongs to, or NO_FLOW. */
 export function findFragment(t: Fragments, flows: Flows, kind: number, source: number, destination: number,
   identification: number, nowSeconds: number): number {
-  const n = placeOf(kind, source, destination, identification)
-  const isIt = t.kind[n] === kind && t.source[n] === source && t.destination[n] === destination
-    && t.identification[n] === identification && nowSeconds - t.sinceSeconds[n]! < FRAGMENT_SECONDS
-    && flowWord(flows, t.flow[n]!, FLOW_CHECK) === t.check[n]
-  return isIt ? t.flow[n]! : NO_FLOW
+  const first = placeOf(kind, source, destination, identification)
+  for (let age = 0; age < WAYS; age++) {
+    const n = first + (t.newest[first]! - age & WAYS - 1)
+    if (t.kind[n] !== kind || t.source[n] !== source || t.destination[n] !== destination
+      || t.identification[n] !== identification) continue
+    const isValid = nowSeconds - t.sinceSeconds[n]! < FRAGMENT_SECONDS && flowWord(flows, t.flow[n]!, FLOW_CHECK) === t.check[n]
+    return isValid ? t.flow[n]! : NO_FLOW
+  }
+  return NO_FLOW
 }
 
 function placeOf(kind: number, source: number, destination: number,
   identification: number): number {
-  return hash3(kind, source, destination, identification) & (FRAGMENTS_MAX - 1)
+  return hash3(kind, source, destination, identification) & (FRAGMENTS_MAX - WAYS)
 }

@@ -126,8 +126,22 @@ export function portRules(
     ...flipLoopback('bound-client', LOOPBACK.aliases, { continue: null }),
     resendRequest(table, 'bound-client'),
     ...resendReplies(table, isReply),
+    ...ports.some(({ protocol }) => protocol === 'udp') ? reassemblyRules(table) : [],
   ]
   return { commands, optional }
+}
+
+/**
+ * Only a whole datagram can be routed by its port. The kernel reassembles before routing while a tproxy statement exists,
+ * even in a chain that no packet reaches. A ct expression would also make it track every connection of the host.
+ */
+function reassemblyRules(table: NftTable): NftCommand[] {
+  return [
+    table.regularChain('reassembly'),
+    table.rule('reassembly', 'never reached; enables the reassembly of fragments',
+      match('==', field('dport', 'udp'), 0),
+      { tproxy: { port: 1 } }),
+  ]
 }
 
 /**
