@@ -11,7 +11,7 @@ import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
 import { CACHE_ROWS } from '../../../src/path/cache/state.ts'
 import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
 import {
-  BACKENDS_MAX, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOWS_DEFAULT, FLOWS_MAX,
+  BACKENDS_MAX, BRIEF_SECONDS, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOWS_DEFAULT, FLOWS_MAX,
   OPENING_SECONDS, ORPHAN_SECONDS,
 } from '../../../src/path/conntrack/memory.ts'
 import { CONNECTIONS_DEFAULT, CONNECTIONS_MAX } from '../../../src/path/policy/connections.ts'
@@ -62,12 +62,14 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Idle time of a TCP flow',
     `opening ${seconds(OPENING_SECONDS)}, established ${seconds(ESTABLISHED_SECONDS)}, closing `
       + `${seconds(CLOSING_SECONDS)}, closed ${seconds(CLOSED_SECONDS)}`, 'The flow expires; counter `flows.aged`.'],
-  ['Idle time of a UDP flow', seconds(DATAGRAMS_SECONDS), 'The flow expires; counter `flows.aged`.'],
+  ['Idle time of a UDP flow', `${seconds(DATAGRAMS_SECONDS)}; ${seconds(BRIEF_SECONDS)} for a single exchange through a published port`,
+    'The flow expires; counter `flows.aged`.'],
   ['Wait of a flow for its backend after a restart', seconds(ORPHAN_SECONDS), 'The flow is removed.'],
   ['VIPs and backends on a node', `${count(SERVICES_MAX)} and ${count(BACKENDS_MAX)}`, OMITTED],
   ['Fragmented datagrams in flight through VIPs', `${count(FRAGMENTS_MAX)}, for ${seconds(FRAGMENT_SECONDS)} each`,
     'Drop `vip_fragment`.'],
-  ['Source ports tried for a new flow', `${count(PORT_TRIES_MAX)}; ${count(PORT_TRIES)} on the backend's node with \`source=preserve\``, 'Drop `vip_ports`.'],
+  ['Source ports tried for a new flow', `${count(PORT_TRIES_MAX)}; ${count(PORT_TRIES)} on the backend's node with \`source=preserve\``,
+    'An ended or [idle UDP](../explanation/load-balancing.md#udp) flow gives up its port. Otherwise, drop `vip_ports`.'],
   ['Length of a `wrr` round', count(TURNS_MAX), 'Weights are rounded.'],
   ['Replay window of an encrypted network', `${count(REPLAY_WINDOW_RECORDS)} records`, 'Drop `sealed_replayed`.'],
   ['Replay windows kept across a restart', `${count(LEDGER_DOUBLES - FIRST_MARK)}; one per key, peer and lane`,

@@ -3,10 +3,11 @@ import { COUNT_FLOWS_AGED, COUNT_FLOWS_UNSERVED } from '../counters.ts'
 import { findBackendOf, findNetwork, servesStill, type Tables } from '../fib/tables.ts'
 import {
   BACKEND_ID_SHIFT, FLOW_BACKEND, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE,
-  ORPHAN_SECONDS, PHASES, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS, SHARD_USED, STATE_ORPHAN,
+  LISTS, ORPHAN_SECONDS, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS, SHARD_USED, STATE_ORPHAN,
 } from './memory.ts'
 import {
-  type Flows, isOwnFlow, NO_FLOW, oldestOf, phaseSeconds, rebindFlow, removeFlow, renewFlow, ROW_MASK, SHARD_SHIFT,
+  type Flows, isOwnFlow, NO_FLOW, oldestOf, phaseSeconds, promoteFlow, rebindFlow, removeFlow, renewFlow, ROW_MASK,
+  SHARD_SHIFT,
 } from './table.ts'
 import { settlePhase } from './tracking.ts'
 
@@ -29,12 +30,13 @@ export function ageFlows(t: Flows, nowSeconds: number, most: number): boolean {
     beginSweep(t)
   }
   let hasMore = false
-  for (let phase = 0; phase < PHASES; phase++) {
-    const seconds = phaseSeconds(phase)
+  for (let list = 0; list < LISTS; list++) {
+    const seconds = phaseSeconds(list)
     let left = most
     for (; left > 0; left--) {
-      const row = oldestOf(own, phase)
+      const row = oldestOf(own, list)
       if (row === 0) break
+      if (promoteFlow(own, row)) continue
       const seen = own.rows[(row << FLOW_SHIFT) + FLOW_SEEN_SECONDS]!
       if (nowSeconds - seen >= seconds) {
         if (settlePhase(own, row, nowSeconds)) continue

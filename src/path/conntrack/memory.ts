@@ -49,6 +49,10 @@ export const BACKEND_ID_SHIFT = 16
 export const STATE_ORPHAN = 0x8000
 /** A bit of FLOW_STATE: lookups skip the row, which waits for its owner to remove it. */
 export const STATE_RETIRED = 0x4000
+/** A bit of FLOW_STATE: the row is in LIST_BRIEF. Only its owner changes it. */
+export const STATE_BRIEF = 0x8
+/** A bit of FLOW_STATE: the flow is no longer brief, so its owner must move it. */
+export const STATE_CONTINUED = 0x1000
 /** What leads to the next row in the chain of each key; of a free row, the next free one. */
 export const FLOW_NEXT = 11
 export const FLOW_NEXT_REPLY = 12
@@ -81,6 +85,9 @@ export const PHASE_CLOSED = 3
 /** UDP has no states. */
 export const PHASE_DATAGRAMS = 4
 export const PHASES = 5
+/** Each phase has a list of its flows. Brief UDP flows have their own: see datagrams.ts. */
+export const LIST_BRIEF = PHASES
+export const LISTS = PHASES + 1
 /** The phase in a FLOW_STATE. */
 export const PHASE_MASK = 7
 export const PHASE_NAMES = ['opening', 'established', 'closing', 'closed', 'datagrams'] as const
@@ -95,6 +102,10 @@ export const ESTABLISHED_SECONDS = 7920
 export const CLOSING_SECONDS = 120
 export const CLOSED_SECONDS = 10
 export const DATAGRAMS_SECONDS = 300
+/** From the first datagram. It outlasts the conntrack entry in the task, which expires 30 s after the last one. */
+export const BRIEF_SECONDS = 35
+/** How long a client is taken to wait for a response: the default timeout of resolv.conf(5). */
+export const RESPONSE_SECONDS = 5
 /** How long a flow waits for a backend that is missing after a restart, because the tables may be incomplete. */
 export const ORPHAN_SECONDS = 15
 
@@ -116,10 +127,9 @@ export const SHARD_FREE_LAST = 3
 /** The worker's clock, for ages. */
 export const SHARD_NOW_SECONDS = 4
 export const SHARD_OLDEST = 5
-export const SHARD_NEWEST = SHARD_OLDEST + PHASES
-export const SHARD_SIZE = SHARD_NEWEST + PHASES
-/** The time at which orphans are removed; 0: there are none. */
-export const SHARD_HOLD_SECONDS = SHARD_SIZE + PHASES
+export const SHARD_NEWEST = SHARD_OLDEST + LISTS
+/** The time at which orphans are removed; 0: there are none. Other releases read the words that follow. */
+export const SHARD_HOLD_SECONDS = 20
 /** 1: the file system was full, so some rows are not in the file. */
 export const SHARD_IS_PARTIAL = SHARD_HOLD_SECONDS + 1
 /** For the next process: the capacity, and CLOCK_MONOTONIC in seconds at time 0 of the worker's clock. */
@@ -128,6 +138,7 @@ export const SHARD_CLOCK_BASE = SHARD_CAPACITY + 1
 /** When the current period of the marks began: see direct.ts. */
 export const SHARD_DIRECT_SECONDS = SHARD_CLOCK_BASE + 1
 export const HEAD_WORDS = 64
+export const SHARD_SIZE = HEAD_WORDS - LISTS
 
 /** The marks of direct conversations follow the head: first those of pairs of addresses, then those of ports. */
 export const DIRECT_PAIR_WORDS = 4096
@@ -154,7 +165,7 @@ export type Shard = Readonly<{
   capacity: number
   /** Chains less one: a power of two less one. */
   mask: number
-  /** By the SHARD_ names; per phase from SHARD_OLDEST, SHARD_NEWEST, SHARD_SIZE on. */
+  /** By the SHARD_ names; per list from SHARD_OLDEST, SHARD_NEWEST, SHARD_SIZE on. */
   head: Int32Array
   direct: Int32Array
   /** Flows of each backend: open connections, and all others. */

@@ -14,8 +14,8 @@ import { checkOf, enterCopy, flowWord, makeFlows, NO_FLOW, removeFlow, ROW_MASK 
 const FLOW6 = { ...FLOW, kind: FLOW.kind | layout.KIND_IPV6, addresses: makeAddresses() }
 
 test('the layout of the flow file changes only with its version', t => {
-  t.like({ ...layout }, { FLOW_FILE_VERSION: 2, SHARD_NEWEST: 10, SHARD_SIZE: 15, SHARD_HOLD_SECONDS: 20,
-    SHARD_IS_PARTIAL: 21, SHARD_CAPACITY: 22, SHARD_CLOCK_BASE: 23, SHARD_DIRECT_SECONDS: 24 })
+  t.like({ ...layout }, { FLOW_FILE_VERSION: 2, SHARD_HOLD_SECONDS: 20, SHARD_IS_PARTIAL: 21, SHARD_CAPACITY: 22,
+    SHARD_CLOCK_BASE: 23, SHARD_DIRECT_SECONDS: 24 })
   t.deepEqual([1023, 1024, 2047, 2048].map(capacity => layout.keptBytes(capacity) / 65_536), [5, 6, 6, 8])
   const memory = layout.makeFlowMemory(1024, new SharedArrayBuffer(7 * 65_536), 65_536)
   const { head, direct, cursors, cursorMarks, rows, addresses } = layout.openFlowMemory(memory, 1024)

@@ -23,7 +23,7 @@ import {
   KIND_TRANSLATED, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING, PHASE_DATAGRAMS,
   PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROW_MASK, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST, SHARD_FREE_LAST,
   SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_IS_PARTIAL, SHARD_NEWEST, SHARD_OLDEST, SHARD_SHIFT, SHARD_SIZE, SHARD_USED,
-  STATE_ORPHAN, STATE_RETIRED,
+  BRIEF_SECONDS, LIST_BRIEF, RESPONSE_SECONDS, SHARD_NOW_SECONDS, STATE_BRIEF, STATE_CONTINUED, STATE_ORPHAN, STATE_RETIRED,
 } from './memory.ts'
 
 export { ROW_MASK, SHARD_SHIFT }
@@ -37,6 +37,8 @@ const TAG_OF_HASH = 22
 const CHAIN_MAX = 64
 /** More than a 64th of the table. */
 const FLOOD_SHIFT = 6
+/** Brief flows may take an eighth of the table from idle UDP conversations. */
+const BRIEF_SHIFT = 3
 
 export type Flows = Readonly<{
   seed: number
@@ -222,7 +224,7 @@ export function takeRow(t: Flows): number {
     return fresh
   }
   if (head[SHARD_FREE_FIRST] === 0) {
-    const ended = oldestOf(t.own, PHASE_CLOSED) || oldestOf(t.own, PHASE_CLOSING)
+    const ended = oldestOf(t.own, PHASE_CLOSED) || oldestOf(t.own, PHASE_CLOSING) || endedExchange(t.own)
     removeFlow(t, ended || leastMissed(t.own))
     t.counters[ended === 0 ? COUNT_FLOWS_EVICTED : COUNT_FLOWS_AGED]! += 1
   }
@@ -238,10 +240,18 @@ function reserveChunk(shard: Shard, firstRow: number): void {
   if (!reserveShared(memory.kept, offset, SHARED_CHUNK_BYTES)) head[SHARD_IS_PARTIAL] = 1
 }
 
-/** A few half-open flows are handshakes in progress, so idle UDP flows go first. Many are a flood. */
+/** The oldest brief flow if its client no longer waits, or 0. */
+function endedExchange(own: Shard): number {
+  let row = oldestOf(own, LIST_BRIEF)
+  while (row !== 0 && promoteFlow(own, row)) row = oldestOf(own, LIST_BRIEF)
+  return own.head[SHARD_NOW_SECONDS]! - own.rows[(row << FLOW_SHIFT) + FLOW_SEEN_SECONDS]! >= RESPONSE_SECONDS ? row : 0
+}
+
+/** A few half-open or brief flows are exchanges in progress, so idle UDP flows go first. Many are a flood. */
 function leastMissed(own: Shard): number {
   const isFlooded = own.head[SHARD_SIZE + PHASE_OPENING]! > own.capacity >> FLOOD_SHIFT
-  return (isFlooded ? 0 : oldestOf(own, PHASE_DATAGRAMS)) || oldestOf(own, PHASE_OPENING)
+  const udp = own.head[SHARD_SIZE + LIST_BRIEF]! > own.capacity >> BRIEF_SHIFT ? LIST_BRIEF : PHASE_DATAGRAMS
+  return (isFlooded ? 0 : oldestOf(own, udp)) || oldestOf(own, PHASE_OPENING) || oldestOf(own, LIST_BRIEF)
     || oldestOf(own, PHASE_ESTABLISHED)
 }
 
@@ -377,9 +387,14 @@ function unlink(heads: Int32Array, rows: Int32Array, row: number, chain: number,
 
 // ---- lists of phases: each in the order in which its flows were last heard of ----
 
-/** Seconds that a flow of this phase may be silent. */
+function listOf(state: number): number {
+  return (state & STATE_BRIEF) !== 0 ? LIST_BRIEF : state & PHASE_MASK
+}
+
+/** Seconds that a flow of this phase, or in this list, may be silent. */
 export function phaseSeconds(phase: number): number {
   if (phase === PHASE_ESTABLISHED) return ESTABLISHED_SECONDS
+  if (phase === LIST_BRIEF) return BRIEF_SECONDS
   if (phase === PHASE_OPENING) return OPENING_SECONDS
   if (phase === PHASE_CLOSING) return CLOSING_SECONDS
   return phase === PHASE_CLOSED ? CLOSED_SECONDS : DATAGRAMS_SECONDS
@@ -390,34 +405,34 @@ export function oldestOf(shard: Shard, phase: number): number {
   return shard.head[SHARD_OLDEST + phase]!
 }
 
-/** Put a row at the newest end of its phase's list, and count it for its backend. */
+/** Put a row at the newest end of its list, and count it for its backend. */
 function appendFlow(shard: Shard, row: number): void {
   const { head, rows } = shard
   const at = row << FLOW_SHIFT
-  const phase = rows[at + FLOW_STATE]! & PHASE_MASK
-  const newest = head[SHARD_NEWEST + phase]!
+  const list = listOf(rows[at + FLOW_STATE]!)
+  const newest = head[SHARD_NEWEST + list]!
   rows[at + FLOW_NEWER] = 0
   rows[at + FLOW_OLDER] = newest
   if (newest !== 0) rows[(newest << FLOW_SHIFT) + FLOW_NEWER] = row
-  else head[SHARD_OLDEST + phase] = row
-  head[SHARD_NEWEST + phase] = row
-  head[SHARD_SIZE + phase]! += 1
-  count(shard, at, phase, 1)
+  else head[SHARD_OLDEST + list] = row
+  head[SHARD_NEWEST + list] = row
+  head[SHARD_SIZE + list]! += 1
+  count(shard, at, list, 1)
 }
 
-/** Take a row out of its phase's list. */
+/** Take a row out of its list. */
 function detachFlow(shard: Shard, row: number): void {
   const { head, rows } = shard
   const at = row << FLOW_SHIFT
-  const phase = rows[at + FLOW_STATE]! & PHASE_MASK
+  const list = listOf(rows[at + FLOW_STATE]!)
   const newer = rows[at + FLOW_NEWER]!
   const older = rows[at + FLOW_OLDER]!
   if (newer !== 0) rows[(newer << FLOW_SHIFT) + FLOW_OLDER] = older
-  else head[SHARD_NEWEST + phase] = older
+  else head[SHARD_NEWEST + list] = older
   if (older !== 0) rows[(older << FLOW_SHIFT) + FLOW_NEWER] = newer
-  else head[SHARD_OLDEST + phase] = newer
-  head[SHARD_SIZE + phase]! -= 1
-  count(shard, at, phase, -1)
+  else head[SHARD_OLDEST + list] = newer
+  head[SHARD_SIZE + list]! -= 1
+  count(shard, at, list, -1)
 }
 
 /** It was heard of now. */
@@ -425,6 +440,16 @@ export function renewFlow(shard: Shard, row: number, nowSeconds: number): void {
   detachFlow(shard, row)
   shard.rows[(row << FLOW_SHIFT) + FLOW_SEEN_SECONDS] = nowSeconds
   appendFlow(shard, row)
+}
+
+/** Moves a row out of LIST_BRIEF if its flow has continued. Returns whether it did. */
+export function promoteFlow(shard: Shard, row: number): boolean {
+  const at = (row << FLOW_SHIFT) + FLOW_STATE
+  if ((~shard.rows[at]! & (STATE_BRIEF | STATE_CONTINUED)) !== 0) return false
+  detachFlow(shard, row)
+  Atomics.and(shard.rows, at, ~STATE_BRIEF)
+  appendFlow(shard, row)
+  return true
 }
 
 /** Another phase begins for it now. */

@@ -13,7 +13,7 @@ import {
 } from './table.ts'
 
 /** The backend has answered the first segment; the client has confirmed that. */
-const ANSWERED = 0x10
+export const ANSWERED = 0x10
 const CONFIRMED = 0x20
 /** Each side has said that it sends no more. */
 const CLIENT_DONE = 0x40
@@ -111,7 +111,7 @@ export function discardFlow(t: Flows, flow: number, nowSeconds: number): void {
   else note(t, flow, STATE_RETIRED | CLIENT_RESET, nowSeconds)
 }
 
-/** Note a datagram of either side. */
+/** Restarts the flow's idle time. */
 export function touchFlow(t: Flows, flow: number, nowSeconds: number): void {
   note(t, flow, 0, nowSeconds)
 }
@@ -161,7 +161,7 @@ function note(t: Flows, flow: number, bits: number, nowSeconds: number): void {
     return
   }
   // Once it is over, its time runs out whatever still comes.
-  if (rows[at + FLOW_SEEN_SECONDS] === nowSeconds || isOver(state)) return
+  if (rows[at + FLOW_SEEN_SECONDS] === nowSeconds || isOver(state) || (state & STATE_RETIRED) !== 0) return
   if (isOwnFlow(t, flow)) renewFlow(shard, row, nowSeconds)
   else rows[at + FLOW_SEEN_SECONDS] = nowSeconds
 }

@@ -4,6 +4,7 @@ import { IPV6_DESTINATION, IPV6_SOURCE } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_ACK, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import { storeAddresses } from '../conntrack/addresses.ts'
+import { STATE_FIRST_DATAGRAM } from '../conntrack/datagrams.ts'
 import { isUsedDirectly } from '../conntrack/direct.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL,
@@ -72,7 +73,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
     drop(plane, DROP_VIP_NO_BACKEND)
     return NO_FLOW
   }
-  const state = firstState(plane, service, kind)
+  const state = firstState(plane, service, kind, published >= 0)
   if (state === NO_STATE) {
     answerReset(plane, slot)
     drop(plane, DROP_VIP_NO_FLOW)
@@ -169,8 +170,8 @@ function isRoutable(plane: Plane, client: number): boolean {
 }
 
 /** State of a flow that begins with plane.frame; NO_STATE: where it belongs is not known. */
-function firstState(plane: Plane, service: number, kind: number): number {
-  if (protocolOf(kind) !== PROTOCOL_TCP) return PHASE_DATAGRAMS
+function firstState(plane: Plane, service: number, kind: number, isPublished: boolean): number {
+  if (protocolOf(kind) !== PROTOCOL_TCP) return isPublished ? STATE_FIRST_DATAGRAM : PHASE_DATAGRAMS
   const flags = plane.frame.tcpFlags
   if ((flags & (TCP_SYN | TCP_ACK | TCP_RST)) === TCP_SYN) return PHASE_OPENING
   return (flags & TCP_RST) === 0 && followsFromFlow(plane.tables, service) ? STATE_IN_MIDDLE

@@ -31,6 +31,8 @@ function setUp() {
 
 test('a relayed datagram refreshes its flow', t => {
   const { lab, node, request } = setUp()
+  request(packetOf(OUTSIDE, UDP))
+  lab.advance(2000)
   for (let n = 0; n < 2; n++) {
     request(packetOf(OUTSIDE, UDP))
     lab.advance((DATAGRAMS_SECONDS - 1) * 1000)

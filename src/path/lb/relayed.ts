@@ -6,9 +6,10 @@ import { PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { isInitialSyn, tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
-import { FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_VIRTUAL, PHASE_DATAGRAMS, PHASE_OPENING } from '../conntrack/memory.ts'
+import { STATE_FIRST_DATAGRAM, trackDatagram } from '../conntrack/datagrams.ts'
+import { FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_VIRTUAL, PHASE_OPENING } from '../conntrack/memory.ts'
 import { flowWord, NO_FLOW } from '../conntrack/table.ts'
-import { discardFlow, isFlowOver, STATE_IN_MIDDLE, touchFlow, trackForward } from '../conntrack/tracking.ts'
+import { discardFlow, isFlowOver, STATE_IN_MIDDLE, trackForward } from '../conntrack/tracking.ts'
 import { STATION_ADDRESS } from '../fib/image.ts'
 import { BACKEND_IS_PINNED, backendWord, findBackendAt, stationWord } from '../fib/tables.ts'
 import { arrivedPartial } from '../offload/partial-checksum.ts'
@@ -35,7 +36,7 @@ export function noteClient(plane: Plane, network: number): boolean {
   const wanted = swapPorts(view.getInt32(l4At))
   let flow = findRelayed(plane, network, kind, wanted)
   if (flow !== NO_FLOW) {
-    if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
+    if (protocol === PROTOCOL_UDP) trackDatagram(flows, flow, false, plane.nowSeconds)
     else if (!trackForward(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
       plane.nowSeconds)) flow = NO_FLOW
   }
@@ -82,7 +83,8 @@ function beginRelayed(plane: Plane, network: number, kind: number, backend: numb
       if (!hasMoved && !isFlowOver(flows, holder)) continue
       discardFlow(flows, holder, plane.nowSeconds)
     }
-    const state = frame.portedProtocol === PROTOCOL_UDP ? PHASE_DATAGRAMS : isStart ? PHASE_OPENING : STATE_IN_MIDDLE
+    const state = frame.portedProtocol === PROTOCOL_UDP ? STATE_FIRST_DATAGRAM
+      : isStart ? PHASE_OPENING : STATE_IN_MIDDLE
     return addFlow(plane, kind, client, node, backend, client, ports, state)
   }
   return NO_FLOW

@@ -15,10 +15,11 @@ import {
 import { tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient, writeVirtual } from '../conntrack/addresses.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
+import { trackDatagram } from '../conntrack/datagrams.ts'
 import { noteDirect } from '../conntrack/direct.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_VIRTUAL, KIND_IPV6 } from '../conntrack/memory.ts'
 import { findReply, findReply6, flowWord, isHolding, isTranslated, NO_FLOW } from '../conntrack/table.ts'
-import { touchFlow, trackReply } from '../conntrack/tracking.ts'
+import { trackReply } from '../conntrack/tracking.ts'
 import { DROP_VIP_NO_FLOW } from '../counters.ts'
 import { NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
 import { VIRTUAL_MAC_HIGH } from '../fib/services.ts'
@@ -94,7 +95,7 @@ export function findAnswer(plane: Plane, network: number): boolean {
     if (protocol === PROTOCOL_UDP && !isIngress(plane, network)) noteDirect(flows, kind, backend, client, ports, plane.nowSeconds)
     return false
   }
-  if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
+  if (protocol === PROTOCOL_UDP) trackDatagram(flows, flow, true, plane.nowSeconds)
   else if (!trackReply(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
     plane.nowSeconds)) return false
   if (frame.isFragment) noteFirstFragment(plane, network, flow)

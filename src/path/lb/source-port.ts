@@ -1,9 +1,13 @@
 // hot: the source port that a backend sees: the client's own, unless another conversation with that backend has it
+import { PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { TCP_RST } from '../../wire/tcp.ts'
+import { datagramRank, RANK_ENDED, RANK_IN_USE } from '../conntrack/datagrams.ts'
 import { isUsedDirectly, noteDirect } from '../conntrack/direct.ts'
-import { FLOW_BACKEND, FLOW_KIND, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SOURCE } from '../conntrack/memory.ts'
-import { flowWord, NO_FLOW } from '../conntrack/table.ts'
+import { FLOW_BACKEND, FLOW_KIND, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SOURCE,
+  protocolOf } from '../conntrack/memory.ts'
+import { flowWord, isOwnFlow, NO_FLOW } from '../conntrack/table.ts'
 import { discardFlow, isFlowOver, isMistakenByBackend } from '../conntrack/tracking.ts'
+import { COUNT_FLOWS_AGED } from '../counters.ts'
 import { hash3 } from '../hash.ts'
 import type { Plane } from '../plane.ts'
 import { findByReply, isIngress } from './packet.ts'
@@ -12,6 +16,8 @@ import { findByReply, isIngress } from './packet.ts'
 export const PORT_TRIES_MAX = 64
 /** After so many tries, a port that is probably free will do. */
 const THOROUGH_TRIES = 8
+/** The end of a UDP flow is only a guess, so the search for a free port goes on for longer. */
+const THOROUGH_UDP_TRIES = 24
 /** Below all that two ports can be as a word, which has 32 bits. */
 export const NO_PORTS = -(2 ** 40)
 
@@ -45,30 +51,44 @@ function otherPort(port: number, n: number, salt: number): number {
 
 /**
  * The ports of a reply that no other conversation has, or NO_PORTS. If none is found quickly, a port that may be in direct
- * use is taken, or else that of the connection that ended first: so ended connections set no limit on the rate of new ones.
+ * use is taken, or else that of the flow with the highest rank: so ended flows set no limit on the rate of new ones.
  */
 export function freePorts(plane: Plane, kind: number, backend: number, source: number, wanted: number,
   salt: number): number {
   const { flows } = plane
+  const isUdp = protocolOf(kind) === PROTOCOL_UDP
   let doubtful = -1
-  let ended = -1
-  let endedFlow = NO_FLOW
-  for (let n = 0; n < PORT_TRIES_MAX && (n < THOROUGH_TRIES || (doubtful & ended) < 0); n++) {
+  let best = -1
+  let bestFlow = NO_FLOW
+  let bestRank = RANK_IN_USE
+  for (let n = 0; n < PORT_TRIES_MAX; n++) {
+    if (doubtful >= 0 && n >= THOROUGH_TRIES) break
+    if (bestRank >= RANK_ENDED && n >= (isUdp ? THOROUGH_UDP_TRIES : THOROUGH_TRIES)) break
     const ports = candidatePorts(wanted, n, salt)
     const flow = findByReply(plane, kind, backend, source, ports, 0)
     if (flow === NO_FLOW) {
       if (!isUsedDirectly(flows, kind, backend, source, ports)) return ports
       if (n > 0 && doubtful < 0) doubtful = n
-    } else if (isFlowOver(flows, flow) && (ended < 0
-      || flowWord(flows, flow, FLOW_SEEN_SECONDS) < flowWord(flows, endedFlow, FLOW_SEEN_SECONDS))) {
-      ended = n
-      endedFlow = flow
+      continue
     }
+    const rank = isUdp ? datagramRank(flows, flow, plane.nowSeconds) : connectionRank(plane, flow)
+    if (rank <= bestRank) continue
+    best = n
+    bestFlow = flow
+    bestRank = rank
   }
   if (doubtful >= 0) return candidatePorts(wanted, doubtful, salt)
-  if (ended < 0) return NO_PORTS
-  discardFlow(flows, endedFlow, plane.nowSeconds)
-  return candidatePorts(wanted, ended, salt)
+  if (best < 0) return NO_PORTS
+  if (isUdp && isOwnFlow(flows, bestFlow)) plane.counters[COUNT_FLOWS_AGED]! += 1
+  discardFlow(flows, bestFlow, plane.nowSeconds)
+  return candidatePorts(wanted, best, salt)
+}
+
+/** As datagramRank(), for TCP. */
+function connectionRank(plane: Plane, flow: number): number {
+  const { flows, nowSeconds } = plane
+  return isFlowOver(flows, flow) ? RANK_ENDED + Math.max(0, nowSeconds - flowWord(flows, flow, FLOW_SEEN_SECONDS))
+    : RANK_IN_USE
 }
 
 /**

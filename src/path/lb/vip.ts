@@ -15,9 +15,10 @@ import {
 import { tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient } from '../conntrack/addresses.ts'
 import { BACKEND_AWAITED, backendOf, NO_BACKEND } from '../conntrack/ageing.ts'
+import { trackDatagram } from '../conntrack/datagrams.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_REPLY_PORTS, FLOW_SOURCE } from '../conntrack/memory.ts'
 import { findForward, findForward6, flowWord, isTranslated, NO_FLOW } from '../conntrack/table.ts'
-import { touchFlow, trackForward } from '../conntrack/tracking.ts'
+import { trackForward } from '../conntrack/tracking.ts'
 import {
   DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_FRAGMENT, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW,
   DROP_VIP_PROTOCOL,
@@ -86,7 +87,7 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   if (backend === BACKEND_AWAITED) return drop(plane, DROP_VIP_NO_BACKEND)
   if (backend === NO_BACKEND) flow = NO_FLOW
   if (flow !== NO_FLOW) {
-    if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
+    if (protocol === PROTOCOL_UDP) trackDatagram(flows, flow, false, plane.nowSeconds)
     else if (yieldsPorts(plane, network, flow)) return drop(plane, DROP_VIP_NO_FLOW)
     else if (!trackForward(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
       plane.nowSeconds)) flow = NO_FLOW
