@@ -43,6 +43,8 @@ export type RuleSpec = Pick<Rule, 'priority' | 'table'>
   & Readonly<{
     /** It is only for packets that have none of these bits in their mark. */
     withoutMark?: number
+    /** It is only for packets that have all of these bits in their mark. */
+    withMark?: number
   }>
 
 /** RTPROT_KERNEL. What systemd-networkd did not make itself it removes, but not such rules. */
@@ -53,6 +55,7 @@ const FRA_DST = 1
 const FRA_SRC = 2
 const FRA_IIFNAME = 3
 const FRA_PRIORITY = 6
+const FRA_FWMARK = 10
 const FRA_SUPPRESS_IFGROUP = 13
 const FRA_SUPPRESS_PREFIXLEN = 14
 const FRA_TABLE = 15
@@ -127,6 +130,7 @@ function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
   if (suppressedPrefix != null) attributes.push([FRA_SUPPRESS_PREFIXLEN, u32(suppressedPrefix)])
   if (spec.inputDevice !== undefined) attributes.push([FRA_IIFNAME, text(spec.inputDevice)])
   if (spec.withoutMark !== undefined) attributes.push([FRA_FWMASK, u32(spec.withoutMark)])
+  if (spec.withMark !== undefined) attributes.push([FRA_FWMARK, u32(spec.withMark)], [FRA_FWMASK, u32(spec.withMark)])
   // struct fib_rule_port_range { u16 start, end; }, both in it.
   for (const [type, first, last] of [[FRA_SPORT_RANGE, sourcePort, sourcePort],
     [FRA_DPORT_RANGE, port, spec.lastPort ?? port]] as const) {

@@ -14,6 +14,7 @@ import { routeMulticast } from '../endpoints/multicast.ts'
 import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
 import type { Needs } from '../parts.ts'
 import type { Drift } from './drift.ts'
+import { diversionFingerprint, divertFirstDatagrams } from './first-datagrams.ts'
 import { setNetworkSysctls } from './sysctls.ts'
 
 export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
@@ -67,7 +68,8 @@ async function repairIfNeeded(parts: AttachmentParts, task: TaskRecord, repair: 
     const network = state.networks.get(endpoint.network)
     return [endpoint, state.taps.has(endpoint.portId), network && plane.inUse(network)]
   })
-  const wanted = [ports, datagramPorts(state, task), egress.inputsOf(task)]
+  const udpPorts = datagramPorts(state, task)
+  const wanted = [ports, udpPorts, udpPorts?.length ? await diversionFingerprint(netns) : null, egress.inputsOf(task)]
   const hasRun = await drift.repairIfNeeded(netns, netnsInode(`${NETNS_DIRECTORY}/${netns}`), wanted, async () => {
     await repair()
     return egress.isSettled(task)
@@ -89,9 +91,10 @@ async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRec
 }
 
 async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNew: boolean): Promise<void> {
-  await answerDatagrams(parts, task)
   await routeMulticast(parts, task)
   await parts.egress.attach(task)
+  await divertFirstDatagrams(parts, task, parts.egress.hasIpv6(task))
+  await answerDatagrams(parts, task)
   if (isNew) setNetworkSysctls(netnsOf(task), task) // they may name any interface, and may disable IPv6
   checkTaskIpv6(parts, task)
   parts.dns.look(task)

@@ -8,7 +8,7 @@ import { linkByName } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE, setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import {
-  addRule, deleteRule, isSameRule, rules, type RuleSpec,
+  addRule, deleteRule, isSameRule, type Rule, rules, type RuleSpec,
 } from '../../../kernel/netlink/rule.ts'
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -19,7 +19,12 @@ const INGRESS_TABLE = 4096
 const SOURCE_PRIORITY = 99
 /** Where the main table knows a way that is not the default route, it is taken. */
 const KNOWN_WAYS: RuleSpec = { priority: 100, table: MAIN_TABLE, suppressedPrefix: 0 }
+/** On a host without public IPv6, the route to fc00::/7 stands for the default route. */
+const KNOWN_ROUTES = { 4: KNOWN_WAYS, 6: { ...KNOWN_WAYS, suppressedPrefix: 7 } } as const
 const DATAGRAM_PRIORITY = 101
+
+/** A UDP port on which the task sees its clients' addresses, and the node's port that stands for it. */
+export type DatagramPort = Readonly<{ target: number; published: number }>
 
 /** @param device index of the endpoint's device, in the namespace of `rt` */
 export async function routeAnswers(rt: Rtnetlink, device: number, { address }: Pick<EndpointRecord, 'address'>,
@@ -62,11 +67,11 @@ export async function routeAnswers6(rt: Rtnetlink, endpoint: EndpointRecord, net
  * that it is an answer: to clients whose own address the task sees.
  * @param ports on which the task is asked so
  */
-export async function routeDatagrams(rt: Rtnetlink, ports: readonly number[], family: Family = 4): Promise<void> {
-  const wanted = ports.length === 0 ? [] : [KNOWN_WAYS, ...ports.map((sourcePort): RuleSpec =>
+export async function routeDatagrams(rt: Rtnetlink, ports: readonly DatagramPort[], family: Family = 4): Promise<void> {
+  const wanted = ports.length === 0 ? [] : [KNOWN_ROUTES[family], ...ports.map(({ target: sourcePort }): RuleSpec =>
     ({ priority: DATAGRAM_PRIORITY, table: INGRESS_TABLE, protocol: PROTOCOL_UDP, sourcePort }))]
   const seen = (await rules(rt, family)).filter(rule => isSameRule(rule, KNOWN_WAYS)
-    || (rule.table === INGRESS_TABLE && rule.priority === DATAGRAM_PRIORITY))
+    || isSameRule(rule, KNOWN_ROUTES[family]) || isDatagramRule(rule))
   for (const spec of wanted) {
     if (!seen.some(rule => isSameRule(rule, spec))) await addRule(rt, { ...spec, family })
   }
@@ -75,10 +80,16 @@ export async function routeDatagrams(rt: Rtnetlink, ports: readonly number[], fa
   }
 }
 
+export function isDatagramRule({ priority, table }: Rule): boolean {
+  return table === INGRESS_TABLE && priority === DATAGRAM_PRIORITY
+}
+
 /** As routeDatagrams() wants them; null: the service of the task is not known yet. */
-export function datagramPorts({ link }: Pick<NodeState, 'link'>, { service }: TaskRecord): number[] | null {
+export function datagramPorts({ link }: Pick<NodeState, 'link'>, { service }: TaskRecord): DatagramPort[] | null {
   if (service === null) return []
   const ports = link?.records.services.get(service.service)?.spec.ports
-  return ports === undefined ? null : [...new Set(ports.filter(({ mode, protocol, source }) =>
-    protocol === 'udp' && (mode === 'host' || source === 'preserve')).map(({ target }) => target))]
+  if (ports === undefined) return null
+  const preserving = ports.filter(({ mode, protocol, source }) => protocol === 'udp' && (mode === 'host' || source === 'preserve'))
+  return [...Map.groupBy(preserving, ({ target }) => target)].map(([target, some]) =>
+    ({ target, published: (some.find(({ mode }) => mode === 'host') ?? some[0]!).published }))
 }

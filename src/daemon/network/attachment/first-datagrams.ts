@@ -1,0 +1,110 @@
+// Lets a task start a conversation from a published UDP port on which it sees its clients' addresses.
+//
+// ingress-routes.ts routes everything from such a port to the ingress network, which carries only replies. Conntrack in
+// the task's namespace tells the other datagrams from those, and they become ordinary egress from the published port.
+import { type Family, parseIpPrefix } from '../../../base/ip.ts'
+import { INGRESS_SUBNET6 } from '../../../cluster/networks/dual-stack.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { deleteFlows, type Flow } from '../../../kernel/firewall/conntrack.ts'
+import { NftTables } from '../../../kernel/firewall/nft-tables.ts'
+import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
+import { withNetns } from '../../../kernel/namespace/netns.ts'
+import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
+import { addRule, deleteRule, rules } from '../../../kernel/netlink/rule.ts'
+import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import type { PlugRecord, TaskRecord } from '../../store/state.ts'
+import { device, field, MASQUERADE, match, meta, NftTable, PRIORITY_FILTER,
+  PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
+import type { Needs } from '../parts.ts'
+import { netnsOf, withRtnetlink } from '../endpoints/endpoints.ts'
+import { type DatagramPort, datagramPorts, isDatagramRule } from '../endpoints/ingress-routes.ts'
+
+const TABLE = new NftTable('inet', 'tapmesh_udp')
+/** It precedes the rules of ingress-routes.ts. Neither wg-quick nor Tailscale uses this bit. */
+const EGRESS_RULE = { priority: 98, table: MAIN_TABLE, withMark: 0x1000_0000 }
+const RP_FILTER_LOOSE = 2
+
+/** The rules and the fingerprint of the last write, by the task's egress interface. A write starts a process. */
+const written = new WeakMap<PlugRecord, string>()
+
+/** Call it after the task has its egress interface, and before routeDatagrams(). */
+export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'>, task: TaskRecord,
+  hasIpv6: boolean): Promise<void> {
+  const endpoint = task.endpoints.find(({ network }) => state.networks.get(network)?.vni === VNI_INGRESS)
+  const [netns, plug, ports] = [netnsOf(task), task.wayOut, datagramPorts(state, task)]
+  if (endpoint === undefined || plug === null || ports === null) return
+  const families: Family[] = hasIpv6 ? [4, 6] : [4]
+  try {
+    await withRtnetlink(netns, async rt => {
+      const present = await rules(rt)
+      const isDiverted = present.some(({ priority, table }) =>
+        priority === EGRESS_RULE.priority && table === MAIN_TABLE
+      )
+      // A task of an earlier release has clients that conntrack has not seen. Its replies to them would be diverted.
+      if (!isDiverted && (ports.length === 0 || present.some(isDatagramRule))) return
+      if (ports.length === 0) {
+        await startIn(netns, () => changeNft(TABLE.removal()))
+        for (const family of families) await deleteRule(rt, { ...EGRESS_RULE, family })
+        return
+      }
+      for (const family of families) await addRule(rt, { ...EGRESS_RULE, family })
+      // Responses arrive here for the ingress address, whose routes use the other interface.
+      withNetns(netns, () => writeSysctl(['ipv4', 'conf', plug.interface, 'rp_filter'], RP_FILTER_LOOSE))
+      const hasChanged = await writeTable(netns, plug, diversionRules(ports, endpoint.interface, plug.interface))
+      if (hasChanged && task.complete) await startIn(netns, () => deleteFlows(flow => lacksNat(flow, endpoint.address)))
+    })
+  } catch (err) {
+    log.warn({ err, task: task.name },
+      'failed to set up NAT in the task; it can only reply from its published UDP ports')
+  }
+}
+
+/** It changes when the task changes or flushes the table, as the start scripts of VPN servers do. */
+export async function diversionFingerprint(netns: string): Promise<string | undefined> {
+  const tables = new NftTables(TABLE.name)
+  try {
+    return (await startIn(netns, () => tables.read())).get(TABLE.label)?.fingerprint
+  } finally {
+    tables.close()
+  }
+}
+
+/** @param start opens its socket or starts its process before it first waits */
+function startIn<T>(netns: string, start: () => Promise<T>): Promise<T> {
+  return withNetns(netns, () => ({ result: start() })).result
+}
+
+/** Returns false if the table has these rules already. */
+async function writeTable(netns: string, plug: PlugRecord, commands: readonly NftCommand[]): Promise<boolean> {
+  const current = async (): Promise<string> => JSON.stringify([commands, await diversionFingerprint(netns)])
+  if (written.get(plug) === await current()) return false
+  await startIn(netns, () => changeNft(commands))
+  written.set(plug, await current())
+  return true
+}
+
+/** A conversation that the task began while the table was missing. Its retries would keep the entry alive. */
+function lacksNat({ hasReply, protocol, reply: { destination } }: Flow, ingressAddress: string): boolean {
+  return protocol === PROTOCOL_UDP && !hasReply
+    && (String(destination) === ingressAddress || parseIpPrefix(INGRESS_SUBNET6).contains(destination))
+}
+
+function diversionRules(ports: readonly DatagramPort[], ingress: string, egress: string): NftCommand[] {
+  const sport = field('sport', 'udp')
+  const isFromPort = match('==', sport, { set: ports.map(({ target }) => target) })
+  const isOwn = [device('oifname', ingress), match('==', { ct: { key: 'direction' } }, 'original')]
+  const divert = { mangle: { key: meta('mark'), value: { '|': [meta('mark'), EGRESS_RULE.withMark] } } }
+  return [
+    ...TABLE.flush(),
+    TABLE.chain('output', 'route', PRIORITY_FILTER),
+    TABLE.rule('output', 'conversations that the task starts', ...isOwn, isFromPort, divert),
+    TABLE.rule('output', 'ICMP errors about them', ...isOwn, match('in', { ct: { key: 'status' } }, 'snat'), divert),
+    TABLE.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
+    ...ports.filter(({ published, target }) => published !== target).map(({ published, target }) =>
+      TABLE.rule('postrouting', 'use the published port', device('oifname', egress), match('==', sport, target),
+        { masquerade: { port: published } })
+    ),
+    TABLE.rule('postrouting', 'use the egress address', device('oifname', egress), isFromPort, MASQUERADE),
+  ]
+}
