@@ -203,6 +203,12 @@ test('a thousand clients of a published port can have the same source port', t =
   }
 })
 
+test('clients that count through the same source ports all get one', t => {
+  const { lab, request } = ingressLab(false, 'rr', 1024)
+  for (let port = 2048; port < 2176; port++) for (let n = 0; n < 5; n++) request(2, `198.51.100.${n}`, port, UDP)
+  t.deepEqual(lab.host(2).drops(), {})
+})
+
 test('ended connections do not use up the ports of a node', t => {
   const { ends, lab, nodes, task } = ingressLab(false, 'rr', 1 << 17)
   let arrived = 0

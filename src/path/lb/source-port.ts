@@ -38,7 +38,9 @@ export function candidatePorts(wanted: number, n: number, salt: number): number 
 }
 
 function otherPort(port: number, n: number, salt: number): number {
-  const random = hash3(n, port, salt, 0) >>> 2
+  // hash3() combines its first two words by XOR, so neighboring ports share their first tries. Those must stay as they
+  // are, because relayed.ts finds the flows of earlier releases by them.
+  const random = hash3(n < THOROUGH_TRIES ? n : n << 16, port, salt, 0) >>> 2
   // Servers such as NFS require a privileged port.
   if (port < FIRST_UNPRIVILEGED && n < THOROUGH_TRIES)
     return FIRST_PRIVILEGED + random % (FIRST_UNPRIVILEGED - FIRST_PRIVILEGED)
