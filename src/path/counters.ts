@@ -11,7 +11,7 @@ export const DROP_NAMES = [
   'vip_protocol', 'vip_fragment', 'vip_no_flow', 'vip_ports', 'ingress_apart', 'ingress_no_flow',
   'too_many_tags', 'fault_lost', 'fault_queue_full', 'not_sealed', 'sealed_no_key', 'sealed_unknown_key',
   'sealed_bad_tag', 'sealed_replayed', 'sealed_incomplete', 'rogue_router', 'ipv6_mtu', 'client_not_allowed',
-  'policy_ingress', 'policy_egress', 'policy_fragment', 'policy_table_full', 'congestion',
+  'policy_ingress', 'policy_egress', 'policy_fragment', 'policy_table_full', 'congestion', 'broadcast_storm',
 ] as const
 export type DropName = (typeof DROP_NAMES)[number]
 
@@ -86,6 +86,8 @@ export const DROP_POLICY_FRAGMENT = 46
 export const DROP_POLICY_TABLE_FULL = 47
 /** A signal to the sender of a queue that does not drain: see queueing/. */
 export const DROP_CONGESTION = 48
+/** See shares/storm.ts. */
+export const DROP_BROADCAST_STORM = 49
 
 /** What else is counted, behind the drops. */
 export const COUNT_NAMES = [
@@ -99,7 +101,7 @@ export const COUNT_NAMES = [
   'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
   'records.pieces_joined', 'mld.suppressed', 'frames.tunnel_gso', 'flow_cache.hits',
   'policy.allowed', 'policy.audited', 'policy.untracked', 'policy.reports_lost', 'underlay.join_probes',
-  'flows.remapped', 'congestion.marked',
+  'flows.remapped', 'congestion.marked', 'policy.evicted',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -168,10 +170,11 @@ export const COUNT_JOIN_PROBES = FIRST + 46
 /** Flows whose backend sees another source port than the client's. */
 export const COUNT_FLOWS_REMAPPED = FIRST + 47
 export const COUNT_CONGESTION_MARKED = FIRST + 48
+export const COUNT_POLICY_EVICTED = FIRST + 49
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 49
+export const GAUGE_LEARNED = FIRST + 50
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 50
+export const GAUGE_GENERATION = FIRST + 51
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -179,7 +182,7 @@ export const GAUGE_GENERATION = FIRST + 50
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 51
+export const COUNTERS = FIRST + 52
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

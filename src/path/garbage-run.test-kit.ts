@@ -24,6 +24,7 @@ export const ROWS: [name: string, traffic: Traffic, batch: number][] = [
   ['TAP to tunnel, every other frame goes with the next', 'out-folded', 64],
   ['TAP to tunnel, super-frames cut into segments', 'out-super', 8],
   ['TAP to tunnel, fragments that are reordered', 'out-fragments', 64],
+  ['TAP to tunnel, broadcasts', 'out-broadcast', 64],
   ['TAP to tunnel, where faults hold frames back', 'out-late', 64],
   ['tunnel to TAP, one frame a breath', 'in', 1],
   ['tunnel to TAP, segments put together', 'in-train', 64],

@@ -40,7 +40,7 @@ export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'i
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
   | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
   | 'in-train-host-vip' | 'in-private' | 'out-solicitations-given' | 'out-guarded-begin' | 'in-guarded'
-  | 'out-direct-begin' | 'out-direct-cached' | 'out-remapped-vip-begin'
+  | 'out-direct-begin' | 'out-direct-cached' | 'out-remapped-vip-begin' | 'out-broadcast'
 
 export type GarbageReport = {
   forwarded: number
@@ -270,6 +270,7 @@ function segment(from: Station, to: Station, flow: number, sequence: number,
  * folded are more, for one that repeats what its flow said just before is not.
  */
 function outgoing(traffic: string): Uint8Array[] {
+  if (traffic === 'out-broadcast') return [segment(HERE, { ...THERE, mac: 'ff:ff:ff:ff:ff:ff' }, 0, 1, 100)]
   if (traffic === 'out-folded') {
     return Array.from({ length: 32 }, (_, n) => segment(HERE, THERE, n >> 1, 1, (n & 1) * 100))
   }
@@ -378,7 +379,8 @@ function makeTarget(traffic: string, batch: number): Plane {
       guard: isGuarded ? { task: 1, ingress: 1, egress: 1 } : undefined }],
     ruleSets: isGuarded ? [ruleSet()] : [],
     peers: isGuarded ? [{ network: 0, address: parseIpv4(THERE.address), groups: [parseIpv4(THERE.address)] }] : [],
-    members: [{ network: 0, address: advertised, port: 4789 }],
+    members: Array.from({ length: traffic === 'out-broadcast' ? 4 : 1 },
+      (_, n) => ({ network: 0, address: advertised + n, port: 4789 })),
     remotes: isGiven ? given() : [],
   }))
   if (process.argv[6] === 'watched') watch(plane)

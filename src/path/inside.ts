@@ -13,7 +13,7 @@ import {
   ROLE_PUBLISHED, STATION_PLACE,
 } from './fib/image.ts'
 import { findMember, findStation, networkWord, portWord, stationWord } from './fib/tables.ts'
-import { floodPorts, floodTunnel, floodUnknown, isListenerReport } from './flood.ts'
+import { flood, floodUnknown, isListenerReport } from './flood.ts'
 import { flushAll, flushMany } from './flush.ts'
 import { orderFragments } from './fragment-order.ts'
 import { parseFrame, resetFrame } from './frame.ts'
@@ -128,9 +128,7 @@ function switchGroup(plane: Plane, slot: number, network: number): void {
   const { frame } = plane
   if (frame.etherType === ETHERTYPE_ARP && switchArp(plane, slot, network)) return
   if (!maySend(plane, slot)) return
-  const isReport = isListenerReport(frame)
-  const sent = floodPorts(plane, slot, network, isReport) + floodTunnel(plane, network, false)
-  if (sent === 0) drop(plane, DROP_NO_VTEP)
+  if (flood(plane, slot, network, isListenerReport(frame)) === 0) drop(plane, DROP_NO_VTEP)
 }
 
 function switchUnicast(plane: Plane, slot: number, network: number): void {

@@ -24,6 +24,7 @@ import { networkWord } from './fib/tables.ts'
 import { type Frame, tagOctets } from './frame.ts'
 import { largestSegment } from './offload/gso.ts'
 import { drop, type Plane, sendTo } from './plane.ts'
+import { takeIcmpError } from './shares/icmp-limit.ts'
 
 const TTL = 64
 /** 127.0.0.0/8, and from 224.0.0.0 on groups, reserved addresses and the broadcast: RFC 6890. */
@@ -63,11 +64,10 @@ function answerTooLarge(plane: Plane, slot: number, mtu: number): void {
   if (frame.ipHeaderOctets === 0 || isGroupMac(plane.ring.view, frame.at)) return
   const isV4 = frame.etherType === ETHERTYPE_IPV4
   if (isV4 ? !mayAnswerIpv4(plane.ring.view, frame) : !mayAnswerIpv6(plane.ring.view, frame)) return
-  if (plane.icmpLeft === 0) {
+  if (!takeIcmpError(plane, slot)) {
     plane.counters[COUNT_TOO_LARGE_LIMITED]! += 1
     return
   }
-  plane.icmpLeft -= 1
   plane.counters[COUNT_TOO_LARGE_SENT]! += 1
   const at = plane.scratch + VNET_HEADER_OCTETS
   plane.ring.octets.fill(0, plane.scratch, at)

@@ -20,7 +20,7 @@ import {
   STATION_PLACE,
 } from './fib/image.ts'
 import { findMember, findNetwork, findStation, memberWord, networkWord, stationWord } from './fib/tables.ts'
-import { floodPorts, isListenerReport } from './flood.ts'
+import { flood, isListenerReport } from './flood.ts'
 import { type Frame, parseFrame, resetFrame } from './frame.ts'
 import { tunnelToHost } from './lb/published-ports.ts'
 import { noteClient } from './lb/relayed.ts'
@@ -190,7 +190,7 @@ function toOne(plane: Plane, network: number, vni: number): void {
   // It may be for a machine behind a promiscuous endpoint that has not spoken yet. What was learned
   // from the underlay does not go back there: split horizon.
   prepareForPort(plane, frame)
-  if (floodPorts(plane, -1, network, true) === 0) drop(plane, DROP_UNKNOWN_MAC)
+  if (flood(plane, -1, network, true) === 0) drop(plane, DROP_UNKNOWN_MAC)
 }
 
 /** Delivers plane.frame, with reverse NAT if it is the reply of a backend. */
@@ -210,7 +210,7 @@ function toGroup(plane: Plane, network: number): void {
   // Only the endpoint that is asked for needs to see the question.
   if (place >= 0) return mayReceive(plane, place) ? deliver(plane, place, frame) : undefined
   const isReport = isListenerReport(frame)
-  if (floodPorts(plane, -1, network, isReport) > 0) return
+  if (flood(plane, -1, network, isReport) > 0) return
   if (isReport) plane.counters[COUNT_MLD_SUPPRESSED]! += 1
   else drop(plane, DROP_UNKNOWN_MAC)
 }

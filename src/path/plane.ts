@@ -33,6 +33,8 @@ import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } fr
 import { makeProbes, type Probes } from './probes-state.ts'
 import type { Queueing } from './queueing/state.ts'
 import type { Sealing } from './sealing/associations.ts'
+import { makeIcmpByPort } from './shares/icmp-limit.ts'
+import { makeStorm, type Storm } from './shares/storm.ts'
 import { makeTrace, makeTraceControl, makeTraceRing, type Trace } from './trace/memory.ts'
 import { makeTraffic, type Traffic } from './traffic.ts'
 import { makeWatch, type Watch, type WatchSpec } from './watch/state.ts'
@@ -118,6 +120,8 @@ export type Plane = CacheState & {
   /** ICMP errors that may be sent in a second, and those that may still be in this one. */
   readonly icmpPerSecond: number
   icmpLeft: number
+  readonly icmpByPort: Int32Array
+  readonly storm: Storm
   refusedSeen: number
   refusedOctetsSeen: number
   /** Whether `ring.backlog` is that of the IPv6 socket of a dual-stack node. */
@@ -195,6 +199,8 @@ export function makePlane(parts: PlaneParts): Plane {
     ageing: false,
     icmpPerSecond,
     icmpLeft: icmpPerSecond,
+    icmpByPort: makeIcmpByPort(),
+    storm: makeStorm(),
     refusedSeen: 0,
     refusedOctetsSeen: 0,
     deadSlot: -1,
@@ -224,6 +230,7 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
       networkWord(tables, n, NETWORK_VNI))
   }
   plane.tables = tables
+  plane.flows.eviction.tables = tables
   plane.policy.epoch = plane.policy.epoch + 1 & 0x3fffffff
   followSelections(plane.policy.selections, tables, plane.nowSeconds)
   for (let i = 0; i < (changes?.members.length ?? tables.memberCount); i++) aimAt(plane, changes?.members[i] ?? i)

@@ -15,12 +15,13 @@ import { reserveShared, SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.t
 import { COUNT_FLOWS_AGED, COUNT_FLOWS_EVICTED, COUNT_FLOWS_MADE, type Counters } from '../counters.ts'
 import { hash3 } from '../hash.ts'
 import { hashAddress, hashStored, isFolded, isStored, reserveAddresses } from './addresses.ts'
+import { chooseVictim, type Eviction, makeEviction } from './eviction.ts'
 import {
   ADDRESS_CLIENT, ADDRESS_VIRTUAL, ADDRESSES_SHIFT, ADDRESSES_WORDS, BACKEND_ID_SHIFT, CHUNK_ROWS, CLOSED_SECONDS,
   CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_BACKEND, FLOW_CHECK, FLOW_CLIENT, FLOW_KIND, FLOW_MARK,
   FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY, FLOW_OLDER, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SHIFT,
   FLOW_SOURCE, FLOW_STATE, FLOW_VIRTUAL, FLOW_WORDS, type FlowMemory, FLOWS_DEFAULT, KIND_IPV6, KIND_IPV6_CLIENT,
-  KIND_TRANSLATED, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING, PHASE_DATAGRAMS,
+  KIND_TRANSLATED, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING,
   PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROW_MASK, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST, SHARD_FREE_LAST,
   SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_IS_PARTIAL, SHARD_NEWEST, SHARD_OLDEST, SHARD_SHIFT, SHARD_SIZE, SHARD_USED,
   BRIEF_SECONDS, LIST_BRIEF, RESPONSE_SECONDS, SHARD_NOW_SECONDS, STATE_BRIEF, STATE_CONTINUED, STATE_ORPHAN, STATE_RETIRED,
@@ -35,10 +36,6 @@ const TAG_SHIFT = SHARD_SHIFT + 1
 const TAG_OF_HASH = 22
 /** Rows of one chain that are looked at; with a seed that nobody knows, none is nearly as long. */
 const CHAIN_MAX = 64
-/** More than a 64th of the table. */
-const FLOOD_SHIFT = 6
-/** Brief flows may take an eighth of the table from idle UDP conversations. */
-const BRIEF_SHIFT = 3
 
 export type Flows = Readonly<{
   seed: number
@@ -49,6 +46,7 @@ export type Flows = Readonly<{
   counters: Counters
   /** Where the search for flows without backend goes on, and whether it is over: 0. */
   sweep: Int32Array
+  eviction: Eviction
 }>
 
 export type FlowShards = Readonly<{
@@ -66,6 +64,7 @@ export function makeFlows(seed: number, counters: Counters, given?: FlowShards):
   return {
     seed, shards, mine, own: shards[mine]!, counters,
     sweep: new Int32Array(1),
+    eviction: makeEviction(),
   }
 }
 
@@ -225,7 +224,7 @@ export function takeRow(t: Flows): number {
   }
   if (head[SHARD_FREE_FIRST] === 0) {
     const ended = oldestOf(t.own, PHASE_CLOSED) || oldestOf(t.own, PHASE_CLOSING) || endedExchange(t.own)
-    removeFlow(t, ended || leastMissed(t.own))
+    removeFlow(t, ended || chooseVictim(t.eviction, t.own))
     t.counters[ended === 0 ? COUNT_FLOWS_EVICTED : COUNT_FLOWS_AGED]! += 1
   }
   const row = head[SHARD_FREE_FIRST]!
@@ -245,14 +244,6 @@ function endedExchange(own: Shard): number {
   let row = oldestOf(own, LIST_BRIEF)
   while (row !== 0 && promoteFlow(own, row)) row = oldestOf(own, LIST_BRIEF)
   return own.head[SHARD_NOW_SECONDS]! - own.rows[(row << FLOW_SHIFT) + FLOW_SEEN_SECONDS]! >= RESPONSE_SECONDS ? row : 0
-}
-
-/** A few half-open or brief flows are exchanges in progress, so idle UDP flows go first. Many are a flood. */
-function leastMissed(own: Shard): number {
-  const isFlooded = own.head[SHARD_SIZE + PHASE_OPENING]! > own.capacity >> FLOOD_SHIFT
-  const udp = own.head[SHARD_SIZE + LIST_BRIEF]! > own.capacity >> BRIEF_SHIFT ? LIST_BRIEF : PHASE_DATAGRAMS
-  return (isFlooded ? 0 : oldestOf(own, udp)) || oldestOf(own, PHASE_OPENING) || oldestOf(own, LIST_BRIEF)
-    || oldestOf(own, PHASE_ESTABLISHED)
 }
 
 /**

@@ -16,9 +16,12 @@ export const LEARNED_MAX = 65_536
 /** Entries, given and learned together, of one network. */
 export const FDB_NETWORK_MAX = 4096
 export const AGEING_SECONDS = 300
+/** Entries that one eviction examines at most. */
+const CANDIDATES = 256
 
 /** Values of `port` for entries that were learned from the underlay. */
 export const FROM_UNDERLAY = -1
+const OVER_SHARE = -2
 
 export type Learned = Readonly<{
   seed: number
@@ -45,6 +48,10 @@ export type Learned = Readonly<{
   oldest: Int32Array
   size: Int32Array
   list: Int32Array
+  /** Per network list: where the search for an entry to evict continues, or -1. */
+  cursor: Int32Array
+  /** The number of entries from each port or VTEP of a network, by sourceOf(). */
+  bySource: Int32Array
   /** Head of the free entries, at index 0. */
   free: Int32Array
   counters: Counters
@@ -68,6 +75,8 @@ export function makeLearned(seed: number, counters: Counters, news = makeNews(),
     seenSeconds: entries(), toldSeconds: entries(), own: new Uint8Array(LEARNED_MAX),
     newer: entries(), older: entries(), list: entries(),
     listVni: lists().fill(0), newest: lists(), oldest: lists(), size: lists().fill(0),
+    cursor: lists(),
+    bySource: entries(),
     free: new Int32Array(1),
     counters,
     news,
@@ -91,15 +100,14 @@ export function findLearned(t: Learned, vni: number, high: number, low: number):
 
 /**
  * Note that a frame with this source MAC came from `port` (or from the VTEP `address`).
- * @param networkMax entries that this network may have; beyond it the least recently seen goes
+ * @param networkMax entries that this network may have; beyond it one is evicted
  */
 export function learn(t: Learned, vni: number, networkMax: number, high: number, low: number,
   port: number, address: number, nowSeconds: number): void {
   const known = findLearned(t, vni, high, low)
   if (known >= 0) {
     if (t.port[known] !== port || t.address[known] !== address) {
-      t.port[known] = port
-      t.address[known] = address
+      relocate(t, known, port, address)
       t.counters[COUNT_MOVED]! += 1
       t.onChange()
       tellOthers(t, known, nowSeconds)
@@ -107,10 +115,9 @@ export function learn(t: Learned, vni: number, networkMax: number, high: number,
     if (t.seenSeconds[known] !== nowSeconds) touch(t, known, nowSeconds)
     return
   }
-  const entry = insert(t, vni, networkMax, high, low, nowSeconds)
+  const entry = insert(t, vni, networkMax, high, low, port, address, nowSeconds)
+  if (entry === OVER_SHARE) t.counters[COUNT_EVICTED]! += 1
   if (entry < 0) return
-  t.port[entry] = port
-  t.address[entry] = address
   t.own[entry] = 1
   t.counters[COUNT_LEARNED]! += 1
   tellOthers(t, entry, nowSeconds)
@@ -120,11 +127,10 @@ export function learn(t: Learned, vni: number, networkMax: number, high: number,
 export function learnTold(t: Learned, vni: number, networkMax: number, high: number, low: number,
   port: number, address: number, nowSeconds: number): void {
   const known = findLearned(t, vni, high, low)
-  const entry = known >= 0 ? known : insert(t, vni, networkMax, high, low, nowSeconds)
+  const entry = known >= 0 ? known : insert(t, vni, networkMax, high, low, port, address, nowSeconds)
   if (entry < 0) return
   if (known >= 0 && (t.port[entry] !== port || t.address[entry] !== address)) t.onChange()
-  t.port[entry] = port
-  t.address[entry] = address
+  relocate(t, entry, port, address)
   t.toldSeconds[entry] = nowSeconds
   if (t.seenSeconds[entry] !== nowSeconds) move(t, entry, nowSeconds)
 }
@@ -162,19 +168,45 @@ export function forget(t: Learned, vni: number, port: number): void {
   }
 }
 
-/** Something must go: the oldest of this network, or when it has none, of the fullest one. */
-function evict(t: Learned, list: number): void {
-  let from = list
-  if (t.oldest[from]! < 0) {
-    for (let i = 0; i < NETWORKS_MAX; i++) if (t.size[i]! > t.size[from]!) from = i
+function sourceOf(t: Learned, vni: number, port: number, address: number): number {
+  return hash3(t.seed, vni, port, address) & (LEARNED_MAX - 1)
+}
+
+/** How many entries of its network have the same port or VTEP as this one. */
+export function sourceEntries(t: Learned, entry: number): number {
+  return t.bySource[sourceOf(t, t.vni[entry]!, t.port[entry]!, t.address[entry]!)]!
+}
+
+function countSource(t: Learned, entry: number, by: number): void {
+  t.bySource[sourceOf(t, t.vni[entry]!, t.port[entry]!, t.address[entry]!)]! += by
+}
+
+function relocate(t: Learned, entry: number, port: number, address: number): void {
+  countSource(t, entry, -1)
+  t.port[entry] = port
+  t.address[entry] = address
+  countSource(t, entry, 1)
+}
+
+function fullestList(t: Learned): number {
+  let fullest = 0
+  for (let list = 1; list < NETWORKS_MAX; list++) if (t.size[list]! > t.size[fullest]!) fullest = list
+  return fullest
+}
+
+/** The oldest entry of the list, unless one near its cursor has a port or VTEP with more than twice as many. */
+function chooseVictim(t: Learned, list: number): number {
+  let victim = t.oldest[list]!
+  for (let n = 0; n < CANDIDATES && 2 * sourceEntries(t, victim) < t.size[list]!; n++) {
+    const entry = t.cursor[list]! < 0 ? t.oldest[list]! : t.cursor[list]!
+    t.cursor[list] = t.newer[entry]!
+    if (sourceEntries(t, entry) > 2 * sourceEntries(t, victim)) victim = entry
   }
-  const entry = t.oldest[from]!
-  if (entry < 0) return
-  remove(t, entry)
-  t.counters[COUNT_EVICTED]! += t.own[entry]!
+  return victim
 }
 
 function remove(t: Learned, entry: number): void {
+  countSource(t, entry, -1)
   const bucket = bucketOf(t, t.vni[entry]!, t.macHigh[entry]!, t.macLow[entry]!)
   if (t.buckets[bucket] === entry) t.buckets[bucket] = t.next[entry]!
   else {
@@ -189,14 +221,18 @@ function remove(t: Learned, entry: number): void {
   t.onChange()
 }
 
-/** A new entry, which place and owner are to be written into; -1 when there is no room. */
+/** A new entry; -1 when there is no room, or OVER_SHARE if it would evict that of a much smaller source. */
 function insert(t: Learned, vni: number, networkMax: number, high: number, low: number,
-  nowSeconds: number): number {
+  port: number, address: number, nowSeconds: number): number {
   const list = networkMax <= 0 ? -1 : listOf(t, vni)
   if (list < 0) return -1
-  if (t.size[list]! >= networkMax || t.free[0]! < 0) evict(t, list)
+  if (t.size[list]! >= networkMax || t.free[0]! < 0) {
+    const victim = chooseVictim(t, t.size[list]! >= networkMax ? list : fullestList(t))
+    if (t.bySource[sourceOf(t, vni, port, address)]! > 2 * sourceEntries(t, victim)) return OVER_SHARE
+    remove(t, victim)
+    t.counters[COUNT_EVICTED]! += t.own[victim]!
+  }
   const entry = t.free[0]!
-  if (entry < 0) return -1
   t.free[0] = t.next[entry]!
   const bucket = bucketOf(t, vni, high, low)
   t.next[entry] = t.buckets[bucket]!
@@ -204,6 +240,9 @@ function insert(t: Learned, vni: number, networkMax: number, high: number, low: 
   t.vni[entry] = vni
   t.macHigh[entry] = high
   t.macLow[entry] = low
+  t.port[entry] = port
+  t.address[entry] = address
+  countSource(t, entry, 1)
   t.seenSeconds[entry] = nowSeconds
   t.own[entry] = 0
   t.list[entry] = list
@@ -248,6 +287,7 @@ function detach(t: Learned, entry: number): void {
   const list = t.list[entry]!
   const newer = t.newer[entry]!
   const older = t.older[entry]!
+  if (t.cursor[list] === entry) t.cursor[list] = newer
   if (newer >= 0) t.older[newer] = older
   else t.newest[list] = older
   if (older >= 0) t.newer[older] = newer

@@ -4,6 +4,7 @@ import { concat, type Ends, ipPacket, reversed, TCP, transport, UDP } from '../.
 import { payloadOf } from '../frames.test-kit.ts'
 import { enforce, guard } from '../policy/policy.test-kit.ts'
 import { watch } from '../watch/watch.test-kit.ts'
+import { takeIcmpError } from '../shares/icmp-limit.ts'
 import { conversation, FAMILIES, icmp, segment, takeDrops } from './conversation.test-kit.ts'
 import { ACK, FIN, GATEWAY, RST, serviceRow, SYN, VIP } from './services.test-kit.ts'
 import { fragmentsOf, hex, packetOf } from './translate.test-kit.ts'
@@ -34,6 +35,7 @@ for (const family of FAMILIES) {
     const send = path(client, VIP, client)
     serve(serviceRow([]))
     t.is(send(ipPacket(virtual, ICMP, payloadOf(8, 200), LATER)), '')
+    while (takeIcmpError(one.plane, client.slot));
     one.plane.icmpLeft = 2
     // The first byte of this port is the type of an error in both families.
     const requests = [packetOf({ ...virtual, ports: [0x0300, 80] }, UDP), icmp(virtual, 'echo', NONE)]

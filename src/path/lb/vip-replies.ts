@@ -23,6 +23,7 @@ import {
 } from '../counters.ts'
 import { bytesFrom, type Frame, isIpv6 } from '../frame.ts'
 import { deliver, type Plane, sendTo } from '../plane.ts'
+import { takeIcmpError } from '../shares/icmp-limit.ts'
 
 const TTL = 64
 const ICMP_CHECKSUM = 2
@@ -77,11 +78,10 @@ export function answerUnreachable(plane: Plane, slot: number): void {
   if (frame.isLaterFragment) return
   if (frame.upperProtocol === icmpProtocol(frame) && bytesFrom(frame, l4At) > 0
     && isIcmpError(view, frame, l4At)) return
-  if (plane.icmpLeft === 0) {
+  if (!takeIcmpError(plane, slot)) {
     plane.counters[COUNT_VIP_UNREACHABLE_LIMITED]! += 1
     return
   }
-  plane.icmpLeft -= 1
   const original = bytesFrom(frame, frame.l3At)
   const octets = isIpv6(frame) ? packetTooBigOctets(original) : unreachableOctets(original)
   const at = beginAnswer(plane, octets, icmpProtocol(frame))

@@ -42,14 +42,14 @@ const ROW_SHIFT = 4
 const HEAD_SEED = 0
 const HEAD_WORDS = 16
 /** A bucket is one cache line: a tag and a lease for each slot. */
-const BUCKET_SLOTS = 8
+export const BUCKET_SLOTS = 8
 /** A tag is 0, or a hash of the key with this bit set, and the direction of the connection in the lowest bit. */
 const TAG_USED = 2
-/** A lease is the second in which it ends, times two, plus this bit if the slot must not be taken before. */
-const LEASE_PROTECTED = 1
+/** A lease is the second in which it ends, times two, plus this bit if only admission.ts may take the slot before. */
+export const LEASE_PROTECTED = 1
 /** While a row is written. */
-const CLAIM_SECONDS = 10
-const CLAIM_TRIES = 4
+export const CLAIM_SECONDS = 10
+export const CLAIM_TRIES = 4
 /** Subtracted from leases, so that ended rows are replaced first, then guests, then the guard's own. */
 const YIELDED_RANK = 1 << 20
 const ENDED_RANK = 1 << 21
@@ -100,7 +100,7 @@ export function hashKey(seed: number, key: Int32Array): number {
   return hash3(hash3(hash, key[6]!, key[7]!, key[8]!), key[9]!, key[10]!, key[11]!)
 }
 
-function firstSlot(t: Connections, hash: number, choice: number): number {
+export function firstSlot(t: Connections, hash: number, choice: number): number {
   return (choice === 0 ? hash & ~GUEST : hash3(t.seed, hash, 0, 0)) % t.buckets * BUCKET_SLOTS
 }
 
@@ -134,9 +134,13 @@ export function directionOf(connection: number): number {
 /** As findConnection(), for a new row whose other words are zeros. Call renewConnection() next. */
 export function addConnection(t: Connections, key: Int32Array, hash: number, direction: number,
   nowSeconds: number): number {
-  const { rows, slots } = t
   const slot = claimSlot(t, hash, nowSeconds)
-  if (slot < 0) return NO_CONNECTION
+  return slot < 0 ? NO_CONNECTION : fillSlot(t, slot, key, hash, direction)
+}
+
+/** As addConnection(), in a slot that has been claimed. */
+export function fillSlot(t: Connections, slot: number, key: Int32Array, hash: number, direction: number): number {
+  const { rows, slots } = t
   const at = slot << ROW_SHIFT
   Atomics.store(slots, 2 * slot, 0)
   for (let n = 0; n < KEY_WORDS; n++) rows[at + n] = key[n]!
@@ -146,7 +150,7 @@ export function addConnection(t: Connections, key: Int32Array, hash: number, dir
 }
 
 /** Takes a slot, or returns -1. The bucket with fewer protected connections is preferred, which keeps them even. */
-function claimSlot(t: Connections, hash: number, nowSeconds: number): number {
+export function claimSlot(t: Connections, hash: number, nowSeconds: number): number {
   const { slots } = t
   for (let tries = 0; tries < CLAIM_TRIES; tries++) {
     let best = -1
@@ -180,10 +184,15 @@ function claimSlot(t: Connections, hash: number, nowSeconds: number): number {
       bestScore = score
     }
     if (best < 0) return -1
-    const claim = nowSeconds + CLAIM_SECONDS << 1 | LEASE_PROTECTED
-    if (Atomics.compareExchange(slots, 2 * best + 1, bestLease, claim) === bestLease) return best
+    if (tryClaim(t, best, bestLease, nowSeconds)) return best
   }
   return -1
+}
+
+/** Takes the slot, unless another worker has changed its lease. */
+export function tryClaim(t: Connections, slot: number, lease: number, nowSeconds: number): boolean {
+  const claim = nowSeconds + CLAIM_SECONDS << 1 | LEASE_PROTECTED
+  return Atomics.compareExchange(t.slots, 2 * slot + 1, lease, claim) === lease
 }
 
 /** The current lease of a connection, for renewConnection(). */

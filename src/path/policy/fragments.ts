@@ -2,29 +2,33 @@
 //
 // All fragments of a datagram come to one worker (steering.ts). A datagram is known by a keyed hash.
 import { FRAGMENT_SECONDS } from '../conntrack/fragments.ts'
+import { firstOfSet, FRAGMENT_SLOTS, type FragmentSlots, makeFragmentSlots, occupySlot, SET_SLOTS,
+  slotToReplace } from '../shares/fragment-slots.ts'
 
-const SETS = 1024
-const WAYS = 4
-/** A hash, then the second in which it expires times four, plus the verdict. */
-const WAY_WORDS = 2
+export type FragmentVerdicts = Readonly<{ slots: FragmentSlots; hashes: Int32Array; verdicts: Uint8Array }>
 
-export function makeFragmentVerdicts(): Int32Array {
-  return new Int32Array(SETS * WAYS * WAY_WORDS)
+export function makeFragmentVerdicts(): FragmentVerdicts {
+  return { slots: makeFragmentSlots(), hashes: new Int32Array(FRAGMENT_SLOTS),
+    verdicts: new Uint8Array(FRAGMENT_SLOTS) }
 }
 
-/** The oldest datagram of its set is forgotten. */
-export function noteFragmentVerdict(table: Int32Array, hash: number, verdict: number, nowSeconds: number): void {
-  const first = (hash & SETS - 1) * WAYS * WAY_WORDS
-  for (let at = first + WAYS * WAY_WORDS - 1; at >= first + WAY_WORDS; at--) table[at] = table[at - WAY_WORDS]!
-  table[first] = hash
-  table[first + 1] = nowSeconds + FRAGMENT_SECONDS << 2 | verdict
+export function noteFragmentVerdict(t: FragmentVerdicts, hash: number, vni: number, sender: number, verdict: number,
+  nowSeconds: number): void {
+  const known = findSlot(t, hash)
+  const slot = known >= 0 ? known : slotToReplace(t.slots, firstOfSet(hash), nowSeconds)
+  occupySlot(t.slots, slot, vni, sender, nowSeconds)
+  t.hashes[slot] = hash
+  t.verdicts[slot] = verdict
 }
 
 /** The verdict of the latest first fragment with this hash, or 0. */
-export function findFragmentVerdict(table: Int32Array, hash: number, nowSeconds: number): number {
-  const first = (hash & SETS - 1) * WAYS * WAY_WORDS
-  for (let at = first; at < first + WAYS * WAY_WORDS; at += WAY_WORDS) {
-    if (table[at] === hash) return table[at + 1]! >> 2 > nowSeconds ? table[at + 1]! & 3 : 0
-  }
-  return 0
+export function findFragmentVerdict(t: FragmentVerdicts, hash: number, nowSeconds: number): number {
+  const slot = findSlot(t, hash)
+  return slot >= 0 && nowSeconds - t.slots.sinceSeconds[slot]! < FRAGMENT_SECONDS ? t.verdicts[slot]! : 0
+}
+
+function findSlot(t: FragmentVerdicts, hash: number): number {
+  const first = firstOfSet(hash)
+  for (let slot = first; slot < first + SET_SLOTS; slot++) if (t.hashes[slot] === hash) return slot
+  return -1
 }

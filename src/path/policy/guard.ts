@@ -7,8 +7,8 @@ import { ETHER_SOURCE } from '../../wire/ether.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { isInitialSyn, TCP_RST } from '../../wire/tcp.ts'
 import {
-  COUNT_POLICY_ALLOWED, COUNT_POLICY_AUDITED, COUNT_POLICY_REPORTS_LOST, COUNT_POLICY_UNTRACKED, DROP_POLICY_EGRESS,
-  DROP_POLICY_FRAGMENT, DROP_POLICY_INGRESS, DROP_POLICY_TABLE_FULL,
+  COUNT_POLICY_ALLOWED, COUNT_POLICY_AUDITED, COUNT_POLICY_EVICTED, COUNT_POLICY_REPORTS_LOST, COUNT_POLICY_UNTRACKED,
+  DROP_POLICY_EGRESS, DROP_POLICY_FRAGMENT, DROP_POLICY_INGRESS, DROP_POLICY_TABLE_FULL,
 } from '../counters.ts'
 import { NETWORK_VNI, PORT_GUARDED, PORT_ID, PORT_NETWORK, PORT_ROLE, PORT_TASK, ROLE_PUBLISHED } from '../fib/image.ts'
 import { networkWord, portWord } from '../fib/tables.ts'
@@ -16,8 +16,9 @@ import { hash3 } from '../hash.ts'
 import { connectionSeconds, drop, type Plane } from '../plane.ts'
 import { observe } from '../watch/observe.ts'
 import { IS_AUDITED, STATE_DENIED } from '../watch/state.ts'
+import { addressOfKey, admitConnection } from './admission.ts'
 import {
-  addConnection, directionOf, findConnection, hashKey, KEY_FLAGS, KEY_KIND, KEY_REMOTE, KEY_TASK, NO_CONNECTION,
+  directionOf, findConnection, hashKey, KEY_FLAGS, KEY_KIND, KEY_REMOTE, KEY_TASK, NO_CONNECTION,
   removeConnection, ROW_PROGRESS, ROW_REPORTED, ROW_VERDICTS, rowOf,
 } from './connections.ts'
 import { findFragmentVerdict, noteFragmentVerdict } from './fragments.ts'
@@ -35,13 +36,11 @@ import { findHint, FIRST_EPHEMERAL_PORT, NO_HINT } from './roles.ts'
 import { isNewlySelected } from './selection.ts'
 import {
   EGRESS, INGRESS, OUTCOME_DIRECTION, OUTCOME_POLICY, OUTCOME_PORT, OUTCOME_VERDICT, OUTCOME_WORDS, VERDICT_ALLOWED,
-  VERDICT_AUDITED, VERDICT_DENIED, VERDICT_NONE,
+  VERDICT_AUDITED, VERDICT_DENIED, VERDICT_MASK, VERDICT_NONE,
 } from './state.ts'
 import {
   ANY_MAC, conclude, destinationPort, identifyPeer, isEnforced, isRestricted, judge, judgeBoth, judgeOpaque,
 } from './verdict.ts'
-
-const VERDICT_MASK = 3
 
 /** Whether the task in `slot` may send plane.frame, whose destination is final. If not, the drop is counted. */
 export function maySend(plane: Plane, slot: number): boolean {
@@ -73,9 +72,7 @@ function check(plane: Plane, slot: number, way: number): boolean {
   state.fault = -1
   const verdict = kind === PACKET_TRACKED || kind === PACKET_ECHO_REPLY ? checkTracked(plane, slot, way, kind)
     : checkOther(plane, slot, way, kind)
-  if (packet.isFragment && kind !== PACKET_LATER_FRAGMENT) {
-    noteFragmentVerdict(state.fragments, hashKey(state.connections.seed, packet.fragmentKey), verdict, plane.nowSeconds)
-  }
+  if (packet.isFragment && kind !== PACKET_LATER_FRAGMENT) noteFirstFragment(plane, slot, way, verdict)
   if (state.isExplaining && kind !== PACKET_EXEMPT) explain(plane, slot, way, verdict)
   if (plane.watch !== null) {
     observe(plane, slot, way, verdict === VERDICT_DENIED ? STATE_DENIED : verdict === VERDICT_AUDITED ? IS_AUDITED : 0)
@@ -130,13 +127,14 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
     verdict = judge(plane, slot, key, direction)
   }
   if (earlier !== NO_CONNECTION) removeConnection(connections, earlier)
-  const connection = addConnection(connections, key, hash, direction, connectionSeconds(plane))
+  const connection = admitConnection(state, tables, hash, direction, connectionSeconds(plane))
   if (connection === NO_CONNECTION) {
     state.fault = DROP_POLICY_TABLE_FULL
     if (isEnforced(tables, slot, INGRESS) || isEnforced(tables, slot, EGRESS)) return VERDICT_DENIED
     plane.counters[COUNT_POLICY_UNTRACKED]! += 1
     return verdict
   }
+  if (state.hasEvicted) plane.counters[COUNT_POLICY_EVICTED]! += 1
   if (isAmbiguous) Atomics.or(connections.rows, rowOf(connection) + ROW_PROGRESS, AMBIGUOUS)
   const stamp = stampOf(plane, way, hash, connection)
   // The first reply has the same stamp, unless it comes from another MAC or the tables have changed.
@@ -162,6 +160,14 @@ function checkOther(plane: Plane, slot: number, way: number, kind: number): numb
   const verdict = kind === PACKET_OPAQUE ? judgeOpaque(plane, slot, way) : conclude(plane, slot, way, NO_POLICY)
   if (verdict === VERDICT_AUDITED) plane.counters[COUNT_POLICY_AUDITED]! += 1
   return verdict
+}
+
+function noteFirstFragment(plane: Plane, slot: number, way: number, verdict: number): void {
+  const { connections, fragments, packet } = plane.policy
+  const key = packet.fragmentKey
+  const sender = addressOfKey(plane.tables, portWord(plane.tables, slot, PORT_NETWORK), key, 0, way)
+  noteFragmentVerdict(fragments, hashKey(connections.seed, key), key[KEY_KIND]! & 0xffffff, sender, verdict,
+    plane.nowSeconds)
 }
 
 function checkLaterFragment(plane: Plane, slot: number, way: number): number {

@@ -5,7 +5,7 @@
 import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
 import { TCP_FIN, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import { CLOSED_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, OPENING_SECONDS } from '../conntrack/memory.ts'
-import { type Connections, directionOf, leaseOf, renewConnection, ROW_PROGRESS, rowOf } from './connections.ts'
+import { type Connections, directionOf, KEY_KIND, leaseOf, renewConnection, ROW_PROGRESS, rowOf } from './connections.ts'
 
 // Bits of ROW_PROGRESS.
 /** The server has replied; the client has sent more after that. */
@@ -18,6 +18,9 @@ const BOTH_FINISHED = FINISHED | FINISHED << 1
 const ANY_RESET = RESET | RESET << 1
 /** It was first seen in mid-stream, and either side may have opened it. */
 export const AMBIGUOUS = 64
+
+/** For so long after a packet, a reply is likely. */
+const REPLY_SECONDS = 3
 
 /** Notes a packet that passes. @param way its direction @param flags of TCP, or 0 */
 export function noteProgress(t: Connections, connection: number, way: number, flags: number): void {
@@ -47,4 +50,15 @@ export function extendLifetime(t: Connections, connection: number, protocol: num
   const seconds = isClosed ? CLOSED_SECONDS : !isInUse ? OPENING_SECONDS
     : protocol === PROTOCOL_TCP ? ESTABLISHED_SECONDS : DATAGRAMS_SECONDS
   renewConnection(t, connection, lease, nowSeconds + seconds, isInUse && (protocol === PROTOCOL_TCP || !isPublished))
+}
+
+/** Whether the unprotected row at `at` is a handshake in progress, or a recent request without a reply. */
+export function isPending(t: Connections, at: number, secondsLeft: number): boolean {
+  if (Math.abs(OPENING_SECONDS - secondsLeft) >= REPLY_SECONDS) return false
+  return t.rows[at + KEY_KIND]! >>> 24 === PROTOCOL_TCP || (t.rows[at + ROW_PROGRESS]! & ANSWERED) === 0
+}
+
+/** Whether the protected row at `at` is not TCP, and expects no reply. */
+export function isIdleDatagram(t: Connections, at: number, secondsLeft: number): boolean {
+  return t.rows[at + KEY_KIND]! >>> 24 !== PROTOCOL_TCP && DATAGRAMS_SECONDS - secondsLeft >= REPLY_SECONDS
 }

@@ -1,6 +1,7 @@
 // hot: what a packet worker keeps for network policy
+import { makeTally, type Tally } from '../shares/tally.ts'
 import { type ConnectionMemory, type Connections, KEY_WORDS, makeConnections } from './connections.ts'
-import { makeFragmentVerdicts } from './fragments.ts'
+import { type FragmentVerdicts, makeFragmentVerdicts } from './fragments.ts'
 import type { Query } from './match.ts'
 import { makeReportMemory, makeReportWriter, type ReportWriter } from './report-ring.ts'
 import { makeSelections } from './selection.ts'
@@ -14,6 +15,7 @@ export const VERDICT_NONE = 0
 export const VERDICT_ALLOWED = 1
 export const VERDICT_AUDITED = 2
 export const VERDICT_DENIED = 3
+export const VERDICT_MASK = 3
 
 // The outcome of the check of a packet. That of an incoming packet starts at word 0, that of an outgoing one at
 // OUTCOME_WORDS.
@@ -55,13 +57,16 @@ export type PolicyMemory = Readonly<{
 
 export type PolicyState = {
   readonly connections: Connections
+  /** Of admission.ts: the owners of established connections, and whether the last new one replaced such a row. */
+  readonly tally: Tally
+  hasEvicted: boolean
   readonly reports: ReportWriter
   /** Changes with the tables, which makes the verdicts in `connections` stale. */
   epoch: number
   /** Set it, and clear `outcomes`, to learn why a packet passes or not. Frames that are always allowed leave none. */
   isExplaining: boolean
   readonly outcomes: Int32Array
-  readonly fragments: Int32Array
+  readonly fragments: FragmentVerdicts
   readonly selections: Int32Array
   readonly packet: Packet
   readonly query: Query
@@ -79,6 +84,8 @@ export type PolicyState = {
 export function makePolicyState(memory?: PolicyMemory): PolicyState {
   return {
     connections: makeConnections(memory?.connections),
+    tally: makeTally(),
+    hasEvicted: false,
     reports: makeReportWriter(memory?.reports ?? makeReportMemory()),
     // Verdicts of earlier processes must be stale too.
     epoch: Math.random() * 0x40000000 | 0,

@@ -43,6 +43,13 @@ export class Reassembly {
     return false
   }
 
+  /** The number of incomplete records. */
+  get used(): number {
+    let used = 0
+    for (let slot = 0; slot < REASSEMBLED_MAX; slot++) if (this.#count[slot] !== 0) used += 1
+    return used
+  }
+
   recordAt(slot: number): number {
     return this.#records + slot * SLOT_OCTETS
   }

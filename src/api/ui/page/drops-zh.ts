@@ -66,5 +66,6 @@ export const DROPS_ZH: DropTexts = {
   policy_ingress: drop('没有网络策略允许目标任务接受此连接', '用 `tapmesh policy connections` 查看这类连接，用 `tapmesh policy create` 允许所需的连接。'),
   policy_egress: drop('没有网络策略允许源任务发起此连接', '用 `tapmesh policy connections` 查看这类连接，用 `tapmesh policy create --egress` 允许所需的连接。'),
   policy_fragment: drop('IP 分片先于首个分片到达，而网络策略需要首个分片中的端口', '发送不超过 MTU 的数据报。'),
-  policy_table_full: drop('网络策略的连接表已满', '调大 `plane.policyConnections`，或找出保持过多连接的任务。'),
+  policy_table_full: drop('网络策略的连接表已满', '调大 `plane.policyConnections`，或用 `tapmesh doctor` 找出占满该表的任务。'),
+  broadcast_storm: drop('发送方的广播或组播帧超出了节点的复制能力', '用 `tapmesh doctor` 找出发送方，并降低其速率。'),
 }

@@ -271,7 +271,12 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   },
   policy_table_full: {
     description: 'the connection table of network policy is full',
-    remedy: 'Raise `plane.policyConnections`, or find the task that keeps too many connections open.',
+    remedy: 'Raise `plane.policyConnections`, or find the task that fills it with `tapmesh doctor`.',
+    nextStep: sender,
+  },
+  broadcast_storm: {
+    description: 'the sender floods more broadcast or multicast frames than the node can copy',
+    remedy: 'Find the sender with `tapmesh doctor`, and lower its rate.',
     nextStep: sender,
   },
 }

@@ -58,6 +58,8 @@ export const PATH_TEXTS: CounterTexts<(typeof COUNT_NAMES)[number]> = {
   'flow_cache.hits': 'Frames that arrived singly and were handled by the flow cache.',
   'policy.allowed': 'Connections of tasks selected by a network policy that were allowed.',
   'policy.audited': 'Connections that passed, but that an audit policy would deny.',
+  'policy.evicted': ['Established connections evicted from the full connection table of network policy.',
+    'Run `tapmesh doctor`, which names the task that fills it.'],
   'policy.untracked': 'Packets of tasks with only audit policies that passed while the connection table was full.',
   'policy.reports_lost': 'Connections of selected tasks that were not recorded because too many distinct ones arrived at once.',
   'plane.breaths': 'Poll iterations of the packet workers.',
