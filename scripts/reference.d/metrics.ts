@@ -10,7 +10,7 @@ const OBSERVED = {
   },
   links: [{}], tasks: [], flows: {}, peers: [{ tunnel: {} }], nodes: [{}], services: [{}], connections: [{}],
   stats: [{ cpu: {}, throttling: {}, memory: {}, limits: {}, blockDevices: [{}], interfaces: { eth0: {} } }],
-  floating: [{}], process: {},
+  floating: [{}], process: {}, tables: { flows: {} },
 } as unknown as Observed
 
 /** The help of this family goes on to list every reason. */

@@ -154,6 +154,7 @@ export function makeControl(parts: Parts) {
     addVtep: (spec: VtepSpec) => changes.run(() => vteps.add(spec)),
     removeVtep: (spec: VtepSpec) => changes.run(() => vteps.remove(spec)),
     learned: () => learnedEntries(parts),
+    tableUsage: async () => (await parts.plane.datapath.usage())?.tables,
     fdbEntries: () => fdbEntries(parts),
     vtepEntries: () => vtepEntries(parts),
     runTask: async (request: TaskSpec, files: ContentFiles) => {

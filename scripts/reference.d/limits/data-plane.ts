@@ -30,6 +30,8 @@ import { TRACKED_FLOWS } from '../../../src/path/queueing/bulk-flows.ts'
 import { FIRST_MARK, LEDGER_DOUBLES } from '../../../src/path/sealing/ledger.ts'
 import { REASSEMBLED_MAX } from '../../../src/path/sealing/reassembly.ts'
 import { REPLAY_WINDOW_RECORDS } from '../../../src/path/sealing/replay-window.ts'
+import { ICMP_PER_PORT_SECOND } from '../../../src/path/shares/icmp-limit.ts'
+import { SENDER_LOAD, STORM_LOAD, STORM_WINDOW_MS, STORM_WINDOWS, TOTAL_LOAD } from '../../../src/path/shares/storm.ts'
 import { VLAN_TAGS_MAX } from '../../../src/wire/ether.ts'
 import { IPV6_EXTENSIONS_MAX } from '../../../src/wire/ipv6.ts'
 import { bytes, count, duration, ERROR, type Limit, micros, OMITTED, seconds } from './limit.ts'
@@ -37,10 +39,14 @@ import { bytes, count, duration, ERROR, type Limit, micros, OMITTED, seconds } f
 export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Frame size', "the network's MTU plus the Ethernet header", 'Drop `too_large`; the sender gets an ICMP error.'],
   ['TCP MSS', "the network's MTU minus the IP and TCP headers and VLAN tags", 'Clamped; counter `tcp.mss_clamped`.'],
-  ['ICMP errors for oversized packets', `${count(ICMP_PER_SECOND)} per second`,
+  ['ICMP errors for oversized packets',
+    `${count(ICMP_PER_SECOND)} per second, but at least ${count(ICMP_PER_PORT_SECOND)} for each endpoint`,
     'Not sent; counter `icmp.too_large_limited`.'],
+  ['Copying broadcast and multicast frames',
+    `${100 * STORM_LOAD}% of a packet worker's time, for ${duration(STORM_WINDOWS * STORM_WINDOW_MS)}`,
+    `Each sender gets ${100 * SENDER_LOAD}%, and all together ${100 * TOTAL_LOAD}%; drop \`broadcast_storm\`.`],
   ['Learned MAC addresses', `${count(FDB_NETWORK_MAX)} per network, ${count(LEARNED_MAX)} in total`,
-    'The least recently seen is evicted; counter `fdb.evicted`.'],
+    'The task or VTEP with the most loses one; counter `fdb.evicted`.'],
   ['Idle time of a learned MAC address', seconds(AGEING_SECONDS), 'The FDB entry expires; counter `fdb.aged`.'],
   ['Remote VTEPs multiplied by the networks in which they have endpoints', count(MEMBERS_MAX), OMITTED],
   ["Transmit queue of a task's interface", 'its `txqueuelen`', 'Drop `tap_queue_full`.'],
@@ -53,10 +59,12 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['IPv6 extension headers', count(IPV6_EXTENSIONS_MAX), 'Drop `malformed`, unless the sender may use any address.'],
   ['Flow cache entries', `${count(CACHE_ROWS)} per packet worker`, 'A new entry replaces an old one.'],
   ['Flows through VIPs (`plane.flows`)', `${count(FLOWS_DEFAULT)}, at most ${count(FLOWS_MAX)}`,
-    'A closed flow is removed. Otherwise the longest idle one is evicted, established TCP last; counter `flows.evicted`.'],
+    'A closed flow is removed. Otherwise the [largest owner](../explanation/shared-tables.md) loses an idle one; '
+      + 'counter `flows.evicted`.'],
   ['Connections of tasks that a network policy selects (`plane.policyConnections`)',
     `${count(CONNECTIONS_DEFAULT)} per node, at most ${count(CONNECTIONS_MAX)}`,
-    'Half-open and closed connections are replaced. New ones are dropped from about 75% use; `policy_table_full`.'],
+    'Half-open and closed connections are replaced. From about 75% use, new ones of the largest owner are dropped '
+      + '(`policy_table_full`), and those of others evict its connections (`policy.evicted`).'],
   ['Distinct connections of selected tasks reported at once', `${count(REPORTS_MAX)} per packet worker`,
     'More are enforced, but not recorded; counter `policy.reports_lost`.'],
   ['Idle time of a TCP flow',

@@ -28,6 +28,8 @@ export type Observed = Readonly<{
   tasks: readonly TaskView[]
   stats: readonly TaskStatsView[]
   flows: Pick<FlowsView, 'used' | 'capacity'>
+  /** The shared tables of the packet path, by name; absent if a packet worker does not respond. */
+  tables?: Readonly<Record<string, Readonly<{ used: number; capacity: number }>>> | undefined
   peers: readonly PeerView[]
   /** As managers tell of them; other nodes would only say the same. */
   nodes: readonly Pick<NodeView, 'name' | 'status'>[]
@@ -82,7 +84,7 @@ export function familiesOf(observed: Observed): Family[] {
   ]
 }
 
-function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
+function aboutNode({ flows, process, status, tables = {}, tasks }: Observed): Family[] {
   const { cluster, node, obstacles, plane, underlay, unsaved, version } = status
   const one = (value: number): Sample[] => [[{}, value]]
   const seconds = (ms: number | null = null): Sample[] => ms === null ? [] : one(ms / 1000)
@@ -106,6 +108,10 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
     gauge('tapmesh_fdb_entries', 'Learned MAC addresses.', one(plane.learned)),
     gauge('tapmesh_flows', 'Load-balanced connections in the flow table.', one(flows.used)),
     gauge('tapmesh_flows_limit', 'Capacity of the flow table, set by plane.flows.', one(flows.capacity)),
+    gauge('tapmesh_shared_table_entries', 'Entries in use in each table of the packet path that tasks share; an estimate '
+      + 'for large tables.', Object.entries(tables).map(([table, { used }]) => [{ table }, used])),
+    gauge('tapmesh_shared_table_limit', 'Capacity of each table of the packet path that tasks share.',
+      Object.entries(tables).map(([table, { capacity }]) => [{ table }, capacity])),
     gauge('tapmesh_tasks', 'Tasks on this node, by state.',
       byState(TASK_STATES, tasks.map(task => ({ state: task.state === 'failed' ? task.state : ownStatusOf(task) })))),
     gauge('tapmesh_blocking_host_settings',

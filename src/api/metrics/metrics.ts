@@ -10,8 +10,8 @@ export function makeMetrics(control: Control): () => Promise<string> {
 }
 
 async function observe(control: Control): Promise<string> {
-  const [status, traffic, stats] =
-    await Promise.all([control.status(), control.traffic.read('self'), control.stats.list()])
+  const [status, traffic, stats, tables] =
+    await Promise.all([control.status(), control.traffic.read('self'), control.stats.list(), control.tableUsage()])
   const cluster = control.cluster.view()
   const isManager = cluster?.role === 'manager'
   const { user, system } = process.cpuUsage()
@@ -21,7 +21,7 @@ async function observe(control: Control): Promise<string> {
     nodes: isManager ? control.cluster.nodes() : [], services: isManager ? control.services.list() : [],
     floating: (cluster === null ? [] : control.floating.list()).map(({ address, node }) =>
       ({ address, isHeld: node?.id === cluster!.nodeId, takeovers: control.floating.takeoversOf(address) })),
-    connections: control.connections.totals(), stats,
+    connections: control.connections.totals(), stats, tables,
     process: { startedSeconds: Date.parse(status.startedAt) / 1000, processorSeconds: (user + system) / 1e6,
       memoryOctets: process.memoryUsage.rss() },
   }))

@@ -3,8 +3,12 @@ import { createSocket, type Socket } from 'node:dgram'
 import { EventEmitter } from 'node:events'
 import { familyOf } from '../../base/ip.ts'
 import { COUNT_JOIN_PROBES, GAUGE_GENERATION } from '../../path/counters.ts'
+import { TABLE_NAMES } from '../../path/shares/usage.ts'
 import { vtepNumber, vtepText } from '../../path/vtep-numbers.ts'
 import type { ToWorker, WorkerSpec } from '../network/workers/packet-worker.ts'
+
+const EMPTY_TABLE = { used: 0, capacity: 1024, holder: null, held: 0 }
+const USAGE = { tables: Object.fromEntries(TABLE_NAMES.map(name => [name, EMPTY_TABLE])), storm: null }
 
 /** By underlay address. */
 const packetWorkers = new Map<string, FakeWorker>()
@@ -38,7 +42,7 @@ export class FakeWorker extends EventEmitter {
   }
 
   postMessage(message: ToWorker): void {
-    if ('ask' in message) this.#send({ type: 'answer', ask: message.ask, rows: [] })
+    if ('ask' in message) this.#send({ type: 'answer', ask: message.ask, rows: [], usage: USAGE })
     if (message.type === 'probes') {
       const probes = message.contents.map(content => ({ source: vtepNumber(this.#address), content }))
       const peer = packetWorkers.get(vtepText(message.address))

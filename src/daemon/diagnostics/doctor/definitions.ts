@@ -95,9 +95,9 @@ export const DOCTOR_CHECKS = [
     description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },
   { id: 'buffers', severity: 'warning', scope: 'node', title: 'packet workers keep up with incoming traffic',
     description: 'Reports recent kernel drops from full socket buffers and TAP queues.' },
-  { id: 'flows', severity: 'error', scope: 'node', title: 'the flow table has free capacity',
-    description: 'Reports live connections evicted from the load balancer\'s flow table; warns when the table is '
-      + 'nearly full.' },
+  { id: 'flows', severity: 'error', scope: 'node', title: 'the tables that tasks share have free capacity',
+    description: 'Reports tables of the packet path that drop or evict traffic, and broadcast storms, each with the task '
+      + 'that causes it; warns when a connection table is nearly full.' },
   { id: 'services', severity: 'error', scope: 'cluster', title: 'all services run their desired tasks',
     isAboutServices: true,
     description: 'Reports missing replicas, crash loops and paused updates, with the tasks\' errors; only warns while '

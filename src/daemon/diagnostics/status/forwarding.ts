@@ -24,12 +24,16 @@ export async function fdbEntries(parts: Parts): Promise<FdbEntryView[]> {
   const learnedOnes = await learned(parts)
   // In numeric order, and learned entries last.
   const order = ({ address }: FdbEntryView): string => address?.replaceAll(/\d+/g, n => n.padStart(3, '0')) ?? '999'
-  return [...local(parts), ...replicated(parts), ...learnedOnes]
+  return [...staticEntries(parts), ...learnedOnes]
     .map(entry => {
       const { node, task } = entry
       return { ...entry, task: task === null ? null : shortTaskName({ fullName: task, node: node ?? '' }) }
     })
     .sort((a, b) => compareText(a.network, b.network) || compareText(order(a), order(b)) || compareText(a.mac, b.mac))
+}
+
+export function staticEntries(parts: Parts): FdbEntryView[] {
+  return [...local(parts), ...replicated(parts)]
 }
 
 /** One entry for each network of a VTEP. */

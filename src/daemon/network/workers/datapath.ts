@@ -15,6 +15,7 @@ import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import type { TaskSockets } from '../../../path/policy/sockets.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import { mergeUsage, type Usage } from '../../../path/shares/usage.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
 import { vtepNumbers } from '../../../path/vtep-numbers.ts'
@@ -169,6 +170,12 @@ export class Datapath {
   /** What the workers have learned so far. */
   async learned(): Promise<LearnedRow[]> {
     return mergeLearnedRows(await Promise.all(this.#workers.map(worker => worker.learned())))
+  }
+
+  /** The use of the shared tables; null if a worker does not respond. */
+  async usage(): Promise<Usage | null> {
+    const all = await Promise.all(this.#workers.map(worker => worker.usage()))
+    return all.every(usage => usage !== undefined) ? mergeUsage(all) : null
   }
 
   /** Settles when every worker has said that it lives; rejects when one does not in time. */

@@ -43,6 +43,7 @@ import { sendProbes } from '../../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../../path/probes-state.ts'
 import { makeQueueing } from '../../../path/queueing/state.ts'
 import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.ts'
+import { measureUsage } from '../../../path/shares/usage.ts'
 import { makeTrace } from '../../../path/trace/memory.ts'
 import { warmTrace } from '../../../path/trace/warm.ts'
 import type { FromWorker, GsoTun, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
@@ -182,7 +183,8 @@ function takeMessages(): boolean {
     else if (message.type === 'probes') {
       const { address, contents, flow, isTrain, port, sizeOctets } = message
       sendProbes(plane, address, port, flow, contents, sizeOctets, isTrain)
-    } else {
+    } else if (message.type === 'usage') say({ type: 'answer', ask: message.ask, rows: [], usage: measureUsage(plane) })
+    else {
       const rows = message.type === 'alive' ? []
         : makeLearnedRows(plane.learned, plane.nowSeconds)
       say({ type: 'answer', ask: message.ask, rows })

@@ -16,6 +16,7 @@ import type { TableUpdate } from '../../../path/fib/editor.ts'
 import type { PolicyMemory } from '../../../path/policy/state.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import type { Usage } from '../../../path/shares/usage.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
 import type { WatchSpec } from '../../../path/watch/state.ts'
@@ -23,6 +24,8 @@ import type { WatchSpec } from '../../../path/watch/state.ts'
 export const ANSWER_TIMEOUT_MS = 5000
 /** For a sign of life, which a worker that is only slow gives, too. */
 const ALIVE_TIMEOUT_MS = 20_000
+/** Metrics must not wait long for a hung worker. */
+const USAGE_TIMEOUT_MS = 2000
 
 /** What of TAPs goes by io_uring. */
 export type UringUse = Readonly<{ reads: boolean; writes: boolean }>
@@ -79,17 +82,19 @@ export type ToWorker =
   | { type: 'private-peers'; peers: readonly PrivatePeer[] }
   | { type: 'handles'; changes: readonly HandleChange[] }
   | ProbesToSend & { type: 'probes' }
-  | { type: 'learned' | 'alive'; ask: number }
+  | { type: 'learned' | 'alive' | 'usage'; ask: number }
   | { type: 'gso-tun'; tun: GsoTun | null }
   | { type: 'watch'; spec: WatchSpec | null }
   | { type: 'warm-trace' }
   | { type: 'stop' }
 
+type Reply = { type: 'answer'; ask: number; rows: LearnedRow[]; usage?: Usage }
+
 export type FromWorker =
   | { type: 'loaded' }
   | { type: 'ready'; scheduling: Scheduling; guarded: GuardedThread | null; uringFault: string | null }
   | { type: 'scheduling'; scheduling: Scheduling }
-  | { type: 'answer'; ask: number; rows: LearnedRow[] }
+  | Reply
   | { type: 'port-dead'; portId: number; fd: number; errno: number }
   | HeardProbes & { type: 'probes' }
 
@@ -152,7 +157,7 @@ export class PacketWorker {
   readonly failed: Promise<never>
   readonly #worker: Worker
   readonly #wakeFd: number
-  readonly #asks = new Map<number, (rows: LearnedRow[]) => void>()
+  readonly #asks = new Map<number, (reply: Reply) => void>()
   readonly #exited: Promise<void>
   #tunnels: readonly SealedTunnel[] = []
   #lastAsk = 0
@@ -185,7 +190,7 @@ export class PacketWorker {
         } else if (message.type === 'scheduling') worker.scheduling = message.scheduling
         else if (message.type === 'port-dead') onPortDead({ ...message, worker: spec.worker })
         else if (message.type === 'probes') worker.onProbes(message)
-        else if (message.type === 'answer') worker.#answer(message.ask, message.rows)
+        else if (message.type === 'answer') worker.#answer(message.ask, message)
       })
     })
     await Promise.race([ready, worker.failed])
@@ -203,8 +208,13 @@ export class PacketWorker {
   }
 
   /** What the worker knows of learned MACs. */
-  learned(): Promise<LearnedRow[]> {
-    return this.#askFor('learned')
+  async learned(): Promise<LearnedRow[]> {
+    return (await this.#askFor('learned')).rows
+  }
+
+  /** undefined: it did not respond in time. */
+  async usage(): Promise<Usage | undefined> {
+    return this.#stopping ? undefined : (await this.#askFor('usage', USAGE_TIMEOUT_MS).catch(() => undefined))?.usage
   }
 
   /** Settles when the worker has said that it lives; rejects when it does not say so in time. */
@@ -226,23 +236,23 @@ export class PacketWorker {
     clearTimeout(late)
   }
 
-  #askFor(type: 'learned' | 'alive', timeoutMs = ANSWER_TIMEOUT_MS): Promise<LearnedRow[]> {
+  #askFor(type: 'learned' | 'alive' | 'usage', timeoutMs = ANSWER_TIMEOUT_MS): Promise<Reply> {
     const ask = ++this.#lastAsk
     return new Promise((resolve, reject) => {
       const late = setTimeout(() => {
         this.#asks.delete(ask)
         reject(new TapmeshError('TM_PLANE', 'timed out waiting for a packet worker'))
       }, timeoutMs)
-      this.#asks.set(ask, rows => {
+      this.#asks.set(ask, reply => {
         clearTimeout(late)
-        resolve(rows)
+        resolve(reply)
       })
       this.send({ type, ask })
     })
   }
 
-  #answer(ask: number, rows: LearnedRow[]): void {
-    this.#asks.get(ask)?.(rows)
+  #answer(ask: number, reply: Reply): void {
+    this.#asks.get(ask)?.(reply)
     this.#asks.delete(ask)
   }
 }

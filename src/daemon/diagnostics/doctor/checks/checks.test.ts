@@ -8,7 +8,6 @@ import { growthOf, type Sample, strayedOf } from '../history.ts'
 import { lossesOf } from './buffers.ts'
 import { endingSoon } from './certificate.ts'
 import { wrongClocks } from './clocks.ts'
-import { fullFlows } from './flows.ts'
 import { sourceProblem } from './gossip.ts'
 import { leftoverWords } from './leftovers.ts'
 import { silentServers } from './names.ts'
@@ -58,11 +57,7 @@ test('what netstat says of rp_filter', t => {
   t.is(strayedOf(''), 0)
 })
 
-test('flows, certificates, releases', t => {
-  t.deepEqual(fullFlows({ capacity: 1000, used: 800, evicted: 0 }), [])
-  t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.text,
-    /is 97% full, and 7 live connections had to be evicted/)
-  t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.mend, /plane: \{flows: 524288\}/)
+test('certificates, releases', t => {
   t.deepEqual(endingSoon(at(-30 * 86_400), NOW, 7946), [])
   t.regex(endingSoon(at(-10 * 86_400 - 60), NOW, 7946)[0]!.text, /expires in 10 days/)
   t.regex(endingSoon(at(60), NOW, 7946)[0]!.text, /expired on 2026-12-24/)
@@ -160,7 +155,6 @@ test('milder cases lower the severity to a warning', t => {
   const complaintsOf = (changed: object) => complaints({ ...status, ...changed } as unknown as StatusView)
   for (const pair of [
     overrides(endingSoon(at(-86_400), NOW, 7946), endingSoon(at(60), NOW, 7946)),
-    overrides(fullFlows({ capacity: 100, used: 95, evicted: 0 }), fullFlows({ capacity: 100, used: 95, evicted: 1 })),
     overrides(serviceProblems(service({ running: 1 }), failed, NOW), serviceProblems(service(), failed, NOW)),
     overrides(silentServers(['192.0.2.1'], 2), silentServers(['192.0.2.1'], 1)),
     overrides(complaintsOf({ faults: 1 }), complaintsOf({ underlay: { fault: 'no address' } })),
