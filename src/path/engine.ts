@@ -9,6 +9,7 @@ import { flushAll } from './flush.ts'
 import { fromOnlyPort, fromPort } from './inside.ts'
 import { fromUnderlay } from './outside.ts'
 import type { Plane } from './plane.ts'
+import { isStormSuspected, noteIdle } from './shares/storm.ts'
 
 /** Tokens of the waiter. A port has TOKEN_FIRST_PORT plus its slot. */
 export const TOKEN_WAKE = 0
@@ -47,8 +48,9 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   const hadBacklog = backlog[0] !== 0
   const { queueing } = plane
   const isBehind = queueing !== null && (queueing.taps.hadFullRead || queueing.receivers.hadFullRead)
-  const ready = waiter.wait(hadBacklog || isBehind ? 0 : timeoutMs)
+  const ready = waiter.wait(hadBacklog || isBehind || isStormSuspected(plane.storm) ? 0 : timeoutMs)
   queueing?.taps.beginIteration()
+  if (ready === 0 && !hadBacklog) noteIdle(plane.storm)
   tick(plane)
   hear(plane)
   if (plane.flows.sweep[0] !== 0) sweepFlows(plane.flows, plane.tables)

@@ -43,7 +43,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
     `${count(ICMP_PER_SECOND)} per second, but at least ${count(ICMP_PER_PORT_SECOND)} for each endpoint`,
     'Not sent; counter `icmp.too_large_limited`.'],
   ['Copying broadcast and multicast frames',
-    `${100 * STORM_LOAD}% of a packet worker's time, for ${duration(STORM_WINDOWS * STORM_WINDOW_MS)}`,
+    `${100 * STORM_LOAD}% of a packet worker's time, for ${duration(STORM_WINDOWS * STORM_WINDOW_MS)} without being idle`,
     `Each sender gets ${100 * SENDER_LOAD}%, and all together ${100 * TOTAL_LOAD}%; drop \`broadcast_storm\`.`],
   ['Learned MAC addresses', `${count(FDB_NETWORK_MAX)} per network, ${count(LEARNED_MAX)} in total`,
     'The task or VTEP with the most loses one; counter `fdb.evicted`.'],

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { udpFrame } from '../frames.test-kit.ts'
 import { Lab } from '../lab.test-kit.ts'
-import { admitFlood, chargeFlood, FLOOD_END_MS, FLOOD_START_MS, makeStorm } from './storm.ts'
+import { admitFlood, chargeFlood, FLOOD_END_MS, FLOOD_START_MS, makeStorm, noteIdle } from './storm.ts'
 import { measureUsage } from './usage.ts'
 
 type Sender = Readonly<{ perSecond: number; copies: number }>
@@ -13,6 +13,7 @@ function simulate(senders: readonly Sender[], { copyMs = 0.002, storm = makeStor
   let nowMs = fromMs
   let waitMs = 0
   for (let ms = 0; ms < 3000; ms++) {
+    if (nowMs < fromMs + ms) noteIdle(storm)
     nowMs = Math.max(nowMs, fromMs + ms)
     if (ms > 2000) waitMs = Math.max(waitMs, nowMs - fromMs - ms)
     for (const [sender, { copies, perSecond }] of senders.entries()) {
@@ -34,6 +35,7 @@ const LIGHT = { perSecond: 20, copies: 200 }
 test('loads that the worker can copy lose nothing', t => {
   t.deepEqual(simulate([{ perSecond: 1000, copies: 200 }]).lost, [0])
   t.deepEqual(simulate([{ perSecond: 10_000, copies: 30 }]).lost, [0])
+  t.deepEqual(simulate([{ perSecond: 10_000, copies: 30 }], { copyMs: 0.0032 }).lost, [0], '96% busy')
   t.deepEqual(simulate([{ perSecond: 40_000, copies: 30 }], { copyMs: 0.0005 }).lost, [0])
 })
 
@@ -45,7 +47,7 @@ for (const copyMs of [0.001, 0.01]) {
   test(`a storm leaves no queue and spares a light sender, at ${copyMs} ms for a copy`, t => {
     const { lost, waitMs } = simulate([LIGHT, STORM], { copyMs })
     t.is(lost[0], 0)
-    t.true(lost[1]! > 0 && waitMs < 5, `${waitMs} ms`)
+    t.true(lost[1]! > 0 && waitMs < 10, `${waitMs} ms`)
   })
 }
 
@@ -75,10 +77,16 @@ for (const isRemote of [false, true]) {
     const push = outbound.push.bind(outbound)
     outbound.push = frame => (lab.clock.advance(1), push(frame))
     const all = { ...receiver!, address: '10.0.1.255', mac: 'ff:ff:ff:ff:ff:ff' }
+    for (let n = 0; n < 100; n++) {
+      loud!.send(...Array<Uint8Array>(10).fill(udpFrame(loud!, all, new Uint8Array(8))))
+      lab.run()
+      lab.advance(1)
+    }
+    t.is(receiver!.takeAll().length, 1000, 'a busy worker that keeps up drops nothing')
     loud!.send(...Array<Uint8Array>(1000).fill(udpFrame(loud!, all, new Uint8Array(8))))
     lab.run()
     const delivered = receiver!.takeAll().length
-    t.true(delivered < 500)
+    t.true(delivered < 700)
     t.deepEqual(host.drops(), { broadcast_storm: 1000 - delivered })
     quiet!.send(udpFrame(quiet!, all, new Uint8Array(8)))
     lab.run()

@@ -5,14 +5,14 @@
 import { PORTS_MAX } from '../fib/image.ts'
 
 export const STORM_WINDOW_MS = 100
-/** A storm starts when flooding takes this part of the worker's time in STORM_WINDOWS consecutive windows. */
+/** A storm starts when flooding takes this part of STORM_WINDOWS consecutive windows, and the worker is never idle. */
 export const STORM_LOAD = 0.8
-export const STORM_WINDOWS = 3
+export const STORM_WINDOWS = 5
 /** It ends when all offered frames would take less than this part. */
-const CALM_LOAD = 0.7
+const CALM_LOAD = 0.9
 /** During a storm, the part of the time that one sender gets, and that all get together. */
-export const SENDER_LOAD = 0.25
-export const TOTAL_LOAD = 0.5
+export const SENDER_LOAD = 0.5
+export const TOTAL_LOAD = 0.7
 /** A frame with fewer copies costs about as much as unicast, and is not measured. */
 export const STORM_COPIES_MIN = 4
 /** How far a limited sender may be ahead of its rate. */
@@ -60,6 +60,16 @@ export function makeStorm(): Storm {
     heaviest: -1,
     culprit: { vni: 0, slot: -1, vtep: 0, address: 0, atSeconds: 0 },
   }
+}
+
+/** If so, the worker must poll without sleeping, and call noteIdle() when nothing is ready. */
+export function isStormSuspected(storm: Storm): boolean {
+  return storm.busyWindows > 0 && storm.busyWindows < STORM_WINDOWS
+}
+
+/** A worker that empties all its queues keeps up, however busy it is. */
+export function noteIdle(storm: Storm): void {
+  if (isStormSuspected(storm)) storm.busyWindows = 0
 }
 
 /** Whether the sender may flood a frame now. If so, call chargeFlood() afterwards. */
