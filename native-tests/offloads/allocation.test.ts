@@ -5,7 +5,7 @@ import { sized } from '../../src/base/sizes.test-kit.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { iperf, iperfServer, ping, untilReached } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: '3', needs: { tools: ['ping', 'iperf3'] } })
 /** The addresses of the task on node1. */
@@ -84,7 +84,8 @@ async function check(t, workers, client, addresses) {
   const daemon = lab.start('node1', ...DAEMON)
   const wake = () => ping(lab, client, addresses[0], '-q', '-c', '1')
   try {
-    await until('the daemon answers', () => lab.status('node1').catch(() => false))
+    // Unlike the lab's packaged daemons, this one must first compile its source.
+    await until('the daemon answers', () => lab.status('node1').catch(() => false), 4 * DEADLINE_MS)
     for (const address of addresses) await untilReached(lab, client, address)
     for (const [kind, send, unit = PER_BATCH] of kindsOfTraffic(client, addresses)) {
       const attempts = []
