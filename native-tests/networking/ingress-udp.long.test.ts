@@ -66,6 +66,11 @@ lab.test('a task sends first from the published port', async t => {
   }
 })
 
+lab.test('a task replies to a client whose path MTU it has learned through egress', async t => {
+  await t.resolves(peer(task, 'echo', IPV6.ofNode('node2'), 5300, 3000))
+  t.match(await peer('node2', 'echo', IPV6.ofNode('node1'), 5301, 1), IPV6.ofNode('node2'))
+})
+
 lab.test('the daemon restores the rules after the task flushes them', async t => {
   const port = await newServer()
   await lab.out(task, 'nft',

@@ -20,6 +20,8 @@ export type Link = Readonly<{
   hasMaster?: true
   /** IFF_NOARP */
   noArp?: true
+  /** Absent: the default group. */
+  group?: number
   /** "tun" (a TAP as well), "veth", "vxlan", …; null for hardware and lo */
   kind: string | null
 }>
@@ -29,6 +31,7 @@ type LinkChange = Readonly<{
   mtu?: number | undefined
   mac?: string | undefined
   name?: string | undefined
+  group?: number
 }>
 
 // linux/if_link.h
@@ -37,6 +40,7 @@ const IFLA_IFNAME = 3
 const IFLA_MTU = 4
 const IFLA_MASTER = 10
 const IFLA_LINKINFO = 18
+const IFLA_GROUP = 27
 const IFLA_EXT_MASK = 29
 const IFLA_INFO_KIND = 1
 // linux/rtnetlink.h: leave out the counters, they are half of an answer.
@@ -92,6 +96,7 @@ export async function setLink(rt: Rtnetlink, name: string, change: LinkChange): 
   const { up = link.up, mtu = link.mtu, mac = link.mac, name: newName = name } = change
   const attributes: Attribute[] = []
   if (mtu !== link.mtu) attributes.push([IFLA_MTU, u32(mtu)])
+  if (change.group !== undefined && change.group !== (link.group ?? 0)) attributes.push([IFLA_GROUP, u32(change.group)])
   if (mac !== null && mac.toLowerCase() !== link.mac) {
     attributes.push([IFLA_ADDRESS, macOctets(mac)])
   }
@@ -146,6 +151,7 @@ function parseLink(message: Buffer): Link {
     running: flags.running === true,
     ...attributes.has(IFLA_MASTER) && { hasMaster: true },
     ...flags.noarp === true && { noArp: true },
+    ...u32Of(attributes, IFLA_GROUP) !== 0 && { group: u32Of(attributes, IFLA_GROUP) },
     kind: info === undefined ? null : textOf(parseAttributes(info), IFLA_INFO_KIND),
   })
 }

@@ -29,6 +29,8 @@ export type Rule = Readonly<{
   destination: string | null
   /** Routes of the table with a prefix as short as this do not count; null: all count. */
   suppressedPrefix: number | null
+  /** Routes through the devices of this group do not count. Such a rule is not plain. */
+  suppressedGroup?: number
   /** The only input device that it is for; absent: any. Such a rule is not plain. */
   inputDevice?: string
   /** Who made it, of linux/rtnetlink.h: RULE_OF_KERNEL, 3 for ip-rule(8), … */
@@ -38,7 +40,7 @@ export type Rule = Readonly<{
 }>
 
 export type RuleSpec = Pick<Rule, 'priority' | 'table'>
-  & Partial<Pick<Rule, 'family' |
+  & Partial<Pick<Rule, 'family' | 'suppressedGroup' |
     'protocol' | 'port' | 'lastPort' | 'sourcePort' | 'source' | 'destination' | 'suppressedPrefix' | 'inputDevice'>>
   & Readonly<{
     /** It is only for packets that have none of these bits in their mark. */
@@ -104,7 +106,8 @@ export async function deleteRule(rt: Rtnetlink, spec: RuleSpec): Promise<void> {
 }
 
 export function isSameRule(rule: Rule, spec: RuleSpec): boolean {
-  return rule.isPlain && rule.sourceLength === undefined && rule.priority === spec.priority && rule.table === spec.table
+  return rule.suppressedGroup === spec.suppressedGroup && (rule.isPlain || spec.suppressedGroup !== undefined)
+    && rule.sourceLength === undefined && rule.priority === spec.priority && rule.table === spec.table
     && rule.protocol === (spec.protocol ?? null) && rule.port === (spec.port ?? null)
     && (rule.lastPort ?? null) === (spec.lastPort ?? null)
     && rule.sourcePort === (spec.sourcePort ?? null) && rule.source === (spec.source ?? null)
@@ -128,6 +131,7 @@ function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
   if (destination != null) attributes.push([FRA_DST, octetsOfIp(destination)])
   if (protocol != null) attributes.push([FRA_IP_PROTO, Uint8Array.of(protocol)])
   if (suppressedPrefix != null) attributes.push([FRA_SUPPRESS_PREFIXLEN, u32(suppressedPrefix)])
+  if (spec.suppressedGroup !== undefined) attributes.push([FRA_SUPPRESS_IFGROUP, u32(spec.suppressedGroup)])
   if (spec.inputDevice !== undefined) attributes.push([FRA_IIFNAME, text(spec.inputDevice)])
   if (spec.withoutMark !== undefined) attributes.push([FRA_FWMASK, u32(spec.withoutMark)])
   if (spec.withMark !== undefined) attributes.push([FRA_FWMARK, u32(spec.withMark)], [FRA_FWMASK, u32(spec.withMark)])
@@ -148,12 +152,14 @@ function parseRule(message: Buffer, family: Family): Rule | null {
   const sourcePort = portsOf(attributes.get(FRA_SPORT_RANGE))
   const port = portsOf(attributes.get(FRA_DPORT_RANGE))
   const suppressed = attributes.get(FRA_SUPPRESS_PREFIXLEN)?.readUInt32LE(0) ?? NOT_SUPPRESSED
+  const suppressedGroup = attributes.get(FRA_SUPPRESS_IFGROUP)?.readUInt32LE(0) ?? NOT_SUPPRESSED
   const source = attributes.get(FRA_SRC)
   const sourceLength = message.readUInt8(SOURCE_BITS_AT)
   const destination = attributes.get(FRA_DST)
   const inputDevice = textOf(attributes, FRA_IIFNAME)
   return Object.freeze({
     ...family === 6 && { family },
+    ...suppressedGroup !== NOT_SUPPRESSED && { suppressedGroup },
     ...inputDevice !== null && { inputDevice },
     ...source !== undefined && sourceLength !== ADDRESS_BITS[family] && { sourceLength },
     priority: u32Of(attributes, FRA_PRIORITY),

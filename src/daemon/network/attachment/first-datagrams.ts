@@ -2,7 +2,7 @@
 //
 // ingress-routes.ts routes everything from such a port to the ingress network, which carries only replies. Conntrack in
 // the task's namespace tells the other datagrams from those, and they become ordinary egress from the published port.
-import { type Family, parseIpPrefix } from '../../../base/ip.ts'
+import { familyOf, parseIpPrefix } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6 } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
@@ -10,15 +10,18 @@ import { deleteFlows, type Flow } from '../../../kernel/firewall/conntrack.ts'
 import { NftTables } from '../../../kernel/firewall/nft-tables.ts'
 import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
+import { setLink } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import { addRule, deleteRule, rules } from '../../../kernel/netlink/rule.ts'
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { PlugRecord, TaskRecord } from '../../store/state.ts'
 import { device, field, MASQUERADE, match, meta, NftTable, PRIORITY_FILTER,
   PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
+import { gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 import type { Needs } from '../parts.ts'
 import { netnsOf, withRtnetlink } from '../endpoints/endpoints.ts'
-import { type DatagramPort, datagramPorts, isDatagramRule } from '../endpoints/ingress-routes.ts'
+import { type DatagramPort, datagramPorts, EGRESS_GROUP, isDatagramRule,
+  KNOWN_ROUTES } from '../endpoints/ingress-routes.ts'
 
 const TABLE = new NftTable('inet', 'tapmesh_udp')
 /** It precedes the rules of ingress-routes.ts. Neither wg-quick nor Tailscale uses this bit. */
@@ -33,8 +36,13 @@ export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'
   hasIpv6: boolean): Promise<void> {
   const endpoint = task.endpoints.find(({ network }) => state.networks.get(network)?.vni === VNI_INGRESS)
   const [netns, plug, ports] = [netnsOf(task), task.wayOut, datagramPorts(state, task)]
-  if (endpoint === undefined || plug === null || ports === null) return
-  const families: Family[] = hasIpv6 ? [4, 6] : [4]
+  if (endpoint === undefined || plug === null || ports === null || state.wayOut === null) return
+  const gateways = [gatewayOf(state.wayOut), ...hasIpv6 ? [gateway6Of(state.wayOut)] : []]
+  const wanted = gateways.flatMap(({ address }) => [
+    { ...EGRESS_RULE, family: familyOf(address) },
+    // The host can call the task's egress address directly.
+    { priority: KNOWN_ROUTES.priority, table: MAIN_TABLE, destination: address, family: familyOf(address) },
+  ])
   try {
     await withRtnetlink(netns, async rt => {
       const present = await rules(rt)
@@ -45,10 +53,11 @@ export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'
       if (!isDiverted && (ports.length === 0 || present.some(isDatagramRule))) return
       if (ports.length === 0) {
         await startIn(netns, () => changeNft(TABLE.removal()))
-        for (const family of families) await deleteRule(rt, { ...EGRESS_RULE, family })
+        for (const rule of wanted) await deleteRule(rt, rule)
         return
       }
-      for (const family of families) await addRule(rt, { ...EGRESS_RULE, family })
+      for (const rule of wanted) await addRule(rt, rule)
+      await setLink(rt, plug.interface, { group: EGRESS_GROUP })
       // Responses arrive here for the ingress address, whose routes use the other interface.
       withNetns(netns, () => writeSysctl(['ipv4', 'conf', plug.interface, 'rp_filter'], RP_FILTER_LOOSE))
       const hasChanged = await writeTable(netns, plug, diversionRules(ports, endpoint.interface, plug.interface))

@@ -17,10 +17,15 @@ import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/stat
 /** In a task's namespace. Its number is the VNI of the ingress network. */
 const INGRESS_TABLE = 4096
 const SOURCE_PRIORITY = 99
-/** Where the main table knows a way that is not the default route, it is taken. */
-const KNOWN_WAYS: RuleSpec = { priority: 100, table: MAIN_TABLE, suppressedPrefix: 0 }
-/** On a host without public IPv6, the route to fc00::/7 stands for the default route. */
-const KNOWN_ROUTES = { 4: KNOWN_WAYS, 6: { ...KNOWN_WAYS, suppressedPrefix: 7 } } as const
+/** The device group of the task's egress interface: see attachment/first-datagrams.ts. */
+export const EGRESS_GROUP = 4096
+/** Releases up to 0.3.0 use this one. */
+const OLD_KNOWN_ROUTES: RuleSpec = { priority: 100, table: MAIN_TABLE, suppressedPrefix: 0 }
+/**
+ * The routes of the main table apply, except those that lead outside. The prefix length alone does not show that: egress
+ * may have routes to private ranges, and in IPv6 a learned path MTU is a host route.
+ */
+export const KNOWN_ROUTES: RuleSpec = { ...OLD_KNOWN_ROUTES, suppressedGroup: EGRESS_GROUP }
 const DATAGRAM_PRIORITY = 101
 
 /** A UDP port on which the task sees its clients' addresses, and the node's port that stands for it. */
@@ -68,10 +73,10 @@ export async function routeAnswers6(rt: Rtnetlink, endpoint: EndpointRecord, net
  * @param ports on which the task is asked so
  */
 export async function routeDatagrams(rt: Rtnetlink, ports: readonly DatagramPort[], family: Family = 4): Promise<void> {
-  const wanted = ports.length === 0 ? [] : [KNOWN_ROUTES[family], ...ports.map(({ target: sourcePort }): RuleSpec =>
+  const wanted = ports.length === 0 ? [] : [KNOWN_ROUTES, ...ports.map(({ target: sourcePort }): RuleSpec =>
     ({ priority: DATAGRAM_PRIORITY, table: INGRESS_TABLE, protocol: PROTOCOL_UDP, sourcePort }))]
-  const seen = (await rules(rt, family)).filter(rule => isSameRule(rule, KNOWN_WAYS)
-    || isSameRule(rule, KNOWN_ROUTES[family]) || isDatagramRule(rule))
+  const seen = (await rules(rt, family)).filter(rule => isSameRule(rule, OLD_KNOWN_ROUTES)
+    || isSameRule(rule, KNOWN_ROUTES) || isDatagramRule(rule))
   for (const spec of wanted) {
     if (!seen.some(rule => isSameRule(rule, spec))) await addRule(rt, { ...spec, family })
   }
