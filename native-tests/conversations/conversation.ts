@@ -159,8 +159,9 @@ export class Conversation {
     } else this.#step?.resolve(datagram)
   }
 
-  /** A UDP conversation outlasts the errors that a stopped server causes. */
+  /** A UDP conversation outlasts the errors that a stopped server causes, and those of path MTU discovery. */
   noteError(message: string): void {
+    if (message === 'EMSGSIZE') return
     void this.#hasLostServer(this.#beganMs).then(hasLost => hasLost || this.#judge(new Error(message)))
   }
 

@@ -14,6 +14,7 @@ const SHORT_PAUSE_MS = 20
 const IDLE_MS_MAX = 4000
 const LONG_EXCHANGES_MAX = 40
 const DATAGRAM_BYTES_MAX = 1100
+const FRAGMENTED_BYTES_MAX = 6000
 const BULK_BYTES_MAX = 200_000
 const COLLISIONS_MAX = 3
 const UNUSED_PORTS = { first: 10_000, count: 20_000 }
@@ -42,6 +43,8 @@ export class Traffic {
   readonly #running: Promise<void>[] = []
   readonly #stop = Promise.withResolvers<void>()
   #isStopping = false
+  /** hold() also runs on the previous release, which loses some fragmented datagrams. */
+  #bulkBytesMax = { tcp: BULK_BYTES_MAX, udp: DATAGRAM_BYTES_MAX }
   #routes = { ready: [] as readonly Peer[], byKind: new Map<string, Route[]>() }
   #lastSocket = 0
   #usedPorts = 0
@@ -56,6 +59,7 @@ export class Traffic {
   startRandom(kinds = /./): void {
     const all = [...this.#byKind.keys(), ...Object.keys(this.#groups)].filter(kind => kinds.test(kind))
     if (all.length === 0) throw new Error(`no kind of conversation matches ${kinds}`)
+    this.#bulkBytesMax.udp = FRAGMENTED_BYTES_MAX
     // The overlay has few kinds, but the most pairs of addresses.
     const weighted = all.flatMap(kind => Array<string>(['direct', 'VIP'].includes(kind) ? 5 : 1).fill(kind))
     for (let lane = 0; lane < SHORT_LANES + LONG_LANES; lane++) {
@@ -129,6 +133,7 @@ export class Traffic {
     'published ports from one socket': plan => this.#publishedPorts(plan),
     'callback': plan => this.#callBack({ ...plan, nextPort: this.#unusedPort }),
     'container sends first': plan => this.#sendFirst(plan),
+    'service sends first': plan => this.#serviceSendsFirst({ ...plan, nextPort: this.#unusedPort }),
   }
 
   async #runLane(random: Random32, kinds: readonly string[], isLong: boolean): Promise<void> {
@@ -154,8 +159,8 @@ export class Traffic {
   }
 
   #exchange({ random }: Plan, one: Conversation): Promise<void> {
-    const isBulk = one.protocol === 'tcp' && pick(random, 20) === 0
-    return one.exchange(pick(random, isBulk ? BULK_BYTES_MAX : DATAGRAM_BYTES_MAX))
+    const isBulk = pick(random, 20) === 0
+    return one.exchange(pick(random, isBulk ? this.#bulkBytesMax[one.protocol] : DATAGRAM_BYTES_MAX))
   }
 
   async #continue(plan: Plan, one: Conversation): Promise<void> {
@@ -233,6 +238,26 @@ export class Traffic {
       const all = await Promise.all(web.map(peer => this.#beginReverse(plan, peer, route, remote, addressOf(peer))))
       all.push(await this.#begin(plan, route, socket))
       await Promise.all(all.map(one => this.#continue(plan, one)))
+    })
+  }
+
+  /**
+   * A task contacts an outside socket from its published port, and that socket also calls one of the service's ports. The
+   * policy lets a guarded task contact only the outside server.
+   */
+  async #serviceSendsFirst(plan: Plan): Promise<void> {
+    const kind = 'service sends first'
+    const service = oneOf(plan.random, SERVICES)
+    const task = oneOf(plan.random, this.#site.ready.filter(({ group }) => group === service))
+    const route = {
+      ...oneOf(plan.random, this.#byKind.get('source=preserve from outside')!.filter(one => one.isServer(task))),
+      kind,
+    }
+    await this.#withSocket(plan, route, async socket => {
+      const remote = { address: route.family.client, port: GUARDED.includes(service) ? PORT : socket.local.port }
+      const first = await this.#beginReverse(plan, task, route, remote, route.family.ofNode(task.host))
+      const second = await this.#begin(plan, route, socket)
+      await Promise.all([first, second].map(one => this.#continue(plan, one)))
     })
   }
 
