@@ -42,7 +42,7 @@ lab.test('a task sees its client where that is asked for, from every node', asyn
   const [place] = await Promise.all(tasks.map(task => placeOf(lab, task)))
   await lab.sh(place!, 'sysctl -qw net.ipv6.conf.all.disable_ipv6=1; ip rule del pref 99')
   await until('a task without IPv6 has its rule again', async () =>
-    (await lab.out(place!, 'ip', 'rule')).includes('lookup 4096'))
+    (await lab.out(place!, 'ip', 'rule', 'show', 'pref', '99')).includes('lookup 4096'))
   for (const node of lab.nodes) {
     const text = await curl(lab, 'client', '--http1.0', `http://${addressOf(node)}:8081/?[1-4]`)
     t.equal(new Set(fieldsOf(text, 'Hostname')).size, 2, node)

@@ -10,7 +10,7 @@ import { until } from '../harness/wait.ts'
 import { untilPublished6 } from './ingress-lab.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', ipv6: true, timers: { reconcileSeconds: 2 },
-  needs: { tools: ['dig', 'nft', 'python3', 'ss', 'sysctl'] } })
+  needs: { rawSocket: true, tools: ['dig', 'nft', 'python3', 'ss', 'sysctl'] } })
 const PEER = ['python3', join(import.meta.dirname, 'udp-peer.py')]
 const SIZES = [0, 1200, 1400, 1420, 1452, 1472, 3000, 65_000]
 const MODES = [{ mode: 'ingress', source: 'node' }, { mode: 'ingress', source: 'preserve' }, { mode: 'host' },
@@ -63,6 +63,16 @@ lab.test('a task sends first from the published port', async t => {
         t.equal(await peer(task, 'call', target, client, port, size!, ...socket), `${ofNode('node1')} ${published}`)
       }
     }
+  }
+})
+
+lab.test('a task adapts its replies to a narrow path to the client', async t => {
+  // The task's path MTU only falls, so each case needs a narrower path than the one before.
+  for (const [{ client, ofNode }, mtu] of [[IPV4, 1400], [IPV6, 1300]] as const) {
+    await lab.sh('node2', `ip route add ${client} dev eth1 mtu lock ${mtu}`)
+    for (const port of [5300, 5301])
+      await t.resolves(peer('client', 'echo', ofNode('node2'), port, mtu), `${client} ${port}`)
+    await lab.sh('node2', `ip route del ${client} dev eth1`)
   }
 })
 

@@ -17,6 +17,8 @@ import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/stat
 /** In a task's namespace. Its number is the VNI of the ingress network. */
 const INGRESS_TABLE = 4096
 const SOURCE_PRIORITY = 99
+/** The kernel stores a path MTU with the route for the reply's source. A socket without an address must use that route too. */
+const DATAGRAMS_TO_NODES: RuleSpec = { priority: 97, table: INGRESS_TABLE, protocol: PROTOCOL_UDP, suppressedPrefix: 0 }
 /** The device group of the task's egress interface: see attachment/first-datagrams.ts. */
 export const EGRESS_GROUP = 4096
 /** Releases up to 0.3.0 use this one. */
@@ -41,6 +43,7 @@ export async function routeAnswers(rt: Rtnetlink, device: number, { address }: P
   await setRoute(rt, { destination: DEFAULT_ROUTES[family], gateway, ...way })
   const wanted = { family, priority: SOURCE_PRIORITY, table: INGRESS_TABLE, source: address }
   await addRule(rt, wanted)
+  if (family === 4) await addRule(rt, DATAGRAMS_TO_NODES)
   for (const rule of await rules(rt, family)) {
     if (rule.table !== INGRESS_TABLE || rule.priority !== SOURCE_PRIORITY) continue
     if (!isSameRule(rule, wanted)) await deleteRule(rt, rule)
