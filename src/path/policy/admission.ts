@@ -92,6 +92,7 @@ function rankOf(state: PolicyState, tables: Tables, slot: number, lease: number,
   if (secondsLeft <= 0 || (!isProtected && !isPending(connections, at, secondsLeft))) return UNUSED
   // Another worker, whose clock may be ahead, could be writing the row.
   if (secondsLeft <= 2 * CLAIM_SECONDS) return KEPT
+  if (!isProtected && !isDominant(tally, tally.largestCount)) return OTHER_PENDING
   const count = countOf(tally, ownerOfSlot(connections, tables, slot))
   const isOfDominant = isDominant(tally, count)
   if (!isProtected) return isOfDominant ? DOMINANT_PENDING : isDominant(tally, ownCount) ? KEPT : OTHER_PENDING
