@@ -1,5 +1,5 @@
 // Runs jobs, several at a time, and prints each failure as it happens.
-import { statSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { runChecks } from './checks.ts'
 import { hasGuest, type Job, runsFirst } from './jobs.ts'
@@ -62,11 +62,13 @@ async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, opti
 }
 
 /**
- * A long job that starts last would leave CPUs idle. Guests take the longest, then release tests and simulations.
- * Among the other jobs, the amount of test code is a good enough estimate.
+ * A long job that starts last would leave CPUs idle. Guests take the longest, then release tests, then simulations
+ * and tests with a quick size. Among the other jobs, the amount of test code is a good enough estimate.
  */
 function longestFirst(jobs: readonly Job[]): Job[] {
-  const rankOf = (job: Job): number => hasGuest(job) ? 3 : job.set === 'release' ? 2 : Number(job.kind === 'unit')
+  const sized = new Set(jobs.filter(job => job.files.some(file => readFileSync(join(ROOT, file)).includes('sized('))))
+  const rankOf = (job: Job): number =>
+    hasGuest(job) ? 3 : job.set === 'release' ? 2 : Number(job.kind === 'unit' || (job.set === 'ci' && sized.has(job)))
   const bytesOf = ({ files }: Job): number => files.reduce((sum, file) => sum + statSync(join(ROOT, file)).size, 0)
   return jobs.toSorted((a, b) => rankOf(b) - rankOf(a) || bytesOf(b) - bytesOf(a))
 }
