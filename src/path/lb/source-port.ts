@@ -86,10 +86,10 @@ export function freePorts(plane: Plane, kind: number, backend: number, source: n
   return candidatePorts(wanted, best, salt)
 }
 
-/** As datagramRank(), for TCP. */
+/** As datagramRank(), for TCP. Another worker's clock can be ahead, so the idle time can be negative. */
 function connectionRank(plane: Plane, flow: number): number {
   const { flows, nowSeconds } = plane
-  return isFlowOver(flows, flow) ? RANK_ENDED + Math.max(0, nowSeconds - flowWord(flows, flow, FLOW_SEEN_SECONDS))
+  return isFlowOver(flows, flow) ? 2 * RANK_ENDED + nowSeconds - flowWord(flows, flow, FLOW_SEEN_SECONDS)
     : RANK_IN_USE
 }
 
