@@ -49,6 +49,7 @@ export function flood(plane: Plane, from: number, network: number, promiscuousPo
     plane.writes?.flush() // so that the time includes writes through io_uring
     plane.stamp(storm.values, FLOOD_END_MS)
     chargeFlood(storm, sender, copies)
+    storm.hasUnsent ||= from >= 0
   }
   return copies
 }

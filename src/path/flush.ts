@@ -12,6 +12,7 @@ import {
   DROP_UNDERLAY_TOO_LARGE, DROP_UNDERLAY_UNREACHABLE,
 } from './counters.ts'
 import type { Plane } from './plane.ts'
+import { chargeFlush, FLOOD_END_MS, FLOOD_START_MS } from './shares/storm.ts'
 
 /** Octets of frames, with the room between them, that may wait for the end of a breath. */
 const WAITING_OCTETS_MAX = 16_384
@@ -23,8 +24,13 @@ export function flushMany(plane: Plane): void {
 
 /** Send what waits; of no port a frame is needed any more. */
 export function flushAll(plane: Plane): void {
+  const { storm } = plane
+  if (storm.hasUnsent) plane.stamp(storm.values, FLOOD_START_MS)
   flush(plane)
   plane.ring.taken[0] = 0
+  if (!storm.hasUnsent) return
+  plane.stamp(storm.values, FLOOD_END_MS)
+  chargeFlush(storm)
 }
 
 /** Send what was queued, and count what the kernel refused under its reason. */

@@ -94,3 +94,14 @@ for (const isRemote of [false, true]) {
     t.like(measureUsage(host.plane).storm!.sender, isRemote ? { address: loud!.address } : { slot: loud!.slot })
   })
 }
+
+test('the time to send the copies for other nodes counts too', t => {
+  const lab = new Lab({ hosts: 5 })
+  const host = lab.host(0)
+  const loud = host.addEndpoint('10.0.1.2')
+  const flush = host.underlay.flush.bind(host.underlay)
+  host.underlay.flush = () => (lab.clock.advance(50), flush())
+  loud.send(...Array(2000).fill(udpFrame(loud, { address: '10.0.1.255', mac: 'ff:ff:ff:ff:ff:ff' }, new Uint8Array(8))))
+  lab.run()
+  t.true(host.drops().broadcast_storm > 0)
+})

@@ -6,7 +6,7 @@ import { PORTS_MAX } from '../fib/image.ts'
 
 export const STORM_WINDOW_MS = 100
 /** A storm starts when flooding takes this part of STORM_WINDOWS consecutive windows, and the worker is never idle. */
-export const STORM_LOAD = 0.8
+export const STORM_LOAD = 0.6
 export const STORM_WINDOWS = 5
 /** It ends when all offered frames would take less than this part. */
 const CALM_LOAD = 0.9
@@ -41,6 +41,8 @@ export type Storm = {
   /** By sender: 1 if it exceeded its rate in the last window, and when its next frame is due. */
   readonly isLimited: Uint8Array
   readonly dueMs: Float64Array
+  /** Copies for VTEPs may be waiting for the flush. */
+  hasUnsent: boolean
   /** STORM_WINDOWS during a storm. */
   busyWindows: number
   /** The sender with the most copies in the last window of a storm. */
@@ -56,6 +58,7 @@ export function makeStorm(): Storm {
     offered: new Float64Array(SENDERS),
     isLimited: new Uint8Array(SENDERS),
     dueMs: new Float64Array(SENDERS),
+    hasUnsent: false,
     busyWindows: 0,
     heaviest: -1,
     culprit: { vni: 0, slot: -1, vtep: 0, address: 0, atSeconds: 0 },
@@ -93,6 +96,12 @@ export function chargeFlood(storm: Storm, sender: number, copies: number): void 
   storm.offered[sender]! += copies
   values[COPIES]! += copies
   values[BUSY_MS]! += values[FLOOD_END_MS]! - values[FLOOD_START_MS]!
+}
+
+/** Adds the time of the flush that has sent copies to VTEPs. */
+export function chargeFlush(storm: Storm): void {
+  storm.hasUnsent = false
+  storm.values[BUSY_MS]! += storm.values[FLOOD_END_MS]! - storm.values[FLOOD_START_MS]!
 }
 
 function endWindow(storm: Storm): void {
