@@ -168,7 +168,7 @@ export const configSchema = z.strictObject({
       .describe('Let the kernel or the NIC segment bulk TCP for other nodes (Linux 6.17). `auto`: where a probe '
         + 'passes. `on`: also where it is slower, and for static VTEPs without a probe.'),
     uringReads: yesNo.default(true)
-      .describe('Read from tasks with io_uring, from the third frame of a batch. Ignored before Linux 6.4.'),
+      .describe('Read from tasks with io_uring, from the ninth frame of a batch. Ignored before Linux 6.4.'),
     uringWrites: yesNo.default(true)
       .describe('Write to tasks with io_uring, from the third frame of a batch. Ignored before Linux 6.1.'),
     remoteChecksum: yesNo.default(false).describe('Use remote checksum offload between nodes that both enable it. '

@@ -1,5 +1,5 @@
 // hot: reads and writes of TAPs that share a system call. For one or two frames io_uring is dearer than plain
-// calls, so tap.ts comes here from the third frame of a batch on.
+// calls, so the first frames of a batch do not use it.
 import { EIO } from '../constants.ts'
 import { IOVEC_OCTETS, writeGather, writePointer } from './message-header.ts'
 import type { PortWrites } from './port.ts'
@@ -8,8 +8,8 @@ import {
 } from './ring.ts'
 import { type Uring, URING_ENTRIES } from './uring.ts'
 
-/** Frames of a batch that go by plain calls. */
-export const PLAIN_FRAMES = 2
+/** Writes of a batch that go by plain calls. */
+const PLAIN_FRAMES = 2
 /** A longer frame is a super-frame: beside its copy a call is cheap, and it is best used while it is in the cache. */
 export const BATCHED_OCTETS_MAX = 9216
 /** Reads of the first run; each next one has twice as many. */

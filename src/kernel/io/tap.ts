@@ -6,10 +6,12 @@ import { type FramePort, PIECES_MAX } from './port.ts'
 import {
   ADDRESS_STEP_OCTETS, makeAddressedRoom, type Ring, TAP_SLOT_OCTETS, VNET_HEADER_OCTETS,
 } from './ring.ts'
-import { BATCHED_OCTETS_MAX, type BatchedReads, type BatchedWrites, PLAIN_FRAMES } from './tap-batches.ts'
+import { BATCHED_OCTETS_MAX, type BatchedReads, type BatchedWrites } from './tap-batches.ts'
 
 /** Frames of one read of a TAP, so that one endpoint cannot keep the others waiting. */
 const TAP_BATCH_FRAMES = 64
+/** Small frames before io_uring takes over. It reads ahead, which is wasted on the few requests of a light load. */
+const PLAIN_READS = 8
 /** Four super-frames: what is read is sent before it leaves the second-level cache. */
 const AREA_OCTETS = 1 << 18
 
@@ -59,7 +61,7 @@ export class TapPort implements FramePort {
     writes?.drain() // they share one queue
     if (ring.taken[0] === 0) reads?.release()
     while (count < TAP_BATCH_FRAMES && at <= end) {
-      if (smallFrames === PLAIN_FRAMES && reads?.hasRoom === true) {
+      if (smallFrames === PLAIN_READS && reads?.hasRoom === true) {
         ring.taken[0] = at - this.#area.frames
         return reads.read(this.fd, count, TAP_BATCH_FRAMES)
       }

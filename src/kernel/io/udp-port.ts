@@ -44,8 +44,8 @@ const PARTS_MAX = 4
 /** Datagrams of this size that arrive together are taken for segments of one transfer. */
 const BULK_BYTES_MIN = 1200
 /** One read of the bulk socket returns about this much, so that light flows wait little for their turn. */
-const BULK_READ_BYTES = 512 << 10
-const BULK_READ_FRAMES = 384
+const BULK_READ_BYTES = 1 << 20
+const BULK_READ_FRAMES = 768
 /** A slot holds the largest train; the odd stride keeps slots off the same cache sets. */
 export const SLOT_OCTETS = 65_536 + 576
 /** A frame inside VXLAN then begins at a slot's 10th octet, and its IP header is 4-aligned. */

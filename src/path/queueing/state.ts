@@ -6,7 +6,7 @@ import { ReadQueues } from './read-queues.ts'
 import { SendQueues } from './send-queues.ts'
 
 /** Shorter than for the sockets, because a task's light flows wait in the same TAP. */
-export const TAP_INTERVAL_MS = 20
+export const TAP_INTERVAL_MS = 30
 export const RECEIVE_INTERVAL_MS = 100
 
 export type Queueing = {
