@@ -46,10 +46,11 @@ export function longestWaitMs(plane: Plane): number {
 export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolean {
   const { backlog, separateFrames } = plane.ring
   const hadBacklog = backlog[0] !== 0
-  const { queueing } = plane
-  const isBehind = queueing !== null && (queueing.taps.hadFullRead || queueing.receivers.hadFullRead)
-  const ready = waiter.wait(hadBacklog || isBehind || isStormSuspected(plane.storm) ? 0 : timeoutMs)
-  queueing?.taps.beginIteration()
+  const ready = waiter.wait(hadBacklog || plane.hadFullRead || isStormSuspected(plane.storm) ? 0 : timeoutMs)
+  if (!hadBacklog) {
+    plane.iteration = plane.iteration + 1 & 0x3fff_ffff
+    plane.hadFullRead = false
+  }
   if (ready === 0 && !hadBacklog) noteIdle(plane.storm)
   tick(plane)
   hear(plane)
@@ -58,7 +59,11 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   let received = 0
   separateFrames[0] = 0
   if (hadBacklog) fromUnderlay(plane, plane.isSecondBacklog)
-  else fromSockets(plane, waiter, ready)
+  for (let i = 0; i < ready && !hadBacklog; i++) {
+    const token = waiter.ready[i]!
+    if (token === TOKEN_WAKE || token >= TOKEN_FIRST_PORT) continue
+    fromSocket(plane, token === TOKEN_SECOND_UNDERLAY || token === TOKEN_SECOND_BULK, token >= TOKEN_BULK)
+  }
   for (let i = 0; i < ready; i++) {
     const token = waiter.ready[i]!
     if (token === TOKEN_WAKE) woken = true
@@ -70,17 +75,6 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   plane.counters[COUNT_BREATHS]! += 1
   if (separateFrames[0]! >= YIELD_FRAMES_MIN) waiter.yield?.()
   return woken && backlog[0] === 0
-}
-
-/** The light sockets come first. */
-function fromSockets(plane: Plane, waiter: Waiter, ready: number): void {
-  let tokens = 0
-  for (let i = 0; i < ready; i++) if (waiter.ready[i]! < TOKEN_FIRST_PORT) tokens |= 1 << waiter.ready[i]!
-  plane.queueing?.receivers.beginIteration()
-  if ((tokens >> TOKEN_UNDERLAY & 1) !== 0) fromSocket(plane, false, false)
-  if ((tokens >> TOKEN_SECOND_UNDERLAY & 1) !== 0) fromSocket(plane, true, false)
-  if ((tokens >> TOKEN_BULK & 1) !== 0) fromSocket(plane, false, true)
-  if ((tokens >> TOKEN_SECOND_BULK & 1) !== 0) fromSocket(plane, true, true)
 }
 
 /** All sockets read into the same memory, so the backlog of another one comes first. Only a light one leaves any. */

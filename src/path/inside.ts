@@ -69,8 +69,7 @@ function switchBatch(plane: Plane, slot: number, count: number): number {
   }
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
-  const taps = plane.queueing?.taps
-  taps?.noteRead(slot, plane.ring.isFullRead[0] === 1, plane.nowMs[0]! & MS_MASK)
+  if (count > 0 && plane.ring.isFullRead[0] === 1) plane.queueing?.taps.noteFullRead(plane, slot, plane.nowMs[0]! & MS_MASK)
   if (count > 2) orderFragments(plane.ring, count)
   if (count > 1 && plane.folds && (on & ON_EACH) === 0) foldBatch(plane, count)
   for (let i = 0; i < count; i++) {
@@ -79,7 +78,7 @@ function switchBatch(plane: Plane, slot: number, count: number): number {
     if (lengthOctets === FOLDED) continue
     countFrame(plane.counters, COUNT_TAP_IN, lengthOctets)
     resetFrame(plane.frame)
-    const isDue = taps !== undefined && taps.due >= 0
+    const isDue = plane.isSignalDue
     if (on !== 0) followFromPort(plane, slot, at, lengthOctets, on, isDue ? fromBacklog : isHost ? fromHost : switchFromPort)
     else if (isDue) fromBacklog(plane, slot, at, lengthOctets)
     else if (isHost) fromHost(plane, slot, at, lengthOctets)
@@ -94,7 +93,7 @@ function fromBacklog(plane: Plane, slot: number, at: number, length: number): vo
   const { frame } = plane
   const { view } = plane.ring
   const segmentBytes = parseFrame(view, at, length, frame) ? largestSegment(view, frame) : -1
-  if (!signalAfterRead(plane, plane.queueing!.taps, segmentBytes)) return
+  if (!signalAfterRead(plane, segmentBytes)) return
   const rest = segmentBytes < 0 ? length : frame.lengthOctets
   if (portWord(plane.tables, slot, PORT_ROLE) === ROLE_HOST) fromHost(plane, slot, at, rest)
   else switchFromPort(plane, slot, at, rest)

@@ -36,7 +36,6 @@ import { mayReceive } from './policy/guard.ts'
 import { identifySender } from './private-peers.ts'
 import { fromNoNetwork } from './probes.ts'
 import { MS_MASK } from './queueing/codel.ts'
-import type { ReadQueues } from './queueing/read-queues.ts'
 import { signalAfterRead } from './queueing/signal.ts'
 import { unseal } from './sealing/unseal.ts'
 import { IS_FOR_CLIENT, IS_UNKNOWN, vtepSourceFault } from './source-guard.ts'
@@ -48,7 +47,9 @@ import { countTraffic, TRAFFIC_IN_FRAMES } from './traffic.ts'
 export function fromUnderlay(plane: Plane, isSecond = false, isBulk = false): number {
   const count = plane.underlay.receive(isSecond, isBulk)
   const { frame, privatePeers, ring } = plane
-  plane.queueing?.receivers.noteRead((isSecond ? 1 : 0) + (isBulk ? 2 : 0), ring.isFullRead[0] === 1, plane.nowMs[0]! & MS_MASK)
+  if (ring.isFullRead[0] === 1) {
+    plane.queueing?.receivers.noteFullRead(plane, (isSecond ? 1 : 0) + (isBulk ? 2 : 0), plane.nowMs[0]! & MS_MASK)
+  }
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
   plane.isSingle = count === 1 && on === 0 && plane.hasCache
@@ -72,6 +73,7 @@ export function fromUnderlay(plane: Plane, isSecond = false, isBulk = false): nu
     if (frame.unsegmentedCopies > 0) countSegments(plane)
   }
   plane.isSingle = false
+  plane.isSignalDue = false
   if (plane.lastHit === NO_HIT) flushBundles(plane)
   return count
 }
@@ -96,7 +98,7 @@ function takeWithoutVni(plane: Plane, at: number, lengthBytes: number): void {
 }
 
 function open(plane: Plane, at: number, lengthOctets: number): void {
-  const { frame, queueing, tables } = plane
+  const { frame, tables } = plane
   const tos = frame.outerTos
   const view = plane.ring.view
   if (lengthOctets === -1 - VXLAN_HEADER_OCTETS) return drop(plane, DROP_TRUNCATED)
@@ -127,7 +129,7 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   const fault = vtepSourceFault(plane, network, member)
   if (fault >= 0) return drop(plane, fault)
   if ((tos & 3) !== 0 && !mergeEcn(plane, frame, tos & 3)) return drop(plane, DROP_ECN_CONGESTION)
-  if (queueing !== null && queueing.receivers.due >= 0 && !signalBacklog(plane, queueing.receivers, network)) return
+  if (plane.isSignalDue && !signalBacklog(plane, network)) return
   frame.mayBePartial = memberWord(tables, member, MEMBER_MARKS_PARTIAL) === 0
     || vxlanHasRemoteChecksum(view, at)
   if (hasSyn(frame)) clampFromTunnel(plane, network)
@@ -142,11 +144,11 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
 }
 
 /** Returns false if the frame was dropped. */
-function signalBacklog(plane: Plane, receivers: ReadQueues, network: number): boolean {
+function signalBacklog(plane: Plane, network: number): boolean {
   const bytes = plane.frame.lengthOctets
   const segmentBytes = networkWord(plane.tables, network, NETWORK_MTU) + ETHER_HEADER_OCTETS
   // What remains of an unsegmented packet is recognized only if it still exceeds the MTU.
-  return signalAfterRead(plane, receivers, bytes > segmentBytes && bytes <= 2 * segmentBytes ? -1 : segmentBytes)
+  return signalAfterRead(plane, bytes > segmentBytes && bytes <= 2 * segmentBytes ? -1 : segmentBytes)
 }
 
 function toOneUnsegmented(plane: Plane, network: number, vni: number): void {

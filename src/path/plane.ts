@@ -31,6 +31,7 @@ import { followSelections } from './policy/selection.ts'
 import { makePolicyState, type PolicyMemory, type PolicyState } from './policy/state.ts'
 import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
+import type { ReadState } from './queueing/read-queues.ts'
 import type { Queueing } from './queueing/state.ts'
 import type { Sealing } from './sealing/associations.ts'
 import { makeIcmpByPort } from './shares/icmp-limit.ts'
@@ -52,7 +53,7 @@ export const HEAD_LEAD_OCTETS = 10
 /** What may be put together, by what the receiving kernels take. */
 export type Offload = Readonly<{ tcp: boolean; udp: boolean }>
 
-export type Plane = CacheState & {
+export type Plane = CacheState & ReadState & {
   readonly ring: Ring
   /** While there are faults, a stand-in: see faults/. */
   underlay: Underlay
@@ -161,6 +162,9 @@ export function makePlane(parts: PlaneParts): Plane {
     isCacheEmpty: false,
     isSecondBacklog: false,
     isSingle: false,
+    iteration: 0,
+    hadFullRead: false,
+    isSignalDue: false,
     lastHit: NO_HIT,
     stamp: parts.stamp ?? ((timesMs, index) => { timesMs[index] = parts.clock.nowMs() }),
     nowMs: new Float64Array(1),

@@ -296,6 +296,7 @@ export class UdpPort implements Underlay {
       bytes += ring.view.getInt32(this.#in.messages + i * MESSAGE_OCTETS + RECEIVED_OCTETS, true)
       count = this.#cutApart(i, count)
     }
+    if (ring.isFullRead[0] === 0) ring.separateFrames[0]! += this.#messages
     const fitting = Math.min(bulk * BULK_READ_BYTES / bytes | 0, bulk * BULK_READ_FRAMES / (count - lightFrames) | 0)
     this.#bulkBatch = Math.max(1, Math.min(fitting, 2 * this.#bulkBatch, RECEIVE_BATCH >> 1))
     return count

@@ -1,13 +1,13 @@
 // hot: chooses the sending socket of a frame for the tunnel, and signals congestion while that socket's queue stands.
 import { FLOW_BULK_SHIFT, FLOW_HASH_BITS } from '../../kernel/io/port.ts'
-import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
+import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { DROP_CONGESTION } from '../counters.ts'
 import { MEMBER_ADDRESS } from '../fib/image.ts'
 import { memberWord } from '../fib/tables.ts'
 import { flush } from '../flush.ts'
 import { parseFrame } from '../frame.ts'
 import { drop, type Plane } from '../plane.ts'
-import { LIGHT } from './bulk-flows.ts'
+import { BACKLOG_MS, LIGHT } from './bulk-flows.ts'
 import { MS_MASK } from './codel.ts'
 import { SHARED_SOCKET } from './send-queues.ts'
 import { isStreaming, LARGE_BYTES, signalCongestion } from './signal.ts'
@@ -35,7 +35,9 @@ export function admitCached(plane: Plane, queueing: Queueing, member: number, ha
     parseFrame(plane.ring.view, at, length, plane.frame)
     return admit(plane, queueing, member, hash, length)
   }
-  const bytes = protocol === PROTOCOL_TCP ? 0 : datagramWeight(length)
+  // Small TCP segments and pings make no flow bulk, so while there is none, they need no lookup.
+  const bytes = protocol === PROTOCOL_UDP ? datagramWeight(length) : 0
+  if (bytes === 0 && plane.nowSeconds > queueing.bulkUntilSeconds) return lightFlow(queueing, hash)
   const socket = classify(plane, queueing, member, hash, bytes)
   if (socket === LIGHT) return lightFlow(queueing, hash)
   parseFrame(plane.ring.view, at, length, plane.frame)
@@ -67,6 +69,7 @@ function admitBulk(plane: Plane, queueing: Queueing, socket: number, member: num
   const mayDropAny = frame.protocol !== PROTOCOL_TCP && socket !== SHARED_SOCKET
   if (sockets.hasNewFlow) flush(plane) // its earlier frames wait for the light socket
   sockets.hasNewFlow = false
+  queueing.bulkUntilSeconds = plane.nowSeconds + BACKLOG_MS / 1000
   sockets.sample(socket, plane.underlay, member, flow, nowMs)
   if (mayDropAny && sockets.isOverrun(socket)) {
     drop(plane, DROP_CONGESTION)

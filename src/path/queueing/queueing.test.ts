@@ -137,7 +137,7 @@ test('so does a receiving socket', t => {
   t.deepEqual([receive(RECEIVE_INTERVAL_MS), receive(1)], [{}, { congestion: 1 }])
 })
 
-test('the light socket is read first, and the worker does not sleep after a full read', t => {
+test('both sockets are read, and the worker does not sleep after a full read', t => {
   const { plane } = new Lab({ hasQueueing: true }).host(0)
   let calls = ''
   plane.underlay.receive = (_, isBulk) => {
@@ -150,7 +150,7 @@ test('the light socket is read first, and the worker does not sleep after a full
     return 2
   }
   for (let n = 0; n < 2; n++) breathe(plane, { ready: Int32Array.of(TOKEN_BULK, TOKEN_UNDERLAY), wait }, 1000)
-  t.is(calls, 'sleep LBLB')
+  t.is(calls, 'sleep BLBL')
 })
 
 test('a GSO packet without its first segment has the other segments, with valid checksums', t => {

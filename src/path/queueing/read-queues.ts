@@ -6,38 +6,33 @@ import { Codel } from './codel.ts'
 /** A longer time between two reads is a stall of the worker, which slower senders would not prevent. */
 const STEP_MS_MAX = 4
 
+/** Part of the plane itself, so that a worker that keeps up touches nothing else. */
+export type ReadState = {
+  /** Counts the poll iterations that read the sockets. It wraps around. */
+  iteration: number
+  /** After a full read the worker must poll without sleeping, or it could not tell a standing queue from the next burst. */
+  hadFullRead: boolean
+  /** Whether the next frame of the current batch gets a congestion signal. */
+  isSignalDue: boolean
+}
+
 export class ReadQueues {
-  readonly codel: Codel
-  /** The queue that was read last, if it is due for a signal; otherwise -1. */
-  due = -1
-  /** The worker must then poll without sleeping, or it could not tell a standing queue from the next burst. */
-  hadFullRead = false
+  readonly #codel: Codel
   /** By queue: the iteration of its last full read. */
   readonly #fullAt: Int32Array
-  #iteration = 0
 
   constructor(queues: number, intervalMs: number) {
-    this.codel = new Codel(queues, intervalMs, STEP_MS_MAX)
+    this.#codel = new Codel(queues, intervalMs, STEP_MS_MAX)
     this.#fullAt = new Int32Array(queues)
   }
 
-  beginIteration(): void {
-    this.#iteration = this.#iteration + 1 & 0x3fff_ffff
-    this.hadFullRead = false
-  }
-
-  noteRead(queue: number, isFull: boolean, nowMs: number): void {
-    this.due = -1
-    if (!isFull) return
-    if (this.#fullAt[queue] !== this.#iteration - 1) this.codel.observeBelow(queue)
-    this.codel.observeAbove(queue, nowMs)
-    this.#fullAt[queue] = this.#iteration
-    this.hadFullRead = true
-    if (this.codel.isDue(queue)) this.due = queue
-  }
-
-  noteSignal(): void {
-    this.codel.noteSignal(this.due)
-    this.due = -1
+  noteFullRead(state: ReadState, queue: number, nowMs: number): void {
+    const codel = this.#codel
+    if (Math.abs(state.iteration - this.#fullAt[queue]!) > 1) codel.observeBelow(queue)
+    codel.observeAbove(queue, nowMs)
+    this.#fullAt[queue] = state.iteration
+    state.hadFullRead = true
+    state.isSignalDue = codel.isDue(queue)
+    if (state.isSignalDue) codel.noteSignal(queue)
   }
 }

@@ -36,14 +36,14 @@ test('a read queue stands only while every iteration reads a full batch', t => {
   const firstDue = (stepMs, read) => {
     const queues = new ReadQueues(2, 20)
     return range(200).find(n => {
-      queues.beginIteration()
-      if (read(n) !== undefined) queues.noteRead(1, read(n), n * stepMs)
-      return queues.due === 1
+      const state = { iteration: n, isSignalDue: false }
+      if (read(n)) queues.noteFullRead(state, 1, n * stepMs)
+      return state.isSignalDue
     })
   }
   t.is(firstDue(1, () => true), 20)
   t.is(firstDue(1, n => n % 20 !== 0), undefined)
-  t.is(firstDue(3, n => n % 2 === 0 || undefined), undefined, 'bursts of exactly one batch')
+  t.is(firstDue(3, n => n % 2 === 0), undefined, 'bursts of exactly one batch')
   t.is(firstDue(1000, n => n < 4), undefined, 'stalls of the worker')
 })
 

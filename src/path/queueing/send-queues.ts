@@ -12,7 +12,7 @@ export const SEND_INTERVAL_MS = 100
 export const TARGET_MS = 3
 export const TARGET_BYTES_MIN = 48 << 10
 /** A socket's rate is measured over this time. */
-const WINDOW_MS = 32
+const WINDOW_MS = 64
 /** A frame that is still charged to its socket after this time shows that the link has a queue. */
 const PROBE_MS = 2
 const QUEUE_MEMORY_MS = 500

@@ -8,7 +8,6 @@ import { COUNT_CONGESTION_MARKED, COUNT_SEGMENTED, DROP_CONGESTION } from '../co
 import { type Frame, isIpv6 } from '../frame.ts'
 import { isLeftPartial } from '../offload/partial-checksum.ts'
 import { drop, innerTos, type Plane } from '../plane.ts'
-import type { ReadQueues } from './read-queues.ts'
 
 /** Below the size of a full segment on any usual network. */
 export const LARGE_BYTES = 1024
@@ -48,8 +47,8 @@ export function signalCongestion(plane: Plane, segmentBytes: number): boolean {
  * direct all signals at the few TCP flows beside it.
  * @param segmentBytes -1 for a frame that must stay as it is
  */
-export function signalAfterRead(plane: Plane, queues: ReadQueues, segmentBytes: number): boolean {
-  queues.noteSignal()
+export function signalAfterRead(plane: Plane, segmentBytes: number): boolean {
+  plane.isSignalDue = false
   return segmentBytes < 0 || !isStreaming(plane.frame, segmentBytes) || signalCongestion(plane, segmentBytes)
 }
 

@@ -22,6 +22,8 @@ export type Queueing = {
   readonly lightMask: number
   /** This worker's first among the bulk sockets of all workers. */
   readonly firstBulkSender: number
+  /** After this time no flow is bulk. */
+  bulkUntilSeconds: number
   /** Whether the frame that was admitted last may use tunnel GSO. */
   mayBypassSocket: boolean
 }
@@ -39,6 +41,7 @@ export function makeQueueing(worker = 0, workers = 1, senders = defaultSenders(w
     lightSender: isSpread ? 0 : Math.ceil(worker * senders / workers),
     lightMask: isSpread ? senders - 1 : 0,
     firstBulkSender: worker * BULK_SENDERS,
+    bulkUntilSeconds: -1,
     mayBypassSocket: true,
   }
 }
