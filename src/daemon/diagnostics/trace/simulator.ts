@@ -3,6 +3,7 @@
 import { type Clock, systemClock } from '../../../base/clock.ts'
 import { makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter } from '../../../kernel/io/memory-port.ts'
 import { MemoryQueue } from '../../../kernel/io/memory-wire.ts'
+import { BULK_SENDERS } from '../../../kernel/io/port.ts'
 import { makeRing, type Ring } from '../../../kernel/io/ring.ts'
 import { SHARD_NOW_SECONDS } from '../../../path/conntrack/memory.ts'
 import type { FlowShards } from '../../../path/conntrack/table.ts'
@@ -13,6 +14,7 @@ import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import { MEMBER_ADDRESS, NETWORK_LEARNED_MAX, NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
 import { memberWord, networkWord, portWord, type Tables } from '../../../path/fib/tables.ts'
 import { adoptTables, makePlane, type Plane } from '../../../path/plane.ts'
+import { makeQueueing } from '../../../path/queueing/state.ts'
 import type { DetailContext } from '../../../path/trace/details-reader.ts'
 import { makeTrace, makeTraceControl, makeTraceRing } from '../../../path/trace/memory.ts'
 import { type PacketRecord, type PolicyNames, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
@@ -68,7 +70,10 @@ export class Simulator {
     this.#inbound = port.inbound
     this.#waiter.makeWatched(TOKEN_UNDERLAY, port.inbound)
     const clock: Clock = { ...systemClock, nowMs: () => this.#nowSeconds * 1000, wallMs: () => 0 }
+    const sockets = detailContext?.socketsOf(4) ?? detailContext?.socketsOf(6)
+    const workers = (sockets?.bulkPorts?.length ?? 0) / BULK_SENDERS
     this.#plane = makePlane({
+      queueing: workers === 0 ? null : makeQueueing(flows.mine, workers, sockets!.sourcePorts.length),
       ring,
       underlay: port,
       counters: makeCounters(),
