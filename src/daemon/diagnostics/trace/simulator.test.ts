@@ -2,6 +2,7 @@
 import test from 'ava'
 import { makeRandom } from '../../../base/prng.ts'
 import { formatIpv4, parseIpv4, parseMac } from '../../../base/text.ts'
+import { BULK_SENDERS } from '../../../kernel/io/port.ts'
 import { copyFlows } from '../../../path/conntrack/copy.ts'
 import { makeLearnedRows } from '../../../path/fdb/rows.ts'
 import { buildTables } from '../../../path/fib/image.test-kit.ts'
@@ -16,12 +17,15 @@ const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 /** One service for each scheduler. */
 const FLOWS = 40
 const BACKENDS = ['10.0.1.3', '10.0.1.9', '10.0.1.10'].map((address, id) => ({ id, address }))
+const SOCKETS = { address: 'local', port: 4789, sourcePorts: [50_000, 50_001, 50_002, 50_003],
+  bulkPorts: Array(BULK_SENDERS).fill(51_000) }
 
 function simulatorOn({ address, plane, rows }: LabHost, ...ends: string[]): Simulator {
   return new Simulator({
     tables: buildTables(rows),
     seed: 1,
     underlay: address,
+    detailContext: { socketsOf: () => SOCKETS, serviceOf: () => undefined },
     learned: makeLearnedRows(plane.learned, plane.nowSeconds),
     flows: copyFlows(plane.flows.shards, 1, plane.flows.mine, new Set(ends.map(end => parseIpv4(end) | 0))),
   })
@@ -51,6 +55,7 @@ for (const scheduler of ['rr', 'wrr', 'lc', 'sh', 'maglev'] as const satisfies r
       t.is(packetOf(last.head, last.lengthOctets).to, tasks[at]!.address)
       t.is(last.hop, at === 0 ? 'to-task' : 'to-tunnel')
       t.true(last.isNewFlow)
+      t.is(last.details?.outer?.fromPort, at === 0 ? undefined : 50_000, 'the source port of light flows')
       t.deepEqual(onward.map(({ vtep }) => vtep), at === 0 ? [] : [formatIpv4(lab.host(1).address)])
       t.is(one.count('flows.made'), flowsBefore + 1, 'the simulation created no flow')
       simulations += 1
