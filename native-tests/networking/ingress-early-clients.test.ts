@@ -36,3 +36,16 @@ lab.test('datagrams that began before the port was published', async t => {
     ),
   )
 })
+
+// Otherwise the conversation would start, and its client address would change when the daemon deletes the conntrack entry.
+lab.test('until the host masquerades such a client, replies to it do not use the ingress network', async t => {
+  const [server] = /echo\.1\.\w+/.exec(await lab.tapmesh('node1', 'ps'))!
+  const routeOf = async (task: string, ...query: string[]) =>
+    JSON.parse(await lab.tapmesh('node1', 'exec', task, 'ip', '-j', 'route', 'get', ...query))[0]
+  for (const host of ['192.168.56.11', 'fd00:56::11']) {
+    const { prefsrc: client } = await routeOf('early', host)
+    const { dev: egress } = await routeOf(server, host)
+    t.not((await routeOf(server, host, 'ipproto', 'udp', 'sport', '53')).dev, egress, host)
+    t.equal((await routeOf(server, client, 'ipproto', 'udp', 'sport', '53')).dev, egress, client)
+  }
+})

@@ -47,6 +47,8 @@ export type RuleSpec = Pick<Rule, 'priority' | 'table'>
     withoutMark?: number
     /** It is only for packets that have all of these bits in their mark. */
     withMark?: number
+    /** The prefix length, if `destination` is a subnet. */
+    destinationLength?: number
   }>
 
 /** RTPROT_KERNEL. What systemd-networkd did not make itself it removes, but not such rules. */
@@ -142,7 +144,7 @@ function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
     attributes.push([type, new Uint8Array(Uint16Array.of(first, last).buffer)])
   }
   const header = headerOf(family, source == null ? 0 : ADDRESS_BITS[family], FR_ACT_TO_TBL)
-  header.writeUInt8(destination == null ? 0 : ADDRESS_BITS[family], DESTINATION_BITS_AT)
+  header.writeUInt8(destination == null ? 0 : spec.destinationLength ?? ADDRESS_BITS[family], DESTINATION_BITS_AT)
   return formatBody(header, attributes)
 }
 

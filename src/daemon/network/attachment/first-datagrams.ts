@@ -38,10 +38,12 @@ export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'
   const [netns, plug, ports] = [netnsOf(task), task.wayOut, datagramPorts(state, task)]
   if (endpoint === undefined || plug === null || ports === null || state.wayOut === null) return
   const gateways = [gatewayOf(state.wayOut), ...hasIpv6 ? [gateway6Of(state.wayOut)] : []]
-  const wanted = gateways.flatMap(({ address }) => [
+  const wanted = gateways.flatMap(({ address, subnet }) => [
     { ...EGRESS_RULE, family: familyOf(address) },
-    // The host can call the task's egress address directly.
-    { priority: KNOWN_ROUTES.priority, table: MAIN_TABLE, destination: address, family: familyOf(address) },
+    // The host can call the task's egress address directly. Another task must get no reply until the host masquerades
+    // it, or its address would change during the conversation: see egress/stale-flows.ts.
+    { priority: KNOWN_ROUTES.priority, table: MAIN_TABLE, family: familyOf(address),
+      destination: String(parseIpPrefix(subnet).first), destinationLength: parseIpPrefix(subnet).length },
   ])
   try {
     await withRtnetlink(netns, async rt => {
