@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Lab } from '../../native-tests/harness/lab.ts'
 import { listOrEmpty, readOrEmpty } from '../../src/base/read-file.ts'
 import { BenchError, waitUntil } from '../common/hosts.ts'
+import { START_DELAY_MS } from '../../src/kernel/process/heap-compaction.ts'
 import { proportionalMemory } from '../common/memory.ts'
 import { median } from '../common/statistics.ts'
 import type { Figures, Measurement } from './measurement.ts'
@@ -11,8 +12,8 @@ import { asPackaged } from './start.ts'
 
 const TASKS_PER_NODE = 10
 const START_MS_MAX = 120_000
-/** V8 compiles and compacts for a while after the tasks have started. */
-const WARM_UP_MS = 40_000
+/** Until the daemons have compacted their heaps. */
+const WARM_UP_MS = START_DELAY_MS + 30_000
 /** As timers.reconcileSeconds. */
 const WINDOW_MS = 10_000
 const WINDOWS = 2

@@ -2,29 +2,34 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
-import { bindCollector, startHeapCompaction } from './heap-compaction.ts'
+import { bindCollector, START_DELAY_MS, startHeapCompaction } from './heap-compaction.ts'
 
 const MIB = 1 << 20
 
-function start() {
+function start({ isBusy = false } = {}) {
   const clock = new FakeClock()
-  const heap = { bytes: 30 * MIB, isBusy: false }
+  const heap = { bytes: 30 * MIB, isBusy }
   let [collections, activeMs] = [0, 0]
   const stop = startHeapCompaction({
     clock,
     collect: () => void collections++,
     readHeap: () => ({ residentBytes: heap.bytes, usedBytes: heap.bytes, activeMs, nowMs: clock.nowMs() }),
   })
-  function collectionsInMinute(): number {
+  function collectionsIn(seconds: number): number {
     collections = 0
-    for (let second = 0; second < 60; second++) {
+    for (let second = 0; second < seconds; second++) {
       if (heap.isBusy) activeMs += 1000
       clock.advance(1000)
     }
     return collections
   }
-  return { heap, stop, collectionsInMinute }
+  const early = collectionsIn(START_DELAY_MS / 1000 - 1)
+  return { early, heap, stop, collectionsInMinute: () => collectionsIn(60) }
 }
+
+test('a new daemon keeps its bytecode', t => {
+  t.is(start().early, 0)
+})
 
 test('seven collections follow the start, and then one follows each growth', t => {
   const { collectionsInMinute, heap, stop } = start()
@@ -39,8 +44,7 @@ test('seven collections follow the start, and then one follows each growth', t =
 })
 
 test('collections wait until the process is idle', t => {
-  const { collectionsInMinute, heap } = start()
-  heap.isBusy = true
+  const { collectionsInMinute, heap } = start({ isBusy: true })
   t.is(collectionsInMinute(), 0)
   heap.isBusy = false
   t.is(collectionsInMinute(), 7)

@@ -5,6 +5,8 @@ import { getHeapStatistics } from 'node:v8'
 import koffi from 'koffi'
 import { type Cancel, systemClock } from '../../base/clock.ts'
 
+/** A new node is about to join and to start tasks. It would have to compile the discarded bytecode again for that. */
+export const START_DELAY_MS = 5 * 60_000
 const CHECK_INTERVAL_MS = 10_000
 /** V8 discards the bytecode that has not run for six collections, such as that of the start. */
 const FIRST_COLLECTIONS = 7
@@ -46,7 +48,7 @@ export function startHeapCompaction(
   let owed = FIRST_COLLECTIONS
   let smallestBytes = Infinity
   let previous = readHeap()
-  let cancel = clock.every(CHECK_INTERVAL_MS, check)
+  let cancel = clock.every(START_DELAY_MS, check)
   function check(): void {
     const heap = readHeap()
     const isIdle = heap.activeMs - previous.activeMs <= IDLE_SHARE_MAX * (heap.nowMs - previous.nowMs)
