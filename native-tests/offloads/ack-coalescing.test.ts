@@ -216,8 +216,7 @@ lab.test('who says that it is done, and then receives, gets everything', async t
   checkEnds(t, segments, HALF_CLOSED)
   checkSums(t, segments)
   // Kernels put a FIN into data themselves, where some still waits to be sent.
-  for (const [from, { fins, acks }] of [[A_ADDRESS, one], [B_ADDRESS, two]] as const) {
-    t.ok(acks <= HALF_CLOSED, `${acks} folded: of those that others follow, none`)
+  for (const [from, { fins }] of [[A_ADDRESS, one], [B_ADDRESS, two]] as const) {
     t.ok(fins > 0, `${fins} FINs of ${from} are folded`)
     t.ok(withFin(segments, from).length >= fins, 'segments with data and FIN')
   }

@@ -14,6 +14,7 @@ const OTHER = { port: 5001 }
 const DATA = { payload: 64, flags: PSH | ACK }
 const END = { flags: FIN | ACK }
 const AFTER = { ...END, sequence: 164 }
+const MORE = { acknowledgment: SEEN + 9 }
 const many = (count: number) => Array.from({ length: count }, (_, n) => ({ port: 6000 + n }))
 
 const FOLDED: [name: string, batch: Words[], carried: string[], acks: number, fins: number][] = [
@@ -31,8 +32,9 @@ const FOLDED: [name: string, batch: Words[], carried: string[], acks: number, fi
     ['FPA 100+64'], 1, 1],
   ['with another flow between', [{}, OTHER, DATA, { ...OTHER, ...DATA }, AFTER],
     ['FPA 100+64', 'PA 100+64'], 2, 1],
-  ['of two the last, which acknowledges more', [{}, { acknowledgment: SEEN + 9 },
-    { ...DATA, acknowledgment: SEEN + 9 }], ['A 100', 'PA 100+64'], 1, 0],
+  ['two ACKs that advance, before data', [{}, MORE, { ...DATA, ...MORE }], ['PA 100+64'], 2, 0],
+  ['all but the last of the ACKs that advance', [{}, MORE, { acknowledgment: SEEN + 20 }], ['A 100'], 2, 0],
+  ['the ACK before one that is repeated', [{}, MORE, MORE, MORE], ['A 100', 'A 100', 'A 100'], 1, 0],
   ['the first of each of two flows that take turns', [{}, OTHER, DATA, { ...DATA, ...OTHER }],
     ['PA 100+64', 'PA 100+64'], 2, 0],
   ['data that tells of congestion', [{}, { ...DATA, flags: ACK | ECE | CWR }],
@@ -66,6 +68,12 @@ const SACK = '0101 080a 01020304 05060708 0101 050a 00000001 00000009'
 const AS_THEY_ARE: [name: string, batch: Words[]][] = [
   ['an acknowledgment alone', [{}]],
   ['several of them', [{}, {}, {}]],
+  ['duplicate ACKs before one that advances', [{}, {}, {}, MORE]],
+  ['an ACK before an older one', [MORE, {}]],
+  ['an ACK before an ECN echo', [{}, { ...MORE, flags: ACK | ECE }]],
+  ['an ECN echo before an ACK', [{ flags: ACK | ECE }, MORE]],
+  ['an ACK before a SACK', [{}, { ...MORE, options: SACK }]],
+  ['a SACK before an ACK', [{ options: SACK }, MORE]],
   ['three that are alike, and data behind them', [{}, {}, {}, DATA]],
   ['the same with another flow between', [{}, OTHER, {}, { ...OTHER, ...DATA, sequence: 1 }, DATA]],
   ['one that says what data has said', [DATA, { sequence: 164 }, { ...DATA, sequence: 164 }]],
