@@ -20,6 +20,7 @@ const SERVED = MODES.map((mode, n) => ({ ...mode, protocol: 'udp' as const, publ
 const CALLING = MODES.map((mode, n) => ({ ...mode, protocol: 'udp' as const, published: 5060 + n + n % 2 * 100,
   target: 5060 + n })
 )
+const BURST = 3000
 const [IPV4, IPV6] = FAMILIES
 
 let task: string
@@ -53,6 +54,30 @@ lab.test('datagrams of every size pass, also through a node without tasks', asyn
   }
   t.equal(Number(await lab.out('node2', 'sysctl', '-n', 'net.netfilter.nf_conntrack_count')), 0, 'node2 tracks nothing')
   t.match(await lab.out(task, 'dig', '+short', '@127.0.0.11', 'pbx'), /^10\.0\.1\./, 'the task still resolves names')
+})
+
+lab.test('a service publishes the source ports of the tunnel', async t => {
+  const { bulkSourcePorts, sourcePorts } = (await lab.status('node2')).underlay
+  const ports = [sourcePorts[0]!, bulkSourcePorts![0]!].map(published => ({ ...SERVED[0]!, published }))
+  await deploy(lab, { name: 'turn', constraints: ['node.hostname==node1'], networks: [{ network: 'dual' }], ports,
+    command: [...PEER, 'serve', '53'] }, 53)
+  for (const { published } of ports) {
+    await untilSteered(lab, 'node2', published, 'udp')
+    await untilPublished6(lab, published, 'udp', ['node2'])
+    for (const { ofNode } of FAMILIES) await t.resolves(peer('client', 'echo', ofNode('node2'), published, 100))
+  }
+})
+
+lab.test('the ingress device queues a burst that arrives while the worker does not run', async t => {
+  const { pid } = await lab.status('node2')
+  const sent = async () =>
+    JSON.parse(await lab.out('node2', 'ip', '-s', '-j', 'link', 'show', 'tm-ingress'))[0].stats64.tx
+  const before = await sent()
+  await lab.sh('node2', `kill -STOP ${pid}
+    bash -c 'for n in $(seq ${BURST}); do echo; done >/dev/udp/${IPV4.ofNode('node2')}/5300' || true
+    kill -CONT ${pid}`)
+  t.equal((await sent()).dropped, before.dropped)
+  await t.resolves(until('the worker has read the burst', async () => (await sent()).packets >= before.packets + BURST))
 })
 
 lab.test('a task sends first from the published port', async t => {

@@ -9,6 +9,7 @@ import { localPortRange } from '../../../kernel/socket/port-holders.ts'
 import type { BoundPort, PortRequest } from '../../store/container-record.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
+import { reservationAddress } from '../workers/source-ports.ts'
 
 type Parts = Needs<'log' | 'plane' | 'state'>
 
@@ -81,7 +82,8 @@ export class ContainerPorts {
     }
   }
 
-  #hold(id: string, { hostIp = '0.0.0.0', protocol, published }: BoundPort): void {
-    this.#held.set(id, [...this.#held.get(id) ?? [], openReserved(protocol, published, hostIp)])
+  #hold(id: string, port: BoundPort): void {
+    const address = reservationAddress(this.#parts.plane.tunnel.sockets, port, port.hostIp ?? '0.0.0.0')
+    this.#held.set(id, [...this.#held.get(id) ?? [], openReserved(port.protocol, port.published, address)])
   }
 }

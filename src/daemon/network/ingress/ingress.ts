@@ -67,7 +67,7 @@ export class Ingress implements HostFeature {
 
   constructor(parts: IngressParts) {
     this.#parts = parts
-    this.ports = new IngressPorts(parts.plane.tunnel.held)
+    this.ports = new IngressPorts(parts.plane.tunnel.held, parts.plane.tunnel)
     this.#errors = [new IngressErrors(parts, 4), new IngressErrors(parts, 6)]
   }
 

@@ -9,6 +9,8 @@ import { EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT } from '../../../kernel/constan
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { dropSegments, openReserved } from '../../../kernel/socket/listening.ts'
 import { heldPorts, localPortRange, programsOf } from '../../../kernel/socket/port-holders.ts'
+import { reservationAddress } from '../workers/source-ports.ts'
+import type { Tunnel } from '../workers/tunnel.ts'
 import { portKey, type Steered, widePorts } from './steered-ports.ts'
 
 /** The name of a socket among the descriptors that are passed on in a planned restart. */
@@ -19,6 +21,7 @@ export class IngressPorts {
   /** The floating addresses. Their ports are taken on every node, so that they work as soon as the address arrives. */
   floating: readonly string[] = []
   readonly #passed: Map<string, number>
+  readonly #tunnel: Pick<Tunnel, 'sockets'> | undefined
   /** By portLabel(); each is of one family. */
   readonly #held = new Map<string, Readonly<{ fd: number; port: Steered }>>()
   /** Sockets of the previous daemon. Before there was a socket for each family, that of a TCP port held both. */
@@ -27,8 +30,9 @@ export class IngressPorts {
   readonly #refused = new Map<string, string>()
 
   /** @param passed see Tunnel.held; it may have the sockets of the previous daemon */
-  constructor(passed = new Map<string, number>()) {
+  constructor(passed = new Map<string, number>(), tunnel?: Pick<Tunnel, 'sockets'>) {
     this.#passed = passed
+    this.#tunnel = tunnel
     for (const [name, fd] of passed) {
       const [, hostIp, published, protocol] = NAME.exec(name) ?? []
       if (protocol !== 'tcp' && protocol !== 'udp') continue
@@ -98,9 +102,9 @@ export class IngressPorts {
    */
   #reserve(port: Steered): number | string | null | undefined {
     const { hostIp, protocol, published } = port
+    const address = reservationAddress(this.#tunnel?.sockets, port, hostIp ?? (accepts(port, 4) ? '0.0.0.0' : '::'))
     try {
-      return openReserved(protocol, published, hostIp ?? (accepts(port, 4) ? '0.0.0.0' : '::'),
-        this.floating.includes(hostIp ?? ''))
+      return openReserved(protocol, published, address, this.floating.includes(hostIp ?? ''))
     } catch (error) {
       const errno = error instanceof KernelError ? error.errno : 0
       if (errno === EAFNOSUPPORT || errno === EADDRNOTAVAIL) return null
