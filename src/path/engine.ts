@@ -46,7 +46,9 @@ export function longestWaitMs(plane: Plane): number {
 export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolean {
   const { backlog, separateFrames } = plane.ring
   const hadBacklog = backlog[0] !== 0
-  const ready = waiter.wait(hadBacklog || plane.hadFullRead || isStormSuspected(plane.storm) ? 0 : timeoutMs)
+  // A worker that is behind reads whole batches: after a single frame, a standing queue would look drained.
+  const isBehind = hadBacklog || plane.hadFullRead
+  const ready = waiter.wait(isBehind || isStormSuspected(plane.storm) ? 0 : timeoutMs)
   if (!hadBacklog) {
     plane.iteration = plane.iteration + 1 & 0x3fff_ffff
     plane.hadFullRead = false
@@ -68,7 +70,7 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
     const token = waiter.ready[i]!
     if (token === TOKEN_WAKE) woken = true
     else if (token < TOKEN_FIRST_PORT) continue
-    else if (ready === 1 && !hadBacklog && plane.hasCache) fromOnlyPort(plane, token - TOKEN_FIRST_PORT)
+    else if (ready === 1 && !isBehind && plane.hasCache) fromOnlyPort(plane, token - TOKEN_FIRST_PORT)
     else received += fromPort(plane, token - TOKEN_FIRST_PORT)
   }
   if (received > 0) flushAll(plane)

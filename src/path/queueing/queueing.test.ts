@@ -3,6 +3,7 @@ import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { FLOW_BULK_SHIFT } from '../../kernel/io/port.ts'
 import { ECN_CE, ECN_ECT_0 } from '../../wire/ecn.ts'
+import { TUNNEL_HIT } from '../cache/state.ts'
 import { breathe, TOKEN_BULK, TOKEN_UNDERLAY } from '../engine.ts'
 import { parseFrame } from '../frame.ts'
 import { payloadOf, udpFrame } from '../frames.test-kit.ts'
@@ -121,6 +122,22 @@ test('a TAP that never drains signals to TCP', t => {
   send(TAP_INTERVAL_MS, ...frames)
   t.deepEqual(near.drops(), {})
   send(1, ...frames)
+  t.deepEqual(near.drops(), { congestion: 1 })
+})
+
+test('it does so also while single ACKs from the tunnel hit the flow cache', t => {
+  const { near, send } = linkLab(Infinity)
+  const port = near.plane.ports.find(one => one !== undefined)
+  const receive = port.receive.bind(port)
+  port.receive = expectsOne => {
+    const count = receive()
+    if (expectsOne) near.plane.ring.isFullRead[0] = 0
+    return count
+  }
+  for (let ms = 0; ms <= TAP_INTERVAL_MS; ms++) {
+    send(1, ...Array(64).fill(stream({ segments: 2 })))
+    near.plane.lastHit = TUNNEL_HIT
+  }
   t.deepEqual(near.drops(), { congestion: 1 })
 })
 
