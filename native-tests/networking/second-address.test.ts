@@ -22,6 +22,9 @@ function keepalived(addresses: readonly string[], more = ''): string {
     exec keepalived -n -l -P -f $dir/conf -p $dir/pid -r $dir/vrrp.pid`
 }
 
+/** Makes node3 the master. Each address has its own election, so equal priorities could give them different masters. */
+const PRIORITY_BY_NODE = "priority '$(hostname | tr -dc 0-9)'0"
+
 const url = (address: string): string => `http://${address.includes(':') ? `[${address}]` : address}/`
 const inTask = async (node: string, task: string, ...command: string[]) =>
   lab.run(node, 'tapmesh', 'exec', task, '--', ...command)
@@ -135,7 +138,7 @@ lab.test('on an overlay, an address that is not listed is dropped, and doctor pr
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'lb', '--network', 'plain', '--replicas', '2',
     '--constraint', 'node.hostname!=node1', '--replicas-max-per-node', '1', '--hostname', '{{.Node.Hostname}}',
     '--restart-delay', '1h', '--stop-grace-period', '1s', '--update-parallelism', '0', '--cap-add', 'NET_ADMIN',
-    '--', 'sh', '-c', `tapmesh whoami & ${keepalived(FLOATING)}`)
+    '--', 'sh', '-c', `tapmesh whoami & ${keepalived(FLOATING, PRIORITY_BY_NODE)}`)
   await untilRunning(lab, 'node1', 'lb', 2)
   const found = await until('both findings', async () => {
     const text = await findings('node1')
@@ -145,7 +148,7 @@ lab.test('on an overlay, an address that is not listed is dropped, and doctor pr
   t.ok(await lab.drops('node2', 'spoofed_address') + await lab.drops('node3', 'spoofed_address') > 0)
   for (const address of FLOATING) t.equal(await fetchFrom('node1', 'client', address), '')
   for (const fix of new Set(found.match(/^tapmesh service update .*/gm))) await lab.sh('node1', fix)
-  t.match(await untilServed('node1', 'client', FLOATING), /^node[23]$/)
+  t.equal(await untilServed('node1', 'client', FLOATING, 'node2'), 'node3')
   t.equal(await findings('node1'), '')
 })
 
@@ -237,7 +240,7 @@ lab.test('encryption and policies apply, and the address follows when its node d
     networks: { secret: { external: true } },
     services: {
       lb: { networks: ['secret'], hostname: '{{.Node.Hostname}}', cap_add: ['NET_ADMIN'],
-        command: ['sh', '-c', `tapmesh whoami & ${keepalived(floating)}`.replaceAll('$', '$$$$')],
+        command: ['sh', '-c', `tapmesh whoami & ${keepalived(floating, PRIORITY_BY_NODE)}`.replaceAll('$', '$$$$')],
         deploy: { mode: 'global', placement: { constraints: ['node.hostname!=node1'] },
           labels: { 'tapmesh.permitted-addresses': floating.join() } } },
     },
@@ -257,8 +260,8 @@ lab.test('encryption and policies apply, and the address follows when its node d
       /\.200\/|::c8\//g,
     )
   }
+  const master = await untilServed('node1', 'friend', floating, 'node2')
   await until('one master', async () => (await holders())?.length === 2)
-  const master = await untilServed('node1', 'friend', floating)
   const denied = await lab.drops(master, 'policy_ingress')
   for (const address of floating) t.equal(await fetchFrom('node1', 'stranger', address), '')
   t.ok(await lab.drops(master, 'policy_ingress') >= denied + 2)
