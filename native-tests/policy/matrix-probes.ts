@@ -145,12 +145,14 @@ export class Probes {
 
   #begin(targetsOf: (host: string) => readonly Target[]): void {
     this.#round += 1
+    const vips = Object.fromEntries([...this.vips].map(([address, service]) =>
+      [service, FAMILIES.map(({ inNetwork }) => inNetwork(APP, address))]))
     for (const host of this.#hosts) {
       const targets = targetsOf(host)
       for (const target of targets) this.#targets.set(target.text, target)
       const path = this.#lab.path(host, `${DIRECTORY}/plan`)
       writeFileSync(`${path}.new`, JSON.stringify({ round: this.#round, targets: targets.map(({ text }) => text),
-        parts: SWEEP_PARTS, held: this.#held?.node === host ? [this.#held.target] : [] }))
+        parts: SWEEP_PARTS, vips, held: this.#held?.node === host ? [this.#held.target] : [] }))
       renameSync(`${path}.new`, path)
     }
   }

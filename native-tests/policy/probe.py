@@ -6,7 +6,7 @@
 #   held ROUND SENDER TARGET         the same, on a held connection
 #   arrived ROUND SENDER TARGET NAME this process has got a request
 #   swept ROUND SENDER               it has sent every probe of the round
-import functools, json, os, resource, selectors, socket, struct, sys, time
+import functools, json, os, random, resource, selectors, socket, struct, sys, time
 
 DIRECTORY, NAME = sys.argv[1:]
 POLL_SECONDS = 0.05
@@ -123,12 +123,17 @@ def send(target, line, is_held=False):
 def sweep(plan, number):
     # The first sweep of a round sends every probe. The later ones take turns, each with one of the plan's "parts".
     parts = plan['parts'] if number > 0 else 1
+    # Through its own VIP, a task may be allowed to reach only itself. A fixed number of probes could alternate with
+    # another task's forever, so that the round robin always picks the other replica.
+    own_vips = plan['vips'].get(NAME.split('.')[0], [])
     for kind, targets in (('reached', plan['targets'][number % parts::parts]), ('held', plan['held'])):
         for target in targets:
             line = f'{kind} {plan["round"]} {NAME} {target}'
             try:
-                if line not in logged and not is_own(target.split()[1]):
-                    send(target, line, kind == 'held')
+                address = target.split()[1]
+                if line not in logged and not is_own(address):
+                    for _ in range(random.randint(2, 3) if address in own_vips else 1):
+                        send(target, line, kind == 'held')
             except OSError:
                 pass
 
