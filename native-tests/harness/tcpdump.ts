@@ -95,9 +95,20 @@ export class Tcpdump {
 /**
  * The fields of a pcap file. A field that a frame has more than once, such as the outer and inner
  * `ip.ttl`, is shown with its values joined by commas, outermost first.
+ *
+ * One TCP checksum in 65,535 is zero, which Linux and tapmesh may write as the equivalent 0xffff (RFC 1071). Receivers
+ * accept that, so its `tcp.checksum.status` is 1 (good) here, although tshark calls it bad.
  */
 export async function tsharkFields(pcap: Buffer, fields: readonly string[], filter = '',
   options: readonly string[] = []): Promise<string[][]> {
+  const statusAt = fields.indexOf('tcp.checksum.status')
+  if (statusAt < 0) return runTshark(pcap, fields, filter, options)
+  const rows = await runTshark(pcap, ['tcp.checksum.ffff', ...fields], filter, options)
+  return rows.map(([ffffForZero, ...row]) => ffffForZero === '' ? row : row.with(statusAt, '1'))
+}
+
+async function runTshark(pcap: Buffer, fields: readonly string[], filter: string,
+  options: readonly string[]): Promise<string[][]> {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-pcap-'))
   try {
     const file = join(folder, 'all.pcap')

@@ -21,8 +21,6 @@ const [MANY, SOME, HALF_CLOSED] = sized([600, 300, 200], [3000, 1000, 400])
 const [FIN, SYN, ACK] = [0x01, 0x02, 0x10] as const
 /** tshark says 1 for a good checksum, and shows what it is, and should be, of one that is not. */
 const CHECKSUM = ['tcp.checksum.status', 'tcp.checksum', 'tcp.checksum_calculated']
-/** Both are zero (RFC 1071), and as kernels do it, UDP's way to write it is that of all. */
-const ZERO = '0 0xffff 0x0000'
 const DECODE = ['-o', 'tcp.check_checksum:TRUE', '-o', 'tcp.desegment_tcp_streams:FALSE']
 /** pcap-filter(7): flags of inner TCP, behind the headers of UDP, VXLAN, Ethernet and IP. */
 const FINS = 'udp dst port 4789 and udp[8 + 8 + 14 + 20 + 13] & 1 != 0'
@@ -118,7 +116,7 @@ function checkEnds(t: Test, segments: readonly Segment[], count: number): void {
 }
 
 function checkSums(t: Test, segments: readonly Segment[]): void {
-  t.same(segments.filter(({ checksum }) => !checksum.startsWith('1 ') && checksum !== ZERO), [])
+  t.same(segments.filter(({ checksum }) => !checksum.startsWith('1 ')), [])
 }
 
 /** All that was read from tasks and not folded was sent, and seen. */
