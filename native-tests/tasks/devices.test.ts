@@ -51,8 +51,8 @@ lab.test('permissions apply to the command, exec and health checks, also after a
   await lab.daemon(NODE, 'restart')
   for (const name of Object.keys(KINDS)) {
     t.equal(await inside(name, probe), 'r,w,rw,')
-    t.equal(await until('a check', async () => (await lab.task(NODE, name)).health?.output), 'r,w,rw,')
-    t.equal(await until('output', () => taskOutput(lab, NODE, name)), 'r,w,rw,')
+    t.equal(await until('a check', async () => (await lab.task(NODE, name)).health?.output || false), 'r,w,rw,')
+    t.equal(await until('output', async () => await taskOutput(lab, NODE, name) || false), 'r,w,rw,')
     await client().removeTask(name, true)
   }
 })
