@@ -70,7 +70,7 @@ lab.test('an encrypted network works, and a fault can cut it', async t => {
   t.ok(await lab.count('node3', 'records.opened') > before)
   const { id } = await lab.client('node1').addFault({ to: ['node3'], network: 'private', lossPercent: 100 })
   t.equal((await ping(lab, SECRET_CLIENT, SECRET_SERVER, '-c1', '-W0.2')).received, 0)
-  t.ok((await lab.client('node1').faults())[0]!.counts.lost > 0)
+  await until('the loss is counted', async () => (await lab.client('node1').faults())[0]!.counts.lost > 0)
   await lab.client('node1').removeFault(id)
 })
 
@@ -93,7 +93,7 @@ lab.test('a kernel VXLAN device is dropped until it is added, and then it is a p
     ip address add fd00:1::65/64 dev vx0 nodad
     ip link set vx0 up`)
   t.equal((await ping(lab, 'client', '10.0.1.11', '-c1', '-W0.2')).received, 0)
-  t.ok(await lab.drops('node1', 'unknown_vtep') > 0)
+  await until('the drop is counted', async () => await lab.drops('node1', 'unknown_vtep') > 0)
   t.equal((await lab.tapmesh('node1', 'vtep', 'add', '[FD00:56:0::1]:4789')).trim(), CLIENT)
   for (const url of URLS) {
     await untilStreams(lab, 'client', url)

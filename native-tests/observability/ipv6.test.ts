@@ -85,8 +85,10 @@ lab.test('doctor names an unknown IPv6 sender', async t => {
 udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
 while True:
     udp.sendto(bytes.fromhex('${packet}'), ('fd00:56::13', 4789))
+    print('sent', flush=True)
     time.sleep(0.1)`)
   t.teardown(() => sender.stop())
+  await until('the sender has started', () => sender.stdout.includes('sent'))
   const { checks } = await lab.client('node3').doctor()
   t.match(checks.flatMap(({ findings }) => findings), [{ text: /^unknown VTEP fd00:56::1 sends packets to UDP port 4789/ }])
 })

@@ -2,11 +2,12 @@
 // `--what-if` is what then happens.
 // job: traces 1
 import { untilEqual } from '../harness/cluster.ts'
-import { deploy, untilBalanced } from '../harness/deploy.ts'
+import { untilBalanced } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
 import { iperfServer, ping, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { deployStable } from '../networking/converged.ts'
 import { ADDRESS_SERVER, foretell } from './foretold.ts'
 import { formMixedCluster } from './mixed-cluster.ts'
 import { A, B, C, checkWays, PINGED, setUpTasks, trace, way } from './trace-lab.ts'
@@ -22,7 +23,7 @@ lab.test('two managers and a worker, with tasks and services', async () => {
   await formMixedCluster(lab)
   await setUpTasks(lab)
   await Promise.all((['rr', 'lc'] as const).map(async scheduler => {
-    await deploy(lab,
+    await deployStable(lab,
       { name: scheduler, networks: [{ network: 'mynet' }], replicas: 3, scheduler, command: ADDRESS_SERVER }, 80)
     await untilBalanced(lab, scheduler, 'mynet', 3)
   }))
