@@ -22,7 +22,8 @@ import { POOL_RANGES_MAX, SUBNET_SIZE_MAX } from '../../../src/cluster/networks/
 import { SUBNETS_TOLD_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
 import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
-import { TOMBSTONE_MS } from '../../../src/cluster/tables/away.ts'
+import { TOMBSTONES_MAX } from '../../../src/cluster/tables/expiry.ts'
+import { TOMBSTONE_MS } from '../../../src/cluster/tables/tombstones.ts'
 import { STARTS_MAX } from '../../../src/cluster/tables/log-order.ts'
 import { FUTURE_MAX_MS } from '../../../src/cluster/tables/parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
@@ -54,8 +55,10 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   [`Total of services over ${bytes(VALUE_OCTETS_MAX)}, with their previous versions`, bytes(LARGE_TOTAL_OCTETS_MAX),
     ERROR],
   ['Size of any other row, such as a network with its labels', bytes(VALUE_OCTETS_MAX), ERROR],
-  ['Retention of deletions', duration(TOMBSTONE_MS),
-    'A node that was disconnected for longer discards stale rows; counter `tables.staleDropped`.'],
+  ['Retention of deletions', `${duration(TOMBSTONE_MS)}, and until every member has them`,
+    'A node that is restored from an older backup drops the deleted rows; counter `tables.staleDropped`.'],
+  ['Remembered deletions', count(TOMBSTONES_MAX),
+    'Those of tasks and leases are forgotten first, and a missing node can bring them back; counter `tables.tombstonesCut`.'],
   ['Managers whose writes to one object are tracked', `the last ${count(HISTORY_WRITERS_MAX)}; none in a row at its size limit`,
     'Of concurrent changes, the later write wins, perhaps without a report.'],
   ['Report of a lost change', duration(LOST_REPORT_MS), '`doctor` no longer shows it.'],

@@ -1,6 +1,5 @@
 // What is said in answer to what others send and list.
 import test from 'ava'
-import { TOMBSTONE_MS } from './away.ts'
 import { listedOf } from './epochs.ts'
 import { encodeList, type Item } from './item-codec.ts'
 import { lastOf } from './merkle-tree.ts'
@@ -8,6 +7,7 @@ import { REASSERTS_PER_MINUTE } from './own-rows.ts'
 import { acquainted, type Bench, peer, rowOf } from './pair.test-kit.ts'
 import type { Row } from './rows.ts'
 import { ENDPOINTS, SPECS } from './simulation.test-kit.ts'
+import { TOMBSTONE_MS } from './tombstones.ts'
 
 const SOON_MS = 60_000
 const [b, c] = [peer('b'), peer('c')]
@@ -25,9 +25,9 @@ function benchWithOld(dead: Row): Bench {
   const a = bench()
   a.peers(b, peer('c', 'failed'))
   a.get(b, [dead], TOMBSTONE_MS - SOON_MS)
-  const before = a.tables.digest(SPECS)
+  const before = a.tables.digest(dead.table)
   a.pass(2 * SOON_MS)
-  if (a.tables.digest(SPECS) === before) throw new Error('it is told of all the same')
+  if (a.tables.digest(dead.table) === before) throw new Error('it is told of all the same')
   a.said()
   return a
 }
@@ -61,21 +61,22 @@ test('who sends a row that is older than ours is sent ours', t => {
 })
 
 test('a tombstone that nobody is told of any more answers the row that it ended', t => {
-  const a = benchWithOld(rowOf('b', SPECS, 'k', null, 2))
-  a.get(b, [rowOf('c', SPECS, 'k', 'old', 1)])
-  t.deepEqual(inWords(a.said()), ['rows k=-'])
+  const a = benchWithOld(rowOf('b', ENDPOINTS, 'b-id/k', null, 2))
+  a.get(b, [rowOf('b', ENDPOINTS, 'b-id/k', 'old', 1)])
+  t.deepEqual(inWords(a.said()), ['rows b-id/k=-'])
 })
 
 test('where a tombstone is still told of, it is asked for, and told of here again', t => {
-  const dead = rowOf('b', SPECS, 'k', null)
+  const dead = rowOf('b', ENDPOINTS, 'b-id/k', null)
   const a = benchWithOld(dead)
-  a.hear(b, listOf(dead))
-  t.deepEqual(inWords(a.said()), ['want k'])
+  const list = (...rows: Row[]) => encodeList(ENDPOINTS, 0, 2 ** 32 - 1, rows.map(listedOf))
+  a.hear(b, list(dead))
+  t.deepEqual(inWords(a.said()), ['want b-id/k'])
   a.get(b, [dead], TOMBSTONE_MS / 2)
   a.said()
-  a.hear(b, listOf())
-  t.deepEqual(inWords(a.said()), ['rows k=-'])
-  a.hear(b, listOf(dead))
+  a.hear(b, list())
+  t.deepEqual(inWords(a.said()), ['rows b-id/k=-'])
+  a.hear(b, list(dead))
   t.deepEqual(a.said(), [])
 })
 

@@ -57,17 +57,17 @@ export class AntiEntropy {
   }
 
   /** Tell `to` the hashes of all tables. */
-  begin(nowMs: number, to: string, wantsBulk: boolean): void {
+  begin(nowMs: number, to: string, wantsBulk: boolean, watermarks: Root): void {
     const { counters, post, replica } = this.#parts
     counters.exchanges += 1
     const roots: Root[] = []
     for (const { name, tree } of replica.tables()) {
       roots.push({ table: name, high: tree.high, low: tree.low, count: tree.size })
     }
-    post.send(nowMs, to, { octets: encodeRoots(roots), isReliable: false }, wantsBulk)
+    post.send(nowMs, to, { octets: encodeRoots([...roots, watermarks]), isReliable: false }, wantsBulk)
   }
 
-  /** Only let `to` know that we are back; it tells its digest, and by that how long it was here. */
+  /** Asks `to` for its digest. */
   hail(nowMs: number, to: string): void {
     this.#parts.post.send(nowMs, to, { octets: NO_OCTETS, isReliable: false })
   }

@@ -18,14 +18,14 @@ export const STREAM_OCTETS_MAX = 32_768
 export const MESSAGE_OCTETS_MAX = LARGE_VALUE_OCTETS_MAX + STREAM_OCTETS_MAX
 export const ITEM_OCTETS_MAX = STREAM_OCTETS_MAX - HEADER_OCTETS
 
-/** The sender has taken part for so long that it has let tombstones go (see away.ts). */
+/** For releases up to 0.3.0: a receiver that was away for a day drops the rows that the sender lacks. */
 export const STEADY = 0x01
 /** The sender may be sent any number of rows that it lacks. */
 export const WANTS_BULK = 0x02
 /** The sender lacks rows, so tables that equal its own prove nothing. Earlier releases neither set nor read it. */
 export const INCOMPLETE = 0x04
-/** No node had a complete copy, so a row that the sender lacks may still exist. Releases up to 0.3.0 ignore it. */
-export const KEEP_STALE = 0x08
+/** The sender's digests carry the times of watermarks.ts. Releases up to 0.3.0 neither set nor read it. */
+export const HAS_WATERMARKS = 0x10
 
 export type Header = Readonly<{
   flags: number

@@ -6,7 +6,7 @@ const NAMES = [
   'accepted', 'known', 'unknownTable', 'notOwner', 'oldEpoch', 'ownerGone', 'expiredTombstone', 'refusedByCheck',
   'notAgreed', 'overtaken', 'twin', 'rowsFull', 'ownerFull', 'quarantined', 'quarantineFull',
   'newsDropped', 'exchanges', 'throttled', 'bulkRefused', 'crowded',
-  'tombstonesPurged', 'tombstonesCut', 'staleDropped', 'epochRaises', 'restampsFull', 'clockSteps',
+  'tombstonesPurged', 'tombstonesCut', 'staleDropped', 'staleRefused', 'epochRaises', 'restampsFull', 'clockSteps',
 ] as const
 export type TablesCounters = Record<(typeof NAMES)[number], number>
 

@@ -118,9 +118,7 @@ export class Digests {
   }
 
   begin(peer: string): void {
-    const { away, nowMs } = this.#parts
-    if (away.state === 'here') this.#antiEntropy.begin(nowMs, peer, this.mayBulk(peer))
-    else this.#antiEntropy.hail(nowMs, peer)
+    this.#antiEntropy.begin(this.#parts.nowMs, peer, this.mayBulk(peer), this.#parts.watermarks.root)
   }
 
   /** A peer's digest came. */

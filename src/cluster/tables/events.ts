@@ -45,7 +45,7 @@ export type TablesEvent =
   | Readonly<{ type: 'rewrite' }>
   /** Asks these peers for their digests. */
   | Readonly<{ type: 'ask'; peers: readonly string[] }>
-  /** No peer will confirm the stale rows. Both keep those that are not void; `settle` makes the peers keep theirs too. */
+  /** No peer will confirm the stale rows. Both keep those that are not void; `trust` also overrules all other copies. */
   | Readonly<{ type: 'trust' | 'settle' }>
   /** `from` is null when it came over a stream from where several members may be. */
   | Readonly<{ type: 'message'; from: string | null; octets: Uint8Array }>
@@ -75,10 +75,12 @@ export type ReplicaMeta = Readonly<{
   runMs: number
   /** wall clock when this was written */
   wallMs: number
-  /** for how long most of the others had not been heard then */
+  /** For how long the node has been off since it last received a digest. */
   awayMs: number
-  /** what time it was, for the cluster, when most of it was here last */
+  /** `commonMs` of watermarks.ts. Releases up to 0.3.0 store their last contact with most nodes. */
   contactMs: number
+  /** See watermarks.ts. */
+  forgottenMs?: number | undefined
   /** See replicated-mark.ts. */
   replicatedMs?: number | undefined
   /** ids of the other nodes whose rows were shown */
@@ -120,7 +122,7 @@ export type TablesEffect =
   | Readonly<{ type: 'notice'; notice: Notice }>
 
 export type Notice =
-  /** Back after more than AWAY_MAX_MS: so many rows are dropped unless another node still has them. */
+  /** This copy is outdated: so many rows are dropped unless another node still has them. */
   | Readonly<{ what: 'stale'; awayMs: number; rows: number }>
   /** These rows were not agreed, or are of a deposed or removed node. They are replaced by what the other nodes have. */
   | Readonly<{ what: 'void'; rows: number; keys: readonly string[] }>

@@ -1,12 +1,12 @@
 // The steps of an anti-entropy exchange, their limits, and the choice of peers.
 import test from 'ava'
-import { TOMBSTONE_MS } from './away.ts'
 import { listedOf } from './epochs.ts'
 import { hashText } from './hash.ts'
 import { makeSums } from './merkle-tree.ts'
 import { rowOf } from './pair.test-kit.ts'
 import { itemsIn, partsOf, rowsIn, START_MS } from './parts.test-kit.ts'
 import { ENDPOINTS, SPECS } from './simulation.test-kit.ts'
+import { TOMBSTONE_MS } from './tombstones.ts'
 
 const spec = (key, ms = 0, text = 'x') => rowOf('b', SPECS, key, text, ms)
 const specs = (count, text) => Array.from({ length: count }, (_, n) => spec(`k${n}`, 0, text))
@@ -23,7 +23,7 @@ function nodeWith(rows = [], options = {}) {
     return node.sent.splice(0)
   }
   const digest = () => {
-    node.antiEntropy.begin(0, 'b', false)
+    node.antiEntropy.begin(0, 'b', false, node.watermarks.root)
     return itemsIn([node.sent.pop()])[0]
   }
   return { ...node, digest, reply }

@@ -1,11 +1,11 @@
 // Which rows of other nodes are stored, and what the replica then reports to readers and to the disk.
 import test from 'ava'
-import { TOMBSTONE_MS } from './away.ts'
 import { epochRow, rowOf } from './pair.test-kit.ts'
 import { partsOf, pretend, START_MS } from './parts.test-kit.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { encodeMark } from './rows.ts'
 import { ENDPOINTS, SPECS, WALL_START_MS } from './simulation.test-kit.ts'
+import { TOMBSTONE_MS } from './tombstones.ts'
 
 const spec = (key, ms = 0, text = 'x') => rowOf('b', SPECS, key, text, ms)
 const endpoint = (key, ms = 0, text = 'x') => rowOf('b', ENDPOINTS, `b-id/${key}`, text, ms)
@@ -71,7 +71,7 @@ test('a tombstone takes the age of a copy that is over a second younger', t => {
   t.deepEqual([ageMs(row), ageMs(spec('none')), replica.dead.size], [0, 0, 0])
 })
 
-test('a stale row stays if a peer sends it or a newer one, or if its table is kept', t => {
+test('a stale row stays if a peer sends it or a newer one, or if it is confirmed', t => {
   const { counters, entryOf, replica, stale, take } = partsOf()
   const rows = [spec('same'), spec('newer'), spec('older', 1), spec('dropped'), endpoint('kept'), endpoint('void')]
   for (const row of rows) {
@@ -80,7 +80,7 @@ test('a stale row stays if a peer sends it or a newer one, or if its table is ke
   }
   for (const row of [spec('same'), spec('newer', 1), spec('older')]) take(row)
   replica.drop(entryOf(spec('dropped')))
-  stale.keep(table => table === ENDPOINTS, ({ key }) => key === 'b-id/void', 0)
+  stale.confirmWhere(({ key }) => key === 'b-id/kept', 0)
   t.true(stale.has(entryOf(spec('older'))))
   stale.drop(() => true)
   t.deepEqual(rows.map(row => entryOf(row)?.isFaded), [false, false, undefined, undefined, false, undefined])
@@ -114,9 +114,9 @@ test('readers and the disk get only the net change of each key', t => {
 })
 
 test('a start continues the stored clocks, and adds the time for which the node was down', t => {
-  const meta = { hlcMs: 7, hlcCounter: 3, runMs: 500, wallMs: WALL_START_MS - 1000, awayMs: 200, contactMs: 9 }
-  const { away, clock, parts } = partsOf({ restored: { meta } })
-  t.deepEqual([clock.last, parts.runMs, away.awayMs(START_MS), away.contactMs], [{ ms: 7, counter: 3 }, 500, 1200, 9])
+  const meta = { hlcMs: 7, hlcCounter: 3, runMs: 500, wallMs: WALL_START_MS - 1000, awayMs: 200, contactMs: 9000 }
+  const { clock, parts, watermarks } = partsOf({ restored: { meta } })
+  t.like([clock.last, parts.runMs, watermarks.meta], [{ ms: 7, counter: 3 }, 500, { awayMs: 1200, contactMs: 9000 }])
   t.is(partsOf({ restored: { meta, rows: [{ row: spec('k', 1e6) }] } }).clock.last.ms, WALL_START_MS + 1e6)
 })
 

@@ -1,5 +1,4 @@
 // Judges rows that come from elsewhere, and merges those that may come in.
-import { TOMBSTONE_MS } from './away.ts'
 import type { TablesCounters } from './counters.ts'
 import { compareVersions, decodeOwnerEpoch, EPOCHS_TABLE, isDead } from './epochs.ts'
 import type { Membership } from './membership.ts'
@@ -10,6 +9,7 @@ import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { RESTARTS_TABLE } from './restarts.ts'
 import type { AgedRow } from './row-codec.ts'
 import { compareRows, isAgreed, ownerOfKey, type Row } from './rows.ts'
+import { TOMBSTONE_MS } from './tombstones.ts'
 
 /** Ages that differ by less are the same: they travel in whole seconds. */
 const RENEW_MIN_MS = 1_000

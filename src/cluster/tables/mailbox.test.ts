@@ -1,7 +1,6 @@
 // What the header and the digests of a message cause.
 import test from 'ava'
-import { AWAY_MAX_MS } from './away.ts'
-import { decodeMessage, encodeMessage, INCOMPLETE, KEEP_STALE, STEADY, WANTS_BULK } from './codec.ts'
+import { decodeMessage, encodeMessage, HAS_WATERMARKS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
 import { makeCounters } from './counters.ts'
 import { hashText } from './hash.ts'
 import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
@@ -27,28 +26,18 @@ function metaOf(a) {
   return a.persisted.at(-1).meta
 }
 
-/** It was away for over a day, and has these rows from before. */
-function returned(rows = [spec('k', -1e9)]) {
-  const meta = { runMs: 0, wallMs: WALL_START_MS, awayMs: AWAY_MAX_MS + 1, contactMs: WALL_START_MS }
-  const a = new Bench('a', { restored: { meta, rows: rows.map(row => ({ row, bornRunMs: 0 })) } })
-  a.peers(peer('b'), peer('c'))
-  receive(a, 'b', NO_OCTETS, STEADY)
-  return a
-}
-
 test('a header reports the state of its sender, and a sequence number for each receiver', t => {
   const counters = makeCounters()
   let isSet = false
-  const post = new Post({ name: 'a', epoch: () => 7, wallMs: () => 9.5, isSteady: () => isSet, isComplete: () => !isSet,
-    isSettlingWith: () => isSet }, counters)
+  const post = new Post({ name: 'a', epoch: () => 7, wallMs: () => 9.5, isSteady: () => isSet, isComplete: () => !isSet }, counters)
   const body = { octets: encodeWant('t', []) }
   for (const to of 'bbc') post.send(1000, to, body)
   isSet = true
   post.send(1050, 'b', body, true)
   t.like(post.take().map(({ octets }) => decodeMessage(octets).header), [
-    { flags: 0, from: hashText('a'), to: hashText('b'), epoch: 7, wallMs: 9, sequence: 0 }, { sequence: 1 },
+    { flags: HAS_WATERMARKS, from: hashText('a'), to: hashText('b'), epoch: 7, wallMs: 9, sequence: 0 }, { sequence: 1 },
     { sequence: 0 },
-    { flags: STEADY | WANTS_BULK | INCOMPLETE | KEEP_STALE, sequence: 50 },
+    { flags: STEADY | WANTS_BULK | INCOMPLETE | HAS_WATERMARKS, sequence: 50 },
   ])
   t.like(counters, { messagesOut: 4, octetsOut: 4 * 31 })
 })
@@ -104,18 +93,6 @@ test('only a peer that asks for a transfer gets all rows at once', t => {
   }
 })
 
-test('the time of the last contact moves while most nodes are up, which is checked once a second', t => {
-  const a = acquainted()
-  for (const [ms, peers, contactMs] of [[1000, [peer('b')], 1000], [999, [peer('b', 'failed')], 1999], [1, [
-    peer('b', 'failed'),
-  ], 1999]]) {
-    a.peers(...peers)
-    a.pass(ms)
-    receive(a, 'b', NO_OCTETS)
-    t.is(metaOf(a).contactMs, WALL_START_MS + contactMs)
-  }
-})
-
 test('rows count as replicated when their time has passed and a majority has equal shared tables', t => {
   const a = acquainted()
   a.write(SPECS, 'k', 'x')
@@ -131,47 +108,6 @@ test('rows count as replicated when their time has passed and a majority has equ
   t.like(a.tables.peers(), [{ name: 'b', isEqual: false, sharedEqualMs: 1, clockAheadMs: 0 }, { isEqual: null }])
   a.peers(peer('b', 'failed'))
   t.like(a.tables.peers(), [{ isEqual: null }])
-})
-
-test('a returning node listens for half a second, and then doubts the rows that the others had', t => {
-  const a = returned([spec('old', -300_000), spec('recent', -299_999), spec('deleted', -1e9, null)])
-  a.pass(499)
-  t.deepEqual([a.tables.wasAway, a.said()], [true, []])
-  a.pass(1)
-  const awayMs = AWAY_MAX_MS + 501
-  t.deepEqual([a.notices, a.said().length], [[{ what: 'stale', awayMs, rows: 2 }], 2])
-  t.like(a.persisted.at(-1), { removed: [{ key: 'deleted' }], meta: { awayMs } })
-  t.false(a.reportsComplete())
-  compare(a, 'b')
-  t.like(a.persisted.at(-1), { removed: [{ key: 'old' }], meta: { awayMs: 0 } })
-  t.deepEqual([a.reportsComplete(), a.tables.counters.staleDropped], [true, 2])
-})
-
-test('only an equal table of a complete peer decides on a stale row', t => {
-  for (const [flags, differing, text, isStale] of [[0, ENDPOINTS, null, false], [0, SPECS, 'x', true], [INCOMPLETE,
-    null, 'x', true], [KEEP_STALE, null, 'x', false]]) {
-    const a = returned()
-    a.pass(500)
-    compare(a, 'b', flags, differing)
-    t.deepEqual([a.text(SPECS, 'k'), a.tables.hasStaleRows], [text, isStale])
-  }
-})
-
-test('a node that settles, or that such a node completes, asks each incomplete peer to keep its rows', t => {
-  const fromSettled = a => receive(a, 'b', NO_OCTETS, KEEP_STALE)
-  for (const [isComplete, act, asks] of [[true, a => a.step({ type: 'settle' }), true], [true,
-    a => a.step({ type: 'trust' }), false], [false, fromSettled, true], [true, fromSettled, false]]) {
-    const a = acquainted({ isComplete: () => isComplete })
-    act(a)
-    for (const [flags, isAsked] of [[INCOMPLETE, asks], [0, false]]) {
-      compare(a, 'c', flags)
-      a.step({ type: 'ask', peers: ['c'] })
-      t.deepEqual([lastSent(a).header.flags, lastSent(a).items], [
-        (isAsked ? KEEP_STALE : 0) | (isComplete ? 0 : INCOMPLETE),
-        [],
-      ])
-    }
-  }
 })
 
 test('peers are asked every 100 ms until their digests show the announcement of a restart', t => {

@@ -3,9 +3,9 @@
 import { forgetOldest } from '../../base/lru.ts'
 import { ReplayWindow } from '../mesh/replay-window.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
-import { AWAY_MAX_MS, DECIDE_MS } from './away.ts'
-import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, KEEP_STALE, STEADY, WANTS_BULK } from './codec.ts'
+import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, WANTS_BULK } from './codec.ts'
 import type { Digests } from './digests.ts'
+import { EPOCHS_TABLE } from './epochs.ts'
 import type { Gossiper } from './gossip.ts'
 import { hashText } from './hash.ts'
 import type { Intake } from './intake.ts'
@@ -13,6 +13,7 @@ import type { Item, Root, RowsItem } from './item-codec.ts'
 import type { Membership } from './membership.ts'
 import type { Parts } from './parts.ts'
 import { RESTARTS_TABLE } from './restarts.ts'
+import { isLasting } from './watermarks.ts'
 
 /** Senders whose messages are told from copies of them. */
 const WINDOWS_MAX = 4096
@@ -21,12 +22,6 @@ const WINDOWS_MAX = 4096
  * their own. They may be this far behind; sequence numbers grow by at least one per millisecond.
  */
 const OVERTAKEN_MAX = 60_000
-
-/** Whether most of the cluster is here is looked at so often: it is a look at every member. */
-const MOST_HERE_LOOK_MS = 1000
-
-/** A claim to have taken part all the time counts for so long, by wall clocks, which may be off. */
-const CLAIM_MAX_MS = AWAY_MAX_MS / 2
 
 /** A replicated mark that has moved is saved after this, unless a change saves it sooner. */
 const MARK_SAVE_MS = 5000
@@ -43,8 +38,6 @@ export class Mailbox {
   readonly #antiEntropy: AntiEntropy
   readonly #windows = new Map<string, { small: ReplayWindow; large?: ReplayWindow }>()
   readonly #self: number
-  #isMostHere = false
-  #lookedAtMs = -Infinity
 
   constructor(parts: Parts, membership: Membership, intake: Intake, gossiper: Gossiper,
     digests: Digests, antiEntropy: AntiEntropy) {
@@ -59,7 +52,7 @@ export class Mailbox {
 
   /** @param sender null when only the message itself can tell: it came over a stream */
   receive(sender: string | null, octets: Uint8Array): void {
-    const { counters, nowMs, options, stale } = this.#parts
+    const { counters, watermarks, nowMs, peerClocks } = this.#parts
     counters.messagesIn += 1
     counters.octetsIn += octets.length
     const message = decodeMessage(octets)
@@ -80,13 +73,12 @@ export class Mailbox {
       counters.replayed += 1
       return
     }
-    if (standing === 'current' && !this.#isHere(from, header)) return
-    // A copy that this sender completes proves no deletion either.
-    if ((header.flags & KEEP_STALE) !== 0 && (!stale.isEmpty || options.isComplete?.() === false)) {
-      stale.settlingPeers = new Set(this.#gossiper.peers)
+    if (standing === 'current') {
+      peerClocks.heard(nowMs, from, header.wallMs)
+      watermarks.noteHeader(header)
     }
     for (const item of items) {
-      if (item.kind === 'rows') this.#takeRows(from, item, isSmall)
+      if (item.kind === 'rows') this.#takeRows(from, header, item, isSmall)
     }
     if (standing === 'current') this.#answer(from, header, items)
     if (standing === 'current' && items.length === 0) this.#digests.begin(from)
@@ -113,27 +105,17 @@ export class Mailbox {
     return window.accept(epoch, sequence) ? 'current' : 'replayed'
   }
 
-  /** False while this node is back from far away and finds out whether it missed anything. */
-  #isHere(from: string, { flags, wallMs }: Header): boolean {
-    const { away, nowMs, peerClocks, timers } = this.#parts
-    peerClocks.heard(nowMs, from, wallMs)
-    if (nowMs - this.#lookedAtMs >= MOST_HERE_LOOK_MS) {
-      this.#isMostHere = this.#membership.isMostHere()
-      this.#lookedAtMs = nowMs
-    }
-    const most = this.#isMostHere ? this.#parts.agreedMs : null
-    // Who slept for long finds what was sent before: that says nothing of the time between.
-    const isSteady = (flags & STEADY) !== 0 && this.#parts.wallMs - wallMs < CLAIM_MAX_MS
-    const isBack = away.heard(nowMs, from, isSteady, most)
-    if (isBack) timers.soon('decide', nowMs + DECIDE_MS)
-    return away.state === 'here'
-  }
-
   /** News, and differences that are small, are passed on; a bulk is left to the digests. */
-  #takeRows(from: string, item: RowsItem, isSmall: boolean): void {
-    const { counters } = this.#parts
+  #takeRows(from: string, header: Header, item: RowsItem, isSmall: boolean): void {
+    const { counters, watermarks, nowMs } = this.#parts
+    const owner = this.#membership.owner(from)
+    const rows = item.rows.filter(({ row }) => !watermarks.refuses(row, owner, header))
+    counters.staleRefused += item.rows.length - rows.length
+    if (rows.length < item.rows.length && owner !== undefined && !watermarks.hasReport(owner)) {
+      this.#antiEntropy.hail(nowMs, from)
+    }
     let accepted = 0
-    for (const aged of item.rows) {
+    for (const aged of rows) {
       const verdict = this.#intake.take(aged)
       if (verdict === 'known') this.#gossiper.heard(aged.row)
       if (verdict !== 'accepted') continue
@@ -145,23 +127,31 @@ export class Mailbox {
     else this.#digests.differed(from)
   }
 
-  #compare(from: string, roots: readonly Root[], flags: number): void {
-    const isComplete = (flags & INCOMPLETE) === 0
-    if (isComplete) this.#parts.stale.settlingPeers.delete(from)
+  #compare(from: string, roots: readonly Root[], header: Header): void {
+    const { watermarks, replica, stale } = this.#parts
     const peer = this.#membership.peer(from)!
+    const owner = this.#membership.owner(from)
+    const lasting = roots.filter(({ table }) => isLasting(replica, table))
+    const isMatch = (): boolean => (header.flags & INCOMPLETE) === 0
+      && lasting.some(({ table }) => table === EPOCHS_TABLE) && this.#antiEntropy.isEqual(lasting)
+    if (owner !== undefined) watermarks.noteDigest(owner, header, roots, isMatch())
+    const isComplete = (header.flags & INCOMPLETE) === 0
+      && (!watermarks.isOutdated || stale.isEmpty || (owner !== undefined && watermarks.isCovered(owner)))
     this.#digests.compare(from, roots, isComplete)
-    const owner = this.#parts.replica.owners.get(peer.node)
-    if (owner !== undefined && this.#antiEntropy.isEqual(roots)) owner.equalEpoch = peer.epoch
-    this.#noteEqualTables(peer.node, roots, isComplete, (flags & KEEP_STALE) !== 0)
+    this.#noteEqualTables(peer.node, roots, isComplete)
+    if (owner !== undefined) {
+      if (this.#antiEntropy.isEqual(roots)) owner.equalEpoch = peer.epoch
+      if (isMatch()) watermarks.inherit(owner)
+      if (watermarks.mustInform(owner)) this.#digests.begin(from)
+    }
     const announcements = roots.filter(({ table }) => table === RESTARTS_TABLE)
     if (this.#antiEntropy.isEqual(announcements)) this.#membership.restarts.agreed(peer)
   }
 
-  #noteEqualTables(node: string, roots: readonly Root[], isComplete: boolean, keepsStale: boolean): void {
-    const { agreedMs, nowMs, replica, replicated, runMs, stale, timers } = this.#parts
+  #noteEqualTables(node: string, roots: readonly Root[], isComplete: boolean): void {
+    const { agreedMs, nowMs, replica, replicated, stale, timers } = this.#parts
     const equal = new Set(roots.filter(root => this.#antiEntropy.isEqual([root])).map(({ table }) => table))
-    if (isComplete && keepsStale) stale.keep(table => equal.has(table), row => this.#parts.isVoid(row), runMs)
-    else if (isComplete) stale.drop(table => equal.has(table))
+    if (isComplete) stale.drop(table => equal.has(table))
     // A row that is written later must have a stamp above the mark.
     if (replica.newestUnownedMs <= replicated.ms || replica.newestUnownedMs >= agreedMs) return
     if (![...replica.tables()].every(({ name, owned }) => owned || equal.has(name))) return
@@ -170,13 +160,13 @@ export class Mailbox {
     }
   }
 
-  #answer(from: string, { flags }: Header, items: readonly Item[]): void {
-    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots, flags)
+  #answer(from: string, header: Header, items: readonly Item[]): void {
+    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots, header)
     const rest = items.filter(item => item.kind !== 'rows' || !item.isNews)
     if (rest.length === 0) return
     // Only who saw a difference says more than its roots. What follows may be lost: ask again soon.
     if (rest.some(({ kind }) => kind === 'sums' || kind === 'list')) this.#digests.hurry()
-    this.#antiEntropy.answer(this.#parts.nowMs, from, rest, (flags & WANTS_BULK) !== 0,
+    this.#antiEntropy.answer(this.#parts.nowMs, from, rest, (header.flags & WANTS_BULK) !== 0,
       () => this.#digests.mayBulk(from))
   }
 }

@@ -31,13 +31,10 @@ test('only live members with a node ID come and go', t => {
 
 test('a majority counts this node, and no node that has left', t => {
   const { membership, take } = setUp()
-  for (const [row, count, isMostHere] of [[epochRow('c', 1), 3, true], [epochRow('d', 1), 4, false], [
-    epochRow('d', 1, false),
-    3,
-    true,
-  ], [epochRow('b', 100, false), 2, false]]) {
+  for (const [row, count] of [[epochRow('c', 1), 3], [epochRow('d', 1), 4], [epochRow('d', 1, false), 3],
+    [epochRow('b', 100, false), 2]]) {
     take(row)
-    t.deepEqual([membership.count(), membership.isMostHere()], [count, isMostHere])
+    t.is(membership.count(), count)
   }
 })
 

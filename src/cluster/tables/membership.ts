@@ -94,17 +94,9 @@ export class Membership {
     return false
   }
 
-  /** Whether more than half of those who take part are here, this node among them. */
-  isMostHere(): boolean {
-    const { node, replica } = this.#parts
-    let here = 1
-    let all = 1
-    for (const owner of replica.owners.all()) {
-      if (owner.node === node || owner.current?.isActive !== true) continue
-      all += 1
-      if (owner.isAlive) here += 1
-    }
-    return here * 2 > all
+  /** Of the peer with this name. */
+  owner(name: string): Owner | undefined {
+    return this.#parts.replica.owners.get(this.#peers.get(name)?.node ?? '')
   }
 
   /** How many nodes take part, including this one. */

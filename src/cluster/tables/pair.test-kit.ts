@@ -1,7 +1,7 @@
 // One machine whose clock, peers and messages the test makes itself.
 import { makeRandom } from '../../base/prng.ts'
 import { Bodies, encodeRow } from './bodies.ts'
-import { decodeMessage, encodeMessage, INCOMPLETE, type Message, STEADY } from './codec.ts'
+import { decodeMessage, encodeMessage, INCOMPLETE, type Message } from './codec.ts'
 import { encodeOwnerEpoch } from './epochs.ts'
 import type { Change, Notice, Peer, Persist, TablesEffect, TablesEvent, TablesOptions }
   from './events.ts'
@@ -102,15 +102,6 @@ export class Bench {
     this.sent = []
     return sent.flatMap(({ octets }) => messageOf(octets).items)
       .filter(item => item.kind !== 'rows' || !item.isNews)
-  }
-
-  /** Whether its digest claims that it knows of every deletion. */
-  saysSteady(): boolean {
-    this.sent = []
-    this.pass(1100)
-    const flags = this.sent.map(({ octets }) => messageOf(octets).header.flags & STEADY)
-    if (new Set(flags).size !== 1) throw new Error(`${flags.length} messages, of two minds`)
-    return flags[0] !== 0
   }
 
   /** Whether its messages report a complete copy. */

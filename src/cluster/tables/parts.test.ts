@@ -1,6 +1,5 @@
 // The small data structures of the tables, at their boundaries.
 import test from 'ava'
-import { Away, AWAY_MAX_MS, TOMBSTONE_MS } from './away.ts'
 import { decodeOwnerEpoch, listedOf } from './epochs.ts'
 import { hashText } from './hash.ts'
 import { Held } from './held.ts'
@@ -8,7 +7,7 @@ import { epochRow, rowOf } from './pair.test-kit.ts'
 import { PeerClocks } from './peer-clocks.ts'
 import { ReplicatedMark } from './replicated-mark.ts'
 import { WALL_START_MS } from './simulation.test-kit.ts'
-import { Tombstones } from './tombstones.ts'
+import { TOMBSTONE_MS, Tombstones } from './tombstones.ts'
 
 const row = (key, ms = 0, name = 'b', epoch = 100) => rowOf(name, 't', key, 'x', ms, epoch)
 
@@ -99,30 +98,6 @@ test('a median near the own clock is kept for a second', t => {
     return clocks.agreedMs(nowMs, WALL_START_MS + nowMs) - WALL_START_MS - nowMs
   }
   t.deepEqual([agreed(5000, 30_000), agreed(5999, 90_000), agreed(6000, 90_000)], [0, 0, 90_000])
-})
-
-test('a node is away after more than a day without most of the cluster', t => {
-  const away = new Away(1000, AWAY_MAX_MS, 7)
-  t.deepEqual([away.heard(1001, 'b', true, null), away.awayMs(1001), away.contactMs], [false, AWAY_MAX_MS + 1, 7])
-  t.deepEqual([away.heard(2000, 'b', true, 8), away.awayMs(2001), away.contactMs], [false, 1, 8])
-  away.look(2000 + AWAY_MAX_MS)
-  t.true(away.isSteady(0))
-  away.look(2001 + AWAY_MAX_MS)
-  t.deepEqual([away.state, away.isSteady(0)], ['away', false])
-})
-
-test('a returning node is stale only if most of its peers were there all the time', t => {
-  const away = new Away(0, AWAY_MAX_MS + 1, 0)
-  for (const [nowMs, claims, isStale] of [[5, [true, false, true], true], [2 * AWAY_MAX_MS, [true, false], false]]) {
-    t.deepEqual(claims.map((isSteady, n) => away.heard(nowMs, `p${n}`, isSteady, 1)), claims.map((_, n) => n === 0))
-    t.deepEqual([away.decide(nowMs), away.awayMs(nowMs), away.isSteady(nowMs), away.isSteady(nowMs + TOMBSTONE_MS)], [
-      isStale,
-      0,
-      isStale,
-      true,
-    ])
-    away.look(2 * AWAY_MAX_MS)
-  }
 })
 
 test('a row of the table epochs is listed by its boot, and must be well-formed', t => {

@@ -1,6 +1,5 @@
 // What the parts of the tables share: time, options, counters, and what one step makes.
 import type { Random32 } from '../../base/prng.ts'
-import { Away } from './away.ts'
 import { makeCounters, type TablesCounters } from './counters.ts'
 import type { Notice, TablesEffect, TablesOptions } from './events.ts'
 import { Held } from './held.ts'
@@ -12,6 +11,7 @@ import { ReplicatedMark } from './replicated-mark.ts'
 import { isAgreed, type Row } from './rows.ts'
 import { StaleRows } from './stale-rows.ts'
 import { Timers } from './timers.ts'
+import { Watermarks } from './watermarks.ts'
 
 /** A wall clock that moves this much against the other one was set. */
 const CLOCK_STEP_MS = 1_000
@@ -29,7 +29,7 @@ export class Parts {
   readonly timers = new Timers()
   readonly clock: HybridClock
   readonly peerClocks = new PeerClocks()
-  readonly away: Away
+  readonly watermarks: Watermarks
   readonly stale: StaleRows
   readonly replicated: ReplicatedMark
   /** this node's boot epoch; raised when an earlier boot turns out to have had a higher one */
@@ -60,7 +60,7 @@ export class Parts {
     this.replicated = new ReplicatedMark(meta?.replicatedMs ?? 0)
     this.clock = new HybridClock({ ms: meta?.hlcMs ?? 0, counter: meta?.hlcCounter ?? 0 })
     this.downMs = meta === undefined ? 0 : Math.max(0, this.wallMs - meta.wallMs)
-    this.away = new Away(nowMs, (meta?.awayMs ?? 0) + this.downMs, meta?.contactMs ?? 0)
+    this.watermarks = new Watermarks(this, meta)
     for (const stored of options.restored?.rows ?? []) {
       this.replica.restore(stored, this)
       this.observe(stored.row)
@@ -72,7 +72,6 @@ export class Parts {
     const aheadMs = this.wallMs - this.nowMs
     this.nowMs = Math.max(this.nowMs, nowMs)
     this.wallMs = this.options.wallMs()
-    this.away.look(this.nowMs)
     if (Math.abs(this.wallMs - this.nowMs - aheadMs) > CLOCK_STEP_MS) this.counters.clockSteps += 1
   }
 

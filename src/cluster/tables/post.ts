@@ -1,7 +1,7 @@
 // Sends messages: puts the header before a body, and knows who can be sent anything.
 import { forgetOldest } from '../../base/lru.ts'
 import type { Body } from './bodies.ts'
-import { encodeMessage, HEADER_OCTETS, INCOMPLETE, KEEP_STALE, STEADY, WANTS_BULK } from './codec.ts'
+import { encodeMessage, HAS_WATERMARKS, HEADER_OCTETS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
 import type { TablesCounters } from './counters.ts'
 import type { TablesEffect } from './events.ts'
 import { hashText } from './hash.ts'
@@ -13,9 +13,8 @@ type Sender = Readonly<{
   name: string
   epoch: () => number
   wallMs: () => number
-  isSteady: () => boolean
+  isSteady: (to: string) => boolean
   isComplete: () => boolean
-  isSettlingWith: (peer: string) => boolean
 }>
 
 export class Post {
@@ -34,8 +33,8 @@ export class Post {
 
   send(nowMs: number, to: string, body: Body, wantsBulk = false): void {
     const header = {
-      flags: (this.#sender.isSteady() ? STEADY : 0) | (wantsBulk ? WANTS_BULK : 0)
-        | (this.#sender.isComplete() ? 0 : INCOMPLETE) | (this.#sender.isSettlingWith(to) ? KEEP_STALE : 0),
+      flags: (this.#sender.isSteady(to) ? STEADY : 0) | (wantsBulk ? WANTS_BULK : 0)
+        | (this.#sender.isComplete() ? 0 : INCOMPLETE) | HAS_WATERMARKS,
       from: this.#from,
       to: hashText(to),
       epoch: this.#sender.epoch(),

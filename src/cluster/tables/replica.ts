@@ -1,13 +1,12 @@
 // The rows that this node has, indexed by key and by owner, with what changed since it was last
 // asked: for readers, and for the disk.
-import { TOMBSTONE_MS } from './away.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE, isDead } from './epochs.ts'
 import type { Change, StoredRow, TableSpec, Write } from './events.ts'
 import type { LogOrder } from './log-order.ts'
 import { type Entry, MerkleTree, makeEntry } from './merkle-tree.ts'
 import { type Owner, Owners } from './owners.ts'
 import { LARGE_VALUE_OCTETS_MAX, largeOctetsOf, markOf, ownerOfKey, type Row, VALUE_OCTETS_MAX } from './rows.ts'
-import { Tombstones } from './tombstones.ts'
+import { TOMBSTONE_MS, Tombstones } from './tombstones.ts'
 
 /** Rows of all tables together, tombstones included. */
 export const ROWS_MAX = 262_144

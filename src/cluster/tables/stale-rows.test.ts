@@ -1,4 +1,4 @@
-// A node returns with a disk that is older than the tombstones.
+// Whole histories in which nodes return after days, or with a disk that is older than the tombstones.
 import test from 'ava'
 import { octets } from './pair.test-kit.ts'
 import { type SimNode, SPECS, World } from './simulation.test-kit.ts'
@@ -6,6 +6,13 @@ import { type SimNode, SPECS, World } from './simulation.test-kit.ts'
 const HOUR_MS = 3_600_000
 
 const keysOf = (node: SimNode): string[] => [...node.tables!.rows(SPECS)].map(({ key }) => key).sort()
+
+function passDays(world: World, days: number): void {
+  for (let hours = 0; hours < 24 * days; hours += 6) {
+    world.leap(6 * HOUR_MS)
+    world.runFor(11_000)
+  }
+}
 
 /** node0 creates two rows shortly before a backup. One is then deleted, and its tombstone expires. */
 function restoredWorld(beforeBackup: (world: World, write: (key: string) => void) => void = () => {}) {
@@ -21,11 +28,7 @@ function restoredWorld(beforeBackup: (world: World, write: (key: string) => void
   beforeBackup(world, write)
   const backup = structuredClone(node.disk)
   write('removed', null, other)
-  for (let hours = 0; hours < 27; hours += 3) {
-    world.runFor(3000)
-    world.leap(3 * HOUR_MS)
-  }
-  world.runFor(11_000)
+  passDays(world, 2)
   if (node.tables !== null) world.kill(node)
   node.disk = backup
   return { world, node, other }
@@ -48,8 +51,7 @@ test('a row of the last minutes does not return, and one that still exists never
 test('a crash before the stale rows are dropped does not bring them back', t => {
   const { world, node } = restoredWorld()
   world.start(node)
-  const { wallMs } = node.disk.meta!
-  while (node.disk.meta!.wallMs < wallMs + 500) world.runFor(0.1)
+  while (!node.tables!.isOutdated) world.runFor(0.1)
   t.deepEqual(keysOf(node), ['kept', 'removed'])
   world.kill(node)
   world.start(node)
@@ -70,69 +72,79 @@ test('a row that never left the node is kept', t => {
   t.deepEqual(world.nodes.map(keysOf), Array.from({ length: 3 }, () => ['kept', 'unsent']))
 })
 
-/** node0 to node2 return after a day, each with one row more than the last. node3 makes them stale, and fails. */
-function doubtfulWorld(seed: number): World {
-  const world = new World(seed, 4)
-  const nodes = world.nodes.slice(0, 3)
-  const steady = world.nodes[3]!
-  world.start(...world.nodes)
-  const backups = nodes.map(node => {
-    world.runFor(1000)
-    world.step(steady, { type: 'write', writes: [{ table: SPECS, key: `row${node.index}`, value: octets('x') }] })
-    world.runFor(20_000)
-    return structuredClone(node.disk)
-  })
-  for (let hours = 0; hours < 27; hours += 3) {
-    world.leap(3 * HOUR_MS)
+/** The first four nodes have run for two days, and have the rows `kept` and `removed`. */
+function agedWorld(seed: number) {
+  const world = new World(seed, 5)
+  const write = (node: SimNode, key: string, value: Uint8Array | null = octets('x')): void => {
+    world.step(node, { type: 'write', writes: [{ table: SPECS, key, value }] })
     world.runFor(3000)
   }
-  for (const node of nodes) world.kill(node)
-  for (const node of nodes) node.disk = backups[node.index]!
-  world.cut(nodes, nodes)
-  world.start(...nodes)
-  world.runFor(400)
-  world.kill(steady)
-  world.runFor(1000)
-  world.heal()
-  world.runFor(10_000)
-  return world
+  world.start(...world.nodes.slice(0, 4))
+  for (const key of ['kept', 'removed']) write(world.nodes[0]!, key)
+  passDays(world, 2)
+  /** Rows that vanished or returned on a node, even for a moment. */
+  const faults: string[] = []
+  world.onChange = (node, changes) => {
+    for (const { isShown, key, table, wasShown } of changes)
+      if (table === SPECS && isShown !== wasShown && isShown === (key === 'removed')) faults.push(`${node.name} ${key}`)
+  }
+  return { faults, world, write }
 }
 
-for (const first of [0, 1, 2]) {
-  test(`nodes whose copies are all stale keep every row if node${first} settles first`, t => {
-    for (const seed of [1, 2, 3]) {
-      const world = doubtfulWorld(seed)
-      const nodes = world.running()
-      t.true(nodes.every(node => node.tables!.hasStaleRows), `seed ${seed}`)
-      const hidden: string[] = []
-      world.onChange = (_, changes) =>
-        hidden.push(...changes.filter(one => one.wasShown && !one.isShown).map(one => one.key))
-      world.step(nodes[first]!, { type: 'settle' })
-      world.runFor(10_000)
-      t.deepEqual(hidden, [], `seed ${seed}`)
-      t.deepEqual(nodes.map(keysOf), nodes.map(() => ['row0', 'row1', 'row2']), `seed ${seed}`)
-      t.false(nodes.some(node => node.tables!.hasStaleRows), `seed ${seed}`)
-    }
+for (const seed of [1, 2, 3]) {
+  for (const size of [1, 2]) {
+    test(`both sides of a long partition with ${size} of 4 nodes keep their changes (seed ${seed})`, t => {
+      const { faults, world, write } = agedWorld(seed)
+      const [left, right] = [world.nodes.slice(0, size), world.nodes.slice(size, 4)]
+      world.cut(left, right)
+      world.cut(right, left)
+      write(left[0], 'removed', null)
+      write(left[0], 'left')
+      write(right[0], 'right')
+      passDays(world, 5)
+      world.heal()
+      for (let ms = 0; ms < 5000; ms += 1) {
+        if (world.running().some(({ tables }) => tables.hasStaleRows || tables.wasAway)) faults.push('stale')
+        world.runFor(1)
+      }
+      passDays(world, 1)
+      t.deepEqual(faults, [])
+      for (const node of world.running())
+        t.deepEqual([keysOf(node), node.tables.sizes().tombstones], [['kept', 'left', 'right'], 0])
+    })
+  }
+
+  test(`a deletion reaches a returning node through one that joined days later (seed ${seed})`, t => {
+    const { faults, world, write } = agedWorld(seed)
+    const [first, second, third, absent, newcomer] = world.nodes
+    world.kill(absent)
+    write(first, 'removed', null)
+    passDays(world, 5)
+    world.start(newcomer)
+    world.runFor(5000)
+    for (const node of [first, second, third]) world.kill(node)
+    world.start(absent)
+    world.runFor(5000)
+    t.deepEqual([faults, world.running().map(keysOf)], [[], [['kept'], ['kept']]])
+  })
+
+  test(`one current copy corrects three snapshots that have met each other first (seed ${seed})`, t => {
+    const { faults, world, write } = agedWorld(seed)
+    const [current, ...reverted] = world.running()
+    const disks = reverted.map(node => structuredClone(node.disk))
+    write(current, 'removed', null)
+    write(current, 'later')
+    passDays(world, 2)
+    t.is(current.tables.sizes().tombstones, 0)
+    for (const node of world.running()) world.kill(node)
+    for (const node of reverted) node.disk = disks.shift()
+    world.start(...reverted)
+    write(reverted[0], 'new')
+    passDays(world, 2)
+    world.start(current)
+    world.runFor(10_000)
+    t.deepEqual(faults, [])
+    for (const node of world.running())
+      t.deepEqual([keysOf(node), node.tables.isOutdated], [['kept', 'later', 'new'], false])
   })
 }
-
-test('after settling, the nodes prove later deletions again', t => {
-  const world = doubtfulWorld(1)
-  const [first, , last] = world.nodes as [SimNode, SimNode, SimNode]
-  world.step(first, { type: 'settle' })
-  world.start(world.nodes[3]!)
-  world.runFor(30_000)
-  const backup = structuredClone(last.disk)
-  world.step(first, { type: 'write', writes: [{ table: SPECS, key: 'row0', value: null }] })
-  for (let hours = 0; hours < 27; hours += 3) {
-    world.runFor(3000)
-    world.leap(3 * HOUR_MS)
-  }
-  world.runFor(11_000)
-  t.is(first.tables!.sizes().tombstones, 0)
-  world.kill(last)
-  last.disk = backup
-  world.start(last)
-  world.runFor(5000)
-  t.deepEqual(world.nodes.map(keysOf), world.nodes.map(() => ['row1', 'row2']))
-})

@@ -267,10 +267,10 @@ test('the owner has the last word on its rows', t => {
   t.is(again!.row, first!.row, 'what nobody takes yet is not answered: our clock stays right')
 })
 
-test('tombstones go after a day, and are kept while somebody is missing', t => {
+test('tombstones of owned rows go after a day, and are kept while a member is missing', t => {
   const a = acquainted()
-  a.write(SPECS, 'k', '1')
-  a.write(SPECS, 'k', null)
+  a.write(ENDPOINTS, 'a-id/k', '1')
+  a.write(ENDPOINTS, 'a-id/k', null)
   a.leap(23 * HOUR_MS)
   t.is(a.tables.sizes().tombstones, 1)
   a.peers(b, peer('c', 'failed'))
@@ -286,7 +286,7 @@ test('tombstones go after a day, and are kept while somebody is missing', t => {
 
 test('the age of a tombstone outlives a restart, and travels', t => {
   const a = acquainted()
-  a.get(b, [rowOf('b', SPECS, 'k', null)], 10 * HOUR_MS)
+  a.get(b, [rowOf('b', ENDPOINTS, 'b-id/k', null)], 10 * HOUR_MS)
   a.leap(9 * HOUR_MS)
   a.step({ type: 'stop' })
   const stored = a.persisted.flatMap(one => one.rows)
@@ -298,9 +298,9 @@ test('the age of a tombstone outlives a restart, and travels', t => {
   t.is(again.tables.sizes().tombstones, 1)
   again.leap(2 * HOUR_MS)
   t.is(again.tables.sizes().tombstones, 0)
-  again.get(b, [rowOf('b', SPECS, 'k', null)], 25 * HOUR_MS)
+  again.get(b, [rowOf('b', ENDPOINTS, 'b-id/k', null)], 25 * HOUR_MS)
   t.is(again.tables.counters.expiredTombstone, 1)
-  again.get(b, [rowOf('b', SPECS, 'k', null)], 20 * HOUR_MS)
+  again.get(b, [rowOf('b', ENDPOINTS, 'b-id/k', null)], 20 * HOUR_MS)
   t.is(again.tables.sizes().tombstones, 1, 'elsewhere it is younger, and kept for as long as there')
 })
 

@@ -3,13 +3,12 @@
 // membership only as a list of peers.
 import { pick } from '../../base/prng.ts'
 import { AntiEntropy } from './anti-entropy.ts'
-import { CONTACT_MARGIN_MS, TOMBSTONE_MS } from './away.ts'
 import { Bulk } from './bulk.ts'
 import { repairClock } from './clock-repair.ts'
 import type { TablesCounters } from './counters.ts'
 import { DIGEST_MS, Digests, type Match } from './digests.ts'
-import { isDead } from './epochs.ts'
 import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions, Write } from './events.ts'
+import { expireTombstones } from './expiry.ts'
 import { Gossiper } from './gossip.ts'
 import { Intake } from './intake.ts'
 import type { LogOrder } from './log-order.ts'
@@ -20,7 +19,7 @@ import { OwnRows } from './own-rows.ts'
 import { Parts } from './parts.ts'
 import { Post } from './post.ts'
 import type { AgedRow } from './row-codec.ts'
-import { isAgreed, ownerOfKey, type Row } from './rows.ts'
+import { isAgreed, type Row } from './rows.ts'
 
 /** Between two looks for graces that are over and tombstones that may go. */
 const UPKEEP_MS = 10_000
@@ -28,8 +27,6 @@ const UPKEEP_MS = 10_000
 const PERSIST_MS = 50
 /** Without a change, the running time is written so often. */
 const MARK_MS = 10 * 60_000
-/** Tombstones are kept while a member is missing, but not more than this. */
-const TOMBSTONES_MAX = 65_536
 const VOID_KEYS_LOGGED = 20
 
 /** How often peers are asked whether they have this node's announcement of a restart. */
@@ -76,8 +73,6 @@ export class Tables {
   /** The order makes some of the stale rows void. */
   #hasVoidRows = false
   #hasNewRemoval = false
-  /** Saved until the stale rows are gone, so that a start after a crash finds them again. */
-  #absence: Readonly<{ awayMs: number; contactMs: number }> | null = null
 
   /** @param nowMs of the clock that every step goes by */
   constructor(options: TablesOptions, nowMs: number) {
@@ -90,9 +85,8 @@ export class Tables {
     this.#intake = new Intake(parts, this.#membership, this.#own)
     this.#post = new Post({
       name: options.name, epoch: () => parts.epoch, wallMs: options.wallMs,
-      isSteady: () => parts.away.isSteady(parts.nowMs) && parts.runMs >= TOMBSTONE_MS,
-      isComplete: () => this.#absence === null && !this.#hasVoidRows && options.isComplete?.() !== false,
-      isSettlingWith: peer => parts.stale.settlingPeers.has(peer),
+      isSteady: to => parts.watermarks.isSteadyFor(this.#membership.owner(to)) && this.#isComplete,
+      isComplete: () => this.#isComplete,
     }, counters)
     this.#gossiper = new Gossiper(this.#post, timers, random)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
@@ -115,7 +109,9 @@ export class Tables {
     const lateMs = nowMs - parts.timers.nextMs()
     if (lateMs > STALL_MS) this.#membership.stalled(lateMs)
     parts.setNow(nowMs)
+    const { isOutdated, wasAway } = this
     this.#handle(event)
+    this.#mustPersist ||= isOutdated !== this.isOutdated || wasAway !== this.wasAway
     this.#runTimers()
     if (parts.order.takeChange() || this.#hasNewRemoval) this.#findVoidRows()
     this.#hasVoidRows &&= !parts.stale.isEmpty
@@ -190,9 +186,14 @@ export class Tables {
     return !this.#parts.stale.isEmpty
   }
 
-  /** It may have missed deletions, and does not know yet: see away.ts. */
+  /** See watermarks.ts. */
   get wasAway(): boolean {
-    return this.#parts.away.state !== 'here'
+    return this.#parts.watermarks.wasAway
+  }
+
+  /** See watermarks.ts. */
+  get isOutdated(): boolean {
+    return this.#parts.watermarks.isOutdated
   }
 
   /** The rows of a table that are to be seen, in no order. */
@@ -268,6 +269,10 @@ export class Tables {
     }
   }
 
+  get #isComplete(): boolean {
+    return !(this.isOutdated && this.hasStaleRows) && !this.#hasVoidRows && this.#parts.options.isComplete?.() !== false
+  }
+
   #handle(event: TablesEvent): void {
     switch (event.type) {
       case 'start': return this.#start()
@@ -280,9 +285,7 @@ export class Tables {
         for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
         return
       case 'trust':
-      case 'settle':
-        if (event.type === 'settle') this.#parts.stale.settlingPeers = new Set(this.#gossiper.peers)
-        return this.#parts.stale.keep(() => true, row => this.#parts.isVoid(row), this.#parts.runMs)
+      case 'settle': return this.#keepStaleRows(event.type === 'trust')
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
       case 'awake': return this.#digests.advance()
@@ -313,6 +316,7 @@ export class Tables {
   #start(): void {
     this.#own.start()
     this.#membership.start()
+    this.#parts.watermarks.start()
   }
 
   #setPeers(peers: readonly Peer[]): void {
@@ -346,12 +350,7 @@ export class Tables {
   }
 
   #runTimers(): void {
-    const { nowMs, stale, timers } = this.#parts
-    if (timers.take('decide', nowMs)) this.#decide()
-    if (this.#absence !== null && stale.isEmpty) {
-      this.#absence = null
-      this.#mustPersist = true
-    }
+    const { nowMs, timers } = this.#parts
     if (timers.take('news', nowMs)) this.#gossiper.tick(nowMs)
     if (timers.take('bulk', nowMs)) this.#bulk.tick(nowMs)
     if (timers.take('digest', nowMs)) {
@@ -375,54 +374,22 @@ export class Tables {
     for (const aged of held.release(horizonMs, nowMs)) this.#intake.take(aged)
   }
 
-  /**
-   * Tombstones that are old enough are not told any more, and go, unless somebody is missing who
-   * may not know of them.
-   */
   #purgeTombstones(): void {
-    const { counters, nowMs, replica, runMs, timers } = this.#parts
-    const { dead } = replica
-    for (const entry of dead.takeDue(runMs)) replica.fade(entry, runMs)
-    timers.soon('upkeep', nowMs + Math.ceil(dead.nextRunMs(runMs + UPKEEP_MS) - runMs))
-    for (const entry of this.#membership.isMissingAny() ? [] : dead.expired) {
-      replica.drop(entry)
-      counters.tombstonesPurged += 1
-    }
-    for (const entry of dead.oldest(dead.size - TOMBSTONES_MAX)) {
-      replica.drop(entry)
-      counters.tombstonesCut += 1
-    }
+    const { watermarks, nowMs, replica, runMs, timers } = this.#parts
+    const isMissingAny = this.#membership.isMissingAny()
+    if (this.#isComplete) watermarks.advance(isMissingAny)
+    expireTombstones(this.#parts, isMissingAny)
+    timers.soon('upkeep', nowMs + Math.ceil(replica.dead.nextRunMs(runMs + UPKEEP_MS) - runMs))
   }
 
-  #decide(): void {
-    const { away, nowMs } = this.#parts
-    const awayMs = away.awayMs(nowMs)
-    if (away.decide(nowMs)) this.#markStale(awayMs)
-    // Whoever ends now is not to begin as if it were still away.
+  #keepStaleRows(isTrusted: boolean): void {
+    const { watermarks, runMs, stale } = this.#parts
+    stale.confirmWhere(row => !this.#parts.isVoid(row), runMs)
+    if (isTrusted) watermarks.trust()
+    // A void row may have replaced a valid one, which this copy then lacks.
+    else if (!stale.isEmpty || watermarks.isOutdated) watermarks.reset()
+    stale.drop(() => true)
     this.#mustPersist = true
-    this.#digests.greet(this.#gossiper.peers)
-  }
-
-  /** Others may have deleted rows while this node was away; they know what is left. */
-  #markStale(awayMs: number): void {
-    const { away, counters, node, replica, replicated, stale } = this.#parts
-    const knownMs = Math.max(away.contactMs - CONTACT_MARGIN_MS, replicated.ms)
-    const entries: Entry[] = []
-    for (const { owned, tree } of replica.tables()) {
-      for (const entry of tree.entries()) {
-        const isOwn = owned && ownerOfKey(entry.row.key) === node
-        if (!isOwn && entry.row.stamp.ms <= knownMs) entries.push(entry)
-      }
-    }
-    for (const entry of entries) {
-      if (!isDead(entry.row)) stale.add(entry)
-      else {
-        replica.drop(entry)
-        counters.staleDropped += 1
-      }
-    }
-    this.#absence = { awayMs, contactMs: away.contactMs }
-    this.#parts.notice({ what: 'stale', awayMs, rows: entries.length })
   }
 
   /** They stay visible until a peer has sent the valid rows: a service that is missing meanwhile would lose its tasks. */
@@ -478,7 +445,7 @@ export class Tables {
 
   /** What the disk is to be told: the changes, and for how long this replica has been running. */
   #persist(): Persist {
-    const { away, clock, epoch, nowMs, replica, replicated, runMs, timers, wallMs } = this.#parts
+    const { clock, epoch, watermarks, nowMs, replica, replicated, runMs, timers, wallMs } = this.#parts
     timers.clear('persist')
     timers.clear('mark')
     timers.soon('mark', nowMs + MARK_MS)
@@ -487,7 +454,7 @@ export class Tables {
       ...replica.takeDirty(),
       meta: {
         epoch, hlcMs: ms, hlcCounter: counter, runMs, wallMs,
-        awayMs: away.awayMs(nowMs), contactMs: away.contactMs, ...this.#absence, replicatedMs: replicated.ms,
+        ...watermarks.meta, replicatedMs: replicated.ms,
         ...this.hasMarkedRows && { hasMarks: true },
         ...this.#parts.options.keepsRows === true && { present: this.#membership.present() },
       },

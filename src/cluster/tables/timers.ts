@@ -1,6 +1,6 @@
 // When what is due next: one moment for each thing that the tables do by themselves.
 
-type Chore = 'digest' | 'news' | 'bulk' | 'persist' | 'upkeep' | 'mark' | 'decide' | 'restart' | 'inform'
+type Chore = 'digest' | 'news' | 'bulk' | 'persist' | 'upkeep' | 'mark' | 'restart' | 'inform'
 
 export class Timers {
   readonly #due = new Map<Chore, number>()

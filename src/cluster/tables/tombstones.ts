@@ -1,6 +1,8 @@
 // The tombstones of a replica by the second in which they expire, so that upkeep visits only those that are due.
-import { TOMBSTONE_MS } from './away.ts'
 import type { Entry } from './merkle-tree.ts'
+
+/** A tombstone is kept for at least so long: see expiry.ts. */
+export const TOMBSTONE_MS = 24 * 3_600_000
 
 export class Tombstones {
   /** Those that takeDue() has returned. They stay while a member is missing. */

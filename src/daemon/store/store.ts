@@ -56,6 +56,7 @@ const replicaMeta = z.object({
   wallMs: z.number(),
   awayMs: z.number().min(0),
   contactMs: z.number().min(0),
+  forgottenMs: z.number().min(0).optional(),
   replicatedMs: z.number().min(0).optional(),
   present: z.array(z.string()).optional(),
   hasMarks: z.boolean().optional(),

@@ -414,7 +414,7 @@ export class ClusterNode {
 
 /** What of the tables is said in the log. */
 const NOTICES: Readonly<Record<Notice['what'], string>> = {
-  stale: 'this node was offline too long; resynchronizing the cluster tables',
+  stale: 'cluster.db is older than the deletions that other nodes remember; resynchronizing the cluster tables',
   void: 'discarding changes that the current managers have not agreed on',
   removed: 'a manager has removed this node from the cluster',
   twin: "another node is running with this node's ID",

@@ -107,7 +107,7 @@ export class Replica implements ReplicaView {
     const hasSource = sources.length > 0 || [...tables.restarts(clock.nowMs()).values()].some(one => one.isAssumed)
     const hasMatched = sources.some(({ allEqualMs }) => allEqualMs > -Infinity)
     if (history.state !== 'intact' && hasMatched) history.complete()
-    else if (sources.length === 0 && (history.state !== 'intact' || tables.hasStaleRows)) {
+    else if (sources.length === 0 && !tables.isOutdated && (history.state !== 'intact' || tables.hasStaleRows)) {
       // Nothing better can come when every copy is doubtful. Digests omit stale rows, so those may still differ.
       const isEqual = (id: string): boolean => peers.some(peer => peer.node === id && peer.isEqual === true)
       if (others.length > 0 && others.every(isEqual)) this.#completeTogether()

@@ -10,7 +10,7 @@ export type Evidence = Readonly<{
   history: HistoryState
   /** Some rows may have been deleted in the cluster, or were never agreed. */
   hasStaleRows: boolean
-  /** It has not heard most nodes for longer than deletions are remembered. */
+  /** It was off for over a day, and no node has reported since whether this copy is outdated. */
   wasAway: boolean
   hasPeers: boolean
   /** A node that has a complete copy is up, or may be about to reply. */
