@@ -4,6 +4,8 @@ import type { Write } from '../tables/events.ts'
 import type { NodeFact, ServiceFact } from './facts.ts'
 import type { ServiceTaskRow } from './rows.ts'
 
+export type JudgePurpose = 'judge slots' | 'judge jobs and owned slots'
+
 /** What the orchestrator needs to know that is in no row. */
 export type Surroundings = Readonly<{
   /** How well this node hears another; null if it has not met it. */
@@ -12,8 +14,10 @@ export type Surroundings = Readonly<{
   isFollowed: boolean
   /** Why a lease is not given, by leaseKey(); null: it is about to be. */
   lackOf?: (network: string, key: string) => string | null
-  /** The tables have the rows of the other nodes, so a slot without a task row is free. */
+  /** The tables have the rows of the other nodes, so a slot without a task row is free. Once true, it stays so. */
   mayJudge: boolean
+  /** How long after its start the orchestrator waits for `mayJudge`. Default: without limit. */
+  timeoutMsOf?: (purpose: JudgePurpose) => number
   /** The tables are incomplete or stale, so this node does not know where the tasks and volumes of a slot are. */
   mustNotClaim?: boolean
   /** false while the host boots or shuts down, when it can start no task. It is called only before a claim. */

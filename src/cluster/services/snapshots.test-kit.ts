@@ -60,12 +60,16 @@ type Options = Readonly<{
   node: string; makeId: () => string; restored: readonly RestoredTask[]; drainCounters: DrainCounters
 }>
 
+/** As in the daemon. */
+export const timeoutMsOf = (purpose: string): number => purpose === 'judge slots' ? 5000 : 30_000
+
 /** An orchestrator, and a twin that recomputes everything at each step. Both must give the same orders. */
 export class CheckedOrchestrator {
   readonly facts = emptyFacts()
   readonly #machine: Orchestrator
   readonly #twin: Orchestrator | null
   #last: Snapshot | undefined
+  #mayJudge = false
 
   /** @param isChecked false: without the twin, which takes most of the time */
   constructor(options: Options, now: Now, isChecked = true) {
@@ -90,11 +94,12 @@ export class CheckedOrchestrator {
   }
 
   step(now: Now, snapshot: Snapshot, events: readonly LocalEvent[]): Orders {
-    const { mayJudge, isFollowed, mustNotClaim, nodes, occupantOf, unlisted } = snapshot
+    const mayJudge = this.#mayJudge ||= snapshot.mayJudge
+    const { isFollowed, mustNotClaim, nodes, occupantOf, unlisted } = snapshot
     const contact = (id: string) => nodes.find(node => node.id === id)?.contact ?? null
     factsOf(snapshot, this.facts, this.#last)
     this.#last = snapshot
-    const surroundings = { mayJudge, isFollowed, contact, mustNotClaim, occupantOf, unlisted }
+    const surroundings = { mayJudge, isFollowed, contact, mustNotClaim, occupantOf, timeoutMsOf, unlisted }
     const orders = this.#machine.step(now, surroundings, events)
     if (this.#twin === null) return orders
     this.#twin.recompute()

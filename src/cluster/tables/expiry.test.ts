@@ -16,12 +16,15 @@ for (const [others, expected] of [
   [TOMBSTONES_MAX - 1, ['kept', 'cut', 'cut']],
 ]) {
   test(`beside ${others} others, the tombstones of a service, a lease and an endpoint are ${expected.join(', ')}`, t => {
-    const { counters, entryOf, parts, pass, replica, take } = partsOf({ order: { needsMajority: row => row.key !== 'lease' } })
+    const { counters, entryOf, parts, pass, replica, take } = partsOf({
+      order: { needsMajority: row => row.key !== 'lease' },
+    })
     for (const row of ROWS) take(row)
     Object.defineProperty(replica.dead, 'size', { get: () => others + replica.rows })
     pass(TOMBSTONE_MS)
     expireTombstones(parts, true)
-    t.deepEqual(ROWS.map(entryOf).map(entry => entry === undefined ? 'cut' : entry.isFaded ? 'kept' : 'listed'), expected)
+    t.deepEqual(ROWS.map(entryOf).map(entry => entry === undefined ? 'cut' : entry.isFaded ? 'kept' : 'listed'),
+      expected)
     t.is(counters.tombstonesCut, ROWS.length - replica.rows)
   })
 }

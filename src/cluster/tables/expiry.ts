@@ -17,7 +17,8 @@ type Rank = typeof RANKS[number]
  * With so many tombstones in the digests, one of this rank leaves them, and is sent only in reply to its row. That must
  * happen well before it is cut, or the nodes would keep fetching from each other what they have just cut.
  */
-const RENEWED_MAX: Readonly<Record<Rank, number>> = { owned: 0, derived: TOMBSTONES_MAX / 4, object: TOMBSTONES_MAX / 2 }
+const RENEWED_MAX: Readonly<Record<Rank, number>> = { owned: 0, derived: TOMBSTONES_MAX / 4,
+  object: TOMBSTONES_MAX / 2 }
 
 export function expireTombstones(parts: Parts, isMissingAny: boolean): void {
   const { counters, watermarks, options, replica, replica: { dead }, runMs, stale } = parts
@@ -26,7 +27,8 @@ export function expireTombstones(parts: Parts, isMissingAny: boolean): void {
     if (!isLasting(replica, row.table)) return 'owned'
     return !replica.table(row.table)!.owned && options.order?.needsMajority(row) === false ? 'derived' : 'object'
   }
-  const isNeeded = ({ row }: Entry): boolean => isMissingAny || (row.stamp.ms > expiryMs && isLasting(replica, row.table))
+  const isNeeded = ({ row }: Entry): boolean =>
+    isMissingAny || (row.stamp.ms > expiryMs && isLasting(replica, row.table))
   for (const entry of Array.from(dead.takeDue(runMs))) {
     const isRenewed = isNeeded(entry) && !stale.has(entry) && dead.size - dead.expired.size < RENEWED_MAX[rankOf(entry)]
     if (isRenewed) replica.renew(entry, runMs - TOMBSTONE_MS + RENEWAL_MS, runMs)

@@ -29,13 +29,15 @@ function metaOf(a) {
 test('a header reports the state of its sender, and a sequence number for each receiver', t => {
   const counters = makeCounters()
   let isSet = false
-  const post = new Post({ name: 'a', epoch: () => 7, wallMs: () => 9.5, isSteady: () => isSet, isComplete: () => !isSet }, counters)
+  const post = new Post({ name: 'a', epoch: () => 7, wallMs: () => 9.5, isSteady: () => isSet,
+    isComplete: () => !isSet }, counters)
   const body = { octets: encodeWant('t', []) }
   for (const to of 'bbc') post.send(1000, to, body)
   isSet = true
   post.send(1050, 'b', body, true)
   t.like(post.take().map(({ octets }) => decodeMessage(octets).header), [
-    { flags: HAS_WATERMARKS, from: hashText('a'), to: hashText('b'), epoch: 7, wallMs: 9, sequence: 0 }, { sequence: 1 },
+    { flags: HAS_WATERMARKS, from: hashText('a'), to: hashText('b'), epoch: 7, wallMs: 9, sequence: 0 },
+    { sequence: 1 },
     { sequence: 0 },
     { flags: STEADY | WANTS_BULK | INCOMPLETE | HAS_WATERMARKS, sequence: 50 },
   ])

@@ -59,6 +59,7 @@ export class SimNode {
   /** what the node's daemon wants to have in its rows */
   endpoints = new Map<string, Uint8Array>()
   wakeMs = Infinity
+  isComplete: TablesOptions['isComplete']
 
   constructor(index: number) {
     this.index = index
@@ -135,7 +136,7 @@ export class World {
     node.epoch = Math.max((node.disk.meta?.epoch ?? 0) + 1, seconds)
     const { meta, rows } = node.disk
     node.tables = new Tables({
-      name: node.name, node: node.id, epoch: node.epoch, tables: this.#tables,
+      name: node.name, node: node.id, epoch: node.epoch, tables: this.#tables, isComplete: node.isComplete,
       random: makeRandom(this.random()), wallMs: () => this.wallMs(node), keepsRows: this.keepsRows, order: this.order,
       ...(meta === null ? {} : { restored: { meta, rows: [...rows.values()] } }),
     }, this.nowMs)

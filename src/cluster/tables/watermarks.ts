@@ -208,7 +208,9 @@ export class Watermarks {
 
   #isUnprovable(): boolean {
     return this.#members().every(member => this.hasReport(member))
-      && ![...this.#context.replica.owners.all()].some(owner => owner.current?.isActive !== false && this.isCovered(owner))
+      && ![...this.#context.replica.owners.all()].some(owner =>
+        owner.current?.isActive !== false && this.isCovered(owner)
+      )
   }
 
   /** What its holder has written since it started is not from a backup, whatever its clock showed. */

@@ -17,7 +17,7 @@ import { JobRecorder } from '../rollout/job-recorder.ts'
 import { isJob } from '../jobs.ts'
 import { Majority } from '../placement/majority.ts'
 import { MajorityGate } from './majority-gate.ts'
-import type { LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from '../orders.ts'
+import type { JudgePurpose, LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from '../orders.ts'
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
 import { PERMIT_MESSAGE } from './permit-message.ts'
@@ -33,11 +33,7 @@ import { isCurrent, isOutdated } from '../templates.ts'
 import { APART_LOOK_MS, Terms } from './terms.ts'
 import { OTHERS_WAIT_MS, slotKey, Vacancies } from '../placement/vacancies.ts'
 
-/** A node that has just started hears first what the others have; after this it goes on alone. */
-const START_PATIENCE_MS = 5000
-/** Longer where a row that has not arrived may show that a job's slot has completed, or that another node owns a slot. */
-const LONG_PATIENCE_MS = 30_000
-/** How often it looks whether it has heard that, or hears a majority. */
+/** How often a node checks whether it may judge slots, or hears a majority. */
 const CAUGHT_UP_LOOK_MS = 100
 /** How often a node that accepts no tasks checks whether it does again. */
 const ACCEPT_POLL_MS = 500
@@ -212,7 +208,7 @@ export class Orchestrator {
       for (const id of this.#driver.driven) due.services.mark(id)
     }
     this.#hasNodeChanged = false
-    this.#mayJudge ||= mayJudge
+    this.#mayJudge = mayJudge
     for (const { group, slot, tasks } of this.#decider.update()) {
       due.slots.mark(slotKey(group.id, slot))
       due.services.mark(group.id)
@@ -266,7 +262,7 @@ export class Orchestrator {
     if (!isWanted) return ''
     const isDrained = self?.availability === 'drain'
     if (hasLost) return isDrained || isOutdated(own.fact, service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
-    const informedMs = this.#mayJudge ? -Infinity : this.#beganMs + START_PATIENCE_MS
+    const informedMs = this.#judgesFromMs(step, 'judge slots')
     const whyKept = isDrained ? this.#evacuation.whyKept(step, plan, own, informedMs) : ''
     if (whyKept === null) return ''
     if (own.state.phase === 'running') own.apply({ type: 'delayed', error: whyKept }, step.now)
@@ -295,13 +291,17 @@ export class Orchestrator {
     return mayStop(plan, this.#decider.slotsOf(service.id)!.ordered, policyIn(service.spec, rollout))
   }
 
+  #judgesFromMs({ mayJudge, timeoutMsOf }: Step, purpose: JudgePurpose): number {
+    return mayJudge ? -Infinity : this.#beganMs + (timeoutMsOf?.(purpose) ?? Infinity)
+  }
+
   /** Returns the ids of the new tasks. */
   #claim(step: Step, plans: readonly SlotPlan[]): string[] {
     const { facts, majority, now: { nowMs, wallMs }, self } = step
     const waitsLong = ({ service }: SlotPlan): boolean => isJob(service) ? facts.nodes.size > 1
       : isExclusive(service) && [...facts.nodes.values()].some(node => node !== self && isRunning(node))
-    const patientUntilMs = (plan: SlotPlan): number => this.#mayJudge ? nowMs
-      : this.#beganMs + (waitsLong(plan) ? LONG_PATIENCE_MS : START_PATIENCE_MS)
+    const patientUntilMs = (plan: SlotPlan): number =>
+      this.#judgesFromMs(step, waitsLong(plan) ? 'judge jobs and owned slots' : 'judge slots')
     const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
       .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
     // Another node takes the slot meanwhile, if one may.

@@ -54,8 +54,8 @@ class Node {
   }
 
   run(...events: LocalEvent[]): void {
-    const surroundings = { mayJudge: this.#mayJudge, isFollowed: true, contact: () => null, isSaved: () => this.isSaved,
-      unlisted: () => this.unlisted }
+    const surroundings = { mayJudge: this.#mayJudge, timeoutMsOf, isFollowed: true, contact: () => null,
+      isSaved: () => this.isSaved, unlisted: () => this.unlisted }
     for (let n = 0; n < 10; n += 1) {
       this.#nowMs += 1000
       this.orders.push(this.#machine.step({ nowMs: this.#nowMs, wallMs: this.#nowMs }, surroundings, events.splice(0)))

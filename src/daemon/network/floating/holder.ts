@@ -202,8 +202,8 @@ export class FloatingHolder implements HostFeature {
       save: grants => this.#try('save the leases', () => saveGrants(config.paths.state, grants)) === null,
       addresses: () => records.floating.keys(),
       hasMajorityRule: () =>
-        needsMajority(link.replica.may('claim slots') ? records.facts.onPartition : 'majority', records.facts.nodes,
-          peers().length + 1 - records.facts.nodes.size),
+        needsMajority(link.replica.may('take floating addresses') ? records.facts.onPartition : 'majority',
+          records.facts.nodes, peers().length + 1 - records.facts.nodes.size),
       standing: address => this.#standing(link, address),
       rivals: address =>
         [...records.facts.nodes.values()].filter(node =>
@@ -229,7 +229,7 @@ export class FloatingHolder implements HostFeature {
     const [row, node] = [records.floating.get(address), records.facts.nodes.get(nodeId)]
     if (row === undefined || node === undefined || isObstacle(this.placeOf(address))) return 'unable'
     if (this.#isLeaving || !meetsAll(row.constraints, node)) return 'leaving'
-    if (!replica.may('claim slots') || !this.#parts.ingress.serves(address)) return 'starting'
+    if (!replica.may('take floating addresses') || !this.#parts.ingress.serves(address)) return 'starting'
     return node.availability === 'drain' ? 'drained' : 'active'
   }
 

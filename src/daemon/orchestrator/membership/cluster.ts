@@ -22,6 +22,7 @@ import { removeVault } from '../../runtime/secrets/vault.ts'
 import type { ClusterVolumeView } from '../../runtime/volumes/views.ts'
 import { volumesInUse } from '../../../cluster/services/volumes-in-use.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import { timeoutMsOf } from '../../store/replica/state.ts'
 import type { LastCluster } from '../../store/state.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
 import { chooseAddresses, type WayBack } from './address.ts'
@@ -49,8 +50,6 @@ const CLUSTER_NAME = 'tapmesh'
 const JOIN_TIMEOUT_MS = 15_000
 /** How long a planned restart waits for the other nodes to confirm its announcement. */
 const ANNOUNCE_TIMEOUT_MS = 3000
-/** How long a start waits for the other nodes' changes. It then goes on with the rows from its disk. */
-const ROWS_TIMEOUT_MS = 5000
 
 function localNetworkNotices({ networks }: ClusterHost['state']): string[] {
   const names = networks.list().filter(({ bridge, scope }) => scope === 'local' && !bridge).map(({ name }) => name)
@@ -136,12 +135,13 @@ export class Cluster {
 
   /**
    * Read it after start(). Settles when this node has the changes that it missed and has acted on them: at once if it
-   * is alone or in no cluster, and after ROWS_TIMEOUT_MS at the latest. It never rejects.
+   * is alone or in no cluster, and after a timeout at the latest. It never rejects.
    */
   get rowsLoaded(): Promise<void> {
     const life = this.#life
     if (life === null) return Promise.resolve()
-    return life.replica.until('replace resumed forwarding', ROWS_TIMEOUT_MS).then(() => nextTurn())
+    const purpose = 'replace resumed forwarding'
+    return life.replica.until(purpose, timeoutMsOf(purpose)).then(() => nextTurn())
   }
 
   /** The underlay may have another address now. */

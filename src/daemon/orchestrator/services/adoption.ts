@@ -9,10 +9,9 @@ import { ENDED_STATES, taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
+import { timeoutMsOf } from '../../store/replica/state.ts'
 import { hasEnded } from '../../store/task-phase.ts'
 
-/** How long a start waits for the other nodes to send the services of such tasks. */
-const PATIENCE_MS = 30_000
 const POLL_MS = 100
 
 /** Copies what a new task of a job or with a named volume needs of its row into its record. */
@@ -53,12 +52,12 @@ export class Adoption {
         && !link.restoredTasks.has(task.service!.taskId),
     )
     if (orphans.length === 0) return true
-    const untilMs = this.#deadlines.get(link) ?? clock.nowMs() + PATIENCE_MS
+    const untilMs = this.#deadlines.get(link) ?? clock.nowMs() + timeoutMsOf('adopt tasks')
     this.#deadlines.set(link, untilMs)
     const isKnown = orphans.every(({ service }) =>
       services.has(service!.service) || rows.has(tombstoneKey(service!.service))
     )
-    if (!(link.replica.may('judge slots') && isKnown) && clock.nowMs() < untilMs) {
+    if (!(link.replica.may('adopt tasks') && isKnown) && clock.nowMs() < untilMs) {
       this.#cancelRetry = clock.after(POLL_MS, retry)
       return false
     }

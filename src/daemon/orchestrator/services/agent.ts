@@ -21,6 +21,7 @@ import { inheritedLabels } from '../../../cluster/services/spec/stack-label.ts'
 import type { Needs } from '../../network/parts.ts'
 import { ImageError } from '../../runtime/images/failure.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
+import { timeoutMsOf } from '../../store/replica/state.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { checkTask } from '../../runtime/tasks/plan.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
@@ -196,7 +197,7 @@ export class ServiceAgent {
     let occupants: ReadonlyMap<string, string> | undefined
     return {
       mayJudge: link.replica.may('judge slots'), isFollowed: link.isFollowed && plane.publisher.isCurrent,
-      mustNotClaim: !link.replica.may('claim slots'),
+      mustNotClaim: !link.replica.may('claim slots'), timeoutMsOf,
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
       unlisted: () => unlisted ??= link.peerIds.filter(id => !link.records.nodes.has(id)),

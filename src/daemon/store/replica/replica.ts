@@ -1,5 +1,24 @@
 // The one owner of the question whether this node can trust its tables. It gathers the evidence for state.ts, and asks
 // other nodes for what is missing. Everything else calls may().
+//
+// A copy can be wrong in two ways. It can lack rows that it once had, which history.ts finds out from the files. Or it can
+// have rows that the cluster no longer has, which the tables find out from other nodes (see watermarks.ts and
+// log-order.ts). Such a copy reports itself as incomplete. A peer that is up and does not is a source.
+//
+// Only evidence restores trust: tables that equal those of a source, tables that equal those of every other node if
+// there is no source, or a forced new cluster. Time does not, and neither does a majority of incomplete copies, because
+// the one node that is down may have what all of them lack.
+//
+// Absence takes no trust away. A node without a source is `isolated`, and goes on with its copy. It only holds back while
+// a source is up that it has not compared yet, and that wait ends when the source replies or fails. So nodes that are
+// down block no voter, however long they stay down.
+//
+// Evidence about other writers expires. Equal tables show what a manager had at that moment, so they count only since the
+// running managers last changed: one that has come may bring rows, and one that has gone may have left its last rows
+// with another node.
+//
+// The files never claim more than cluster.db holds. The mark of a complete copy is written after the rows are synced, so
+// a crash in between repeats the wait.
 import type { Clock } from '../../../base/clock.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { Throttle } from '../../../base/throttle.ts'
@@ -36,6 +55,7 @@ export class Replica implements ReplicaView {
   readonly #parts: Parts
   readonly #asks: Throttle
   readonly #waiting = new Set<() => void>()
+  readonly #earlierStates = new Set<ReplicaState>()
   #state: ReplicaState = 'fetching'
   /** The IDs of the other managers that run, and when they last changed. One that stops may have just written. */
   #managers = ''
@@ -61,7 +81,7 @@ export class Replica implements ReplicaView {
   }
 
   may(purpose: Purpose): boolean {
-    return permits(this.#state, purpose, this.#isManagerMissing)
+    return permits(this.#state, purpose, this.#isManagerMissing, this.#earlierStates)
   }
 
   /** @returns whether the purpose is permitted; it waits for that until the timeout */
@@ -107,17 +127,14 @@ export class Replica implements ReplicaView {
     const hasSource = sources.length > 0 || [...tables.restarts(clock.nowMs()).values()].some(one => one.isAssumed)
     const hasMatched = sources.some(({ allEqualMs }) => allEqualMs > -Infinity)
     if (history.state !== 'intact' && hasMatched) history.complete()
-    else if (sources.length === 0 && !tables.isOutdated && (history.state !== 'intact' || tables.hasStaleRows)) {
-      // Nothing better can come when every copy is doubtful. Digests omit stale rows, so those may still differ.
-      const isEqual = (id: string): boolean => peers.some(peer => peer.node === id && peer.isEqual === true)
-      if (others.length > 0 && others.every(isEqual)) this.#completeTogether()
-    }
+    else if (sources.length === 0) this.#completeTogether(peers, others)
     this.#hasAllRows = hasMatched || !hasPeers || (this.#hasAllRows && peers.length > 0)
     const awaited = this.#compareManagers(sources, others)
     this.#save(hasPeers)
     const before = this.#state
     this.#state = stateOf({ history: history.state, hasStaleRows: tables.hasStaleRows, wasAway: tables.wasAway,
       hasPeers, hasSource, hasManagersRows: this.#hasManagersRows, hasAllRows: this.#hasAllRows })
+    this.#earlierStates.add(this.#state)
     if (this.#state === 'current') this.#asks.cancel()
     else if (peers.length > 0) {
       const candidates = sources.length > 0 ? sources : peers
@@ -130,8 +147,15 @@ export class Replica implements ReplicaView {
     for (const check of this.#waiting) check()
   }
 
-  #completeTogether(): void {
-    const { history, step } = this.#parts
+  /**
+   * Nothing better can come when every other node has the same incomplete copy. An outdated node takes no part: its digests
+   * omit the rows in question, and the node that has found it outdated becomes its source.
+   */
+  #completeTogether(peers: readonly PeerView[], others: readonly string[]): void {
+    const { history, step, tables } = this.#parts
+    if (tables.isOutdated || (history.state === 'intact' && !tables.hasStaleRows)) return
+    const isEqual = (id: string): boolean => peers.some(peer => peer.node === id && peer.isEqual === true)
+    if (others.length === 0 || !others.every(isEqual)) return
     history.complete()
     step({ type: 'settle' })
   }

@@ -15,7 +15,8 @@ test('every state can occur', t => {
 })
 
 for (const purpose of ['change alone', 'claim slots', 'prune', 'prune used volumes', 'allocate', 'repair records',
-  'reuse a lease', 'delete secrets', 'judge slots', 'rotate keys']) {
+  'reuse a lease', 'delete secrets', 'judge slots', 'rotate keys', 'take floating addresses', 'adopt tasks',
+  'judge jobs and owned slots']) {
   test(`a node may not ${purpose} with lost, restored or stale tables`, t => {
     const permitted = evidenceFor(purpose)
     t.not(permitted.length, 0)

@@ -1,5 +1,5 @@
 // How far this node can trust its copy of the cluster's tables, and what it may do with that copy. No state ends by a
-// timeout alone: running tasks and forwarding go on while a node waits.
+// timeout: running tasks and forwarding go on while a node waits.
 import type { HistoryState } from './history.ts'
 
 export const REPLICA_STATES = ['fetching', 'restored', 'stale', 'unconfirmed', 'comparing', 'isolated', 'away',
@@ -34,36 +34,64 @@ const SETTLED = ['comparing', 'isolated', 'away', 'current'] as const
 /** The copy is this node's own, and has no row that is known to be doubtful. */
 const INTACT = ['unconfirmed', ...SETTLED] as const
 
-const PERMITTED = {
+type Rule = Readonly<{
+  states: readonly ReplicaState[]
+  /** One that is down may have written what this node lacks. */
+  needsAllManagers?: true
+  /** Once permitted, it stays so until the daemon stops. */
+  lasts?: true
+  /**
+   * A node that has just started waits so long for these states, and then acts on the rows that it has. Such a wait only
+   * avoids needless work: the timeout never changes what may() returns, and the comment names what keeps the action safe.
+   */
+  timeoutMs?: number
+}>
+
+const RULES = {
   /** A voter gets the rows that it lacks through the agreement, but must not hand out deleted ones. */
-  'vote': ['fetching', 'restored', 'unconfirmed', 'comparing', 'isolated', 'current'],
+  'vote': { states: ['fetching', 'restored', 'unconfirmed', 'comparing', 'isolated', 'current'] },
   /** Start and stop service tasks. */
-  'run tasks': ['stale', ...INTACT],
-  'claim slots': INTACT,
+  'run tasks': { states: ['stale', ...INTACT] },
+  'claim slots': { states: INTACT },
+  /** Also believe the row that turns their majority rule off. An old list of nodes would give a false majority. */
+  'take floating addresses': { states: INTACT },
   /** Without voters. */
-  'change alone': INTACT,
+  'change alone': { states: INTACT },
   /** Images, and volumes that no service has used. */
-  'prune': INTACT,
+  'prune': { states: INTACT },
   /** A holder whose lease has not arrived would get another address. */
-  'allocate': SETTLED,
+  'allocate': { states: SETTLED },
   /** Write what follows from other rows, such as the revocation of a node that has left. */
-  'repair records': SETTLED,
-  /** It also needs all managers: one that is down may have deployed the service again. */
-  'prune used volumes': SETTLED,
-  'reuse a lease': ['comparing', 'current'],
-  'delete secrets': ['comparing', 'current'],
-  'replace resumed forwarding': ['isolated', 'away', 'current'],
-  /** Conclude from a missing row that a slot is free. */
-  'judge slots': ['current'],
+  'repair records': { states: SETTLED },
+  /** The service may have been deployed again. */
+  'prune used volumes': { states: SETTLED, needsAllManagers: true },
+  'reuse a lease': { states: ['comparing', 'current'] },
+  'delete secrets': { states: ['comparing', 'current'] },
+  /** Rows that arrive later correct the forwarding tables again. */
+  'replace resumed forwarding': { states: ['isolated', 'away', 'current'], timeoutMs: 5000 },
+  /** Conclude from a missing row that a slot is free. A claim still needs 'claim slots', and its majority. */
+  'judge slots': { states: ['current'], lasts: true, timeoutMs: 5000 },
+  /** The same where that row may show a completed job, or another owner. Only permits make a node the owner. */
+  'judge jobs and owned slots': { states: ['current'], lasts: true, timeoutMs: 30_000 },
+  /** Rebuild the lost rows of running tasks. It still needs 'run tasks'. */
+  'adopt tasks': { states: ['current'], timeoutMs: 30_000 },
   /** Nodes that are down would miss the keys. */
-  'rotate keys': ['current'],
-} as const satisfies Record<string, readonly ReplicaState[]>
+  'rotate keys': { states: ['current'] },
+} as const satisfies Record<string, Rule>
 
-export type Purpose = keyof typeof PERMITTED
+export type Purpose = keyof typeof RULES
+type TimedPurpose = { [P in Purpose]: typeof RULES[P] extends { timeoutMs: number } ? P : never }[Purpose]
 
-export function permits(state: ReplicaState, purpose: Purpose, isManagerMissing: boolean): boolean {
-  return (PERMITTED[purpose] as readonly ReplicaState[]).includes(state)
-    && !(purpose === 'prune used volumes' && isManagerMissing)
+/** @param earlier the states in which the copy has been since the daemon started */
+export function permits(state: ReplicaState, purpose: Purpose, isManagerMissing: boolean,
+  earlier?: ReadonlySet<ReplicaState>): boolean {
+  const { lasts, needsAllManagers, states }: Rule = RULES[purpose]
+  if (needsAllManagers === true && isManagerMissing) return false
+  return states.includes(state) || (lasts === true && states.some(one => earlier?.has(one) === true))
+}
+
+export function timeoutMsOf(purpose: TimedPurpose): number {
+  return RULES[purpose].timeoutMs
 }
 
 /** For the states in which a node holds back work that users notice. */
