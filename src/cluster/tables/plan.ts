@@ -17,6 +17,10 @@ export type ChangeOptions = Readonly<{
    * unless they write one of its rows or have one of its `claims`.
    */
   mayShare?: boolean
+  /** Completes "only managers can …". */
+  what?: string
+  /** It is accepted on a nearly full disk, because removals are how users make room. */
+  isRemoval?: boolean
 }>
 
 /** Validates a request against the current rows, or throws. It may be called more than once. */

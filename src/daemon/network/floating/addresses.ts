@@ -64,7 +64,7 @@ export class FloatingAddresses {
     await link.change(() => {
       checkNew(link.records, address)
       const now = this.#parts.clock.wallMs()
-      return { writes: [rowWrite(link, address, { constraints, createdAt: now, updatedAt: now })] }
+      return { writes: [rowWrite(address, { constraints, createdAt: now, updatedAt: now })] }
     })
     this.#parts.log.info({ address }, 'floating address created')
     const { warnings, ...view } = await this.#settled(link, address, reports)
@@ -85,7 +85,7 @@ export class FloatingAddresses {
       const kept = before.filter(one => !removed.some(other => isSameConstraint(one, other)))
       const constraints = checkedConstraints([...kept, ...constraintsAdd])
       const row = { constraints, createdAt, updatedAt: this.#parts.clock.wallMs() }
-      return { writes: isDeepStrictEqual(constraints, before) ? [] : [rowWrite(link, found, row)], result: () => found }
+      return { writes: isDeepStrictEqual(constraints, before) ? [] : [rowWrite(found, row)], result: () => found }
     })
     const { nodes } = await this.#survey.ofAll(link, { addresses: [address], probes: 'none' })
     return this.#settled(link, address, nodes)
@@ -101,9 +101,8 @@ export class FloatingAddresses {
         throw new ConflictError(`services publish ports on floating address ${found}: ${shortList(services)}; `
           + 'remove those ports first, or use --force', { address: found })
       }
-      link.checkDisk()
       return { writes: [{ table: TABLE_CLUSTER, key: floatingKey(found), value: null }], result: () => found }
-    })
+    }, { isRemoval: true })
     this.#parts.log.info({ address }, 'floating address removed')
     await this.#until(() => this.#parts.holder.holderOf(address) === null)
   }
@@ -272,7 +271,6 @@ function checkNew(records: ClusterRecords, address: string): void {
   }
 }
 
-function rowWrite(link: ClusterLink, address: string, row: FloatingRow): Write {
-  link.checkDisk()
+function rowWrite(address: string, row: FloatingRow): Write {
   return { table: TABLE_CLUSTER, key: floatingKey(address), value: encodeRow(row) }
 }

@@ -86,13 +86,11 @@ export class Networks {
     if (cluster !== null) {
       return cluster.change(() => {
         const network = this.#planNew(spec, ofHost)
-        cluster.checkManager('create networks')
-        cluster.checkDisk()
         return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
           // Following the tables has made it ours, unless another manager has removed it already.
           result: () => ({ ...this.view(state.networks.get(network.id) ?? network),
             ...spec.name !== asked.name && { warnings } }) }
-      })
+      }, { what: 'create networks' })
     }
     const network = this.#planNew(spec, ofHost)
     checkMembers(state.networks.size + 1, state.vteps.list())
@@ -159,11 +157,8 @@ export class Networks {
     }
     // A local network needs no majority. One that is not known here may have just been created on another manager.
     if (cluster === null || this.#isLocal(which)) return this.drop(unused())
-    return cluster.change(() => {
-      const network = unused()
-      cluster.checkManager('remove networks')
-      return { writes: [{ table: TABLE_NETWORK, key: network.id, value: null }] }
-    })
+    return cluster.change(() => ({ writes: [{ table: TABLE_NETWORK, key: unused().id, value: null }] }),
+      { what: 'remove networks', isRemoval: true })
   }
 
   #isLocal(which: string): boolean {

@@ -10,7 +10,7 @@ import { planNodeUpdate } from './node-decisions.ts'
 import { nodeViews } from './show.ts'
 
 /** Node 2 as it is shown, and a way to change what managers say of it. */
-function nodeBench(isManager = true) {
+function nodeBench() {
   const records = new ClusterRecords()
   for (const n of [1, 2]) {
     records.apply({ table: TABLE_NODE, key: `n${n}/self`, hidden: false, stamp: 1n, writer: 'n1',
@@ -20,10 +20,6 @@ function nodeBench(isManager = true) {
   }
   const life = {
     records,
-    checkDisk: () => {},
-    checkManager: (what: string) => {
-      if (!isManager) throw new ConflictError(`only managers can ${what}`)
-    },
     write: (writes: readonly Write[]) => {
       for (const write of writes) {
         records.apply({ ...write, hidden: false, stamp: 2n, writer: 'n1' })
@@ -47,12 +43,11 @@ test('what managers say of a node stands beside what it says itself', t => {
   t.is(view().availability, 'Active')
 })
 
-test('another role for an older release, or a worker that decides, is refused before anything is written', t => {
+test('another role for an older release is refused before anything is written', t => {
   const { records, update } = nodeBench()
   t.throws(() => update({ role: 'manager', availability: 'drain' }), {
     instanceOf: ConflictError, message: /^changing the role of node node2 needs feature level 3.* node1, node2$/,
   })
-  t.throws(() => nodeBench(false).update({ availability: 'drain' }), { message: /only managers/ })
   t.false(records.nodeSpecs.has('n2'))
   t.is(TABLE_NODE_SPEC, 'node-spec')
 })

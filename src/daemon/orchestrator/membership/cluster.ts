@@ -258,8 +258,8 @@ export class Cluster {
 
   async rotateToken(role: NodeRole): Promise<TokenView> {
     const life = this.#needed()
-    life.checkManager('rotate join tokens')
-    return life.changeKeys(() => ({ writes: [life.trust.keys.rotateSecrets([role])], result: () => life.trust.token(role) }))
+    return life.changeKeys(() => ({ writes: [life.trust.keys.rotateSecrets([role])], result: () => life.trust.token(role) }),
+      { what: 'rotate join tokens' })
   }
 
   async rotateKeys(): Promise<ClusterView> {
@@ -295,7 +295,7 @@ export class Cluster {
       const found = this.node(which)
       const planned = planNodeUpdate(life, this.nodes(), found, change)
       return { writes: planned.writes, result: () => ({ ...planned, node: found }) }
-    })
+    }, { what: 'update nodes' })
     const { id } = node
     if (isNewRole && node.status === 'Ready') {
       await life.node.until(() => pendingRole(life.records.roleOf(id)) !== change.role, ROLE_WAIT_MS)
@@ -320,7 +320,7 @@ export class Cluster {
   /** @throws ConflictError for a node that is alive, unless `force` is true */
   async removeNode(which: string, force: boolean): Promise<void> {
     const life = this.#needed()
-    await life.changeKeys(() => planNodeRemoval(life, this.nodes(), which, force))
+    await life.changeKeys(() => planNodeRemoval(life, this.nodes(), which, force), { what: 'remove nodes' })
   }
 
   peers(): PeerView[] {

@@ -103,3 +103,19 @@ test('a manager that is leaving refuses changes, which it could no longer publis
   clock.advance(0)
   await left
 })
+
+test('change() checks the role and the disk for a plan that writes, but not the disk for a removal', async t => {
+  const life = lifeOf(t)
+  const plan = () => ({ writes: [{ table: 'node-spec', key: 'n', value: null }] })
+  life.replica.trust()
+  life.checkDisk = () => {
+    throw new Error('full')
+  }
+  await t.throwsAsync(life.change(plan), { message: 'full' })
+  await t.throwsAsync(life.changeKeys(() => t.fail()), { message: 'full' })
+  await life.change(plan, { isRemoval: true })
+  Object.defineProperty(life, 'isManager', { value: false })
+  await life.change(() => ({ writes: [] }))
+  await t.throwsAsync(life.change(plan, { what: 'test', isRemoval: true }), { message: /only managers can test;/ })
+  await t.throwsAsync(life.changeKeys(() => t.fail(), { what: 'test' }), { message: /only managers can test;/ })
+})

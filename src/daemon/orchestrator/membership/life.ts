@@ -319,7 +319,7 @@ export class ClusterLife implements ClusterLink {
   async change<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T> {
     const isAlone = this.isManager && !this.agreement.isRequired
     if (isAlone && !this.replica.may('change alone')) await this.replica.until('change alone', TABLES_WAIT_MS)
-    return this.agreement.change(this.#withHistory(plan), options)
+    return this.agreement.change(this.#prepared(plan, options), options)
   }
 
   /** See Agreement.force(). The new cluster discards what this node lacks, so it first gets what is reachable. */
@@ -330,21 +330,25 @@ export class ClusterLife implements ClusterLink {
       throw notForced(`${WAITS_FOR[this.replica.state]}; check the connection to `
         + `${sources.map(({ name }) => name).sort().join(', ')} with \`tapmesh doctor\`, or stop the daemon there`)
     }
-    const result = await this.agreement.force(this.#withHistory(plan), this.replica.state !== 'fetching')
+    const result = await this.agreement.force(this.#prepared(() => {
+      this.#checkChange({ what: 'force a new cluster' }) // before the plan rotates a secret
+      return plan()
+    }), this.replica.state !== 'fetching')
     this.replica.trust()
     return result
   }
 
   /** A change() whose plan may rotate the join secrets. The majority then has those too. */
-  async changeKeys<T = void>(plan: Plan<T>): Promise<T> {
+  async changeKeys<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T> {
     const { keys } = this.trust
     let hasRotated = false
     const result = await this.change(() => {
+      this.#checkChange(options) // before the plan rotates a secret
       const before = this.identity.secrets
       const planned = plan()
       hasRotated ||= this.identity.secrets !== before
       return planned
-    }).catch((error: unknown) => {
+    }, options).catch((error: unknown) => {
       if (hasRotated && error instanceof NoMajorityError && error.facts['outcome'] === 'unknown') keys.follow()
       else if (hasRotated) keys.undoRotation()
       throw error
@@ -442,9 +446,16 @@ export class ClusterLife implements ClusterLink {
     this.#store.close()
   }
 
-  #withHistory<T>(plan: Plan<T>): Plan<T> {
+  #checkChange({ isRemoval = false, what = 'change the cluster' }: ChangeOptions = {}): void {
+    this.checkManager(what)
+    if (!isRemoval) this.checkDisk()
+  }
+
+  /** Each run of the plan is checked, because the role and the disk can change while it waits. */
+  #prepared<T>(plan: Plan<T>, options?: ChangeOptions): Plan<T> {
     return () => {
       const planned = plan()
+      if (planned.writes.length > 0) this.#checkChange(options)
       return { ...planned, writes: this.#conflicts.prepare(planned.writes, 'command') }
     }
   }

@@ -16,11 +16,9 @@ import { checkRoleChange, roleWrite } from './role-decisions.ts'
 import { specVersionOf } from './show.ts'
 import type { NodeChange, NodeView } from './views.ts'
 
-/** @throws ConflictError on a worker, or if the role cannot be changed */
+/** @throws ConflictError if the role cannot be changed */
 export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], node: NodeView,
   change: NodeChange): Readonly<{ isNewRole: boolean; spec: NodeSpecRow; warnings: string[]; writes: Write[] }> {
-  life.checkManager('update nodes')
-  life.checkDisk()
   const { availability, labelsAdd = {}, labelsRemove = [], role } = change
   const before = life.records.nodeSpecs.get(node.id)
   const version = specVersionOf(before)
@@ -45,11 +43,10 @@ export function planNodeUpdate(life: ClusterLife, nodes: readonly NodeView[], no
   return { isNewRole: true, spec, warnings, writes: [...token, ...writes, roleWrite(node.id, { role })] }
 }
 
-/** @throws ConflictError on a worker, or for a node that is up unless `force` is true; NotFoundError */
+/** @throws ConflictError for a node that is up unless `force` is true; NotFoundError */
 export function planNodeRemoval(life: ClusterLife, nodes: readonly NodeView[], which: string,
   force: boolean): Planned<void> {
   const { trust } = life
-  life.checkManager('remove nodes')
   const node = findRemovable(life, nodes, which, force)
   if (!('status' in node)) return { writes: trust.revocation(node), result: () => trust.expel(node) }
   if (node.self)
@@ -58,7 +55,6 @@ export function planNodeRemoval(life: ClusterLife, nodes: readonly NodeView[], w
     throw new ConflictError(`node ${node.name} is not down and cannot be removed; `
       + 'run `tapmesh leave` on that node, or use --force', { node: node.name })
   }
-  life.checkDisk() // for the new keys, which no other node has yet
   // During a change of its role, in either direction, a node may hold what a manager holds.
   const revocation = trust.revocation(node.pendingRole === undefined ? node : { ...node, role: 'manager' })
   return { writes: [{ table: TABLE_NODE_SPEC, key: node.id, value: null }, ...revocation],
@@ -71,7 +67,6 @@ export function planNodeRemoval(life: ClusterLife, nodes: readonly NodeView[], w
  */
 export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): Planned<string[]> {
   const { nodeId, records, trust } = life
-  life.checkDisk()
   const managers = nodes.filter(({ pendingRole, role }) => (pendingRole ?? role) === 'manager').map(({ id }) => id)
   const voters = records.voters.get(KEY_VOTERS)?.voters.map(({ node }) => node) ?? []
   const others = [...new Set([...managers, ...voters])].filter(id => id !== nodeId)

@@ -43,10 +43,8 @@ export function writeFirstSettings(life: ClusterLink, { labels = {}, onPartition
 /** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
 export async function updateSettings(life: ClusterLink & { trust: ClusterTrust; changeKeys: ClusterLink['change'] },
   change: SettingsChange, wallMs: number): Promise<void> {
-  life.checkManager('update the cluster')
   checkLabels(change.labels)
   await life.changeKeys(() => {
-    life.checkDisk()
     const { labels, version } = settingsView(life)
     if (change.version !== undefined && change.version !== version) {
       throw new ConflictError(`update out of sequence: the cluster is at version ${version}, not ${change.version}; `
@@ -56,7 +54,7 @@ export async function updateSettings(life: ClusterLink & { trust: ClusterTrust; 
     if (onPartition === 'majority') checkCanSwitch(life)
     return { writes: [settingsWrite(life, { labels: change.labels ?? labels, ...onPartition && { onPartition } }, wallMs),
       ...change.rotateTokens.length > 0 ? [life.trust.keys.rotateSecrets(change.rotateTokens)] : []] }
-  })
+  }, { what: 'update the cluster' })
 }
 
 /** A manager that misses the switch would go on writing alone. @throws ConflictError */

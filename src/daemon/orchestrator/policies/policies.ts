@@ -100,7 +100,7 @@ export class Policies {
       const policy = this.#findVersion(link.records, which, version)
       const retired = retireVersion(link.records, TABLE_POLICY, policy.version)
       return { writes: [{ table: TABLE_POLICY, key: policy.id, value: null }, ...retired], result: () => policy }
-    })
+    }, { isRemoval: true })
     this.#parts.log.info({ policy: name, id }, 'policy removed')
     return { pending: await this.#settle(link, id) }
   }
@@ -140,7 +140,7 @@ export class Policies {
   }
 }
 
-/** @throws LimitError, StorageError */
+/** @throws LimitError */
 function policyWrite(link: ClusterLink, id: string, row: PolicyRow): Write {
   const value = encodePolicy(row)
   const before = link.records.policies.get(id)
@@ -149,7 +149,6 @@ function policyWrite(link: ClusterLink, id: string, row: PolicyRow): Write {
   if (largeOctetsOf(value) > 0 && before !== undefined && largeOctetsOf(encodePolicy(before)) === 0) {
     requireFeature(link.records, 'largeRows', `policy "${row.spec.name}", at ${value.length} bytes (over 4 KiB),`)
   }
-  link.checkDisk()
   return { table: TABLE_POLICY, key: id, value }
 }
 

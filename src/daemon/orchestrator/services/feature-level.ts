@@ -28,7 +28,6 @@ export async function setMaxLevel(link: ClusterLink, max: HoldLevel | null, fact
   // Two steps, because all services together may exceed one agreed change. At level 3, managers write directly.
   await link.change(() => {
     conversion(link, max, facts())
-    link.checkDisk()
     return { writes: [settingsWrite(link, { maxLevel: max ?? undefined }, wallMs)] }
   })
   const view = await link.change(() => {

@@ -260,7 +260,6 @@ export class Services {
       const next = isUpdate ? changes.update(tables, service.id, spec, this.#clock.wallMs(), isForced(base))
         : renews === true || !isSameSpec(spec, service.spec) ? changes.renewal(tables, service.id, spec, this.#clock.wallMs())
         : null
-      if (next !== null) link.checkDisk()
       const left = this.#volumeWarnings(link, spec)
       const writes = next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base))
       return { writes, claims: [service.spec, spec].flatMap(claimsOf), result: () => {
@@ -285,7 +284,6 @@ export class Services {
       }
       const spec = restoreService(previous.spec, this.#facts(link, service.id))
       const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
-      link.checkDisk()
       const left = this.#volumeWarnings(link, spec)
       const writes = this.#writesOf(link, next)
       return { writes, result: () => {
@@ -305,7 +303,6 @@ export class Services {
       const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records),
         volumes: records.facts.volumes }
       const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
-      if (row !== null) link.checkDisk()
       return { writes: row === null ? [] : [changes.rolloutWrite(id, row)], result: () => {
         if (row !== null) this.#parts.log.info({ service: name, id, moves }, 'service rebalance started')
         return { service: serviceView(records, service), moves }
@@ -327,7 +324,7 @@ export class Services {
         this.#parts.log.info({ service: name, id }, 'service removed')
         return { pending }
       } }
-    })
+    }, { isRemoval: true })
   }
 
   featureLevel(): FeatureLevelView {

@@ -78,7 +78,7 @@ export class Secrets {
         checkContentTemplate({ kind, name, content })
         requireFeature(link.records, 'templates', `the template driver of ${kind} "${name}"`)
       }
-      link.checkDisk()
+      link.checkDisk() // before the content is stored
       const version = Math.max(firstVersionIn(link.records, kind), before === undefined ? 1 : (before.version ?? 1) + 1)
       const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs(),
         ...version > 1 && { version } }
@@ -115,7 +115,6 @@ export class Secrets {
       if (isDeepStrictEqual(labels, before.labels)) return { writes: [], result: () => viewOf(link, kind, before) }
       const row = { ...contentRow.parse(before), labels, version: current + 1, updatedAt: clock.wallMs() }
       checkRow(kind, row)
-      link.checkDisk()
       return { writes: [{ table: kind, key: id, value: encodeRow(row) }], result: () => viewOf(link, kind, { ...row, id }) }
     })
   }
@@ -136,7 +135,7 @@ export class Secrets {
         if (!link.records.contents[kind].has(id)) this.#parts.keeper.drop(link, kind, name)
         this.#parts.log.info({ kind, name, id }, 'secret or config removed')
       } }
-    })
+    }, { isRemoval: true })
   }
 
   #needed(): ClusterLink {

@@ -64,7 +64,7 @@ export interface ClusterLink {
   /**
    * Runs `plan` on the latest rows, and resolves when its writes are stored: by a majority of the managers, if the cluster
    * requires that. A plan without writes only brings this node up to date.
-   * @throws what `plan` throws; NoMajorityError
+   * @throws what `plan` throws; NoMajorityError; if it writes, as checkManager() and checkDisk()
    */
   change<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T>
   /** Where managers need a majority, resolves when that many have this manager's secrets and configs. */
@@ -81,7 +81,7 @@ export interface ClusterLink {
   callAll(): void
   /** @throws ConflictError on a worker; @param what what only managers do: "create networks" */
   checkManager(what: string): void
-  /** @throws StorageError when rows that are written now would not outlive a restart */
+  /** For work that precedes a change(), such as a pull. @throws StorageError when rows that are written now would not outlive a restart */
   checkDisk(): void
   /** A consistent copy of cluster.db. */
   snapshot(): Uint8Array
