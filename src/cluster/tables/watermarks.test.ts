@@ -219,7 +219,8 @@ test('release 0.3.0 is told to drop rows only by a complete node that has recent
   t.false(isSteady())
   isComplete = true
   a.leap(WATERMARK_LAG_MS)
-  t.false(isSteady())
+  report(a, 'b', null)
+  t.false(isSteady(), 'c is silent, so b may count itself as away')
 })
 
 test('a known backup takes the proof from a steady and complete node of release 0.3.0', t => {

@@ -183,11 +183,12 @@ export class Watermarks {
 
   /**
    * Whether a member of a release up to 0.3.0 gets STEADY, so that after a day's absence it drops what this node lacks.
-   * If it had the same rows a few hours ago, it was not absent, but has gone back to an old disk.
+   * If it and all others had the same rows a few hours ago, it was not absent, but has gone back to an old disk.
    */
   isSteadyFor(owner: Owner | undefined): boolean {
     const report = owner && this.#reports.get(owner)
-    return report?.times === null && this.#forgottenMs > 0 && this.#context.agreedMs - report.equalMs < WATERMARK_LAG_MS
+    return report?.times === null && this.#forgottenMs > 0
+      && this.#context.agreedMs - Math.min(report.equalMs, this.#commonMs) < WATERMARK_LAG_MS
   }
 
   /** This copy is the cluster's state by decree, so no other may prove its rows deleted. */
