@@ -33,7 +33,7 @@ function benchWithOld(dead: Row): Bench {
 }
 
 const listOf = (...rows: Row[]): Uint8Array =>
-  encodeList(SPECS, 0, lastOf(0, 0), rows.map(listedOf))
+  encodeList(ENDPOINTS, 0, lastOf(0, 0), rows.map(listedOf))
 
 /** What each item is about: 'rows k=new', 'want k'. */
 function inWords(items: readonly Item[]): string[] {
@@ -69,14 +69,13 @@ test('a tombstone that nobody is told of any more answers the row that it ended'
 test('where a tombstone is still told of, it is asked for, and told of here again', t => {
   const dead = rowOf('b', ENDPOINTS, 'b-id/k', null)
   const a = benchWithOld(dead)
-  const list = (...rows: Row[]) => encodeList(ENDPOINTS, 0, 2 ** 32 - 1, rows.map(listedOf))
-  a.hear(b, list(dead))
+  a.hear(b, listOf(dead))
   t.deepEqual(inWords(a.said()), ['want b-id/k'])
   a.get(b, [dead], TOMBSTONE_MS / 2)
   a.said()
-  a.hear(b, list())
+  a.hear(b, listOf())
   t.deepEqual(inWords(a.said()), ['rows b-id/k=-'])
-  a.hear(b, list(dead))
+  a.hear(b, listOf(dead))
   t.deepEqual(a.said(), [])
 })
 

@@ -1,7 +1,7 @@
 // Which rows of other nodes are stored, and what the replica then reports to readers and to the disk.
 import test from 'ava'
 import { epochRow, rowOf } from './pair.test-kit.ts'
-import { partsOf, pretend, START_MS } from './parts.test-kit.ts'
+import { partsOf, pretend } from './parts.test-kit.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { encodeMark } from './rows.ts'
 import { ENDPOINTS, SPECS, WALL_START_MS } from './simulation.test-kit.ts'
