@@ -9,7 +9,7 @@
 //   equalled since. So this copy has had every older row, and if it lacks one, that row was deleted.
 // - `forgottenMs`: tombstones up to this stamp may be gone. It stays below the `commonMs` that each member has reported.
 //
-// Both stand still while a member is missing, so absence cannot put one node's `commonMs` below another's `forgottenMs`.
+// Neither advances while a member is missing, so absence cannot put one node's `commonMs` below another's `forgottenMs`.
 // A copy for which that does hold is outdated. The others refuse its old rows, and it marks them stale until a complete
 // copy whose `commonMs` covers them shows which still exist. If no member has such a copy, it keeps them all.
 import { HAS_WATERMARKS, type Header, INCOMPLETE, STEADY } from './codec.ts'
