@@ -163,7 +163,7 @@ export const ROUTES = {
   joinCluster: { method: 'POST', path: '/v1/cluster/join', body: 'clusterJoin', status: 201, json: 'joinedShape',
     slow: true, summary: 'Join a cluster',
     description: 'Returns once the cluster state is saved to disk. Waits up to 20 seconds for a node with the same '
-      + 'name to go down.' },
+      + 'name to go down. A member reconnects to the specified nodes under its own identity.' },
   leaveCluster: { method: 'POST', path: '/v1/cluster/leave', body: 'clusterLeave', summary: 'Leave the cluster',
     description: 'The last manager, or a node whose volumes services use, must specify `force`.' },
   joinToken: { method: 'GET', path: '/v1/cluster/tokens/:role', json: 'tokenShape', summary: 'Get a join token',

@@ -66,6 +66,7 @@ async function join(context: Context): Promise<void> {
     throw unsupported('Availability', 'only managers set it; join without it, '
       + `then run \`docker node update --availability ${Availability} NODE\` on a manager`)
   }
+  if (context.control.cluster.view() !== null) throw alreadyInSwarm()
   await enter(context, () => context.control.cluster.join({ ...addressesOf(request, context), token, seeds }))
 }
 
@@ -78,9 +79,13 @@ async function enter<T extends { notices?: string[] | undefined }>({ control: { 
     return result
   } catch (error) {
     if (!(error instanceof ConflictError) || cluster.view() === null) throw error
-    // Clients look for the first sentence.
-    throw new DockerError(503, 'This node is already part of a swarm. Run `docker swarm leave` first.')
+    throw alreadyInSwarm()
   }
+}
+
+/** Clients look for the first sentence. */
+function alreadyInSwarm(): DockerError {
+  return new DockerError(503, 'This node is already part of a swarm. Run `docker swarm leave` first.')
 }
 
 /**

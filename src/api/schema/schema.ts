@@ -255,7 +255,7 @@ export type ClusterUpdate = z.input<typeof clusterUpdate>
 
 /** POST /v1/cluster/join */
 export const clusterJoin = z.strictObject({
-  token: text.min(1),
+  token: text.min(1).optional().describe('Required unless the node is already a member'),
   seeds: z.array(place).min(1, 'specify the address of at least one cluster node').max(16)
     .describe('Nodes to contact, such as "192.168.56.11" or "192.168.56.11:7946"'),
   ...addresses,

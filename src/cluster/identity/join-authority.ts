@@ -63,6 +63,7 @@ export type JoinAuthorityOptions = Readonly<{
    */
   objection: (candidate: Candidate) => Objection | null | Promise<Objection | null>
   isRemoved: (nodeId: string) => boolean
+  revocationsFor?: (member: Member) => string[]
   /** Call a newcomer back where it says that it is. */
   reach: (request: ReachRequest, source: string) => Promise<Response<'reach'> | Refused>
   /** Absent: no role can be changed here. */
@@ -81,7 +82,8 @@ export class JoinAuthority {
     handlers.register('renew', (request, caller) => this.#certify(request, caller.member, caller, true))
     const { roles } = options
     if (roles !== undefined) handlers.register('role', (request, caller) => this.#changeRole(roles, request, caller))
-    handlers.register('keys', (_request, { member }) => this.#sharedWith(member))
+    handlers.register('keys', ({ withRevocations }, { member }) =>
+      ({ ...this.#sharedWith(member), ...withRevocations && { revocations: options.revocationsFor?.(member) } }))
     // Only the holder of a token can make this node connect somewhere.
     handlers.register('reach', (request, { source }) => {
       const role = this.#roleOf(request.secret, source)

@@ -19,6 +19,8 @@ export type MeshEvent =
   | Readonly<{ type: 'call' }>
   /** Become a member through these; they replace the seeds that were given before. `behindNat`: some of the seeds. */
   | Readonly<{ type: 'join'; seeds: readonly MeshAddress[]; behindNat?: readonly NatAddress[] }>
+  /** Exchange state with this address once. */
+  | Readonly<{ type: 'meet'; address: MeshAddress }>
   | Readonly<{ type: 'leave' }>
   /** Drop what is known of a member that is gone. */
   | Readonly<{ type: 'forget'; name: string }>

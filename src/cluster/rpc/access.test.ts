@@ -6,6 +6,7 @@ import { MEMBER_LIFE_MS } from '../identity/ca.ts'
 import { makeKeyPair } from '../identity/certificates.ts'
 import type { Identity } from '../identity/identity.ts'
 import { joinRequest, makeCluster, makeMember, NOW_MS, requestLine, startedFor } from '../identity/join.test-kit.ts'
+import { noticeOf } from '../identity/keyring.ts'
 import { type CallName, CALLS } from './calls.ts'
 import { RpcDispatcher } from './dispatcher.ts'
 import { RpcHandlers } from './handlers.ts'
@@ -38,6 +39,8 @@ const EXPECTED: Record<CallName, [request: object, outcomes: object]> = {
   'content': [{ kind: 'secret', name: 'key' }, TO_MANAGERS],
   'network-key': [{ network: 'n'.repeat(25) }, TO_MANAGERS],
   'log': [{ container: 'a'.repeat(64), from: null, tail: null }, FROM_MANAGERS],
+  'compare-keys': [{ keys: noticeOf(manager.ring), addresses: [{ host: '192.168.56.13', port: 7946 }], reconnects: true },
+    { onManager: TO_MANAGERS.onManager, onWorker: TO_MANAGERS.onManager }],
   'ring': [{}, FROM_MANAGERS],
   'program': [{ program: 'sh', path: null, workdir: null, rootfs: null }, FROM_MANAGERS],
   'call-back': [{ address: '192.168.56.13', port: 7946, word: '0'.repeat(32) }, FROM_MANAGERS],

@@ -2,7 +2,7 @@
 // unknown fields, so a new field needs a flag in the hello.
 import { z } from 'zod'
 import { MESSAGE_BYTES_MAX, replyShape, requestShape } from '../agreement/messages.ts'
-import { RING_TEXT_LENGTH_MAX } from '../identity/keyring.ts'
+import { RING_TEXT_LENGTH_MAX, ringNotice } from '../identity/keyring.ts'
 import { NODE_NAME, OBJECT_ID, ROLES } from '../identity/member.ts'
 import { STREAM_RESULTS } from '../identity/reach.ts'
 import { networkKey } from '../sealing/keys.ts'
@@ -13,14 +13,19 @@ import { addresses, ip, ipv6, port, REQUEST_OCTETS_MAX } from './protocol.ts'
 /** Of a task's output in one response, which is a third longer in base64. */
 export const LOG_OCTETS_MAX = 45_000
 export const OBSERVED_OCTETS_MAX = 4 * 2 ** 20
+export const REVOCATIONS_SENT_MAX = 1024
+const REVOCATION_LENGTH_MAX = 2048
 
 export type Call = Readonly<{
   /**
    * - `token`: managers serve anyone, and the handler checks the join token
    * - `member`: managers serve nodes with a valid certificate
    * - `manager`: every node serves managers with a valid certificate
+   * - `peer`: every node serves nodes with a valid certificate
    */
-  access: 'token' | 'member' | 'manager'
+  access: 'token' | 'member' | 'manager' | 'peer'
+  /** The response has the gossip keys. */
+  givesKeys?: true
   /** Completes "only managers can". */
   action?: (request: { subject?: string }) => string
   /** Check the certificate again after the handler, because the client may be removed while it waits. */
@@ -52,6 +57,14 @@ const keys = {
   secrets: z.strictObject({ worker: z.string().length(25), manager: z.string().length(25) }).nullable(),
 }
 const ipAndPort = z.strictObject({ host: ip, port })
+/** The digest of a node's gossip keys, and its gossip addresses, the advertised one first. */
+const keySummary = { keys: ringNotice, addresses: z.array(ipAndPort).min(1).max(3) }
+const keyCall = {
+  givesKeys: true, request: { withRevocations: z.boolean().optional() },
+  responseOctetsMax: (REVOCATIONS_SENT_MAX + 4) * REVOCATION_LENGTH_MAX,
+} as const
+/** Signed rows, the newest first. */
+const revocations = z.array(z.base64().max(REVOCATION_LENGTH_MAX)).max(REVOCATIONS_SENT_MAX).optional()
 /** See identity/reach.ts. */
 const callBack = {
   address: ip, localAddress: ip.optional(), port, word: z.string().regex(/^[0-9a-f]{32}$/),
@@ -73,13 +86,13 @@ export const CALLS = {
     },
   },
   'renew': {
-    access: 'member', responseType: 'renewed', acceptsExpired: true,
+    access: 'member', responseType: 'renewed', acceptsExpired: true, givesKeys: true,
     request: certificateRequest,
     response: { ...keys, certificate: bytes(2048) },
   },
   /** The certificate and keys for the role that a manager has given the client: see identity/roles.ts. */
   'role': {
-    access: 'member',
+    access: 'member', givesKeys: true,
     request: {
       ...certificateRequest, role: z.enum(ROLES),
       /** Of a manager that steps down: a digest of the rows whose contents it holds, and when it last signed a row. */
@@ -88,11 +101,16 @@ export const CALLS = {
     response: { ...keys, certificate: bytes(2048), authorityKey: bytes(128).nullable() },
   },
   /** The gossip keys and join secrets. */
-  'keys': { access: 'member', request: {}, response: keys },
-  /** The gossip keys and the signed row that announced them, for a restored manager. */
+  'keys': { ...keyCall, access: 'member', response: { ...keys, revocations } },
+  /** The gossip keys and the signed row that announced them, for a manager that has missed them. */
   'ring': {
     access: 'manager', action: () => 'fetch the gossip keys from a worker',
-    request: {}, response: { ring: keys.ring, notice: bytes(2048) },
+    ...keyCall, response: { ring: keys.ring, notice: bytes(2048), revocations },
+  },
+  /** With `reconnects`, a server whose keys are older calls back to fetch the newer ones. */
+  'compare-keys': {
+    access: 'peer', acceptsExpired: true, isRepeatable: true,
+    request: { ...keySummary, reconnects: z.boolean() }, response: keySummary,
   },
   /** A part of a task's output, from byte `from` or from its last `tail` lines. The output may contain secrets. */
   'log': {

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { messageOf, NotFoundError } from '../../base/errors.ts'
 import type { Identity } from '../identity/identity.ts'
-import { formatMeshAddress, type MeshAddress } from '../mesh/address.ts'
+import { formatMeshAddress, type MeshAddress, type Target } from '../mesh/address.ts'
 import { dial, type Line } from './dial.ts'
 import { RpcError } from './error.ts'
 
@@ -45,15 +45,23 @@ export class RpcClient {
     })
   }
 
+  /** Calls the node at `target`, which may be unknown, removed, or have an expired certificate. @throws RpcError */
+  member<T>(target: Target, use: Use<T>, options: CallOptions = {}): Promise<T> {
+    const own = this.#cluster.identity
+    return dial({ ...options, target, authorityDigest: own.authority.digest, own, acceptsExpired: true,
+      clock: this.clock, version: this.#version }, use)
+  }
+
   /**
-   * Tries the other managers in turn, until `use` does not throw an RpcError.
+   * Tries the other managers in turn, those that are up first, until `use` does not throw an RpcError.
    * @throws RpcError with the reason of each manager
    */
   async anyManager<T>(use: Use<T>, options: CallOptions & Readonly<{ includeDown?: boolean }> = {}): Promise<T> {
     const cluster = this.#cluster
     const ownId = cluster.identity.certificate.nodeId
+    const up = new Set(cluster.managers().map(({ id }) => id))
     const managers = [...cluster.managers(options.includeDown), ...cluster.steppingDown?.(options.includeDown) ?? []]
-      .filter(({ id }) => id !== ownId)
+      .filter(({ id }) => id !== ownId).sort((a, b) => Number(up.has(b.id)) - Number(up.has(a.id)))
     const failures: string[] = []
     for (const { address } of managers) {
       try {

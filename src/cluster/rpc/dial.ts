@@ -10,7 +10,7 @@ import {
   validityFault,
 } from '../identity/certificates.ts'
 import type { Identity } from '../identity/identity.ts'
-import { formatMeshAddress, type Target } from '../mesh/address.ts'
+import { formatMeshAddress, type MeshAddress, type Target } from '../mesh/address.ts'
 import { placeOf, whenWhole } from '../mesh/cables.ts'
 import { type Call, type CallName, CALLS, type Request, type Response, responseTypeOf } from './calls.ts'
 import { DialFaults } from './dial-faults.ts'
@@ -30,6 +30,8 @@ type DialOptions = Readonly<{
   authorityDigest: Uint8Array
   /** What a member shows; a joiner has nothing. */
   own?: Pick<Identity, 'certificate' | 'privateKey'>
+  /** The caller checks the validity period of the server's certificate itself. */
+  acceptsExpired?: boolean
   clock: Clock
   version: string
   timeoutMs?: number
@@ -40,6 +42,8 @@ type DialOptions = Readonly<{
 export type Line = Readonly<{
   authority: AuthorityCertificate
   peer: NodeCertificate
+  /** The target, with its host name resolved. */
+  address: MeshAddress
   hello: Hello
   exporter: Uint8Array
   /** Lifts the time limit of the connection. @param onClose the other side has ended it, or it has failed */
@@ -103,6 +107,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
     throw faults.ofConnection(error)
   }
   const at = formatMeshAddress(target)
+  const address = { host: socket.remoteAddress ?? target.host, port: target.port }
   if (socket.alpnProtocol !== RPC_ALPN) throw faults.stranger('TLS handshake did not negotiate the join protocol')
   const lines = new LineReader(socket, ANSWER_OCTETS_MAX)
   const { authority, peer } = memberAt(socket, at, authorityDigest, faults)
@@ -120,7 +125,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
   const nowMs = clock.wallMs()
   const wrong = clockFault(hello, peer, calledMs, nowMs)
   if (wrong !== null) throw faults.of('clock', wrong)
-  const invalid = peerFault(peer, name, nowMs)
+  const invalid = options.acceptsExpired === true ? null : peerFault(peer, name, nowMs)
   if (invalid !== null) throw faults.of('expired-certificate', invalid)
   const exporter = socket.exportKeyingMaterial(EXPORTER_OCTETS, EXPORTER_LABEL, Buffer.alloc(0))
   const exchange = async <K extends CallName>(type: K, request: Request<K>): Promise<Response<K> | Refused> => {
@@ -144,7 +149,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
     throw new RpcError('bad-request',
       `${peer.nodeName} runs tapmesh ${hello.version}, which does not support ${subject} queries`)
   }
-  return { authority, peer, hello, exporter, exchange, call, observe, unclear: () => faults.unclear(name) }
+  return { address, authority, peer, hello, exporter, exchange, call, observe, unclear: () => faults.unclear(name) }
 }
 
 /** Who answers there. TLS has made sure that it has the key of the certificate that it shows. */

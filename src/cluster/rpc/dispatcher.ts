@@ -39,6 +39,8 @@ export type DispatcherOptions = Readonly<{
   isListed?: (nodeId: string) => boolean
   /** Such a node counts as a worker, whatever its certificate states. */
   isDemoted?: (nodeId: string) => boolean
+  /** Why a valid member gets no gossip keys now. */
+  keyRefusal?: (member: NodeCertificate) => Refused | null
   /** For the log; not called for routine refusals. */
   onRefusal: (source: string, refusal: Readonly<{ reason: Refusal; text: string }>) => void
 }>
@@ -59,7 +61,8 @@ export class RpcDispatcher {
     return {
       type: 'hello', protocol: RPC_PROTOCOL, version, timeMs: Math.floor(clock.wallMs()),
       clusterName: identity().cluster.name, managers: managers().slice(0, ADDRESSES_MAX), hasStoredLogs: true,
-      knowsNat: true, repeatsContent: true, knowsPins: true, keepsConnections: true, ...families?.(),
+      knowsNat: true, repeatsContent: true, knowsPins: true, keepsConnections: true, comparesKeys: true,
+      ...families?.(),
     }
   }
 
@@ -108,9 +111,10 @@ export class RpcDispatcher {
   }
 
   /** @returns the client; null if the call needs no certificate */
-  #authorize({ acceptsExpired, access, action }: Call, request: object, connection: Connection): NodeCertificate | Refused | null {
+  #authorize({ acceptsExpired, access, action, givesKeys }: Call, request: object, connection: Connection,
+  ): NodeCertificate | Refused | null {
     const { authorityKey, certificate, secrets } = this.#options.identity()
-    if (access !== 'manager' && (authorityKey === null || secrets === null)) {
+    if ((access === 'token' || access === 'member') && (authorityKey === null || secrets === null)) {
       return refuse('not-a-manager', 'the remote node is a worker; send the request to a manager')
     }
     if (access === 'token') {
@@ -118,8 +122,11 @@ export class RpcDispatcher {
         : refuse('not-a-manager', 'the remote node is being demoted; specify the address of another manager')
     }
     const member = this.#authenticate(connection, acceptsExpired)
-    if (isRefused(member) || access === 'member' || member.role === 'manager') return member
-    return refuse('not-a-manager', `only managers can ${action?.(request) ?? 'make this request'}`)
+    if (isRefused(member)) return member
+    if (access === 'manager' && member.role !== 'manager') {
+      return refuse('not-a-manager', `only managers can ${action?.(request) ?? 'make this request'}`)
+    }
+    return (givesKeys && this.#options.keyRefusal?.(member)) ?? member
   }
 
   #authenticate({ certificate }: Connection, acceptsExpired = false): NodeCertificate | Refused {

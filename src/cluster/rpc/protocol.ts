@@ -56,6 +56,8 @@ export const hello = z.object({
   knowsPins: z.boolean().optional(),
   /** The server does not limit the age of a connection for a call with `isLasting`. */
   keepsConnections: z.boolean().optional(),
+  /** The server has the call `compare-keys`, and accepts `withRevocations`. */
+  comparesKeys: z.boolean().optional(),
   /** The address families of the server, which accepts IPv6 addresses in requests. Earlier releases have only IPv4. */
   families: z.array(z.literal([4, 6])).max(2).optional(),
   /** The cluster has an IPv6-only node. */

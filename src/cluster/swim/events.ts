@@ -24,6 +24,8 @@ export type SwimEvent =
   | Readonly<{ type: 'awake'; nextInMs: number }>
   /** Become a member through these; they replace the seeds that were given before. */
   | Readonly<{ type: 'join'; seeds: readonly MeshAddress[] }>
+  /** Exchange state with this address once. */
+  | Readonly<{ type: 'meet'; address: MeshAddress }>
   | Readonly<{ type: 'leave' }>
   /** Drop what is known of a member that is gone. */
   | Readonly<{ type: 'forget'; name: string }>

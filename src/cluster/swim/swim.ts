@@ -155,6 +155,7 @@ export class Swim {
       case 'tick': return
       case 'awake': return this.#prober.advance(event.nextInMs)
       case 'join': return this.#join(event.seeds)
+      case 'meet': return this.#sync.meet(event.address)
       case 'leave': return this.#own.leave()
       case 'forget': return this.#forget(event.name)
       case 'meta': return this.#own.setMeta(event.meta)

@@ -63,6 +63,10 @@ export class Sync {
     if (this.#seeds.length > 0) this.#callLater()
   }
 
+  meet(address: MeshAddress): void {
+    if (this.#context.phase === 'member') this.#call(address)
+  }
+
   setSeeds(seeds: readonly MeshAddress[]): void {
     const { self } = this.#context
     this.#seeds = seeds.filter(seed => !sameAddress(seed, self.address)).slice(0, SEEDS_MAX)

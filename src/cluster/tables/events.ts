@@ -39,6 +39,8 @@ export type TablesEvent =
   | Readonly<{ type: 'write'; writes: readonly Write[] }>
   /** Rows that the managers have agreed on. `isNews`: no other node may have them yet. */
   | Readonly<{ type: 'agreed'; rows: readonly AgedRow[]; isNews: boolean }>
+  /** Rows that came in a call. They count like those from gossip. */
+  | Readonly<{ type: 'rows'; rows: readonly AgedRow[] }>
   /** Persists the rows that wait for that. */
   | Readonly<{ type: 'flush' }>
   /** Writes the rows of this node again, in a new boot epoch. */

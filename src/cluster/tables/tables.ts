@@ -279,6 +279,7 @@ export class Tables {
       case 'write':
         this.#digests.noteNews(event.writes.length)
         return this.#own.write(event.writes)
+      case 'rows': return event.rows.forEach(aged => this.#intake.take(aged))
       case 'agreed': return this.#adopt(event.rows, event.isNews)
       case 'rewrite': return this.#own.rewriteAll()
       case 'ask':

@@ -46,10 +46,10 @@ test('join takes its token from a word or a file, from one of them', async t => 
   t.is(stdout, 'This node joined the cluster "lab" as a worker.\n')
   t.deepEqual(lastInput('joinCluster'), { token, seeds: [address, `${address}:7946`] })
   const third = await startNode(t, 'node3')
+  const neither = await cli(['--socket', third.socketPath, 'join', address])
   t.like(await cli(['--socket', third.socketPath, 'join', '--token', token, `${address}:2377`]), {
     code: 0, stderr: `tapmesh: port 2377 belongs to Docker Swarm; joined through ${address}:7946 instead\n`,
   })
-  const neither = await cli(['join', 'h'])
   t.is(neither.code, 2)
   t.regex(neither.stderr, /specify either --token or --token-file/)
 })

@@ -13,7 +13,8 @@ type Options = AddressOptions & { token?: string; tokenFile?: string }
 export function define(command: Command): void {
   command
     .description('Join a cluster. The token determines whether this node becomes a worker or a manager. If the cluster '
-      + 'cannot reach the advertised address, the join fails and changes nothing.')
+      + 'cannot reach the advertised address, the join fails and changes nothing. A node that is already a member needs '
+      + 'no token: it reconnects to each specified node, and keeps its identity, role and tasks.')
     .argument('<host[:port]...>', 'addresses of cluster nodes, with IPv6 as [ADDRESS]:PORT; one reachable node is enough')
     .option('--token <token>', 'join token, as printed by `tapmesh join-token` on a manager')
     .option('--token-file <path>', 'read the token from a file, or "-" for stdin, to keep it out of the process list')
@@ -21,7 +22,7 @@ export function define(command: Command): void {
       const cluster = await clientOf(command)
         .joinCluster({ token: tokenOf(token, tokenFile), seeds, ...addressesOf(addresses) })
       for (const notice of cluster.notices ?? []) complain(notice)
-      print(`This node joined the cluster "${cluster.name}" as a ${cluster.role}.`)
+      print(`This node ${cluster.reconnected ? 'reconnected to' : 'joined'} the cluster "${cluster.name}" as a ${cluster.role}.`)
       // Docker Swarm's managers listen there, and who comes from there names it by habit.
       if (seeds.some(seed => seed.endsWith(':2377')) && !cluster.through.endsWith(':2377')) {
         complain(`port 2377 belongs to Docker Swarm; joined through ${cluster.through} instead`)
@@ -29,13 +30,11 @@ export function define(command: Command): void {
     })
   addAddressOptions(command, 'the source address of the route to the host')
   addExample(command, 'tapmesh join --token TMTKN-1-... 192.168.56.11:7946',
-    "tapmesh join --token TMTKN-1-... '[fd00:56::11]:7946'")
+    "tapmesh join --token TMTKN-1-... '[fd00:56::11]:7946'", 'tapmesh join 192.168.56.101 192.168.56.102')
 }
 
-function tokenOf(token: string | undefined, path: string | undefined): string {
-  if ((token === undefined) === (path === undefined)) {
-    throw new UsageError('specify either --token or --token-file; to get a token, run `tapmesh join-token worker` on a '
-      + 'manager')
-  }
-  return token ?? readFileSync(path === '-' ? 0 : path!, 'utf8').trim()
+function tokenOf(token: string | undefined, path: string | undefined): string | undefined {
+  if (path === undefined) return token
+  if (token !== undefined) throw new UsageError('specify either --token or --token-file, not both')
+  return readFileSync(path === '-' ? 0 : path, 'utf8').trim()
 }

@@ -4,6 +4,7 @@ import { makeKeyPair, renewalDueMs } from '../../../cluster/identity/certificate
 import { saveCertificate } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { requestRenewal } from '../../../cluster/identity/join-answers.ts'
+import type { Line } from '../../../cluster/rpc/dial.ts'
 import type { ClusterHost } from './host.ts'
 import type { TrustParts } from './trust-parts.ts'
 
@@ -32,14 +33,20 @@ export async function renewExpired(identity: Identity, { clock, config, log }: C
 
 export class CertificateRenewal {
   readonly #parts: TrustParts
+  readonly #onRenewed: () => void
   #renewAfterMs = 0
 
-  constructor(parts: TrustParts) {
+  constructor(parts: TrustParts, onRenewed = (): void => {}) {
+    this.#onRenewed = onRenewed
     this.#parts = parts
   }
 
-  /** @returns whether there is a new certificate @throws RpcError no manager gives one */
-  async renewIfDue(): Promise<boolean> {
+  /**
+   * @param manager a connection to use instead of the listed managers
+   * @returns whether there is a new certificate
+   * @throws RpcError no manager gives one
+   */
+  async renewIfDue(manager?: Line): Promise<boolean> {
     const { cluster, host: { clock, log }, identity } = this.#parts
     const { certificate } = identity.current
     const hasMoved = cluster.node.transport.isListening && certificate.address !== cluster.address.host
@@ -49,11 +56,12 @@ export class CertificateRenewal {
     const isDue = hasMoved || isEarly || clock.wallMs() >= renewalDueMs(certificate)
     // A demoted manager is about to get another certificate, and must not issue its own.
     const isDemoted = certificate.role === 'manager' && !cluster.isManager
-    if (!isDue || isDemoted || clock.nowMs() < this.#renewAfterMs) return false
+    if (!isDue || isDemoted || (manager === undefined && clock.nowMs() < this.#renewAfterMs)) return false
     this.#renewAfterMs = clock.nowMs() + RENEW_EVERY_MS
-    const renewed = await this.#obtain()
+    const renewed = await this.#obtain(manager)
     if (identity.current.certificate !== certificate) return false // the role has changed meanwhile
     identity.update(renewed)
+    this.#onRenewed()
     // The other nodes have refused what this one has signed since the certificate expired.
     if (clock.wallMs() > certificate.notAfterMs) cluster.node.step({ type: 'rewrite' })
     log.info({ until: new Date(renewed.certificate.notAfterMs).toISOString() }, 'certificate renewed')
@@ -61,11 +69,12 @@ export class CertificateRenewal {
   }
 
   /** A worker asks a manager. A manager has the CA key, and may be the only one. */
-  async #obtain(): Promise<Pick<Identity, 'certificate' | 'privateKey'>> {
+  async #obtain(manager?: Line): Promise<Pick<Identity, 'certificate' | 'privateKey'>> {
     const { cluster: { address, rpc }, host: { clock }, identity } = this.#parts
     const { authority, authorityKey, certificate: { nodeId, nodeName, role } } = identity.current
     const member = { nodeId, nodeName, role, address: address.host }
-    if (authorityKey === null) return rpc.anyManager(line => requestRenewal(line, member, address.port), { includeDown: true })
+    const request = (line: Line) => requestRenewal(line, member, address.port)
+    if (authorityKey === null) return manager ? request(manager) : rpc.anyManager(request, { includeDown: true })
     const { publicKey, privateKey } = makeKeyPair()
     return { certificate: await certify(authority, authorityKey, member, publicKey, clock.wallMs()), privateKey }
   }

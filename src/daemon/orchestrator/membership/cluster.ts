@@ -195,14 +195,24 @@ export class Cluster {
     return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
   }
 
-  /** @throws ConflictError in a cluster already, or what the others refuse */
-  join(spec: JoinSpec): Promise<JoinedView> {
+  /** A member reconnects instead. @throws ConflictError in another cluster already, or what the others refuse */
+  async join(spec: JoinSpec): Promise<JoinedView> {
+    const member = this.#life
+    if (member !== null) {
+      const { isRejoin, rejoin } = await import('./rejoin.ts')
+      if (isRejoin(member, spec)) return rejoin(member, spec, this.#host.clock)
+    }
     return this.#turns.run(async () => {
       this.#checkAlone()
+      const { token } = spec
+      if (token === undefined) {
+        throw new UsageError('this node is not part of a cluster, so it needs a join token; specify either --token or '
+          + '--token-file; to get a token, run `tapmesh join-token worker` on a manager')
+      }
       const { joinCluster, targetsOf } = await import('./join.ts')
       const { goBack, notices, own } = await chooseAddresses(this.#host, spec, targetsOf(spec.seeds))
       return this.#becomeOr(goBack, async () => {
-        const joined = await joinCluster(this.#host, spec, own)
+        const joined = await joinCluster(this.#host, { ...spec, token }, own)
         const life = await this.#become(joined.identity, joined)
         await this.#untilJoined(life)
         await untilVoting(life, life.nodeId)

@@ -13,6 +13,8 @@ import { listenError } from './node.ts'
 import type { OwnAddresses } from './own-addresses.ts'
 import type { JoinSpec } from './views.ts'
 
+type TokenSpec = JoinSpec & { token: string }
+
 /** Of Docker Swarm's managers: who comes from there names it by habit. */
 const SWARM_PORT = 2377
 /** A node of the same name that has just died is given up by the others within this time. */
@@ -31,7 +33,7 @@ const OTHER_FAMILY_HINTS = {
  * @returns also `place`, the one of the named nodes that answered: "192.168.56.11:7946"
  * @throws UsageError, RpcError, ConflictError: nothing was changed
  */
-export async function joinCluster(host: ClusterHost, spec: JoinSpec, own: OwnAddresses,
+export async function joinCluster(host: ClusterHost, spec: TokenSpec, own: OwnAddresses,
 ): Promise<Joined & { place: string }> {
   const isForeign = ({ host: seed }: Target): number => Number(isIp(seed) && familyOf(seed) !== familyOf(own.mesh.local))
   const targets = targetsOf(spec.seeds).toSorted((a, b) => isForeign(a) - isForeign(b))
@@ -56,7 +58,7 @@ export async function joinCluster(host: ClusterHost, spec: JoinSpec, own: OwnAdd
   throw new UsageError('specify the address of at least one cluster node')
 }
 
-async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, target: Target): Promise<Joined> {
+async function joinOne(host: ClusterHost, spec: TokenSpec, own: OwnAddresses, target: Target): Promise<Joined> {
   const { clock, config, log, plane, version } = host
   const { mesh, node, underlay } = config
   const { advertised: address, local } = own.mesh

@@ -11,12 +11,15 @@ import {
 import type { Role } from '../../../cluster/identity/member.ts'
 import { makeTrust } from '../../../cluster/identity/signature.ts'
 import { digestOfSecrets, type JoinSecrets, makeJoinSecrets, rotateSecret } from '../../../cluster/identity/token.ts'
+import { sameOctets } from '../../../cluster/mesh/address.ts'
 import type { MeshKeys } from '../../../cluster/mesh/events.ts'
+import type { Line } from '../../../cluster/rpc/dial.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
 import { decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { verifiedRing } from './announced-ring.ts'
+import { KeyHandout } from './key-handout.ts'
 import { isPresent } from './show.ts'
 import type { TrustParts } from './trust-parts.ts'
 
@@ -24,11 +27,10 @@ import type { TrustParts } from './trust-parts.ts'
 const FETCH_EVERY_MS = 5000
 /** A timer may end a little before the clock says so. */
 const TIMER_SLACK_MS = 20
-/** With the right keys, a node that starts has met the others by then. */
-const ALONE_MS = 1500
 const RING_CALL_LEVEL = 4
 
 export class KeyRotation {
+  readonly handout: KeyHandout
   readonly #parts: TrustParts
   readonly #clock: Clock
   /**
@@ -42,12 +44,13 @@ export class KeyRotation {
   /** The join secrets before the last rotateSecrets(), whose plan may run again. */
   #replaced: JoinSecrets | null = null
   #workerTurn = 0
-  readonly #beganMs: number
+  /** Both sides of a partition have rotated their keys. That of this side encrypts until its nodes have the others. */
+  #interim: Readonly<{ key: Uint8Array; untilMs: number }> | null = null
 
   constructor(parts: TrustParts) {
     this.#parts = parts
     this.#clock = parts.host.clock
-    this.#beganMs = this.#clock.nowMs()
+    this.handout = new KeyHandout(parts)
   }
 
   get isPending(): boolean {
@@ -58,7 +61,8 @@ export class KeyRotation {
     const { cluster, ring } = this.#identity
     if (cluster.insecure) return { primary: null, all: [] }
     const all = this.#ageMs < EPOCH_SWITCH_MS ? keysWhileSwitching(ring) : keysForMesh(ring)
-    return { primary: all[0]!, all }
+    const key = this.#interim?.key
+    return key === undefined ? { primary: all[0]!, all } : { primary: key, all: [key, ...all] }
   }
 
   /** The first manager of a cluster announces the keys in use. */
@@ -128,6 +132,10 @@ export class KeyRotation {
 
   /** After a replacement, switches to the new keys and later forgets the old ones. */
   advance(): void {
+    if (this.#interim !== null && this.#clock.nowMs() >= this.#interim.untilMs) {
+      this.#interim = null
+      this.#node.setKeys(this.meshKeys())
+    }
     if (this.#replacedAtMs === -Infinity || this.#ageMs < EPOCH_SWITCH_MS) return
     if (this.#ageMs < EPOCH_GRACE_MS) return this.#node.setKeys(this.meshKeys())
     this.#replacedAtMs = -Infinity
@@ -147,8 +155,6 @@ export class KeyRotation {
     const { nodeId } = this.#identity.certificate
     if (this.#mustAnnounce && cluster.isManager) this.#announceRing()
     this.#mustAnnounce = false
-    // Alone, or only with other workers: perhaps the managers have keys that this node has missed.
-    if (!this.#node.members().some(isPresent) || cluster.managers().length === 0) this.#mustFetch = true
     if (!this.#mustFetch || this.#clock.nowMs() < this.#fetchAfterMs) return
     if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) {
       // The join tokens were rotated after the backup from which the only manager was restored.
@@ -160,36 +166,61 @@ export class KeyRotation {
     }
     this.#fetchAfterMs = this.#clock.nowMs() + FETCH_EVERY_MS
     await cluster.rpc.anyManager(async line => {
-      this.#take(keysIn(await line.call('keys', {}), line))
+      await this.#fetch(line)
       // That manager may have learned of the new keys just now, as this node has.
       if (this.#lacksKeys()) throw new RpcError('no-manager', `${line.peer.nodeName} has no newer keys yet`)
     }, { includeDown: true }).catch(async error => {
-      await this.#fetchFromWorker().catch(() => {})
+      await this.#fetchFromWorker()
       throw error
     })
     this.#mustFetch = this.#lacksKeys()
   }
 
   /** Takes what is newer on a manager that steps down. @throws RpcError */
-  async fetchFrom(nodeId: string): Promise<void> {
-    await this.#parts.cluster.rpc.node(nodeId, async line => this.#take(keysIn(await line.call('keys', {}), line)))
+  fetchFrom(nodeId: string): Promise<void> {
+    return this.#parts.cluster.rpc.node(nodeId, line => this.fetch(line))
+  }
+
+  /** Takes what is newer on a manager. @throws RpcError */
+  async fetch(line: Line): Promise<void> {
+    await this.#fetch(line)
+    this.#spread()
+  }
+
+  /** On a manager, takes newer keys from a worker if a manager has announced them. @throws RpcError */
+  async fetchAnnounced(line: Line): Promise<void> {
+    const { revocations } = this.#parts
+    const answer = await line.call('ring', { withRevocations: line.hello.comparesKeys })
+    const ring = verifiedRing(makeTrust(this.#identity.authority, node => revocations.atMs(node), undefined, () => Infinity),
+      answer)
+    if (ring === null || compareNotices(noticeOf(ring), noticeOf(this.#identity.ring)) <= 0) return
+    this.#take({ ring, secrets: null }, answer.revocations)
+    this.#spread()
+  }
+
+  async #fetch(line: Line): Promise<void> {
+    const answer = await line.call('keys', { withRevocations: line.hello.comparesKeys })
+    this.#take(keysIn(answer, line), answer.revocations)
+  }
+
+  /** The nodes on this side of a partition must learn of newer keys while an old one still encrypts. */
+  #spread(): void {
+    const { closing, cluster } = this.#parts
+    if (closing.aborted) return
+    const isNewer = announcedOrder(this.#node.tables, this.#identity.ring) < 0
+    if (isNewer && cluster.isManager && this.#node.members().some(isPresent)) this.#announceRing()
     this.follow()
   }
 
-  /** For a manager that no other manager can help. It asks one worker each time. @throws RpcError */
+  /** For a manager that no other manager can help. It asks one worker each time. */
   async #fetchFromWorker(): Promise<void> {
-    const { cluster: { isManager, records, rpc }, revocations } = this.#parts
-    const isAlone = !this.#node.members().some(isPresent) && this.#clock.nowMs() - this.#beganMs >= ALONE_MS
-    if (!isManager || !(isAlone || announcedOrder(this.#node.tables, this.#identity.ring) > 0)) return
+    const { cluster: { isManager, records, rpc }, host: { log } } = this.#parts
+    if (!isManager || announcedOrder(this.#node.tables, this.#identity.ring) <= 0) return
     const workers = [...records.nodes].filter(([, { level = 0, role }]) => role === 'worker' && level >= RING_CALL_LEVEL)
     if (workers.length === 0) return
     const [id] = workers[this.#workerTurn++ % workers.length]!
-    const answer = await rpc.node(id, line => line.call('ring', {}))
-    const ring = verifiedRing(makeTrust(this.#identity.authority, node => revocations.atMs(node), undefined, () => Infinity),
-      answer)
-    if (ring !== null && compareNotices(noticeOf(ring), noticeOf(this.#identity.ring)) > 0) {
-      this.#take({ ring, secrets: null })
-    }
+    await rpc.node(id, line => this.fetchAnnounced(line))
+      .catch((err: unknown) => log.debug({ err }, 'failed to fetch keys; will retry'))
   }
 
   get #identity(): Identity {
@@ -213,9 +244,13 @@ export class KeyRotation {
     return rotationWaitMs(this.#identity.ring, this.#clock.wallMs(), gapMs)
   }
 
-  #take({ ring: theirs, secrets }: SharedKeys): void {
+  #take({ ring: theirs, secrets }: SharedKeys, revocations?: readonly string[]): void {
+    if (this.#parts.closing.aborted) return
     const ring = adopt(this.#identity.ring, theirs)
-    if (ring.current !== this.#identity.ring.current) this.#keepRing(ring)
+    if (ring.current !== this.#identity.ring.current) {
+      this.#keepRing(ring)
+      this.handout.takeRevocations(revocations)
+    }
     if (secrets === null || this.#identity.authorityKey === null) return
     if (areInForce(this.#node.tables, secrets)) this.#parts.identity.update({ secrets })
   }
@@ -232,6 +267,10 @@ export class KeyRotation {
     const ring = isNewEpoch && this.#ageMs < EPOCH_GRACE_MS
       ? keepKeysInUse(next, before, this.#ageMs < EPOCH_SWITCH_MS) : next
     if (isNewEpoch) this.#replacedAtMs = this.#clock.nowMs()
+    const isUnrelated = !before.current.some(({ octets }) => sameOctets(octets, ring.current[1]!.octets))
+    if (isUnrelated && this.#ageMs >= EPOCH_GRACE_MS && this.#node.members().some(isPresent)) {
+      this.#interim ??= { key: before.current[1]!.octets, untilMs: this.#clock.nowMs() + EPOCH_SWITCH_MS }
+    }
     this.#parts.identity.update({ ring })
     this.#node.setKeys(this.meshKeys())
   }

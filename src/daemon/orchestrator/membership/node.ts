@@ -127,6 +127,7 @@ export class ClusterNode {
   #joinFailure = 'no node responded'
   #epoch: number
   #host6: string | undefined
+  #nameHolder: MeshAddress | null = null
   #isClosed = false
 
   constructor(parts: ClusterNodeParts) {
@@ -167,6 +168,11 @@ export class ClusterNode {
 
   get epoch(): number {
     return this.#epoch
+  }
+
+  /** The live node that has this node's name. This one stays out of the gossip meanwhile. */
+  get nameHolder(): MeshAddress | null {
+    return this.mesh.swim.phase === 'waiting' ? this.#nameHolder : null
   }
 
   /**
@@ -254,6 +260,11 @@ export class ClusterNode {
   sendWhenSaved(...message: Parameters<ClusterNode['send']>): void {
     if (this.#held === null) this.send(...message)
     else if (this.#held.length < HELD_MESSAGES_MAX) this.#held.push(message)
+  }
+
+  /** Exchanges the lists of members with the node at this address. */
+  meet(address: MeshAddress): void {
+    this.#driver.handle({ type: 'meet', address })
   }
 
   /** Ping all members. */
@@ -348,6 +359,7 @@ export class ClusterNode {
         this.#joinFailure = `${formatMeshAddress(news.by)}: ${news.reason}`
         return log.warn({ by: formatMeshAddress(news.by), reason: news.reason }, 'failed to join the gossip cluster')
       case 'conflict':
+        if (news.role === 'waiting') this.#nameHolder = news.there
         return this.#conflicts.warn(news.there.host, { member: news.name, role: news.role,
           here: formatMeshAddress(news.here), there: formatMeshAddress(news.there) })
       case 'refusal':

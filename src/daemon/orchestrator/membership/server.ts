@@ -51,6 +51,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
   ].map(node => [node.name, node])).values()]
   const authority = new JoinAuthority(handlers, {
     clock, identity, isRemoved, roles,
+    revocationsFor: member => keys.handout.revocationsFor(member),
     seeds: address => cluster.places(familyOf(address)),
     reach: async (request, source) => {
       const newcomer = { name: 'this node', address: request.address }
@@ -70,10 +71,14 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
     onCertified: ({ isRenewal, nodeName, role, source }) =>
       log.info({ member: nodeName, role, source }, isRenewal ? 'node renewed' : 'node joined'),
   })
-  handlers.register('ring', () => announcedRing(identity().ring, cluster.node.tables.get(TABLE_CLUSTER, KEY_RING)))
+  handlers.register('ring', ({ withRevocations }, { member }) => ({
+    ...announcedRing(identity().ring, cluster.node.tables.get(TABLE_CLUSTER, KEY_RING)),
+    ...withRevocations && { revocations: keys.handout.revocationsFor(member) },
+  }))
   handlers.register('call-back', request => cluster.reachCaller.callBack(request))
   const dispatcher = new RpcDispatcher({
     clock, version, handlers, identity, isRemoved,
+    keyRefusal: member => keys.handout.refusal(member),
     isListed: nodeId => cluster.records.nodes.has(nodeId),
     isDemoted: nodeId => cluster.records.roles.get(nodeId)?.role === 'worker',
     managers: () => cluster.managerPlaces(),

@@ -16,7 +16,7 @@ import type { Revocations } from './revocations.ts'
 /** Implemented by ClusterLife. */
 export interface ClusterAccess {
   readonly node: Pick<ClusterNode,
-    'members' | 'remove' | 'setKeys' | 'step' | 'tables' | 'transport' | 'write'>
+    'meet' | 'members' | 'nameHolder' | 'remove' | 'setKeys' | 'step' | 'tables' | 'transport' | 'write'>
   /** The advertised gossip address of this node, and the one that it binds. */
   readonly address: MeshAddress
   readonly localAddress: MeshAddress

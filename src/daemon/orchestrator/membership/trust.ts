@@ -19,6 +19,7 @@ import { CertificateRenewal } from './certificate-renewal.ts'
 import type { ClusterHost } from './host.ts'
 import { KeyRotation } from './key-rotation.ts'
 import { OwnIdentity } from './own-identity.ts'
+import { Reconnection } from './reconnection.ts'
 import { type Gone, Revocations } from './revocations.ts'
 import { RoleChanges } from './role-changes.ts'
 import { proofOf, rowFault } from './row-verification.ts'
@@ -34,6 +35,7 @@ const SWEEP_EVERY_MS = 60_000
 export class ClusterTrust {
   readonly revocations = new Revocations()
   readonly keys: KeyRotation
+  readonly reconnection: Reconnection
   readonly roles: RoleChanges
   readonly server: ClusterServer
   readonly #host: ClusterHost
@@ -65,10 +67,15 @@ export class ClusterTrust {
     const parts = { host, cluster, identity: this.#identity, revocations: this.revocations,
       closing: this.#closing.signal }
     this.keys = new KeyRotation(parts)
-    this.#renewal = new CertificateRenewal(parts)
+    this.#renewal = new CertificateRenewal(parts, () => this.server.renew())
+    this.reconnection = new Reconnection(
+      { ...parts, keys: this.keys, renewal: this.#renewal, onRemoved: by => this.#removed(by) }, handlers)
     this.roles = new RoleChanges(parts, this.keys, () => this.server.renew())
     this.server = makeServer(parts, handlers, this.keys, this.roles.grant)
-    this.#cancelLooks = host.clock.every(LOOK_MS, () => this.#reconcile())
+    this.#cancelLooks = host.clock.every(LOOK_MS, () => {
+      this.#reconcile()
+      this.reconnection.poll()
+    })
   }
 
   get identity(): Identity {
@@ -184,7 +191,7 @@ export class ClusterTrust {
       await this.keys.synchronize()
     } finally {
       // Fetching keys needs a valid certificate, so its failure must not prevent the renewal.
-      if (await this.#renewal.renewIfDue()) this.server.renew()
+      await this.#renewal.renewIfDue()
     }
   }
 

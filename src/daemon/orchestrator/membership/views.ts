@@ -62,6 +62,7 @@ export const notices = z.array(z.string()).optional().describe('Remarks on the c
 
 export const joinedShape = clusterShape.extend({
   through: z.string().describe('The specified node address that responded'),
+  reconnected: z.boolean().optional().describe('True if the node was already a member, and has kept its identity'),
   notices,
 }).meta({ id: 'Joined' })
 export interface JoinedView extends z.output<typeof joinedShape> {}
@@ -220,7 +221,7 @@ export type SettingsView = Readonly<{
 export type SettingsChange = Readonly<{
   version?: number; labels?: Record<string, string> | undefined; onPartition?: OnPartition; rotateTokens: readonly NodeRole[]
 }>
-export type JoinSpec = AddressSpec & { token: string; seeds: string[] }
+export type JoinSpec = AddressSpec & { token?: string | undefined; seeds: string[] }
 
 /** Datagrams of one length, with their VXLAN header; 0: as short as they can be. */
 export type TriedDatagrams = Readonly<{ count: number; sizeOctets: number; isTrain: boolean }>

@@ -1,0 +1,70 @@
+// A node that hands out gossip keys must know which nodes those keys exclude. So the signed revocations travel with the
+// keys, and a node that has lost them withholds its keys.
+import type { Member } from '../../../cluster/identity/member.ts'
+import { shellWordOf } from '../../../cluster/mesh/address.ts'
+import { REVOCATIONS_SENT_MAX } from '../../../cluster/rpc/calls.ts'
+import { refuse, type Refused } from '../../../cluster/rpc/protocol.ts'
+import { OctetReader, OctetWriter } from '../../../cluster/tables/octets.ts'
+import { readRow, writeRow } from '../../../cluster/tables/row-codec.ts'
+import type { Row } from '../../../cluster/tables/rows.ts'
+import { removedKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { isPresent } from './show.ts'
+import type { TrustParts } from './trust-parts.ts'
+
+/** For a node that gossip reaches, and that can therefore lack only the latest. */
+const RECENT_REVOCATIONS = 8
+
+const isRevocation = ({ key, value }: Row): boolean => value !== null && key.startsWith(removedKey(''))
+
+export class KeyHandout {
+  readonly #parts: TrustParts
+  readonly #confirmed = new Set<string>()
+
+  constructor(parts: TrustParts) {
+    this.#parts = parts
+  }
+
+  /** The user has named this node as a member. */
+  confirm(nodeId: string): void {
+    this.#confirmed.add(nodeId)
+  }
+
+  /** For a client that is not known to be removed. Each removal has raised the epoch of the keys. */
+  refusal({ address: host, nodeId, nodeName }: Member): Refused | null {
+    const { cluster: { address: { port }, replica }, identity: { current }, revocations } = this.#parts
+    if (replica.may('run tasks') || current.ring.epoch <= revocations.removedMembers + 1) return null
+    if (this.#isPresent(nodeId) || this.#confirmed.has(nodeId)) return null
+    const self = current.certificate.nodeName
+    return refuse('not-admitted', `${self} has lost the list of removed nodes, and withholds the gossip keys; start a `
+      + `node that has the cluster state, or, if ${nodeName} was not removed, run on ${self}: `
+      + `tapmesh join ${shellWordOf({ host, port })}`)
+  }
+
+  revocationsFor({ nodeId }: Member): string[] {
+    const rows = [...this.#parts.cluster.node.tables.allRows(TABLE_CLUSTER)].map(({ row }) => row).filter(isRevocation)
+    return rows.sort((a, b) => b.stamp.ms - a.stamp.ms)
+      .slice(0, this.#isPresent(nodeId) ? RECENT_REVOCATIONS : REVOCATIONS_SENT_MAX).map(row => {
+        const writer = new OctetWriter()
+        writeRow(writer, row, 0)
+        return Buffer.from(writer.done()).toString('base64')
+      })
+  }
+
+  /** Call it in the turn in which the keys are taken. The tables verify these rows like any others. */
+  takeRevocations(encoded: readonly string[] = []): void {
+    const { cluster: { node }, revocations } = this.#parts
+    const rows = encoded.flatMap(text => {
+      const reader = new OctetReader(Buffer.from(text, 'base64'))
+      const aged = readRow(reader, TABLE_CLUSTER, reader.u8())
+      const isNew = !revocations.has(aged.row.key.slice(removedKey('').length))
+      return reader.isGood && isRevocation(aged.row) && isNew ? [aged] : []
+    })
+    if (rows.length === 0) return
+    node.step({ type: 'rows', rows })
+    node.step({ type: 'flush' })
+  }
+
+  #isPresent(nodeId: string): boolean {
+    return this.#parts.cluster.node.members().some(member => member.id === nodeId && isPresent(member))
+  }
+}
