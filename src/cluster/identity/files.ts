@@ -1,7 +1,7 @@
 // A node's identity on disk, below <paths.state>/identity. It appears whole when a node joins and
 // goes whole when it leaves. A file that cannot be understood is named and left as it is: nothing
 // ever starts over it. Keys, the ring and the join secrets are for root alone.
-import type { KeyObject } from 'node:crypto'
+import { type KeyObject, randomBytes } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { z } from 'zod'
 import {
@@ -14,7 +14,7 @@ import {
   formatPem, isPairOf, readAuthority, readNodeCertificate, tryPem, tryPrivateKey,
 } from './certificates.ts'
 import type { ClusterFacts, Identity } from './identity.ts'
-import { decodeRing, encodeRing, type KeyRing } from './keyring.ts'
+import { decodeRing, encodeRing, KEY_OCTETS, type KeyRing, placeholderRing } from './keyring.ts'
 import { NODE_NAME, OBJECT_ID } from './member.ts'
 import { SECRET_OCTETS, type JoinSecrets } from './token.ts'
 
@@ -103,6 +103,14 @@ export function saveIdentity(stateDirectory: string, saved: Identity, now: Ident
   if (now.certificate !== saved.certificate) saveCertificate(stateDirectory, saved, now)
 }
 
+/** The other nodes have the gossip keys too. @returns whether they were missing @throws ConfigError */
+export function replaceLostRing(stateDirectory: string): boolean {
+  const directory = identityDirectory(stateDirectory)
+  if (isThere(`${directory}/keyring`) || !isThere(`${directory}/node.key`)) return false
+  saveRing(stateDirectory, placeholderRing(randomBytes(KEY_OCTETS)))
+  return true
+}
+
 /** After a rotation. @throws ConfigError the disk refuses; the file is as it was */
 export function saveRing(stateDirectory: string, ring: KeyRing): void {
   replace(stateDirectory, ringContent(ring))
@@ -184,7 +192,8 @@ function parsed<T>(directory: string, name: string, parse: (text: string) => T |
 
 function damaged(directory: string, name: string, what = 'is corrupt'): ConfigError {
   const path = `${directory}/${name}`
-  return new ConfigError(`${path} ${what}; `
+  const refetch = name === 'keyring' ? 'start the daemon without it to fetch the keys from the other nodes, or ' : ''
+  return new ConfigError(`${path} ${what}; ${refetch}`
     + `restore it from a backup, or move ${directory} aside and rejoin the cluster with a join token`, { path })
 }
 

@@ -44,6 +44,15 @@ export function makeRing(keys: readonly Uint8Array[], nowMs: number): KeyRing {
   return { epoch: 1, epochLamport: 1, current, former: [], rotatedAtMs: nowMs }
 }
 
+/** For a node that has lost its ring: one key three times, which counts as older than every other ring. */
+export function placeholderRing(randomKey: Uint8Array): KeyRing {
+  return makeRing([randomKey, randomKey, randomKey], 0)
+}
+
+export function isPlaceholder({ current }: KeyRing): boolean {
+  return current.every(key => Buffer.compare(key.octets, current[0]!.octets) === 0)
+}
+
 /** Add a newest key, let the oldest go. @param lamport greater than that of every key here */
 export function rotate(
   ring: KeyRing, randomKey: Uint8Array, lamport: number, nowMs: number,
@@ -170,7 +179,8 @@ export function isRotator(nodeId: string, aliveManagerIds: readonly string[]): b
 export function noticeOf(ring: KeyRing): RingNotice {
   const hash = createHash('sha256')
   for (const key of ring.current) hash.update(key.octets)
-  return { epoch: ring.epoch, lamport: newest(ring).lamport, digest: hash.digest('hex') }
+  const digest = isPlaceholder(ring) ? '0'.repeat(64) : hash.digest('hex')
+  return { epoch: ring.epoch, lamport: newest(ring).lamport, digest }
 }
 
 /** Above zero when `a` is the newer ring, zero when they are the same. A total order. */

@@ -33,7 +33,7 @@ const CLUSTER_DB: DatabaseKind = {
     CREATE TABLE pieces (
       name TEXT NOT NULL PRIMARY KEY, octets BLOB NOT NULL, checksum INTEGER NOT NULL
     ) STRICT, WITHOUT ROWID;`,
-  remedy: path => `move it and ${path}-wal aside and rejoin the cluster to fetch the shared state from other nodes`,
+  remedy: path => `move it and ${path}-wal aside and start the daemon to fetch the shared state from other nodes`,
 }
 
 /** By table, the format that the store needs for a value. */

@@ -15,19 +15,23 @@ export function define(command: Command): void {
       + 'services keep data in its volumes')
     .action(async ({ force }: { force?: boolean }) => {
       const client = clientOf(command)
-      const warnings = await departureWarnings(client, 'self')
+      const { nameHolder, nodeName = '', voters = [] } = await client.cluster() ?? {}
+      // A clone takes neither the volumes nor the vote of the original with it.
+      const isActive = nameHolder === undefined
+      const warnings = isActive ? await departureWarnings(client, 'self') : []
       // A cluster of one node ends, and its volumes stay where a new one finds them.
       const hasOthers = warnings.length > 0 && (await client.nodes()).length > 1
-      const { nodeName = '', voters = [] } = await client.cluster() ?? {}
       await client.leaveCluster(force)
       const last = (await client.status().catch(() => null))?.lastCluster
       // If the others have not heard of it, they still count this node as a voter.
-      if (last?.end !== 'left' && voters.length === VOTERS_MIN && voters.includes(nodeName)) complain(VOTING_ENDED)
+      const wasVoter = isActive && voters.includes(nodeName)
+      if (last?.end !== 'left' && voters.length === VOTERS_MIN && wasVoter) complain(VOTING_ENDED)
       for (const warning of hasOthers ? warnings : []) complain(warning)
       print('Node left the cluster.')
       if (last?.end !== 'left') return
       complain("no manager acknowledged the departure, so a copy of this node's identity can rejoin until "
-        + `${last.certificateUntil.slice(0, 10)}; to revoke it, run on a manager: tapmesh node rm -f ${last.nodeId}`)
+        + `${last.certificateUntil.slice(0, 10)}; unless this host is a clone of a node that stays, revoke it on a `
+        + `manager: tapmesh node rm -f ${last.nodeId}`)
     })
   addExample(command, 'tapmesh leave')
 }

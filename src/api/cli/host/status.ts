@@ -172,7 +172,8 @@ function lastClusterRows({ lastCluster }: StatusView, nowMs: number): [string, s
       + `${again} (get the token with \`tapmesh join-token ${role}\` on a manager)`]]
   }
   return [['Left', `cluster "${name}" ${ago} without reaching a manager; the certificate is valid until `
-    + `${certificateUntil.slice(0, 10)}; to revoke it, run on a manager: tapmesh node rm -f ${nodeId}`]]
+    + `${certificateUntil.slice(0, 10)}; unless this host is a clone of a node that stays, revoke it on a manager: `
+    + `tapmesh node rm -f ${nodeId}`]]
 }
 
 /** What the packet path uses, and what this kernel lacks or the configuration turns off. */

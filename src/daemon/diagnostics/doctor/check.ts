@@ -54,6 +54,8 @@ export const CHECK_MS_MAX = 8000
 export const TOO_YOUNG = { notTested: 'the daemon has just started; try again in a few seconds' } as const
 /** What a check needs that looks at other nodes. */
 export const IN_NO_CLUSTER = { notTested: 'this node is not part of a cluster' } as const
+/** The check of the certificate reports that. */
+export const NAME_IN_USE = { notTested: "another host is using this node's name" } as const
 
 /** A setting, as people are told to change it. */
 export function settingText(setting: string): string {

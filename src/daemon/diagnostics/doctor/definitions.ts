@@ -31,8 +31,9 @@ export const DOCTOR_CHECKS = [
       + 'from the cluster; warns about injected faults, skipped state records, an unavailable metrics address and an '
       + 'unacknowledged leave.' },
   { id: 'nodes', severity: 'error', scope: 'cluster', title: 'all nodes are up',
-    description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon and a '
-      + 'blocked gossip port; reports that this node lacks the majority of nodes that services need.' },
+    description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon, '
+      + 'outdated keys, an expired certificate, a wrong clock and a blocked gossip port; reports that this node '
+      + 'lacks the majority of nodes that services need.' },
   { id: 'majority', severity: 'error', scope: 'cluster', title: 'a majority of the managers is reachable',
     description: 'Reports that this manager cannot change the cluster, and which managers it lacks; warns if three or '
       + 'more managers should vote on changes but do not, and if the disk or the agreement is slow, by limits that '
@@ -116,8 +117,9 @@ export const DOCTOR_CHECKS = [
       + 'at least one responds.' },
   { id: 'config', severity: 'warning', scope: 'node', title: 'the configuration file is valid',
     description: 'Reads the configuration file again, and reports errors that would prevent the next start.' },
-  { id: 'certificate', severity: 'error', scope: 'node', title: 'node certificates are renewed in time',
-    description: 'Reports an expired node certificate; warns when renewal is overdue.' },
+  { id: 'certificate', severity: 'error', scope: 'node', title: 'node certificates are unique and renewed in time',
+    description: 'Reports an expired node certificate, and a second host with the identity or name of a node; warns '
+      + 'when renewal is overdue.' },
   { id: 'versions', severity: 'warning', scope: 'cluster', title: 'all nodes run the same version',
     description: 'Reports nodes that run an older version of tapmesh than the newest in the cluster, nodes below '
       + 'the feature level that services need, and a level that is held although all nodes are upgraded.' },

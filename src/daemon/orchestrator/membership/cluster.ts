@@ -33,6 +33,7 @@ import { planNewCluster, planNodeRemoval, planNodeUpdate } from './node-decision
 import type { Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { sizeAdvice } from './partition-advice.ts'
+import type { Reconnection } from './reconnection.ts'
 import { ROLE_WAIT_MS } from './role-decisions.ts'
 import { nodeViews, specFields } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
@@ -100,7 +101,8 @@ export class Cluster {
         await release(this.#host)
         return this.#forgetPaths()
       }
-      const { loadIdentity } = await import('../../../cluster/identity/files.ts')
+      const { loadIdentity, replaceLostRing } = await import('../../../cluster/identity/files.ts')
+      if (replaceLostRing(this.#stateDirectory)) this.#host.log.warn('identity/keyring is missing; fetching the gossip keys')
       const identity = loadIdentity(this.#stateDirectory)
       const { renewExpired } = await import('./certificate-renewal.ts')
       if (identity !== null) await this.#begin(await renewExpired(identity, this.#host))
@@ -226,6 +228,7 @@ export class Cluster {
   leave(force: boolean): Promise<void> {
     return this.#turns.run(async () => {
       const life = this.#needed()
+      if (await life.trust.reconnection.findClone() !== null) return this.#discardClone(life, force)
       if (!force) checkLeave(life, this.nodes(), this.#host.state)
       if (life.isManager) await resign(life, force)
       this.#parting = life.nodeId
@@ -238,6 +241,21 @@ export class Cluster {
       }
       await this.#end(last)
     })
+  }
+
+  /** A resignation or a goodbye would also end the membership of the other host. */
+  async #discardClone(life: ClusterLife, force: boolean): Promise<void> {
+    if (!force) {
+      throw new ConflictError("another host is running with this node's identity; if this host is the copy, use --force, "
+        + 'which leaves the other one in the cluster')
+    }
+    this.#parting = life.nodeId
+    await this.#end()
+  }
+
+  /** For diagnoses. @throws NotManagerError in no cluster */
+  get reconnection(): Pick<Reconnection, 'compare' | 'findClone' | 'nameHolder' | 'refusal'> {
+    return this.#needed().trust.reconnection
   }
 
   /** @param what completes "only managers can …" @throws NotManagerError */

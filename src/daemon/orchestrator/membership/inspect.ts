@@ -18,9 +18,11 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { nodeId, nodeName, notAfterMs } = certificate
   const role = life.isManager ? 'manager' : 'worker'
   const { address, address6, addressFaults, dataAddress, localAddress } = life
-  const { mesh, tables, transport } = life.node
+  const { mesh, nameHolder, tables, transport } = life.node
   const { state } = life.replica
-  const waitsFor = WAITS_FOR[state] ?? (life.agreement.hasLostVotes ? LOST_VOTES : undefined)
+  const waitsFor = nameHolder !== null
+    ? `the node at ${nameHolder.host} has this node's name, as after cloning a disk; run \`tapmesh doctor\``
+    : WAITS_FOR[state] ?? (life.agreement.hasLostVotes ? LOST_VOTES : undefined)
   const [agreed, synced] = [life.agreement.latency, life.syncLatency]
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
@@ -44,6 +46,7 @@ export function clusterView(life: ClusterLife): ClusterView {
     ...votersDown.length > 0 && { votersDown: namesOf(votersDown) },
     state,
     ...waitsFor !== undefined && { waitsFor },
+    ...nameHolder !== null && { nameHolder: formatMeshAddress(nameHolder) },
     latency: { agreementMs: agreed.medianMs, diskMs: synced.medianMs },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),

@@ -8,6 +8,7 @@ import { OctetReader, OctetWriter } from '../../../cluster/tables/octets.ts'
 import { readRow, writeRow } from '../../../cluster/tables/row-codec.ts'
 import type { Row } from '../../../cluster/tables/rows.ts'
 import { removedKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { announcedNotice } from './announced-ring.ts'
 import { isPresent } from './show.ts'
 import type { TrustParts } from './trust-parts.ts'
 
@@ -29,11 +30,17 @@ export class KeyHandout {
     this.#confirmed.add(nodeId)
   }
 
-  /** For a client that is not known to be removed. Each removal has raised the epoch of the keys. */
+  /** False if the keys are newer than a lost or restored cluster.db. Each removal raises their epoch by one or more. */
+  get knowsRemovals(): boolean {
+    const { cluster: { node, replica: { state } }, identity: { current: { ring } }, revocations } = this.#parts
+    if ((state !== 'fetching' && state !== 'restored') || ring.epoch <= revocations.removedMembers + 1) return true
+    return state === 'restored' && ring.epoch <= (announcedNotice(node.tables)?.epoch ?? 0)
+  }
+
+  /** For a client that is not known to be removed. */
   refusal({ address: host, nodeId, nodeName }: Member): Refused | null {
-    const { cluster: { address: { port }, replica }, identity: { current }, revocations } = this.#parts
-    if (replica.may('run tasks') || current.ring.epoch <= revocations.removedMembers + 1) return null
-    if (this.#isPresent(nodeId) || this.#confirmed.has(nodeId)) return null
+    const { cluster: { address: { port } }, identity: { current } } = this.#parts
+    if (this.knowsRemovals || this.#isPresent(nodeId) || this.#confirmed.has(nodeId)) return null
     const self = current.certificate.nodeName
     return refuse('not-admitted', `${self} has lost the list of removed nodes, and withholds the gossip keys; start a `
       + `node that has the cluster state, or, if ${nodeName} was not removed, run on ${self}: `

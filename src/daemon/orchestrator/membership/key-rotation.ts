@@ -4,9 +4,9 @@ import { ConflictError } from '../../../base/errors.ts'
 import { type Identity, makeGossipKey, makeGossipKeys } from '../../../cluster/identity/identity.ts'
 import { keysIn, type SharedKeys } from '../../../cluster/identity/join-answers.ts'
 import {
-  adopt, compareNotices, decodeNotice, encodeNotice, EPOCH_GRACE_MS, EPOCH_SWITCH_MS, forgetFormer, isReplacementDue,
-  keepKeysInUse, type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys, rotate,
-  rotationDueMs, rotationWaitMs,
+  adopt, compareNotices, encodeNotice, EPOCH_GRACE_MS, EPOCH_SWITCH_MS, forgetFormer, isPlaceholder,
+  isReplacementDue, keepKeysInUse, type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys,
+  rotate, rotationDueMs, rotationWaitMs,
 } from '../../../cluster/identity/keyring.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
 import { makeTrust } from '../../../cluster/identity/signature.ts'
@@ -18,7 +18,7 @@ import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
 import { decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
-import { verifiedRing } from './announced-ring.ts'
+import { announcedNotice, verifiedRing } from './announced-ring.ts'
 import { KeyHandout } from './key-handout.ts'
 import { isPresent } from './show.ts'
 import type { TrustParts } from './trust-parts.ts'
@@ -68,7 +68,7 @@ export class KeyRotation {
   /** The first manager of a cluster announces the keys in use. */
   begin(): void {
     if (!this.#parts.cluster.isManager || this.#identity.cluster.insecure) return
-    if (this.#node.tables.get(TABLE_CLUSTER, KEY_RING) === null) this.#announceRing()
+    if (this.#node.tables.get(TABLE_CLUSTER, KEY_RING) === null) this.#announceAgain()
   }
 
   /** The row KEY_RING or KEY_SECRETS has changed. */
@@ -86,6 +86,7 @@ export class KeyRotation {
     this.#parts.cluster.checkManager('rotate keys')
     const { cluster, ring } = this.#identity
     if (cluster.insecure) throw new ConflictError('this cluster was created with --insecure and has no keys to rotate')
+    if (isPlaceholder(ring)) return this.replace()
     const waitMs = this.#rotationWaitMs()
     if (waitMs > 0) {
       throw new ConflictError('the previous key rotation is still propagating to all nodes; '
@@ -94,15 +95,19 @@ export class KeyRotation {
     this.#beginRing(rotate(ring, makeGossipKey(), nextLamport(ring), this.#clock.wallMs()))
   }
 
-  /** Replaces all keys, because a removed node has them. */
+  /** Replaces all keys, because a removed node has them or this node has lost them. */
   replace(): void {
-    const { removedMembers } = this.#parts.revocations
-    this.#beginRing(replaceKeys(this.#identity.ring, makeGossipKeys(), removedMembers, this.#clock.wallMs()))
+    const { ring } = this.#identity
+    const lostEpoch = isPlaceholder(ring) ? announcedNotice(this.#node.tables)?.epoch ?? 0 : 0
+    const epoch = Math.max(this.#parts.revocations.removedMembers, lostEpoch)
+    this.#beginRing(replaceKeys(ring, makeGossipKeys(), epoch, this.#clock.wallMs()))
   }
 
   rotateIfDue(): void {
     const { ring } = this.#identity
     const { revocations } = this.#parts
+    // Lost keys come from another node, unless there is none.
+    if (isPlaceholder(ring)) return this.#parts.cluster.records.nodes.size > 1 ? undefined : this.replace()
     if (isReplacementDue(ring, revocations.removedMembers)) return this.replace()
     // After a restore, the other nodes may have rotated these keys already.
     const isCurrent = this.#parts.cluster.replica.may('rotate keys') && announcedOrder(this.#node.tables, ring) <= 0
@@ -153,8 +158,7 @@ export class KeyRotation {
   async synchronize(): Promise<void> {
     const { cluster } = this.#parts
     const { nodeId } = this.#identity.certificate
-    if (this.#mustAnnounce && cluster.isManager) this.#announceRing()
-    this.#mustAnnounce = false
+    if (this.#mustAnnounce) this.#announceAgain()
     if (!this.#mustFetch || this.#clock.nowMs() < this.#fetchAfterMs) return
     if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) {
       // The join tokens were rotated after the backup from which the only manager was restored.
@@ -205,11 +209,9 @@ export class KeyRotation {
 
   /** The nodes on this side of a partition must learn of newer keys while an old one still encrypts. */
   #spread(): void {
-    const { closing, cluster } = this.#parts
-    if (closing.aborted) return
-    const isNewer = announcedOrder(this.#node.tables, this.#identity.ring) < 0
-    if (isNewer && cluster.isManager && this.#node.members().some(isPresent)) this.#announceRing()
+    if (this.#parts.closing.aborted) return
     this.follow()
+    if (this.#mustAnnounce && this.#node.members().some(isPresent)) this.#announceAgain()
   }
 
   /** For a manager that no other manager can help. It asks one worker each time. */
@@ -275,6 +277,16 @@ export class KeyRotation {
     this.#node.setKeys(this.meshKeys())
   }
 
+  /** It waits while this node lacks revocations, because KeyHandout takes the announcement as evidence of them. */
+  #announceAgain(): void {
+    const { tables } = this.#node
+    this.#mustAnnounce = this.#parts.cluster.isManager
+      && (announcedNotice(tables) === null || announcedOrder(tables, this.#identity.ring) < 0)
+    if (!this.#mustAnnounce || !this.handout.knowsRemovals) return
+    this.#mustAnnounce = false
+    this.#announceRing()
+  }
+
   #announceRing(): void {
     this.#node.write([{ table: TABLE_CLUSTER, key: KEY_RING, value: encodeNotice(this.#identity.ring) }])
   }
@@ -287,8 +299,7 @@ type Rows = Pick<Tables, 'get'>
 
 /** Above zero when a newer ring than this was announced, below when the row is the older one. */
 export function announcedOrder(rows: Rows, ring: KeyRing): number {
-  const value = rows.get(TABLE_CLUSTER, KEY_RING)?.value ?? null
-  const notice = value === null ? null : decodeNotice(value)
+  const notice = announcedNotice(rows)
   return notice === null ? 0 : compareNotices(notice, noticeOf(ring))
 }
 

@@ -21,7 +21,8 @@ const RETRY_MS = 5000
 /** Calls in progress, to listed nodes and to suggested addresses each. */
 const CALLS_MAX = 8
 const ADDRESSES_MAX = 4096
-/** A clone is forgotten if it has not called or responded for so long. */
+const COMPARE_MS = 3000
+/** A clone that does not respond counts for so long after its last call. */
 const CLONE_MS = 30_000
 
 export type Comparison = Readonly<{
@@ -56,9 +57,23 @@ export class Reconnection {
     })
   }
 
+  /** See ClusterNode. */
+  get nameHolder(): MeshAddress | null {
+    return this.#parts.cluster.node.nameHolder
+  }
+
   /** The address of another running daemon that has this node's identity. */
-  get clone(): MeshAddress | null {
-    return this.#clone !== null && this.#parts.host.clock.nowMs() - this.#clone.atMs < CLONE_MS ? this.#clone.address : null
+  async findClone(): Promise<MeshAddress | null> {
+    const { cluster, host: { clock } } = this.#parts
+    const address = this.nameHolder ?? this.#clone?.address
+    if (address === undefined) return null
+    const isClone = await this.compare(cluster.route(address)).then(({ peer }) => peer.nodeId === this.#nodeId,
+      (error: unknown) =>
+        error instanceof RpcError && error.reason === 'no-answer'
+        && clock.nowMs() - (this.#clone?.atMs ?? -Infinity) < CLONE_MS)
+    if (isClone && !sameAddress(address, cluster.address)) return address
+    this.#clone = null
+    return null
   }
 
   /** Why a node last refused this one its keys or a certificate, with the fix. */
@@ -69,8 +84,9 @@ export class Reconnection {
   /** Calls the listed nodes that gossip does not reach. */
   poll(): void {
     const { cluster, revocations } = this.#parts
-    const { nameHolder } = cluster.node
+    const { nameHolder } = this
     if (nameHolder !== null) return this.#callSome('suggested', [cluster.route(nameHolder)])
+    if (this.#refusal !== null && this.#hasManager()) this.#refusal = null
     if (!this.#isResponsible) return
     const present = this.#present()
     const missing = [...cluster.records.nodes]
@@ -78,12 +94,13 @@ export class Reconnection {
     // A local address behind NAT is found by probes that need the keys.
     this.#callSome('listed', missing.flatMap(([, node]) => [cluster.route(meshAddressOf(node)),
       ...node.localMeshAddress === undefined || sameAddress(cluster.address, cluster.localAddress) ? []
-        : [{ host: node.localMeshAddress, port: node.meshPort }]]))
+        : [{ host: node.localMeshAddress, port: node.meshPort }]]
+    ))
   }
 
   /** Changes nothing on either node. @throws RpcError */
-  compare(target: Target, options: Readonly<{ signal?: AbortSignal; timeoutMs?: number }> = {}): Promise<Comparison> {
-    return this.#parts.cluster.rpc.member(target, line => this.#compare(line, false), options)
+  compare(target: Target, signal?: AbortSignal): Promise<Comparison> {
+    return this.#parts.cluster.rpc.member(target, line => this.#compare(line, false), { signal, timeoutMs: COMPARE_MS })
   }
 
   /**
@@ -175,7 +192,8 @@ export class Reconnection {
 
   /** This node's rows may be old, so a certificate from after a demotion counts. */
   #isManager({ nodeId, notBeforeMs, role }: NodeCertificate): boolean {
-    return role === 'manager' && notBeforeMs + BACKDATE_MS > (this.#parts.cluster.records.roles.get(nodeId)?.retiredAt ?? 0)
+    return role === 'manager'
+      && notBeforeMs + BACKDATE_MS > (this.#parts.cluster.records.roles.get(nodeId)?.retiredAt ?? 0)
   }
 
   /**

@@ -27,7 +27,9 @@ export async function rejoin(life: ClusterLife, spec: JoinSpec, clock: Clock): P
   const results = await Promise.allSettled(targets.map(target => connect(life, target, clock)))
   const reached = targets.filter((_, n) => results[n]!.status === 'fulfilled')
   const notices = results.flatMap((result, n) =>
-    result.status === 'fulfilled' || reached.some(({ host }) => host === targets[n]!.host) ? [] : messageOf(result.reason))
+    result.status === 'fulfilled' || reached.some(({ host }) => host === targets[n]!.host) ? []
+      : messageOf(result.reason)
+  )
   if (reached.length === 0) throw new ConflictError(notices.join('; '))
   if ((spec.token ?? spec.advertise ?? spec.listen ?? spec.dataPath) !== undefined) {
     notices.push('this node is already a member and keeps its role and addresses; the options were ignored')
@@ -42,8 +44,10 @@ async function connect(life: ClusterLife, target: Target, clock: Clock): Promise
   for (const endMs = clock.nowMs() + TIMEOUT_MS;;) {
     const { keys, peer: { nodeId, nodeName } } = await reconnection.reconnect(target, true).catch((error: unknown) => {
       if (!(error instanceof RpcError) || error.reason !== 'wrong-cluster') throw error
-      throw new ConflictError(`this node is already part of cluster "${life.identity.cluster.name}", and ${place} belongs `
-        + 'to another; check the address, or run `tapmesh leave` first')
+      throw new ConflictError(
+        `this node is already part of cluster "${life.identity.cluster.name}", and ${place} belongs `
+          + 'to another; check the address, or run `tapmesh leave` first',
+      )
     })
     if (node.nameHolder !== null) {
       throw new ConflictError(`the node at ${node.nameHolder.host} is using this node's name; run \`tapmesh doctor\``)
@@ -53,8 +57,11 @@ async function connect(life: ClusterLife, target: Target, clock: Clock): Promise
     await node.until(isConnected, RETRY_MS)
     if (isConnected()) return
     if (clock.nowMs() < endMs) continue
+    if (keys === 'newer' && reconnection.refusal !== null) throw new ConflictError(reconnection.refusal)
     throw new ConflictError(keys === 'newer' || keys === 'older'
-      ? `${keys === 'newer' ? 'this node' : nodeName} has outdated gossip keys and reaches no manager that has the current `
+      ? `${
+        keys === 'newer' ? 'this node' : nodeName
+      } has outdated gossip keys and reaches no manager that has the current `
         + 'ones; start a manager, and run `tapmesh join` with its address on the outdated node'
       : `${nodeName} (${place}) accepts this node, but gossip fails; allow TCP and UDP port ${target.port} in both `
         + 'directions, and check the address in `tapmesh status` on both nodes')

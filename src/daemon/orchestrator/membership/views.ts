@@ -37,6 +37,8 @@ export const clusterShape = z.strictObject({
   latency: z.strictObject({ agreementMs: z.number().nullable(), diskMs: z.number().nullable() })
     .describe('Median time that the last changes took until a majority had them, and that the last syncs of cluster.db '
       + 'took; null with fewer than three in five minutes'),
+  nameHolder: z.string().optional()
+    .describe("Gossip address of another live node with this node's name; this node stays out of the cluster meanwhile"),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),

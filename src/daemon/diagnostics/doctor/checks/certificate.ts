@@ -1,6 +1,7 @@
 // The certificate of this node. It is renewed long before its end, unless no manager answers.
 import { plural } from '../../../../base/text.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
+import { duplicateProblems } from './membership.ts'
 
 const NAME = 'certificate'
 const DAY_MS = 86_400_000
@@ -12,7 +13,8 @@ export const certificate: Check = {
     const { clock, cluster, config, state } = parts
     const view = cluster.view()
     if (state.link === null || view === null) return IN_NO_CLUSTER
-    return findingsOf(NAME, parts, endingSoon(view.certificate.expiresAt, clock.wallMs(), config.mesh.port))
+    return findingsOf(NAME, parts,
+      [...await duplicateProblems(parts), ...endingSoon(view.certificate.expiresAt, clock.wallMs(), config.mesh.port)])
   },
 }
 
@@ -21,8 +23,9 @@ export function endingSoon(expiresAt: string, wallMs: number, port: number): Pro
   if (days >= LATE_DAYS) return []
   if (days < 0) {
     return [{ text: `the node certificate expired on ${expiresAt.slice(0, 10)}: other nodes reject it`,
-      mend: `allow TCP port ${port} from this node to a manager, which renews it\nif this node was removed, run `
-        + '`tapmesh leave --force`, and join again' }]
+      mend: `allow TCP port ${port} from this node to a manager, which renews it\n`
+        + 'if the managers have other addresses now, run: tapmesh join ADDRESS\n'
+        + 'if this node was removed, run `tapmesh leave --force`, and join again' }]
   }
   return [{ severity: 'warning',
     text: `the node certificate expires in ${plural(days, 'day')} and has not been renewed`,

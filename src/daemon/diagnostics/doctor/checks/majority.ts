@@ -6,7 +6,7 @@ import { FEATURES, supports } from '../../../../cluster/features/level.ts'
 import { electorateOf } from '../../../orchestrator/membership/electorate.ts'
 import { KEY_SETTINGS, KEY_VOTERS } from '../../../store/records/cluster-rows.ts'
 import type { ClusterLink } from '../../../store/records/link.ts'
-import { type Check, CHECK_MS_MAX, described, type DoctorParts, findingsOf, IN_NO_CLUSTER,
+import { type Check, CHECK_MS_MAX, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, NAME_IN_USE,
   type Problem } from '../check.ts'
 
 const NAME = 'majority'
@@ -18,6 +18,7 @@ export const majority: Check = {
   run: async parts => {
     const { link } = parts.state
     if (link === null) return IN_NO_CLUSTER
+    if (parts.cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
     return findingsOf(NAME, parts, [...await refusal(link, parts), ...notVoting(link), ...slowness(parts)])
   },
 }

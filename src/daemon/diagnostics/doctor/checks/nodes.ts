@@ -1,12 +1,13 @@
-// Nodes that are down: whether their machine answers, and whether their daemon does.
+// Nodes that are down: whether their host responds, whether their daemon does, and what keeps it out.
 import { connect } from 'node:net'
-import { familyOf } from '../../../../base/ip.ts'
-import { formatMeshAddress, hostOf } from '../../../../cluster/mesh/address.ts'
+import { familyOf, parseHostPort } from '../../../../base/ip.ts'
+import { formatMeshAddress, hostOf, MESH_PORT } from '../../../../cluster/mesh/address.ts'
 import { needsMajority, shortList } from '../../../../cluster/services/placement/minority.ts'
 import { nodeArgument, removalWarning } from '../../../../cluster/services/placement/node-removal.ts'
 import { meshAddressFor } from '../../../store/records/addresses.ts'
 import { lacksMajority } from '../../../store/records/majority.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
+import { exclusionProblem } from './membership.ts'
 
 const NAME = 'nodes'
 /** For a machine that says nothing at all. */
@@ -22,6 +23,7 @@ export const nodes: Check = {
     const { cluster } = parts
     if (parts.state.link === null) return IN_NO_CLUSTER
     const { records } = parts.state.link
+    if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
     // One that has fallen silent this moment is not called dead yet.
     const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
     const all = cluster.nodes()
@@ -30,6 +32,7 @@ export const nodes: Check = {
     const main = hostOf(own?.mesh ?? parts.plane.underlay.address)
     const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
     let isManagerUp = false
+    const running = new Set<string>()
     const found = await Promise.all(asked.map(async ({ id, name, restartSecondsLeft, role, status }) => {
       if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
       const warning = removalWarning([{ id, name }], records.facts.volumesOn)
@@ -42,15 +45,20 @@ export const nodes: Check = {
       const mesh = local.get(id) ?? formatMeshAddress(meshAddressFor(records.nodes.get(id)!, familyOf(main)))
       const self = familyOf(hostOf(mesh)) === 6 ? own?.address6 ?? main : main
       const answer = await call(mesh, signal)
-      isManagerUp ||= answer === 'daemon' && role === 'manager'
-      return answer === 'daemon' && status === 'Ready' ? []
-        : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }, `${warning}if it is gone `
-          + `permanently, run: ${command}`) }]
+      const removal = `${warning}if it is gone permanently, run: ${command}`
+      const excluded = answer === 'daemon' && status === 'Down'
+        ? await exclusionProblem(parts, { id, name, removal, target: parseHostPort(mesh, MESH_PORT) }, signal) : null
+      if (answer === 'daemon' && excluded?.isStranger !== true) running.add(id)
+      isManagerUp ||= running.has(id) && role === 'manager'
+      if (answer === 'daemon' && status === 'Ready') return []
+      const { mend, text } = excluded ?? downWords(answer, { address: hostOf(mesh), mesh, name, self }, removal)
+      return [{ node: name, text, mend }]
     }))
     const unheard = asked.filter(({ status }) => status !== 'Restarting')
     const isMinority = needsMajority(records.facts.onPartition, records.facts.nodes) && unheard.length * 2 >= all.length
-    const minority = isMinority
-      ? [minorityProblem(unheard.map(({ name }) => name), all.length, removalWarning(unheard, records.facts.volumesOn))] : []
+    const gone = unheard.filter(({ id }) => !running.has(id))
+    const minority = !isMinority ? [] : [minorityProblem(unheard.map(({ name }) => name), all.length,
+      gone.length * 2 < all.length ? null : removalWarning(gone, records.facts.volumesOn))]
     // A node that is stalled, or gets no gossip, regards managers as down although they are running.
     const note = lacksMajority(records) && !isManagerUp ? `\n${WITHOUT_MAJORITY}` : ''
     return findingsOf(NAME, parts, [...found.flat(), ...minority].map(problem =>
@@ -60,12 +68,13 @@ export const nodes: Check = {
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
 
-function minorityProblem(unheard: readonly string[], total: number, warning: string): Problem {
+/** @param warning null: enough daemons are running, so no node needs to be removed */
+function minorityProblem(unheard: readonly string[], total: number, warning: string | null): Problem {
+  const reconnect = `reconnect ${shortList(unheard.toSorted())}`
   return {
     text: `this node has no majority of nodes (${total - unheard.length} of ${total}): it restarts its own service tasks, `
       + 'but starts no others',
-    mend: `${warning}reconnect ${shortList(unheard.toSorted())}, or remove nodes that are gone for good: `
-      + 'tapmesh node rm NODE',
+    mend: warning === null ? reconnect : `${warning}${reconnect}, or remove nodes that are gone for good: tapmesh node rm NODE`,
   }
 }
 
@@ -84,6 +93,7 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place, 
       mend: `systemctl start tapmesh   # on ${name}` }
     default: return { text: `the node is down: ${address} does not respond on TCP port ${port}`,
       mend: `if the host is running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
+        + 'if its address has changed, run: tapmesh join NEW_ADDRESS\n'
         + `otherwise start it; ${removal}` }
   }
 }

@@ -31,7 +31,8 @@ export function complaints({ cluster, faults = 0, lastCluster, metrics, networks
     ...networks.flatMap(({ name, sealing }) => (sealing?.faults ?? []).filter(fault => fault.node === node).map(({ reason }) =>
       ({ text: `encrypted network ${name}: ${reason}`,
         mend: 'allow TCP from this node to the gossip port of a manager; the node retries every 5 s' }))),
-    ...unsaved.map(({ error, path }) => ({ text: `the daemon cannot save its state: ${error}`,
+    ...unsaved.map(({ error, path }) => ({ text: `the daemon cannot save its state: ${error}`
+      + (cluster == null ? '' : '; meanwhile no new slot of a service with --on-node-loss wait starts on another node'),
       mend: `df ${path}   # free disk space, or repair the file system` })),
     ...wayOut.state !== 'closed' || isTold ? [] : [{ text: `tasks cannot reach external networks: ${
       wayOut.reason ?? 'unknown cause'}`,
@@ -47,6 +48,6 @@ export function complaints({ cluster, faults = 0, lastCluster, metrics, networks
         mend: lastCluster.again }
       : warning({
         text: `this node left cluster ${lastCluster.name} without reaching a manager: its certificate is still valid`,
-        mend: `tapmesh node rm -f ${lastCluster.nodeId}   # on a manager` })],
+        mend: `tapmesh node rm -f ${lastCluster.nodeId}   # on a manager, unless this host is a clone of a node that stays` })],
   ]
 }

@@ -1,7 +1,7 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { WAITS_FOR } from '../../../store/replica/state.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE } from '../check.ts'
 
 const NAME = 'tables'
 /** While many things are made, tables differ for a moment all the time. */
@@ -12,11 +12,13 @@ export const tables: Check = {
   run: async parts => {
     const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
+    if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
     const { replica } = state.link
     if (!replica.may('claim slots') && cluster.peers().every(peer => peer.state !== 'alive')) {
       return findingsOf(NAME, parts, [{
         text: `${WAITS_FOR[replica.state]}; until then it starts no new service task and allocates no address`,
-        mend: 'start or reconnect another node, which then finds this one\nif all others are gone for good, run: '
+        mend: 'start or reconnect another node, which then finds this one\n'
+          + 'if one is running already, run: tapmesh join ADDRESS\nif all others are gone for good, run: '
           + (state.link.isManager ? 'tapmesh init --force-new-cluster' : 'tapmesh leave --force'),
       }])
     }
