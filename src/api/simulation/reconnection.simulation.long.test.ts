@@ -102,3 +102,20 @@ test.serial('two sides that have each rotated their keys merge without losing a 
   }
   await cluster.untilWhole(...cluster.hosts)
 })
+
+for (const role of ['worker', 'manager'] as const) {
+  test.serial(`a ${role} returns with newer keys from a removed manager, and the cluster does not take them`, async t => {
+    const cluster = await Scenario.open(t, 'manager', role)
+    const [first, removed, member] = cluster.hosts
+    await run(first, 'cluster update --on-partition continue')
+    await cluster.untilWhole(...cluster.hosts)
+    partition([first], [removed, member])
+    await remove(first, removed)
+    for (const digit of 'abc') await run(removed, `node rm -f ${digit.repeat(25)}`)
+    await cluster.until('the keys of that side', () => keysOf(member) === keysOf(removed))
+    await removed.stop()
+    heal()
+    await cluster.untilWhole(first, member)
+    t.true(identityOf(first).ring.epoch > identityOf(removed).ring.epoch)
+  })
+}

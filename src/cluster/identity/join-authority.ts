@@ -63,7 +63,8 @@ export type JoinAuthorityOptions = Readonly<{
    */
   objection: (candidate: Candidate) => Objection | null | Promise<Objection | null>
   isRemoved: (nodeId: string) => boolean
-  revocationsFor?: (member: Member) => string[]
+  /** The latest ones, as signed rows. */
+  revocations?: (count: number) => string[]
   /** Call a newcomer back where it says that it is. */
   reach: (request: ReachRequest, source: string) => Promise<Response<'reach'> | Refused>
   /** Absent: no role can be changed here. */
@@ -82,8 +83,9 @@ export class JoinAuthority {
     handlers.register('renew', (request, caller) => this.#certify(request, caller.member, caller, true))
     const { roles } = options
     if (roles !== undefined) handlers.register('role', (request, caller) => this.#changeRole(roles, request, caller))
-    handlers.register('keys', ({ withRevocations }, { member }) =>
-      ({ ...this.#sharedWith(member), ...withRevocations && { revocations: options.revocationsFor?.(member) } }))
+    handlers.register('keys', ({ revocationsMax }, { member }) =>
+      ({ ...this.#sharedWith(member),
+        ...revocationsMax !== undefined && { revocations: options.revocations?.(revocationsMax) } }))
     // Only the holder of a token can make this node connect somewhere.
     handlers.register('reach', (request, { source }) => {
       const role = this.#roleOf(request.secret, source)

@@ -60,7 +60,7 @@ const ipAndPort = z.strictObject({ host: ip, port })
 /** The digest of a node's gossip keys, and its gossip addresses, the advertised one first. */
 const keySummary = { keys: ringNotice, addresses: z.array(ipAndPort).min(1).max(3) }
 const keyCall = {
-  givesKeys: true, request: { withRevocations: z.boolean().optional() },
+  givesKeys: true, request: { revocationsMax: count.max(REVOCATIONS_SENT_MAX).optional() },
   responseOctetsMax: (REVOCATIONS_SENT_MAX + 4) * REVOCATION_LENGTH_MAX,
 } as const
 /** Signed rows, the newest first. */

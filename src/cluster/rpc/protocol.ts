@@ -56,7 +56,7 @@ export const hello = z.object({
   knowsPins: z.boolean().optional(),
   /** The server does not limit the age of a connection for a call with `isLasting`. */
   keepsConnections: z.boolean().optional(),
-  /** The server has the call `compare-keys`, and accepts `withRevocations`. */
+  /** The server has the call `compare-keys`, and accepts `revocationsMax`. */
   comparesKeys: z.boolean().optional(),
   /** The address families of the server, which accepts IPv6 addresses in requests. Earlier releases have only IPv4. */
   families: z.array(z.literal([4, 6])).max(2).optional(),

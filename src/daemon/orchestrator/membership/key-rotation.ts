@@ -4,7 +4,7 @@ import { ConflictError } from '../../../base/errors.ts'
 import { type Identity, makeGossipKey, makeGossipKeys } from '../../../cluster/identity/identity.ts'
 import { keysIn, type SharedKeys } from '../../../cluster/identity/join-answers.ts'
 import {
-  adopt, compareNotices, encodeNotice, EPOCH_GRACE_MS, EPOCH_SWITCH_MS, forgetFormer, isPlaceholder,
+  adopt, compareNotices, decodeRing, encodeNotice, EPOCH_GRACE_MS, EPOCH_SWITCH_MS, forgetFormer, isPlaceholder,
   isReplacementDue, keepKeysInUse, type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys,
   rotate, rotationDueMs, rotationWaitMs,
 } from '../../../cluster/identity/keyring.ts'
@@ -28,6 +28,8 @@ const FETCH_EVERY_MS = 5000
 /** A timer may end a little before the clock says so. */
 const TIMER_SLACK_MS = 20
 const RING_CALL_LEVEL = 4
+/** Limits what an unverified epoch from another node can do to this node's. */
+const EPOCH_STEP_MAX = 65_536
 
 export class KeyRotation {
   readonly handout: KeyHandout
@@ -96,10 +98,10 @@ export class KeyRotation {
   }
 
   /** Replaces all keys, because a removed node has them or this node has lost them. */
-  replace(): void {
+  replace(aboveEpoch = 0): void {
     const { ring } = this.#identity
     const lostEpoch = isPlaceholder(ring) ? announcedNotice(this.#node.tables)?.epoch ?? 0 : 0
-    const epoch = Math.max(this.#parts.revocations.removedMembers, lostEpoch)
+    const epoch = Math.max(this.#parts.revocations.removedMembers, lostEpoch, aboveEpoch)
     this.#beginRing(replaceKeys(ring, makeGossipKeys(), epoch, this.#clock.wallMs()))
   }
 
@@ -194,7 +196,8 @@ export class KeyRotation {
   /** On a manager, takes newer keys from a worker if a manager has announced them. @throws RpcError */
   async fetchAnnounced(line: Line): Promise<void> {
     const { revocations } = this.#parts
-    const answer = await line.call('ring', { withRevocations: line.hello.comparesKeys })
+    const answer = await line.call('ring', this.handout.request(line))
+    if (this.#supersede(line, answer)) return
     const ring = verifiedRing(makeTrust(this.#identity.authority, node => revocations.atMs(node), undefined, () => Infinity),
       answer)
     if (ring === null || compareNotices(noticeOf(ring), noticeOf(this.#identity.ring)) <= 0) return
@@ -203,8 +206,20 @@ export class KeyRotation {
   }
 
   async #fetch(line: Line): Promise<void> {
-    const answer = await line.call('keys', { withRevocations: line.hello.comparesKeys })
-    this.#take(keysIn(answer, line), answer.revocations)
+    const answer = await line.call('keys', this.handout.request(line))
+    if (!this.#supersede(line, answer)) this.#take(keysIn(answer, line), answer.revocations)
+  }
+
+  /** Instead of taking newer keys that a removed node may have, a manager creates still newer ones for both sides. */
+  #supersede({ peer }: Line, answer: Readonly<{ ring: string; revocations?: string[] | undefined }>): boolean {
+    const { closing, cluster } = this.#parts
+    const [own, theirs] = [this.#identity.ring, decodeRing(answer.ring)]
+    if (closing.aborted || !cluster.isManager || theirs === null) return false
+    if (compareNotices(noticeOf(theirs), noticeOf(own)) <= 0) return false
+    return this.handout.ifExposed(peer, answer.revocations, () => {
+      this.replace(Math.min(theirs.epoch, own.epoch + EPOCH_STEP_MAX))
+      this.handout.takeRevocations(answer.revocations)
+    })
   }
 
   /** The nodes on this side of a partition must learn of newer keys while an old one still encrypts. */

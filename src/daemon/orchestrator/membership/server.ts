@@ -51,7 +51,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
   ].map(node => [node.name, node])).values()]
   const authority = new JoinAuthority(handlers, {
     clock, identity, isRemoved, roles,
-    revocationsFor: member => keys.handout.revocationsFor(member),
+    revocations: count => keys.handout.revocations(count),
     seeds: address => cluster.places(familyOf(address)),
     reach: async (request, source) => {
       const newcomer = { name: 'this node', address: request.address }
@@ -71,9 +71,9 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
     onCertified: ({ isRenewal, nodeName, role, source }) =>
       log.info({ member: nodeName, role, source }, isRenewal ? 'node renewed' : 'node joined'),
   })
-  handlers.register('ring', ({ withRevocations }, { member }) => ({
+  handlers.register('ring', ({ revocationsMax }) => ({
     ...announcedRing(identity().ring, cluster.node.tables.get(TABLE_CLUSTER, KEY_RING)),
-    ...withRevocations && { revocations: keys.handout.revocationsFor(member) },
+    ...revocationsMax !== undefined && { revocations: keys.handout.revocations(revocationsMax) },
   }))
   handlers.register('call-back', request => cluster.reachCaller.callBack(request))
   const dispatcher = new RpcDispatcher({
