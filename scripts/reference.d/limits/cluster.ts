@@ -32,7 +32,8 @@ import { REQUEST_WAIT_MS } from '../../../src/daemon/network/leases/client.ts'
 import { HISTORY_WRITERS_MAX } from '../../../src/daemon/orchestrator/conflicts/history.ts'
 import { LOST_REPORT_MS } from '../../../src/daemon/orchestrator/conflicts/lost-changes.ts'
 import { NAME_WAIT_MS } from '../../../src/daemon/orchestrator/membership/join.ts'
-import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/orchestrator/membership/revocations.ts'
+import { REVOCATIONS_SENT_MAX } from '../../../src/cluster/rpc/calls.ts'
+import { REMOVAL_MS, REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/orchestrator/membership/revocations.ts'
 import { ROLE_WAIT_MS } from '../../../src/daemon/orchestrator/membership/role-decisions.ts'
 import { CLUSTER_LABELS_BYTES_MAX } from '../../../src/daemon/orchestrator/membership/settings.ts'
 import { WATCH_BEHIND_MAX } from '../../../src/daemon/orchestrator/membership/watch.ts'
@@ -96,7 +97,9 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'Logged and retried.'],
   ['`Retry-After` of the Kubernetes API', duration(RETRY_AFTER_MS_MAX), 'The agent retries after this time.'],
   ['Attempts for one page of a Kubernetes list', count(ATTEMPTS_MAX), 'The list starts again.'],
-  ['Revoked nodes', `${count(REVOCATIONS_MAX)}, for ${duration(REVOCATION_MS)} each; former managers, for the life of the CA`,
+  ['Revocations sent with the gossip keys', `the latest ${count(REVOCATIONS_SENT_MAX)}`, 'The others arrive by gossip.'],
+  ['Revoked nodes', `${count(REVOCATIONS_MAX)}: for ${duration(REVOCATION_MS)} after \`leave\`, and `
+    + `${duration(REMOVAL_MS)} after \`node rm\`; former managers, for the life of the CA`,
     'The certificates closest to expiry become valid again; counter `joins.revocationsCut`.'],
   ['Time between key rotations (`timers.keyRotationGapSeconds`)', `at least ${duration(ROTATE_GAP_MS)}`, ERROR],
   ['Backlog of `tapmesh cluster watch`', `${count(WATCH_BEHIND_MAX)} changes`, 'The command exits.'],

@@ -135,7 +135,7 @@ test.serial('a manager that was demoted and removed stays out, however long ago 
   t.false(await isListed())
 })
 
-test.serial('a cluster that was off for a year returns by itself, and a removed worker stays out', async t => {
+test.serial('a cluster that was off for years returns by itself, and a removed worker stays out', async t => {
   const nodes = await managers(t)
   const [{ address, client }] = nodes
   const [worker, removed] = [await startNode(t, 'worker'), await startNode(t, 'removed')]
@@ -148,7 +148,7 @@ test.serial('a cluster that was off for a year returns by itself, and a removed 
     await untilEqual(nodes)
     const epochOf = ({ config }: TestDaemon) => loadIdentity(config.paths.state)!.ring.epoch
     await until(() => nodes.every(node => epochOf(node) === 2), 'the new keys')
-    await whileStopped(nodes, () => offsetMs += 365 * 86_400_000)
+    await whileStopped(nodes, () => offsetMs += 11 * 365 * 86_400_000)
     await until(() => nodes.every(isRenewed), 'new certificates')
     await untilEqual(nodes)
     const isRevoked = async () =>

@@ -6,7 +6,7 @@ import {
 } from '../../../cluster/identity/keyring.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { encodeRow, removedKey } from '../../store/records/shapes.ts'
-import { REVOCATION_MS, Revocations, REVOCATIONS_MAX } from './revocations.ts'
+import { REMOVAL_MS, REVOCATION_MS, Revocations, REVOCATIONS_MAX } from './revocations.ts'
 
 const NOW_MS = Date.UTC(2026, 11, 18)
 const ring = makeRing([makeGossipKey(), makeGossipKey(), makeGossipKey()], NOW_MS)
@@ -25,9 +25,9 @@ test('a node that is gone is found by id and name, until its last certificate ha
   t.deepEqual(list.find('node-b'), gone('b'))
   t.deepEqual(list.find('a'), gone('a'))
   t.is(list.find('node-c'), null)
-  t.deepEqual(list.writeEnds(NOW_MS + REVOCATION_MS - 1), [])
-  take(list, list.writeEnds(NOW_MS + REVOCATION_MS))
-  t.deepEqual([list.has('a'), list.has('b')], [false, true])
+  t.deepEqual(list.writeEnds(NOW_MS + REVOCATION_MS), [])
+  take(list, list.writeEnds(NOW_MS + REVOCATION_MS + 1))
+  t.deepEqual([list.has('a'), list.has('b')], [true, false], 'an outdated manager could renew the removed one')
 })
 
 test('of two nodes that had one name the last is meant', t => {
@@ -63,10 +63,10 @@ test('keys are replaced for who was removed, also when earlier rows are gone', t
   const keys = [makeGossipKey(), makeGossipKey(), makeGossipKey()]
   const after = replaceKeys(ring, keys, list.removedMembers, NOW_MS)
   t.false(isReplacementDue(after, list.removedMembers))
-  take(list, list.writeEnds(NOW_MS + REVOCATION_MS))
+  take(list, list.writeEnds(NOW_MS + REMOVAL_MS))
   t.false(list.has('a'))
   t.is(list.removedMembers, 1)
-  take(list, [list.write(gone('b'), NOW_MS + REVOCATION_MS, null)])
+  take(list, [list.write(gone('b'), NOW_MS + REMOVAL_MS, null)])
   t.true(isReplacementDue(after, list.removedMembers))
 })
 

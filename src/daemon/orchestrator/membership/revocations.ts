@@ -15,8 +15,13 @@ import {
  * for so long without such a certificate outliving the row.
  */
 const UNHEARD_MS = 7 * 86_400_000
-/** How long the row of a node that is gone is kept. */
+/** How long the row of a node that has left, and so has erased its identity, is kept. */
 export const REVOCATION_MS = MEMBER_LIFE_MS + UNHEARD_MS
+/**
+ * A removed node keeps its identity, and a manager that was off since before the removal would renew it. Shorter than the
+ * life of the CA, so that a full list keeps the former managers.
+ */
+export const REMOVAL_MS = AUTHORITY_LIFE_MS / 2
 /** Rows of nodes that are gone. Of more, those that would go next go at once. */
 export const REVOCATIONS_MAX = 16_384
 
@@ -85,7 +90,8 @@ export class Revocations {
     // Said again it must not make good what the node has said in between.
     const at = Math.min(Math.max(atMs, (latestStampMs ?? -1) + 1), this.atMs(id) ?? Infinity)
     const coversRows = latestStampMs !== undefined && (!this.has(id) || this.voidFromMs(id) !== null)
-    const until = Math.max(atMs + (wasManager ? AUTHORITY_LIFE_MS : REVOCATION_MS), this.#rows.get(id)?.until ?? 0)
+    const lifeMs = wasManager ? AUTHORITY_LIFE_MS : knows === null ? REMOVAL_MS : REVOCATION_MS
+    const until = Math.max(atMs + lifeMs, this.#rows.get(id)?.until ?? 0)
     const notice = knows === null ? null : noticeOf(knows)
     return { table: TABLE_CLUSTER, key: removedKey(id), value: encodeRow({
       id, name, at, ...coversRows && { coversRows }, until, role,
