@@ -75,7 +75,7 @@ lab.test('peers are measured, and their tables compared', async t => {
 
 lab.test('joins that cannot be are refused, and change nothing', async t => {
   const token = await tokenOf(lab, 'node1', 'worker')
-  await refuses(t, 'node2', 1, /already part of cluster "lab"/, 'join', '--token', token, SEED)
+  t.match(await lab.tapmesh('node2', 'join', SEED), /^This node reconnected to the cluster "lab"/)
   await lab.tapmesh('node3', 'leave')
   t.equal(await clusterOf(lab, 'node3'), null)
   const wrong = `${token.slice(0, -3)}${token.endsWith('abc') ? 'xyz' : 'abc'}`

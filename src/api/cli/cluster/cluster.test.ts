@@ -41,6 +41,8 @@ test('join takes its token from a word or a file, from one of them', async t => 
   const { folder, lastInput, run } = await emptyLab(t)
   const { address, ...manager } = await startNode(t, 'node2')
   const { token } = (await manager.client.initCluster({ name: 'lab' })).worker
+  await t.throwsAsync(manager.client.joinCluster({ token, seeds: [address] }),
+    { message: /already part of cluster "lab".* omit the token/ })
   await writeFile(join(folder, 'token'), `${token}\n`)
   const { stdout } = await run('join', '--token-file', join(folder, 'token'), address, `${address}:7946`)
   t.is(stdout, 'This node joined the cluster "lab" as a worker.\n')

@@ -205,7 +205,7 @@ export class Cluster {
       if (isRejoin(member, spec)) return rejoin(member, spec, this.#host.clock)
     }
     return this.#turns.run(async () => {
-      this.#checkAlone()
+      this.#checkAlone(', or omit the token to reconnect under the same identity')
       const { token } = spec
       if (token === undefined) {
         throw new UsageError('this node is not part of a cluster, so it needs a join token; specify either --token or '
@@ -408,10 +408,10 @@ export class Cluster {
     if (this.#isStopped) throw new TapmeshError('TM_STOPPING', 'the daemon is shutting down')
   }
 
-  #checkAlone(): void {
+  #checkAlone(alternative = ''): void {
     if (this.#life === null) return
     throw new ConflictError(
-      `this node is already part of cluster "${this.#life.identity.cluster.name}"; run \`tapmesh leave\` first`)
+      `this node is already part of cluster "${this.#life.identity.cluster.name}"; run \`tapmesh leave\` first${alternative}`)
   }
 
   /** Who is in no cluster in the end has the address that it had before. */

@@ -27,7 +27,9 @@ const CLONE_MS = 30_000
 
 export type Comparison = Readonly<{
   peer: NodeCertificate
-  /** Those of the peer. An older release does not report them. */
+  /** What the peer advertises now. An older release reports neither this nor its keys. */
+  address?: MeshAddress | undefined
+  /** Those of the peer. */
   keys: 'equal' | 'newer' | 'older' | 'unknown'
 }>
 
@@ -116,8 +118,15 @@ export class Reconnection {
     }, { signal: closing })
     if (!mayGossip) return comparison
     await keys.untilSwitched()
-    if (!closing.aborted && !this.#present().has(comparison.peer.nodeId)) cluster.node.meet(address)
+    if (!closing.aborted && !this.isConnected(comparison)) cluster.node.meet(address)
     return comparison
+  }
+
+  /** For some seconds after a node has moved, gossip still lists it at its old address. */
+  isConnected({ address, peer }: Comparison): boolean {
+    return this.#parts.cluster.node.members().some(member =>
+      member.id === peer.nodeId && member.state === 'alive' && sameAddress(member.address, address ?? member.address)
+    )
   }
 
   async #exchange(line: Line): Promise<{ comparison: Comparison; mayGossip: boolean }> {
@@ -158,7 +167,7 @@ export class Reconnection {
     const theirs = await line.call('compare-keys', { ...this.#summary(), reconnects })
     if (peer.nodeId === this.#nodeId) this.#noteClone(theirs.addresses[0]!)
     const order = compareNotices(theirs.keys, this.#summary().keys)
-    return { peer, keys: order === 0 ? 'equal' : order > 0 ? 'newer' : 'older' }
+    return { peer, address: theirs.addresses[0], keys: order === 0 ? 'equal' : order > 0 ? 'newer' : 'older' }
   }
 
   /** Those that have waited longest come first. */

@@ -7,7 +7,6 @@ import { RpcError } from '../../../cluster/rpc/error.ts'
 import { clusterView } from './inspect.ts'
 import { targetsOf } from './join.ts'
 import type { ClusterLife } from './life.ts'
-import { isPresent } from './show.ts'
 import type { JoinedView, JoinSpec } from './views.ts'
 
 /** Enough to renew a certificate, fetch the keys and switch to them. */
@@ -15,9 +14,10 @@ const TIMEOUT_MS = 25_000
 const RETRY_MS = 2000
 
 /** A token requests a new membership, unless it is for this cluster and there is something to reconnect. */
-export function isRejoin({ identity, records, replica }: ClusterLife, { token }: JoinSpec): boolean {
+export function isRejoin({ health, identity, records, replica }: ClusterLife, { token }: JoinSpec): boolean {
   if (token === undefined) return true
   const isCutOff = !replica.may('run tasks') || [...records.nodes.values()].some(({ hidden }) => hidden)
+    || health.peers().some(({ state }) => state === 'suspect')
   return isCutOff && Buffer.compare(parseToken(token).authorityDigest, identity.authority.digest) === 0
 }
 
@@ -42,18 +42,19 @@ async function connect(life: ClusterLife, target: Target, clock: Clock): Promise
   const { node, trust: { reconnection } } = life
   const place = formatMeshAddress(target)
   for (const endMs = clock.nowMs() + TIMEOUT_MS;;) {
-    const { keys, peer: { nodeId, nodeName } } = await reconnection.reconnect(target, true).catch((error: unknown) => {
+    const comparison = await reconnection.reconnect(target, true).catch((error: unknown) => {
       if (!(error instanceof RpcError) || error.reason !== 'wrong-cluster') throw error
       throw new ConflictError(
         `this node is already part of cluster "${life.identity.cluster.name}", and ${place} belongs `
           + 'to another; check the address, or run `tapmesh leave` first',
       )
     })
+    const { keys, peer: { nodeId, nodeName } } = comparison
     if (node.nameHolder !== null) {
       throw new ConflictError(`the node at ${node.nameHolder.host} is using this node's name; run \`tapmesh doctor\``)
     }
     if (nodeId === life.nodeId) throw new ConflictError(`${place} is this node; specify the address of another node`)
-    const isConnected = (): boolean => node.members().some(member => member.id === nodeId && isPresent(member))
+    const isConnected = (): boolean => reconnection.isConnected(comparison)
     await node.until(isConnected, RETRY_MS)
     if (isConnected()) return
     if (clock.nowMs() < endMs) continue

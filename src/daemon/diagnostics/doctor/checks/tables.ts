@@ -12,9 +12,9 @@ export const tables: Check = {
   run: async parts => {
     const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
-    if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
     const { replica } = state.link
     if (!replica.may('claim slots') && cluster.peers().every(peer => peer.state !== 'alive')) {
+      if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
       return findingsOf(NAME, parts, [{
         text: `${WAITS_FOR[replica.state]}; until then it starts no new service task and allocates no address`,
         mend: 'start or reconnect another node, which then finds this one\n'
