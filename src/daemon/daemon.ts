@@ -92,6 +92,8 @@ export type Daemon = Readonly<{
   statusText(): string
   /** Call it when the daemon serves. Until then, stop() gives forwarding back to a standby that it came from. */
   confirmStart(): void
+  /** Whether a standby could take over forwarding. */
+  canHandOver(): boolean
   /** Announces a planned restart, and makes stop() hand forwarding over to a standby. It never rejects. */
   prepareRestart(): Promise<void>
   /** Tasks and their devices stay as they are; a later daemon takes them up. */
@@ -288,6 +290,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       reconciler.request()
     },
     confirmStart: () => machine.forwarding?.confirmStart(),
+    canHandOver: () => machine.forwarding?.canHandOver ?? false,
     async prepareRestart() {
       machine.forwarding?.planRestart(config.timers.restartSeconds)
       await Promise.all([cluster.announceRestart(), holder.prepareRestart()])

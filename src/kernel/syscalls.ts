@@ -141,6 +141,9 @@ export const timerGettime = (id: number, value: Int32Array): number => answer(cT
 export const timerDelete = (id: number): number => answer(cTimer(TIMER_DELETE_NUMBER, id, null, null))
 export const gettid = (): number => cTimer(GETTID_NUMBER, 0, null, null) as number
 
+/** It cannot fail. */
+export const alarm: (seconds: number) => number = libc.func('unsigned int alarm(unsigned int)')
+
 const cClockGettime = libc.func('int clock_gettime(int, uintptr_t)')
 /** Fills a struct timespec, of two words of 64 bits: seconds, nanoseconds. */
 export function clockGettime(clock: number, address: number): void {

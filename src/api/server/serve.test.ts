@@ -9,16 +9,22 @@ import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
 
 const STOP_TIMEOUT_MS = 300
-/** How the daemon starts and stops: "well", "badly", "never", "late": at the second signal. */
+/** How the daemon starts and stops: "well", "badly", "never", "looping", "late": at the second signal, "alone": no standby. */
 const SCRIPT = `
 import { serve } from '${new URL('./serve.ts', import.meta.url)}'
 import { lengthenSocketTimeouts } from '${new URL('../../base/patient-timeouts.test-kit.ts', import.meta.url)}'
 lengthenSocketTimeouts(2000) // how long a second daemon waits for the name of the first
 const [configPath, starts, stops] = process.argv.slice(1)
 const say = text => process.stderr.write(text + '\\n')
-const failed = new Promise(resolve => process.on('SIGWINCH', () => resolve(new Error('ring broke'))))
+const failed = new Promise((_, reject) => process.on('SIGWINCH', () => reject(new Error('ring broke'))))
+process.stdin.on('data', fault => {
+  if (String(fault) === 'exception') throw new Error('a bug')
+  Promise.reject(new Error('a bug'))
+}).unref()
 const stop = async () => {
   say('daemon stop')
+  if (stops === 'badly') throw new Error('stop broke')
+  if (stops === 'looping') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
   const timer = setInterval(() => {}, 1000)
   if (stops === 'never') await new Promise(() => {})
   if (stops === 'late') await new Promise(resolve => process.once('SIGTERM', resolve))
@@ -29,10 +35,14 @@ const start = async () => {
   const reload = config => say('daemon reload ' + config.log.level)
   const control = { status: async () => ({ node: 'node1', pid: process.pid }) }
   return { control, reload, stop, failed, alive: async () => {}, confirmStart() {},
-    prepareRestart: async () => say('daemon restart') }
+    canHandOver: () => stops !== 'alone',
+    async prepareRestart() {
+      say('daemon restart')
+      if (stops === 'badly') throw new Error('restart broke')
+    } }
 }
 try {
-  await serve(configPath, start, stops === 'never' ? ${STOP_TIMEOUT_MS} : 60_000)
+  await serve(configPath, start, ['never', 'looping'].includes(stops) ? ${STOP_TIMEOUT_MS} : 60_000)
 } catch (error) {
   say('thrown ' + error.message)
   process.exitCode = 1
@@ -115,14 +125,41 @@ test('a daemon that does not stop is left behind in time', async t => {
   t.regex(seen.log, /shutdown timed out/)
 })
 
-test('a daemon that cannot go on is stopped, and the reason thrown', async t => {
-  const { child, seen, ended, pidFile, ready } = await daemon(t)
+test('a daemon whose packet worker has failed is killed, because a stop would close its ports', async t => {
+  const { child, seen, ended, ready } = await daemon(t)
   await ready()
   child.kill('SIGWINCH')
-  t.is(await ended, 1)
-  t.is(seen.said, 'daemon stop\nthrown ring broke\n')
-  t.false(existsSync(pidFile))
+  await ended
+  t.deepEqual([child.signalCode, seen.said], ['SIGKILL', ''])
+  t.regex(seen.log, /ring broke.*daemon failed/)
 })
+
+for (const [fault, stops] of [['exception', 'well'], ['rejection', 'badly']]) {
+  test(`an uncaught ${fault} leads to a handover and to exit code 1, when the steps go ${stops}`, async t => {
+    const { child, seen, ended, ready } = await daemon(t, 'well', stops)
+    await ready()
+    child.stdin.write(fault)
+    t.deepEqual([await ended, seen.said], [1, 'daemon restart\ndaemon stop\nthrown a bug\n'])
+  })
+}
+
+test('if no standby can take over after an uncaught error, nothing is announced or undone', async t => {
+  const { child, seen, ended, ready } = await daemon(t, 'well', 'alone')
+  await ready()
+  child.stdin.write('exception')
+  await ended
+  t.deepEqual([child.signalCode, seen.said], ['SIGKILL', ''])
+})
+
+for (const stops of ['never', 'looping']) {
+  test(`a handover that hangs after an uncaught error is killed: ${stops}`, async t => {
+    const { child, ended, ready } = await daemon(t, 'well', stops)
+    await ready()
+    child.stdin.write('exception')
+    await ended
+    t.regex(String(child.signalCode), /^SIG(KILL|ALRM)$/) // on a busy machine, either can come first
+  })
+}
 
 test('a daemon that cannot start leaves no socket and no pid file', async t => {
   const { seen, ended, pidFile, socketPath } = await daemon(t, 'badly')

@@ -15,6 +15,7 @@ import type { RestoreResult } from '../../daemon/orchestrator/backup/restore.ts'
 import { setCloseOnExec } from '../../kernel/descriptor.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import { inheritedDescriptors } from '../../kernel/process/inherited.ts'
+import { killSelf, killSelfAfter } from '../../kernel/process/self-kill.ts'
 import { serveHostSocket } from '../docker/host-socket.ts'
 import { taskServer } from '../docker/task-socket.ts'
 import { refuseIfAnswered } from '../http/listener.ts'
@@ -82,8 +83,11 @@ export async function restoreNode(configPath: string | undefined, archive: Async
 
 /**
  * Run the daemon until SIGTERM, SIGINT, SIGUSR2 (a planned restart) or a fatal error.
+ *
+ * A plain stop closes the published ports, so a fatal error never leads to one. After an uncaught error the daemon
+ * hands over as in a planned restart. If it cannot, or not in time, the process kills itself and leaves the host as it is.
  * @param configPath  undefined: the usual file if it is there
- * @throws what kept it from starting, or from going on; everything is undone then
+ * @throws what kept it from starting, or the uncaught error; the daemon has stopped then
  */
 export async function serve(
   configPath: string | undefined, start: Start = startWith(null), stopTimeoutMs = STOP_TIMEOUT_MS,
@@ -98,7 +102,8 @@ export async function serve(
     process.exit(1)
   }, stopTimeoutMs + (signal === 'SIGUSR2' ? RESTART_EXTRA_MS : 0)).unref()
   const end = watchForEnd(log)
-  end.reached.then(leaveLate, leaveLate)
+  // Once the restart time has passed, the remaining steps would be those of a plain stop.
+  end.reached.then(leaveLate, () => limitHandover(Math.min(stopTimeoutMs, config.timers.restartSeconds * 1000), log))
   end.reached.catch(() => {}).finally(() => life.stopping())
   const undo: (() => unknown)[] = [end.unwatch]
   try {
@@ -131,7 +136,7 @@ export async function serve(
     life.ready(daemon)
     undo.push(() => life.close())
     flushCompileCache() // the next start need not load the TypeScript compiler
-    if (await Promise.race([end.reached, fatal(daemon, log)]) === 'SIGUSR2') await daemon.prepareRestart()
+    await runUntilEnd(daemon, end.reached, log)
   } catch (error) {
     leaveLate()
     throw error
@@ -167,11 +172,27 @@ function watchForEnd(log: Log): { reached: Promise<NodeJS.Signals>; unwatch(): v
   return { reached, unwatch }
 }
 
-/** Rejects when the daemon says that it cannot go on. */
-async function fatal(daemon: Served, log: Log): Promise<never> {
-  const error = await daemon.failed.catch((reason: unknown) => reason)
-  log.fatal({ err: error }, 'daemon failed')
-  throw error
+/** Waits for a reason to stop, and prepares the kind of stop that it calls for. @throws an uncaught error */
+async function runUntilEnd(daemon: Served, end: Promise<NodeJS.Signals>, log: Log): Promise<void> {
+  const failed = daemon.failed.catch((err: unknown) => ({ err }))
+  const reason = await Promise.race([failed, end]).catch(async (error: unknown) => {
+    if (!daemon.canHandOver()) abort(log, {}, 'no standby can take over, killing the daemon')
+    await quietly(() => daemon.prepareRestart(), log)
+    throw error
+  })
+  if (typeof reason === 'object') abort(log, reason, 'daemon failed')
+  if (reason === 'SIGUSR2') await daemon.prepareRestart()
+}
+
+/** After an uncaught error, any step may wait or loop forever, and the service manager's watchdog is off. */
+function limitHandover(timeoutMs: number, log: Log): void {
+  setTimeout(() => abort(log, { timeoutMs }, 'handover timed out, killing the daemon'), timeoutMs).unref()
+  killSelfAfter(timeoutMs / 1000 + 1)
+}
+
+function abort(log: Log, facts: object, message: string): never {
+  log.fatal(facts, message)
+  killSelf()
 }
 
 /**

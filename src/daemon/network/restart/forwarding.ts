@@ -53,6 +53,11 @@ export class Forwarding {
     return this.#standbyUntilMs > this.#clock.wallMs()
   }
 
+  /** Whether a standby would find tables to forward with. */
+  get canHandOver(): boolean {
+    return this.#holder !== null && existsSync(snapshotPath(this.#locked!.directory))
+  }
+
   /**
    * Resumes with the saved settings, which open() checks later. It never throws. A standby is left alone, so that it
    * keeps forwarding if the configuration or the state turns out to be invalid.

@@ -16,6 +16,9 @@ import { TrafficTable } from './traffic.ts'
 import { realtimePercentOf, type TunnelSettings } from './tunnel-settings.ts'
 import { Watches } from './watches.ts'
 
+/** If a worker fails this soon after resuming, the saved state may be the cause, and would make the next one fail too. */
+const RESUMED_TRIAL_MS = 60_000
+
 export type TunnelSpec = TunnelSettings & Pick<Origin, 'configPath' | 'stateDirectory'> & Readonly<{
   /** For the files that outlive the process, whose lock the caller holds. null: nothing is kept. */
   directory: string | null
@@ -187,8 +190,9 @@ export class Tunnel {
       : new Journal({ directory, origin, clock, onWarning }, resumed?.ports ?? [])
     this.#parts = { underlay, sockets, datapath, journal }
     datapath.hearProbes(this.#onProbes)
+    const trialEndMs = resumed === undefined ? -Infinity : clock.nowMs() + RESUMED_TRIAL_MS
     datapath.failed.catch(error => {
-      journal?.discard() // the same tables might make the next workers fail, too
+      if (clock.nowMs() < trialEndMs) journal?.discard()
       this.#fail(error)
     })
   }
