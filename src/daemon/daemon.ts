@@ -124,7 +124,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const { version } = ownManifest()
   const changes = new Exclusive()
   const config = { ...initial } // reload() changes this copy
-  const plane = new DataPlane({ ...machine, config, log })
+  const plane = new DataPlane({ ...machine, config, log, clock })
   const handlers = new RpcHandlers()
   /** Each component declares which of these it needs. */
   const base = { config, log, clock, handlers, state, plane }

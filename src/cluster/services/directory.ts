@@ -26,6 +26,8 @@ export type DirectoryTask = Readonly<{
   stamp: bigint
   /** Takes new connections; a task that is about to stop has only those that it has. */
   isTaking: boolean
+  /** Only among the `tasks` of a service: the keepalives of its node are missing. */
+  isDoubtful?: true
   /** Only among the `tasks` of a service with `nearest`. */
   locality?: Locality
 }>
@@ -50,6 +52,8 @@ export type DirectoryService = Readonly<{
   tasks: readonly DirectoryTask[]
   /** Not in service yet. Only the service's own tasks find these under its names, so that they can form a cluster. */
   starting: readonly DirectoryTask[]
+  /** Addresses of tasks whose node has just gone down. Their established connections wait for them. */
+  awaited?: readonly string[]
   /** All tasks that take connections have IPv6. Only in the ingress network, for ports that preserve IPv6 clients. */
   isDualStack?: boolean
   /** It was removed, and is listed until its tasks have ended. */

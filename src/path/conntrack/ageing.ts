@@ -1,15 +1,15 @@
 // hot: flows that are silent too long, and those whose backend is gone, go: some in each breath
 import { COUNT_FLOWS_AGED, COUNT_FLOWS_UNSERVED } from '../counters.ts'
-import { findBackendOf, findNetwork, servesStill, type Tables } from '../fib/tables.ts'
+import { findBackendOf, findNetwork, isBackendAbsent, servesStill, type Tables } from '../fib/tables.ts'
 import {
   BACKEND_ID_SHIFT, FLOW_BACKEND, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE,
-  LISTS, ORPHAN_SECONDS, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS, SHARD_USED, STATE_ORPHAN,
+  LISTS, ORPHAN_SECONDS, PHASE_ESTABLISHED, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS, SHARD_USED, STATE_ORPHAN,
 } from './memory.ts'
 import {
   type Flows, isOwnFlow, NO_FLOW, oldestOf, phaseSeconds, promoteFlow, rebindFlow, removeFlow, renewFlow, ROW_MASK,
   SHARD_SHIFT,
 } from './table.ts'
-import { settlePhase } from './tracking.ts'
+import { phaseOf, settlePhase } from './tracking.ts'
 
 /** Rows that are looked at in one breath for a backend that is gone. */
 const SWEPT_PER_BREATH = 4096
@@ -106,7 +106,8 @@ export function backendOf(t: Flows, flow: number, tables: Tables): number {
   const at = (flow & ROW_MASK) << FLOW_SHIFT
   const isOwn = isOwnFlow(t, flow)
   const id = isOwn ? confirmBackend(t, tables, at) : locateBackend(tables, rows, at)
-  if (id >= 0) return id
+  // Only an established connection waits for an absent backend. Any other flow can start again with another one.
+  if (id >= 0 && (!isBackendAbsent(tables, id) || phaseOf(rows[at + FLOW_STATE]!) === PHASE_ESTABLISHED)) return id
   if ((rows[at + FLOW_STATE]! & STATE_ORPHAN) !== 0 && head[SHARD_HOLD_SECONDS] !== 0) return BACKEND_AWAITED
   if (isOwn) {
     removeFlow(t, flow & ROW_MASK)

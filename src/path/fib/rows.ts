@@ -88,6 +88,8 @@ export type BackendRow = {
   weight: number
   /** Of the backends that can take new flows, only those with the lowest distance get any. Absent: 0. */
   distance?: number
+  /** It gets new flows only if all other backends at its distance are doubtful too. */
+  isDoubtful?: boolean
 }
 
 /** A virtual address of a network, behind which backends stand. */

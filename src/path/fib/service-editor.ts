@@ -15,8 +15,8 @@ import { PUBLISHED_ADDRESS, PUBLISHED_KEY, PUBLISHED_WORDS, publishedRows } from
 import { powerOfTwoAbove, RowTable } from './row-table.ts'
 import { type BackendRow, SCHEDULERS, type ServiceRow } from './rows.ts'
 import {
-  BACKEND_ADDRESS, BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_MARK, BACKEND_NETWORK, BACKEND_PLACE, BACKEND_WORDS,
-  SERVICE_AT_MAGLEV, SERVICE_AT_TURNS, SERVICE_TURNS, SERVICE_WORDS, VIRTUAL_MAC_HIGH,
+  BACKEND_ADDRESS, BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_MARK, BACKEND_NETWORK, BACKEND_PLACE, BACKEND_WEIGHT,
+  BACKEND_WORDS, SERVICE_AT_MAGLEV, SERVICE_AT_TURNS, SERVICE_TURNS, SERVICE_WORDS, VIRTUAL_MAC_HIGH,
 } from './services.ts'
 import { BACKEND_IS_PINNED } from './tables.ts'
 import type { Stations } from './stations.ts'
@@ -26,7 +26,7 @@ const MAGLEV_WORDS = Math.ceil(MAGLEV_ENTRIES / 2)
 export class ServiceEditor {
   /** By mark. */
   readonly rows = new Map<number, ServiceRow>()
-  /** A backend was removed, so flows may lead nowhere. The caller resets this. */
+  /** A backend was removed or is absent, so flows may lead nowhere. The caller resets this. */
   hasLostBackends = false
   readonly #heap: WordHeap
   readonly #stations: Stations
@@ -72,12 +72,13 @@ export class ServiceEditor {
     if (address === null) this.#stations.delete('service', key)
     else this.#stations.set('service', key, virtualStation(network, address), PLACE_FIRST_SERVICE - row, rank)
     if (before !== undefined) this.#removeBackends(before, before.network === network ? backends : [])
-    backends.forEach(({ address: at, distance, id, weight }, n) => {
+    backends.forEach(({ address: at, distance, id, isDoubtful, weight }, n) => {
       assert(id < BACKENDS_MAX, 'backend ids are below their limit')
       const isChanged = this.#backends.put(id, [at, network, mark, weight], rank)
       this.#backends.setWord(id, BACKEND_IS_PINNED, +(scheduler !== 'maglev'))
       if (isChanged) this.#stations.changed.push([network, at])
       isStale ||= isChanged || before?.backends[n]?.id !== id || before.backends[n].distance !== distance
+        || before.backends[n].isDoubtful !== isDoubtful
     })
     if (isStale || before?.backends.length !== backends.length) this.#stale.add(mark)
     const ports = this.#allowLists.replace(mark, offsetOf => published.flatMap(port => publishedRows(port, row, offsetOf)))
@@ -141,6 +142,7 @@ export class ServiceEditor {
     for (const id of backends) {
       const wasReachable = this.#backends.word(id, BACKEND_PLACE) !== NOWHERE
       if (wasReachable !== (place !== NOWHERE)) this.#stale.add(this.#backends.word(id, BACKEND_MARK))
+      this.hasLostBackends ||= place === NOWHERE && this.#backends.word(id, BACKEND_WEIGHT) === 0
       this.#backends.setWord(id, BACKEND_PLACE, place)
       this.#backends.setWord(id, BACKEND_MAC_HIGH, owner < 0 ? 0 : stations.word(owner, STATION_KEY) & 0xffff)
       this.#backends.setWord(id, BACKEND_MAC_LOW, owner < 0 ? 0 : stations.word(owner, STATION_MAC_LOW))
@@ -153,17 +155,19 @@ export class ServiceEditor {
     const services = this.#services
     const row = services.rowOf(String(mark))
     const nearest = this.distanceInUse(mark)
-    const taking = backends.filter(backend => this.#canTake(backend) && (backend.distance ?? 0) === nearest)
+    const eligible = backends.filter(backend => this.#canTake(backend) && (backend.distance ?? 0) === nearest)
+    const trusted = eligible.filter(({ isDoubtful }) => isDoubtful !== true)
+    const taking = trusted.length > 0 ? trusted : eligible
     const turns = scheduler === 'wrr' ? turnsOf(taking.map(({ weight }) => weight)).map(n => taking[n]!) : taking
     const atTurns = this.#resize(row, SERVICE_AT_TURNS, turnWords(services.word(row, SERVICE_TURNS)),
       turnWords(turns.length))
     turns.forEach(({ id }, n) => this.#heap.set(atTurns + n, id))
     services.setWord(row, SERVICE_TURNS, turns.length)
-    const table = maglevTable(scheduler === 'maglev' || scheduler === 'sh' ? taking : [])
+    const table = scheduler === 'maglev' || scheduler === 'sh' ? hashedIds(eligible, taking) : new Uint16Array(0)
     const atMaglev = this.#resize(row, SERVICE_AT_MAGLEV,
       services.word(row, SERVICE_AT_MAGLEV) === 0 ? 0 : MAGLEV_WORDS, table.length === 0 ? 0 : MAGLEV_WORDS)
     for (let n = 0; n < table.length; n += 2) {
-      this.#heap.set(atMaglev + (n >> 1), taking[table[n]!]!.id | taking[table[n + 1] ?? 0]!.id << 16)
+      this.#heap.set(atMaglev + (n >> 1), table[n]! | (table[n + 1] ?? 0) << 16)
     }
   }
 
@@ -179,6 +183,20 @@ export class ServiceEditor {
 
 export function virtualStation(network: number, address: number): Parameters<Stations['set']>[2] {
   return { network, address, macHigh: VIRTUAL_MAC_HIGH, macLow: address }
+}
+
+/**
+ * The backend id of each Maglev entry. Nodes differ in their doubts, and must still agree on the flows of all other
+ * backends, so only the entries of avoided backends change. They get the backend that takes over if the node is dead.
+ */
+function hashedIds(eligible: readonly BackendRow[], taking: readonly BackendRow[]): Uint16Array {
+  const table = maglevTable(eligible)
+  const fallback = taking.length < eligible.length ? maglevTable(taking) : table
+  for (let n = 0; n < table.length; n++) {
+    const backend = eligible[table[n]!]!
+    table[n] = backend.isDoubtful === true ? taking[fallback[n]!]!.id : backend.id
+  }
+  return table
 }
 
 function turnWords(turns: number): number {

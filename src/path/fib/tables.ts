@@ -5,12 +5,14 @@ import {
   HEAD_AT_MEMBER_INDEX, HEAD_AT_MEMBERS, HEAD_AT_NETWORKS, HEAD_AT_PORTS, HEAD_AT_PUBLISHED, HEAD_AT_PUBLISHED_INDEX,
   HEAD_AT_SERVICES, HEAD_AT_STATIONS, HEAD_AT_VNI_INDEX, HEAD_BACKENDS, HEAD_FIRST_TURN, HEAD_GENERATION,
   HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_WORDS,
-  NETWORK_VNI, NETWORK_WORDS, PORT_WORDS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_WORDS,
+  NETWORK_VNI, NETWORK_WORDS, NOWHERE, PORT_WORDS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_WORDS,
 } from './image.ts'
 import {
   ANY_ADDRESS, PUBLISHED_ADDRESS, PUBLISHED_IPV6, PUBLISHED_KEY, PUBLISHED_PREFIX6, PUBLISHED_WORDS, publishedKey,
 } from './published.ts'
-import { BACKEND_ADDRESS, BACKEND_MARK, BACKEND_NETWORK, BACKEND_WORDS, SERVICE_WORDS } from './services.ts'
+import {
+  BACKEND_ADDRESS, BACKEND_MARK, BACKEND_NETWORK, BACKEND_PLACE, BACKEND_WEIGHT, BACKEND_WORDS, SERVICE_WORDS,
+} from './services.ts'
 
 /**
  * A word of a backend's row. 1: its flows cannot move between nodes. Tables that have 0 there are still valid, so it is
@@ -128,6 +130,11 @@ export function findBackendOf(tables: Tables, network: number, address: number, 
 export function servesStill(tables: Tables, id: number, address: number, mark: number): boolean {
   return id < tables.backendCount && backendWord(tables, id, BACKEND_ADDRESS) === address
     && backendWord(tables, id, BACKEND_MARK) === mark
+}
+
+/** Whether the backend has neither an endpoint nor a weight: it is listed only in case its node returns. */
+export function isBackendAbsent(tables: Tables, id: number): boolean {
+  return backendWord(tables, id, BACKEND_PLACE) === NOWHERE && backendWord(tables, id, BACKEND_WEIGHT) === 0
 }
 
 /** A word of a published port's row, by one of the PUBLISHED_ names. */

@@ -12,13 +12,13 @@ import {
   quotedDestination, quotedIsWhole, quotedPortsAt, quotedProtocol, quotedSource, quotedUpper6, rewriteIpv4,
   rewriteIpv6, rewriteQuoted, rewriteQuoted6, sumIpv6Addresses, swapPorts,
 } from '../../wire/rewrite.ts'
-import { tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
+import { isInitialSyn, tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient } from '../conntrack/addresses.ts'
 import { BACKEND_AWAITED, backendOf, NO_BACKEND } from '../conntrack/ageing.ts'
 import { trackDatagram } from '../conntrack/datagrams.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_REPLY_PORTS, FLOW_SOURCE } from '../conntrack/memory.ts'
 import { findForward, findForward6, flowWord, isTranslated, NO_FLOW } from '../conntrack/table.ts'
-import { trackForward } from '../conntrack/tracking.ts'
+import { discardFlow, trackForward } from '../conntrack/tracking.ts'
 import {
   DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_FRAGMENT, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW,
   DROP_VIP_PROTOCOL,
@@ -28,7 +28,7 @@ import { writeIpv6OfIpv4 } from '../fib/ipv6.ts'
 import {
   BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_PLACE, SERVICE_ADDRESS, VIRTUAL_MAC_HIGH,
 } from '../fib/services.ts'
-import { backendWord, networkWord, serviceWord } from '../fib/tables.ts'
+import { backendWord, isBackendAbsent, networkWord, serviceWord } from '../fib/tables.ts'
 import { bytesFrom, flowHash, isIpv6 } from '../frame.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { tunnelAlone } from '../offload/gso.ts'
@@ -88,7 +88,10 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   if (backend === NO_BACKEND) flow = NO_FLOW
   if (flow !== NO_FLOW) {
     if (protocol === PROTOCOL_UDP) trackDatagram(flows, flow, false, plane.nowSeconds)
-    else if (yieldsPorts(plane, network, flow)) return drop(plane, DROP_VIP_NO_FLOW)
+    else if (isInitialSyn(frame.tcpFlags) && isBackendAbsent(plane.tables, backend)) {
+      discardFlow(flows, flow, plane.nowSeconds) // the client has given up, and reuses the port
+      flow = NO_FLOW
+    } else if (yieldsPorts(plane, network, flow)) return drop(plane, DROP_VIP_NO_FLOW)
     else if (!trackForward(flows, flow, frame.tcpFlags, tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
       plane.nowSeconds)) flow = NO_FLOW
   }

@@ -8,6 +8,7 @@ import { lookUp, namesIn, taskAt } from '../../../cluster/dns/names.ts'
 import { PUBLISHED_SERVICE, PUBLISHED_TARGET } from '../../../path/fib/published.ts'
 import { findPublished, publishedWord } from '../../../path/fib/tables.ts'
 import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
+import { AWAIT_TASK_MS } from '../directory/awaited-tasks.ts'
 import { ADDRESSES, History, PORTS, VNIS } from './history.test-kit.ts'
 import { describeNetwork, fakeTap, serviceText, TestNode } from './node.test-kit.ts'
 
@@ -60,6 +61,8 @@ for (const seed of sized([SEED], [SEED, SEED + 1])) {
         history.step()
         if (pick(random, 4) === 0) node.names.networks() // a query between two updates
       }
+      node.publisher.publish()
+      node.clock.advance(2 * AWAIT_TASK_MS) // only the node that saw a task disappear waits for it
       const seen = describe(node)
       const fresh = fromScratch(node)
       const wanted = describe(fresh)

@@ -1,5 +1,6 @@
 // A node with a publisher and names, whose packet worker is only a copy of the tables.
 import { assert } from '../../../base/assert.ts'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { formatIpv4, macOfAddress, parseIpv4 } from '../../../base/text.ts'
 import { lookUp } from '../../../cluster/dns/names.ts'
 import { tombstoneKey } from '../../../cluster/services/removals.ts'
@@ -57,11 +58,12 @@ export function fakeTap() {
 export class TestNode {
   readonly state = memoryState()
   readonly tunnel = { datapath: new FakeWorkers(), underlay: { address: '192.168.56.11', mtu: 1500 }, traffic: new TrafficTable(1) }
+  readonly clock = new FakeClock()
   readonly warnings = []
   readonly writes = []
   /** What the records were given, by table and key. */
   readonly rows = new Map()
-  readonly publisher = new Publisher({ state: this.state, tunnel: this.tunnel, remoteChecksum: true,
+  readonly publisher = new Publisher({ state: this.state, tunnel: this.tunnel, remoteChecksum: true, clock: this.clock,
     log: { warn: facts => this.warnings.push(facts) } })
   readonly names = new NameDirectory({ state: this.state, directory: this.publisher.directory })
   #stamp = 0n

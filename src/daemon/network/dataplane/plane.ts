@@ -1,4 +1,5 @@
 // The data plane as the control plane sees it: the tunnel with its packet workers, and the tables that they are given.
+import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { TapKind } from '../../../kernel/device/features.ts'
 import type { AddressWatch } from '../../../kernel/netlink/address-watch.ts'
@@ -16,7 +17,7 @@ import type { NetworkRecord } from '../../store/state.ts'
 import type { UnderlayAddress } from '../workers/underlay.ts'
 
 type Restart = Readonly<{ isRestarting: boolean }>
-type Parts = Readonly<{ config: Config; log: Log; state: NodeState; forwarding: Restart | null }>
+type Parts = Readonly<{ config: Config; log: Log; clock?: Clock; state: NodeState; forwarding: Restart | null }>
   & Pick<DataPlane, 'addressWatch' | 'tapKind' | 'tunnel' | 'underlayFault'>
 
 export class DataPlane {

@@ -1,6 +1,7 @@
 // Passes changes of the local state and of the cluster's rows on to the packet workers, and changes of the local
 // endpoints on to the cluster. Each part notes its changed keys, so the work depends only on the size of the change.
 import { randomInt } from 'node:crypto'
+import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
@@ -28,6 +29,7 @@ import type { Tunnel } from '../workers/tunnel.ts'
 
 export type PublisherParts = Readonly<{
   log: Log
+  clock?: Clock
   state: NodeState
   /** Its workers are replaced when the underlay address changes. */
   tunnel: Readonly<{
@@ -78,7 +80,7 @@ export class Publisher {
     this.#ports = new PortRows(state, editor, this.#networks, this.#ruleSets.guards)
     this.remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
     this.#own = new OwnRows(state, touchKeys)
-    this.directory = new Directory(state)
+    this.directory = new Directory(state, parts.clock, soon)
     this.balancing = new Balancing(this.directory.services, networks, editor)
     networks.watch((_, after, before) => {
       if (before !== undefined && before.vni !== after?.vni) traffic.forget(before.vni)
@@ -97,7 +99,6 @@ export class Publisher {
       editor.setFirstTurn(lower.size)
     }))
     watchLocalEndpoints(state, soon)
-    watchRows(state, ({ doubtful }) => doubtful, soon)
     state.networks.watch(soon)
     state.vteps.watch(soon)
     state.watch('pathMtu', soon)

@@ -96,7 +96,7 @@ export class Balancing {
     if (ports.length === 0 && (isHere || isIngress)) return null
     if (!isHere) return !isAddress(service.vip ?? '') ? null : { network, ports, service, vip: service.vip }
     return { network, ports, vip: null,
-      service: { ...service, tasks: service.tasks.filter(task => task.node === node) } }
+      service: { ...service, awaited: [], tasks: service.tasks.filter(task => task.node === node) } }
   }
 
   #place(key: string, wanted: Wanted | null): void {
@@ -144,21 +144,25 @@ export class Balancing {
   }
 
   /** Tasks with the same address are one backend. */
-  #backendsOf(key: string, { tasks, weights }: DirectoryService, before: Entry['backends']): Entry['backends'] {
-    const wanted = new Map<string, Pick<BackendRow, 'distance' | 'weight'>>()
-    for (const { address, isTaking, locality, slot } of tasks) {
+  #backendsOf(key: string, { awaited = [], tasks, weights }: DirectoryService, before: Entry['backends'],
+  ): Entry['backends'] {
+    const wanted = new Map<string, Omit<BackendRow, 'address' | 'id'>>()
+    for (const { address, isDoubtful, isTaking, locality, slot } of tasks) {
       const weight = isTaking ? weights[slot] ?? 1 : 0
       if (weight <= (wanted.get(address)?.weight ?? -1)) continue
-      wanted.set(address, { weight, ...locality && { distance: LOCALITIES.indexOf(locality) } })
+      wanted.set(address, { weight, ...locality && { distance: LOCALITIES.indexOf(locality) },
+        ...isDoubtful && { isDoubtful } })
     }
+    for (const address of awaited) if (!wanted.has(address)) wanted.set(address, { weight: 0 })
     for (const [address, { id }] of before) if (!wanted.has(address)) this.#freed.add(id)
     const backends = new Map<string, BackendRow>()
     for (const [address, choice] of wanted) {
       const known = before.get(address)
       const id = known?.id ?? this.#takeId()
       if (id === undefined) this.#leaveOut(key, 1)
-      else if (known?.weight === choice.weight && known.distance === choice.distance) backends.set(address, known)
-      else backends.set(address, { id, address: parseIpv4(address), ...choice })
+      else if (known?.weight === choice.weight && known.distance === choice.distance && known.isDoubtful === choice.isDoubtful) {
+        backends.set(address, known)
+      } else backends.set(address, { id, address: parseIpv4(address), ...choice })
     }
     return backends
   }

@@ -1,6 +1,7 @@
 // The services and tasks of each network of the cluster, derived from its rows. Watchers of the rows only note what is
 // out of date; update() recomputes those entries. DNS and the load balancer watch the result.
 import { isDeepStrictEqual } from 'node:util'
+import { type Clock, systemClock } from '../../../base/clock.ts'
 import { MultiMap } from '../../../base/multi-map.ts'
 import { compareText } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
@@ -13,6 +14,7 @@ import { leaseKey, type PublishedPort, taskName } from '../../../cluster/service
 import type { NodeState } from '../../store/node-state.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { namedTaskKey, networkIdOf, ownerOf } from '../../store/records/shapes.ts'
+import { AwaitedTasks } from './awaited-tasks.ts'
 import { ServiceDefinitions } from './definitions.ts'
 import { drain, presence, watchRows } from './sources.ts'
 
@@ -48,9 +50,19 @@ export class Directory {
   readonly #preferring = new Set<string>()
   readonly #staleTasks = new Set<string>()
   readonly #staleServices = new Set<string>()
+  readonly #awaited: AwaitedTasks
+  /** IDs of the nodes that new flows avoid. */
+  #doubtful = new Set<string>()
+  #areDoubtsStale = false
 
-  constructor(state: NodeState) {
+  /** @param onStale called when update() has work that no row has caused */
+  constructor(state: NodeState, clock: Clock = systemClock, onStale = (): void => {}) {
     this.#state = state
+    this.#awaited = new AwaitedTasks(clock, key => {
+      this.#staleServices.add(key)
+      onStale()
+    })
+    state.watch('link', () => this.#awaited.clear())
     this.#definitions = new ServiceDefinitions(state)
     watchRows(state, ({ endpoints }) => endpoints, presence((row, isPresent, key) => {
       this.#endpoints.toggle(row.taskId, key, isPresent)
@@ -68,9 +80,13 @@ export class Directory {
       for (const service of this.#definitions.attachedTo(id)) this.#touchService(id, service)
     })
     const touchPreferring = (): void => this.#preferring.forEach(key => this.#staleServices.add(key))
-    watchRows(state, ({ doubtful }) => doubtful, touchPreferring)
+    watchRows(state, ({ doubtful }) => doubtful, () => {
+      this.#areDoubtsStale = true
+      onStale()
+    })
     watchRows(state, ({ facts }) => facts.nodes, (_, after, before) => {
-      if (after?.name !== before?.name || !isDeepStrictEqual(after?.labels, before?.labels)) touchPreferring()
+      this.#areDoubtsStale = true
+      if (!isDeepStrictEqual(after?.labels, before?.labels)) touchPreferring()
     })
     this.services.watch((key, service) => {
       if (service?.nearest === undefined) this.#preferring.delete(key)
@@ -96,17 +112,41 @@ export class Directory {
         this.#touchEndpoints(records.tasks.get(key)!.container ?? key)
       }
     }
-    for (const key of drain(this.#staleTasks)) {
-      const task = this.#taskAt(records, key)
-      if (task === null) this.tasks.delete(key)
-      else if (!isDeepStrictEqual(task, this.tasks.get(key))) this.tasks.set(key, task)
-    }
+    for (const key of drain(this.#staleTasks)) this.#updateTask(records, key)
+    if (this.#areDoubtsStale) this.#updateDoubts(records)
     for (const key of drain(this.#staleServices)) {
       const service = this.#serviceAt(records, key)
       if (service === null) this.services.delete(key)
       else this.services.set(key, service)
     }
     return this
+  }
+
+  #updateTask(records: ClusterRecords, key: string): void {
+    const before = this.tasks.get(key)
+    const task = this.#taskAt(records, key) ?? undefined
+    if (isDeepStrictEqual(task, before)) return
+    this.tasks.put(key, task)
+    if (task !== undefined) {
+      const service = this.#awaited.release(task)
+      if (service !== null) this.#staleServices.add(service)
+    } else if (before?.service != null && records.endpoints.get(key)?.hidden === true) {
+      const others = this.#members.get(`${before.network}/${before.service}`)
+      if (others.every(({ address }) => address !== before.address)) this.#awaited.add(before)
+    }
+  }
+
+  /** A restarting node sends no keepalives either, but its standby forwards. */
+  #updateDoubts({ doubtful, facts }: ClusterRecords): void {
+    const before = this.#doubtful
+    const nodes = doubtful.size === 0 ? [] : [...facts.nodes.values()]
+    const after = new Set(nodes.filter(node => doubtful.has(node.name) && node.isRestarting !== true).map(({ id }) => id))
+    this.#doubtful = after
+    this.#areDoubtsStale = false
+    if (isDeepStrictEqual(after, before)) return
+    for (const { network, node, service } of this.tasks.values()) {
+      if (service !== null && before.has(node) !== after.has(node)) this.#touchService(network, service)
+    }
   }
 
   /** Its entry in the ingress network may depend on the others: see `isDualStack`. */
@@ -158,11 +198,14 @@ export class Directory {
     const members = this.#members.get(key).sort(bySlot)
     const { nearest } = template
     const inService = members.filter(task => task.service !== null)
+      .map((task): ListedTask => this.#doubtful.has(task.node) ? { ...task, isDoubtful: true } : task)
+    const awaited = this.#awaited.addressesOf(key)
     const tasks = nearest === undefined ? inService : this.#withLocalities(records, nearest, inService)
     // Members with a host name per slot find each other by it, and learn from tasks.NAME whether any is healthy.
     const starting = SLOT_TEMPLATE.test(template.hostname ?? '') ? [] : members.filter(task => task.service === null)
     return { id, network, name, aliases: attachment.aliases, endpointMode, scheduler, weights, ports, starting,
       isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null, ...nearest && { nearest },
+      ...awaited.length > 0 && { awaited },
       ...network === INGRESS_ID && ports.some(preservesIpv6)
         && { isDualStack: tasks.every(task => !task.isTaking || this.#isDualStack(records, task)) },
       // Tasks that are removed together may need each other in order to stop cleanly, so they take connections from
@@ -170,11 +213,11 @@ export class Directory {
       tasks: isRemoved ? tasks.map(task => ({ ...task, isTaking: networkName !== INGRESS_NETWORK })) : tasks }
   }
 
-  #withLocalities({ doubtful, facts: { nodes } }: ClusterRecords, nearest: string, tasks: ListedTask[]): ListedTask[] {
+  #withLocalities({ facts: { nodes } }: ClusterRecords, nearest: string, tasks: ListedTask[]): ListedTask[] {
     const labeled = (id: string): LabeledNode => nodes.get(id) ?? { id, labels: {} }
     const own = labeled(this.#state.link!.nodeId)
     // Until it is declared dead, a silent node would otherwise get all connections instead of its share.
-    return tasks.map(task => ({ ...task, locality: doubtful.has(nodes.get(task.node)?.name ?? '') ? 'doubtful'
+    return tasks.map(task => ({ ...task, locality: task.isDoubtful === true ? 'doubtful'
       : localityOf(nearest, own, labeled(task.node)) }))
   }
 }

@@ -55,13 +55,16 @@ function balancedView(parts: Parts, { mark, row, networkId, service }: Balanced)
   const names = new Map(service.tasks.map(task => [task.address, task]))
   const { nearest } = service
   const inUse = parts.plane.publisher.distanceInUse(row.mark)
-  const backends = row.backends.map(({ id, address, distance, weight }): BackendView => {
+  const hasTrusted = row.backends.some(({ isDoubtful, weight }) => weight > 0 && isDoubtful !== true)
+  const present = row.backends.filter(({ address }) => service.awaited?.includes(formatIpv4(address)) !== true)
+  const backends = present.map(({ id, address, distance, isDoubtful, weight }): BackendView => {
+    const isAvoided = (distance ?? 0) > inUse || (isDoubtful === true && hasTrusted)
     const task = names.get(formatIpv4(address))
     const node = task?.node ?? ''
     const address6 = ipv6Text(parts, networkId, address)
     return {
       task: task?.name ?? '', node: parts.state.link?.records.nodes.get(node)?.name ?? node,
-      address: formatIpv4(address), ...address6 !== null && { address6 }, weight: (distance ?? 0) > inUse ? 0 : weight,
+      address: formatIpv4(address), ...address6 !== null && { address6 }, weight: isAvoided ? 0 : weight,
       ...distance !== undefined && { locality: LOCALITIES[distance] },
       ...flowsOfBackend(parts.plane.datapath.flows, id),
     }

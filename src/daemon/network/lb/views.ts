@@ -8,8 +8,8 @@ export const backendShape = z.strictObject({
   node: z.string(),
   address: z.string(),
   address6: z.string().optional().describe('Only in a dual-stack network'),
-  weight: z.number().describe('0 means draining, or farther away than another backend: existing flows continue, new '
-    + 'flows go to other backends'),
+  weight: z.number().describe('0 means draining, on a doubtful node, or farther away than another backend: existing '
+    + 'flows continue, new flows go to other backends'),
   locality: z.enum(LOCALITIES).optional().describe('Only with `nearest`: the task is on this node, on one with the same '
     + 'value of the label, on another one, or on one whose keepalives are missing'),
   active: count.describe('Open connections from this node'),
