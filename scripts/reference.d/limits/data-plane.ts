@@ -2,6 +2,7 @@
 import { FAULT_DELAY_MS_MAX } from '../../../src/api/limits.ts'
 import { NETWORK_KEYS_MAX } from '../../../src/cluster/sealing/rows.ts'
 import { GOSSIP_WAITING_MAX } from '../../../src/daemon/diagnostics/faults/gossip-faults.ts'
+import { AWAIT_TASK_MS } from '../../../src/daemon/network/directory/awaited-tasks.ts'
 import { STANDBY_STOP_MS } from '../../../src/daemon/network/restart/holder.ts'
 import { SNAPSHOT_AGE_MS_MAX } from '../../../src/daemon/network/workers/journal.ts'
 import { STANDBY_START_MS } from '../../../src/daemon/network/restart/standby.ts'
@@ -72,6 +73,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
       + `${seconds(CLOSING_SECONDS)}, closed ${seconds(CLOSED_SECONDS)}`, 'The flow expires; counter `flows.aged`.'],
   ['Idle time of a UDP flow', `${seconds(DATAGRAMS_SECONDS)}; ${seconds(BRIEF_SECONDS)} for a single exchange through a published port`,
     'The flow expires; counter `flows.aged`.'],
+  ['Wait of a TCP connection for a task whose node is down', duration(AWAIT_TASK_MS), 'The flow is removed.'],
   ['Wait of a flow for its backend after a restart', seconds(ORPHAN_SECONDS), 'The flow is removed.'],
   ['VIPs and backends on a node', `${count(SERVICES_MAX)} and ${count(BACKENDS_MAX)}`, OMITTED],
   ['Fragmented datagrams in flight through VIPs', `${count(FRAGMENTS_MAX)}, for ${seconds(FRAGMENT_SECONDS)} each`,
