@@ -19,7 +19,8 @@ const lab = useLab({ nodes: 2, peers: 'cluster', timers: { failureDetectionMulti
 const connections = new Map<string, Running>()
 let daemon: Running
 
-const inject = (fault: string) => lab.sh('node2', `echo ${fault} >/run/fault; kill -WINCH "$(cat /run/tapmesh/tapmesh.pid)"`)
+const inject = (fault: string) =>
+  lab.sh('node2', `echo ${fault} >/run/fault; kill -WINCH "$(cat /run/tapmesh/tapmesh.pid)"`)
 const untilDown = () =>
   until('node2 is down', async () => await stateOf(lab, 'node1', 'node2') === 'dead', DEATH_DEADLINE_MS)
 const send = (line: string): void => connections.forEach(connection => connection.write(`${line}\n`))
@@ -31,8 +32,10 @@ async function untilEchoed(line: string): Promise<void> {
 }
 
 async function startDaemon(): Promise<void> {
-  daemon = lab.start('node2', 'env', `NODE_OPTIONS=--require=${import.meta.dirname}/control-plane-faults.cjs`, 'tapmesh', 'daemon')
-  await until('node2 uses its own tables', () => /API ready/.test(daemon.stdout)
+  daemon = lab.start('node2', 'env', `NODE_OPTIONS=--require=${import.meta.dirname}/control-plane-faults.cjs`,
+    'tapmesh', 'daemon')
+  await until('node2 uses its own tables', () =>
+    /API ready/.test(daemon.stdout)
     && (!/forwarding resumed/.test(daemon.stdout) || /forwarding tables replaced/.test(daemon.stdout)))
   await untilWhole(lab)
 }

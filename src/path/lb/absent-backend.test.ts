@@ -1,6 +1,7 @@
 // Flows whose backend is on a node that has just gone down: the tables list it without a weight or an endpoint.
 import test from 'ava'
-import { ACK, answer, connect, datagram, got, serviceLab, serviceRow, SYN, tcpFrame, used, VIP } from './services.test-kit.ts'
+import { ACK, answer, connect, datagram, got, serviceLab, serviceRow, SYN, tcpFrame, used,
+  VIP } from './services.test-kit.ts'
 
 const THERE = { id: 0, address: '10.0.1.9' }
 const HERE = { id: 1, address: '10.0.1.3' }

@@ -53,6 +53,8 @@ export class Directory {
   readonly #awaited: AwaitedTasks
   /** IDs of the nodes that new flows avoid. */
   #doubtful = new Set<string>()
+  /** IDs of the nodes whose silence a restart explains. It lasts until the next daemon's first keepalive. */
+  #excused = new Set<string>()
   #areDoubtsStale = false
 
   /** @param onStale called when update() has work that no row has caused */
@@ -139,8 +141,9 @@ export class Directory {
   /** A restarting node sends no keepalives either, but its standby forwards. */
   #updateDoubts({ doubtful, facts }: ClusterRecords): void {
     const before = this.#doubtful
-    const nodes = doubtful.size === 0 ? [] : [...facts.nodes.values()]
-    const after = new Set(nodes.filter(node => doubtful.has(node.name) && node.isRestarting !== true).map(({ id }) => id))
+    const nodes = doubtful.size === 0 ? [] : [...facts.nodes.values()].filter(({ name }) => doubtful.has(name))
+    this.#excused = new Set(nodes.filter(node => node.isRestarting === true || this.#excused.has(node.id)).map(({ id }) => id))
+    const after = new Set(nodes.map(({ id }) => id).filter(id => !this.#excused.has(id)))
     this.#doubtful = after
     this.#areDoubtsStale = false
     if (isDeepStrictEqual(after, before)) return
