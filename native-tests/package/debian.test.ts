@@ -22,7 +22,7 @@ const ROOT = join(import.meta.dirname, '..', '..')
 const PACKAGE_TIMEOUT_MS = 600_000
 const LINTIAN_TIMEOUT_MS = 1_200_000
 /** Of systemd-analyze security, in tenths; docs/explanation/security.md explains the privileges. */
-const EXPOSURE_MAX = 71
+const EXPOSURE_MAX = 88
 /** On a slow machine the daemon asks systemd for a longer watchdog interval. */
 const WATCHDOG_TIMEOUT_MS = 180_000
 const UNIT = 'tapmesh.service'

@@ -85,7 +85,7 @@ t.test('the drop-in relaxes the unit', { skip }, async t => {
       architectures: await property('SystemCallArchitectures'),
     }
   }
-  t.same(await restarted(), { hasMknod: false, allowsDevices: false, architectures: 'native' })
+  t.same(await restarted(), { hasMknod: true, allowsDevices: false, architectures: 'native' })
   write(host.root, 'etc/systemd/system/tapmesh.service.d/override.conf',
     blockOf('install', 'Control the daemon', 'ini'))
   t.same(await restarted(), { hasMknod: true, allowsDevices: true, architectures: '' })

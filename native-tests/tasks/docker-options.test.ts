@@ -111,6 +111,13 @@ lab.test('capabilities change the default set, and a container has IPC parameter
   t.equal(await output({ ...KINDS.image, sysctls: { 'kernel.msgmax': '4321' } }, 'cat /proc/sys/kernel/msgmax'), '4321')
 })
 
+lab.test('with MKNOD, a container creates device files, but opens only the devices that it was given', async t => {
+  const script = 'cd /dev; busybox mknod a c 1 5; busybox mknod b c 10 200; true <a && echo zero; true <b && echo tun'
+  const options = { ...KINDS.image, capAdd: ['MKNOD'] }
+  t.match(await output(options, `exec 2>&1; ${script}`), /^zero\n.*b: Operation not permitted$/)
+  t.equal(await output({ ...options, devices: ['/dev/net/tun'] }, script), 'zero\ntun')
+}, { cgroup2: true })
+
 lab.test('what cannot apply is refused, and leaves no task', async t => {
   const before = (await client().tasks()).length
   const refuses = (options: Partial<TaskRun>, message: RegExp) =>
@@ -119,7 +126,6 @@ lab.test('what cannot apply is refused, and leaves no task', async t => {
   await refuses({ sysctls: { 'net.core.no_such': '1' } }, /net\.core\.no_such: a network namespace has no such/)
   await refuses({ sysctls: { 'net.core.somaxconn': 'many' } }, /rejects the value "many"/)
   await refuses({ sysctls: { 'net.ipv6.conf.eth0.accept_ra': '1' } }, /tapmesh manages it/)
-  await refuses({ ...KINDS.rootfs, capAdd: ['MKNOD'] }, /cannot add CAP_MKNOD/)
   await refuses({ groups: ['no-such'] }, /unable to find group "no-such"/)
   await refuses({ command: [], init: true }, /--init.* require a command/)
   await lab.sh(NODE, 'mount --bind /dev/null "$(command -v tini-static)"')

@@ -45,6 +45,7 @@ import type { Policies } from './orchestrator/policies/policies.ts'
 import { hasProgram } from './orchestrator/services/programs.ts'
 import type { Services } from './orchestrator/services/services.ts'
 import { endpointView } from './network/endpoints/endpoints.ts'
+import type { TaskCgroups } from './runtime/tasks/cgroups.ts'
 import { readTaskLog } from './runtime/tasks/log.ts'
 import { searchPathOf } from './runtime/tasks/processes.ts'
 import type { TaskStats } from './runtime/stats/stats.ts'
@@ -69,6 +70,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   reconciler: HostReconciler
   history: History
+  cgroups: Pick<TaskCgroups, 'threadsOf'>
   resumption: Pick<Resumption, 'forChanges'>
   cluster: Cluster
   services: Services

@@ -155,7 +155,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   reconciler.add(clusterPorts, gatewayPolicy, egress, ingress, holder, exposures, routedPods(onHost), tunnelGso)
 
   // runtime
-  const cgroups = new TaskCgroups(log)
+  const cgroups = new TaskCgroups(log, config.host.taskThreadsPercent)
   const drift = new Drift()
   const tasks = new Tasks({ ...base, networks, changes, dns, drift, egress, reconciler, policy: gatewayPolicy }, cgroups)
   const attachments = new Attachments(base, networks, tasks, egress)
@@ -274,7 +274,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   return {
     order,
     control: makeControl({
-      stats: new TaskStats(base, cgroups),
+      cgroups, stats: new TaskStats(base, cgroups),
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,

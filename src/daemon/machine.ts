@@ -1,4 +1,5 @@
 // What the daemon opens on its machine before it can assemble its components.
+import { totalmem } from 'node:os'
 import type { Clock } from '../base/clock.ts'
 import { AbsentError, ConfigError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -8,7 +9,9 @@ import {
   checkMachine, type OnLack, probeSteering, probeTap, probeUringReads, type TapKind,
 } from '../kernel/device/features.ts'
 import { makeDirectory } from '../kernel/directory.ts'
+import { raiseHostLimits } from '../kernel/host-limits.ts'
 import { primeThreadPool } from '../kernel/namespace/netns.ts'
+import { isInUserNamespace } from '../kernel/namespace/user-namespace.ts'
 import { type AddressWatch, watchAddresses } from '../kernel/netlink/address-watch.ts'
 import { openRtnetlink, type Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import { makeSteering } from '../path/steering.ts'
@@ -75,10 +78,23 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
     log.warn({ nice, wanted: config.plane.nice },
       'packet worker priority differs from plane.nice; check for CAP_SYS_NICE')
   }
+  prepareLimits(config, log)
   if (refusal !== null) log.info({ reason: refusal }, 'packet workers are not real-time')
   if (uringFault !== null) onLack('io_uring', new AbsentError(uringFault))
   file.start() // only now is it certain that no other daemon runs
   return { state, host, addressWatch, tapKind, tunnel, forwarding, underlayFault: fault }
+}
+
+function prepareLimits({ host }: Config, log: Log): void {
+  if (isInUserNamespace()) {
+    log.warn('running in a user namespace, where the kernel refuses higher host limits, larger socket buffers, '
+      + 'scheduling priority and eBPF, and may refuse published ports; run `tapmesh doctor`')
+  } else if (host.raiseLimits) {
+    for (const limit of raiseHostLimits(totalmem())) {
+      if (limit.error === undefined) log.info(limit, 'raised a kernel limit')
+      else log.warn(limit, 'failed to raise a kernel limit; set it in /etc/sysctl.d/')
+    }
+  }
 }
 
 /** What this kernel's TAPs have of what is configured. */

@@ -110,6 +110,7 @@ export const SO_TYPE = 3
 export const SO_NO_CHECK = 11
 export const SO_REUSEPORT = 15
 export const SO_ATTACH_FILTER = 26
+export const SO_SNDBUF = 7
 export const SO_SNDBUFFORCE = 32
 export const SO_RCVBUF = 8
 export const SO_RCVBUFFORCE = 33

@@ -170,7 +170,7 @@ export const OPTIONS: readonly Option[] = [
 
   option('resources.limitMemoryOctets', MEMORY, RUN).flag('-m, --memory <bytes>', 'same as --limit-memory'),
   option('resources.limitNanoCpus', CPUS, RUN).flag('--cpus <n>', 'same as --limit-cpu'),
-  option('resources.limitPids', PIDS, RUN).flag('--pids-limit <n>', 'same as --limit-pids; -1 for unlimited',
+  option('resources.limitPids', PIDS, RUN).flag('--pids-limit <n>', "same as --limit-pids; -1 for the node's default",
     { parse: flag => text => text === '-1' ? 0 : PIDS.parse!(flag)(text) }),
   option('resources.limitMemoryOctets', MEMORY).compose('deploy.resources.limits.memory')
     .template('Resources.Limits.MemoryBytes').host('Memory', bytes => bytes ?? 0)

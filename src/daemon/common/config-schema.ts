@@ -247,6 +247,12 @@ export const configSchema = z.strictObject({
     socket: path.optional().meta({ defaultText: '`docker.sock` in `paths.run`' })
       .describe('Socket for the Docker Engine API. The daemon never replaces a socket that is in use.'),
   }),
+  host: section({
+    raiseLimits: yesNo.default(true)
+      .describe("Raise the kernel's limits on neighbor entries and inotify when the daemon starts."),
+    taskThreadsPercent: z.int().min(1).max(100).default(15)
+      .describe("Share of the host's threads that a task without `--limit-pids` may use. 100 sets no limit."),
+  }),
   tasks: section({ logMaxBytes, logOctetsMax: logMaxBytes }),
   images: section({
     pruneAbovePercent: z.number().min(0).max(100).default(80).meta(RELOADS).describe('Usage of the file system above '

@@ -78,6 +78,8 @@ const KERNEL: Fakes = {
     nftGeneration: async () => 1 },
   'kernel/firewall/nft-sets.ts': { openNftSets: () => ({ names: async () => [], has: () => true, put: () => true, close: nothing }) },
   'kernel/firewall/nft-watch.ts': { watchTables: () => nothing },
+  'kernel/host-limits.ts': { raiseHostLimits: () => [], readHostUsage: () => [],
+    readDescriptorUsage: () => ({ used: 0, max: 1024 }) },
   'kernel/io/eventfd.ts': { makeWake: () => -1, wake: nothing },
   'kernel/io/underlay.ts': {
     openUnderlay: ({ address, port }) =>
@@ -87,6 +89,7 @@ const KERNEL: Fakes = {
   'kernel/namespace/netns.ts': { createNetns: nothing, nameNetns: nothing, deleteNetns: nothing, listNetns: () => [],
     hasNetnsName: () => false, netnsInode, openNetns: descriptor,
     withNetns: (_, run) => run() },
+  'kernel/namespace/user-namespace.ts': { isInUserNamespace: () => false, maySetGroups: () => true },
   'kernel/netlink/address-watch.ts': { watchAddresses: () => asInstance<AddressWatch>({ listen: () => nothing, close: nothing }) },
   'kernel/netlink/address.ts': { addresses: async rt => !lanHosts.has(netlink.placeOf(rt).address) ? []
     : [{ index: 2, family: 2, address: `192.0.2.${netlink.placeOf(rt).address.split('.')[3]}`, prefix: 16 }] },
@@ -102,7 +105,8 @@ const KERNEL: Fakes = {
   'kernel/netlink/rtnetlink.ts': { openRtnetlink: netlink.open },
   'kernel/process/adopted.ts': { untilEnded: async pid => void await processes.get(pid)?.ended },
   'kernel/process/cgroup.ts': { openCgroupRoot: () => null, makeCgroup: nothing, removeCgroup: nothing, pidsInCgroup: () => [] },
-  'kernel/process/cgroup-devices.ts': { denyDevices: nothing, probeDevices: (_, paths) => paths.map(() => 'rw') },
+  'kernel/process/cgroup-devices.ts': { allowOnlyDevices: nothing, denyDevices: nothing,
+    probeDevices: (_, paths) => paths.map(() => 'rw') },
   'kernel/process/cgroup-freezer.ts': { freezeCgroups: async () => {}, thawCgroups: nothing, isFrozen: () => true },
   'kernel/process/cgroup-limits.ts': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
     findV1Hierarchy: () => [],

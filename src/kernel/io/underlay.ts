@@ -7,7 +7,7 @@ import {
   AF_INET, AF_INET6, EADDRINUSE, EADDRNOTAVAIL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, IP_FREEBIND, IP_MTU_DISCOVER,
   IP_PMTUDISC_DO, IP_PMTUDISC_PROBE, IP_RECVERR, IP_RECVTOS, IP_TTL, IPV6_MTU_DISCOVER, IPV6_RECVERR, IPV6_RECVTCLASS,
   IPV6_UNICAST_HOPS, IPV6_V6ONLY, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK, SOL_SOCKET, SO_MEMINFO, SO_NO_CHECK,
-  SO_RCVBUFFORCE, SO_REUSEPORT, SO_SNDBUFFORCE, UDP_GRO, UDP_NO_CHECK6_RX, UDP_SEGMENT,
+  SO_RCVBUF, SO_RCVBUFFORCE, SO_REUSEPORT, SO_SNDBUF, SO_SNDBUFFORCE, UDP_GRO, UDP_NO_CHECK6_RX, UDP_SEGMENT,
 } from '../constants.ts'
 import { copyDescriptor } from '../descriptor.ts'
 import { socketAddressOf } from '../socket/address.ts'
@@ -187,13 +187,36 @@ export function receiveQueueDrops(fd: number): number {
   return new DataView(value.buffer).getUint32(SK_MEMINFO_DROPS * 4, true)
 }
 
+/** A user namespace may not force a size, and gets at most net.core.rmem_max and wmem_max. */
+function enlargeBuffers(fd: number): void {
+  const size = new Uint8Array(Int32Array.of(SOCKET_BUFFER_OCTETS).buffer)
+  for (const [forced, capped] of [[SO_RCVBUFFORCE, SO_RCVBUF], [SO_SNDBUFFORCE, SO_SNDBUF]] as const) {
+    if (setsockopt(fd, SOL_SOCKET, forced, size) < 0) set(fd, SOL_SOCKET, capped, SOCKET_BUFFER_OCTETS)
+  }
+}
+
+/** The smaller of the two buffers that a new tunnel socket gets. */
+export function probeSocketBufferBytes(): number {
+  const fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)
+  if (fd < 0) throw new KernelError('socket', -fd)
+  try {
+    enlargeBuffers(fd)
+    return Math.min(...[SO_RCVBUF, SO_SNDBUF].map(name => {
+      const size = new Int32Array(1)
+      getsockopt(fd, SOL_SOCKET, name, new Uint8Array(size.buffer))
+      return size[0]! / 2 // the kernel doubles the value: socket(7)
+    }))
+  } finally {
+    close(fd)
+  }
+}
+
 function openSocket(spec: UnderlaySpec, opened: number[]): number {
   const { domain, level, mtuDiscover, ttl } = optionsOf(spec)
   const fd = socket(domain, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
   if (fd < 0) throw new KernelError('socket', -fd)
   opened.push(fd)
-  set(fd, SOL_SOCKET, SO_RCVBUFFORCE, SOCKET_BUFFER_OCTETS)
-  set(fd, SOL_SOCKET, SO_SNDBUFFORCE, SOCKET_BUFFER_OCTETS)
+  enlargeBuffers(fd)
   set(fd, level, ttl, spec.ttl)
   // A VTEP must not fragment (RFC 7348 section 4.3): what does not fit is refused and counted.
   set(fd, level, mtuDiscover, IP_PMTUDISC_DO)
@@ -212,7 +235,7 @@ function openSocket(spec: UnderlaySpec, opened: number[]): number {
  */
 function hearErrors(sender: number, { level, receiveErrors }: Options): void {
   set(sender, level, receiveErrors, 1)
-  set(sender, SOL_SOCKET, SO_RCVBUFFORCE, 0)
+  set(sender, SOL_SOCKET, SO_RCVBUF, 0)
 }
 
 /**

@@ -26,6 +26,16 @@ const PROBE_TIMEOUT_MS = 5000
 export type DeviceNumber = Readonly<{ type: keyof typeof TYPE_BITS; major: number; minor: number }>
 export type DeviceAccess = DeviceNumber & Readonly<{ access: keyof typeof ACCESS_BITS }>
 
+/** Without `minor`, all devices with that major number. */
+type DeviceRange = Omit<DeviceNumber, 'minor'> & Readonly<{ minor?: number }>
+
+/** null, zero, full, random and urandom; tty and ptmx; pts/N. Documentation/admin-guide/devices.txt. */
+const STANDARD_DEVICES: readonly DeviceRange[] = [
+  ...[3, 5, 7, 8, 9].map(minor => ({ type: 'c', major: 1, minor } as const)),
+  ...[0, 2].map(minor => ({ type: 'c', major: 5, minor } as const)),
+  { type: 'c', major: 136 },
+]
+
 /** The inverse of makedev(3). */
 export function deviceNumberOf(isBlock: boolean, rdev: number): DeviceNumber {
   return { type: isBlock ? 'b' : 'c', major: rdev >>> 8 & 0xfff, minor: rdev & 0xff | rdev >>> 20 << 8 }
@@ -41,6 +51,26 @@ export function denyDevices(unified: string | null, others: readonly string[], d
     for (const { access, major, minor, type } of denied) writeFileSync(file, `${type} ${major}:${minor} ${access}`)
   } else if (unified !== null && denied.length > 0) {
     attachProgram(unified, denyingProgram(denied))
+  }
+}
+
+/**
+ * As in Docker: any device file can be created, but only these devices and the standard ones can be opened.
+ * @throws AbsentError if none of the cgroups controls devices
+ */
+export function allowOnlyDevices(unified: string | null, others: readonly string[],
+  devices: readonly DeviceRange[]): void {
+  const allowed = [...STANDARD_DEVICES, ...devices]
+  const group = others.find(path => existsSync(`${path}/devices.deny`))
+  if (group !== undefined) {
+    const rules = allowed.map(({ major, minor, type }) => `${type} ${major}:${minor ?? '*'} rw`)
+    writeFileSync(`${group}/devices.deny`, 'a')
+    for (const rule of ['b *:* m', 'c *:* m', ...rules]) writeFileSync(`${group}/devices.allow`, rule)
+  } else if (unified !== null) {
+    attachProgram(unified, allowingProgram(allowed))
+  } else {
+    throw new AbsentError('cannot add CAP_MKNOD on this node: without cgroup v2 or the "devices" controller of cgroup '
+      + 'v1, it would give the container every device of the host; specify --device for those that it needs')
   }
 }
 
@@ -74,6 +104,33 @@ function denyingProgram(denied: readonly DeviceAccess[]): Uint8Array {
       ]
     }),
     compute('set', 'r0', 1),
+    exit,
+  ])
+}
+
+function allowingProgram(allowed: readonly DeviceRange[]): Uint8Array {
+  return assemble([
+    loadField('r2', 0),
+    loadField('r3', 4),
+    loadField('r4', 8),
+    compute('set', 'r0', 1),
+    compute('set', 'r5', 'r2'),
+    compute('and', 'r5', ACCESS_BITS.r | ACCESS_BITS.w),
+    jumpIf('r5', 'differs', 0, 'open'),
+    exit,
+    'open',
+    compute('and', 'r2', TYPE_BITS.b | TYPE_BITS.c),
+    ...allowed.flatMap(({ major, minor, type }, index) => {
+      const next = `after ${index}`
+      return [
+        jumpIf('r2', 'differs', TYPE_BITS[type], next),
+        jumpIf('r3', 'differs', major, next),
+        ...minor === undefined ? [] : [jumpIf('r4', 'differs', minor, next)],
+        exit,
+        next,
+      ]
+    }),
+    compute('set', 'r0', 0),
     exit,
   ])
 }

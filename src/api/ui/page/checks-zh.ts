@@ -27,6 +27,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   generation: '数据包处理线程的转发表已过期',
   buffers: '数据包处理线程来不及处理流量',
   flows: '流表已满或即将写满',
+  'host-limits': '主机的资源用量接近上限',
   services: '服务的任务未按预期运行',
   volumes: '有节点保留着卷的旧副本',
   changes: '有更改被并发更改覆盖',

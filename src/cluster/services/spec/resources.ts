@@ -44,7 +44,7 @@ const requested = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional()
 export const requestedResources = z.strictObject({
   limitMemoryOctets: requested('Memory limit in bytes; 0: unlimited'),
   limitNanoCpus: requested('CPU limit in billionths of a CPU; 0: unlimited'),
-  limitPids: requested('Maximum number of processes and threads; 0: unlimited'),
+  limitPids: requested("Maximum number of processes and threads; 0: the node's default"),
   reserveMemoryOctets: requested('Memory to reserve when scheduling, in bytes; 0: none'),
   reserveNanoCpus: requested('CPU to reserve when scheduling, in billionths of a CPU; 0: none'),
   ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Per-process limits; -1: unlimited'),

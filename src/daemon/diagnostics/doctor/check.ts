@@ -6,6 +6,7 @@ import type { Ingress } from '../../network/ingress/ingress.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { Cluster } from '../../orchestrator/membership/cluster.ts'
 import type { Services } from '../../orchestrator/services/services.ts'
+import type { TaskCgroups } from '../../runtime/tasks/cgroups.ts'
 import type { StatusView } from '../status/views.ts'
 import { type CheckId, definitionOf, type Severity } from './definitions.ts'
 import { withSeverity } from './findings.ts'
@@ -19,6 +20,7 @@ export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
   status: StatusView
   cluster: Cluster
   services: Services
+  cgroups: Pick<TaskCgroups, 'threadsOf'>
   floating: Pick<FloatingAddresses, 'problems'>
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   reconciler: Pick<HostReconciler, 'failures'>

@@ -14,6 +14,7 @@ import { forwarding } from './checks/forwarding.ts'
 import { generation } from './checks/generation.ts'
 import { gossip } from './checks/gossip.ts'
 import { hostAccess } from './checks/host-access.ts'
+import { hostLimits } from './checks/host-limits.ts'
 import { leftovers } from './checks/leftovers.ts'
 import { majority } from './checks/majority.ts'
 import { names } from './checks/names.ts'
@@ -36,6 +37,6 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 export const CHECKS: readonly Check[] = [
   status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
-  clocks, tables, generation, buffers, flows,
+  clocks, tables, generation, buffers, flows, hostLimits,
   services, volumes, changes, names, config, certificate, versions, leftovers,
 ]

@@ -99,6 +99,9 @@ export const DOCTOR_CHECKS = [
   { id: 'flows', severity: 'error', scope: 'node', title: 'the tables that tasks share have free capacity',
     description: 'Reports tables of the packet path that drop or evict traffic, and broadcast storms, each with the task '
       + 'that causes it; warns when a connection table is nearly full.' },
+  { id: 'host-limits', severity: 'warning', scope: 'node', title: 'no limit of the host is nearly reached',
+    description: 'Reports a kernel table, a thread limit or the daemon\'s file descriptors at 80% or more, and socket '
+      + 'buffers that a user namespace keeps small.' },
   { id: 'services', severity: 'error', scope: 'cluster', title: 'all services run their desired tasks',
     isAboutServices: true,
     description: 'Reports missing replicas, crash loops and paused updates, with the tasks\' errors; only warns while '

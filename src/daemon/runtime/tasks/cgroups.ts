@@ -6,6 +6,7 @@ import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import type { TaskResources } from '../../../cluster/services/spec/resources.ts'
+import { hostThreadsMax, type LimitUsage, readThreadUsage } from '../../../kernel/host-limits.ts'
 import {
   makeCgroup, moveCgroup, moveProcess, openCgroupRoot, pidsInCgroup, removeCgroup, tryMakeCgroup,
 } from '../../../kernel/process/cgroup.ts'
@@ -15,6 +16,7 @@ import {
 } from '../../../kernel/process/cgroup-limits.ts'
 import { processTree } from '../../../kernel/process/processes.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { mayCreateDevices } from './capabilities.ts'
 import type { TaskGroup } from './cgroup-view.ts'
 
 /** What holds for all tasks of this host together is said of this slice. */
@@ -26,10 +28,11 @@ const TASKS_PATH = `${TASKS_SLICE}/${TASKS_UNIT}`
 /** Controllers that count the usage of every task. Version 2 counts CPU time and freezes without a controller. */
 const ACCOUNTING = { v2: ['memory', 'pids', 'io'], v1: ['memory', 'pids', 'blkio'], withoutV2: ['cpuacct', 'freezer'] }
 
-type Task = Pick<TaskRecord, 'devices' | 'id' | 'resources'>
+type Task = Pick<TaskRecord, 'capAdd' | 'devices' | 'id' | 'resources'>
 
 export class TaskCgroups {
   readonly #log: Log
+  readonly #threadsPercent: number
   readonly #once = new LogOnce()
   /** null where the kernel or the host has none for us. */
   readonly #root = openCgroupRoot(TASKS_PATH)
@@ -38,7 +41,9 @@ export class TaskCgroups {
   #devicesHierarchy: string[] | undefined
   #accountingHierarchies: string[] | undefined
 
-  constructor(log: Log) {
+  /** @param threadsPercent the share of the host's threads for a task without a PID limit */
+  constructor(log: Log, threadsPercent = 100) {
+    this.#threadsPercent = threadsPercent
     this.#log = log
     // Up to 77db80c0, a CPU or PID limit on the first task left the cgroup in that state.
     try {
@@ -56,12 +61,13 @@ export class TaskCgroups {
   }
 
   /** Its groups in hierarchies of version 1: for accounting, the freezer, limits and devices. */
-  limitingOf({ devices = [], id, resources }: Task): string[] {
+  limitingOf(task: Task): string[] {
+    const { devices = [], id, resources } = task
     const mounts = controllersFor(resources).flatMap(name => {
       const found = this.#found()[name]
       return typeof found === 'string' || found.version === 2 ? [] : [found.mount]
     })
-    if (devices.length > 0) mounts.push(...this.#devicesHierarchy ??= findV1Hierarchy('devices'))
+    if (devices.length > 0 || mayCreateDevices(task)) mounts.push(...this.#devicesHierarchy ??= findV1Hierarchy('devices'))
     mounts.push(...this.#accountingHierarchies ??= [...ACCOUNTING.v1, ...this.#root === null ? ACCOUNTING.withoutV2 : []]
       .flatMap(name => findV1Hierarchy(name)).filter(mount => tryMakeCgroup(`${mount}/${TASKS_PATH}`)))
     return [...new Set(mounts)].map(mount => `${mount}/${TASKS_PATH}/${id}`)
@@ -99,6 +105,14 @@ export class TaskCgroups {
       makeCgroup(group)
       writeSettings(group, settingsOf(name, version, limits))
     }
+    this.#limitThreads({ id, resources })
+  }
+
+  /** @param task null: all tasks together. What is unknown or unlimited is NaN. */
+  threadsOf(task: Pick<Task, 'id'> | null): Pick<LimitUsage, 'max' | 'used'> {
+    const found = this.#found().pids
+    if (typeof found === 'string') return { used: Number.NaN, max: Number.NaN }
+    return readThreadUsage(`${found.mount}/${TASKS_PATH}/${task?.id ?? ''}`)
   }
 
   /** Whether the kernel has ended a process of the task because its memory was full. */
@@ -130,8 +144,28 @@ export class TaskCgroups {
         for (const pid of processTree(shim)) moveProcess(pid, group)
         for (const pid of pidsInCgroup(groups[0]!)) moveProcess(pid, group)
       }
+      this.#limitThreads(task)
     } catch (error) {
       this.#log.warn({ task: task.id, err: error }, 'failed to move task cgroup into the systemd unit')
+    }
+  }
+
+  /**
+   * Applies the default PID limit where the host can enforce one. A running task keeps the limit that it has, and gets
+   * none if it already exceeds the default.
+   */
+  #limitThreads({ id, resources }: Task): void {
+    if (resources?.limitPids !== undefined || this.#threadsPercent === 100) return
+    const found = this.#found().pids
+    if (typeof found === 'string' || (found.version === 2 && this.#root === null)) return
+    const group = `${found.mount}/${TASKS_PATH}/${id}`
+    const pids = Math.ceil(hostThreadsMax(found.mount) * this.#threadsPercent / 100)
+    try {
+      makeCgroup(group)
+      const { max, used } = readThreadUsage(group)
+      if (Number.isNaN(max) && used < pids) writeSettings(group, settingsOf('pids', found.version, { pids }))
+    } catch (err) {
+      if (this.#once.isNew('threads')) this.#log.warn({ err }, 'failed to set the default PID limit of a task')
     }
   }
 

@@ -6,13 +6,15 @@ import { AbsentError, UsageError } from '../../../base/errors.ts'
 import { firstNames } from '../../../base/read-file.ts'
 import { type DeviceMapping, DEVICES_MAX, parseDevice } from '../../../cluster/services/spec/devices.ts'
 import { nodeErrorCode } from '../../../kernel/node-error.ts'
-import { type DeviceNumber, deviceNumberOf, denyDevices, probeDevices } from '../../../kernel/process/cgroup-devices.ts'
+import { allowOnlyDevices, type DeviceNumber, deviceNumberOf, denyDevices,
+  probeDevices } from '../../../kernel/process/cgroup-devices.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { mayCreateDevices } from './capabilities.ts'
 import { type OwnMount, ownMount } from './own-mounts.ts'
 import { withoutLinks } from './rootfs.ts'
 import type { TaskSpec } from './views.ts'
 
-/** "m" is not among them: it permits mknod(2), and no container has CAP_MKNOD. */
+/** "m" is not among them: it permits mknod(2), which only CAP_MKNOD controls. */
 const ACCESSES = ['r', 'w'] as const
 /** Files that are examined below one source. */
 const ENTRIES_MAX = 4096
@@ -38,6 +40,7 @@ export function checkDevices({ devices = [], runtime }: Pick<TaskSpec, 'devices'
  */
 export function applyDevices(task: TaskRecord, { cgroup, limiting }: Groups, mounts: readonly OwnMount[]): OwnMount[] {
   const devices = findDevices(task.devices ?? [], 'this node')
+  if (mayCreateDevices(task)) allowOnlyDevices(cgroup, limiting, devices)
   if (devices.length === 0) return []
   const denied = devices.flatMap(device =>
     ACCESSES.filter(access => !device.permissions.includes(access)).map(access => ({ ...device, access }))

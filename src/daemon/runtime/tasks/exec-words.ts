@@ -45,8 +45,9 @@ export function execWords(task: TaskView, command: readonly string[], how: ExecH
   return { argv: inGroups(task, enter(task, launch.argv)), env: launch.env }
 }
 
-/** Where the host lets it, it counts to what the task may use, and ends with it. */
-const JOIN = 'while [ -n "$1" ]; do { echo $$ >"$1/cgroup.procs"; } 2>/dev/null; shift; done; shift; exec "$@"'
+/** Where the host lets it, it counts to what the task may use, and ends with it. It drops the daemon's OOM protection. */
+const JOIN = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; '
+  + 'while [ -n "$1" ]; do { echo $$ >"$1/cgroup.procs"; } 2>/dev/null; shift; done; shift; exec "$@"'
 
 /** The words that run `argv` in the control groups of `task`, which a daemon of before does not tell. */
 export function inGroups({ cgroups = [] }: Partial<Pick<TaskView, 'cgroups'>>, argv: string[]): string[] {

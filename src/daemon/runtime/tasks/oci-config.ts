@@ -43,8 +43,8 @@ const KERNEL_MOUNTS: readonly Mount[] = [
   mount('/dev/shm', 'tmpfs', [...NO_PROGRAMS, 'mode=1777', 'size=65536k']),
   mount('/dev/mqueue', 'mqueue', NO_PROGRAMS),
   mount('/sys', 'sysfs', [...NO_PROGRAMS, 'ro']),
-  // Those of the host, because a runtime makes its own only with CAP_MKNOD, which the unit of the daemon
-  // does without. Read-only is their mode, not what is written to them.
+  // Those of the host, because a runtime makes its own only with CAP_MKNOD, which the daemon
+  // may lack. Read-only is their mode, not what is written to them.
   ...['null', 'zero', 'full', 'tty', 'random', 'urandom'].map(name => ({
     destination: `/dev/${name}`, type: 'bind', source: `/dev/${name}`,
     options: ['bind', 'rprivate', 'ro', 'nosuid', 'noexec'],

@@ -28,6 +28,6 @@ export function checkOptions(spec: TaskSpec): void {
   if (spec.service == null) refusePermittedLabel(spec.labels, spec.containerLabels)
   checkDockerSocket({ dockerApi: dockerApiOf(spec) })
   checkLogging(spec)
-  checkCapabilities(spec, isContainer)
+  checkCapabilities(spec)
   checkSysctls(spec, isContainer)
 }

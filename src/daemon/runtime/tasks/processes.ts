@@ -157,8 +157,8 @@ export async function runBeside(task: TaskRecord, { directory, cgroup, limiting 
 }
 
 let besides = 0
-/** As in the shim: nobody but this shell holds the descriptor that tells of its end. */
-const BESIDE = '"$@" 3>&-; exit $?'
+/** As the shim does, this shell drops the daemon's OOM protection, and alone holds the descriptor that reports its end. */
+const BESIDE = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; "$@" 3>&-; exit $?'
 
 /** The task's own process with another command. Without it crun uses "/" and drops the supplementary groups. */
 function besideProcess(directory: string, words: readonly string[]): Buffer {
