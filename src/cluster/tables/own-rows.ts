@@ -244,7 +244,8 @@ export class OwnRows {
     const octets = value === null ? null : Uint8Array.from(value)
     const bare = { table, key, value: octets, proof: mark === null ? NO_OCTETS : encodeMark(mark), stamp }
     const rest = options.prove?.(bare) ?? NO_OCTETS
-    const proof = mark === null ? rest : Buffer.concat([bare.proof, rest])
+    // A copy, because a slice of Node's buffer pool would keep the whole pool in memory for as long as the row.
+    const proof = rest.length === 0 ? bare.proof : new Uint8Array(Buffer.concat([bare.proof, rest]))
     if (proof.length > PROOF_OCTETS_MAX) {
       throw new LimitError(`proof is too large: ${proof.length} bytes (maximum ${PROOF_OCTETS_MAX})`)
     }

@@ -186,6 +186,12 @@ test('own rows carry a proof', t => {
   t.is(new TextDecoder().decode(row.proof), `k at ${row.stamp.counter}`)
 })
 
+test('the proof of an own row does not keep the buffer pool in memory', t => {
+  const a = acquainted({ prove: () => Buffer.from('proof') })
+  a.write(SPECS, 'k', '1')
+  t.is(a.tables.get(SPECS, 'k')!.proof.buffer.byteLength, 5)
+})
+
 test('a stamp from the future waits until its time has come', t => {
   const a = acquainted()
   a.get(b, [rowOf('b', SPECS, 'k', 'soon', 90_000), rowOf('b', SPECS, 'l', 'now', 60_000)])

@@ -37,3 +37,9 @@ test('what was not asked for longest makes room', t => {
   t.not(cache.get('n0', 0), null)
   t.is(cache.get('n1', 0), null)
 })
+
+test('a cached reply does not keep the buffer of which it was a slice', t => {
+  const cache = new DnsCache()
+  cache.keep('a', reply({ octets: Buffer.alloc(1000).subarray(2, 32) }), 0)
+  t.is(cache.get('a', 0)!.reply.octets.buffer.byteLength, 30)
+})

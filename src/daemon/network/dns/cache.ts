@@ -31,7 +31,9 @@ export class DnsCache {
   keep(key: string, reply: UpstreamReply, nowMs: number): void {
     const { isTruncated, octets, ttlSeconds } = reply
     if (isTruncated || ttlSeconds <= 0 || octets.length > CACHE_REPLY_OCTETS_MAX) return
-    putLast(this.#entries, key, { reply, keptMs: nowMs }, CACHE_ENTRIES_MAX)
+    // A reply over TCP is a slice of Node's buffer pool, and would keep all of it in memory.
+    const copy = Buffer.from(new Uint8Array(octets).buffer)
+    putLast(this.#entries, key, { reply: { ...reply, octets: copy }, keptMs: nowMs }, CACHE_ENTRIES_MAX)
   }
 
   clear(): void {
