@@ -10,6 +10,7 @@ import { makeTrust, signerOf, type Trust } from '../../../cluster/identity/signa
 import { shellWordOf } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import { markOf, ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
@@ -232,6 +233,8 @@ export class ClusterTrust {
     if (!isLate && !isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) return
     try {
       this.#cluster.write([...this.#cluster.node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))
+      const departed = [...this.#cluster.records.nodeSpecs.keys()].filter(id => this.revocations.has(id))
+      if (departed.length > 0) this.#cluster.write(departed.map(key => ({ table: TABLE_NODE_SPEC, key, value: null })))
     } catch (error) {
       this.#host.log.debug({ err: error }, 'failed to record departed nodes; will retry')
     }
