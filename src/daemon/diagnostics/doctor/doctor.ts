@@ -91,7 +91,7 @@ async function resultOf(check: Check, parts: DoctorParts, signal: AbortSignal, l
     try {
       result = await check.run(parts, AbortSignal.any([signal, late.signal]))
     } catch (error) {
-      if (!(error instanceof TapmeshError)) {
+      if (!(error instanceof TapmeshError) && !signal.aborted) {
         parts.log.error({ check: check.name, err: error }, 'doctor check failed')
       }
       result = { notTested: messageOf(error) }
