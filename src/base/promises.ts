@@ -12,3 +12,41 @@ export async function settlesWithin(settles: Promise<unknown>, timeoutMs: number
     cancel()
   }
 }
+
+type Waiter = () => void
+
+/** Of each pending promise that untilAborted() has seen. */
+const waitersOf = new WeakMap<Promise<unknown>, Set<Waiter>>()
+
+/**
+ * Settles as `promise` does, or rejects with the reason of `signal`. Either may outlive any number of waits. With
+ * Promise.race(), a promise keeps each wait and its result in memory for as long as it is pending.
+ */
+export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  const waiters = waitersOf.get(promise) ?? subscribe(promise)
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted()
+    const settle = (): void => {
+      signal.removeEventListener('abort', abort)
+      resolve(promise)
+    }
+    const abort = (): void => {
+      waiters.delete(settle)
+      reject(signal.reason)
+    }
+    waiters.add(settle)
+    signal.addEventListener('abort', abort, { once: true })
+  })
+}
+
+/** A separate function, so that the reaction does not capture the signal of the first waiter. */
+function subscribe(promise: Promise<unknown>): Set<Waiter> {
+  const waiters = new Set<Waiter>()
+  const notify = (): void => {
+    waitersOf.delete(promise)
+    for (const waiter of waiters) waiter()
+  }
+  waitersOf.set(promise, waiters)
+  promise.then(notify, notify)
+  return waiters
+}

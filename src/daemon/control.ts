@@ -291,15 +291,6 @@ function endpointsOf({ plane, state }: Parts): EndpointView[] {
 }
 
 async function waitFor(tasks: Tasks, which: string, signal: AbortSignal): Promise<WaitView> {
-  const { id } = tasks.find(which)
-  const aborted = Promise.withResolvers<never>()
-  const stop = (): void => aborted.reject(signal.reason)
-  signal.addEventListener('abort', stop, { once: true })
-  try {
-    signal.throwIfAborted()
-    const ended = await Promise.race([tasks.ended(id), aborted.promise])
-    return { error: ended.error, exitCode: ended.exitCode, state: ended.state }
-  } finally {
-    signal.removeEventListener('abort', stop)
-  }
+  const { error, exitCode, state } = await tasks.ended(which, signal)
+  return { error, exitCode, state }
 }

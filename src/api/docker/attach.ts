@@ -49,7 +49,7 @@ async function sendOutput({ control, query, signal }: Context, task: TaskRecord,
   const sendLog = async (follow: boolean, ended: Promise<unknown> = Promise.resolve()): Promise<void> => {
     if (task.logDriver === 'none') return void await ended
     const reading = { path: tasks.streams.logPathOf(task.id), tailLines: undefined, hold: true,
-      replaced: ended.then(() => containers.untilSpawned(task, signal, task.pid)) }
+      replaced: ended.then(() => containers.untilSpawned(task, signal, task.pid), () => {}) }
     for await (const part of control.readTaskLog({ ...reading, from, follow, ended, signal })) {
       await ('note' in part ? stream.output('stderr', note(part.note)) : stream.output(part.stream, part.bytes))
     }
@@ -58,7 +58,8 @@ async function sendOutput({ control, query, signal }: Context, task: TaskRecord,
   const spawned = containers.untilSpawned(task, signal)
   if (!tasks.streams.isAttachable(task)) {
     onAttached(null)
-    return containers.keepDuring(task, sendLog(true, spawned.then(async isThere => isThere && tasks.ended(task.id))))
+    const ended = spawned.then(async isThere => isThere && tasks.ended(task.id, signal))
+    return containers.keepDuring(task, sendLog(true, ended))
   }
   const earlier = from === undefined ? sendLog(false).catch(() => {}) : Promise.resolve()
   if (!await spawned) return

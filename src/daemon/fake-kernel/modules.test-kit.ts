@@ -12,6 +12,7 @@ export type Modules = {
   }
   'daemon/network/dns/upstream.ts': typeof import('../network/dns/upstream.ts')
   'daemon/network/host/tap.ts': typeof import('../network/host/tap.ts')
+  'daemon/runtime/tasks/plan.ts': { TASKS_MAX: number }
   'daemon/runtime/tasks/secret-files.ts': typeof import('../runtime/tasks/secret-files.ts')
   'kernel/device/counters.ts': typeof import('../../kernel/device/counters.ts')
   'kernel/device/features.ts': typeof import('../../kernel/device/features.ts')

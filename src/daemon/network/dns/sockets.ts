@@ -224,7 +224,9 @@ async function answerStream(stream: Socket, answer: Answer): Promise<void> {
       kept = kept.subarray(end)
       if (reply === null) return
       if (!stream.write(framed(reply))) {
-        await Promise.race([once(stream, 'drain'), once(stream, 'close')])
+        const over = new AbortController() // removes the listener of the other event
+        await Promise.race(['drain', 'close'].map(event => once(stream, event, { signal: over.signal })))
+          .finally(() => over.abort())
       }
     }
   }

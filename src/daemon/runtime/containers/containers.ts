@@ -73,6 +73,7 @@ export class Containers {
     for (const { network } of settings.networks) checkAttachable(networks, network)
     return tasks.withFiles(spec, ready =>
       changes.run(async () => {
+        await tasks.makeRoom()
         if (spec.name !== undefined) this.#checkNameFree(spec.name)
         // The program may be copied into the container before its start.
         checkTask({ ...ready, command: [] })

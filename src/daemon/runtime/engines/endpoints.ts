@@ -68,9 +68,10 @@ export class EngineEndpoints {
    * @throws ConflictError with the reason when it is not given
    */
   async hold(network: string, address: string | undefined, isReserved: boolean): Promise<string> {
-    const { addresses, changes, networks } = this.#parts
+    const { addresses, changes, networks, tasks } = this.#parts
     checkAttachable(networks, network)
-    return addresses.with([{ network, address }], ([given]) => changes.run(() => {
+    return addresses.with([{ network, address }], ([given]) => changes.run(async () => {
+      await tasks.makeRoom()
       checkAttachable(networks, network) // it may have been replaced meanwhile
       return this.#hold(given!, isReserved)
     }))

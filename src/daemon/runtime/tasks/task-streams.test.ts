@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { type Clock, systemClock } from '../../../base/clock.ts'
+import { isCollected } from '../../../base/collected.test-kit.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import { copyDescriptor, openPipe } from '../../../kernel/descriptor.ts'
@@ -133,4 +134,18 @@ test('no more than so many', async t => {
   over()
   await streams.close()
   t.throws(() => streams.attach(clientOf().client), { code: 'TM_CONFLICT' })
+})
+
+test('a running task keeps nothing of the output that it has passed on', async t => {
+  const { over, stdout, streams, written } = streamsOf(t)
+  t.true(await isCollected(async result => {
+    const stdio = streams.attach(clientOf(Promise.resolve<any>(result)).client)
+    writeSync(stdout, 'one\n')
+    await until(() => written().includes('one'))
+    stdio.leave()
+    writeSync(stdout, 'two\n')
+    await until(() => written().includes('two'))
+  }))
+  over()
+  await streams.end(HOW)
 })

@@ -6,7 +6,7 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
-import { settlesWithin } from '../../../base/promises.ts'
+import { settlesWithin, untilAborted } from '../../../base/promises.ts'
 import { copyDescriptor } from '../../../kernel/descriptor.ts'
 import { CrunOutput } from '../../../kernel/process/crun-output.ts'
 import { setWindow, type WindowSize, writeWhatFits } from '../../../kernel/process/terminal.ts'
@@ -44,7 +44,7 @@ export class TaskStreams {
   readonly #input: Socket | null
   readonly #sources = new Map<OutputName, ReadStream | Socket>()
   readonly #met = Promise.withResolvers<void>()
-  readonly #ending = Promise.withResolvers<void>()
+  readonly #ending = new AbortController()
   readonly #isRead: Promise<unknown>
   #kept: Promise<void> = Promise.resolve()
   #isClosed = false
@@ -94,7 +94,7 @@ export class TaskStreams {
   /** No process of the task is left: pass on what it wrote last, and tell who is attached. */
   async end(how: WaitView): Promise<void> {
     this.#met.resolve()
-    this.#ending.resolve()
+    this.#ending.abort()
     await this.#waitFor(this.#isRead, 'reading remaining task output')
     for (const client of this.#clients) client.ended(how)
     await this.close()
@@ -105,7 +105,7 @@ export class TaskStreams {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#met.resolve()
-    this.#ending.resolve()
+    this.#ending.abort()
     this.#clients.clear()
     this.#input?.destroy()
     for (const [from, source] of this.#sources) {
@@ -151,7 +151,10 @@ export class TaskStreams {
     if (octets.length === 0) return
     const taken = Promise.all([...this.#clients].map(client => client.output(from, octets)))
     await this.#keep(from, octets)
-    await Promise.race([taken, this.#ending.promise])
+    const { signal } = this.#ending
+    await untilAborted(taken, signal).catch(error => {
+      if (!signal.aborted) throw error
+    })
   }
 
   /** In the log, in the order in which it came. */

@@ -5,7 +5,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
-import { settlesWithin } from '../../../base/promises.ts'
+import { settlesWithin, untilAborted } from '../../../base/promises.ts'
 import { Turns } from '../../../base/turns.ts'
 import { withSocketLevel } from '../../../cluster/services/spec/docker-socket.ts'
 import { SETUP_MS_MAX } from '../../../cluster/services/spec/limits.ts'
@@ -35,9 +35,10 @@ import type { Networks } from '../../network/networks/networks.ts'
 import { ExitWatcher } from './exits.ts'
 import { prepareContainer, refreshTaskFiles, taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
+import { nextEviction } from './history.ts'
 import { withMounts } from './mount-sources.ts'
 import { ownMounts } from './own-mounts.ts'
-import { planTask } from './plan.ts'
+import { planTask, TASKS_MAX } from './plan.ts'
 import { checkTaskPort } from './port-check.ts'
 import { cgroupsOf, exitCodeOf, type Home, killRest, runBeside, signalTask, startProcess } from './processes.ts'
 import { Remnants } from './remnants.ts'
@@ -132,11 +133,15 @@ export class Tasks {
     return hasEnded(task) && this.#exits.of(task) === undefined
   }
 
-  /** The task when its process has ended; at once when it has ended already, or never had one. */
-  async ended(which: string): Promise<Pick<TaskRecord, 'error' | 'exitCode' | 'state'>> {
+  /**
+   * The task when its process has ended; at once when it has ended already, or never had one.
+   * @param signal required for a client's wait, which otherwise stays in memory for as long as the task runs
+   */
+  async ended(which: string, signal?: AbortSignal): Promise<Pick<TaskRecord, 'error' | 'exitCode' | 'state'>> {
     const task = this.find(which)
-    await this.#untilWatched(task)
-    await this.#exits.of(task)
+    const wait = (event?: Promise<void>) => event && signal ? untilAborted(event, signal) : event
+    await wait(this.#untilWatched(task))
+    await wait(this.#exits.of(task))
     return task
   }
 
@@ -169,7 +174,8 @@ export class Tasks {
     // The cluster starts first. The restore would take this task for one that the previous daemon has left.
     await this.#recovered.promise
     if (spec.service == null) await this.unit.waitForStart(this.#clock)
-    const create = () => {
+    const create = async () => {
+      await this.makeRoom()
       check()
       const task = planTask(this.#parts, this.#parts.networks, this.#parts.egress, spec, this.#clock.wallMs())
       this.add(task)
@@ -234,6 +240,17 @@ export class Tasks {
     }
     this.#parts.log.info({ task: task.name, id: task.id, pid: task.pid }, 'task started')
     return this.#viewOf(task)
+  }
+
+  /** At the task limit, removes an exited service task. Call it first in the turn that plans a task. */
+  async makeRoom(): Promise<void> {
+    const { log, state: { link, tasks } } = this.#parts
+    if (tasks.size < TASKS_MAX || link === null) return
+    const eviction = nextEviction(tasks.list(), link, task => hasEnded(task) && this.#exits.of(task) === undefined)
+    if (eviction === undefined) return
+    // The anonymous volumes of a slot's latest task may hold its only data.
+    await this.discard(eviction.task, eviction.isReplaced)
+    log.info({ task: eviction.task.name, limit: TASKS_MAX }, 'exited task removed at the task limit')
   }
 
   /** Store a task from planTask(). @throws if the disk refuses; its addresses are free again then */
