@@ -17,7 +17,7 @@ let lastPid = 1 << 22
 /** Those that run, by pid. */
 export const processes = new Map<number, FakeProcess>()
 /** Each is called as a process starts, so it can do what the program would do first. */
-export const startListeners = new Set<(started: FakeProcess) => void>()
+export const startListeners = new Set<(started: FakeProcess, spec: SpawnSpec) => void>()
 
 export class FakeProcess {
   readonly pid = lastPid += 1
@@ -69,7 +69,7 @@ function spawnProgram(spec: SpawnSpec): ReturnType<typeof spawnReal> {
   const child = new FakeProcess(spec.argv, spec.listener)
   if ('output' in spec && spec.argv.some(word => word.endsWith('/log-copier-main.ts')))
     serveCopier(child, spec.input!, spec.output)
-  for (const listener of startListeners) listener(child)
+  for (const listener of startListeners) listener(child, spec)
   return child
 }
 

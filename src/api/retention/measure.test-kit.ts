@@ -1,0 +1,69 @@
+// The child process of retention.long.test.ts: repeats one operation, and prints what the process has retained as JSON.
+// Usage: node --expose-gc measure.test-kit.ts OPERATION REPETITIONS [DIRECTORY FOR HEAP SNAPSHOTS]
+import { readdirSync } from 'node:fs'
+import { registerHooks } from 'node:module'
+import { setTimeout as delay } from 'node:timers/promises'
+import { getHeapSpaceStatistics, queryObjects, writeHeapSnapshot } from 'node:v8'
+import { Lab } from './lab.test-kit.ts'
+import { OPERATIONS, SET_UP } from './operations.test-kit.ts'
+
+export type Usage = Awaited<ReturnType<typeof usage>>
+export type Measurement = Readonly<{ retained: Usage; streamed: string[] }>
+
+/** Longer than request timeouts and the address reuse delay. */
+const SETTLE_MS = 130_000
+
+// Simulated time imports ava, which refuses to load outside its own processes.
+registerHooks({
+  resolve: (specifier, context, next) =>
+    specifier === 'ava' ? { url: 'data:text/javascript,export default {}', shortCircuit: true }
+      : next(specifier, context),
+})
+const { simulateTime } = await import('../simulation/time.test-kit.ts')
+simulateTime()
+
+const [name, repetitions, snapshots] = process.argv.slice(2)
+const { atOnce = 1, setUp = [], steps } = OPERATIONS[name!]!
+const lab = new Lab()
+let serial = 0
+
+async function repeat(count: number): Promise<void> {
+  const last = serial + count
+  await Promise.all(Array.from({ length: atOnce }, async () => {
+    while (serial < last) await lab.take(steps, serial += 1)
+  }))
+}
+
+async function usage() {
+  lab.disconnect()
+  await delay(SETTLE_MS)
+  gc!()
+  await delay(100) // for finalizers
+  const promises = queryObjects(Promise)
+  if (snapshots !== undefined) writeHeapSnapshot(`${snapshots}/${serial}.heapsnapshot`)
+  return {
+    bufferBytes: process.memoryUsage().arrayBuffers,
+    heapBytes: getHeapSpaceStatistics().filter(space => !/code|trusted/.test(space.space_name))
+      .reduce((sum, space) => sum + space.space_used_size, 0),
+    promises,
+    descriptors: readdirSync('/proc/self/fd').length,
+    ...countRows(),
+  }
+}
+
+/** Summed over all nodes. */
+function countRows() {
+  const all = [...lab.nodes.values()].flatMap(({ cluster }) =>
+    cluster.view() === null ? [] : cluster.tables().flatMap(({ table }) => cluster.table(table))
+  )
+  const tombstones = all.filter(({ deleted }) => deleted).length
+  return { rows: all.length - tombstones, tombstones }
+}
+
+await lab.take([...SET_UP, ...setUp], 0)
+await repeat(Math.ceil(Number(repetitions) / 10)) // loads and compiles the code
+const before = await usage()
+await repeat(Number(repetitions))
+const retained = await usage()
+for (const key of Object.keys(retained) as (keyof Usage)[]) retained[key] -= before[key]
+process.stdout.write(`${JSON.stringify({ retained, streamed: [...lab.streamed] })}\n`, () => process.exit())
