@@ -31,8 +31,9 @@ export const FIRST_SEED = Number(env['SIMULATION_SEED'] ?? 1)
 export const REPLAY = env['SIMULATION_REPLAY']
 const IGNORED = env['SIMULATION_IGNORE'] === undefined ? undefined : new RegExp(env['SIMULATION_IGNORE'])
 
-/** In simulated time. */
+/** In simulated time, without what skipTime() skips. */
 const STEP_MS_MAX = 4 * PATIENCE_MS
+const TICK_MS = 1000
 
 export type History = Readonly<{
   seed: number
@@ -46,8 +47,12 @@ export type History = Readonly<{
 
 function unlessStuck<T>(work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('the last step does not end')), STEP_MS_MAX)
-    work.then(resolve, reject).finally(() => clearTimeout(timer))
+    let leftMs = STEP_MS_MAX
+    const timer = setInterval(() => {
+      leftMs -= TICK_MS
+      if (leftMs <= 0) reject(new Error('the last step does not end'))
+    }, TICK_MS)
+    work.then(resolve, reject).finally(() => clearInterval(timer))
   })
 }
 

@@ -15,7 +15,7 @@ const LOG_LEVEL = process.env['SIMULATION_LOG'] ?? 'silent'
 
 export class Host {
   readonly name: string
-  readonly config: Config
+  config: Config
   /** For observations. Changes go through the command line. */
   readonly client: Client
   /** Its node ID since it last joined. */
@@ -24,6 +24,8 @@ export class Host {
   isCurrent = true
   /** How far its wall clock is ahead. */
   skewMs = 0
+  /** How far its monotonic clock is ahead. */
+  driftMs = 0
   readonly #configFile: string
   readonly #socketPath: string
   #prepareRestart: (() => Promise<void>) | null = null
@@ -32,13 +34,23 @@ export class Host {
   constructor(directory: string, name: string) {
     this.name = name
     mkdirSync(directory)
-    // Failures are detected as quickly as in production.
-    const settings = JSON.stringify({ ...fakeHostSettings(directory, name), timers: { reconcileSeconds: 3600 } })
-    this.config = parseConfig(settings, name)
     this.#configFile = `${directory}/tapmesh.yaml`
-    writeFileSync(this.#configFile, settings)
+    this.config = this.#configure(directory)
     this.#socketPath = `${directory}/tapmesh.sock`
     this.client = makeClient({ socketPath: this.#socketPath })
+  }
+
+  /** Each call chooses another address. */
+  #configure(directory: string): Config {
+    // Failures are detected as quickly as in production.
+    const settings = JSON.stringify({ ...fakeHostSettings(directory, this.name), timers: { reconcileSeconds: 3600 } })
+    writeFileSync(this.#configFile, settings)
+    return parseConfig(settings, this.name)
+  }
+
+  /** The daemon must be down. */
+  changeAddress(): void {
+    this.config = this.#configure(this.config.paths.run)
   }
 
   get isUp(): boolean {
@@ -66,7 +78,9 @@ export class Host {
 
   async start(): Promise<void> {
     const log = pino({ level: LOG_LEVEL, base: { host: this.name } }, process.stderr)
-    const daemon = await startOnFakeKernel(this.config, log, { ...systemClock, wallMs: () => Date.now() + this.skewMs })
+    const clock = { ...systemClock, nowMs: () => performance.now() + this.driftMs,
+      wallMs: () => Date.now() + this.skewMs }
+    const daemon = await startOnFakeKernel(this.config, log, clock)
     const server = await startServer({ socketPath: this.#socketPath, handlers: makeHandlers(daemon.control), log })
     this.#prepareRestart = () => daemon.prepareRestart()
     this.#stop = () => server.close().then(() => daemon.stop())

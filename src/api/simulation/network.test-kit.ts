@@ -14,7 +14,9 @@ const connections = new Set<Connection>()
 const cuts = new Set<string>()
 const silenced = new Set<string>()
 /** Until `allMs` every large datagram to that address is lost, and until `halfMs` half of them. */
-const losses = new Map<string, Readonly<{ allMs: number; halfMs: number }>>()
+const losses = new Map<string, Readonly<{ allMs: number; halfMs: number; smallBytes: number }>>()
+/** By node name, for the hosts whose certificates may still have an earlier address. */
+export const changedAddresses = new Map<string, string>()
 
 const isCut = (from: string, to: string): boolean => cuts.has(`${from} ${to}`) || silenced.has(from) || silenced.has(to)
 
@@ -32,8 +34,8 @@ export function split(side: readonly string[], others: readonly string[]): void 
   release()
 }
 
-export function loseLargeDatagrams(to: string, ms: number): void {
-  losses.set(to, { allMs: performance.now() + ms, halfMs: performance.now() + 2 * ms })
+export function loseLargeDatagrams(to: string, ms: number, smallBytes = SMALL_BYTES): void {
+  losses.set(to, { allMs: performance.now() + ms, halfMs: performance.now() + 2 * ms, smallBytes })
 }
 
 export function heal(): void {
@@ -62,8 +64,8 @@ function release(): void {
 }
 
 function isLost(to: string, bytes: number): boolean {
-  const { allMs = 0, halfMs = 0 } = losses.get(to) ?? {}
-  return bytes > SMALL_BYTES && performance.now() < (randomInt(2) === 0 ? allMs : halfMs)
+  const { allMs = 0, halfMs = 0, smallBytes = 0 } = losses.get(to) ?? {}
+  return bytes > smallBytes && performance.now() < (randomInt(2) === 0 ? allMs : halfMs)
 }
 
 /** Both directions are held at the end that connects. @returns the options to connect with */
@@ -101,11 +103,15 @@ NodeTransport.prototype.exchange = function(request) {
   }
 }
 
+function addressOf(certificate: string): string {
+  const [, name, address] = /DNS:(.+), IP Address:([\d.]+)/.exec(new X509Certificate(certificate).subjectAltName!)!
+  return changedAddresses.get(name!) ?? address!
+}
+
 // A call names its source in the client's certificate. A node that joins has none yet, so its calls always pass.
 Socket.prototype.connect = function(this: Socket, ...args: unknown[]) {
   const options = args.flat()[0] as TcpSocketConnectOpts & { cert?: string }
-  const from = options.cert === undefined ? exchanging
-    : /IP Address:([\d.]+)/.exec(new X509Certificate(options.cert).subjectAltName!)![1]
+  const from = options.cert === undefined ? exchanging : addressOf(options.cert)
   if (from !== undefined) Object.assign(options, track(this, from, options))
   return connect.apply(this, args as Parameters<typeof connect>)
 }

@@ -185,8 +185,8 @@ export class StateCluster extends Cluster {
   unsettled: string | null = null
   readonly #lines: string[] = []
 
-  constructor() {
-    super(4)
+  constructor(size = 4) {
+    super(size)
   }
 
   get members(): Host[] {

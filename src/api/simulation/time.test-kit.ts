@@ -51,13 +51,20 @@ const waitsForThreads = (): boolean =>
   cryptoJobs > 0 || zlibJobs.values().some(usesThread)
   || process.getActiveResourcesInfo().some(name => /^(?:FSReq|CloseReq|ProcessWrap)/.test(name))
 
+let simulated: FakeClock | undefined
+
+/** No daemon runs during this time, as if all hosts were paused. Afterwards each timer that is due fires once. */
+export function skipTime(ms: number): void {
+  simulated!.leap(ms)
+}
+
 /**
  * Every timer and clock of this process follows the turns of the event loop, and stops while another thread works for
  * it. So a minute without events passes quickly, and a busy machine makes no timeout expire.
  * @returns what restores real time
  */
 export function simulateTime(): () => void {
-  const clock = new FakeClock(Math.ceil(performance.now()))
+  const clock = simulated = new FakeClock(Math.ceil(performance.now()))
   const realNow = Date.now
   const wallOffsetMs = realNow() - WALL_BEHIND_MS - clock.nowMs()
   const uninstall = install(clock)
