@@ -14,7 +14,7 @@ type Steps = Iterable<string>
 export const ABSENCE: Kind<AbsenceCluster> = { Cluster: AbsenceCluster,
   checkers: [AbsenceChecker, StateChecker, VolumeChecker] }
 
-const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 3)
+const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 2)
 const PROGRESS = 'node1: !progress'
 const SETTLE = 'node1: !settle'
 const HEAL = 'node1: !heal'
@@ -39,13 +39,13 @@ export class AbsenceOperator {
   }
 
   *#history(): Steps {
+    const events = [[80, this.#pass], [40, this.#deploy], [35, this.#remove], [40, this.#replaceManagers], [15,
+      this.#join],
+      [25, this.#changeAddresses], [15, this.#shutDown]] as const
     yield* this.#setUp()
     for (let left = MOVES; left > 0; left -= 1) {
       yield* this.#goAway()
-      for (let events = this.#oneOf([2, 3, 4]); events > 0; events -= 1) {
-        yield* this.#oneOf([this.#pass, this.#pass, this.#pass, this.#deploy, this.#deploy, this.#remove, this.#remove,
-          this.#replaceManager, this.#replaceManager, this.#join, this.#changeAddresses, this.#shutDown]).call(this)
-      }
+      for (const [percent, event] of this.#shuffled(events)) if (this.#chance(percent)) yield* event.call(this)
       yield* this.#return()
       if (left > 1 && this.#cluster.working.length > 0 && this.#chance(30)) continue
       yield SETTLE
@@ -98,8 +98,8 @@ export class AbsenceOperator {
     const managers = this.#shuffled(cluster.members.filter(host => cluster.isManager(host)))
     const staying = this.#chance(85) ? managers.slice(0, Math.floor(managers.length / 2) + 1) : []
     const away = this.#shuffled(cluster.members.filter(host => !staying.includes(host))).slice(0,
-      this.#oneOf([1, 2, 2, 3]))
-    const isolated = away.slice(0, this.#oneOf([0, 0, 1, 2, 2]))
+      this.#oneOf([1, 2, 2, 2, 3]))
+    const isolated = away.slice(0, this.#oneOf([0, 0, 1, 2, 3]))
     const [first, ...others] = isolated.map(({ name }) => name)
     if (first !== undefined) yield [`${first}: !isolate`, ...others].join(' ')
     for (const host of away.slice(isolated.length)) yield this.#takeDown(host)
@@ -165,12 +165,16 @@ export class AbsenceOperator {
     yield `${host.name}: !join ${role}`
   }
 
-  *#replaceManager(): Steps {
+  /** Often all that the absent nodes could ask. */
+  *#replaceManagers(): Steps {
+    for (const old of this.#managers.slice(0, this.#oneOf([1, 2]))) yield* this.#replaceManager(old)
+  }
+
+  *#replaceManager(old: Host): Steps {
     const managers = this.#managers
     const [worker] = this.#cluster.working.filter(host => !managers.includes(host))
     yield* worker === undefined ? this.#join('manager') : this.#changeNode('promote', worker)
     if (this.#managers.length <= managers.length) return
-    const old = managers[0]!
     yield* this.#changeNode('demote', old)
     if (this.#chance(25)) return
     yield* [this.#takeDown(old), PROGRESS]

@@ -22,7 +22,9 @@ function failed(error: unknown): Result {
 
 async function send({ client }: Host, { kind, label, object }: Operation): Promise<Result> {
   const labels = { [label]: '' }
-  if (kind === 'read') return found(await client.service(object))
+  // The name may also be the start of another service's ID.
+  if (kind === 'read')
+    return client.service(object).then(one => (one.name === object ? found(one) : { outcome: 'refused' }))
   if (kind === 'add') return found((await client.updateService(object, { labelsAdd: labels })).service)
   if (kind === 'remove') return client.removeService(object).then(() => ({ outcome: 'ok' }))
   return found((await client.createService({ name: object, labels, replicas: 0, command: ['sleep', '600'] })).service)
