@@ -29,6 +29,21 @@ test('the tree: only store/replica/ judges whether the tables can be trusted', t
   t.deepEqual(tree.filter(({ path, text }) => evidence.test(text) && !owners.test(path)).map(({ path }) => path), [])
 })
 
+test('the tree: only commands and the start and end of the daemon sync on their own thread', t => {
+  const blocking =
+    /\b(?:f(?:data)?syncSync|replaceFile|replaceWith|syncDirectory|DatabaseSync)\b|Sync\(.*flush: true/
+  const users = tree.filter(({ path, text }) => !isTest(path) && !path.startsWith('api/cli/') && blocking.test(text))
+  t.deepEqual(users.map(({ path }) => path).sort(), [
+    'base/atomic-files.ts',
+    'daemon/orchestrator/backup/restore.ts',
+    'daemon/orchestrator/backup/unpack.ts',
+    'daemon/store/restored.ts',
+    'daemon/store/sqlite.ts',
+    'daemon/store/state-file.ts',
+    'daemon/store/votes.ts',
+  ], 'use base/durable-files.ts in a job of state.disk')
+})
+
 test('every file that docs/explanation/architecture.md names is there', t => {
   const page = readFileSync(posix.join(SRC, '../docs/explanation/architecture.md'), 'utf8')
   const there = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).map(path => `/src/${path}`)

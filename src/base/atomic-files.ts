@@ -1,16 +1,14 @@
 // Files and directories that are there whole or not at all, whenever the power goes or the disk is
-// full: written beside, synced, renamed, and the directory that names them synced as well. Whatever
-// a daemon is to know after its end is written this way.
+// full: written beside, synced, renamed, and the directory that names them synced as well. These
+// syncs block the thread, so a running daemon uses durable-files.ts.
 import {
-  closeSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync,
+  closeSync, fstatSync, fsyncSync, ftruncateSync, openSync, renameSync, rmSync,
   writeFileSync, writeSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { unlessMissing } from './read-file.ts'
 
 export type FileContent = Readonly<{ name: string; text: string; mode: number }>
-
-const DIRECTORY_MODE = 0o700
 
 /** Replace or make one file. On disk when this returns; else what was there is there. */
 export function replaceFile(directory: string, { name, text, mode }: FileContent): void {
@@ -22,6 +20,16 @@ export function replaceFile(directory: string, { name, text, mode }: FileContent
  * @param make writes and syncs it at the path that it is given, where there is nothing
  */
 export function replaceWith(path: string, make: (fresh: string) => void): void {
+  renameOver(path, make)
+  syncDirectory(dirname(path))
+}
+
+/** As replaceFile(), without a sync: after a power failure the file may be outdated or empty. */
+export function replaceUnsynced(directory: string, { name, text, mode }: FileContent): void {
+  renameOver(`${directory}/${name}`, fresh => writeFileSync(fresh, text, { mode, flag: 'wx' }))
+}
+
+function renameOver(path: string, make: (fresh: string) => void): void {
   const fresh = `${path}.new`
   try {
     rmSync(fresh, { force: true }) // a file that is left from before would keep its mode
@@ -32,7 +40,6 @@ export function replaceWith(path: string, make: (fresh: string) => void): void {
     removeQuietly(fresh)
     throw error
   }
-  syncDirectory(dirname(path))
 }
 
 /**
@@ -58,40 +65,6 @@ export function overwriteFile(path: string, text: string, mode: number): void {
   } finally {
     closeSync(fd)
   }
-}
-
-/**
- * Make `directory` with all of `files`, or not at all. What an attempt before left is swept away.
- * @throws ENOTEMPTY or EEXIST by the system: there is such a directory already
- */
-export function makeDirectoryWith(directory: string, files: readonly FileContent[]): void {
-  const staging = `${directory}.new`
-  mkdirSync(dirname(directory), { recursive: true, mode: DIRECTORY_MODE })
-  rmSync(staging, { recursive: true, force: true })
-  mkdirSync(staging, { mode: DIRECTORY_MODE })
-  try {
-    for (const { name, text, mode } of files) writeSynced(`${staging}/${name}`, text, mode)
-    syncDirectory(staging)
-    renameSync(staging, directory)
-  } catch (error) {
-    rmSync(staging, { recursive: true, force: true })
-    throw error
-  }
-  syncDirectory(dirname(directory))
-}
-
-/** Take a directory away: whole, or not at all. There may be none. */
-export function removeDirectory(directory: string): void {
-  const going = `${directory}.gone`
-  rmSync(going, { recursive: true, force: true })
-  try {
-    renameSync(directory, going)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return
-    throw error
-  }
-  syncDirectory(dirname(directory))
-  rmSync(going, { recursive: true, force: true })
 }
 
 /** What an attempt to make or to remove `directory` left when it was cut off. */
@@ -132,7 +105,7 @@ function writeAll(fd: number, octets: Uint8Array, from: number): void {
   }
 }
 
-function removeQuietly(path: string): void {
+export function removeQuietly(path: string): void {
   try {
     rmSync(path, { force: true })
   } catch {

@@ -119,6 +119,8 @@ export function makeControl(parts: Parts) {
       await parts.plane.datapath.caughtUp()
       return result
     },
+    /** Every API runs its changes in this, so that a power failure takes back nothing that was acknowledged. */
+    durably: <T>(change: () => Promise<T> | T): Promise<T> => parts.state.disk.durably(change),
     networks: () => [...networks.list(), ...gatewayNetworks(parts)],
     /** Cheaper than networks(), which lists all endpoints. */
     networkNames: () => ({ nameOf: (id: string) => parts.state.networks.get(id)?.name, egressId: parts.state.wayOut?.id }),

@@ -123,6 +123,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const { host, state, tunnel } = machine
   const { version } = ownManifest()
   const changes = new Exclusive()
+  state.disk.betweenChanges = job => changes.runSurely(job)
   const config = { ...initial } // reload() changes this copy
   const plane = new DataPlane({ ...machine, config, log, clock })
   const handlers = new RpcHandlers()

@@ -50,13 +50,14 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   await components.start({ stop: () => addressWatch.close() })
   const file = new StateFile({ directory: config.paths.state, clock, log })
   await components.start({ stop: () => file.stop() })
-  const state = new NodeState(file.loaded, file, file.unsaved)
+  const state = new NodeState(file.loaded, file, file.unsaved, file.disk)
   const hasState = isThere(config.paths.state)
   if (hasState) await components.start(lockState(config.paths.state))
   const { underlay, fault } = await firstUnderlay(host, config, state, log)
   // ---- above this line nothing on the machine has been changed, except to finish a restore ----
   makeDirectories(config)
   if (!hasState) await components.start(lockState(config.paths.state))
+  await components.start({ stop: () => file.disk.lastJob })
   const onLack: OnLack = (feature, error) => log.info({ feature, err: error },
     'data plane feature not available in this kernel; using a slower fallback')
   const tapKind = probeTapKind(config, onLack)

@@ -76,7 +76,7 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
     },
   }
   try {
-    const result = await route.handle(context)
+    const result = await (route.reads ? route.handle(context) : served.control.durably(() => route.handle(context)))
     if (isHijacked) socket.destroySoon()
     else if (response.headersSent) response.end()
     else if (route.status === 204) sendJson(response, 204, undefined)

@@ -18,7 +18,8 @@ async function makePath(t: ExecutionContext): Promise<string> {
 /** A driver whose daemon has no network and fails at everything else. */
 async function serve(t: ExecutionContext): Promise<string> {
   const plugin = await makePath(t)
-  const server = await startPluginServer({ settings: { plugin, engine: `${plugin}.none` }, control: { networks: () => [] },
+  const server = await startPluginServer({ settings: { plugin, engine: `${plugin}.none` },
+    control: { networks: () => [], durably: async change => change() },
     engines: {} as EngineEndpoints, log: pino({ level: 'silent' }) })
   t.teardown(server.close)
   return plugin

@@ -19,7 +19,7 @@ const CONTENT_TYPE = 'application/vnd.docker.plugins.v1.1+json'
 
 export type PluginParts = Readonly<{
   settings: Config['docker'] & { plugin: string }
-  control: Pick<Control, 'networks'>
+  control: Pick<Control, 'durably' | 'networks'>
   engines: EngineEndpoints
   log: Log
 }>
@@ -60,7 +60,8 @@ export async function startPluginServer({ control, engines, log, settings }: Plu
       }
     },
   })
-  const server = createServer((request, response) => void exchange(driver, request, response, log))
+  const durable: DockerDriver = (...call) => control.durably(() => driver(...call))
+  const server = createServer((request, response) => void exchange(durable, request, response, log))
   await listen(server, plugin, CONNECTIONS_MAX, log)
   log.info({ plugin }, 'Docker plugin ready')
   return { close: () => close(server) }

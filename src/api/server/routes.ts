@@ -4,6 +4,7 @@ import { readTaskLog } from '../../daemon/runtime/tasks/log.ts'
 import type { Control } from '../../daemon/control.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
 import { METRICS_TYPE } from '../metrics/text.ts'
+import { type RouteId, ROUTES } from '../routes.ts'
 import { roleName, vtepRemove } from '../schema/schema.ts'
 import { attach } from './attach.ts'
 import { checkServices } from './check-services.ts'
@@ -14,7 +15,17 @@ import { sendStream } from '../http/streams.ts'
 import { pruneSystem } from '../system-prune.ts'
 import { sendTaskLog } from './task-log.ts'
 
+/** Those that may change something return only when that is on disk. */
 export function makeHandlers(control: Control): Handlers {
+  const handlers = Object.entries(plainHandlers(control)).map(([id, handler]) => {
+    const route = ROUTES[id as RouteId]
+    return [id, route.method === 'GET' || 'lines' in route ? handler
+      : (...args: unknown[]) => control.durably(() => Reflect.apply(handler, undefined, args))]
+  })
+  return Object.fromEntries(handlers) as Handlers
+}
+
+function plainHandlers(control: Control): Handlers {
   const { applied, cluster, dns, doctor, faults, images, lb, secrets, services, tasks, trace, volumes } = control
   const metrics = makeMetrics(control)
   const createContent = (kind: 'secret' | 'config'): Handlers['createSecret'] => ({ data, ...input }) =>

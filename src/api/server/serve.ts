@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { basename, dirname } from 'node:path'
-import { replaceFile } from '../../base/atomic-files.ts'
+import { replaceUnsynced } from '../../base/atomic-files.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { componentLog, makeLog, type Log } from '../../base/log.ts'
@@ -222,7 +222,7 @@ function writePidFile(path: string): () => void {
   const text = `${process.pid}\n`
   try {
     makeDirectory(dirname(path), 0o755)
-    replaceFile(dirname(path), { name: basename(path), text, mode: 0o644 })
+    replaceUnsynced(dirname(path), { name: basename(path), text, mode: 0o644 })
   } catch (error) {
     throw new ConfigError(storageText('cannot write the pid file', path, errnoName(error)), { path },
       error)

@@ -43,18 +43,18 @@ function syncNow(path: string): void {
 const contentOnDisk = (path: string): Buffer =>
   path.endsWith('.db') ? readFileSync(path) : synced.get(inodeOf(path))?.content ?? Buffer.alloc(0)
 
+function syncLater(fd: number, done: (error: null) => void): void {
+  const link = `/proc/self/fd/${fd}`
+  const complete = statSync(link).isFile() ? beginSync(link) : () => {}
+  setTimeout(() => {
+    complete()
+    done(null)
+  }, syncTimesMs.get(dirname(readlinkSync(link))) ?? 0)
+}
+
 // The files are in memory, so the real calls would do nothing.
-Object.assign(fs, {
-  fsyncSync: (fd: number): void => syncNow(`/proc/self/fd/${fd}`),
-  fdatasync(fd: number, done: (error: null) => void): void {
-    const link = `/proc/self/fd/${fd}`
-    const complete = beginSync(link)
-    setTimeout(() => {
-      complete()
-      done(null)
-    }, syncTimesMs.get(dirname(readlinkSync(link))) ?? 0)
-  },
-})
+Object.assign(fs, { fsyncSync: (fd: number): void => syncNow(`/proc/self/fd/${fd}`), fsync: syncLater,
+  fdatasync: syncLater })
 syncBuiltinESMExports()
 
 // SQLite's own syncs cannot be intercepted, so they are inferred. It syncs the log before a checkpoint, which any commit

@@ -31,7 +31,7 @@ export class Grants {
   readonly informedMs: number
   readonly #options: Options
   readonly #grants = new Map<string, Grant>()
-  /** What is on disk; null if it cannot be read. */
+  /** What is on disk; null if it cannot be read, and empty after a save that has not succeeded yet. */
   #saved: string | null = null
 
   constructor(options: Options) {
@@ -94,7 +94,7 @@ export class Grants {
     if (this.#saved === null && nowMs < this.informedMs) return false
     const grants = this.#long(nowMs)
     const text = JSON.stringify(grants)
-    if (text !== this.#saved && this.#options.save(grants)) this.#saved = text
+    if (text !== this.#saved) this.#saved = this.#options.save(grants) ? text : ''
     return text === this.#saved
   }
 }

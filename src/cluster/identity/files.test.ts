@@ -76,10 +76,10 @@ function same(t: { deepEqual(a: unknown, b: unknown): void }, a: Identity, b: Id
 }
 
 for (const [name, identity] of [['manager', manager], ['worker', worker]] as const) {
-  test(`the identity of a ${name} comes back, readable by its user alone`, t => {
+  test(`the identity of a ${name} comes back, readable by its user alone`, async t => {
     const state = stateDirectory()
     t.is(loadIdentity(state), null)
-    createIdentity(state, identity)
+    await createIdentity(state, identity)
     same(t, loadIdentity(state)!, identity)
     const directory = identityDirectory(state)
     t.is(statSync(directory).mode & 0o777, 0o700)
@@ -94,30 +94,30 @@ for (const [name, identity] of [['manager', manager], ['worker', worker]] as con
   })
 }
 
-test('who is a member cannot become one again, and nothing is changed', t => {
+test('who is a member cannot become one again, and nothing is changed', async t => {
   const state = stateDirectory()
-  createIdentity(state, manager)
-  t.throws(() => createIdentity(state, worker), {
+  await createIdentity(state, manager)
+  await t.throwsAsync(createIdentity(state, worker), {
     code: 'TM_CONFLICT', message: /already part of a cluster; run `tapmesh leave` first/,
   })
   same(t, loadIdentity(state)!, manager)
   t.deepEqual(readdirSync(state), ['identity'])
 })
 
-test('who has left is no member, and may become one again', t => {
+test('who has left is no member, and may become one again', async t => {
   const state = stateDirectory()
-  createIdentity(state, manager)
-  removeIdentity(state)
+  await createIdentity(state, manager)
+  await removeIdentity(state)
   t.is(loadIdentity(state), null)
   t.deepEqual(readdirSync(state), [])
-  removeIdentity(state)
-  createIdentity(state, worker)
+  await removeIdentity(state)
+  await createIdentity(state, worker)
   same(t, loadIdentity(state)!, worker)
 })
 
-test('a join or a leave that was cut off leaves no member', t => {
+test('a join or a leave that was cut off leaves no member', async t => {
   const state = stateDirectory()
-  createIdentity(state, manager)
+  await createIdentity(state, manager)
   for (const ending of ['new', 'gone']) {
     mkdirSync(`${state}/identity.${ending}`)
     writeFileSync(`${state}/identity.${ending}/node.key`, 'half')
@@ -126,33 +126,33 @@ test('a join or a leave that was cut off leaves no member', t => {
   t.deepEqual(readdirSync(state), ['identity'])
   mkdirSync(`${state}/identity.new`)
   writeFileSync(`${state}/identity.new/node.key`, 'half')
-  removeIdentity(state)
-  createIdentity(state, worker)
+  await removeIdentity(state)
+  await createIdentity(state, worker)
   same(t, loadIdentity(state)!, worker)
 })
 
-test('a disk that refuses leaves nothing', t => {
+test('a disk that refuses leaves nothing', async t => {
   const state = stateDirectory()
   writeFileSync(state, 'a file where the directory should be')
-  t.throws(() => createIdentity(state, manager), {
+  await t.throwsAsync(createIdentity(state, manager), {
     code: 'TM_CONFIG', message: /^cannot write .*identity: EEXIST; nothing was changed/,
   })
-  t.throws(() => saveRing(state, manager.ring), {
+  await t.throwsAsync(saveRing(state, manager.ring), {
     code: 'TM_CONFIG', message: /^cannot write .*keyring: ENOTDIR/,
   })
 })
 
 test('rings, secrets and certificates are replaced', async t => {
   const state = stateDirectory()
-  createIdentity(state, manager)
+  await createIdentity(state, manager)
   const ring = rotate(manager.ring, makeGossipKey(), nextLamport(manager.ring), NOW_MS)
-  saveRing(state, ring)
+  await saveRing(state, ring)
   const secrets = rotateSecret(manager.secrets!, 'worker')
-  saveCluster(state, { ...manager.cluster, name: 'other' }, secrets)
+  await saveCluster(state, { ...manager.cluster, name: 'other' }, secrets)
   const keys = makeKeyPair()
   const certificate = await certify(
     manager.authority, manager.authorityKey!, manager.certificate, keys.publicKey, NOW_MS + 1000)
-  saveCertificate(state, manager, { certificate, privateKey: keys.privateKey })
+  await saveCertificate(state, manager, { certificate, privateKey: keys.privateKey })
   const cluster = { ...manager.cluster, name: 'other' }
   same(t, loadIdentity(state)!,
     { ...manager, ring, secrets, cluster, certificate, privateKey: keys.privateKey })
@@ -162,13 +162,13 @@ test('rings, secrets and certificates are replaced', async t => {
 
 test('a renewal that was cut off leaves a certificate and its key, old or new', async t => {
   const state = stateDirectory()
-  createIdentity(state, worker)
+  await createIdentity(state, worker)
   const directory = identityDirectory(state)
   const before = readFileSync(`${directory}/node.crt`, 'utf8')
   const keys = makeKeyPair()
   const certificate = await certify(
     manager.authority, manager.authorityKey!, worker.certificate, keys.publicKey, NOW_MS + 1000)
-  saveCertificate(state, worker, { certificate, privateKey: keys.privateKey })
+  await saveCertificate(state, worker, { certificate, privateKey: keys.privateKey })
   const renewed = loadIdentity(state)!
   const pem = (key: typeof keys.privateKey) => key.export({ type: 'pkcs8', format: 'pem' })
   writeFileSync(`${directory}/node.key`, `${pem(worker.privateKey)}${pem(keys.privateKey)}`)
@@ -189,9 +189,9 @@ const damages: Damage[] = [
 ]
 for (const file of files) {
   for (const [name, change, what] of damages) {
-    test(`${file} ${name} is said with the way back`, t => {
+    test(`${file} ${name} is said with the way back`, async t => {
       const state = stateDirectory()
-      createIdentity(state, manager)
+      await createIdentity(state, manager)
       const path = `${identityDirectory(state)}/${file}`
       const text = readFileSync(path, 'utf8')
       const changed = change(text)
@@ -207,10 +207,10 @@ for (const file of files) {
 }
 
 for (const file of ['ca.crt', 'ca.key', 'node.crt', 'node.key']) {
-  test(`${file} of another cluster is damage, too`, t => {
+  test(`${file} of another cluster is damage, too`, async t => {
     const [state, other] = [stateDirectory(), stateDirectory()]
-    createIdentity(state, manager)
-    createIdentity(other, stranger)
+    await createIdentity(state, manager)
+    await createIdentity(other, stranger)
     const path = `${identityDirectory(state)}/${file}`
     writeFileSync(path, readFileSync(`${identityDirectory(other)}/${file}`))
     t.throws(() => loadIdentity(state), { code: 'TM_CONFIG', message: /is corrupt/ })
@@ -218,9 +218,9 @@ for (const file of ['ca.crt', 'ca.key', 'node.crt', 'node.key']) {
 }
 
 for (const file of ['ca.key', 'node.key', 'keyring', 'cluster.json']) {
-  test(`${file} that others may read is refused`, t => {
+  test(`${file} that others may read is refused`, async t => {
     const state = stateDirectory()
-    createIdentity(state, manager)
+    await createIdentity(state, manager)
     const path = `${identityDirectory(state)}/${file}`
     chmodSync(path, 0o640)
     t.throws(() => loadIdentity(state), {

@@ -4,9 +4,8 @@
 import { type KeyObject, randomBytes } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { z } from 'zod'
-import {
-  makeDirectoryWith, removeDirectory, replaceFile, sweepAround, type FileContent,
-} from '../../base/atomic-files.ts'
+import { sweepAround, type FileContent } from '../../base/atomic-files.ts'
+import { checkWritable, makeDirectoryWith, removeDirectory, saveFile } from '../../base/durable-files.ts'
 import { ConfigError, ConflictError } from '../../base/errors.ts'
 import { errnoName, isThere, storageText } from '../../base/storage-error.ts'
 import { formatBase36, tryBase36 } from './base36.ts'
@@ -71,7 +70,7 @@ export function loadIdentity(stateDirectory: string): Identity | null {
  * Become a member on disk: all files are there when this returns, or none.
  * @throws ConflictError the node is a member already; ConfigError the disk refuses
  */
-export function createIdentity(stateDirectory: string, identity: Identity): void {
+export async function createIdentity(stateDirectory: string, identity: Identity): Promise<void> {
   const directory = identityDirectory(stateDirectory)
   const files: FileContent[] = [
     { name: 'ca.crt', text: formatPem(identity.authority.octets), mode: PUBLIC_MODE },
@@ -82,7 +81,7 @@ export function createIdentity(stateDirectory: string, identity: Identity): void
   ]
   if (identity.authorityKey !== null) files.push(authorityKeyContent(identity.authorityKey))
   try {
-    makeDirectoryWith(directory, files)
+    await makeDirectoryWith(directory, files)
   } catch (error) {
     if (!isThere(directory)) throw unwritable(directory, error)
     throw new ConflictError('this node is already part of a cluster; run `tapmesh leave` first', { directory })
@@ -94,65 +93,75 @@ export function createIdentity(stateDirectory: string, identity: Identity): void
  * what a manager needs is written before it, and is not removed here.
  * @throws ConfigError the disk refuses
  */
-export function saveIdentity(stateDirectory: string, saved: Identity, now: Identity): void {
-  if (now.ring !== saved.ring) saveRing(stateDirectory, now.ring)
+export async function saveIdentity(stateDirectory: string, saved: Identity, now: Identity): Promise<void> {
+  if (now.ring !== saved.ring) await saveRing(stateDirectory, now.ring)
   if (now.authorityKey !== null && now.authorityKey !== saved.authorityKey) {
-    replace(stateDirectory, authorityKeyContent(now.authorityKey))
+    await replace(stateDirectory, authorityKeyContent(now.authorityKey))
   }
-  if (now.secrets !== null && now.secrets !== saved.secrets) saveCluster(stateDirectory, now.cluster, now.secrets)
-  if (now.certificate !== saved.certificate) saveCertificate(stateDirectory, saved, now)
+  if (now.secrets !== null && now.secrets !== saved.secrets) await saveCluster(stateDirectory, now.cluster, now.secrets)
+  if (now.certificate !== saved.certificate) await saveCertificate(stateDirectory, saved, now)
 }
 
 /** The other nodes have the gossip keys too. @returns whether they were missing @throws ConfigError */
-export function replaceLostRing(stateDirectory: string): boolean {
+export async function replaceLostRing(stateDirectory: string): Promise<boolean> {
   const directory = identityDirectory(stateDirectory)
   if (isThere(`${directory}/keyring`) || !isThere(`${directory}/node.key`)) return false
-  saveRing(stateDirectory, placeholderRing(randomBytes(KEY_OCTETS)))
+  await saveRing(stateDirectory, placeholderRing(randomBytes(KEY_OCTETS)))
   return true
 }
 
 /** After a rotation. @throws ConfigError the disk refuses; the file is as it was */
-export function saveRing(stateDirectory: string, ring: KeyRing): void {
-  replace(stateDirectory, ringContent(ring))
+export async function saveRing(stateDirectory: string, ring: KeyRing): Promise<void> {
+  await replace(stateDirectory, ringContent(ring))
 }
 
 /** After a join secret was rotated. @throws ConfigError the disk refuses */
-export function saveCluster(
+export async function saveCluster(
   stateDirectory: string, facts: ClusterFacts, secrets: JoinSecrets | null,
-): void {
-  replace(stateDirectory, clusterContent(facts, secrets))
+): Promise<void> {
+  await replace(stateDirectory, clusterContent(facts, secrets))
 }
 
 /**
  * After a renewal. For a moment the key file holds both keys, so that certificate and key fit
  * whenever the power goes. @throws ConfigError the disk refuses
  */
-export function saveCertificate(
+export async function saveCertificate(
   stateDirectory: string, before: Identity,
   now: Readonly<Pick<Identity, 'certificate' | 'privateKey'>>,
-): void {
+): Promise<void> {
   const key = (text: string) => ({ name: 'node.key', text, mode: SECRET_MODE })
   const [old, renewed] = [privatePem(before.privateKey), privatePem(now.privateKey)]
-  replace(stateDirectory, key(old + renewed))
+  await replace(stateDirectory, key(old + renewed))
   const text = formatPem(now.certificate.octets)
-  replace(stateDirectory, { name: 'node.crt', text, mode: PUBLIC_MODE })
-  replace(stateDirectory, key(renewed))
+  await replace(stateDirectory, { name: 'node.crt', text, mode: PUBLIC_MODE })
+  await replace(stateDirectory, key(renewed))
 }
 
 /** Be a member no more. @throws ConfigError the disk refuses */
-export function removeIdentity(stateDirectory: string): void {
+export async function removeIdentity(stateDirectory: string): Promise<void> {
   const directory = identityDirectory(stateDirectory)
   try {
-    removeDirectory(directory)
+    await removeDirectory(directory)
   } catch (error) {
     throw unwritable(directory, error)
   }
 }
 
-function replace(stateDirectory: string, content: FileContent): void {
+/** @throws ConfigError if the disk would refuse to save this file now */
+export function checkCanSave(stateDirectory: string, name: 'cluster.json' | 'keyring'): void {
   const directory = identityDirectory(stateDirectory)
   try {
-    replaceFile(directory, content)
+    checkWritable(directory)
+  } catch (error) {
+    throw unwritable(`${directory}/${name}`, error)
+  }
+}
+
+async function replace(stateDirectory: string, content: FileContent): Promise<void> {
+  const directory = identityDirectory(stateDirectory)
+  try {
+    await saveFile(directory, content)
   } catch (error) {
     throw unwritable(`${directory}/${content.name}`, error)
   }

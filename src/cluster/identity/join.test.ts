@@ -393,7 +393,7 @@ for (const role of ['worker', 'manager'] as const) {
     const { identity } = await joinCluster(options(member, { token: joinToken(manager, role)! }))
     const state = mkdtempSync(`${tmpdir()}/tapmesh-join-`)
     t.teardown(() => rmSync(state, { recursive: true }))
-    createIdentity(state, identity)
+    await createIdentity(state, identity)
     const found = loadIdentity(state)!
     t.deepEqual(found.certificate.octets, identity.certificate.octets)
     t.deepEqual(found.ring, manager.ring)

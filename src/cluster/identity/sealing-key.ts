@@ -2,7 +2,7 @@
 // and nowhere else, apart from what it opens, and goes with the identity when the node leaves.
 import { randomBytes } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
-import { replaceFile } from '../../base/atomic-files.ts'
+import { saveFile } from '../../base/durable-files.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { errnoName, storageText, unwritable } from '../../base/storage-error.ts'
 import { SEALING_KEY_OCTETS } from '../secrets/seal.ts'
@@ -12,15 +12,13 @@ const FILE = 'sealing.key'
 const MODE = 0o600
 
 /**
- * The key of this node, which is made when there is none.
+ * The key of this node, or null if it has none.
  * @throws ConfigError that names the file when it is damaged, or open to others
- * @throws StorageError the disk refuses
  */
-export function sealingKey(stateDirectory: string): Uint8Array {
-  const directory = identityDirectory(stateDirectory)
-  const path = `${directory}/${FILE}`
+export function sealingKey(stateDirectory: string): Uint8Array | null {
+  const path = `${identityDirectory(stateDirectory)}/${FILE}`
   const text = readKeyFile(path)
-  if (text === null) return makeKey(directory)
+  if (text === null) return null
   const key = Buffer.from(text, 'base64')
   if (key.length === SEALING_KEY_OCTETS) return key
   throw new ConfigError(`${path} is corrupt; restore it from a backup, `
@@ -43,10 +41,12 @@ export function readKeyFile(path: string): string | null {
   }
 }
 
-function makeKey(directory: string): Uint8Array {
+/** @throws StorageError */
+export async function createSealingKey(stateDirectory: string): Promise<Uint8Array> {
+  const directory = identityDirectory(stateDirectory)
   const key = randomBytes(SEALING_KEY_OCTETS)
   try {
-    replaceFile(directory, { name: FILE, text: `${key.toString('base64')}\n`, mode: MODE })
+    await saveFile(directory, { name: FILE, text: `${key.toString('base64')}\n`, mode: MODE })
   } catch (error) {
     throw unwritable(`${directory}/${FILE}`, error)
   }

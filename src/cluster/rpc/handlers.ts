@@ -39,6 +39,16 @@ export class RpcHandlers {
     this.#handlers.set(name, handler)
   }
 
+  /** Makes the responses of a registered call wait. */
+  holdResponses<K extends CallName>(name: K, until: () => Promise<void> | null): void {
+    const handler = this.get(name)!
+    this.#handlers.set(name, async (request: Request<K>, caller: Caller<K>) => {
+      const response = await handler(request, caller)
+      await until()
+      return response
+    })
+  }
+
   /** Serves one subject of the `observe` call, in a table without a parent. */
   observe(subject: string, observer: Observer): void {
     this.#observers.set(subject, observer)

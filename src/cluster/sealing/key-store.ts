@@ -1,7 +1,7 @@
 // Keys of sealed networks on disk, so that a worker goes on after a restart also while no manager answers. They
 // stand beside its identity, and go with it.
 import { z } from 'zod'
-import { replaceFile } from '../../base/atomic-files.ts'
+import { saveFile } from '../../base/durable-files.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import { identityDirectory } from '../identity/files.ts'
@@ -27,9 +27,9 @@ export function loadNetworkKeys(path: string): NetworkKey[] {
 }
 
 /** @throws StorageError the disk refuses */
-export function saveNetworkKeys(stateDirectory: string, keys: readonly NetworkKey[]): void {
+export async function saveNetworkKeys(stateDirectory: string, keys: readonly NetworkKey[]): Promise<void> {
   try {
-    replaceFile(identityDirectory(stateDirectory), { name: FILE, text: JSON.stringify({ format: FORMAT, keys }), mode: 0o600 })
+    await saveFile(identityDirectory(stateDirectory), { name: FILE, text: JSON.stringify({ format: FORMAT, keys }), mode: 0o600 })
   } catch (error) {
     throw unwritable(keyStorePath(stateDirectory), error)
   }

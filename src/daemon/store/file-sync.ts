@@ -1,6 +1,7 @@
 // Syncs one file on the thread pool. Writes that happen during a sync share the next one.
-import { closeSync, fdatasync, openSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { Clock } from '../../base/clock.ts'
+import { syncPath } from '../../base/durable-files.ts'
 import { Latency } from '../../base/latency.ts'
 import { unwritable } from '../../base/storage-error.ts'
 
@@ -9,6 +10,8 @@ export class FileSync {
   readonly #path: string
   readonly #clock: Clock
   #isWritten = false
+  /** The file may be new, so the first sync includes its directory. */
+  #isNameSynced = false
   #running: Promise<void> | undefined
   #next: Promise<void> | undefined
 
@@ -36,9 +39,8 @@ export class FileSync {
   async #run(): Promise<void> {
     const startMs = this.#clock.nowMs()
     try {
-      const fd = openSync(this.#path, 'r')
-      await new Promise<void>((resolve, reject) => fdatasync(fd, error => error === null ? resolve() : reject(error)))
-        .finally(() => closeSync(fd))
+      await Promise.all([syncPath(this.#path, 'data'), this.#isNameSynced || syncPath(dirname(this.#path))])
+      this.#isNameSynced = true
       this.latency.add(startMs)
     } catch (error) {
       this.#isWritten = true

@@ -5,6 +5,7 @@ import { LimitError } from '../../base/errors.ts'
 import { WatchedMap } from '../../base/watched-map.ts'
 import type { Tap } from '../../kernel/device/tap-device.ts'
 import { PORTS_MAX } from '../../path/fib/image.ts'
+import { Disk } from './disk.ts'
 import type { ClusterLink } from './records/link.ts'
 import type { UnsavedFiles } from './saver.ts'
 import {
@@ -38,6 +39,7 @@ export class NodeState {
   /** IDs of tasks from before a restart that are not adopted yet. Other nodes are told that they are here. */
   readonly awaited = new WatchedMap<true>()
   readonly unsaved: UnsavedFiles
+  readonly disk: Disk
 
   // Single values, changed with set(). The stored ones are described in state.ts.
   declare readonly nextPortId: number
@@ -63,10 +65,12 @@ export class NodeState {
   /** 1 for each port slot that a task uses. */
   readonly #slots = new Uint8Array(PORTS_MAX)
 
-  constructor({ exposures, networks, tasks, vteps, ...values }: State, writer: StateWriter, unsaved: UnsavedFiles) {
+  constructor({ exposures, networks, tasks, vteps, ...values }: State, writer: StateWriter, unsaved: UnsavedFiles,
+    disk = new Disk()) {
     Object.assign(this, values)
     this.#writer = writer
     this.unsaved = unsaved
+    this.disk = disk
     this.networks = new NamedTable('network', writer, networks)
     this.exposures = new Table<ExposureRecord>('exposures', ({ network }) => network, writer, exposures)
     this.vteps = new Table<VtepRecord>('vteps', vtepKey, writer, vteps)

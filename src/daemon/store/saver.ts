@@ -16,8 +16,8 @@ export type UnsavedFiles = Map<string, Unsaved>
 export type SaverParts = Readonly<{
   /** The file that it is about. */
   path: string
-  /** Bring all of it to disk, or throw and leave there what was there. */
-  write: () => void
+  /** Bring all of it to disk, or throw and leave there what was there. A rejection is retried too. */
+  write: () => Promise<void> | void
   unsaved: UnsavedFiles
   clock: Clock
   log: Log
@@ -39,13 +39,18 @@ export class Saver {
 
   /** Save, for somebody who is told when that cannot be. @throws whatever `write` does */
   save(): void {
-    const { path, unsaved, write } = this.#parts
     try {
-      write()
+      const writing = this.#parts.write()
+      if (writing instanceof Promise) writing.then(() => this.#saved(), error => this.#failed(error))
+      else this.#saved()
     } catch (error) {
       this.#failed(error as Error)
       throw error
     }
+  }
+
+  #saved(): void {
+    const { path, unsaved } = this.#parts
     if (!unsaved.delete(path)) return
     this.#alarm.clear()
     this.#parts.log.info({ path }, 'state saved after earlier failure')
@@ -53,12 +58,12 @@ export class Saver {
 
   /** Save what has happened already: now, or when the disk takes it. */
   saveSurely(): void {
-    if (!this.isWaiting && !this.#isClosed) this.#try()
+    if (!this.isWaiting) this.saveNow()
   }
 
   /** The last attempt; nothing is saved after it. */
   close(): void {
-    if (this.isWaiting) this.#try()
+    if (this.isWaiting) this.saveNow()
     this.#isClosed = true
     this.#alarm.clear()
     const { log, path, unsaved } = this.#parts
@@ -67,7 +72,9 @@ export class Saver {
     unsaved.delete(path)
   }
 
-  #try(): void {
+  /** Does not wait for the next retry. */
+  saveNow(): void {
+    if (this.#isClosed) return
     try {
       this.save()
     } catch {
@@ -77,11 +84,12 @@ export class Saver {
 
   #failed(error: Error): void {
     const { clock, log, path, unsaved } = this.#parts
+    if (this.#isClosed) return log.error({ path, reason: error.message }, 'failed to save state; changes are lost')
     const before = unsaved.get(path)
     unsaved.set(path, { path, error: error.message, sinceMs: before?.sinceMs ?? clock.wallMs() })
     if (before?.error !== error.message) {
       log.error({ path, err: error }, 'failed to save state; retrying every second')
     }
-    this.#alarm.set(SAVE_AGAIN_MS, () => this.#try())
+    this.#alarm.set(SAVE_AGAIN_MS, () => this.saveNow())
   }
 }

@@ -1,8 +1,9 @@
 // An SQLite file that is created whole or not at all, has one user, and is left as it is when it is corrupt.
-import { accessSync, closeSync, constants, openSync, rmSync, statfsSync } from 'node:fs'
+import { accessSync, closeSync, constants, fsyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { replaceWith } from '../../base/atomic-files.ts'
+import { saveWith, syncDescriptor, syncPath } from '../../base/durable-files.ts'
 import { ConfigError, TapmeshError } from '../../base/errors.ts'
 import { errnoName, isThere, StorageError, unwritable } from '../../base/storage-error.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
@@ -31,6 +32,13 @@ export class Database {
   readonly path: string
   readonly #kind: DatabaseKind
   readonly #sqlite: DatabaseSync
+  /** For syncs. It stays open, because closing any descriptor of the file would release SQLite's lock. */
+  #fd: number | undefined
+  #isCheckpointing = false
+  /** SQLite takes the log for obsolete, but the file is not on disk yet. A transaction would overwrite the log. */
+  #isFileUnsynced = false
+  /** After a failed sync, which Linux does not repeat: the content to write again. */
+  #lostContent: Uint8Array | null = null
 
   /**
    * Opens the file, or creates it if there is none.
@@ -46,7 +54,7 @@ export class Database {
         if (mustExist) throw this.corrupt('the file is missing')
         if (isThere(`${path}-wal`)) throw this.corrupt(`the file is missing, but ${path}-wal exists`)
         makeDirectory(dirname(path), 0o700)
-        replaceWith(path, fresh => create(fresh, kind))
+        replaceWith(path, fresh => create(fresh, kind, 'EXTRA'))
       }
       this.#sqlite = sqlite = new DatabaseSync(path)
       this.#configure()
@@ -70,13 +78,17 @@ export class Database {
   }
 
   /**
-   * All or nothing, and on disk when this returns.
-   * @param isSynced false: it survives the process, but may not survive a power failure
+   * All or nothing. It survives the process, and a power failure once the log is synced or the database is closed.
+   * @param isBlocking sync it on this thread
    * @throws StorageError
    */
-  transaction(work: () => void, isSynced = true): void {
+  transaction(work: () => void, { isBlocking = false } = {}): void {
+    if (this.#isCheckpointing || this.#isFileUnsynced) {
+      throw new StorageError(`cannot write the store ${this.path} before its checkpoint has finished; try again`,
+        this.path, null)
+    }
     try {
-      this.#sqlite.exec(`PRAGMA synchronous = ${isSynced ? 'FULL' : 'NORMAL'}; BEGIN IMMEDIATE`)
+      this.#sqlite.exec(`PRAGMA synchronous = ${isBlocking ? 'FULL' : 'OFF'}; BEGIN IMMEDIATE`)
       work()
       this.#sqlite.exec('COMMIT')
     } catch (error) {
@@ -100,8 +112,76 @@ export class Database {
     }
   }
 
+  /** No transaction is possible meanwhile. */
+  get isCheckpointing(): boolean {
+    return this.#isCheckpointing
+  }
+
+  /**
+   * Moves the log into the file and empties it. SQLite's own three syncs run on the thread pool: of the log before the
+   * file changes, of the file before the log is emptied, and of the log before it is reused.
+   * @returns false if the file cannot be written, as on a full disk; the log is still valid then
+   * @throws StorageError if a sync fails; repeat the checkpoint before the next transaction
+   */
+  async checkpoint(): Promise<boolean> {
+    this.#isCheckpointing = true
+    try {
+      if (!await this.#copyLog()) return false
+      this.all('PRAGMA wal_checkpoint(TRUNCATE)')
+      await syncPath(`${this.path}-wal`, 'data')
+      return true
+    } catch (error) {
+      throw unwritable(this.path, error)
+    } finally {
+      this.#isCheckpointing = false
+    }
+  }
+
+  /** As close(), which blocks only if the disk has refused this attempt. */
+  async closeInBackground(): Promise<void> {
+    if (!this.#sqlite.isOpen) return
+    this.#isCheckpointing = true
+    await this.#copyLog().catch(() => {})
+    this.close()
+  }
+
+  /** Moves the log into the file, with syncs on this thread. */
   close(): void {
+    if (!this.#sqlite.isOpen) return
+    if (this.#isFileUnsynced) fsyncSync(this.#rewriteLost()) // if this throws, the log must stay
+    this.#sqlite.exec('PRAGMA synchronous = FULL')
     this.#sqlite.close()
+    if (this.#fd !== undefined) closeSync(this.#fd)
+  }
+
+  async #copyLog(): Promise<boolean> {
+    this.#fd ??= openSync(this.path, 'r+')
+    await Promise.all([syncPath(`${this.path}-wal`, 'data'), syncPath(dirname(this.path))])
+    // After a failed sync it would be too late: the kernel may have dropped the pages.
+    const content = this.#lostContent ?? this.serialize()
+    try {
+      this.#sqlite.exec('PRAGMA synchronous = OFF')
+      this.all('PRAGMA wal_checkpoint(PASSIVE)')
+    } catch {
+      return false
+    }
+    this.#isFileUnsynced = true
+    try {
+      await syncDescriptor(this.#rewriteLost(), 'data')
+    } catch (error) {
+      this.#lostContent = content
+      throw error
+    }
+    this.#isFileUnsynced = false
+    this.#lostContent = null
+    return true
+  }
+
+  /** @returns the descriptor to sync */
+  #rewriteLost(): number {
+    const content = this.#lostContent ?? new Uint8Array()
+    for (let at = 0; at < content.length;) at += writeSync(this.#fd!, content, at, content.length - at, at)
+    return this.#fd!
   }
 
   corrupt(what: string, cause?: unknown): ConfigError {
@@ -130,7 +210,7 @@ export class Database {
 
   /**
    * WAL, because a commit is one append and one fsync, and a torn one is recognised by its checksum;
-   * FULL, because only then is it on disk at once; EXCLUSIVE keeps a second daemon out and needs no
+   * EXCLUSIVE keeps a second daemon out and needs no
    * shared memory (SQLite, "Write-Ahead Logging" sections 2 and 8).
    */
   #configure(): void {
@@ -147,7 +227,7 @@ export class Database {
     const mode = pragma('journal_mode = WAL')
     if (mode !== 'wal') throw this.corrupt(`unexpected journal mode ${String(mode)}`)
     // The first write takes the lock, which is kept from then on.
-    this.#sqlite.exec('PRAGMA synchronous = FULL; BEGIN IMMEDIATE; COMMIT')
+    this.#sqlite.exec('PRAGMA wal_autocheckpoint = 0; PRAGMA synchronous = FULL; BEGIN IMMEDIATE; COMMIT')
     const faults = this.all('PRAGMA quick_check(3)').map(fault => fault['quick_check']).join('; ')
     if (faults !== 'ok') throw this.corrupt(faults)
   }
@@ -162,14 +242,25 @@ export function removeDatabase(path: string): void {
   }
 }
 
-function create(path: string, { applicationId, schema }: DatabaseKind): void {
+/** Creates the file if there is none, so that opening it needs no sync. @throws StorageError */
+export async function createDatabase(path: string, kind: DatabaseKind): Promise<void> {
+  if (isThere(path) || isThere(`${path}-wal`)) return
+  try {
+    await saveWith(path, fresh => create(fresh, kind, 'OFF'))
+  } catch (error) {
+    const { errcode = 0 } = error as { errcode?: number }
+    throw unwritable(path, error, errnoName(error) ?? refusalOf(path) ?? REFUSED[errcode & 0xff] ?? null)
+  }
+}
+
+function create(path: string, { applicationId, schema }: DatabaseKind, synchronous: 'EXTRA' | 'OFF'): void {
   removeDatabase(path)
   // SQLite gives its other files the mode of this one.
   closeSync(openSync(path, 'wx', 0o600))
   const sqlite = new DatabaseSync(path)
   try {
-    sqlite.exec(`PRAGMA synchronous = EXTRA; BEGIN; ${schema}
-      PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${FORMAT}; COMMIT`)
+    sqlite.exec(`PRAGMA synchronous = ${synchronous}; BEGIN; ${schema}
+      PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${FORMAT}; COMMIT; PRAGMA journal_mode = WAL`)
   } finally {
     sqlite.close()
   }

@@ -15,6 +15,7 @@ import { newerOptionsIn } from '../../cluster/legacy/ignored-options.ts'
 import { laterFeatures } from '../../cluster/services/spec/levels.ts'
 import { rowsOfStateJson, stateJson, stateJsonOf } from '../../cluster/legacy/state-json.ts'
 import { damagedStateName } from './damaged-states.ts'
+import { Disk } from './disk.ts'
 import { RowFormats } from './row-formats.ts'
 import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
@@ -22,6 +23,7 @@ import { emptyState, type NetworkRecord, settings, type State, TABLES, type Task
 import type { RowKind, StateWriter } from './table.ts'
 import { hasEnded } from './task-phase.ts'
 import { issuesOf } from './task-record.ts'
+import { WalSync } from './wal-sync.ts'
 
 export const STATE_OCTETS_MAX = 64 << 20
 
@@ -51,9 +53,11 @@ export class StateFile implements StateWriter {
   /** The valid records that were on disk. */
   readonly loaded: State
   readonly unsaved: UnsavedFiles = new Map()
+  readonly disk = new Disk()
   readonly #directory: string
   readonly #path: string
   readonly #saver: Saver
+  readonly #log: WalSync
   /** Null until the migration has created it. */
   #database: Database | null = null
   #statements: Readonly<{ put: StatementSync; remove: StatementSync }> | undefined
@@ -61,6 +65,8 @@ export class StateFile implements StateWriter {
   /** Facts that are not on disk yet, by kind and key. Before the migration, that is every record. */
   readonly #pending = new Map<string, Write>()
   #request: Write | null = null
+  /** A request arrived during a checkpoint, and is among the pending facts. */
+  #hasPendingRequest = false
   /** Invalid records as JSON, until they are copied to a file of their own. */
   #damaged: string | null = null
   readonly #sizes = new Map<string, number>()
@@ -75,6 +81,9 @@ export class StateFile implements StateWriter {
     this.#directory = directory
     this.#path = `${directory}/state.db`
     this.#saver = new Saver({ path: this.#path, unsaved: this.unsaved, clock, log, write: () => this.#write() })
+    // A change relies on its records surviving the process at once, so no checkpoint runs during one.
+    this.#log = new WalSync({ path: this.#path, clock, checkpoint: () => this.#database!.checkpoint(),
+      schedule: job => this.disk.betweenChanges(() => this.disk.run(job)), onChange: () => this.#resume() })
     const json = readJsonFile(`${directory}/${JSON_FILE}`)
     this.#isMarked = json?.format === 2
     if (json?.format !== 1 && (this.#isMarked || isThere(this.#path))) {
@@ -89,7 +98,9 @@ export class StateFile implements StateWriter {
     this.#saver.saveSurely()
   }
 
+  /** Call it when the disk has no jobs. */
   stop(): void {
+    this.#log.close()
     if (this.#isMarked && this.#pending.size > 0) this.#saver.saveSurely()
     this.#saver.close()
     this.#database?.close()
@@ -181,7 +192,22 @@ export class StateFile implements StateWriter {
     else this.#sizes.set(id, write.json.length)
   }
 
+  #resume(): void {
+    try {
+      this.#saver.save()
+    } catch (error) {
+      if (this.#hasPendingRequest) this.disk.require(Promise.reject(error))
+    }
+    if (this.#database?.isCheckpointing !== true) this.#hasPendingRequest = false
+  }
+
   #write(): void {
+    this.#log.check()
+    if (this.#database?.isCheckpointing === true && !this.#saver.isWaiting) {
+      if (this.#request === null) return
+      this.#hasPendingRequest = true
+      return this.#queue(this.#request)
+    }
     if (this.#database === null) {
       removeDatabase(this.#path)
       this.#database = new Database(this.#path, STATE_DB)
@@ -204,7 +230,7 @@ export class StateFile implements StateWriter {
     }
     const writes = [...this.#pending.values(), ...request === null ? [] : [request]]
     // What happens to an existing task needs no fsync: a power failure ends the task anyway.
-    const isSynced = request !== null || !this.#isMarked
+    const isSynced = request !== null || this.#hasPendingRequest
       || writes.some(one => one.kind !== 'tasks' || one.json === null)
     const formats = new RowFormats(this.#formats)
     database.transaction(() => {
@@ -215,9 +241,12 @@ export class StateFile implements StateWriter {
         formats.set(key, json === null ? 1 : formatOf(JSON.parse(json)))
       }
       if (formats.highest() > 1 || this.#formats.highest() > 1) database.setFormat(formats.highest())
-    }, isSynced)
+    }, { isBlocking: !this.#isMarked })
     this.#formats = formats
     this.#pending.clear()
+    if (!this.#isMarked || writes.length === 0) return
+    this.#log.noteWrite()
+    if (isSynced) this.disk.require(this.#log.sync())
   }
 
   #keepDamaged(): void {

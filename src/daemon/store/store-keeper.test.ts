@@ -5,6 +5,7 @@ import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Persist, ReplicaMeta, StoredRow } from '../../cluster/tables/events.ts'
 import { NO_OCTETS } from '../../cluster/tables/rows.ts'
+import { Disk } from './disk.ts'
 import { StoreKeeper } from './store-keeper.ts'
 
 const meta: ReplicaMeta = {
@@ -28,7 +29,7 @@ test('what the disk did not take comes there in one piece, the last of each row'
     saved.push(one)
   }
   const keeper = new StoreKeeper({ epoch: 1, restored: null, save }, {
-    path: `${tmpdir()}/store.db`, unsaved: new Map(), clock: new FakeClock(),
+    path: `${tmpdir()}/store.db`, disk: new Disk(), unsaved: new Map(), clock: new FakeClock(),
     log: pino({ level: 'silent' }),
   })
   keeper.save(change([stored('a', 1), stored('b', 1), stored('c', 1)], [], 5))

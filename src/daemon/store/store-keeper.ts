@@ -6,37 +6,68 @@ import { ConflictError } from '../../base/errors.ts'
 import type { Latency } from '../../base/latency.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import type { Persist, StoredRow } from '../../cluster/tables/events.ts'
-import { FileSync } from './file-sync.ts'
+import type { Disk } from './disk.ts'
 import { Saver, type SaverParts } from './saver.ts'
 import type { Store } from './store.ts'
+import { WalSync } from './wal-sync.ts'
 
 /** Commands that change the cluster leave this much to what must be written without being asked. */
 export const ROOM_MIN_OCTETS = 262_144
 
-type Saved = Pick<Store, 'checkpoint' | 'epoch' | 'restored' | 'save'>
+type Saved = Pick<Store, 'checkpoint' | 'epoch' | 'restored' | 'save' | 'syncFailure'>
 type Removed = Persist['removed'][number]
+
+/** The changes of one transaction. */
+class Batch {
+  /** Both by table and key: one key is in one of them. */
+  readonly #rows = new Map<string, StoredRow>()
+  readonly #removed = new Map<string, Removed>()
+  #meta: Persist['meta'] | null = null
+  votes: unknown
+
+  get change(): Persist | null {
+    return this.#meta && { rows: [...this.#rows.values()], removed: [...this.#removed.values()], meta: this.#meta }
+  }
+
+  add({ meta, removed, rows }: Persist, votes?: unknown): void {
+    for (const stored of rows) {
+      const id = idOf(stored.row)
+      this.#rows.set(id, stored)
+      this.#removed.delete(id)
+    }
+    for (const one of removed) {
+      const id = idOf(one)
+      this.#removed.set(id, one)
+      this.#rows.delete(id)
+    }
+    this.#meta = meta
+    this.votes = votes ?? this.votes
+  }
+}
 
 export class StoreKeeper {
   readonly epoch: Store['epoch']
   readonly restored: Store['restored']
   readonly #path: string
+  readonly #disk: Disk
   readonly #saver: Saver
-  /** Both by table and key: one key is in one of them. */
-  readonly #rows = new Map<string, StoredRow>()
-  readonly #removed = new Map<string, Removed>()
-  #meta: Persist['meta'] | null = null
+  readonly #log: WalSync
+  /** What the disk has refused so far. */
+  #unwritten = new Batch()
+  /** The last batch that waits behind jobs of the disk, such as a checkpoint. */
+  #queued: Readonly<{ batch: Batch; job: Promise<void> | null }> | null = null
+  /** During saveVotes(), until they are written or queued. */
   #votes: unknown
-  readonly #log: FileSync
-  /** Linux forgets what a failed sync did not write, so the log has a gap that only a checkpoint closes. */
-  #hasSyncFailed = false
   #isClosed = false
 
-  constructor(store: Saved, parts: Omit<SaverParts, 'write'>) {
+  constructor(store: Saved, parts: Omit<SaverParts, 'write'> & Readonly<{ disk: Disk }>) {
     this.epoch = store.epoch
     this.restored = store.restored
     this.#path = parts.path
+    this.#disk = parts.disk
     this.#saver = new Saver({ ...parts, write: () => this.#write(store) })
-    this.#log = new FileSync(`${parts.path}-wal`, parts.clock)
+    this.#log = new WalSync({ ...parts, checkpoint: () => store.checkpoint(), schedule: job => parts.disk.run(job),
+      onChange: () => this.#saver.saveNow() }, store.syncFailure)
   }
 
   get syncLatency(): Latency {
@@ -50,37 +81,29 @@ export class StoreKeeper {
    */
   async sync(): Promise<void> {
     try {
-      if (this.#hasSyncFailed && !this.#isClosed) this.#saver.save()
+      if (this.#queued !== null) await this.#queued.job
+      if (this.#unwritten.votes !== undefined && !this.#isClosed) this.#saver.save()
       await this.#log.sync()
     } catch (error) {
-      this.#hasSyncFailed = true
-      this.#saver.saveSurely()
       if (!this.#isClosed) throw error
     }
     if (this.#isClosed) throw new ConflictError('the daemon is stopping')
   }
 
-  save({ meta, removed, rows }: Persist): void {
-    for (const stored of rows) {
-      const id = idOf(stored.row)
-      this.#rows.set(id, stored)
-      this.#removed.delete(id)
-    }
-    for (const one of removed) {
-      const id = idOf(one)
-      this.#removed.set(id, one)
-      this.#rows.delete(id)
-    }
-    this.#meta = meta
-    this.#saver.saveSurely()
+  save(change: Persist): void {
+    if (this.#disk.lastJob === null) return this.#saveNow(change)
+    const batch = this.#queued?.job === this.#disk.lastJob ? this.#queued.batch : this.#queueBatch()
+    batch.add(change, this.#votes)
+    this.#votes = undefined
   }
 
   /**
-   * Stores votes in one transaction with the rows that wait.
+   * Stores votes in one transaction with the rows that wait. If that is queued, sync() reports its failure.
    * @param flush makes the tables call save()
    * @throws StorageError
    */
   saveVotes(votes: unknown, flush: () => void): void {
+    if (this.#saver.isWaiting) this.#saver.save()
     this.#votes = votes
     try {
       flush()
@@ -99,22 +122,36 @@ export class StoreKeeper {
     throw unwritable(this.#path, undefined, 'ENOSPC')
   }
 
-  close(): void {
+  /** Afterwards the store is not in use. */
+  async close(): Promise<void> {
+    this.#log.close()
+    await this.#disk.lastJob
     this.#saver.close()
     this.#isClosed = true
   }
 
+  #queueBatch(): Batch {
+    const batch = new Batch()
+    void this.#disk.run(() => {
+      if (this.#queued?.batch === batch) this.#queued = null
+      this.#saveNow(batch.change!, batch.votes)
+    })
+    this.#queued = { batch, job: this.#disk.lastJob }
+    return batch
+  }
+
+  #saveNow(change: Persist, votes?: unknown): void {
+    this.#unwritten.add(change, votes)
+    this.#saver.saveSurely()
+  }
+
   #write(store: Saved): void {
-    if (this.#hasSyncFailed) store.checkpoint()
-    this.#hasSyncFailed = false
-    if (this.#meta === null) return
-    store.save({
-      rows: [...this.#rows.values()], removed: [...this.#removed.values()], meta: this.#meta,
-    }, this.#votes)
+    this.#log.check()
+    const { change, votes } = this.#unwritten
+    if (change === null) return
+    store.save(change, this.#votes ?? votes)
     this.#votes = undefined
-    this.#rows.clear()
-    this.#removed.clear()
-    this.#meta = null
+    this.#unwritten = new Batch()
     this.#log.noteWrite()
   }
 }

@@ -6,8 +6,9 @@ import { dirname } from 'node:path'
 import type { StatementSync } from 'node:sqlite'
 import { crc32 } from 'node:zlib'
 import { z } from 'zod'
+import { syncPath } from '../../base/durable-files.ts'
 import { ConfigError } from '../../base/errors.ts'
-import { StorageError } from '../../base/storage-error.ts'
+import { StorageError, unwritable } from '../../base/storage-error.ts'
 import { FEATURES } from '../../cluster/features/level.ts'
 import { isFqdnPolicy, TABLE_POLICY } from '../../cluster/policy/rows.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
@@ -17,7 +18,7 @@ import { OctetReader, OctetWriter } from '../../cluster/tables/octets.ts'
 import { readRow, writeRow } from '../../cluster/tables/row-codec.ts'
 import { EPOCH_MAX, type Row } from '../../cluster/tables/rows.ts'
 import { RowFormats } from './row-formats.ts'
-import { Database, type DatabaseKind } from './sqlite.ts'
+import { createDatabase, Database, type DatabaseKind } from './sqlite.ts'
 
 const CLUSTER_DB: DatabaseKind = {
   applicationId: 0x544d5348, // "TMSH"
@@ -86,8 +87,19 @@ export function openStore(path: string, wallMs: number): Store {
   }
 }
 
+/** As openStore(), for a daemon: no sync blocks the thread, and the boot epoch is on disk, unless the disk refuses it. */
+export async function startStore(path: string, wallMs: number): Promise<Store> {
+  await createDatabase(path, CLUSTER_DB)
+  const store = openStore(path, wallMs)
+  await Promise.all([syncPath(`${path}-wal`, 'data'), syncPath(dirname(path))])
+    .catch((error: unknown) => store.syncFailure = unwritable(path, error))
+  return store
+}
+
 export class Store {
-  /** This run's boot epoch: never lower than before, and on disk already, unless that is full. */
+  /** Why startStore() could not sync the log. */
+  syncFailure: StorageError | undefined
+  /** This run's boot epoch: never lower than before. */
   readonly epoch: number
   /** What the tables had, or null when they had nothing. */
   readonly restored: Restored | null
@@ -145,13 +157,13 @@ export class Store {
       for (const row of noted) this.#note(row)
       if (noted.length === 0 && this.#hasMarks === hasMarks) return
       this.#database.setFormat(hasMarks ? MARKS_FORMAT : this.#formats.highest())
-    }, false)
+    })
     this.#hasMarks = hasMarks
   }
 
-  /** Moves the log into the file, and syncs both. @throws StorageError */
-  checkpoint(): void {
-    this.#database.all('PRAGMA wal_checkpoint(TRUNCATE)')
+  /** See Database.checkpoint(). */
+  checkpoint(): Promise<boolean> {
+    return this.#database.checkpoint()
   }
 
   /** A consistent copy of the file. */
@@ -161,6 +173,10 @@ export class Store {
 
   close(): void {
     this.#database.close()
+  }
+
+  closeInBackground(): Promise<void> {
+    return this.#database.closeInBackground()
   }
 
   #note({ key, table, value }: Pick<Row, 'key' | 'table'> & Partial<Pick<Row, 'value'>>): void {

@@ -7,7 +7,10 @@ import type { TABLES } from './state.ts'
 export type RowKind = keyof typeof TABLES | 'settings'
 
 export interface StateWriter {
-  /** Stores a request: it is on disk when this returns. @throws StorageError, ConfigError or LimitError */
+  /**
+   * Stores a request. It survives a power failure only after Disk.saved(), which must precede any lasting effect.
+   * @throws StorageError, ConfigError or LimitError
+   */
   commit(kind: RowKind, key: string, value: unknown): void
   /**
    * Stores a fact, or deletes the row if `value` is undefined. The facts of one synchronous run are written in one

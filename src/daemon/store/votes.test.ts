@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import test from 'ava'
 import { systemClock } from '../../base/clock.ts'
 import { emptyVotes } from '../../cluster/agreement/messages.ts'
+import { Disk } from './disk.ts'
 import { removeVoterFile, VoteStore } from './votes.ts'
 
 const votesAt = position => ({ ...emptyVotes('t'), head: { position, voters: [{ node: 'n', token: 't' }], ids: [] } })
@@ -12,7 +13,7 @@ function diskOf(t) {
   t.teardown(() => rmSync(disk.directory, { recursive: true }))
   disk.open = (stored = disk.stored, isCopy = false) =>
     new VoteStore({ directory: disk.directory, clock: systemClock, stored, isCopy, save: next => disk.stored = next,
-      sync: async () => {} })
+      disk: new Disk(), sync: async () => {} })
   disk.vote = async (position, store = disk.open()) => {
     store.save(votesAt(position))
     await store.sync()

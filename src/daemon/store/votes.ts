@@ -7,10 +7,12 @@ import { rmSync } from 'node:fs'
 import { z } from 'zod'
 import { overwriteFile, replaceFile } from '../../base/atomic-files.ts'
 import type { Clock } from '../../base/clock.ts'
+import { checkWritable, saveFile } from '../../base/durable-files.ts'
 import { parseJson } from '../../base/parse-json.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import { type Votes, votesShape } from '../../cluster/agreement/messages.ts'
+import type { Disk } from './disk.ts'
 import { FileSync } from './file-sync.ts'
 
 const VOTER_FILE = 'voter'
@@ -26,6 +28,7 @@ const storedShape = z.object({ run: z.string(), count: z.int().default(0), votes
 type Parts = Readonly<{
   directory: string
   clock: Clock
+  disk: Disk
   /** What `save` was last given. */
   stored: unknown
   /** cluster.db is a copy, and `voter` may have been copied with it. */
@@ -47,7 +50,8 @@ export class VoteStore {
   /** What `voter` must have for the last votes. */
   #wanted: VoterFile | null
   #writtenCount = 0
-  #isPrepared: boolean
+  /** Resolves when the file can be overwritten in place. Null: it must be replaced first. */
+  #prepared: Promise<void> | null
 
   /** @throws StorageError */
   constructor(parts: Parts) {
@@ -62,7 +66,7 @@ export class VoteStore {
     this.wasVoter = isValid ? isVoterBy(votes!, file.isVoter) : file?.isVoter === true || isVoterBy(votes, false)
     this.isRolledBack = !isValid && file !== null && file.runs.length > 0 && file.count > 0
     this.#wanted = isValid ? { runs: [run], isVoter: this.wasVoter, count } : null
-    this.#isPrepared = isValid && text.length === VOTER_BYTES
+    this.#prepared = isValid && text.length === VOTER_BYTES ? Promise.resolve() : null
     this.#writtenCount = isValid ? file.count : 0
     // The next save of any row would make the copy pass for the original.
     if (isCopy) discardVotes(directory)
@@ -70,10 +74,9 @@ export class VoteStore {
 
   /** They survive the process, and after sync() a power failure. @throws StorageError */
   save(votes: Votes): void {
-    const { directory, save } = this.#parts
+    const { save } = this.#parts
     const before = this.#wanted ?? { runs: [randomBytes(12).toString('hex')], isVoter: this.wasVoter, count: 0 }
-    if (!this.#isPrepared) writeVoterFile(directory, { ...before, count: this.#writtenCount }, replaceVoterFile)
-    this.#isPrepared = true
+    this.#prepared ??= this.#prepare(before)
     this.#wanted = before
     save({ run: before.runs[0]!, count: before.count + 1, votes })
     this.#wanted = { runs: before.runs, isVoter: isVoterBy(votes, before.isVoter), count: before.count + 1 }
@@ -82,7 +85,9 @@ export class VoteStore {
   /** @throws StorageError */
   async sync(): Promise<void> {
     const wanted = this.#wanted
-    if (wanted !== null && wanted.count > this.#writtenCount) await this.#parts.sync()
+    if (wanted !== null && wanted.count > this.#writtenCount) {
+      await Promise.all([this.#prepared ??= this.#prepare(wanted), this.#parts.sync()])
+    }
     if (wanted !== null && wanted.count > this.#writtenCount) {
       writeVoterFile(this.#parts.directory, wanted,
         (directory, text) => overwriteFile(`${directory}/${VOTER_FILE}`, text, 0o600))
@@ -90,6 +95,17 @@ export class VoteStore {
       this.#fileSync.noteWrite()
     }
     await this.#fileSync.sync()
+  }
+
+  /** The votes wait behind this job. @throws StorageError */
+  #prepare(file: VoterFile): Promise<void> {
+    const { directory, disk } = this.#parts
+    writeVoterFile(directory, file, checkWritable)
+    const content = { name: VOTER_FILE, text: textOf({ ...file, count: this.#writtenCount }), mode: 0o600 }
+    const prepared = disk.run(() => saveFile(directory, content))
+      .catch((error: unknown) => Promise.reject(unwritable(`${directory}/${VOTER_FILE}`, error)))
+    prepared.catch(() => this.#prepared = null)
+    return prepared
   }
 }
 
@@ -104,13 +120,15 @@ export function discardVotes(stateDirectory: string): void {
   if (file !== null) writeVoterFile(stateDirectory, { ...file, runs: [] }, replaceVoterFile)
 }
 
+const textOf = (file: VoterFile): string => `${JSON.stringify(file).padEnd(VOTER_BYTES - 1)}\n`
+
 function replaceVoterFile(directory: string, text: string): void {
   replaceFile(directory, { name: VOTER_FILE, text, mode: 0o600 })
 }
 
 function writeVoterFile(directory: string, file: VoterFile, write: typeof replaceVoterFile): void {
   try {
-    write(directory, `${JSON.stringify(file).padEnd(VOTER_BYTES - 1)}\n`)
+    write(directory, textOf(file))
   } catch (error) {
     throw unwritable(`${directory}/${VOTER_FILE}`, error)
   }

@@ -22,7 +22,7 @@ import type { HostReconciler } from '../host/reconciler.ts'
 import type { Ingress } from '../ingress/ingress.ts'
 import type { Needs } from '../parts.ts'
 import { isObstacle, type LanDevice, type Obstacle, placeOf } from './place.ts'
-import { readGrants, saveGrants } from './saved-grants.ts'
+import { makeGrantSaver, readGrants, saveGrants } from './saved-grants.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'> & Readonly<{
   reconciler: Pick<HostReconciler, 'apply'>
@@ -132,7 +132,9 @@ export class FloatingHolder implements HostFeature {
   async leave(): Promise<void> {
     await this.#handOver()
     this.close()
-    this.#try('remove the saved leases', () => saveGrants(this.#parts.config.paths.state, []))
+    const { config, state } = this.#parts
+    await state.disk.run(() => saveGrants(config.paths.state, []))
+      .catch(error => this.#warn('remove the saved leases', error))
   }
 
   /** The addresses stay until their lifetimes end. */
@@ -199,7 +201,7 @@ export class FloatingHolder implements HostFeature {
       seconds: lifetimeSeconds(config.timers.failureDetectionMultiplier),
       saved: this.#savedGrants(),
       counters: link.floatingCounters,
-      save: grants => this.#try('save the leases', () => saveGrants(config.paths.state, grants)) === null,
+      save: makeGrantSaver(config.paths.state, this.#parts.state.disk, error => this.#warn('save the leases', error)),
       addresses: () => records.floating.keys(),
       hasMajorityRule: () =>
         needsMajority(link.replica.may('take floating addresses') ? records.facts.onPartition : 'majority',
@@ -280,9 +282,13 @@ export class FloatingHolder implements HostFeature {
       run()
       return null
     } catch (error) {
-      const reason = messageOf(error)
-      if (this.#once.isNew(what, reason)) this.#parts.log.warn({ reason }, `floating addresses: failed to ${what}`)
-      return reason
+      return this.#warn(what, error)
     }
+  }
+
+  #warn(what: string, error: unknown): string {
+    const reason = messageOf(error)
+    if (this.#once.isNew(what, reason)) this.#parts.log.warn({ reason }, `floating addresses: failed to ${what}`)
+    return reason
   }
 }

@@ -2,7 +2,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
-import { readGrants, saveGrants } from './saved-grants.ts'
+import { until } from '../../../base/until.test-kit.ts'
+import { Disk } from '../../store/disk.ts'
+import { makeGrantSaver, readGrants, saveGrants } from './saved-grants.ts'
 
 const GRANTS = [{ address: '192.0.2.10', node: 'a', seconds: 60 }, { address: 'fd00::10', node: 'b', seconds: 600 }]
 
@@ -12,18 +14,29 @@ function stateDirectory(t) {
   return { directory, file: join(directory, 'floating.json') }
 }
 
-test('grants are read back, and the file exists only while there are some', t => {
+test('grants are read back, and the file exists only while there are some', async t => {
   const { directory } = stateDirectory(t)
   t.deepEqual(readGrants(directory), [])
-  saveGrants(directory, GRANTS)
+  await saveGrants(directory, GRANTS)
   t.deepEqual(readGrants(directory), GRANTS)
-  saveGrants(directory, [])
+  await saveGrants(directory, [])
   t.deepEqual(readdirSync(directory), [])
 })
 
-test('a damaged or unreadable file is never taken for one without grants', t => {
+test('grants count as saved only when the file has them and no others are being written', async t => {
+  const { directory } = stateDirectory(t)
+  const disk = new Disk()
+  const save = makeGrantSaver(directory, disk, error => t.fail(String(error)))
+  t.false(save(GRANTS))
+  await until(() => save(GRANTS), 'the first save')
+  t.deepEqual([save(GRANTS.slice(1)), save(GRANTS)], [false, false])
+  await until(() => save(GRANTS), 'the last save')
+  t.deepEqual(readGrants(directory), GRANTS)
+})
+
+test('a damaged or unreadable file is never taken for one without grants', async t => {
   const { directory, file } = stateDirectory(t)
-  saveGrants(directory, GRANTS)
+  await saveGrants(directory, GRANTS)
   const whole = readFileSync(file, 'utf8').trimEnd()
   const truncated = Array.from(whole, (_, length) => whole.slice(0, length))
   for (const text of [...truncated, '\0'.repeat(whole.length), 'null', '{}', '[{}]', whole.replace(':60}', ':0}')]) {

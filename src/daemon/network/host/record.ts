@@ -1,10 +1,11 @@
 // What tapmesh has changed on the host and cannot recognize there, in host.json in the state directory. It is not in
 // state.db, where 0.1.0 would report an unknown setting as damage after a downgrade. The settings that 0.1.0 has for
 // forwarding are read and written too, so that either release undoes what the other has changed.
+// The file is not synced, because a power failure undoes the changes too.
 import { rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
-import { replaceFile } from '../../../base/atomic-files.ts'
+import { replaceUnsynced } from '../../../base/atomic-files.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import type { Log } from '../../../base/log.ts'
@@ -65,7 +66,7 @@ export function openHostRecord(
     try {
       if (isDeepStrictEqual(value, NO_CHANGES)) rmSync(path, { force: true })
       else
-        replaceFile(config.paths.state, { name: FILE, text: `${JSON.stringify({ boot, ...value }, null, 2)}\n`,
+        replaceUnsynced(config.paths.state, { name: FILE, text: `${JSON.stringify({ boot, ...value }, null, 2)}\n`,
           mode: 0o600 })
       saved = value
       problem = ''

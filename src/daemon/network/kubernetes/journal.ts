@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { appendFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { syncDirectory } from '../../../base/atomic-files.ts'
+import { syncPath } from '../../../base/durable-files.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { KUBERNETES_CHANGES_MAX, type KubernetesChange } from '../../../cluster/policy/kubernetes.ts'
@@ -69,7 +69,7 @@ export class KubernetesJournal {
     } finally {
       await rm(fresh, { force: true })
     }
-    syncDirectory(dirname(this.path))
+    await syncPath(dirname(this.path))
     this.#spareBytes = Math.max(bytes, GROWTH_BYTES_MIN)
   }
 }

@@ -9,6 +9,7 @@ import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import { makeCluster, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
 import { hasCipher, OWN_LABELS } from '../../../cluster/features/node-labels.ts'
+import { Disk } from '../../store/disk.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { NO_CIPHER, ownLabels, probeCipher, sealingObstacle } from './cipher.ts'
@@ -36,12 +37,12 @@ test('without the cipher a node holds no key, not even a saved one, and refuses 
   const identity = await makeCluster()
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-cipher-'))
   t.teardown(() => rmSync(state, { recursive: true }))
-  createIdentity(state, identity)
+  await createIdentity(state, identity)
   const records = new ClusterRecords()
   records.apply({ table: TABLE_NETWORK, key: 'id', hidden: false, stamp: 1n, writer: '', value: encodeRow({ sealed: {
     name: 'private', subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' } }) })
   const parts = { config: { paths: { state } }, log: pino({ level: 'silent' }),
-    state: { unsaved: new Map(), networks: new Map() },
+    state: { disk: new Disk(), unsaved: new Map(), networks: new Map() },
     plane: { publisher: { publishKeys() {} }, tunnel: { sockets: { senders: [0] } },
       datapath: { workers: 1, sealing: new SealingStore({ directory: null }) } } }
   const start = (hasCipher: boolean) => {
@@ -52,6 +53,7 @@ test('without the cipher a node holds no key, not even a saved one, and refuses 
     return { keys, row }
   }
   t.is(start(true).row?.keys.length, 1)
+  await parts.state.disk.settled()
   const { keys, row } = start(false)
   t.like(row, { keys: [], fault: NO_CIPHER })
   t.is(keys.view('id').state, 'no-key')

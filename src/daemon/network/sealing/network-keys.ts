@@ -65,8 +65,8 @@ export class NetworkKeys implements SealingLink {
   #tunnelsGeneration = 0
 
   /** @throws ConfigError that names a damaged file of keys */
-  constructor(parts: Parts, link: Link, hasCipher = probeCipher()) {
-    const { clock, config, log, state: { unsaved } } = parts
+  constructor(parts: Parts, link: Link, hasCipher = probeCipher(), save = saveNetworkKeys) {
+    const { clock, config, log, state: { disk, unsaved } } = parts
     this.hasCipher = hasCipher
     this.#parts = parts
     this.#link = link
@@ -74,7 +74,7 @@ export class NetworkKeys implements SealingLink {
     this.#saved = hasCipher ? loadNetworkKeys(this.#path) : []
     this.#holder = new KeyHolder(this.#saved, () => randomBytes(SALT_OCTETS).toString('hex'))
     this.#saver = new Saver({ path: this.#path, clock, log, unsaved,
-      write: () => saveNetworkKeys(config.paths.state, this.#holder.keys) })
+      write: () => disk.run(() => save(config.paths.state, this.#holder.keys)) })
     this.#looks = new Throttle(clock, () => {
       const hasInstalled = this.#noteInstalled()
       if (this.#step() || hasInstalled) parts.plane.publisher.publishKeys()

@@ -1,6 +1,6 @@
 // A node that restarts, and one peer that records the wire: the real keys, files and cipher, and the switch in memory.
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
@@ -107,14 +107,15 @@ export class RestartingNode {
     const sealings = (): unknown => this.sealings
     const keys = this.#keys ??= new NetworkKeys({
       config: { paths: { state: this.state } }, log, clock: this.clock,
-      state: { unsaved: new Map(), networks: new Map([['net', { vni: VNI }]]) },
+      state: { disk: { run: job => job() }, unsaved: new Map(), networks: new Map([['net', { vni: VNI }]]) },
       plane: { publisher: this.publisher, tunnel: { sockets: { senders: Array(sourcePorts) } },
         datapath: { workers, sealing: this.store, generation: Infinity } },
     }, { identity: this.#identity, nodeId: 'one', records: {
       networks: new Map([['net', { encrypted: true, createdAt: '', vni: VNI }]]),
       nodes: new Map([['two', { hidden: false }]]), dataAddresses: new Map([['two', { advertised: '192.168.56.12' }]]),
       get sealings() { return sealings() },
-    } }, true)
+    } }, true, (state, held) =>
+      writeFileSync(`${state}/identity/network-keys`, JSON.stringify({ format: 1, keys: held }), { mode: 0o600 }))
     const row = keys.serve(this.served).get('one/net')
     if (this.#isKilled) return
     if (row === undefined) this.sealings.delete('one/net')

@@ -25,6 +25,8 @@ export function checkIdentity(stateDirectory: string): Identity | null {
 export async function* createBackup(
   { clock, config, state }: Needs<'clock' | 'config' | 'state'>,
 ): AsyncGenerator<Buffer> {
+  // Between jobs, the files and the tables match.
+  while (state.disk.lastJob !== null) await state.disk.lastJob
   const { link } = state
   if (link === null) throw notInCluster()
   const directory = config.paths.state

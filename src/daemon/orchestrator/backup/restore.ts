@@ -74,7 +74,7 @@ async function prepare(source: AsyncIterable<Buffer>, spec: RestoreSpec): Promis
   mkdirSync(scratch, { mode: 0o700 })
   const { directory, identity } = await unpackBackup(source, scratch, wallMs)
   checkOwner(identity, spec)
-  const warnings = mergeTables(directory, identity, spec)
+  const warnings = await mergeTables(directory, identity, spec)
   warnings.push(...mergeSecrets(stateDirectory, directory))
   keepNewerIdentity(stateDirectory, directory, identity)
   checkCertificate(loadIdentity(directory)!, wallMs)
@@ -121,7 +121,7 @@ function checkCertificate({ authority: { notAfterMs }, certificate }: Identity, 
 }
 
 /** The node must know every other node, because it waits for their changes. @returns warnings */
-function mergeTables(directory: string, { certificate }: Identity, spec: RestoreSpec): string[] {
+async function mergeTables(directory: string, { certificate }: Identity, spec: RestoreSpec): Promise<string[]> {
   const { force, stateDirectory, wallMs } = spec
   const ofOthers = (rows: Iterable<StoredRow> = []): StoredRow[] =>
     [...rows].filter(({ row: { key, table } }) =>
@@ -155,7 +155,7 @@ function mergeTables(directory: string, { certificate }: Identity, spec: Restore
     if (hasNode([...others, ...ofOthers(rows)])) return []
     const loss = `the backup has no other node, so changes since ${new Date(meta.wallMs).toISOString()} may be lost`
     const marker = readMarker(stateDirectory, certificate.nodeId)
-    if (force && marker === undefined) writeMarker(stateDirectory, certificate.nodeId, 'alone')
+    if (force && marker === undefined) await writeMarker(stateDirectory, certificate.nodeId, 'alone')
     return marker === 'alone' || (force && marker === undefined) ? [loss]
       : [`${loss}; the node waits for nodes that have `
         + 'joined since; if there are none, start the daemon and run `tapmesh init --force-new-cluster`']

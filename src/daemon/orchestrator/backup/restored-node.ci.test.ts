@@ -144,6 +144,7 @@ test('the only manager gets newer gossip keys from a worker, and rotated join to
   await restoreFrom(manager, file)
   await until(async () => (await client.networks()).some(({ name }) => name === 'later'), 'the later change')
   await until(async () => (await client.joinToken('worker')).token !== token, 'a new token')
+  await manager.client.createNetwork({ name: 'saved' }) // the response waits for earlier writes
   t.is(newestKey(manager), newestKey(worker))
 })
 

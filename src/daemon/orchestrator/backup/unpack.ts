@@ -2,7 +2,7 @@
 import { lstatSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
-import { makeDirectoryWith } from '../../../base/atomic-files.ts'
+import { makeDirectoryWith } from '../../../base/durable-files.ts'
 import { ConfigError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { isThere } from '../../../base/storage-error.ts'
@@ -47,7 +47,7 @@ export async function unpackBackup(
       checkType(raw, `${name}/${file}`, false)
       return { name: file, text: readFileSync(`${raw}/${name}/${file}`, 'utf8'), mode: 0o600 }
     })
-    makeDirectoryWith(`${directory}/${name}`, files)
+    await makeDirectoryWith(`${directory}/${name}`, files)
   }
   copyTables(raw, directory)
   try {

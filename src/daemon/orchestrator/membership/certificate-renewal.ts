@@ -23,7 +23,7 @@ export async function renewExpired(identity: Identity, { clock, config, log }: C
   const certificate = await certify(authority, authorityKey, { nodeId, nodeName, role, address }, publicKey, wallMs)
   const renewed = { ...identity, certificate, privateKey }
   try {
-    saveCertificate(config.paths.state, identity, renewed)
+    await saveCertificate(config.paths.state, identity, renewed)
   } catch (error) {
     log.warn({ err: error }, 'failed to save the renewed certificate') // the next start issues another
   }

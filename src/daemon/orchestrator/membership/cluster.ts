@@ -102,7 +102,9 @@ export class Cluster {
         return this.#forgetPaths()
       }
       const { loadIdentity, replaceLostRing } = await import('../../../cluster/identity/files.ts')
-      if (replaceLostRing(this.#stateDirectory)) this.#host.log.warn('identity/keyring is missing; fetching the gossip keys')
+      if (await replaceLostRing(this.#stateDirectory)) {
+        this.#host.log.warn('identity/keyring is missing; fetching the gossip keys')
+      }
       const identity = loadIdentity(this.#stateDirectory)
       const { renewExpired } = await import('./certificate-renewal.ts')
       if (identity !== null) await this.#begin(await renewExpired(identity, this.#host))
@@ -440,11 +442,16 @@ export class Cluster {
   /** On disk first: a daemon that dies at any later line is a member at its next start. */
   async #become(identity: Identity, seeds?: Seeds): Promise<ClusterLife> {
     const { createIdentity } = await import('../../../cluster/identity/files.ts')
+    const { disk } = this.#host.state
+    await disk.saved() // the addresses
     this.#checkRunning()
-    removeStore(this.#stateDirectory)
-    removeVault(this.#stateDirectory)
-    writeMarker(this.#stateDirectory, identity.certificate.nodeId, seeds === undefined ? 'alone' : 'fetching')
-    createIdentity(this.#stateDirectory, identity)
+    await disk.run(async () => {
+      removeStore(this.#stateDirectory)
+      await removeVault(this.#stateDirectory)
+      await writeMarker(this.#stateDirectory, identity.certificate.nodeId, seeds === undefined ? 'alone' : 'fetching')
+      await createIdentity(this.#stateDirectory, identity)
+    })
+    this.#checkRunning()
     this.#host.state.set({ lastCluster: null })
     try {
       return await this.#begin(identity, seeds)
@@ -459,13 +466,19 @@ export class Cluster {
     const { ClusterLife } = await import('./life.ts')
     const own = new OwnAddresses(this.#host, identity.certificate.address)
     await own.refresh().catch(err => this.#host.log.warn({ err }, 'waiting for the gossip address'))
+    const { startStore } = await import('../../store/store.ts')
+    this.#checkRunning()
+    const store = await this.#host.state.disk.run(() =>
+      startStore(`${this.#stateDirectory}/cluster.db`, this.#host.clock.wallMs()))
+    if (this.#isStopped) store.close()
     this.#checkRunning()
     const life = new ClusterLife(this.#host, identity,
-      by => this.#removed(identity.certificate.nodeId, by), own)
+      by => this.#removed(identity.certificate.nodeId, by), own, store)
     this.#life = life
     this.#host.state.set({ link: life })
     try {
       await life.open(seeds)
+      await this.#host.state.disk.lastJob
     } catch (error) {
       await this.#close()
       throw error
@@ -492,11 +505,13 @@ export class Cluster {
     const { removeIdentity } = await import('../../../cluster/identity/files.ts')
     await release(this.#host)
     await this.#close()
-    this.#host.state.set({ lastCluster: last })
-    removeIdentity(this.#stateDirectory)
-    this.#host.state.set({ clusterAddresses: null, advertise6: null })
-    removeStore(this.#stateDirectory)
-    removeVault(this.#stateDirectory)
+    await this.#host.state.disk.run(async () => {
+      await removeIdentity(this.#stateDirectory)
+      this.#host.state.set({ clusterAddresses: null, advertise6: null })
+      removeStore(this.#stateDirectory)
+      await removeVault(this.#stateDirectory)
+      this.#host.state.set({ lastCluster: last })
+    })
     this.#host.shared.release()
     await this.#forgetPaths()
     this.#host.log.info('not part of a cluster')

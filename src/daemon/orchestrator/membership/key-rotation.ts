@@ -125,7 +125,7 @@ export class KeyRotation {
   rotateSecrets(roles: readonly Role[]): Write {
     const known = [this.#identity.secrets!, this.#replaced].find(one => one !== null && areInForce(this.#node.tables, one))
     const secrets = known == null ? makeJoinSecrets() : roles.reduce((next, role) => rotateSecret(next, role), known)
-    this.#parts.identity.saveNewSecrets(secrets)
+    this.#parts.identity.saveNewKeys('cluster.json')
     this.#parts.identity.update({ secrets })
     this.#replaced = known ?? null
     return { table: TABLE_CLUSTER, key: KEY_SECRETS, value: encodeRow({ digest: digestOfSecrets(secrets) }) }
@@ -273,7 +273,7 @@ export class KeyRotation {
   }
 
   #beginRing(ring: KeyRing): void {
-    this.#parts.identity.saveNewRing(ring)
+    this.#parts.identity.saveNewKeys('keyring')
     this.#keepRing(ring)
     this.#announceRing()
   }

@@ -17,6 +17,7 @@ import type { Row } from '../../../cluster/tables/rows.ts'
 import { SHARED_TABLES } from '../../store/records/kinds.ts'
 import { encodeRow, nodeKey, type NodeRow, TABLE_NODE } from '../../store/records/shapes.ts'
 import { NO_UNDERLAY } from '../../network/workers/underlay.ts'
+import { Disk } from '../../store/disk.ts'
 import type { ClusterHost } from './host.ts'
 import { clusterView } from './inspect.ts'
 import { ClusterLife } from './life.ts'
@@ -24,11 +25,11 @@ import { ClusterLife } from './life.ts'
 const manager = await makeCluster()
 const worker = await makeMember(manager)
 
-function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): ClusterLife {
+async function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): Promise<ClusterLife> {
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-life-'))
-  createIdentity(state, manager)
+  await createIdentity(state, manager)
   const log = pino({ level: 'silent' })
-  const parts = { state: { pathMtu: null, unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
+  const parts = { state: { pathMtu: null, disk: new Disk(), unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
     config: { paths: { state }, mesh: { port: 7946 }, underlay: {}, timers: {} } }
   const host = { ...parts, log, clock, followers: [], notify() {} } as unknown as ClusterHost
   const life = new ClusterLife(host, manager, () => {})
@@ -49,8 +50,8 @@ function nodeRowOf(signer: Identity, change: Partial<NodeRow> | null): Row {
   return { ...row, proof: signRow(signer, row) }
 }
 
-test('a node row must have the name and role of its signer\'s certificate', t => {
-  const { trust } = lifeOf(t)
+test('a node row must have the name and role of its signer\'s certificate', async t => {
+  const { trust } = await lifeOf(t)
   t.is(trust.faultOf(nodeRowOf(worker, { role: 'manager' })), 'wrong-role')
   t.is(trust.faultOf(nodeRowOf(manager, { role: 'worker' })), 'wrong-role')
   t.is(trust.faultOf(nodeRowOf(worker, { name: 'node-1' })), 'wrong-name')
@@ -61,8 +62,8 @@ test('a node row must have the name and role of its signer\'s certificate', t =>
 })
 
 for (const table of ['policy', 'network', 'cluster', 'service', 'rollout', 'node-spec', 'lease', 'secret', 'config']) {
-  test(`only a manager can write or remove a ${table} row`, t => {
-    const { trust } = lifeOf(t)
+  test(`only a manager can write or remove a ${table} row`, async t => {
+    const { trust } = await lifeOf(t)
     const rowOf = (signer: Identity, value: Uint8Array | null): Row => {
       const row = { ...nodeRowOf(signer, null), table, key: `${signer.certificate.nodeId}/a`, value }
       return { ...row, proof: signRow(signer, row) }
@@ -73,8 +74,8 @@ for (const table of ['policy', 'network', 'cluster', 'service', 'rollout', 'node
   })
 }
 
-test('a row in the name of another node is refused only in the tables that need a signature', t => {
-  const { trust } = lifeOf(t)
+test('a row in the name of another node is refused only in the tables that need a signature', async t => {
+  const { trust } = await lifeOf(t)
   const forged = { ...nodeRowOf(manager, {}), proof: new Uint8Array() }
   for (const table of [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING, 'volume']) {
     const row = { ...forged, table }
@@ -86,14 +87,14 @@ test('a row in the name of another node is refused only in the tables that need 
   t.deepEqual(unsigned.sort(), ['endpoint', 'ports', 'request', 'subnets', 'task'])
 })
 
-test('counters are listed before their first event', t => {
-  t.like(clusterView(lifeOf(t)).counters, { 'joins.not-entitled': 0, 'tables.refusedByCheck': 0, 'tunnels.refused': 0 })
+test('counters are listed before their first event', async t => {
+  t.like(clusterView(await lifeOf(t)).counters, { 'joins.not-entitled': 0, 'tables.refusedByCheck': 0, 'tunnels.refused': 0 })
 })
 
 test('a manager that is leaving refuses changes, which it could no longer publish', async t => {
   t.plan(2)
   const clock = new FakeClock(NOW_MS)
-  const life = lifeOf(t, clock)
+  const life = await lifeOf(t, clock)
   const left = life.node.leave(0, async () => {
     for (const change of [() => life.checkManager('update nodes'), () => life.trust.keys.rotate()]) {
       t.throws(change, { instanceOf: ConflictError, message: /^this node is leaving the cluster/ })

@@ -88,7 +88,8 @@ export class ClusterLife implements ClusterLink {
   #isClosed = false
 
   constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void,
-    own = new OwnAddresses(host, identity.certificate.address)) {
+    own = new OwnAddresses(host, identity.certificate.address), store?: Store) {
+    const { disk, unsaved } = host.state
     const { clock, config, log } = host
     this.#host = host
     this.own = own
@@ -96,15 +97,15 @@ export class ClusterLife implements ClusterLink {
     this.#conflicts = new ConflictResolver(host, this)
     this.sealing = new NetworkKeys(host, this)
     const path = `${config.paths.state}/cluster.db`
-    this.#store = openStore(path, clock.wallMs())
-    this.#keeper = new StoreKeeper(this.#store, { path, unsaved: host.state.unsaved, clock, log })
+    this.#store = store ?? openStore(path, clock.wallMs())
+    this.#keeper = new StoreKeeper(this.#store, { path, disk, unsaved, clock, log })
     const votes = new VoteStore({
-      directory: config.paths.state, clock, stored: this.#store.votes,
+      directory: config.paths.state, clock, disk, stored: this.#store.votes,
       isCopy: this.#store.isCopy && this.#store.recordsBirth, sync: () => this.#keeper.sync(),
       save: stored => this.#keeper.saveVotes(stored, () => this.node.step({ type: 'flush' })),
     })
     const history = new History({ directory: config.paths.state, nodeId: identity.certificate.nodeId, store: this.#store,
-      isRolledBack: votes.isRolledBack,
+      disk, isRolledBack: votes.isRolledBack,
       onError: err => log.warn({ err }, 'failed to record whether cluster.db is complete') })
     this.rpc = new RpcClient(this, host)
     const handlers = new RpcHandlers(host.handlers)
@@ -442,8 +443,8 @@ export class ClusterLife implements ClusterLink {
     this.sealing.close()
     this.health.close()
     await this.node.close()
-    this.#keeper.close()
-    this.#store.close()
+    await this.#keeper.close()
+    await this.#host.state.disk.run(() => this.#store.closeInBackground())
   }
 
   #checkChange({ isRemoval = false, what = 'change the cluster' }: ChangeOptions = {}): void {

@@ -1,6 +1,6 @@
 // Erases what only a manager may store, after a demotion or an interrupted promotion.
 import { rmSync } from 'node:fs'
-import { syncDirectory } from '../../../base/atomic-files.ts'
+import { syncPath } from '../../../base/durable-files.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import { identityDirectory, saveCluster } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
@@ -14,12 +14,12 @@ export function hasManagerFiles(stateDirectory: string): boolean {
 }
 
 /** Call it only when the certificate on disk is that of a worker. */
-export function eraseManagerFiles(stateDirectory: string, { cluster }: Identity): void {
+export async function eraseManagerFiles(stateDirectory: string, { cluster }: Identity): Promise<void> {
   const directory = identityDirectory(stateDirectory)
-  saveCluster(stateDirectory, cluster, null)
-  removeVault(stateDirectory)
+  await saveCluster(stateDirectory, cluster, null)
+  await removeVault(stateDirectory)
   for (const name of ['sealing.key.new', 'sealing.key', ...AUTHORITY_KEY_FILES]) {
     rmSync(`${directory}/${name}`, { force: true })
   }
-  syncDirectory(directory)
+  await syncPath(directory)
 }

@@ -75,13 +75,14 @@ export class ManagerWrites {
       syncRows: () => cluster.sync(),
       call: (...request) => {
         this.#wake()
-        return calls.call(...request)
+        return cluster.trust.savingKeys?.then(() => calls.call(...request)) ?? calls.call(...request)
       },
       acceptsEntries: id => supports(records.nodes.get(id), 'forwarding'),
       counters: this.counters,
       copy: async (from, what) => {
         if (from !== nodeId)
           await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from, false))
+        await host.state.disk.lastJob
       },
       write: writes => node.write(writes),
       isManager: () => cluster.isManager && !node.tables.hasLeft,

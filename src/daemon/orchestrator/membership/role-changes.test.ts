@@ -91,7 +91,8 @@ class SimulatedNode {
     }
     const keys = { follow: () => {}, fetchFrom: async () => {},
       rotateSecrets: () => ({ table: 'cluster', key: 'secrets', value: null }) } as unknown as KeyRotation
-    this.roles = new RoleChanges({ cluster, identity, closing: this.#closing.signal, host: { clock, log, copyContents } } as
+    this.roles = new RoleChanges({ cluster, identity, closing: this.#closing.signal,
+      host: { clock, log, copyContents, state: { disk: { lastJob: null } } } } as
       unknown as TrustParts, keys, () => {})
     this.handlers = new RpcHandlers()
     void new JoinAuthority(this.handlers, { clock, identity: () => this.identity, roles: this.roles.grant,

@@ -135,6 +135,8 @@ export class RoleChanges {
     identity.update(change)
     this.#onCertificate()
     this.#keys.follow()
+    await host.state.disk.lastJob // a promotion must not begin while the files of a demotion are erased
+    if (closing.aborted) return
     cluster.publishRole(role === 'manager')
     this.#once.forget('role')
     host.log.info({ role }, 'role of this node changed')

@@ -9,6 +9,7 @@ import { OWN_HOST } from '../../../base/own-address.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import { makeCluster, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
 import { Cluster } from './cluster.ts'
+import { Disk } from '../../store/disk.ts'
 import type { ClusterHost } from './host.ts'
 import { ClusterLife } from './life.ts'
 
@@ -20,22 +21,22 @@ function hostOf(t: ExecutionContext, onChange: (change: { link?: ClusterLife | n
   return {
     log: pino({ level: 'silent' }), clock: new FakeClock(NOW_MS), version: '', followers: [], notify() {},
     devices: async () => [], advertise: async () => async () => {}, changes: { run: (change: () => unknown) => change() },
-    shared: { follow() {} }, state: { pathMtu: null, unsaved: new Map(), set: onChange },
+    shared: { follow() {} }, state: { pathMtu: null, disk: new Disk(), unsaved: new Map(), set: onChange },
     plane: { underlay: { address: OWN_HOST }, underlayFault: null, tunnel: { hearProbes() {} } },
     config: { node: { name: 'node-1' }, paths: { state }, mesh: { port: 0 }, timers: {}, plane: {},
       underlay: { address: OWN_HOST, port: 4789 } },
   } as unknown as ClusterHost
 }
 
-function lifeOf(t: ExecutionContext): ClusterLife {
+async function lifeOf(t: ExecutionContext): Promise<ClusterLife> {
   const host = hostOf(t)
-  createIdentity(host.config.paths.state, manager)
+  await createIdentity(host.config.paths.state, manager)
   return new ClusterLife(host, manager, () => {})
 }
 
 for (const step of ['open', 'move'] as const) {
   test(`a membership that is closed during ${step} starts nothing afterwards`, async t => {
-    const life = lifeOf(t)
+    const life = await lifeOf(t)
     const calls: string[] = []
     life.trust.begin = () => void calls.push('trust.begin')
     life.health.start = () => void calls.push('health.start')
@@ -47,7 +48,7 @@ for (const step of ['open', 'move'] as const) {
 }
 
 test('the wait for the first gossip response ends when the membership is closed', async t => {
-  const life = lifeOf(t)
+  const life = await lifeOf(t)
   const joined = life.node.joined(15_000)
   await life.close()
   await t.notThrowsAsync(joined)

@@ -73,6 +73,9 @@ export class ClusterTrust {
       { ...parts, keys: this.keys, renewal: this.#renewal, onRemoved: by => this.#removed(by) }, handlers)
     this.roles = new RoleChanges(parts, this.keys, () => this.server.renew())
     this.server = makeServer(parts, handlers, this.keys, this.roles.grant)
+    for (const name of ['join', 'keys', 'network-key'] as const) handlers.holdResponses(name, () => this.savingKeys)
+    // A demoted manager erases its keys on this response.
+    handlers.holdResponses('role', () => host.state.disk.lastJob)
     this.#cancelLooks = host.clock.every(LOOK_MS, () => {
       this.#reconcile()
       this.reconnection.poll()
@@ -81,6 +84,11 @@ export class ClusterTrust {
 
   get identity(): Identity {
     return this.#identity.current
+  }
+
+  /** See OwnIdentity. */
+  get savingKeys(): Promise<void> | null {
+    return this.#identity.savingKeys
   }
 
   get counters(): Readonly<Record<string, number>> {

@@ -79,6 +79,7 @@ export class VolumePublisher {
     const used = [...facts.volumesOn(nodeId).values()]
       .filter(({ storage, uses }) => storage === undefined && Object.keys(uses).length > 0)
     this.#store.expect(used.map(({ name, uses }) => [name, uses]))
+      .catch(err => this.#parts.log.error({ err }, 'failed to save which volumes are missing'))
     for (const name of [...this.#local.keys(), ...this.#store.names(), ...this.#store.lostNames()])
       this.#stale.add(name)
     this.#isListed = true
@@ -124,10 +125,9 @@ export class VolumePublisher {
         .sort(([, a], [, b]) => b - a)
         .slice(0, VOLUME_USES_MAX),
     )
-    try {
-      if (!isDeepStrictEqual(uses, stored)) this.#store.setUses(name, uses)
-    } catch (error) {
-      this.#parts.log.warn({ volume: name, err: error }, 'failed to save which slots use a volume')
+    if (!isDeepStrictEqual(uses, stored)) {
+      this.#store.setUses(name, uses)
+        .catch(err => this.#parts.log.warn({ volume: name, err }, 'failed to save which slots use a volume'))
     }
     return uses
   }

@@ -82,7 +82,8 @@ export class Containers {
           ...firstState('container') }
         state.tasks.add(task)
         try {
-          tasks.volumes.settleFor(task, ready.prepared?.volumes ?? new Map())
+          await state.disk.saved()
+          await tasks.volumes.settleFor(task, ready.prepared?.volumes ?? new Map())
           makeDirectory(taskDirectory(this.#parts, task), 0o700)
           prepareLayer(layerOf(config.paths.state, task.id), task.rootfs!)
           state.tasks.advance(task, { type: 'prepared' })

@@ -42,7 +42,7 @@ export function checkNewTag(name: string): void {
 export async function tagImage(images: Images, id: string, name: string): Promise<void> {
   const tag = (full: string): Promise<string> =>
     images.podman.run(['tag', '--', id, full]).finally(() => images.forgetTags())
-  images.pulled.forget(id)
+  await images.pulled.forget(id)
   await tag(fullTag(name)).catch(explain(`cannot create tag ${name}`))
   if (!hasRegistry(name)) {
     // podman tries localhost/ and its search registries first, so the short name may still mean another image.
@@ -63,7 +63,7 @@ export async function loadImages(images: Images, path: string): Promise<string[]
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
   for (const { id, names: tags } of await images.list()) {
     if (!names.some(name => name.endsWith(id) || tagAmong(tags, name) !== undefined)) continue
-    images.pulled.forget(id)
+    await images.pulled.forget(id)
     images.onEvent('load', `sha256:${id}`)
   }
   return names

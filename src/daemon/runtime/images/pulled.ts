@@ -1,7 +1,8 @@
 // Which images came from a registry, and so can be pulled again. Each has a file with the names under which it was
 // pulled, whose modification time is its last use. An image without a file is never removed automatically.
 import { existsSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs'
-import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
+import { replaceUnsynced } from '../../../base/atomic-files.ts'
+import { syncPath } from '../../../base/durable-files.ts'
 import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import type { ImageView } from './views.ts'
@@ -17,11 +18,12 @@ export class PulledImages {
     return unlessMissing(() => readdirSync(this.#directory))?.filter(name => /^[0-9a-f]{64}$/.test(name)) ?? []
   }
 
+  /** Not synced: without the file, the image is only kept longer. */
   add(id: string, name: string, wallMs: number): void {
     const names = this.#namesOf(id)
     if (!names.includes(name)) {
       makeDirectory(this.#directory, 0o700)
-      replaceFile(this.#directory, { name: id, text: [...names, name].join('\n'), mode: 0o600 })
+      replaceUnsynced(this.#directory, { name: id, text: [...names, name].join('\n'), mode: 0o600 })
     }
     this.touch(id, wallMs)
   }
@@ -45,10 +47,10 @@ export class PulledImages {
     return pulled.length > 0 && names.every(name => pulled.includes(name))
   }
 
-  forget(id: string): void {
+  async forget(id: string): Promise<void> {
     if (!existsSync(`${this.#directory}/${id}`)) return
     rmSync(`${this.#directory}/${id}`)
-    syncDirectory(this.#directory)
+    await syncPath(this.#directory)
   }
 
   #namesOf(id: string): string[] {

@@ -20,6 +20,7 @@ import { filesOf } from '../../../cluster/secrets/rows.ts'
 import { serviceIdOf, TABLE_SERVICE, TABLE_TASK } from '../../../cluster/services/rows.ts'
 import { firstVersion } from '../../../cluster/services/versions.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
+import { Disk } from '../../store/disk.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
@@ -33,18 +34,20 @@ const second = await makeMember(first, { nodeId: 'm'.repeat(25), nodeName: 'node
 const worker = await makeMember(first)
 
 /** A node with its keeper. All of a test share `records`, and know where `managers` are. */
-function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterRecords, managers: { id: string; address: Target }[]) {
+async function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterRecords, managers: { id: string; address: Target }[]) {
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-keeper-'))
-  createIdentity(state, identity)
+  await createIdentity(state, identity)
   const { nodeId, role } = identity.certificate
   const link = { identity, nodeId, records, isManager: role === 'manager', replica: replicaIn(),
     managers: () => managers, rpc: clientOf(identity, [], { managers: () => managers }) } as unknown as ClusterLink
   const handlers = new RpcHandlers()
-  const parts = { state: { link }, handlers, config: { paths: { state } }, log: pino({ level: 'silent' }) }
+  const disk = new Disk()
+  const parts = { state: { disk, link }, handlers, config: { paths: { state } }, log: pino({ level: 'silent' }) }
   const clock = Object.assign(new FakeClock(NOW_MS), { after: systemClock.after })
   const keeper = new SecretKeeper({ ...parts, clock })
-  t.teardown(() => {
+  t.teardown(async () => {
     keeper.close()
+    await disk.settled()
     rmSync(state, { recursive: true, force: true })
   })
   return { handlers, keeper, link, state }
@@ -56,8 +59,8 @@ async function bench(t: ExecutionContext) {
   const managers: { id: string; address: Target }[] = []
   const put = (table: string, key: string, value: object) =>
     records.apply({ table, key, value: encodeRow({ ...value }), hidden: false, stamp: 1n, writer: 'a' })
-  const maker = nodeOf(t, first, records, managers)
-  const digest = maker.keeper.put(maker.link, 'secret', 'key', CONTENT)
+  const maker = await nodeOf(t, first, records, managers)
+  const digest = await maker.keeper.put(maker.link, 'secret', 'key', CONTENT)
   put('secret', contentId('secret', 'key'), { name: 'key', digest, octets: CONTENT.length, labels: {}, createdAt: 0 })
   const member = await startedFor(t, first, { handlers: maker.handlers })
   managers.push({ id: first.certificate.nodeId, address: member.target as Target })
@@ -67,21 +70,18 @@ async function bench(t: ExecutionContext) {
 test('another manager gets a copy by itself, and the first one knows', async t => {
   const { digest, keeper, managers, member, records } = await bench(t)
   const copied = keeper.isCopied('secret', 'key', digest, 30_000)
-  const other = nodeOf(t, second, records, managers)
+  const other = await nodeOf(t, second, records, managers)
   other.keeper.follow(other.link)
   t.true(await copied)
   await until(() => member.server.counters.answered === 1)
   managers.length = 0
-  t.true(await until(() => {
-    other.keeper.follow(other.link)
-    return true
-  }))
+  t.true(await until(() => other.keeper.retain(other.link, 'secret', 'key', digest)))
   t.deepEqual(Buffer.from(await other.keeper.content(other.link, 'secret', 'key')), CONTENT)
 })
 
 test('a worker gets it when it has a task that uses it', async t => {
   const { managers, put, records } = await bench(t)
-  const node = nodeOf(t, worker, records, managers)
+  const node = await nodeOf(t, worker, records, managers)
   const web = serviceIdOf('web')
   const spec = { ...specOf('web', 1), secrets: [{ name: 'key', target: 'own' }] }
   put(TABLE_SERVICE, web, firstVersion(spec, 0))
@@ -113,10 +113,10 @@ for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(
     clock.advance(2 * SURPLUS_MS)
     t.is(logged.filter(line => line.includes('in use was removed or replaced')).length, 1)
 
-    const node = nodeOf(t, worker, records, managers)
+    const node = await nodeOf(t, worker, records, managers)
     const [file] = await node.keeper.filled(node.link, filesOf(spec), web)
     t.deepEqual([Buffer.from(file!.content), file!.isTemplate], [CONTENT, true])
-    const other = nodeOf(t, second, records, managers)
+    const other = await nodeOf(t, second, records, managers)
     other.keeper.follow(other.link)
     t.true(await keeper.isCopied('secret', 'key', digest, 30_000))
 
@@ -128,7 +128,7 @@ for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(
 
 test('what cannot be had is named', async t => {
   const { managers, records } = await bench(t)
-  const node = nodeOf(t, worker, records, managers)
+  const node = await nodeOf(t, worker, records, managers)
   await t.throwsAsync(node.keeper.content(node.link, 'config', 'key'), { message: 'config "key" no longer exists' })
   managers.length = 0
   await t.throwsAsync(node.keeper.content(node.link, 'secret', 'key'),
@@ -137,7 +137,7 @@ test('what cannot be had is named', async t => {
 
 test('a secret that is removed while its copy is being fetched is not written to disk', async t => {
   const { handlers, managers, records } = await bench(t)
-  const other = nodeOf(t, second, records, managers)
+  const other = await nodeOf(t, second, records, managers)
   const last = contentId('config', 'last')
   records.apply({ table: 'config', key: last, hidden: false, stamp: 1n, writer: 'a',
     value: encodeRow({ name: 'last', digest: '0'.repeat(64), octets: 1, labels: {}, createdAt: 0 }) })
@@ -159,7 +159,7 @@ test('a secret that is removed while its copy is being fetched is not written to
 test('a worker gets a registry login only while it has a task with an image of that registry', async t => {
   const { handlers, keeper, link, put } = await bench(t)
   const name = loginSecretName('a.example')
-  const digest = keeper.put(link, 'secret', name, CONTENT)
+  const digest = await keeper.put(link, 'secret', name, CONTENT)
   put('secret', contentId('secret', name),
     { name, digest, octets: CONTENT.length, labels: { [SCOPE_LABEL]: 'a.example' }, createdAt: 0 })
   const { nodeId } = worker.certificate

@@ -85,13 +85,19 @@ export class SecretKeeper {
   }
 
   /** Keep a content for which there is no row yet. @returns the digest for the row */
-  put(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): string {
-    const id = contentId(kind, name)
+  async put(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): Promise<string> {
     const digest = this.digestOf(link, kind, name, content)
-    const entry = entryOf(id, digest)
+    const entry = entryOf(contentId(kind, name), digest)
+    await this.#save(link, entry, content)
     this.#surplus.delete(entry)
-    this.#vaultOf(link).save(entry, content)
     return digest
+  }
+
+  /** Keeps a content that is about to get its row from being swept. @returns false if it is not on disk */
+  retain(link: ClusterLink, kind: ContentKind, name: string, digest: string): boolean {
+    const entry = entryOf(contentId(kind, name), digest)
+    this.#surplus.delete(entry)
+    return this.#vaultOf(link).read(entry) !== null
   }
 
   /** Whether another manager has taken it within the time. */
@@ -155,7 +161,7 @@ export class SecretKeeper {
           const wanted = left.pop()!
           const content = await askFor(line, link, wanted)
           if (!isCurrent()) return
-          this.#vaultOf(link).save(wanted.entry, content)
+          await this.#save(link, wanted.entry, content)
         }
       }).catch((error: unknown) => {
         if (!(error instanceof RpcError && error.reason === 'no-content')) throw error
@@ -203,6 +209,14 @@ export class SecretKeeper {
   }
 
   // ---- the copies of a manager ----
+
+  #save(link: ClusterLink, entry: string, content: Uint8Array): Promise<void> {
+    const { state } = this.#parts
+    return state.disk.run(() => {
+      if (state.link === link && hasVault(link)) return this.#vaultOf(link).save(entry, content)
+      throw new ConflictError('cannot store the secret or config: this node is no longer a manager; use another manager')
+    })
+  }
 
   #vaultOf(link: ClusterLink): Vault {
     if (this.#vaultOwner !== link.identity.authorityKey) {
@@ -277,7 +291,7 @@ export class SecretKeeper {
         const content = await this.#fetch(link, wanted)
         if (state.link !== link || !link.isManager) break
         if (!isWanted(link, wanted)) continue // removed meanwhile
-        this.#vaultOf(link).save(entry, content)
+        await this.#save(link, entry, content)
         this.#once.forget(entry)
       } catch (error) {
         failures += 1

@@ -31,6 +31,8 @@ function bench(isManager = true, managers = [{ id: 'n1' }]) {
       kept.set(`${kind} ${name}`, content)
       return 'ab'.repeat(32)
     },
+    digestOf: () => 'ab'.repeat(32),
+    retain: (_: unknown, kind: string, name: string) => kept.has(`${kind} ${name}`),
     isCopied: async () => true,
     drop: (_: unknown, kind: string, name: string) => void kept.delete(`${kind} ${name}`),
     content: async (_: unknown, kind: string, name: string) => kept.get(`${kind} ${name}`)!,

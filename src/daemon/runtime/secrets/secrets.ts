@@ -12,6 +12,7 @@ import { CONTENT_NAME, contentRow, type ContentRow } from '../../../cluster/secr
 import { checkContentTemplate } from '../../../cluster/secrets/templating.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
+import type { Plan } from '../../../cluster/tables/plan.ts'
 import type { Needs } from '../../network/parts.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
@@ -24,7 +25,7 @@ import type { ConfigView, SecretInput, SecretUpdate, SecretView } from './views.
 export const COPY_WAIT_MS = 3000
 
 type Parts = Needs<'log' | 'clock' | 'state'> & Readonly<{
-  keeper: Pick<SecretKeeper, 'content' | 'digestOf' | 'drop' | 'isCopied' | 'put'>
+  keeper: Pick<SecretKeeper, 'content' | 'digestOf' | 'drop' | 'isCopied' | 'put' | 'retain'>
 }>
 
 type Named = ContentRow & Readonly<{ id: string }>
@@ -62,7 +63,8 @@ export class Secrets {
     checkInput(kind, name, content)
     const id = contentId(kind, name)
     let copied: Promise<boolean> | null = null
-    const view = await link.change(() => {
+    const unstored = { writes: [], result: () => null }
+    const plan: Plan<SecretView | null> = () => {
       const known = namedOf(link, kind)
       const before = known.find(one => one.name === name)
       if (keep && before?.digest === keeper.digestOf(link, kind, name, content)
@@ -83,13 +85,28 @@ export class Secrets {
       const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs(),
         ...version > 1 && { version } }
       checkRow(kind, row)
-      const digest = keeper.put(link, kind, name, content)
+      const digest = keeper.digestOf(link, kind, name, content)
+      if (!keeper.retain(link, kind, name, digest)) return unstored
       return { writes: [{ table: kind, key: id, value: encodeRow({ ...row, digest }) }], result: () => {
         if (link.managers().length > 1) copied = keeper.isCopied(kind, name, digest, COPY_WAIT_MS)
         log.info({ kind, name, id }, 'secret or config created')
         return viewOf(link, kind, { ...row, digest, id })
       } }
-    })
+    }
+    const lacksContent = (): boolean => {
+      try {
+        return plan() === unstored
+      } catch {
+        return false // the rows may be outdated, so change() decides
+      }
+    }
+    // The content must be on disk before its row, and a plan cannot wait for that.
+    let view = lacksContent() ? null : await link.change(plan)
+    while (view === null) {
+      link.checkManager(`create ${kind}s`)
+      await keeper.put(link, kind, name, content)
+      view = await link.change(plan)
+    }
     await link.replicateContents()
     if (copied !== null && !await copied) {
       log.warn({ kind, name }, 'secret or config not yet replicated to another manager')

@@ -12,16 +12,16 @@ const CONTENT = Buffer.from('correct horse')
 const identity = await createCluster(
   { clusterName: 'lab', insecure: false, nodeName: 'node1', address: '192.0.2.1' }, Date.UTC(2026, 0))
 
-function stateOf(t: ExecutionContext): string {
+async function stateOf(t: ExecutionContext): Promise<string> {
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-vault-'))
   t.teardown(() => rmSync(state, { recursive: true, force: true }))
-  createIdentity(state, identity)
+  await createIdentity(state, identity)
   return state
 }
 
-test('what was kept is there after a restart, and no file tells it', t => {
-  const state = stateOf(t)
-  new Vault(state).save(ENTRY, CONTENT)
+test('what was kept is there after a restart, and no file tells it', async t => {
+  const state = await stateOf(t)
+  await new Vault(state).save(ENTRY, CONTENT)
   const again = new Vault(state)
   t.deepEqual([...again.entries], [ENTRY])
   t.deepEqual(again.read(ENTRY), CONTENT)
@@ -35,19 +35,19 @@ test('what was kept is there after a restart, and no file tells it', t => {
   t.deepEqual([[...new Vault(state).entries], again.read(ENTRY)], [[], null])
 })
 
-test('a damaged file is none, so that it is had from another manager', t => {
-  const state = stateOf(t)
+test('a damaged file is none, so that it is had from another manager', async t => {
+  const state = await stateOf(t)
   const vault = new Vault(state)
-  vault.save(ENTRY, CONTENT)
+  await vault.save(ENTRY, CONTENT)
   writeFileSync(`${state}/secrets/${ENTRY}`, '1 abcd\n')
   writeFileSync(`${state}/secrets/${ENTRY}.new`, 'left by a crash')
   t.is(vault.read(ENTRY), null)
   t.deepEqual([...vault.entries], [])
 })
 
-test('a key that is damaged, or open to others, is named', t => {
-  const state = stateOf(t)
-  new Vault(state).save(ENTRY, CONTENT)
+test('a key that is damaged, or open to others, is named', async t => {
+  const state = await stateOf(t)
+  await new Vault(state).save(ENTRY, CONTENT)
   chmodSync(`${state}/identity/sealing.key`, 0o644)
   t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key contains a key .*chmod 600/ })
   chmodSync(`${state}/identity/sealing.key`, 0o600)
@@ -55,10 +55,10 @@ test('a key that is damaged, or open to others, is named', t => {
   t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key is corrupt/ })
 })
 
-test('who leaves has none of it', t => {
-  const state = stateOf(t)
-  new Vault(state).save(ENTRY, CONTENT)
-  removeVault(state)
-  removeVault(state)
+test('who leaves has none of it', async t => {
+  const state = await stateOf(t)
+  await new Vault(state).save(ENTRY, CONTENT)
+  await removeVault(state)
+  await removeVault(state)
   t.false(readdirSync(state).includes('secrets'))
 })

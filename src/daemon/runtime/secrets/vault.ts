@@ -1,10 +1,10 @@
 // The content of secrets and configs on the disk of a manager: a sealed file for each, below
 // <paths.state>/secrets. The name of a file says what is in it: ID-DIGEST, as in the row.
 import { readdirSync, rmSync } from 'node:fs'
-import { removeDirectory, replaceFile } from '../../../base/atomic-files.ts'
+import { removeDirectory, saveFile } from '../../../base/durable-files.ts'
 import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
 import { unwritable } from '../../../base/storage-error.ts'
-import { sealingKey } from '../../../cluster/identity/sealing-key.ts'
+import { createSealingKey, sealingKey } from '../../../cluster/identity/sealing-key.ts'
 import { seal, unseal } from '../../../cluster/secrets/seal.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 
@@ -32,12 +32,13 @@ export class Vault {
     return this.#entries
   }
 
-  /** On disk when this returns. @throws StorageError the disk refuses; ConfigError its key is damaged */
-  save(entry: string, content: Uint8Array): void {
-    const text = `${FORMAT} ${seal(this.#sealingKey(), content, entry).toString('base64')}\n`
+  /** Calls must not overlap. @throws StorageError the disk refuses; ConfigError its key is damaged */
+  async save(entry: string, content: Uint8Array): Promise<void> {
+    const key = this.#sealingKey() ?? await createSealingKey(this.#state)
+    const text = `${FORMAT} ${seal(key, content, entry).toString('base64')}\n`
     try {
       makeDirectory(this.#directory, 0o700)
-      replaceFile(this.#directory, { name: entry, text, mode: 0o600 })
+      await saveFile(this.#directory, { name: entry, text, mode: 0o600 })
     } catch (error) {
       throw unwritable(`${this.#directory}/${entry}`, error)
     }
@@ -52,7 +53,7 @@ export class Vault {
   read(entry: string): Uint8Array | null {
     if (!this.#entries.has(entry)) return null
     const key = this.#sealingKey()
-    const content = unsealed(key, readOrEmpty(`${this.#directory}/${entry}`), entry)
+    const content = key && unsealed(key, readOrEmpty(`${this.#directory}/${entry}`), entry)
     if (content === null) this.#entries.delete(entry)
     return content
   }
@@ -62,7 +63,7 @@ export class Vault {
     this.#entries.delete(entry)
   }
 
-  #sealingKey(): Uint8Array {
+  #sealingKey(): Uint8Array | null {
     return this.#key ??= sealingKey(this.#state)
   }
 }
@@ -70,8 +71,8 @@ export class Vault {
 const vaultDirectory = (stateDirectory: string): string => `${stateDirectory}/secrets`
 
 /** This node is no manager of its cluster any more. */
-export function removeVault(stateDirectory: string): void {
-  removeDirectory(vaultDirectory(stateDirectory))
+export function removeVault(stateDirectory: string): Promise<void> {
+  return removeDirectory(vaultDirectory(stateDirectory))
 }
 
 function unsealed(key: Uint8Array, text: string, entry: string): Uint8Array | null {

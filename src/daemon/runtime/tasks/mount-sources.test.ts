@@ -25,7 +25,7 @@ function hostOf(t: ExecutionContext) {
       const name = `task-${tasks.size}`
       const task = { id: name, name, endpoints: [], createdAt: '2026-01-02T03:04:05.000Z', mounts: ready } as TaskRecord
       tasks.add(task)
-      volumes.settleFor(task, prepared!.volumes)
+      await volumes.settleFor(task, prepared!.volumes)
       return task
     })
   return { at, start, tasks, volumes }
@@ -80,9 +80,9 @@ test('one without a name is made for the task, and goes with it', async t => {
   const task = await start([{ type: 'volume', target: `${at}/target` }])
   t.like(task.mounts[0], { isOwn: true })
   t.regex(task.mounts[0]!.source!, /^[0-9a-f]{64}$/)
-  t.throws(() => volumes.remove(task.mounts[0]!.source!), { code: 'TM_CONFLICT', message: /in use by task "task-0"/ })
+  await t.throwsAsync(volumes.remove(task.mounts[0]!.source!), { code: 'TM_CONFLICT', message: /in use by task "task-0"/ })
   for (const task of tasks.list()) tasks.delete(task)
-  volumes.removeOwn(task)
+  await volumes.removeOwn(task)
   t.deepEqual(volumes.list(), [])
 })
 
@@ -92,8 +92,8 @@ test('a volume cannot be removed between the preparation of a task and its start
   await start(mounts, `${at}/box`)
   for (const task of tasks.list()) tasks.delete(task)
   await withMounts(volumes, 'node1', { mounts, rootfs: `${at}/box` } as TaskSpec, async () => {
-    t.throws(() => volumes.remove('data'), { message: /^volume "data" is in use by a task that is starting/ })
-    t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), [])
+    await t.throwsAsync(volumes.remove('data'), { message: /^volume "data" is in use by a task that is starting/ })
+    t.deepEqual(await volumes.prune({ all: true, labels: [], labelsNot: [] }), [])
   })
-  t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), ['data'])
+  t.deepEqual(await volumes.prune({ all: true, labels: [], labelsNot: [] }), ['data'])
 })

@@ -4,7 +4,7 @@
 //             controllers of the cgroup when it starts the unit, and nothing would stop a task that started after it.
 //   ID.json   how to stop a running task. stop-all.ts reads these, so that it needs no daemon.
 import { existsSync, rmSync } from 'node:fs'
-import { replaceFile } from '../../../base/atomic-files.ts'
+import { replaceUnsynced } from '../../../base/atomic-files.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -65,7 +65,7 @@ export class TasksUnit {
     const order: StopOrder = { id, name, pid, pidStart, stopGraceMs, stopSignal, tty, home, isSignaled }
     try {
       makeDirectory(this.#directory, 0o700)
-      replaceFile(this.#directory, { name: `${id}.json`, text: JSON.stringify(order), mode: 0o600 })
+      replaceUnsynced(this.#directory, { name: `${id}.json`, text: JSON.stringify(order), mode: 0o600 })
     } catch (err) {
       this.#log.error({ task: name, err }, 'failed to record the stop signal; the task will get SIGTERM at shutdown')
     }

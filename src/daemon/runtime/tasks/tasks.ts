@@ -168,7 +168,7 @@ export class Tasks {
    * Creates a task, and waits until it is set up or has ended. It takes its own turns, and holds none while the shim
    * works.
    * @param spec  of withFiles()
-   * @param check called in the turn that creates the task; it throws to call the start off
+   * @param check called in the turn that creates the task, and again after each wait for the disk; it throws to call the start off
    */
   async start(spec: TaskSpec, check: () => void): Promise<TaskView> {
     // The cluster starts first. The restore would take this task for one that the previous daemon has left.
@@ -179,7 +179,7 @@ export class Tasks {
       check()
       const task = planTask(this.#parts, this.#parts.networks, this.#parts.egress, spec, this.#clock.wallMs())
       this.add(task)
-      return this.#launch(task, spec)
+      return this.#launch(task, spec, check)
     }
     return spec.service == null ? this.#untilSetUp(this.#changes.run(create))
       : this.#serviceStarts.run(() => this.#untilSetUp(this.#changes.runSurely(create)))
@@ -211,9 +211,12 @@ export class Tasks {
     await this.streams.end(task, this.#homeOf(task))
   }
 
-  async #launch(task: TaskRecord, spec: TaskSpec): Promise<Created> {
+  async #launch(task: TaskRecord, spec: TaskSpec, check = (): void => {}): Promise<Created> {
     try {
-      this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
+      await this.#parts.state.disk.saved()
+      check()
+      await this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
+      check()
       await this.attach(task)
       if (task.command.length > 0) return { task, setUp: this.#spawn(task, spec) }
       this.#advance(task, { type: 'prepared' })
@@ -449,8 +452,10 @@ export class Tasks {
       removeLayer(this.#parts.config.paths.state, task.id)
         .catch(error => this.#parts.log.warn({ task: task.name, err: error }, 'failed to delete layer of removed task'))
     }
+    // Until its use of a volume is saved, only the record shows it.
+    if (task.service !== null && task.mounts.length > 0) await this.volumes.store.settled()
     this.#parts.state.tasks.delete(task)
-    if (withVolumes) this.volumes.removeOwn(task)
+    if (withVolumes) await this.volumes.removeOwn(task)
   }
 
   /** @returns settles when the task is recorded as running, or has ended before that */
@@ -472,11 +477,12 @@ export class Tasks {
     return setUp
   }
 
-  #markRunning(task: TaskRecord): void {
+  async #markRunning(task: TaskRecord): Promise<void> {
     if (!this.#parts.state.tasks.has(task) || phaseOf(task) !== 'starting') return
     this.unit.register(task, this.#homeOf(task))
     this.#advance(task, { type: 'set-up' })
     this.#watchHealth(task)
+    await this.#parts.state.disk.saved()
   }
 
   #advance(task: TaskRecord, event: TaskEvent): boolean {

@@ -15,8 +15,8 @@ export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: 
       // Freeing space matters more than reporting how much.
       const sizes = await volumes.sizesOf(chosen).catch(() => new Map<string, number>())
       const measured = new Set(chosen.map(({ name }) => name))
-      return changes.run(() => {
-        const names = volumes.prune(spec, name => measured.has(name))
+      return changes.run(async () => {
+        const names = await volumes.prune(spec, name => measured.has(name))
         const bytes = names.reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0)
         volumes.onPrune(bytes)
         return { names, bytes }

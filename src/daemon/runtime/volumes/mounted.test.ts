@@ -51,16 +51,16 @@ test('the daemon does not look into a mounted volume', t => {
   t.is(resolveProgram('./start', { root: `${run}/box`, workdir: '/data/app', path: '', mounts }), '/data/app/start')
 })
 
-test('only a service changes the options of a volume, and never those of a plain one', t => {
+test('only a service changes the options of a volume, and never those of a plain one', async t => {
   const volumes = new Volumes(partsOf(t))
-  volumes.create({ name: 'plain', labels: {} }, false, 0)
-  t.is(volumes.create({ name: 'share', labels: {}, options: CIFS }, false, 0).options!.o, 'password=********,ro')
+  await volumes.create({ name: 'plain', labels: {} }, false, 0)
+  t.is((await volumes.create({ name: 'share', labels: {}, options: CIFS }, false, 0)).options!.o, 'password=********,ro')
   t.deepEqual(volumes.optionsFor('share', undefined, false), CIFS)
-  t.throws(() => volumes.create({ name: 'share', labels: {}, options: NFS }, false, 0), { code: 'TM_CONFLICT' })
+  await t.throwsAsync(volumes.create({ name: 'share', labels: {}, options: NFS }, false, 0), { code: 'TM_CONFLICT' })
   t.throws(() => volumes.optionsFor('share', NFS, false), { message: /exists on node1 with other driver options/ })
   t.throws(() => volumes.optionsFor('plain', NFS, true), { message: /exists on node1 without driver options/ })
   t.is(volumes.optionsFor('share', NFS, true), NFS)
-  volumes.settleFor({ mounts: [{ type: 'volume', source: 'share', driverOptions: NFS }] }, new Map())
+  await volumes.settleFor({ mounts: [{ type: 'volume', source: 'share', driverOptions: NFS }] }, new Map())
   t.deepEqual(volumes.get('share').options, NFS)
 })
 

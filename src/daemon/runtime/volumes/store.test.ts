@@ -20,7 +20,7 @@ test('what is prepared is no volume until it has a name', async t => {
   const prepared = store.prepare(OWNER)
   writeFileSync(`${prepared}/_data/file`, 'text')
   t.deepEqual([store.names(), store.find('data')], [[], null])
-  store.settle('data', ABOUT, prepared)
+  await store.settle('data', ABOUT, prepared)
   t.deepEqual(store.names(), ['data'])
   t.deepEqual(store.find('data'), ABOUT)
   t.is(statSync(store.dataOf('data')).mode & 0o7777, 0o750)
@@ -34,38 +34,38 @@ test('what is prepared is no volume until it has a name', async t => {
 
 test('an empty one takes in files, and one that has some keeps them', async t => {
   const { state, store } = storeIn(t)
-  store.settle('data', ABOUT, store.prepare(OWNER))
+  await store.settle('data', ABOUT, store.prepare(OWNER))
   t.true(store.isEmpty('data'))
   const source = `${state}/source`
   mkdirSync(source)
   chmodSync(source, 0o711)
   writeFileSync(`${source}/first`, '1')
-  store.settle('data', ABOUT, await store.copy(source))
+  await store.settle('data', ABOUT, await store.copy(source))
   t.deepEqual(readdirSync(store.dataOf('data')), ['first'])
   t.is(statSync(store.dataOf('data')).mode & 0o7777, 0o711)
   const other = store.prepare(OWNER)
   writeFileSync(`${other}/_data/second`, '2')
-  store.settle('data', ABOUT, other)
+  await store.settle('data', ABOUT, other)
   t.deepEqual(readdirSync(store.dataOf('data')), ['first'])
   await t.throwsAsync(store.copy(`${state}/none`), { message: /none.*No such file/ })
 })
 
 test('one that is removed is gone at once, and its files are', async t => {
   const { store, work } = storeIn(t)
-  store.settle('data', ABOUT, store.prepare(OWNER))
-  const going = store.remove('data')
+  await store.settle('data', ABOUT, store.prepare(OWNER))
+  const [directory] = await store.remove('data')
   t.is(store.find('data'), null)
-  await going
+  await store.drop(directory!)
   t.deepEqual(work(), [])
 })
 
 test('several are removed together, and none of them counts as lost', async t => {
   const { store, work } = storeIn(t)
   for (const name of ['a', 'b', 'kept']) {
-    store.settle(name, ABOUT, store.prepare(OWNER))
-    store.setUses(name, {})
+    await store.settle(name, ABOUT, store.prepare(OWNER))
+    await store.setUses(name, {})
   }
-  await store.remove('a', 'b')
+  for (const directory of await store.remove('a', 'b')) await store.drop(directory)
   t.deepEqual([store.names(), store.lostNames(), work()], [['kept'], [], []])
 })
 

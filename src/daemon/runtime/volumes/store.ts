@@ -2,7 +2,7 @@
 // is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
 import { chmodSync, chownSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
 import { z } from 'zod'
-import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
+import { makeDirectoryWith, saveFile, syncPath } from '../../../base/durable-files.ts'
 import { LimitError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { parseJson } from '../../../base/parse-json.ts'
@@ -15,6 +15,7 @@ import { makeDirectory } from '../../../kernel/directory.ts'
 import { mountpointsIn } from '../../../kernel/namespace/mountpoints.ts'
 import { removeTree } from '../../../kernel/process/remove-tree.ts'
 import { runTreeCommand } from '../../../kernel/process/tree-command.ts'
+import { Disk } from '../../store/disk.ts'
 
 /** Of one node. */
 export const VOLUMES_MAX = 4096
@@ -51,14 +52,20 @@ export function volumeData(state: string, name: string): string {
 export const dataIn = (folder: string): string => `${folder}/${DATA}`
 
 export class VolumeStore {
-  /** Called when a volume is about to be created, described or removed. */
+  /** Called when a volume has been created, described or removed. */
   onChange: (name: string) => void = () => {}
   onEvent: (action: 'create' | 'destroy', name: string) => void = () => {}
   readonly #state: string
   readonly #folder: string
   readonly #used: string
+  readonly #disk: Disk
+  /** The uses that wait for the disk, by volume. */
+  readonly #newUses = new Map<string, VolumeUses>()
+  /** What expect() has not saved yet. */
+  readonly #expected = new Map<string, VolumeUses>()
 
-  constructor(state: string) {
+  constructor(state: string, disk = new Disk()) {
+    this.#disk = disk
     this.#state = state
     this.#folder = volumesFolder(state)
     this.#used = `${state}/${USED}`
@@ -89,43 +96,73 @@ export class VolumeStore {
 
   /** The slots of services that have used a volume. */
   usesOf(name: string): VolumeUses {
-    return parseJson(readOrEmpty(`${this.#folder}/${name}/${USES}`), volumeUses)
-      ?? parseJson(readOrEmpty(`${this.#used}/${name}`), volumeUses) ?? {}
+    return this.#newUses.get(name) ?? parseJson(readOrEmpty(`${this.#folder}/${name}/${USES}`), volumeUses)
+      ?? parseJson(readOrEmpty(`${this.#used}/${name}`), volumeUses) ?? this.#expected.get(name) ?? {}
   }
 
-  setUses(name: string, uses: VolumeUses): void {
-    replaceFile(`${this.#folder}/${name}`, { name: USES, text: JSON.stringify(uses), mode: 0o600 })
-    if (this.find(name)?.options === undefined) this.#markUsed(name, uses)
+  /** They count at once, and the row that publishes them waits for the disk. */
+  setUses(name: string, uses: VolumeUses): Promise<void> {
+    this.#newUses.set(name, uses)
+    return this.#disk.run(async () => {
+      if (this.find(name) === null) return // removed meanwhile
+      await saveFile(`${this.#folder}/${name}`, { name: USES, text: JSON.stringify(uses), mode: 0o600 })
+      if (this.find(name)?.options === undefined) await this.#markUsed(name, uses)
+    }).finally(() => {
+      if (this.#newUses.get(name) === uses) this.#newUses.delete(name)
+    })
+  }
+
+  /** Resolves when the changes so far have ended. */
+  async settled(): Promise<void> {
+    await this.#disk.lastJob
   }
 
   /** A service has used it, and its directory is gone although nobody removed the volume. */
   isLost(name: string): boolean {
-    return VOLUME_NAME.test(name) && this.find(name) === null && isThere(`${this.#used}/${name}`)
+    return VOLUME_NAME.test(name) && this.find(name) === null
+      && (this.#expected.has(name) || isThere(`${this.#used}/${name}`))
   }
 
   lostNames(): string[] {
-    return unlessMissing(() => readdirSync(this.#used))?.filter(name => this.isLost(name)) ?? []
+    const used = new Set([...unlessMissing(() => readdirSync(this.#used)) ?? [], ...this.#expected.keys()])
+    return [...used].filter(name => this.isLost(name))
   }
 
   /** On a new disk, only the restored cluster tables know which volumes this node had. Later calls do nothing. */
-  expect(volumes: Iterable<readonly [name: string, uses: VolumeUses]>): void {
-    if (isThere(this.#used)) return
-    for (const [name, uses] of volumes) if (this.find(name) === null) this.#markUsed(name, uses)
-    makeDirectory(this.#used, 0o700)
+  async expect(volumes: Iterable<readonly [name: string, uses: VolumeUses]>): Promise<void> {
+    if (isThere(this.#used) || this.#expected.size > 0) return
+    for (const [name, uses] of volumes) if (this.find(name) === null) this.#expected.set(name, uses)
+    if (this.#expected.size === 0) return makeDirectory(this.#used, 0o700)
+    await this.#disk.run(() => this.#saveExpected())
+  }
+
+  async #saveExpected(): Promise<void> {
+    const files = [...this.#expected].map(([name, uses]) => ({ name, text: JSON.stringify(uses), mode: 0o600 }))
+    if (files.length > 0 && !isThere(this.#used)) await makeDirectoryWith(this.#used, files)
+    this.#expected.clear()
   }
 
   /** Their absence is no loss from now on. */
-  forget(...names: string[]): void {
-    for (const name of names) this.onChange(name)
-    const used = names.map(name => `${this.#used}/${name}`).filter(isThere)
-    for (const path of used) rmSync(path)
-    if (used.length > 0) syncDirectory(this.#used)
+  forget(...names: string[]): Promise<void> {
+    return this.#change(names, () => this.#forget(names))
   }
 
-  #markUsed(name: string, uses: VolumeUses): void {
+  #change(names: readonly string[], job: () => Promise<void>): Promise<void> {
+    return this.#disk.run(job).finally(() => names.forEach(name => this.onChange(name)))
+  }
+
+  async #forget(names: readonly string[]): Promise<void> {
+    for (const name of names) this.#expected.delete(name)
+    const used = names.map(name => `${this.#used}/${name}`).filter(isThere)
+    for (const path of used) rmSync(path)
+    if (used.length > 0) await syncPath(this.#used)
+  }
+
+  async #markUsed(name: string, uses: VolumeUses): Promise<void> {
+    await this.#saveExpected()
     makeDirectory(this.#used, 0o700)
     // The usual temporary name, NAME.new, could be that of another volume.
-    replaceFile(this.#used, { name: '.next', text: JSON.stringify(uses), mode: 0o600 })
+    await saveFile(this.#used, { name: '.next', text: JSON.stringify(uses), mode: 0o600 })
     renameSync(`${this.#used}/.next`, `${this.#used}/${name}`)
   }
 
@@ -166,12 +203,15 @@ export class VolumeStore {
    * @param prepared of prepare() or copy()
    * @throws LimitError there are VOLUMES_MAX
    */
-  settle(name: string, about: VolumeFacts, prepared: string): void {
-    this.onChange(name)
+  settle(name: string, about: VolumeFacts, prepared: string): Promise<void> {
+    return this.#change([name], () => this.#settle(name, about, prepared))
+  }
+
+  async #settle(name: string, about: VolumeFacts, prepared: string): Promise<void> {
     if (this.find(name) !== null) {
       try {
         renameSync(dataIn(prepared), this.dataOf(name))
-        syncDirectory(`${this.#folder}/${name}`)
+        await syncPath(`${this.#folder}/${name}`)
       } catch (error) {
         // It has files, or has been given these already.
         if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(errnoName(error) ?? '')) throw error
@@ -182,37 +222,37 @@ export class VolumeStore {
       throw new LimitError(`limit of ${VOLUMES_MAX} volumes on this node reached; `
         + 'run `tapmesh volume prune --all` to remove unused volumes', { name })
     }
-    replaceFile(prepared, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
+    await saveFile(prepared, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
     renameSync(prepared, `${this.#folder}/${name}`)
-    syncDirectory(this.#folder)
+    await syncPath(this.#folder)
     this.onEvent('create', name)
   }
 
   /** Replaces the facts of an existing volume. */
-  describe(name: string, about: VolumeFacts): void {
-    this.onChange(name)
-    replaceFile(`${this.#folder}/${name}`, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
+  describe(name: string, about: VolumeFacts): Promise<void> {
+    return this.#change([name], () =>
+      saveFile(`${this.#folder}/${name}`, { name: FACTS, text: JSON.stringify(about), mode: 0o600 }))
   }
 
-  /** Their names are gone when this returns, after one sync for all. Their files are deleted afterwards. */
-  remove(...names: string[]): Promise<void> {
-    if (names.length === 0) return Promise.resolve()
-    this.forget(...names)
-    makeDirectory(`${this.#folder}/${WORKSHOP}`, 0o700)
+  /** Takes their names away, with one sync for all. @returns their directories, for drop() */
+  async remove(...names: string[]): Promise<string[]> {
     const gone: string[] = []
-    try {
+    if (names.length === 0) return gone
+    await this.#change(names, async () => {
+      await this.#forget(names)
+      makeDirectory(`${this.#folder}/${WORKSHOP}`, 0o700)
       for (const name of names) {
         const at = `${this.#folder}/${WORKSHOP}/${makeTaskId()}`
         renameSync(`${this.#folder}/${name}`, at)
         gone.push(at)
         this.onEvent('destroy', name)
       }
-      syncDirectory(this.#folder)
-    } catch (error) {
+      await syncPath(this.#folder)
+    }).catch((error: unknown) => {
       for (const at of gone) this.#dropQuietly(at)
       throw error
-    }
-    return Promise.all(gone.map(at => this.drop(at))).then(() => {})
+    })
+    return gone
   }
 
   /** Take away what has no name. */

@@ -17,7 +17,7 @@ const NEVER = new AbortController().signal
 const MOUNTS = [{ type: 'volume', source: 'db', target: '/data' }] as const
 
 /** A node with the empty volume "db". */
-function nodeOf(t: ExecutionContext) {
+async function nodeOf(t: ExecutionContext) {
   const at = fs.mkdtempSync(`${tmpdir()}/tapmesh-transfer-`)
   t.teardown(() => fs.rmSync(at, { recursive: true, force: true, maxRetries: 5 }))
   const { tasks } = memoryState()
@@ -25,7 +25,7 @@ function nodeOf(t: ExecutionContext) {
     state: { tasks, link: null } })
   const { prepare } = Object.getPrototypeOf(volumes.store)
   volumes.store.prepare = ({ mode }) => prepare.call(volumes.store, { ...OWNER, mode }) // only root can give files away
-  volumes.create({ name: 'db', labels: { team: 'blü\ne' } }, false, 0)
+  await volumes.create({ name: 'db', labels: { team: 'blü\ne' } }, false, 0)
   return {
     at,
     volumes,
@@ -42,7 +42,7 @@ function nodeOf(t: ExecutionContext) {
 const fileArchive = (path: string): Buffer => tarOf([{ path, ...OWNER, mode: 0o600, content: Buffer.from('new') }])
 
 test('a copy has the labels, modes, times, links, holes and long names of the original', async t => {
-  const { data, load, save, volumes } = nodeOf(t)
+  const { data, load, save, volumes } = await nodeOf(t)
   const long = `${'d'.repeat(200)}/${'é'.repeat(100)}`
   fs.mkdirSync(`${data}/${'d'.repeat(200)}`)
   fs.writeFileSync(`${data}/${long}`, 'text', { mode: 0o640 })
@@ -62,7 +62,7 @@ test('a copy has the labels, modes, times, links, holes and long names of the or
 })
 
 test('any name and the longest path come back, and a longer path fails the export', async t => {
-  const { data, load, save, volumes } = nodeOf(t)
+  const { data, load, save, volumes } = await nodeOf(t)
   const sh = (script: string, cwd = data): string =>
     execFileSync('bash', ['--norc', '-ec', script], { cwd, encoding: 'latin1' })
   const down = `for n in {1..20}; do mkdir -p ${'d'.repeat(200)}; cd ${'d'.repeat(200)}; done`
@@ -79,7 +79,7 @@ test('any name and the longest path come back, and a longer path fails the expor
 })
 
 test('the attributes of macOS are ignored, and another unknown one is explained', async t => {
-  const { data, load } = nodeOf(t)
+  const { data, load } = await nodeOf(t)
   fs.writeFileSync(`${data}/file`, 'text')
   const withAttribute = (name: string): Buffer =>
     execFileSync('tar', ['-c', '--format=posix', `--pax-option=SCHILY.xattr.${name}:=1`, 'file'], { cwd: data })
@@ -90,7 +90,7 @@ test('the attributes of macOS are ignored, and another unknown one is explained'
 })
 
 test('an archive that is cut anywhere is refused, also after a file that ends in zeros', async t => {
-  const { data, load, save, untilClean, volumes } = nodeOf(t)
+  const { data, load, save, untilClean, volumes } = await nodeOf(t)
   fs.writeFileSync(`${data}/wal`, Buffer.concat([Buffer.from('MARK'), Buffer.alloc(4092)]))
   const whole = await save()
   const end = whole.indexOf('MARK') + 4096
@@ -107,7 +107,7 @@ test('an archive that is cut anywhere is refused, also after a file that ends in
 })
 
 test('an export that fails yields no archive that an import accepts', async t => {
-  const { data, load, volumes } = nodeOf(t)
+  const { data, load, volumes } = await nodeOf(t)
   fs.writeFileSync(`${data}/table`, Buffer.alloc(2 << 20, 1))
   const chunks: Buffer[] = []
   const exportDuringWrites = async (force: boolean): Promise<void> => {
@@ -123,7 +123,7 @@ test('an export that fails yields no archive that an import accepts', async t =>
 })
 
 test('an archive writes nothing outside its volume, and no device', async t => {
-  const { at, load, untilClean, volumes } = nodeOf(t)
+  const { at, load, untilClean, volumes } = await nodeOf(t)
   const tar = (...words: string[]): Buffer => execFileSync('tar', ['-cf', '-', ...words], { cwd: at })
   fs.mkdirSync(`${at}/outside`)
   fs.symlinkSync(`${at}/outside`, `${at}/link`)
@@ -138,7 +138,7 @@ test('an archive writes nothing outside its volume, and no device', async t => {
 })
 
 test('an import fills an empty volume, but never one with data or a running task', async t => {
-  const { addTask, data, load } = nodeOf(t)
+  const { addTask, data, load } = await nodeOf(t)
   fs.chmodSync(data, 0o700)
   t.deepEqual((await load('db', fileArchive('a'))).labels, { team: 'blü\ne' })
   t.is(fs.statSync(data).mode & 0o777, 0o700, 'the archive has no top directory')
@@ -150,7 +150,7 @@ test('an import fills an empty volume, but never one with data or a running task
 })
 
 test('an export refuses a volume that a task can write to', async t => {
-  const { addTask, save, volumes } = nodeOf(t)
+  const { addTask, save, volumes } = await nodeOf(t)
   addTask('old', 'exited')
   addTask('reader', 'running', true)
   await t.notThrowsAsync(save())
@@ -163,23 +163,23 @@ test('an export refuses a volume that a task can write to', async t => {
 })
 
 test('a volume is locked until its export ends', async t => {
-  const { data, volumes } = nodeOf(t)
+  const { data, volumes } = await nodeOf(t)
   fs.writeFileSync(`${data}/table`, Buffer.alloc(1 << 20, 1))
   const chunks = exportVolume(volumes, 'db', false, NEVER)
   await chunks.next()
   t.throws(() => volumes.reserve(MOUNTS), { message: /being exported/ })
-  t.throws(() => volumes.remove('db'), { message: /being exported/ })
-  t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), [])
+  await t.throwsAsync(volumes.remove('db'), { message: /being exported/ })
+  t.deepEqual(await volumes.prune({ all: true, labels: [], labelsNot: [] }), [])
   await chunks.return(undefined)
   t.notThrows(() => volumes.reserve(MOUNTS))
 })
 
 test('a volume does not exist during its import, or after that is canceled', async t => {
-  const { at, data, load, save, untilClean, volumes } = nodeOf(t)
+  const { at, data, load, save, untilClean, volumes } = await nodeOf(t)
   fs.writeFileSync(`${data}/table`, Buffer.alloc(1 << 20, 1))
   const input = new PassThrough()
   input.write((await save()).subarray(0, 900_000))
-  volumes.remove('db')
+  await volumes.remove('db')
   await untilClean()
   const cancel = new AbortController()
   const loading = load('db', input, cancel.signal)
@@ -187,7 +187,7 @@ test('a volume does not exist during its import, or after that is canceled', asy
   await until(() => fs.readdirSync(work).some(name => fs.existsSync(`${work}/${name}/_data/table`)), 'the first file')
   t.deepEqual(volumes.list(), [])
   t.throws(() => volumes.reserve(MOUNTS), { message: /being imported/ })
-  t.throws(() => volumes.create({ name: 'db', labels: {} }, false, 0), { message: /being imported/ })
+  await t.throwsAsync(volumes.create({ name: 'db', labels: {} }, false, 0), { message: /being imported/ })
   await t.throwsAsync(load('db', fileArchive('a')), { message: /being imported/ })
   cancel.abort(new Error('canceled'))
   await t.throwsAsync(loading, { message: 'canceled' })
@@ -197,15 +197,15 @@ test('a volume does not exist during its import, or after that is canceled', asy
 })
 
 test('a volume with driver options is refused', async t => {
-  const { load, save, volumes } = nodeOf(t)
-  volumes.remove('db')
-  volumes.create({ name: 'db', labels: {}, options: { type: 'nfs', device: ':/export' } }, false, 0)
+  const { load, save, volumes } = await nodeOf(t)
+  await volumes.remove('db')
+  await volumes.create({ name: 'db', labels: {}, options: { type: 'nfs', device: ':/export' } }, false, 0)
   await t.throwsAsync(save(), { message: /driver options/ })
   await t.throwsAsync(load('db', fileArchive('a')), { message: /driver options/ })
 })
 
 test.serial('a missing tar is named', async t => {
-  const { at, save } = nodeOf(t)
+  const { at, save } = await nodeOf(t)
   const { PATH } = process.env
   process.env['PATH'] = at
   t.teardown(() => void (process.env['PATH'] = PATH))
@@ -213,22 +213,22 @@ test.serial('a missing tar is named', async t => {
 })
 
 test('no task starts on a volume that a service used and that has vanished, until it is imported or removed', async t => {
-  const { at, load, volumes } = nodeOf(t)
-  const lose = (): void => {
-    volumes.store.setUses('db', { 'service/1': 1 })
+  const { at, load, volumes } = await nodeOf(t)
+  const lose = async (): Promise<void> => {
+    await volumes.store.setUses('db', { 'service/1': 1 })
     fs.rmSync(`${at}/volumes/db`, { recursive: true })
     t.throws(() => volumes.reserve(MOUNTS), { message: /data of volume "db" is missing on node1; .*volume import db/ })
     t.deepEqual(volumes.store.usesOf('db'), { 'service/1': 1 })
   }
-  lose()
+  await lose()
   await load('db', fileArchive('table'))
   volumes.reserve(MOUNTS)()
-  volumes.store.setUses('db', { 'service/1': 1 })
-  volumes.remove('db')
-  volumes.store.expect([['db', { 'service/1': 1 }]])
+  await volumes.store.setUses('db', { 'service/1': 1 })
+  await volumes.remove('db')
+  await volumes.store.expect([['db', { 'service/1': 1 }]])
   t.deepEqual(volumes.store.lostNames(), [], 'restored tables do not bring back a removed volume')
-  volumes.create({ name: 'db', labels: {} }, false, 0)
-  lose()
-  volumes.remove('db')
+  await volumes.create({ name: 'db', labels: {} }, false, 0)
+  await lose()
+  await volumes.remove('db')
   volumes.reserve(MOUNTS)()
 })

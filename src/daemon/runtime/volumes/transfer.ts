@@ -47,12 +47,13 @@ export async function importVolume(volumes: Volumes, name: string, source: Async
     // podman's archives omit the top directory, which then keeps the owner and mode of the empty volume.
     prepared = volumes.store.prepare(statSync(volumes.dataOf(name), { throwIfNoEntry: false }) ?? EMPTY_FOLDER)
     await unpack(archive, dataIn(prepared), labels === null, signal)
+    await volumes.store.settled() // its creation may have begun before the lock
     checkIsFillable(volumes, name)
     const found = volumes.store.find(name)
     const about = { createdAt: new Date(wallMs()).toISOString(), isOwn: false, ...found }
     const facts = { ...about, labels: { ...labels, ...found?.labels } }
-    if (found !== null) volumes.store.describe(name, facts)
-    volumes.settle(name, facts, prepared)
+    if (found !== null) await volumes.store.describe(name, facts)
+    await volumes.settle(name, facts, prepared)
     return volumes.get(name)
   } catch (error) {
     if (prepared !== null) volumes.drop(prepared)

@@ -21,7 +21,7 @@ import type { VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
-type Transfer = 'exported' | 'imported'
+type Transfer = 'exported' | 'imported' | 'removed'
 
 /** Of a volume that nobody has prepared: Docker's. */
 export const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
@@ -33,7 +33,7 @@ export class Volumes {
   readonly mounted: MountedVolumes
   /** The volumes of each task that is being prepared. */
   readonly #reserved = new Set<readonly string[]>()
-  /** The volumes that are being exported or imported. */
+  /** The volumes that are being exported, imported or removed. */
   readonly #transfers = new Map<string, Transfer>()
   /** The names of the tasks that mount each volume. */
   readonly #users = new Map<string, Set<string>>()
@@ -42,7 +42,7 @@ export class Volumes {
   constructor(parts: Parts, cgroupOf: (id: string) => string | null = () => null) {
     this.#parts = parts
     this.mounted = new MountedVolumes(parts, cgroupOf)
-    this.store = new VolumeStore(parts.config.paths.state)
+    this.store = new VolumeStore(parts.config.paths.state, parts.state.disk)
     this.#clear(this.store.sweep())
     parts.state.tasks.watch((_, after, before) => {
       if (after?.name === before?.name) return
@@ -110,7 +110,7 @@ export class Volumes {
    * written down.
    * @param prepared folders by volume
    */
-  settleFor(task: TaskRecord, prepared: ReadonlyMap<string, string>): void {
+  async settleFor(task: TaskRecord, prepared: ReadonlyMap<string, string>): Promise<void> {
     for (const { driverOptions: options, isOwn = false, labels = {}, source = '', type } of task.mounts) {
       if (type !== 'volume') continue
       const found = this.store.find(source)
@@ -121,11 +121,11 @@ export class Volumes {
         // It may have been created since optionsFor().
         if (found.options === undefined || options === undefined) throw new UsageError(this.#otherOptions(source, found))
         const declared = isShared && { [STORAGE_LABEL]: 'shared' }
-        this.store.describe(source, { ...found, options, labels: { ...withoutStorage(found.labels), ...declared } })
+        await this.store.describe(source, { ...found, options, labels: { ...withoutStorage(found.labels), ...declared } })
       }
       const isReplaced = prepared.has(source) && this.usersOf(source).every(name => name === task.name)
       if (found !== null && !isReplaced) continue
-      this.settle(source, { labels: kept, isOwn, options, createdAt: task.createdAt }, prepared.get(source) ?? null)
+      await this.settle(source, { labels: kept, isOwn, options, createdAt: task.createdAt }, prepared.get(source) ?? null)
     }
   }
 
@@ -180,33 +180,33 @@ export class Volumes {
     return [...this.#users.get(name) ?? []]
   }
 
-  create({ labels, name = makeTaskId(), options }: VolumeSpec, isOwn: boolean, wallMs: number): VolumeView {
+  async create({ labels, name = makeTaskId(), options }: VolumeSpec, isOwn: boolean, wallMs: number): Promise<VolumeView> {
     checkVolumeName(name)
     const found = this.store.find(name)
     const problem = storageProblem(options ?? found?.options, labels)
     if (problem !== null) throw new UsageError(`volume "${name}": ${problem}`, { name })
     if (found === null) this.#checkNoTransfer(name)
-    if (found === null) this.settle(name, { labels, isOwn, options, createdAt: new Date(wallMs).toISOString() }, null)
+    if (found === null) await this.settle(name, { labels, isOwn, options, createdAt: new Date(wallMs).toISOString() }, null)
     else if (options !== undefined && !isSame(found.options, options)) {
       throw new ConflictError(this.#otherOptions(name, found), { name })
     } else if (STORAGE_LABEL in labels && labels[STORAGE_LABEL] !== found.labels[STORAGE_LABEL]) {
       // The volume of a running service cannot be created again, so this label alone applies to an existing one.
-      this.store.describe(name, { ...found, labels: { ...found.labels, [STORAGE_LABEL]: labels[STORAGE_LABEL]! } })
+      await this.store.describe(name, { ...found, labels: { ...found.labels, [STORAGE_LABEL]: labels[STORAGE_LABEL]! } })
     }
     return this.get(name)
   }
 
   /** @param prepared null: it is to be empty */
-  settle(name: string, about: VolumeFacts, prepared: string | null): void {
+  async settle(name: string, about: VolumeFacts, prepared: string | null): Promise<void> {
     const folder = prepared ?? this.store.prepare(EMPTY_FOLDER)
     try {
-      this.store.settle(name, about, folder)
+      await this.store.settle(name, about, folder)
     } finally {
       this.drop(folder)
     }
   }
 
-  remove(name: string): void {
+  async remove(name: string): Promise<void> {
     this.#checkNoTransfer(name)
     if (this.store.isLost(name)) return this.store.forget(name)
     const { tasks } = this.get(name)
@@ -221,15 +221,25 @@ export class Volumes {
     if (point !== undefined) {
       throw new ConflictError(`volume "${name}" has a file system mounted at ${printableLine(point)}; unmount it first`, { name })
     }
-    this.#clear(this.store.remove(name))
+    await this.#remove(name)
+  }
+
+  /** A task that started meanwhile would get an empty volume. */
+  async #remove(...names: string[]): Promise<void> {
+    for (const name of names) this.#transfers.set(name, 'removed')
+    try {
+      for (const directory of await this.store.remove(...names)) this.drop(directory)
+    } finally {
+      for (const name of names) this.#transfers.delete(name)
+    }
   }
 
   /** What was made for this task alone goes with it. */
-  removeOwn(task: Pick<TaskRecord, 'mounts'>): void {
+  async removeOwn(task: Pick<TaskRecord, 'mounts'>): Promise<void> {
     const own = task.mounts.filter(({ isOwn, type }) => type === 'volume' && isOwn === true)
     for (const { source = '' } of own) {
       if (this.#transfers.has(source)) continue // left for `volume prune`
-      if (this.store.find(source) !== null && !this.#users.has(source)) this.#clear(this.store.remove(source))
+      if (this.store.find(source) !== null && !this.#users.has(source)) await this.#remove(source)
     }
   }
 
@@ -245,9 +255,9 @@ export class Volumes {
     return unused
   }
 
-  prune(spec: VolumePruneSpec, isChosen: (name: string) => boolean = () => true): string[] {
+  async prune(spec: VolumePruneSpec, isChosen: (name: string) => boolean = () => true): Promise<string[]> {
     const names = this.prunable(spec).map(({ name }) => name).filter(isChosen)
-    this.#clear(this.store.remove(...names))
+    await this.#remove(...names)
     return names
   }
 

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import test from 'ava'
+import { Disk } from '../disk.ts'
 import { History, writeMarker } from './history.ts'
 
 const rowsOf = ids => ({
@@ -25,14 +26,17 @@ const CASES = [
 ]
 
 for (const [title, { isBackup, isRolledBack = false, marker, ...store }, state] of CASES) {
-  test(`${title} is ${state}, also after a restart`, t => {
+  test(`${title} is ${state}, also after a restart`, async t => {
     const directory = mkdtempSync(`${tmpdir()}/history-`)
     t.teardown(() => rmSync(directory, { recursive: true }))
-    if (marker !== undefined) writeMarker(directory, 'a', marker)
+    if (marker !== undefined) await writeMarker(directory, 'a', marker)
     if (isBackup) writeFileSync(`${directory}/restored`, '')
+    const disk = new Disk()
     const open = more =>
-      new History({ directory, nodeId: 'a', onError: error => t.fail(error), isRolledBack: false, ...more })
+      new History({ directory, disk, nodeId: 'a', onError: error => t.fail(error), isRolledBack: false, ...more })
     t.is(open({ isRolledBack, store: { isCopy: false, recordsBirth: true, ...store } }).state, state)
+    await disk.settled()
     t.is(open({ store: { isCopy: false, recordsBirth: true, restored: store.restored ?? ALONE } }).state, state)
+    await disk.settled()
   })
 }

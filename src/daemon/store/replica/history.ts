@@ -1,9 +1,10 @@
 // Whether cluster.db is what this node last wrote. The files `has-peers` and `restored` keep the answer until another
 // node has sent what is missing. Only `has-peers` can show that a node without tables is a cluster of its own.
 import { rmSync } from 'node:fs'
-import { replaceFile } from '../../../base/atomic-files.ts'
+import { saveFile } from '../../../base/durable-files.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { ownerOfKey } from '../../../cluster/tables/rows.ts'
+import type { Disk } from '../disk.ts'
 import { TABLE_NODE } from '../records/shapes.ts'
 import { isRestored, RESTORED_FILE } from '../restored.ts'
 import type { Store } from '../store.ts'
@@ -17,6 +18,7 @@ export type HistoryState = 'fetching' | 'restored' | 'intact'
 
 type Parts = Readonly<{
   directory: string
+  disk: Disk
   nodeId: string
   store: Pick<Store, 'isCopy' | 'recordsBirth' | 'restored'>
   /** The votes show that cluster.db has lost transactions. */
@@ -33,8 +35,8 @@ export function readMarker(directory: string, nodeId: string): Marker | undefine
   return MARKERS.find(marker => text === textOf(nodeId, marker))
 }
 
-export function writeMarker(directory: string, nodeId: string, marker: Marker): void {
-  replaceFile(directory, { name: MARKER_FILE, text: textOf(nodeId, marker), mode: 0o600 })
+export function writeMarker(directory: string, nodeId: string, marker: Marker): Promise<void> {
+  return saveFile(directory, { name: MARKER_FILE, text: textOf(nodeId, marker), mode: 0o600 })
 }
 
 export class History {
@@ -57,7 +59,7 @@ export class History {
     if (this.#state === 'fetching') this.#mark('fetching')
     if (this.#state === 'intact') this.save(listsPeers)
     if (this.#state !== 'restored' || isBackup) return
-    this.#try(() => replaceFile(directory, { name: RESTORED_FILE, text: '', mode: 0o600 }))
+    this.#try(() => saveFile(directory, { name: RESTORED_FILE, text: '', mode: 0o600 }))
   }
 
   get state(): HistoryState {
@@ -73,7 +75,7 @@ export class History {
     const { directory } = this.#parts
     if (this.#state !== 'intact') return
     this.#mark(hasPeers ? 'synced' : 'alone')
-    if (isRestored(directory)) this.#try(() => rmSync(`${directory}/${RESTORED_FILE}`))
+    this.#try(() => isRestored(directory) && rmSync(`${directory}/${RESTORED_FILE}`))
   }
 
   #mark(marker: Marker): void {
@@ -82,11 +84,8 @@ export class History {
     this.#try(() => writeMarker(this.#parts.directory, this.#parts.nodeId, marker))
   }
 
-  #try(write: () => void): void {
-    try {
-      write()
-    } catch (error) {
-      this.#parts.onError(error)
-    }
+  /** Later rows wait for the write. */
+  #try(write: () => unknown): void {
+    this.#parts.disk.run(write).catch(this.#parts.onError)
   }
 }
