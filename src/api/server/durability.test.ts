@@ -58,17 +58,23 @@ test.serial('both APIs acknowledge a local change when it is on disk', async t =
   await whileHeld(t, daemon, /state/, () => askJson(socketPath, { method: 'DELETE', path: '/networks/a' }))
   await whileHeld(t, daemon, /^volumes$/, () => client.createVolume({ name: 'data' }))
   await whileHeld(t, daemon, /^volumes$/, () => client.removeVolume('data'),
-    () => t.throwsAsync(client.runTask({ networks: NETWORKS, command: SLEEP, mounts: MOUNTS }), { message: /is being removed/ }))
+    () =>
+      t.throwsAsync(client.runTask({ networks: NETWORKS, command: SLEEP, mounts: MOUNTS }), {
+        message: /is being removed/,
+      }))
 })
 
 test.serial('a task gets no volume and no process before its record is on disk', async t => {
   const daemon = await startTestDaemon(t)
   const { client } = daemon
   await client.createNetwork({ name: 'app' })
-  await whileHeld(t, daemon, /state/, () => client.runTask({ name: 'db', networks: NETWORKS, command: SLEEP, mounts: MOUNTS }),
+  await whileHeld(t, daemon, /state/,
+    () => client.runTask({ name: 'db', networks: NETWORKS, command: SLEEP, mounts: MOUNTS }),
     async () => t.deepEqual([(await client.task('db')).pid, await client.volumes()], [null, []]))
   failNextSync('state.db-wal')
-  await t.throwsAsync(client.runTask({ name: 'lost', networks: NETWORKS, command: SLEEP }), { message: /input\/output error/ })
+  await t.throwsAsync(client.runTask({ name: 'lost', networks: NETWORKS, command: SLEEP }), {
+    message: /input\/output error/,
+  })
   t.deepEqual((await client.tasks()).map(({ name }) => name), ['db'])
 })
 
@@ -84,7 +90,9 @@ test.serial('a task that is withdrawn while it waits for the disk never starts',
   for (const file of [/^state\.db/, /^volumes$/]) {
     isWithdrawn = false
     const { reached, release } = holdSyncs(t, file)
-    const refused = t.throwsAsync(client.runTask({ networks: NETWORKS, command: SLEEP, mounts: MOUNTS }), { message: 'withdrawn' })
+    const refused = t.throwsAsync(client.runTask({ networks: NETWORKS, command: SLEEP, mounts: MOUNTS }), {
+      message: 'withdrawn',
+    })
     await reached
     isWithdrawn = true
     release()
@@ -93,7 +101,7 @@ test.serial('a task that is withdrawn while it waits for the disk never starts',
   }
 })
 
-test.serial('other nodes learn of a volume\'s use, a secret or a key only when it is on disk', async t => {
+test.serial("other nodes learn of a volume's use, a secret or a key only when it is on disk", async t => {
   const [first, second] = [await startTestDaemon(t), await startNode(t, 'node2')]
   const { address, client } = first
   const { worker } = await client.initCluster({})

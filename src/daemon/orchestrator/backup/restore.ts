@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
 import { ConfigError, ConflictError, TapmeshError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
-import { errnoName, isThere, unwritable } from '../../../base/storage-error.ts'
+import { errnoName, unwritable } from '../../../base/storage-error.ts'
 import { plural } from '../../../base/text.ts'
 import { readAuthority, readNodeCertificate, tryPem, validityFault } from '../../../cluster/identity/certificates.ts'
 import { identityDirectory, loadIdentity } from '../../../cluster/identity/files.ts'
@@ -75,7 +75,7 @@ async function prepare(source: AsyncIterable<Buffer>, spec: RestoreSpec): Promis
   const { directory, identity } = await unpackBackup(source, scratch, wallMs)
   checkOwner(identity, spec)
   const warnings = await mergeTables(directory, identity, spec)
-  warnings.push(...mergeSecrets(stateDirectory, directory))
+  warnings.push(...await mergeSecrets(stateDirectory, directory))
   keepNewerIdentity(stateDirectory, directory, identity)
   checkCertificate(loadIdentity(directory)!, wallMs)
   replaceFile(directory, { name: RESTORED_FILE, text: FROM_BACKUP, mode: 0o600 })
@@ -165,14 +165,13 @@ async function mergeTables(directory: string, { certificate }: Identity, spec: R
 }
 
 /** Adds the secrets that only this node has, under the key of the backup. @returns warnings */
-function mergeSecrets(stateDirectory: string, directory: string): string[] {
+async function mergeSecrets(stateDirectory: string, directory: string): Promise<string[]> {
   const [present, restored] = [new Vault(stateDirectory), new Vault(directory)]
   const names = [...restored.entries]
   const damaged = names.filter(entry => restored.read(entry) === null)
-  // Reading would create a missing key.
-  for (const entry of isThere(`${identityDirectory(stateDirectory)}/sealing.key`) ? [...present.entries] : []) {
+  for (const entry of present.entries) {
     const content = restored.entries.has(entry) ? null : unlessDamaged(() => present.read(entry))
-    if (content !== null) restored.save(entry, content)
+    if (content !== null) await restored.save(entry, content)
   }
   const lost = damaged.filter(entry => !restored.entries.has(entry)).length
   return lost === 0 ? [] : [`the backup has ${plural(lost, 'corrupt file')} in secrets/; other managers resend them`]

@@ -48,7 +48,7 @@ function bench(isManager = true, managers = [{ id: 'n1' }]) {
       { table: TABLE_ROLLOUT, key: WEB, value: state === null ? null : encodeRow(
         { generation: 2, state, slots: [], startedAt: 0, finishedAt: null, message: '' }) }])
   }
-  return { kept, records, secrets, use }
+  return { keeper, kept, records, secrets, use }
 }
 
 const input = (name = 'key', content: Uint8Array = Buffer.from('horse'), labels = {}) => ({ name, content, labels })
@@ -118,8 +118,8 @@ test('on a worker nothing is changed, nor any content shown', async t => {
 })
 
 test('create succeeds although the secret is removed while it waits for a copy', async t => {
-  const { secrets } = bench(true, [{ id: 'n1' }, { id: 'n2' }])
-  const [created] = await Promise.all([secrets.create('secret', input()), secrets.remove('secret', 'key')])
-  t.like(created, { name: 'key', octets: 5 })
+  const { keeper, secrets } = bench(true, [{ id: 'n1' }, { id: 'n2' }])
+  keeper.isCopied = () => Promise.resolve().then(() => secrets.remove('secret', 'key')).then(() => true)
+  t.like(await secrets.create('secret', input()), { name: 'key', octets: 5 })
   t.deepEqual(secrets.list('secret'), [])
 })
