@@ -20,12 +20,13 @@ import { policies } from './policies.ts'
 import { removal } from './removal.ts'
 import { routes } from './routes.ts'
 import { slowDisk } from './slow-disk.ts'
+import { slowDiskDns } from './slow-disk-dns.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
 import { waiting } from './waiting.ts'
 
-const MEASUREMENTS = [tasks, deploy, writes, slowDisk, policies, nodeLoss, floating, idle, start, restart, pause, packagedPause,
-  change, spread, waiting, footprint, removal, routes]
+const MEASUREMENTS = [tasks, deploy, writes, slowDisk, slowDiskDns, policies, nodeLoss, floating, idle, start, restart, pause,
+  packagedPause, change, spread, waiting, footprint, removal, routes]
 
 const COMMAND = {
   name: 'bench/daemon',

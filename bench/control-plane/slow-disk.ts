@@ -1,12 +1,8 @@
 // Slow disks must make three managers slow, not unavailable, also when clients write through all of them.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Lab, SOCKET } from '../../native-tests/harness/lab.ts'
+import { slowDown, withSlowSyncs } from '../../native-tests/harness/slow-disk.ts'
 import { makeClient } from '../../src/api/client.ts'
-import { exec } from '../../src/base/exec.ts'
-import { BenchError } from '../common/error.ts'
 import { median } from '../common/statistics.ts'
 import { inCluster } from './majority.ts'
 import type { Figures, Measurement } from './measurement.ts'
@@ -15,26 +11,8 @@ const SYNC_MS = 1000
 const CLIENTS_PER_MANAGER = 3
 const LOAD_MS = 30_000
 const RETRY_MS = 100
-/** Each host has its own /run. */
-const SWITCH = '/run/slow-sync'
 
 type Write = Readonly<{ ms: number; error: string | null }>
-
-/** Processes that `work` starts inherit slow-sync.c. */
-async function withPreload(work: () => Promise<Figures>): Promise<Figures> {
-  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-preload-'))
-  const library = join(directory, 'slow-sync.so')
-  try {
-    const { code, stderr } = await exec(['cc', '-O2', '-Wall', '-shared', '-fPIC', `-DDELAY_MS=${SYNC_MS}`,
-      `-DSWITCH="${SWITCH}"`, '-o', library, join(import.meta.dirname, 'slow-sync.c')])
-    if (code !== 0) throw new BenchError(`cannot compile slow-sync.c: ${stderr.trim()}`)
-    process.env['LD_PRELOAD'] = library
-    return await work()
-  } finally {
-    delete process.env['LD_PRELOAD']
-    rmSync(directory, { recursive: true, force: true })
-  }
-}
 
 /** Updates a label, one request at a time, with the timeout that the CLI has. */
 async function writeUntil(lab: Lab, node: string, label: string, endMs: number): Promise<Write[]> {
@@ -51,14 +29,14 @@ async function writeUntil(lab: Lab, node: string, label: string, endMs: number):
 }
 
 async function measure(lab: Lab, loadMs: number): Promise<Figures> {
-  for (const node of lab.nodes) writeFileSync(lab.path(node, SWITCH), '')
+  const restores = lab.nodes.map(node => slowDown(lab, node))
   const beganMs = performance.now()
   const clients = lab.nodes.flatMap(node =>
     Array.from({ length: CLIENTS_PER_MANAGER }, (_, n) => writeUntil(lab, node, `${node}-${n}`, beganMs + loadMs))
   )
   const writes = (await Promise.all(clients)).flat()
   const seconds = (performance.now() - beganMs) / 1000
-  for (const node of lab.nodes) rmSync(lab.path(node, SWITCH))
+  for (const restore of restores) restore()
   for (const [error, same] of Map.groupBy(writes, ({ error }) => error)) {
     if (error !== null) console.log(`  ${same.length} × ${error}`)
   }
@@ -76,7 +54,7 @@ async function measure(lab: Lab, loadMs: number): Promise<Figures> {
 export const slowDisk: Measurement = {
   name: 'slow-disk',
   about: `writes of ${CLIENTS_PER_MANAGER} clients on each of three packaged managers, whose syncs take ${SYNC_MS} ms`,
-  run: (tree, scaled) => withPreload(() => inCluster(tree, lab => measure(lab, scaled(LOAD_MS)))),
+  run: (tree, scaled) => withSlowSyncs(SYNC_MS, () => inCluster(tree, lab => measure(lab, scaled(LOAD_MS)))),
   targets: own => [
     { what: 'failed writes', value: own.failedWrites!, max: 0 },
     // Such a write was not durable, or the delay was not in effect.
