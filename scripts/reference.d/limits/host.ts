@@ -59,7 +59,7 @@ export const HOST_LIMITS: readonly Limit[] = [
     `${duration(STOP_TIMEOUT_MS)}; ${duration(STOP_TIMEOUT_MS + RESTART_EXTRA_MS)} for a planned restart`,
     'It exits with code 1.'],
   ['Handover after an internal error', `${duration(STOP_TIMEOUT_MS)}, at most \`timers.restartSeconds\``,
-    'The daemon kills itself.'],
+    'The daemon exits without cleanup.'],
   ['Unresponsive daemon under systemd',
     `${unitSetting('tapmesh', 'WatchdogSec')} s, up to ${duration(WATCHDOG_MS_MAX)} on a slow host`,
     'systemd restarts it; tasks keep running.'],

@@ -125,12 +125,11 @@ test('a daemon that does not stop is left behind in time', async t => {
   t.regex(seen.log, /shutdown timed out/)
 })
 
-test('a daemon whose packet worker has failed is killed, because a stop would close its ports', async t => {
+test('a daemon whose packet worker has failed exits at once, because a stop would close its ports', async t => {
   const { child, seen, ended, ready } = await daemon(t)
   await ready()
   child.kill('SIGWINCH')
-  await ended
-  t.deepEqual([child.signalCode, seen.said], ['SIGKILL', ''])
+  t.deepEqual([await ended, seen.said], [1, ''])
   t.regex(seen.log, /ring broke.*daemon failed/)
 })
 
@@ -147,8 +146,7 @@ test('if no standby can take over after an uncaught error, nothing is announced 
   const { child, seen, ended, ready } = await daemon(t, 'well', 'alone')
   await ready()
   child.stdin.write('exception')
-  await ended
-  t.deepEqual([child.signalCode, seen.said], ['SIGKILL', ''])
+  t.deepEqual([await ended, seen.said], [1, ''])
 })
 
 for (const stops of ['never', 'looping']) {
@@ -157,7 +155,7 @@ for (const stops of ['never', 'looping']) {
     await ready()
     child.stdin.write('exception')
     await ended
-    t.regex(String(child.signalCode), /^SIG(KILL|ALRM)$/) // on a busy machine, either can come first
+    t.regex(String(child.signalCode ?? child.exitCode), /^(1|SIGALRM)$/) // on a busy machine, either can come first
   })
 }
 

@@ -14,8 +14,8 @@ import type { Forwarding } from '../../daemon/network/restart/forwarding.ts'
 import type { RestoreResult } from '../../daemon/orchestrator/backup/restore.ts'
 import { setCloseOnExec } from '../../kernel/descriptor.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
+import { exitAtOnce, killSelfAfter } from '../../kernel/process/exit.ts'
 import { inheritedDescriptors } from '../../kernel/process/inherited.ts'
-import { killSelf, killSelfAfter } from '../../kernel/process/self-kill.ts'
 import { serveHostSocket } from '../docker/host-socket.ts'
 import { taskServer } from '../docker/task-socket.ts'
 import { refuseIfAnswered } from '../http/listener.ts'
@@ -85,7 +85,7 @@ export async function restoreNode(configPath: string | undefined, archive: Async
  * Run the daemon until SIGTERM, SIGINT, SIGUSR2 (a planned restart) or a fatal error.
  *
  * A plain stop closes the published ports, so a fatal error never leads to one. After an uncaught error the daemon
- * hands over as in a planned restart. If it cannot, or not in time, the process kills itself and leaves the host as it is.
+ * hands over as in a planned restart. If it cannot, or not in time, the process exits at once and leaves the host as it is.
  * @param configPath  undefined: the usual file if it is there
  * @throws what kept it from starting, or the uncaught error; the daemon has stopped then
  */
@@ -176,7 +176,7 @@ function watchForEnd(log: Log): { reached: Promise<NodeJS.Signals>; unwatch(): v
 async function runUntilEnd(daemon: Served, end: Promise<NodeJS.Signals>, log: Log): Promise<void> {
   const failed = daemon.failed.catch((err: unknown) => ({ err }))
   const reason = await Promise.race([failed, end]).catch(async (error: unknown) => {
-    if (!daemon.canHandOver()) abort(log, {}, 'no standby can take over, killing the daemon')
+    if (!daemon.canHandOver()) abort(log, {}, 'no standby can take over, exiting')
     await quietly(() => daemon.prepareRestart(), log)
     throw error
   })
@@ -186,13 +186,13 @@ async function runUntilEnd(daemon: Served, end: Promise<NodeJS.Signals>, log: Lo
 
 /** After an uncaught error, any step may wait or loop forever, and the service manager's watchdog is off. */
 function limitHandover(timeoutMs: number, log: Log): void {
-  setTimeout(() => abort(log, { timeoutMs }, 'handover timed out, killing the daemon'), timeoutMs).unref()
+  setTimeout(() => abort(log, { timeoutMs }, 'handover timed out, exiting'), timeoutMs).unref()
   killSelfAfter(timeoutMs / 1000 + 1)
 }
 
 function abort(log: Log, facts: object, message: string): never {
   log.fatal(facts, message)
-  killSelf()
+  exitAtOnce(1)
 }
 
 /**
