@@ -5,7 +5,7 @@ import test from 'ava'
 import { ABSENCE, AbsenceOperator } from './absence-operator.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 8)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 16)
 const HISTORIES = `${import.meta.dirname}/absences`
 
 if (REPLAY !== undefined) {
