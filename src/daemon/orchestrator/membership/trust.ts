@@ -73,7 +73,9 @@ export class ClusterTrust {
       { ...parts, keys: this.keys, renewal: this.#renewal, onRemoved: by => this.#removed(by) }, handlers)
     this.roles = new RoleChanges(parts, this.keys, () => this.server.renew())
     this.server = makeServer(parts, handlers, this.keys, this.roles.grant)
-    for (const name of ['join', 'keys', 'network-key'] as const) handlers.holdResponses(name, () => this.savingKeys)
+    for (const name of ['join', 'keys', 'network-key', 'ring'] as const) {
+      handlers.holdResponses(name, () => this.savingKeys)
+    }
     // A demoted manager erases its keys on this response.
     handlers.holdResponses('role', () => host.state.disk.lastJob)
     this.#cancelLooks = host.clock.every(LOOK_MS, () => {
