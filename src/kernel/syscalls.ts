@@ -145,7 +145,7 @@ export const gettid = (): number => cTimer(GETTID_NUMBER, 0, null, null) as numb
 export const alarm: (seconds: number) => number = libc.func('unsigned int alarm(unsigned int)')
 
 /** _exit(2): runs no exit handlers. */
-export const exit: (code: number) => never = libc.func('void _exit(int)') as (code: number) => never
+export const exit: (code: number) => never = libc.func('void _exit(int)') as never
 
 const cClockGettime = libc.func('int clock_gettime(int, uintptr_t)')
 /** Fills a struct timespec, of two words of 64 bits: seconds, nanoseconds. */
