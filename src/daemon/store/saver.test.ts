@@ -1,4 +1,5 @@
 // What must outlive the daemon while the disk refuses: people are told, the rest waits for it.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
@@ -58,4 +59,21 @@ test('who ends tries once more, and then never again', t => {
   ring()
   saver.saveSurely()
   t.is(disk.tries, 2)
+})
+
+test('a change during a retry in the background is saved too', async t => {
+  const clock = new FakeClock()
+  const disk = { isFull: true, value: 1, saved: 0 }
+  const saver = new Saver({ path: '/a/b', unsaved: new Map(), clock, log: pino({ level: 'silent' }), write: async () => {
+    if (disk.isFull) throw new Error('disk full')
+    disk.saved = await Promise.resolve(disk.value)
+  } })
+  saver.saveSurely()
+  await nextTurn()
+  disk.isFull = false
+  clock.advance(SAVE_AGAIN_MS)
+  disk.value = 2
+  saver.saveSurely()
+  await nextTurn()
+  t.deepEqual([disk.saved, saver.isWaiting], [2, false])
 })

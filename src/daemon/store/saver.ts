@@ -26,6 +26,8 @@ export type SaverParts = Readonly<{
 export class Saver {
   readonly #parts: SaverParts
   readonly #alarm: Alarm
+  /** Each may have read its content already, so it does not cover a later change. */
+  #writesInProgress = 0
   #isClosed = false
 
   constructor(parts: SaverParts) {
@@ -41,12 +43,23 @@ export class Saver {
   save(): void {
     try {
       const writing = this.#parts.write()
-      if (writing instanceof Promise) writing.then(() => this.#saved(), error => this.#failed(error))
+      if (writing instanceof Promise) void this.#follow(writing)
       else this.#saved()
     } catch (error) {
       this.#failed(error as Error)
       throw error
     }
+  }
+
+  async #follow(writing: Promise<void>): Promise<void> {
+    this.#writesInProgress += 1
+    try {
+      await writing
+      this.#saved()
+    } catch (error) {
+      this.#failed(error as Error)
+    }
+    this.#writesInProgress -= 1
   }
 
   #saved(): void {
@@ -58,7 +71,7 @@ export class Saver {
 
   /** Save what has happened already: now, or when the disk takes it. */
   saveSurely(): void {
-    if (!this.isWaiting) this.saveNow()
+    if (!this.isWaiting || this.#writesInProgress > 0) this.saveNow()
   }
 
   /** The last attempt; nothing is saved after it. */
