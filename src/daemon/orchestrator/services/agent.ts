@@ -201,7 +201,8 @@ export class ServiceAgent {
       contact: id => link.contact(id),
       acceptsTasks: () => tasks.unit.acceptsTasks,
       unlisted: () => unlisted ??= link.peerIds.filter(id => !link.records.nodes.has(id)),
-      isSaved: () => state.unsaved.size === 0,
+      // The disk may still refuse the rows that wait behind a job.
+      isSaved: () => state.unsaved.size === 0 && state.disk.lastJob === null,
       occupantOf: (service, slot) => !this.#isRecovered ? ''
         : (occupants ??= this.#occupants()).get(slotKey(service, slot)) ?? null,
       lackOf(network, key) {

@@ -110,6 +110,8 @@ export class SecretKeeper {
 
   /** Its row is gone, and so is what this manager has. */
   drop(link: ClusterLink, kind: ContentKind, name: string): void {
+    // The deletion may be queued, and a crash would then bring the row back. The sweep removes the content later.
+    if (this.#parts.state.disk.lastJob !== null) return
     const vault = this.#vaultOf(link)
     const id = contentId(kind, name)
     for (const entry of vault.entries) if (entry.startsWith(`${id}-`)) vault.remove(entry)

@@ -452,8 +452,8 @@ export class Tasks {
       removeLayer(this.#parts.config.paths.state, task.id)
         .catch(error => this.#parts.log.warn({ task: task.name, err: error }, 'failed to delete layer of removed task'))
     }
-    // Until its use of a volume is saved, only the record shows it.
-    if (task.service !== null && task.mounts.length > 0) await this.volumes.store.settled()
+    // Until its result and its use of a volume are saved, only the record shows them.
+    if (task.service !== null) await this.#parts.state.disk.lastJob
     this.#parts.state.tasks.delete(task)
     if (withVolumes) await this.volumes.removeOwn(task)
   }
