@@ -3,6 +3,7 @@ import type { ServiceTaskView, TaskRun, TaskView } from '../../src/api/client.ts
 import { until } from '../harness/wait.ts'
 import { type Guest, GUEST_DEADLINE_MS } from './guest.ts'
 
+export const IMAGE = 'localhost/busybox:1'
 export const NETWORK = 'net'
 export const TASKS_UNIT = 'tapmesh-tasks.service'
 export const TASKS_CGROUP = `/sys/fs/cgroup/tapmesh.slice/${TASKS_UNIT}`
@@ -28,6 +29,18 @@ export class SystemdNode {
   docker(path: string, ...words: string[]): Promise<string> {
     return this.#guest.out('curl', '-sS', '--fail-with-body', '--unix-socket', '/run/tapmesh/docker.sock', ...words,
       `http://localhost/${path}`)
+  }
+
+  /** Builds IMAGE from the guest's BusyBox. */
+  async loadImage(): Promise<void> {
+    const config = { architecture: 'amd64', os: 'linux', config: { StopSignal: 'SIGQUIT' } }
+    const manifest = [{ Config: 'config.json', RepoTags: [IMAGE], Layers: ['layer.tar'] }]
+    await this.#guest.sh(`cd "$(mktemp -d)"; mkdir -p root/bin; cp /bin/busybox root/bin
+      for name in sh cat sleep; do ln -s busybox root/bin/$name; done; tar -C root -cf layer.tar .
+      printf '${JSON.stringify({ ...config, rootfs: { type: 'layers', diff_ids: ['sha256:%s'] } })}' \\
+        "$(sha256sum <layer.tar | cut -d' ' -f1)" >config.json
+      echo '${JSON.stringify(manifest)}' >manifest.json
+      tar -cf image.tar manifest.json config.json layer.tar; tapmesh image load -i image.tar`)
   }
 
   log(task: string): Promise<string> {

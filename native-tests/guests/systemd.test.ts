@@ -2,9 +2,8 @@
 import t from 'tap'
 import type { TaskView } from '../../src/api/client.ts'
 import { Guest, SYSTEMD_ADDRESS } from './guest.ts'
-import { NETWORK, serverScript, SystemdNode, TASKS_CGROUP, TASKS_UNIT } from './systemd-node.ts'
+import { IMAGE, NETWORK, serverScript, SystemdNode, TASKS_CGROUP, TASKS_UNIT } from './systemd-node.ts'
 
-const IMAGE = 'localhost/busybox:1'
 const MEMORY_BYTES = 32 << 20
 const LONG_GRACE_MS = 600_000
 /** TimeoutStopSec of the unit. */
@@ -60,14 +59,7 @@ t.test('a task over its memory limit is killed', async t => {
 })
 
 t.test('a container sees its limits', async t => {
-  const config = { architecture: 'amd64', os: 'linux', config: { StopSignal: 'SIGQUIT' } }
-  const manifest = [{ Config: 'config.json', RepoTags: [IMAGE], Layers: ['layer.tar'] }]
-  await guest.sh(`cd "$(mktemp -d)"; mkdir -p root/bin; cp /bin/busybox root/bin
-    for name in sh cat sleep; do ln -s busybox root/bin/$name; done; tar -C root -cf layer.tar .
-    printf '${JSON.stringify({ ...config, rootfs: { type: 'layers', diff_ids: ['sha256:%s'] } })}' \\
-      "$(sha256sum <layer.tar | cut -d' ' -f1)" >config.json
-    echo '${JSON.stringify(manifest)}' >manifest.json
-    tar -cf image.tar manifest.json config.json layer.tar; tapmesh image load -i image.tar`)
+  await node.loadImage()
   const { output } = await node.run('cd /sys/fs/cgroup; cat cpu.max memory.max pids.max', {
     image: IMAGE,
     resources: { limitNanoCpus: 5e8, limitMemoryOctets: MEMORY_BYTES, limitPids: 20 },

@@ -64,7 +64,8 @@ export class Machine {
   /** The first boot. With systemd, it also installs the package. */
   async start(options: BootOptions = {}): Promise<void> {
     await this.boot(options)
-    if (this.#images.kind === 'systemd') await this.#mustRun('dpkg', '--install', `${PACKAGE_DIRECTORY}/tapmesh.deb`)
+    if (this.#images.kind !== 'systemd' || options.installsPackage === false) return
+    await this.#mustRun('dpkg', '--install', `${PACKAGE_DIRECTORY}/tapmesh.deb`)
   }
 
   /** Starts QEMU with the disk as the previous boot left it, and resolves when the guest accepts commands. */

@@ -11,6 +11,9 @@ export type BootOptions = Readonly<{
    * idle, so a busy host causes no timeouts in the guest. "host": real time, in which the guest is very slow.
    */
   clock?: 'instructions' | 'host'
+  memoryMebibytes?: number
+  /** false: the first boot with systemd leaves the installation of the package to the caller. */
+  installsPackage?: boolean
 }>
 
 /** The file descriptors that QEMU inherits. */
@@ -28,10 +31,10 @@ const MACHINES = {
 const KERNEL_ARGUMENTS = ['quiet', 'panic=-1', 'mitigations=off', 'cryptomgr.notests', 'norandmaps']
 
 export function qemuCommand(images: Images, shares: readonly Share[], options: BootOptions): string[] {
-  const { kernelArguments = [], clock = 'instructions' } = options
+  const { kernelArguments = [], clock = 'instructions', memoryMebibytes = MEMORY_MEBIBYTES } = options
   const machine = MACHINES[images.arch]
   return [
-    ...machine.words, '-accel', 'tcg', '-m', String(MEMORY_MEBIBYTES),
+    ...machine.words, '-accel', 'tcg', '-m', String(memoryMebibytes),
     ...clock === 'instructions' ? ['-icount', 'shift=0,sleep=on', '-rtc', 'clock=vm'] : [],
     '-nodefaults', '-no-user-config', '-nic', 'none', '-display', 'none', '-no-reboot',
     '-kernel', join(images.kernel, 'vmlinuz'), '-initrd', `/proc/self/fd/${FD.initramfs}`,
