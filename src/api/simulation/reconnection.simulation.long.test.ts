@@ -119,3 +119,18 @@ for (const role of ['worker', 'manager'] as const) {
     t.true(identityOf(first).ring.epoch > identityOf(removed).ring.epoch)
   })
 }
+
+test.serial('a lone manager keeps its state when a manager that a removed one has promoted calls it removed', async t => {
+  const cluster = await Scenario.open(t, 'manager', 'worker')
+  const [first, removed, promoted] = cluster.hosts
+  await run(first, 'cluster update --on-partition continue')
+  await cluster.untilWhole(...cluster.hosts)
+  partition([first], [removed, promoted])
+  await remove(first, removed)
+  await run(removed, `node promote ${promoted.name}`)
+  await remove(removed, first)
+  await removed.stop()
+  heal()
+  await delay(60_000)
+  t.like(await first.client.cluster(), { nodeId: first.id })
+})

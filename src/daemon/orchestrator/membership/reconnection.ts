@@ -206,14 +206,14 @@ export class Reconnection {
   }
 
   /**
-   * A removal erases this node's cluster state. Managers that a forced new cluster has deposed may have removed it on
-   * their side, and may have promoted others. So an unknown manager counts only if this node has no working side.
+   * A removal erases this node's cluster state. Deposed or removed managers may have removed it on their side, and may
+   * have promoted others. So an unknown manager counts only for a worker without one: a manager may have the last copy.
    */
   #mayRemove({ nodeId }: NodeCertificate): boolean {
     const { cluster } = this.#parts
     if (cluster.managers(true).some(({ id }) => id === nodeId)) return true
     if (cluster.steppingDown(true).some(({ id }) => id !== this.#nodeId)) return false
-    return cluster.isManager ? this.#present().size === 0 : !this.#hasManager()
+    return !cluster.isManager && !this.#hasManager()
   }
 
   /** A node reaches itself if it has taken over the address of another. */
