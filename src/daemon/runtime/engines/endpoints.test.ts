@@ -7,6 +7,7 @@ import { EngineEndpoints, type EngineEndpointsParts } from './endpoints.ts'
 test('a network that is replaced by a non-attachable one meanwhile gives no address', async t => {
   const network = { name: 'mynet', attachable: true }
   const engines = new EngineEndpoints({
+    tasks: { makeRoom: async () => {} },
     changes: new Exclusive(), networks: { find: () => network, view: () => ({ ingress: false }) },
     addresses: { with: async (wanted: Attachment[], change: (granted: Attachment[]) => Promise<string>) => {
       network.attachable = false
