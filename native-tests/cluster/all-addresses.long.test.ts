@@ -12,7 +12,7 @@ lab.test('one join reunites them, even before they are marked down', async t => 
     await lab.daemon(node, 'start')
   }
   await lab.client('node1').initCluster({})
-  for (const node of ['node2', 'node3']) await joinThrough(lab, 'node1', node, 'worker')
+  for (const node of ['node2', 'node3']) await joinThrough(lab, 'node1', node, 'manager')
   await untilEqual(lab)
   for (const node of lab.nodes) await lab.sh(node, 'ip -4 address flush dev eth1')
   for (const node of lab.nodes) {

@@ -190,7 +190,8 @@ export class NodeStreams {
   #giveAway(socket: Socket, first: Buffer): void {
     this.#counters.streamsGivenAway += 1
     socket.removeAllListeners()
-    this.#sockets.delete(socket)
+    // close() still ends it: a connection to an address that is gone would delay a move until it times out.
+    socket.once('close', () => this.#sockets.delete(socket))
     if (this.#options.onTls === undefined) return void socket.destroy()
     socket.pause()
     socket.unshift(first)

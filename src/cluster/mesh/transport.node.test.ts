@@ -214,6 +214,15 @@ test.serial('a connection that begins with TLS is given away whole, or closed', 
   t.is(without.transport.counters.streamsGivenAway, 1)
 })
 
+test('a move ends the TLS connections to the old address, and does not wait for their clients', async t => {
+  const { transport } = await open(t, { onTls: () => {} })
+  const socket = await connect(t, transport.address)
+  socket.resume().write(Uint8Array.of(0x16))
+  await until(() => transport.counters.streamsGivenAway === 1)
+  await transport.move({ host: OWN_HOST, port: unusedPort() })
+  t.true(await until(() => socket.destroyed))
+})
+
 test('an address that is taken is an error, and nothing stays open', async t => {
   const { transport } = await open(t)
   const second = new NodeTransport({ address: transport.address })
