@@ -24,6 +24,9 @@ export function isRejoin({ health, identity, records, replica }: ClusterLife, { 
 /** Contacts every address, because each may be in another part of the cluster. @throws ConflictError none worked */
 export async function rejoin(life: ClusterLife, spec: JoinSpec, clock: Clock): Promise<JoinedView> {
   const targets = targetsOf(spec.seeds)
+  if (!life.node.transport.isListening) {
+    throw new ConflictError('this node cannot reconnect while its own address is unavailable; run `tapmesh doctor`')
+  }
   const results = await Promise.allSettled(targets.map(target => connect(life, target, clock)))
   const reached = targets.filter((_, n) => results[n]!.status === 'fulfilled')
   const notices = results.flatMap((result, n) =>
