@@ -2,7 +2,7 @@
 import { plural } from '../../../../base/text.ts'
 import { CRASH_LOOP_WINDOW_MS } from '../../../../cluster/services/crashes.ts'
 import type { ServiceTaskView, ServiceView } from '../../../orchestrator/services/views.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
 
 const NAME = 'services'
 /** What begins has so long before it counts as missing. */
@@ -15,6 +15,7 @@ export const services: Check = {
   run: async parts => {
     const { clock, services: control, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
+    if (parts.cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
     return findingsOf(NAME, parts, control.list().flatMap(service =>
       serviceProblems(service, control.tasks(service.id), clock.wallMs())))
   },
