@@ -2,7 +2,7 @@
 // the kernel's Documentation/admin-guide. A read-only mount does not prevent writing to a device; only this does.
 import { spawnSync } from 'node:child_process'
 import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs'
-import { AbsentError } from '../../base/errors.ts'
+import { AbsentError, messageOf } from '../../base/errors.ts'
 import { assemble, compute, exit, jumpIf, loadField } from '../../wire/ebpf.ts'
 import { closeDescriptor } from '../descriptor.ts'
 import { loadProgram } from '../device/ebpf.ts'
@@ -48,7 +48,7 @@ export function deviceNumberOf(isBlock: boolean, rdev: number): DeviceNumber {
 export function denyDevices(unified: string | null, others: readonly string[], denied: readonly DeviceAccess[]): void {
   const file = others.map(group => `${group}/devices.deny`).find(existsSync)
   if (file !== undefined) {
-    for (const { access, major, minor, type } of denied) writeFileSync(file, `${type} ${major}:${minor} ${access}`)
+    for (const { access, major, minor, type } of denied) writeRule(file, `${type} ${major}:${minor} ${access}`)
   } else if (unified !== null && denied.length > 0) {
     attachProgram(unified, denyingProgram(denied))
   }
@@ -64,8 +64,8 @@ export function allowOnlyDevices(unified: string | null, others: readonly string
   const group = others.find(path => existsSync(`${path}/devices.deny`))
   if (group !== undefined) {
     const rules = allowed.map(({ major, minor, type }) => `${type} ${major}:${minor ?? '*'} rw`)
-    writeFileSync(`${group}/devices.deny`, 'a')
-    for (const rule of ['b *:* m', 'c *:* m', ...rules]) writeFileSync(`${group}/devices.allow`, rule)
+    writeRule(`${group}/devices.deny`, 'a')
+    for (const rule of ['b *:* m', 'c *:* m', ...rules]) writeRule(`${group}/devices.allow`, rule)
   } else if (unified !== null) {
     attachProgram(unified, allowingProgram(allowed))
   } else {
@@ -83,6 +83,21 @@ export function probeDevices(groups: readonly (string | null)[], paths: readonly
   const { error, status, stderr, stdout } = spawnSync(program, words, { encoding: 'utf8', timeout: PROBE_TIMEOUT_MS })
   if (status !== 0) throw new AbsentError(`cannot check the access to devices: ${error?.message ?? stderr.trim()}`)
   return stdout.split('\n', paths.length)
+}
+
+function restrictionError(error: unknown): AbsentError {
+  return new AbsentError(
+    `cannot restrict the task's devices on this node: ${messageOf(error)}; if the daemon runs in a `
+      + 'user namespace, omit --cap-add MKNOD and the permissions of --device',
+  )
+}
+
+function writeRule(file: string, rule: string): void {
+  try {
+    writeFileSync(file, rule)
+  } catch (error) {
+    throw restrictionError(error)
+  }
 }
 
 function denyingProgram(denied: readonly DeviceAccess[]): Uint8Array {
@@ -142,6 +157,8 @@ function attachProgram(group: string, instructions: Uint8Array): void {
     program = loadProgram(instructions, BPF_PROG_TYPE_CGROUP_DEVICE)
     const request = new Uint8Array(Uint32Array.of(target, program, BPF_CGROUP_DEVICE, BPF_F_ALLOW_MULTI).buffer)
     checkResult('bpf', bpf(BPF_PROG_ATTACH, request, request.length), { group })
+  } catch (error) {
+    throw restrictionError(error)
   } finally {
     closeSync(target)
     if (program !== undefined) closeDescriptor(program)
