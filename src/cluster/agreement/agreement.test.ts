@@ -138,6 +138,25 @@ test('a demotion that would leave no majority is refused', async t => {
   t.is(one.agreement.voters.length, 4)
 })
 
+test('a manager that was off while all other voters were replaced accepts changes', async t => {
+  const cluster = new Managers(1, 3, 2).start()
+  const [one, two, three, four, five] = cluster.all
+  await cluster.until(() => cluster.isSettled)
+  await cluster.runFor(1100)
+  one.kill()
+  for (const [old, next] of [[two, four], [three, five]]) {
+    await cluster.finish(put(old, `role/${next.id}`, 'manager'))
+    t.true(await cluster.until(() => next.agreement.voters.some(({ node }) => node === next.id)))
+    await cluster.finish(put(next, `role/${old.id}`, 'worker'))
+    old.kill()
+  }
+  await cluster.runFor(4000)
+  one.start()
+  t.true(await cluster.until(() => one.roleOf(three.id) === 'worker'))
+  await cluster.finish(put(one, 'a', 1))
+  t.true(await cluster.until(() => five.read('a') === 1))
+})
+
 test('a manager that missed more than the recent entries fetches all rows in pages', async t => {
   const cluster = await settled(3)
   const [one, two, three] = cluster.all

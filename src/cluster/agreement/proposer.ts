@@ -55,7 +55,10 @@ export class Proposer {
     const { head } = this.#acceptor.votes
     const { voters } = head
     const needed = majorityOf(voters.length)
-    const { ballot, round } = await this.ask(voters.map(({ node }) => node), deadlineMs, {
+    // All other voters of an old head may be gone. Their successors do not count here, but they report the newer head.
+    const row = this.#parts.votersRow()
+    const successors = row !== null && row.position > head.position ? row.voters : []
+    const { ballot, round } = await this.ask([...voters, ...successors].map(({ node }) => node), deadlineMs, {
       isEnough: replies => votersWhere(voters, replies, () => true).length >= needed,
       isPatient: !this.#hasHadMajority || this.#isBlocked,
     })
