@@ -189,7 +189,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
       aborted(line)
     ),
     ...['/v1/images/import', '/images/load'].flatMap(
-      path => [post(path, SAVED_IMAGE), post(path, SAVED_IMAGE, { abort: 'upload' })]
+      path => [post(path, SAVED_IMAGE), post(path, SAVED_IMAGE, { abort: 'upload' })],
     ),
     'POST /images/prune',
   ] },

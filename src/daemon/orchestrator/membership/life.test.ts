@@ -106,7 +106,7 @@ test('a manager that is leaving refuses changes, which it could no longer publis
 })
 
 test('change() checks the role and the disk for a plan that writes, but not the disk for a removal', async t => {
-  const life = lifeOf(t)
+  const life = await lifeOf(t)
   const plan = () => ({ writes: [{ table: 'node-spec', key: 'n', value: null }] })
   life.replica.trust()
   life.checkDisk = () => {
