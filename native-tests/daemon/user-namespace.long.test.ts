@@ -25,6 +25,7 @@ lab.test('the daemon runs tasks in a user namespace, and reports what the kernel
   const inside = (...command: string[]) => lab.run(NODE, 'nsenter', '-t', pid, '-n', ...command)
   const { code } = await inside('curl', '-m', '10', '192.168.56.11:8080')
   t.equal(report.includes('does not let a user namespace rewrite packets'), code !== 0)
+  t.notMatch(report, 'family=ipv4')
   const sizes = /rb(\d+),t\d+,tb(\d+)/.exec((await inside('ss', '-ulnm', 'sport', '4789')).stdout)!.slice(1)
   t.equal(report.includes('net.core.rmem_max'), sizes.some(size => Number(size) < 2 * BUFFER_BYTES))
 

@@ -1,5 +1,6 @@
 // Published ports that a program of the host has, or another service.
 import { type PortConflict, portLabel } from '../../../../cluster/services/spec/port-claims.ts'
+import { isInUserNamespace } from '../../../../kernel/namespace/user-namespace.ts'
 import { heldPorts } from '../../../../kernel/socket/port-holders.ts'
 import { portConflictsOf } from '../../../store/records/facts.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'
@@ -25,6 +26,8 @@ export const ports: Check = {
 }
 
 function ipv6Problems(problem: string | null): Problem[] {
+  // IPv4 fails there too, which the check of the rules explains.
+  if (problem?.includes('not permitted') === true && isInUserNamespace()) return []
   return problem === null ? [] : [{ text: `published ports are not reachable over IPv6: ${problem}`,
     mend: 'fix the cause, or publish the ports with family=ipv4' }]
 }
