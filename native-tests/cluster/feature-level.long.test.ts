@@ -138,7 +138,7 @@ lab.test('during the upgrade, the old and the new manager both take updates', as
 
 lab.test('from level 4, each service moves to fields with its next change, also if daemons are killed', async t => {
   await keepsTasks(t, 'the upgrade of node2', () => lab.daemon('node2', 'planned-restart'))
-  t.equal((await lab.client('node1').featureLevel()).level, 7)
+  t.equal((await lab.client('node1').featureLevel()).level, FEATURE_LEVEL)
   await keepsTasks(t, 'the migration', async () => {
     await lab.daemon('node2', 'kill')
     for (const name of Object.keys(SERVICES)) {

@@ -13,11 +13,12 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  * 5. More than 8 networks for a service, and permitted addresses.
  * 6. The managers' rows carry their position in the log.
  * 7. Floating addresses, and services that prefer the nearest task.
+ * 8. Services that behave as in Swarm where level 7 differs: see FEATURES.
  */
-export const FEATURE_LEVEL = 7
+export const FEATURE_LEVEL = 8
 
 /** The levels of the earlier releases at which a cluster can be held. */
-export const HOLD_LEVELS = [3, 4] as const
+export const HOLD_LEVELS = [3, 4, 7] as const
 export type HoldLevel = typeof HOLD_LEVELS[number]
 
 /** The level that introduced each feature. */

@@ -20,7 +20,9 @@ export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>, level: Hol
   const hasFields = level >= FEATURES.serviceFields
   // The progress of a job is recorded under its template ID, so with another ID it would run again.
   const obstaclesOf = ({ spec: { task } }: ServiceRow): string[] =>
-    hasFields ? [...laterFeatures(task).keys()] : [...newerOptions(task), ...(task.job ? ['a job'] : [])]
+    hasFields
+      ? [...laterFeatures(task)].flatMap(([name, needed]) => needed > level ? name : [])
+      : [...newerOptions(task), ...(task.job ? ['a job'] : [])]
   const converted = (row: ServiceRow): ServiceRow => {
     const { task } = row.spec
     return { ...row, spec: { ...row.spec, task: withIdentity(task, task, needsOf(row.spec), level) } }

@@ -1,11 +1,13 @@
 // A database has the lowest format that all of its rows allow, so that an older release opens it whenever it can.
 
+const FORMAT_MAX = 5
+
 export class RowFormats {
-  /** The keys of the rows that need format 2, and format 3. */
-  readonly #keys: readonly [Set<string>, Set<string>]
+  /** The keys of the rows that need format 2, format 3, and so on. */
+  readonly #keys: readonly Set<string>[]
 
   constructor(from?: RowFormats) {
-    this.#keys = [new Set(from && from.#keys[0]), new Set(from && from.#keys[1])]
+    this.#keys = Array.from({ length: FORMAT_MAX - 1 }, (_, i) => new Set(from && from.#keys[i]))
   }
 
   /** @param format 1 for a row that was deleted */

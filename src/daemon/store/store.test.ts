@@ -240,6 +240,8 @@ test('the file has a format that older releases refuse exactly while it holds ro
   t.is(formatAfter({ rows: [service('a', OLD), stored('a', NEW)] }), 1)
   t.is(formatAfter({ rows: ['a', 'b', 'c'].map(key => service(key, NEW)) }), 2)
   const ofLevel = (level: number): string => JSON.stringify({ service: { task: { identity: { level } } } })
+  t.is(formatAfter({ rows: [service('a', ofLevel(8))] }), 5)
+  t.is(formatAfter({ rows: [service('a', ofLevel(7))] }), 3)
   t.is(formatAfter({ rows: [service('a', ofLevel(5))] }), 3)
   t.is(formatAfter({ rows: [service('b', ofLevel(4))] }), 3)
   t.is(formatAfter({ rows: [service('a', OLD), service('b', null)] }), 2)

@@ -25,7 +25,8 @@ const CLUSTER_DB: DatabaseKind = {
   // Format 2: it holds services or policies of feature level 4. An older daemon would take them for removed.
   // Format 3: the same for level 5.
   // Format 4: it holds rows with positions, which an older daemon can neither verify nor order.
-  formatMax: 4,
+  // Format 5: it holds services of feature level 8.
+  formatMax: 5,
   schema: `
     CREATE TABLE rows (
       name TEXT NOT NULL, key TEXT NOT NULL, row BLOB NOT NULL, born_run_ms REAL NOT NULL,
@@ -37,9 +38,12 @@ const CLUSTER_DB: DatabaseKind = {
   remedy: path => `move it and ${path}-wal aside and start the daemon to fetch the shared state from other nodes`,
 }
 
+const formatOfLevel = (level: number): number =>
+  level > FEATURES.nearestTask ? 5 : level > FEATURES.serviceFields ? 3 : 2
+
 /** By table, the format that the store needs for a value. */
 const FORMAT_OF = new Map<string, (value: Uint8Array) => number>([
-  [TABLE_SERVICE, value => !hasFields(value) ? 1 : levelOfFields(value) > FEATURES.serviceFields ? 3 : 2],
+  [TABLE_SERVICE, value => !hasFields(value) ? 1 : formatOfLevel(levelOfFields(value))],
   [TABLE_POLICY, value => isFqdnPolicy(value) ? 2 : 1],
 ])
 
@@ -156,7 +160,7 @@ export class Store {
       const noted = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => FORMAT_OF.has(table))
       for (const row of noted) this.#note(row)
       if (noted.length === 0 && this.#hasMarks === hasMarks) return
-      this.#database.setFormat(hasMarks ? MARKS_FORMAT : this.#formats.highest())
+      this.#database.setFormat(Math.max(hasMarks ? MARKS_FORMAT : 1, this.#formats.highest()))
     })
     this.#hasMarks = hasMarks
   }

@@ -106,7 +106,8 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
   const { address: own, health } = cluster
   const [level, needed] = [levelOfJoinVersion(candidate.version), levelToJoin(cluster)]
   if (!candidate.isRenewal && level < needed) {
-    const hold = level >= HOLD_LEVELS[0] ? `, or run \`tapmesh cluster feature-level --max ${level}\` on a manager` : ''
+    const max = HOLD_LEVELS.findLast(one => one <= level)
+    const hold = max === undefined ? '' : `, or run \`tapmesh cluster feature-level --max ${max}\` on a manager`
     return { reason: 'not-admitted', retryAfterMs: null, text: `${candidate.nodeName} runs an older release, and this `
       + `cluster uses feature level ${needed}; upgrade the node${hold}, then join again` }
   }
@@ -135,7 +136,7 @@ function levelToJoin(cluster: TrustParts['cluster']): number {
   const usesLevel3 = node.tables.hasLargeRows || cluster.steppingDown(true).length > 0 || records.policies.size > 0
     || records.settings.get(KEY_SETTINGS)?.pool !== undefined
     || [...records.networks.values()].some(({ defaultDeny, subnet6 }) => defaultDeny === true || subnet6 !== undefined)
-  if (node.tables.hasMarkedRows) return FEATURES.positions
+  if (node.tables.hasMarkedRows) return Math.max(levelInUse(records), FEATURES.positions)
   const hasVoters = (records.voters.get(KEY_VOTERS)?.voters.length ?? 0) > 0
   return Math.max(levelInUse(records), hasVoters ? FEATURES.majority : usesLevel3 ? 3 : 1)
 }

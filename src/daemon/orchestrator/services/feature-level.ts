@@ -42,7 +42,7 @@ export async function setMaxLevel(link: ClusterLink, max: HoldLevel | null, fact
 function conversion(link: ClusterLink, max: HoldLevel | null,
   facts: PlanFacts): { warnings: string[]; writes: Write[] } {
   const { records } = link
-  if (max !== null && records.floating.size > 0) {
+  if (max !== null && max < FEATURES.floatingAddresses && records.floating.size > 0) {
     throw new ConflictError(`feature level ${max} has no floating addresses; remove them first: `
       + `tapmesh address rm ${[...records.floating.keys()].sort().join(' ')}`)
   }
@@ -55,7 +55,7 @@ function conversion(link: ClusterLink, max: HoldLevel | null,
   const tasks = new Set(
     [...records.endpoints.values()].flatMap(row => 'permitted' in row && row.permitted ? row.task : []),
   )
-  if (max !== null && tasks.size > 0) {
+  if (max !== null && max < FEATURES.permittedAddresses && tasks.size > 0) {
     throw new ConflictError(`these tasks cannot return to feature level ${max}, because they have permitted addresses: `
       + `${[...tasks].sort().join(', ')}; remove them first`)
   }

@@ -45,6 +45,8 @@ test('it needs feature level 7, and keeps the cluster there', async t => {
   const { records, services } = bench()
   await services.create(input({ nearest: 'node' }))
   t.is(levelInUse(records), 7)
+  t.like(await services.setMaxLevel(7), { level: 7, max: 7, warnings: [] })
+  t.is(records.facts.rows.get(WEB)!.spec.task.nearest, 'node')
   for (const level of [3, 4] as const) {
     await t.throwsAsync(services.setMaxLevel(level), { message: /web \(nearest\); remove/ })
   }
