@@ -35,6 +35,12 @@ test('what was kept is there after a restart, and no file tells it', async t => 
   t.deepEqual([[...new Vault(state).entries], again.read(ENTRY)], [[], null])
 })
 
+test('a content that cannot be read back is an error', async t => {
+  const vault = new Vault(await stateOf(t))
+  vault.read = () => null
+  await t.throwsAsync(vault.save(ENTRY, CONTENT), { message: /^cannot read .* after writing it/ })
+})
+
 test('a damaged file is none, so that it is had from another manager', async t => {
   const state = await stateOf(t)
   const vault = new Vault(state)

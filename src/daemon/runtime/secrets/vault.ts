@@ -3,7 +3,7 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { removeDirectory, saveFile } from '../../../base/durable-files.ts'
 import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
-import { unwritable } from '../../../base/storage-error.ts'
+import { StorageError, unwritable } from '../../../base/storage-error.ts'
 import { createSealingKey, sealingKey } from '../../../cluster/identity/sealing-key.ts'
 import { seal, unseal } from '../../../cluster/secrets/seal.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
@@ -43,6 +43,10 @@ export class Vault {
       throw unwritable(`${this.#directory}/${entry}`, error)
     }
     this.#entries.add(entry)
+    if (this.read(entry) !== null) return
+    // Callers save a content until it is there.
+    const path = `${this.#directory}/${entry}`
+    throw new StorageError(`cannot read ${path} after writing it; check the kernel log: dmesg`, path, null)
   }
 
   /**
