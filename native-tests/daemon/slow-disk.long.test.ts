@@ -23,14 +23,13 @@ while not select.select([sys.stdin], [], [], 0.2)[0]:
     assert server.recv(1)
     print(flush=True)`
 
-const lab = new Lab({ nodes: 2, peers: 'cluster', timers: false, needs: { tools: ['cc', 'python3'] } })
-
-function inLab(name: string, syncMs: number, body: (t: Test) => Promise<void>): void {
+function inLab(name: string, syncMs: number, body: (t: Test, lab: Lab) => Promise<void>, nodes = 2): void {
+  const lab = new Lab({ nodes, peers: 'cluster', timers: false, needs: { tools: ['cc', 'python3'] } })
   void t.test(name, { skip: lab.lacks },
-    child => withSlowSyncs(syncMs, () => lab.up().then(() => body(child)).finally(() => lab.down())))
+    child => withSlowSyncs(syncMs, () => lab.up().then(() => body(child, lab)).finally(() => lab.down())))
 }
 
-inLab('tasks start and are removed on a node whose syncs take eight seconds', SYNC_MS, async t => {
+inLab('tasks start and are removed on a node whose syncs take eight seconds', SYNC_MS, async (t, lab) => {
   const [node1, node2] = [lab.client('node1'), lab.client('node2')]
   await node1.createNetwork({ name: 'app', attachable: true, subnet: '10.7.0.0/24' })
   await node1.createService({ name: 'echo', command: ['python3', '-c', SERVER], ...ON_NODE2,
@@ -62,7 +61,19 @@ inLab('tasks start and are removed on a node whose syncs take eight seconds', SY
   for (const node of lab.nodes) t.notMatch(await lab.log(node), '"change":"failed"', `${node} has marked no node Down`)
 })
 
-inLab('checkpoints, volumes, secrets, keys and memberships need no sync on the main thread', 0, async t => {
+inLab('a manager with a slow disk uses new gossip keys only after it has announced them', SYNC_MS, async (t, lab) => {
+  const [node1, node2] = [lab.client('node1'), lab.client('node2')]
+  for (const node of ['node3', 'node2']) await node1.updateNode(node, { role: 'worker' })
+  const before = (await node2.cluster())!.keys!.generation
+  slowDown(lab, 'node1')
+  await node1.removeNode('node3', true)
+  await until('node2 has the new keys', async () => (await node2.cluster())!.keys!.generation > before,
+    SLOW_DEADLINE_MS)
+  const failures = (await lab.log('node2')).split('\n').filter(line => line.includes('"change":"failed"'))
+  t.same(failures.filter(line => line.includes('node1')), [])
+}, 3)
+
+inLab('checkpoints, volumes, secrets, keys and memberships need no sync on the main thread', 0, async (t, lab) => {
   const restores = lab.nodes.map(node => slowDown(lab, node))
   const [node1, node2] = [lab.client('node1'), lab.client('node2')]
   for (const file of ['state.db', 'cluster.db']) {

@@ -40,6 +40,11 @@ export class KeyRotation {
    * and fetch them; the old keys decrypt for somewhat longer.
    */
   #replacedAtMs = -Infinity
+  /**
+   * Not null while the announcement of keys that this node has replaced waits for its disk. No other node can learn of
+   * them meanwhile, so that time does not count.
+   */
+  #announcing: Promise<void> | null = null
   #mustFetch = true
   #mustAnnounce = false
   #fetchAfterMs = 0
@@ -103,6 +108,14 @@ export class KeyRotation {
     const lostEpoch = isPlaceholder(ring) ? announcedNotice(this.#node.tables)?.epoch ?? 0 : 0
     const epoch = Math.max(this.#parts.revocations.removedMembers, lostEpoch, aboveEpoch)
     this.#beginRing(replaceKeys(ring, makeGossipKeys(), epoch, this.#clock.wallMs()))
+    const { cluster, identity } = this.#parts
+    const saved = Promise.resolve(identity.savingKeys).then(() => cluster.save())
+    // If the sync fails, the announcement is sent all the same.
+    const announcing: Promise<void> = this.#announcing = saved.catch(() => {}).then(() => {
+      if (this.#announcing !== announcing) return
+      this.#announcing = null
+      this.#replacedAtMs = this.#clock.nowMs()
+    })
   }
 
   rotateIfDue(): void {
@@ -151,6 +164,7 @@ export class KeyRotation {
 
   /** Right after a node was removed an old key still encrypts, which a joining node does not get. */
   async untilSwitched(): Promise<void> {
+    while (this.#announcing !== null) await this.#announcing
     const waitMs = EPOCH_SWITCH_MS - this.#ageMs
     if (waitMs > 0) await sleep(this.#clock, waitMs + TIMER_SLACK_MS, this.#parts.closing)
     if (waitMs > -EPOCH_GRACE_MS && !this.#parts.closing.aborted) this.#node.setKeys(this.meshKeys())
@@ -249,7 +263,7 @@ export class KeyRotation {
   }
 
   get #ageMs(): number {
-    return this.#clock.nowMs() - this.#replacedAtMs
+    return this.#announcing === null ? this.#clock.nowMs() - this.#replacedAtMs : 0
   }
 
   #lacksKeys(): boolean {

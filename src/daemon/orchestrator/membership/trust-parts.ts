@@ -46,6 +46,8 @@ export interface ClusterAccess {
   checkManager(what: string): void
   /** @throws StorageError when rows that are written now would not outlive a restart */
   checkDisk(): void
+  /** Resolves when the tables are on disk as they are now. @throws StorageError */
+  save(): Promise<void>
   /** Writes this node's row with the role of its current certificate. @param isCopying see RoleState */
   publishRole(isCopying: boolean): void
 }
