@@ -168,10 +168,13 @@ lab.test('options that services lack take effect', async t => {
 })
 
 lab.test('update limits a running container', async t => {
-  await sh('docker update --pids-limit 77 site')
   const { cgroups } = await lab.client(NODE).task('site')
-  t.equal(await sh(`for group in ${cgroups.join(' ')}; do
-    if [ -e $group/pids.max ] && grep -q . $group/cgroup.procs; then cat $group/pids.max; fi; done`), '77')
+  for (const [limit, stored] of [['77', '77'], ['-1', 'max']]) {
+    await sh(`docker update --pids-limit ${limit} site`)
+    t.equal(await sh(`for group in ${cgroups.join(' ')}; do
+      if [ -e $group/pids.max ] && grep -q . $group/cgroup.procs; then cat $group/pids.max; fi; done`), stored)
+    t.equal(await sh("docker inspect -f '{{.HostConfig.PidsLimit}}' site"), limit)
+  }
 })
 
 lab.test('release 77db80c0 refuses to start while there is a container or a bridge network', async t => {

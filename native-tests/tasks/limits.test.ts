@@ -63,6 +63,17 @@ lab.test('a task that forks without end fills its own limit, and its neighbour f
   await remove('forks', 'neighbour')
 }, LIMITED)
 
+lab.test('a task has the default PID limit, unless it asks for none', async t => {
+  const limitOf = async (name: string, ...options: string[]) => {
+    await run(name, ...options, '--', 'sleep', '1000')
+    const { cgroups } = await lab.task(NODE, name)
+    return (await lab.sh(NODE, `cat ${cgroups.map(group => `${group}/pids.max`).join(' ')} 2>/dev/null; true`)).trim()
+  }
+  t.match(await limitOf('usual'), /^\d+$/)
+  t.equal(await limitOf('free', '--pids-limit', '-1'), 'max')
+  await remove('usual', 'free')
+}, LIMITED)
+
 lab.test('commands beside a task count to its limits', async t => {
   await run('full', '--pids-limit', '4', ...THREE)
   await until('it has forked', async () => await output('full') === 'forked')

@@ -1,7 +1,7 @@
 // What requests may ask for at most. The server checks it, and the command line says it before it
 // asks; it is apart from the schemas, because a command would wait for zod to be loaded.
 
-export { DURATION_MS_MAX, GRACE_MS_MAX, SETUP_MS_MAX } from '../cluster/services/spec/limits.ts'
+export { DURATION_MS_MAX, GRACE_MS_MAX, PIDS_UNLIMITED, SETUP_MS_MAX } from '../cluster/services/spec/limits.ts'
 
 /** How long files may be copied into the new volumes of a task. */
 export const VOLUME_COPY_MS_MAX = 600_000

@@ -89,10 +89,6 @@ async function update(context: Context): Promise<object> {
   ignoreResources(host)
   const limits = check(requestedResources, readHostOptions(host, 'resources.limit')['resources'] ?? {})
   await control.containers.update(task, container => {
-    if ((host.number('PidsLimit') ?? 0) < 0 && task.resources?.limitPids !== undefined) {
-      if (!hasEnded(task)) throw host.error('PidsLimit', 'cannot be removed while the container runs; raise it instead')
-      limits.limitPids = 0
-    }
     const hasPolicy = host.child('RestartPolicy').text('Name') !== undefined
     const policy = hasPolicy ? readRestartPolicy(host, container.autoRemove) : container.restart
     const given = Object.fromEntries(Object.entries(host.submitted()).filter(([, value]) => value))

@@ -6,7 +6,7 @@ import { tmpfsOf, volumeOf } from '../values/mounts.ts'
 import { serviceAttachmentOf, taskAttachmentOf } from '../values/network-attachment.ts'
 import { targetOf, weightsOf } from '../values/ports.ts'
 import { labelsOf, wholeNumber } from '../values/words.ts'
-import { GRACE_MS_MAX } from '../limits.ts'
+import { GRACE_MS_MAX, PIDS_UNLIMITED } from '../limits.ts'
 import { BOOLEAN, choice, COMMAND, count, CPUS, each, LIST, MAPPING, MEMORY, OPTIONAL_TIME, RATIO, TEXT, TEXT_OR_LIST,
   time } from './codecs.ts'
 import { CONTAINER_LABELS, dockerUlimits, ENV, ENV_FILE, HOSTS, LOG_DRIVER, LOG_OPTIONS, ULIMITS } from './container.ts'
@@ -22,12 +22,11 @@ const RUN: readonly Verb[] = ['run']
 const NEW: readonly Verb[] = ['run', 'create']
 const SERVICE: readonly Verb[] = ['create', 'update']
 
-const PIDS_MAX = 4_194_304 // PID_MAX_LIMIT of linux/threads.h
-
 const PATH: Codec = { ...TEXT, parse: () => resolve }
-/** To Docker, both 0 and -1 mean no limit. */
-const PIDS: Codec = { ...count(0, PIDS_MAX),
-  fromDocker: (limits, name) => Math.max(limits.number(name) ?? 0, 0) || undefined }
+/** Docker's clients send 0 by default. Swarm treats -1 in the same way, but for a container it removes the limit. */
+const PIDS: Codec = { ...count(0, PIDS_UNLIMITED),
+  fromDocker: (limits, name) => Math.max(limits.number(name) ?? 0, 0) || undefined,
+  fromContainer: (host, name) => (host.number(name) ?? 0) < 0 ? PIDS_UNLIMITED : host.number(name) || undefined }
 /** Requests have null for no limit. */
 const ATTEMPTS: Codec = { ...count(), parse: flag => text => count().parse!(flag)(text) || null, toDocker: n => n ?? 0 }
 /** As in Docker, a policy without Parallelism replaces all tasks at once. */
@@ -170,8 +169,8 @@ export const OPTIONS: readonly Option[] = [
 
   option('resources.limitMemoryOctets', MEMORY, RUN).flag('-m, --memory <bytes>', 'same as --limit-memory'),
   option('resources.limitNanoCpus', CPUS, RUN).flag('--cpus <n>', 'same as --limit-cpu'),
-  option('resources.limitPids', PIDS, RUN).flag('--pids-limit <n>', "same as --limit-pids; -1 for the node's default",
-    { parse: flag => text => text === '-1' ? 0 : PIDS.parse!(flag)(text) }),
+  option('resources.limitPids', PIDS, RUN).flag('--pids-limit <n>', 'same as --limit-pids; -1 for unlimited',
+    { parse: flag => text => text === '-1' ? PIDS_UNLIMITED : PIDS.parse!(flag)(text) }),
   option('resources.limitMemoryOctets', MEMORY).compose('deploy.resources.limits.memory')
     .template('Resources.Limits.MemoryBytes').host('Memory', bytes => bytes ?? 0)
     .flag('--limit-memory <bytes>', 'memory limit per task, at least 6m; the task can use the same amount of swap'),
@@ -179,7 +178,7 @@ export const OPTIONS: readonly Option[] = [
     .template('Resources.Limits.NanoCPUs').host('NanoCpus', cpus => cpus ?? 0)
     .flag('--limit-cpu <n>', 'CPU limit per task, such as 0.5'),
   option('resources.limitPids', PIDS).compose('deploy.resources.limits.pids')
-    .template('Resources.Limits.Pids').host('PidsLimit')
+    .template('Resources.Limits.Pids').host('PidsLimit', pids => pids === PIDS_UNLIMITED ? -1 : pids ?? null)
     .flag('--limit-pids <n>', 'maximum number of processes and threads per task'),
   option('resources.reserveMemoryOctets', MEMORY, SERVICE).compose('deploy.resources.reservations.memory')
     .template('Resources.Reservations.MemoryBytes')

@@ -14,3 +14,5 @@ export const OPTION_ENTRIES_MAX = 256
 
 /** Why Docker's option "size" has no effect. */
 export const NO_QUOTA = 'volumes have no size limit'
+/** PID_MAX_LIMIT of linux/threads.h. No task can exceed it, so this value of `limitPids` means no limit. */
+export const PIDS_UNLIMITED = 4_194_304

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { UsageError } from '../../../base/errors.ts'
 import { text, whole } from '../../../base/schemas.ts'
 import { octetsText } from '../../../base/text.ts'
+import { PIDS_UNLIMITED } from './limits.ts'
 
 const ULIMITS = ['core', 'cpu', 'data', 'fsize', 'locks', 'memlock', 'msgqueue', 'nice', 'nofile', 'nproc', 'rss', 'rtprio',
   'rttime', 'sigpending', 'stack'] as const
@@ -44,7 +45,7 @@ const requested = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional()
 export const requestedResources = z.strictObject({
   limitMemoryOctets: requested('Memory limit in bytes; 0: unlimited'),
   limitNanoCpus: requested('CPU limit in billionths of a CPU; 0: unlimited'),
-  limitPids: requested("Maximum number of processes and threads; 0: the node's default"),
+  limitPids: requested(`Maximum number of processes and threads; 0: the node's default; ${PIDS_UNLIMITED}: unlimited`),
   reserveMemoryOctets: requested('Memory to reserve when scheduling, in bytes; 0: none'),
   reserveNanoCpus: requested('CPU to reserve when scheduling, in billionths of a CPU; 0: none'),
   ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Per-process limits; -1: unlimited'),
@@ -87,6 +88,11 @@ function check({ limitMemoryOctets, limitNanoCpus, reserveMemoryOctets, reserveN
     if (hard === -1 || soft !== -1 && soft <= hard) continue
     throw new UsageError(`ulimit ${name}: soft limit ${soft} must be less than or equal to hard limit ${hard}`)
   }
+}
+
+/** The limit that the task has asked for, if any. */
+export function pidLimitOf(resources: TaskResources | null): number | undefined {
+  return resources?.limitPids === PIDS_UNLIMITED ? undefined : resources?.limitPids
 }
 
 export function outOfMemoryText({ limitMemoryOctets = 0 }: TaskResources): string {

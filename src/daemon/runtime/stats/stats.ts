@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Cancel } from '../../../base/clock.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
+import { pidLimitOf } from '../../../cluster/services/spec/resources.ts'
 import { interfaceCounters } from '../../../kernel/device/counters.ts'
 import { makeUsageReader } from '../../../kernel/process/cgroup-usage.ts'
 import { CounterFiles, type ReadFile } from '../../../kernel/process/counter-files.ts'
@@ -151,7 +152,7 @@ export class TaskStats {
       netPath: `/proc/${pid}/net/dev`,
       usage: makeUsageReader(this.#cgroups.groupsOf(task).map(({ path }) => path), pid),
       limits: { memoryBytes: Math.min(resources?.limitMemoryOctets ?? Infinity, totalmem()),
-        nanoCpus: resources?.limitNanoCpus ?? null, pids: resources?.limitPids ?? null },
+        nanoCpus: resources?.limitNanoCpus ?? null, pids: pidLimitOf(resources) ?? null },
     }
     this.#meters.set(task, meter)
     return meter

@@ -5,7 +5,8 @@ import { AbsentError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
-import type { TaskResources } from '../../../cluster/services/spec/resources.ts'
+import { PIDS_UNLIMITED } from '../../../cluster/services/spec/limits.ts'
+import { pidLimitOf, type TaskResources } from '../../../cluster/services/spec/resources.ts'
 import { hostThreadsMax, type LimitUsage, readThreadUsage } from '../../../kernel/host-limits.ts'
 import {
   makeCgroup, moveCgroup, moveProcess, openCgroupRoot, pidsInCgroup, removeCgroup, tryMakeCgroup,
@@ -28,7 +29,7 @@ const TASKS_PATH = `${TASKS_SLICE}/${TASKS_UNIT}`
 /** Controllers that count the usage of every task. Version 2 counts CPU time and freezes without a controller. */
 const ACCOUNTING = { v2: ['memory', 'pids', 'io'], v1: ['memory', 'pids', 'blkio'], withoutV2: ['cpuacct', 'freezer'] }
 
-type Task = Pick<TaskRecord, 'capAdd' | 'devices' | 'id' | 'resources'>
+type Task = Pick<TaskRecord, 'capAdd' | 'container' | 'devices' | 'id' | 'resources'>
 
 export class TaskCgroups {
   readonly #log: Log
@@ -92,7 +93,8 @@ export class TaskCgroups {
   }
 
   /** Make the groups of a task whose limits have passed check(), and write those down, before anybody is in them. */
-  limit({ id, resources }: Task): void {
+  limit(task: Task): void {
+    const { id, resources } = task
     this.#enableAccounting()
     const limits = groupLimitsOf(resources)
     for (const name of controllersFor(resources)) {
@@ -105,7 +107,7 @@ export class TaskCgroups {
       makeCgroup(group)
       writeSettings(group, settingsOf(name, version, limits))
     }
-    this.#limitThreads({ id, resources })
+    this.#limitThreads(task)
   }
 
   /** @param task null: all tasks together. What is unknown or unlimited is NaN. */
@@ -151,17 +153,21 @@ export class TaskCgroups {
   }
 
   /**
-   * Applies the default PID limit where the host can enforce one. A running task keeps the limit that it has, and gets
-   * none if it already exceeds the default.
+   * Applies the default PID limit where the host can enforce one, or removes the limit of a task that asks for none.
+   * Otherwise a running task keeps the limit that it has, and gets none if it already exceeds the default.
    */
-  #limitThreads({ id, resources }: Task): void {
-    if (resources?.limitPids !== undefined || this.#threadsPercent === 100) return
+  #limitThreads({ container, id, resources }: Task): void {
+    // Up to f05bce78, -1 was stored only in the container's submitted settings.
+    const asked = resources?.limitPids ?? (Number(container?.hostConfig['PidsLimit']) < 0 ? PIDS_UNLIMITED : undefined)
+    const isUnlimited = asked === PIDS_UNLIMITED
+    if (!isUnlimited && (asked !== undefined || this.#threadsPercent === 100)) return
     const found = this.#found().pids
     if (typeof found === 'string' || (found.version === 2 && this.#root === null)) return
     const group = `${found.mount}/${TASKS_PATH}/${id}`
     const pids = Math.ceil(hostThreadsMax(found.mount) * this.#threadsPercent / 100)
     try {
       makeCgroup(group)
+      if (isUnlimited) return writeSettings(group, [{ file: 'pids.max', value: 'max', mayLack: true }])
       const { max, used } = readThreadUsage(group)
       if (Number.isNaN(max) && used < pids) writeSettings(group, settingsOf('pids', found.version, { pids }))
     } catch (err) {
@@ -193,7 +199,7 @@ const NOUNS: Readonly<Record<Controller, string>> = { cpu: 'CPU', memory: 'memor
 function groupLimitsOf(resources: TaskResources | null): GroupLimits {
   return {
     memoryOctets: resources?.limitMemoryOctets, memoryReservedOctets: resources?.reserveMemoryOctets,
-    nanoCpus: resources?.limitNanoCpus, pids: resources?.limitPids,
+    nanoCpus: resources?.limitNanoCpus, pids: pidLimitOf(resources),
   }
 }
 
