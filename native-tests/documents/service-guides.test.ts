@@ -22,7 +22,7 @@ async function provideNginx(lab: Lab): Promise<void> {
   }
 }
 
-/** The complete commands in the migration guide's table, and what each shows of a service with a published port. */
+/** The complete commands in the table of commands that differ from Swarm's, and what each shows of a service with a published port. */
 const REPLACEMENTS = {
   'lb ls': /^FWM +\d+ rr\n +-> 10\./m,
   'lb flows': /192\.168\.56\.11:8089/,
@@ -33,7 +33,7 @@ const REPLACEMENTS = {
 }
 
 async function checkCommandTable(t: Test, lab: Lab): Promise<void> {
-  const table = partOf({ path: 'docs/how-to/migrate-from-swarm.md', from: 'Commands that differ',
+  const table = partOf({ path: 'docs/reference/swarm-differences.md', from: 'Commands that differ',
     until: 'Behavior that differs' }).join('\n')
   await lab.sh('node1',
     'tapmesh service create -q --name moved -p 8089:80 --constraint node.hostname==node1 -- tapmesh whoami')

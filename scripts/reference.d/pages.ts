@@ -10,6 +10,7 @@ import { metricsPage } from './metrics.ts'
 import { optionsPage } from './options.ts'
 import { routesPage } from './routes.ts'
 import { settingsPage } from './settings.ts'
+import { swarmDifferencesPage } from './swarm-differences.ts'
 
 export const DIRECTORY = join(import.meta.dirname, '../../docs/reference')
 
@@ -24,6 +25,7 @@ export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'routes.md': routesPage,
   'docker-api.md': dockerApiPage,
   'metrics.md': metricsPage,
+  'swarm-differences.md': swarmDifferencesPage,
 }
 
 if (import.meta.main) {

@@ -6,7 +6,8 @@ export type TestSet = 'gate' | 'ci' | 'release'
 const SET_OF_SUFFIX: Readonly<Record<string, TestSet>> = { gate: 'gate', ci: 'ci', long: 'release' }
 const SUFFIX = /\.(gate|ci|long)(?=(?:\.test(?:\.ts)?)?$)/
 /** Below native-tests/. */
-const RELEASE_DIRECTORIES = ['documents', 'guests', 'integrations', 'neighbors', 'orchestrators', 'package', 'tooling']
+const RELEASE_DIRECTORIES = ['differential', 'documents', 'guests', 'integrations', 'neighbors', 'orchestrators',
+  'package', 'tooling']
 
 export const isNative = (file: string): boolean => file.startsWith('native-tests/')
 export const isIn = (directory: string, file: string): boolean => file.startsWith(`native-tests/${directory}/`)

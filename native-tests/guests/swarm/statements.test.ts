@@ -1,4 +1,4 @@
-// Swarm behaves as the migration guide, guarantees.md and the course's text state. Starting a container takes long
+// Swarm behaves as swarm-differences.md, guarantees.md and the course's text state. Starting a container takes long
 // under emulation, so the subtests share one service, and each continues from the previous one.
 import t from 'tap'
 import { lacking } from '../../harness/needs.ts'
