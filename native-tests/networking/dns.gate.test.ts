@@ -95,17 +95,41 @@ lab.test('D9, D10: three tasks, each with its reverse name, and one VIP as befor
   }
 })
 
-lab.test('each task of a service is found by its host name, from all nodes and back', async t => {
+lab.test('each task of a service is found by its host name, from all nodes', async t => {
   const addresses = await names.serve({ name: 'etcd', replicas: 3, hostname: 'etcd-{{.Task.Slot}}' })
   for (const node of lab.nodes) {
     const found = await Promise.all([1, 2, 3].map(slot => dig(node, `etcd-${slot}`)))
     t.same(found.flat().sort(), addresses)
   }
   const [first] = await dig('node1', 'etcd-1')
-  t.same(await dig('node2', '-x', first!), ['etcd-1.demo.'])
+  t.match((await dig('node2', '-x', first!))[0], new RegExp(`^etcd\\.1\\.${TASK_DIGITS}\\.demo\\.$`), 'as in Swarm')
   const { name, node: place } = await firstTaskOf('etcd')
   t.match(await outOf(place, name, 'sh', '-c', 'getent ahosts etcd-1 etcd-2 etcd-3'), first)
   await lab.client('node1').removeService('etcd')
+})
+
+lab.test('a service has its name before it listens, and while its only task is replaced', async t => {
+  const client = lab.client('node1')
+  await client.createService({ name: 'slow', networks: [{ network: 'demo' }], command: SLEEP,
+    health: { startPeriodMs: 3_600_000 } })
+  const [address] = await names.untilTasks('slow', 1)
+  const vip = (await client.service('slow')).vips.map(one => one.address.split('/')[0])
+  const [first] = await client.serviceTasks('slow')
+  t.equal(first?.state, 'starting')
+  t.same(await dig('node1', 'slow'), vip)
+  t.not(address, vip[0])
+  const seen = new Set<string>()
+  await client.updateService('slow', { force: true })
+  await until('the task is replaced', async () => {
+    const tasks = await client.serviceTasks('slow')
+    seen.add((await dig('node1', 'slow')).join())
+    return tasks.some(({ id, state }) => id !== first!.id && state === 'starting')
+  })
+  t.same([...seen], vip)
+  await client.updateService('slow', { replicas: 0 })
+  await names.untilTasks('slow', 0)
+  t.match(await digWhole('node1', 'slow'), /status: NXDOMAIN/)
+  await client.removeService('slow')
 })
 
 lab.test('several addresses come in another order each time', async t => {

@@ -56,7 +56,7 @@ const rows: [what: string, name: string, type: number, answer: string][] = [
   ['a host name with a domain', 'etcd-2.corp.example', TYPE_A, '10.0.4.62'],
   ['and without it', 'etcd-2', TYPE_A, '10.0.4.62'],
   ['a host name of several tasks', 'same', TYPE_A, '10.0.4.64 10.0.4.65'],
-  ['backwards, the host name', '61.4.0.10.in-addr.arpa', TYPE_PTR, 'Etcd-1.demo'],
+  ['backwards, the host name of a standalone task', '61.4.0.10.in-addr.arpa', TYPE_PTR, 'Etcd-1.demo'],
   ['backwards, where a service has the host name', '63.4.0.10.in-addr.arpa', TYPE_PTR,
     `etcd.3.${DIGITS}.demo`],
   ['backwards, where another task has it, too', '64.4.0.10.in-addr.arpa', TYPE_PTR,
@@ -142,6 +142,13 @@ test('an answer says step by step where it comes from', t => {
     'network Back.Net: "both" matches service both (VIP)',
     'resolved to 10.0.5.2',
   ])
+})
+
+test('as in Swarm, the PTR record of a task of a service ignores its host name', t => {
+  const index = new NameIndex()
+  index.toggleTask({ ...taskOf(`rr.2.${DIGITS}`, '10.9.0.2', true, 'rr2'), network: 'front', isOfService: true }, true)
+  const front = networkNames('front', { name: 'front', subnet: '10.9.0.0/24' }, index)
+  t.is(textOf(ask({ name: '2.0.9.10.in-addr.arpa', type: TYPE_PTR }, [front])), `rr.2.${DIGITS}.front`)
 })
 
 test('a public name that is the alias of a container is still forwarded for other networks', t => {

@@ -148,51 +148,69 @@ function lookUpTasks({ id, index }: NetworkNames, name: string, isOfService: boo
     because: `the hostname of task ${namesText(called)}` }
 }
 
-/** What a task is called backwards: by its host name, if that leads to it and to nobody else. */
+/** The name in a task's PTR record. A standalone task has its host name, if that leads to no other task. */
 export function nameOfTask(network: NetworkNames, { address, hostname, isOfService, name, shortId }: DirectoryTask,
 ): string {
+  if (isOfService === true) return name
   const found = hostname === null ? null : lookUp(network, hostname.toLowerCase())
   if (found?.addresses.join() === address) return hostname!
-  return isOfService !== true && lookUp(network, name.toLowerCase())?.isOfService === true ? shortId : name
+  return lookUp(network, name.toLowerCase())?.isOfService === true ? shortId : name
 }
 
-function namesText(tasks: readonly DirectoryTask[]): string {
-  return tasks.map(one => one.name).join(', ')
+function namesText(named: readonly Readonly<{ name: string }>[]): string {
+  return named.map(one => one.name).join(', ')
 }
 
-/** An address that stands for a service is given while somebody is behind it, and no longer. */
+/**
+ * Readiness chooses among the addresses of a name, but does not take the last one away: a client such as nginx resolves
+ * a name once, and exits if that fails. So of the services that share an alias, those with a ready task come first.
+ */
 function foundServices(services: readonly DirectoryService[], own: string | undefined): Found {
-  const parts = services.map(service => {
-    const { name, endpointMode, vip } = service
-    const taking = takingOf([service], own)
-    if (taking.length === 0) return { addresses: [], because: `service ${name}, which has no tasks` }
-    if (vip !== null && service.tasks.some(task => task.isTaking)) {
-      return { addresses: [vip], because: `service ${name} (VIP)` }
-    }
-    const why = endpointMode === 'dnsrr' ? '(task addresses: endpoint mode dnsrr)'
-      : `(task addresses: ${vip === null ? 'no VIP allocated yet' : 'all tasks are still starting'})`
-    return { addresses: addressesOf(taking), because: `service ${name} ${why}` }
-  })
-  return { addresses: [...new Set(parts.flatMap(part => part.addresses))], tasks: takingOf(services, own),
+  const serving = services.filter(service => readyTasks(service, own).length > 0)
+  const parts = (serving.length > 0 ? serving : services).map(service => foundService(service, own))
+  return { addresses: [...new Set(parts.flatMap(part => part.addresses))], tasks: parts.flatMap(part => part.tasks),
     isOfService: true, because: parts.map(part => part.because).join('; ') }
 }
 
-function foundTasks(services: readonly DirectoryService[], own: string | undefined): Found {
-  const taking = takingOf(services, own)
-  const named = services.map(({ name }) => name).join(', ')
-  return { addresses: addressesOf(taking), tasks: taking, isOfService: true, because: taking.length === 0
-    ? `service ${named}, which has no tasks` : `the tasks of service ${named}` }
+function foundService(service: DirectoryService, own: string | undefined): Omit<Found, 'isOfService'> {
+  const { endpointMode, name, vip, wantsTasks } = service
+  const ready = readyTasks(service, own)
+  if (vip !== null && service.tasks.some(task => task.isTaking)) {
+    return { addresses: [vip], tasks: ready, because: `service ${name} (VIP)` }
+  }
+  if (vip !== null && wantsTasks === true && ready.length === 0) {
+    return { addresses: [vip], tasks: service.starting, because: `service ${name} (VIP; no task is ready)` }
+  }
+  const tasks = ready.length > 0 ? ready : listedTasks(service, own)
+  const why = endpointMode === 'dnsrr' ? 'endpoint mode dnsrr'
+    : vip === null ? 'no VIP allocated yet' : 'all tasks are still starting'
+  return { addresses: addressesOf(tasks), tasks,
+    because: tasks.length === 0 ? withoutTasks([service]) : `service ${name} (task addresses: ${why})` }
 }
 
-/** The tasks that take connections, and those of the asker's own service that are starting. */
-function takingOf(services: readonly DirectoryService[], own: string | undefined): DirectoryTask[] {
-  return services.flatMap(({ id, starting, tasks }) =>
-    [...tasks.filter(task => task.isTaking), ...id === own ? starting : []])
+function foundTasks(services: readonly DirectoryService[], own: string | undefined): Found {
+  const tasks = services.flatMap(service => listedTasks(service, own))
+  return { addresses: addressesOf(tasks), tasks, isOfService: true,
+    because: tasks.length === 0 ? withoutTasks(services) : `the tasks of service ${namesText(services)}` }
+}
+
+function withoutTasks(services: readonly DirectoryService[]): string {
+  return `service ${namesText(services)}, which has no ${services.some(one => one.wantsTasks) ? 'ready ' : ''}tasks`
+}
+
+/** The tasks that take connections. For a task of the service itself, also those that are starting. */
+function readyTasks({ id, starting, tasks }: DirectoryService, own: string | undefined): DirectoryTask[] {
+  return [...tasks.filter(task => task.isTaking), ...id === own ? starting : []]
+}
+
+/** As in Swarm, a task without a health check is listed once it runs: it may need its peers before it listens. */
+function listedTasks(service: DirectoryService, own: string | undefined): DirectoryTask[] {
+  return [...readyTasks(service, own), ...service.id === own ? [] : service.starting.filter(task => task.awaitsPorts)]
 }
 
 /** The tasks of the services that are called `name` in the network. */
 export function tasksBehind(network: NetworkNames, name: string, own?: string): DirectoryTask[] {
-  return takingOf(servicesCalled(network, name), own)
+  return servicesCalled(network, name).flatMap(service => listedTasks(service, own))
 }
 
 function addressesOf(tasks: readonly DirectoryTask[]): string[] {

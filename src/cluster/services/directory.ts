@@ -26,6 +26,8 @@ export type DirectoryTask = Readonly<{
   stamp: bigint
   /** Takes new connections; a task that is about to stop has only those that it has. */
   isTaking: boolean
+  /** Only among the `starting` of a service: it runs, has no health check, and does not listen yet. */
+  awaitsPorts?: true
   /** Only among the `tasks` of a service: the keepalives of its node are missing. */
   isDoubtful?: true
   /** Only among the `tasks` of a service with `nearest`. */
@@ -50,8 +52,10 @@ export type DirectoryService = Readonly<{
   ports: readonly PublishedPort[]
   /** In service, by slot and then by id: those that run or are about to stop. */
   tasks: readonly DirectoryTask[]
-  /** Not in service yet. Only the service's own tasks find these under its names, so that they can form a cluster. */
+  /** Not in service yet. Unless they await their ports, only the service's own tasks find them, to form a cluster. */
   starting: readonly DirectoryTask[]
+  /** It should have a task, so its VIP is its address whether or not one is ready. */
+  wantsTasks?: true
   /** Addresses of tasks whose node has just gone down. Their established connections wait for them. */
   awaited?: readonly string[]
   /** All tasks that take connections have IPv6. Only in the ingress network, for ports that preserve IPv6 clients. */

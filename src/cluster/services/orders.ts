@@ -41,7 +41,7 @@ export type LocalEvent =
   /** A standby task has its image and has passed its checks. */
   | Readonly<{ type: 'prepared'; task: string }>
   /** Its process has begun, and takes no connections yet. */
-  | Readonly<{ type: 'started'; task: string; container: string }>
+  | Readonly<{ type: 'started'; task: string; container: string; awaitsPorts?: boolean }>
   | Readonly<{ type: 'running'; task: string; container: string; listens?: number | undefined }>
   /** It has begun a while ago, and takes no connections yet: why. */
   | Readonly<{ type: 'late'; task: string; error: string }>

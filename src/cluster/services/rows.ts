@@ -287,6 +287,8 @@ export const taskRow = z.object({
   side: z.int().min(0).max(1).default(0),
   /** On so many ports it listens; absent: that is not known, or was never asked. */
   listens: z.int().min(0).optional(),
+  /** Its process was started without a health check, and it is in service once it listens. */
+  awaitsPorts: z.literal(true).optional(),
   /** The task that held the slot when this one was created to take over from it. */
   replaces: id.optional(),
   /** It starts only after that task has ended. "ready": its image is pulled and its checks have passed. */

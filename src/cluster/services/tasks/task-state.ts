@@ -15,7 +15,7 @@ const UNRECORDED = 'the record of the task on its node was lost'
 
 /** The fields of the row that a state holds as they are. */
 type Report = Readonly<
-  Pick<ServiceTaskRow, 'container' | 'error' | 'exitCode' | 'isJob' | 'listens' | 'standby' | 'stateAt'>
+  Pick<ServiceTaskRow, 'awaitsPorts' | 'container' | 'error' | 'exitCode' | 'isJob' | 'listens' | 'standby' | 'stateAt'>
 >
 
 /** A task that has given up its slot, and may still have a process. */
@@ -118,7 +118,8 @@ function follow(state: TaskState, event: LocalEvent, now: Now): TaskState {
     case 'prepared':
       return state.phase === 'preparing' ? amend(enter(state, { phase: 'standby' }, now), { standby: 'ready' }) : state
     case 'started': {
-      const begun = { ...state, process: event.container }
+      const begun = { ...event.awaitsPorts === true ? amend(state, { awaitsPorts: true }) : state,
+        process: event.container }
       if (isLeaving(begun)) return hurry(begun, now)
       return shownState(state) === 'preparing' ? enter(begun, { phase: 'starting' }, now) : begun
     }
@@ -267,6 +268,7 @@ export function restoredState(task: RestoredTask, now: Now): TaskState {
   return local === 'running' && state.phase === 'starting' ? enter(state, { phase: 'running' }, now) : state
 }
 
-function reportOf({ container, error, exitCode, isJob, listens, standby, stateAt }: ServiceTaskRow): Report {
-  return { container, error, exitCode, isJob, listens, standby, stateAt }
+function reportOf(row: ServiceTaskRow): Report {
+  const { awaitsPorts, container, error, exitCode, isJob, listens, standby, stateAt } = row
+  return { container, error, exitCode, isJob, listens, standby, stateAt, ...awaitsPorts && { awaitsPorts } }
 }

@@ -67,8 +67,8 @@ const withStarting = (node: TestNode) => addTask(addTask(node, '4', 'starting', 
 test('the tasks of a service find its starting tasks, and no other task does', t => {
   const starting = ['10.0.1.4', '10.0.1.5']
   const node = withStarting(cluster())
-  for (const name of ['tasks.web', 'web', 'www']) {
-    t.deepEqual(['web', 'other', undefined].map(own => node.resolve('net', name, own)), [starting, [], []], name)
+  for (const [name, ofOthers] of Object.entries({ 'tasks.web': [], web: ['10.0.1.2'], www: ['10.0.1.2'] })) {
+    t.deepEqual(['web', 'other', undefined].map(own => node.resolve('net', name, own)), [starting, ofOthers, ofOthers])
   }
   addTask(node, '3', 'running')
   t.deepEqual(node.resolve('net', 'tasks.web', 'web'), ['10.0.1.3', ...starting])
@@ -79,6 +79,52 @@ test('the tasks of a service find its starting tasks, and no other task does', t
 
 test('members with a host name per slot still learn from tasks.NAME whether any of them is healthy', t => {
   t.deepEqual(withStarting(cluster({ hostname: 'db-{{.Task.Slot}}' })).resolve('net', 'tasks.web', 'web'), [])
+})
+
+/** Its process runs without a health check, and does not listen yet. */
+function addSlowTask(node: TestNode, slot: string): TestNode {
+  addTask(node, slot, 'starting', null)
+  node.put('task', `n1/task${slot}`, { service: 'web', slot, generation: 1, desired: 'running', state: 'starting',
+    error: '', exitCode: null, container: null, createdAt: 1, stateAt: 1, awaitsPorts: true })
+  return node
+}
+
+test('the name is the VIP before the first task, and throughout the update of a single replica', t => {
+  const node = cluster()
+  t.deepEqual(node.resolve('net', 'web'), ['10.0.1.2'])
+  for (const [slot, state] of [['3', 'running'], ['3', 'draining'], ['3', 'shutdown'], ['4', 'starting']]) {
+    t.deepEqual(addTask(node, slot, state).resolve('net', 'web'), ['10.0.1.2'], state)
+  }
+  t.deepEqual(cluster({}, { mode: 'global', replicas: null }).resolve('net', 'web'), ['10.0.1.2'])
+})
+
+test('a service that is scaled to 0 and a job without tasks have no address', t => {
+  t.deepEqual(addTask(cluster({}, { replicas: 0 }), '3', 'draining').resolve('net', 'web'), [])
+  const job = cluster({ job: { startedAt: 1 }, identity: { id: 'j'.repeat(16), level: 4 } })
+  t.deepEqual(addSlowTask(job, '3').resolve('net', 'web'), ['10.0.1.2'])
+  t.deepEqual(addTask(job, '3', 'complete').resolve('net', 'web'), [])
+})
+
+test('as in Swarm, tasks.NAME lists a task without a health check before it listens', t => {
+  for (const hostname of [undefined, 'db-{{.Task.Slot}}']) {
+    const node = addSlowTask(addTask(cluster({ hostname }), '3', 'running'), '4')
+    for (const own of ['web', 'other']) t.deepEqual(node.resolve('net', 'tasks.web', own), ['10.0.1.3', '10.0.1.4'])
+    t.deepEqual(servicesOf(node).get('net/web')!.tasks.map(one => one.address), ['10.0.1.3'], 'it is no backend')
+  }
+})
+
+test('with dnsrr, the name has the tasks that do not listen yet only while no task is ready', t => {
+  const node = addSlowTask(cluster({}, { endpointMode: 'dnsrr' }), '4')
+  t.deepEqual(node.resolve('net', 'web'), ['10.0.1.4'])
+  t.deepEqual(addTask(node, '3', 'running').resolve('net', 'web'), ['10.0.1.3'])
+})
+
+test('of the services that share an alias, those with a ready task come first', t => {
+  const node = cluster()
+  node.service('next', { networks: NETWORKS })
+  node.put('lease', 'net/vip/next', { address: '10.0.1.9' })
+  t.deepEqual(node.resolve('net', 'www'), ['10.0.1.9', '10.0.1.2'])
+  t.deepEqual(addTask(node, '3', 'running').resolve('net', 'www'), ['10.0.1.2'])
 })
 
 test('a removed service keeps its names and backends, but yields aliases and ports to other services', t => {

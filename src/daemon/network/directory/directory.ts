@@ -178,7 +178,7 @@ export class Directory {
       const isStarting = row?.container === null && !row.hidden && row.desired === 'running'
         && STATES_STARTING.includes(row.state)
       return { ...task, service: null, startingIn: isStarting ? row.service : null, id: endpoint.taskId, slotNumber: 0,
-        ...isStarting && { isOfService: true } }
+        ...isStarting && { isOfService: true }, ...isStarting && row.awaitsPorts && { awaitsPorts: true } }
     }
     // No node speaks for the task of another.
     const [claim = ''] = claims.filter(one => ownerOf(one) === task.node).sort()
@@ -196,7 +196,7 @@ export class Directory {
     const attachment = definition?.spec.task.networks.find(one => one.id === network)
     const networkName = records.networks.get(network)?.name
     if (definition === undefined || attachment === undefined || networkName === undefined) return null
-    const { isRemoved, ports, spec: { endpointMode, name, scheduler, task: template, weights } } = definition
+    const { isRemoved, ports, spec: { endpointMode, name, replicas, scheduler, task: template, weights } } = definition
     const lease = records.leases.get(leaseKey(network, { kind: 'vip', service: id }))
     const members = this.#members.get(key).sort(bySlot)
     const { nearest } = template
@@ -205,10 +205,12 @@ export class Directory {
     const awaited = this.#awaited.addressesOf(key)
     const tasks = nearest === undefined ? inService : this.#withLocalities(records, nearest, inService)
     // Members with a host name per slot find each other by it, and learn from tasks.NAME whether any is healthy.
-    const starting = SLOT_TEMPLATE.test(template.hostname ?? '') ? [] : members.filter(task => task.service === null)
+    const hasSlotNames = SLOT_TEMPLATE.test(template.hostname ?? '')
+    const starting = members.filter(task => task.service === null && (task.awaitsPorts === true || !hasSlotNames))
+    const wantsTasks = !isRemoved && (template.job === undefined ? replicas !== 0 : members.length > 0)
     return { id, network, name, aliases: attachment.aliases, endpointMode, scheduler, weights, ports, starting,
       isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null, ...nearest && { nearest },
-      ...awaited.length > 0 && { awaited },
+      ...wantsTasks && { wantsTasks }, ...awaited.length > 0 && { awaited },
       ...network === INGRESS_ID && ports.some(preservesIpv6)
         && { isDualStack: tasks.every(task => !task.isTaking || this.#isDualStack(records, task)) },
       // Tasks that are removed together may need each other in order to stop cleanly, so they take connections from

@@ -53,7 +53,9 @@ test('a service without tasks keeps its name', t => {
   const node = cluster()
   node.put('endpoint', 'n1/1', null)
   node.endpoint('n2/1', 'front', STANDALONE, { task: 'db' })
-  t.deepEqual(resolve(node, 'db'), [])
+  t.deepEqual(resolve(node, 'db'), ['10.0.1.2'])
+  node.put('lease', 'back/vip/db', null)
+  t.deepEqual(resolve(node, 'db'), [], 'also without a VIP')
 })
 
 test('a starting service task has its host name', t => {

@@ -106,6 +106,14 @@ test('the saved directory gives the same answers and has the same rules', t => {
   t.is(behavior(live, tasks[0]).verdicts[0].records[0].data, VIP)
 })
 
+test('the saved directory has the VIP of a service without a ready task', t => {
+  const node = cluster()
+  node.task('n1/t1', 'db', '1', 'shutdown', CONTAINER)
+  const asker = savedSource(JSON.parse(JSON.stringify(saveNames(sourceOf(node), []))))
+    .askerOf({ endpoints: [{ network: 'back' }] })
+  t.like(answerName(asker, { name: 'db', type: TYPE_A }, () => 0), { records: [{ data: VIP }] })
+})
+
 test('names of an unknown version are not used', t => {
   const passed = new PassedSockets(new Map())
   t.is(serveSavedNames(passed, new FakeClock()), null)

@@ -29,7 +29,9 @@ import type { TaskSpec, TaskView } from '../../runtime/tasks/views.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { hasEnded } from '../../store/task-phase.ts'
 import { Adoption, saveClaim } from './adoption.ts'
-import { type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, untilReady } from './readiness.ts'
+import {
+  type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, patienceMs, untilReady,
+} from './readiness.ts'
 
 /** After a failure that is not a task's own, such as full tables. */
 const FAILED_GAP_MS = 1000
@@ -250,9 +252,10 @@ export class ServiceAgent {
       saveClaim(this.#parts.state, link, order, task.id)
       this.#local.set(order.task, task.id)
       this.#watch(order.task, task.id)
-      this.#tell(link, { type: 'started', task: order.task, container: task.id })
-      void (task.health === null
-        ? this.#followPorts(order.task, task.id, awaitedOf(order.service.spec, order.listens))
+      const awaited = awaitedOf(order.service.spec, order.listens)
+      this.#tell(link, { type: 'started', task: order.task, container: task.id,
+        awaitsPorts: task.health === null && patienceMs(new Set(), awaited) > 0 })
+      void (task.health === null ? this.#followPorts(order.task, task.id, awaited)
         : this.#followHealth(order.task, task.id))
     } catch (error) {
       if (!tasks.unit.acceptsTasks) {
