@@ -25,10 +25,14 @@ export function testUpgradeFrom(commit: Release): void {
       const outputs = await Promise.all(tasks.map(({ id }) => serviceOutput(lab, MANAGER, id)))
       return outputs.every(lines => lines.includes(`${round} secret a`))
     })
-    const [remote] = (await lab.client('node2').tasks()).filter(({ state }) => state === 'running')
+    const [remote] = (await lab.client('node2').tasks())
+      .filter(({ name, state }) => state === 'running' && name.startsWith('web.'))
     const local = tasks.find(({ node }) => node!.name === MANAGER)!
     await untilReached(lab, await placeOf(lab, local), remote!.endpoints[0]!.address)
   }
+
+  let placed: string[] = []
+  const placedTasks = async () => (await untilConverged(lab, 'placed', 2)).map(({ id }) => id)
 
   async function update(round: string): Promise<void> {
     await manager().updateService('web', { envAdd: [`ROUND=${round}`] })
@@ -42,6 +46,7 @@ export function testUpgradeFrom(commit: Release): void {
       tasks: (await client.tasks()).filter(({ state }) => state === 'running').map(({ id, pid }) => ({ id, pid })),
       volumes: (await client.volumes()).map(({ name }) => name),
       spec: (await client.service('web')).spec,
+      placed: (await client.service('placed')).spec,
       policies: (await client.policies()).map(({ spec }) => spec),
     }
   }
@@ -86,6 +91,9 @@ export function testUpgradeFrom(commit: Release): void {
       mounts: [{ source: 'data', target: '/mnt' }],
       update: { parallelism: 0, monitorMs: 0 },
     })
+    await manager().createService({ name: 'placed', replicas: 2, command: ['sleep', '100000'], maxReplicasPerNode: 1,
+      constraints: ['node.hostname!=other'], placementPrefs: ['spread=node.labels.zone'], update: { monitorMs: 0 } })
+    placed = await placedTasks()
     await untilWorking('a')
     t.has(await stateOf('node2'), { volumes: ['data'], spec: { task: { stopSignal: 'SIGHUP' } },
       policies: [{ name: 'web' }] })
@@ -94,9 +102,17 @@ export function testUpgradeFrom(commit: Release): void {
   lab.test('an upgraded manager keeps its state, and updates a task on the old worker', async t => {
     await upgrade(t, MANAGER, 'a')
     await update('b')
+    await manager().updateService('placed', { labelsAdd: { written: 'again' } })
+    t.same(await placedTasks(), placed, 'a change of a label replaces no task')
   })
 
   lab.test('the upgraded worker keeps its state too', async t => {
     await upgrade(t, 'node2', 'b')
+  })
+
+  lab.test('tasks that the release started outlast a change of placement that they satisfy', async t => {
+    await manager().updateService('placed', { constraintsAdd: ['node.ip==192.168.56.0/24'], maxReplicasPerNode: 2 })
+    await untilUpdate(lab, MANAGER, 'placed', 'completed')
+    t.same(await placedTasks(), placed)
   })
 }

@@ -103,7 +103,7 @@ lab.test('a rolling update loses no request, although each node has only one tas
 })
 
 lab.test('a node without a task uses its zone, and follows the labels', async t => {
-  await replaceTasks({ replicas: 2, constraintsAdd: ['node.hostname!=node1'] }, 2)
+  await replaceTasks({ replicas: 2, constraintsAdd: ['node.hostname!=node1'], force: true }, 2)
   await checkSchedulers(t, 'node1', ['node2'])
   t.match(await lab.tapmesh('node1', 'lb', 'ls'), /Masq +1 .* same zone$/m)
   t.match(await lab.tapmesh('node1', 'lb', 'ls'), /Masq +0 .* other node$/m)

@@ -46,7 +46,7 @@ lab.test('scaling up and down loses no request', async t => {
       await client().updateService('web', { replicas: count })
       await untilRunning(lab, 'node1', 'web', count)
       await until('those that stop have stopped', async () =>
-        (await tasksOf('web')).every(({ slot }) => Number(slot) <= count))
+        new Set((await tasksOf('web')).map(({ slot }) => slot)).size === count)
     }
   }, ADAPTIVE)
   t.comment(`${load.answers} answers: ${JSON.stringify(load.hosts)}`)

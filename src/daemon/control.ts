@@ -64,6 +64,7 @@ import type { TrafficControl } from './diagnostics/traffic/views.ts'
 import type { HostReconciler } from './network/host/reconciler.ts'
 import type { Resumption } from './resumption.ts'
 import { withHostNetwork } from './runtime/tasks/host-network.ts'
+import { removeIdleHistory } from './runtime/tasks/idle-history.ts'
 import { makeVolumeControl } from './runtime/volumes/control.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
@@ -194,8 +195,9 @@ export function makeControl(parts: Parts) {
     doctor: makeDoctor({ ...parts, statusOf: () => statusOf(parts) }),
     trace: makeTrace(parts),
     disk: makeDiskControl(parts, tasks),
-    images: makeImageControl(tasks.images),
-    volumes: makeVolumeControl(tasks.volumes, changes, () => clock.wallMs()),
+    images: makeImageControl(tasks.images, names => removeIdleHistory(parts.state, tasks, names)),
+    volumes: makeVolumeControl(tasks.volumes, changes, () => clock.wallMs(),
+      names => removeIdleHistory(parts.state, tasks, names)),
   }
 }
 

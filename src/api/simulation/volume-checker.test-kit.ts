@@ -27,10 +27,11 @@ const names = (text: string, name: string): boolean => text.split(/[^\w-]+/).inc
 /** With `least`, a service that is scaled to 0 has that many. */
 function slotsOf(service: ServiceView, least = 0): Slot[] {
   const sources = (service.spec.mounts ?? []).flatMap(({ source }) => source ?? [])
-  return Array.from({ length: Math.max(least, service.spec.replicas ?? 0) }, (_, n) => ({
+  const length = Math.max(least, service.spec.replicas ?? 0)
+  return (service.slots ?? Array.from({ length }, (_, n) => n + 1)).map(slot => ({
     service,
-    name: `${service.name}.${n + 1}`,
-    volumes: sources.map(source => source.replace('{{.Task.Slot}}', String(n + 1))),
+    name: `${service.name}.${slot}`,
+    volumes: sources.map(source => source.replace('{{.Task.Slot}}', String(slot))),
   }))
 }
 

@@ -63,6 +63,12 @@ export const FEATURES = {
   floatingAddresses: 7,
   /** Services whose balancing prefers the nearest task. */
   nearestTask: 7,
+  /** Scaling down that leaves other slots than 1 to N. */
+  slotGaps: 8,
+  /** Changes of placement that keep the tasks that satisfy them. */
+  keptTasks: 8,
+  /** Constraints on `node.ip`. */
+  addressConstraints: 8,
 } as const
 export type Feature = keyof typeof FEATURES
 

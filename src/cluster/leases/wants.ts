@@ -37,7 +37,7 @@ export function compareWants(a: Want, b: Want): number {
 
 /** `want` is undefined if the holder wants no address. */
 type SetWant = (network: string, key: string, want: Want | undefined) => void
-type Wanting = Pick<ServiceFact, 'generation' | 'id' | 'spec'> & Readonly<{ row: ServiceRow }>
+type Wanting = Pick<ServiceFact, 'generation' | 'id' | 'slots' | 'spec'> & Readonly<{ row: ServiceRow }>
 
 /** Reports which addresses services want, now and after each change of the facts. */
 export function watchServiceWants(facts: ClusterFacts, setWant: SetWant): void {
@@ -79,7 +79,7 @@ export function watchServiceWants(facts: ClusterFacts, setWant: SetWant): void {
     const row = existing ?? (facts.liveTasksOf(id).size > 0 ? facts.rows.get(tombstoneKey(id)) : undefined)
     const before = services.get(id)
     if (row === before?.row) return
-    const after: Wanting | undefined = row && { id, row, generation: row.generation,
+    const after: Wanting | undefined = row && { id, row, generation: row.generation, slots: row.slots,
       spec: existing?.spec ?? { ...row.spec, mode: 'replicated', replicas: 0 } }
     if (after === undefined) services.delete(id)
     else services.set(id, after)

@@ -6,6 +6,7 @@ import { type OuterNeeds, withIdentity } from '../services/identity.ts'
 import { existingRow, serviceOfKey } from '../services/removals.ts'
 import { previousKey, type ServiceRow, type ServiceSpec, type ServiceTemplate } from '../services/rows.ts'
 import { partsOf } from '../services/shown-spec.ts'
+import { hasGaps } from '../services/slots.ts'
 import { hasSameTasks } from '../services/spec/effect.ts'
 import { laterFeatures } from '../services/spec/levels.ts'
 import { newerOptions } from './template.ts'
@@ -16,6 +17,29 @@ import { newerOptions } from './template.ts'
  * @throws ConflictError that names the services that the level cannot hold
  */
 export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel,
+  needsOf: (spec: ServiceSpec) => OuterNeeds): Map<string, ServiceRow | null> {
+  const unlisted = withoutSlotLists(rows, level)
+  return new Map([...unlisted, ...withTemplatesOf(new Map([...rows, ...unlisted]), level, needsOf)])
+}
+
+/** Closing a gap would replace a task, and with it the volume that the service uses, so that is left to the user. */
+function withoutSlotLists(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel): Map<string, ServiceRow> {
+  const listed = [...rows].filter(([, row]) => row.slots !== undefined)
+  const scales = listed.filter(([key, row]) =>
+    existingRow(rows, key) && (hasGaps(row.slots) || row.spec.replicas === 0)
+  )
+    .map(([, { slots, spec }]) => `${spec.name}=${Math.max(...slots!)}`).sort()
+  if (scales.length > 0) {
+    throw new ConflictError(`feature level ${level} requires that services have the slots 1 to N; close the gaps with `
+      + `\`tapmesh service scale ${
+        scales.join(' ')
+      }\`, and hold the level. Scaling down then removes the highest slots, `
+      + 'also if their volumes have the latest data')
+  }
+  return new Map(listed.map(([key, row]) => [key, { ...row, slots: undefined }]))
+}
+
+function withTemplatesOf(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel,
   needsOf: (spec: ServiceSpec) => OuterNeeds): Map<string, ServiceRow | null> {
   const hasFields = level >= FEATURES.serviceFields
   // The progress of a job is recorded under its template ID, so with another ID it would run again.

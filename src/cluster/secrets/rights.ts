@@ -8,6 +8,7 @@ import { existingRow } from '../services/removals.ts'
 import {
   ENDED_STATES, type NodeSpecRow, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
 } from '../services/rows.ts'
+import { isWantedSlot } from '../services/slots.ts'
 import type { ContentKind } from './limits.ts'
 
 /** What its certificate says. */
@@ -15,7 +16,7 @@ export type Asker = Readonly<{ nodeId: string; nodeName: string; role: 'manager'
 
 export type RightsFacts = Readonly<{
   /** By id and previousKey(). */
-  services: ReadonlyMap<string, Pick<ServiceRow, 'createdAt' | 'generation' | 'spec'>>
+  services: ReadonlyMap<string, Pick<ServiceRow, 'createdAt' | 'generation' | 'slots' | 'spec'>>
   /** By service id. */
   rollouts: ReadonlyMap<string, RolloutRow>
   /** Of all nodes. */
@@ -25,6 +26,7 @@ export type RightsFacts = Readonly<{
   /** What it says of itself. */
   nodeLabels: Readonly<Record<string, string>>
   nodeLevel?: number | undefined
+  nodeAddress?: string | undefined
 }>
 
 export function uses({ task }: ServiceSpec, kind: ContentKind, name: string): boolean {
@@ -40,7 +42,7 @@ export function runsService(asker: Asker, facts: RightsFacts, isSuch: (spec: Ser
   const own = facts.tasks.filter(({ node, state }) =>
     node === asker.nodeId && !ENDED_STATES.includes(state))
   return own.some(({ service, slot }) =>
-    specsInUse(service, facts).some(spec => isSuch(spec) && mayRun(asker, spec, slot, facts)))
+    specsInUse(service, facts).some(spec => isSuch(spec) && mayRun(asker, { ...facts.services.get(service), spec }, slot, facts)))
 }
 
 /** The spec of a service, and the previous one for as long as a rollout leaves tasks of it running. */
@@ -55,13 +57,13 @@ function specsInUse(id: string, { rollouts, services }: RightsFacts): ServiceSpe
   return isOpen && previous !== undefined ? [current.spec, previous.spec] : [current.spec]
 }
 
-function mayRun(asker: Asker, { mode, replicas, task }: ServiceSpec, slot: string,
-  { nodeLabels, nodeLevel, nodeSpec }: RightsFacts): boolean {
+function mayRun(asker: Asker, service: Pick<ServiceRow, 'slots' | 'spec'>, slot: string,
+  { nodeAddress, nodeLabels, nodeLevel, nodeSpec }: RightsFacts): boolean {
   const { availability = 'active', labels = {} } = nodeSpec ?? {}
-  const isSlot = mode === 'global' ? slot === asker.nodeId
-    : Number(slot) >= 1 && Number(slot) <= (replicas ?? 1)
+  const { mode, task } = service.spec
+  const isSlot = mode === 'global' ? slot === asker.nodeId : isWantedSlot(service, slot, undefined)
   return isSlot && availability !== 'drain' && fits(task, {
     id: asker.nodeId, name: asker.nodeName, role: asker.role, isAlive: true, availability, level: nodeLevel,
-    labels: { ...ownLabelsOf(nodeLabels), ...labels },
+    address: nodeAddress, labels: { ...ownLabelsOf(nodeLabels), ...labels },
   })
 }

@@ -1,6 +1,7 @@
 // Rows of the shared tables as the machines of this folder take them: with their keys understood,
 // and without those that have no effect.
 import { type Watched, WatchedMap } from '../../base/watched-map.ts'
+import { clusterLevel, type Feature, FEATURES } from '../features/level.ts'
 import type { Contact } from '../mesh/contact.ts'
 import type { HostResources } from './spec/resources.ts'
 import {
@@ -24,6 +25,8 @@ export type NodeFact = Readonly<{
   /** Absent: its release does not tell. */
   resources?: Readonly<HostResources> | undefined
   joinedAt?: string
+  /** The address that it advertises. */
+  address?: string | undefined
   /** How well this node hears it; without it `isAlive` is all that is known. */
   contact?: Contact
 }>
@@ -34,7 +37,7 @@ export type PartitionRule = 'majority' | 'continue'
 export type NetworkFact = Readonly<{ id: string; name: string }>
 
 export type ServiceFact = Readonly<
-  Pick<ServiceRow, 'generation' | 'givenUp' | 'spec' | 'spreads' | 'version'> & { id: string }
+  Pick<ServiceRow, 'generation' | 'givenUp' | 'kept' | 'slots' | 'spec' | 'spreads' | 'version'> & { id: string }
 >
 
 export type TaskFact = ServiceTaskRow & Readonly<{
@@ -65,7 +68,7 @@ export class ClusterFacts {
   /** By policy id: the stamp of its last change, which may be its removal. */
   readonly policyStamps = new WatchedMap<bigint>()
   /** The settings of the cluster, as its only entry. */
-  readonly settings = new WatchedMap<Readonly<{ onPartition?: PartitionRule | undefined }>>()
+  readonly settings = new WatchedMap<Readonly<{ maxLevel?: number | undefined; onPartition?: PartitionRule | undefined }>>()
   /** By leaseKey(). */
   readonly leases: Watched<LeaseRow>
   readonly networks: Watched<Readonly<{ name: string }>>
@@ -96,6 +99,12 @@ export class ClusterFacts {
 
   get onPartition(): PartitionRule | undefined {
     return this.settings.values().next().value?.onPartition
+  }
+
+  /** Whether the feature level of the cluster lets managers use a feature. */
+  allows(feature: Feature): boolean {
+    const { maxLevel } = this.settings.values().next().value ?? {}
+    return clusterLevel({ maxLevel, nodes: [...this.nodes.values()] }) >= FEATURES[feature]
   }
 
   get awayCount(): number {

@@ -204,6 +204,10 @@ export const serviceHistory = z.object({
   pins: z.record(id, contentPin).optional(),
   /** By node ID: when the owner excluded a node that has data of the service. See placement/volume-rule.ts. */
   givenUp: z.record(id, ms).optional(),
+  /** The slots of a replicated service, or at 0 replicas those that it had; absent: 1 to N. See placement/scaling.ts. */
+  slots: z.array(z.int().min(1).max(REPLICAS_MAX)).max(REPLICAS_MAX).optional(),
+  /** Tasks of these templates are up to date too, except in the misplaced slots. See rollout/kept-tasks.ts. */
+  kept: z.object({ templates: z.array(templateId).max(FORMER_IDS_MAX), misplaced: z.array(id) }).optional(),
 })
 
 /** In hex, with slot 1 as the lowest bit. */

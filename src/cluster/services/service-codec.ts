@@ -28,19 +28,22 @@ export const hasFields = (value: Uint8Array): boolean => FIELDS_PREFIX.equals(va
 
 const storedLevel = z.object({ service: z.object({ task: z.object({ identity: z.object({ level: z.int() }) }) }) })
 
-/** The feature level of a row that hasFields(), also if this release cannot read the rest of it. */
-export function levelOfFields(value: Uint8Array): number {
+/** The feature level of a row, also if this release cannot read the rest of it. All older layouts count as level 1. */
+export function levelOfRow(value: Uint8Array): number {
+  const least = hasFields(value) ? FEATURES.serviceFields : 1
   try {
-    return storedLevel.parse(JSON.parse(new TextDecoder().decode(value))).service.task.identity.level
+    const row: object = JSON.parse(new TextDecoder().decode(value))
+    const level = storedLevel.safeParse(row).data?.service.task.identity.level ?? least
+    return Math.max(level, 'slots' in row ? FEATURES.slotGaps : least)
   } catch {
-    return FEATURES.serviceFields
+    return least
   }
 }
 
 /** The value of a service's row. The lineage is left out if it would take the row over a size limit. */
 export function encodeService(row: ServiceRow): Uint8Array {
-  const { spec, version, generation, spreads, isRenewal, createdAt, updatedAt, lineage, awaitedPolicies, pins,
-    givenUp } = row
+  const { spec, version, generation, spreads, isRenewal, createdAt, updatedAt, lineage, awaitedPolicies, pins, givenUp,
+    slots, kept } = row
   const stored = {
     [isLegacy(spec.task) ? 'spec' : 'service']: storedSpec(spec),
     version,
@@ -52,6 +55,8 @@ export function encodeService(row: ServiceRow): Uint8Array {
     awaitedPolicies,
     pins,
     givenUp,
+    slots,
+    kept,
   }
   const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
   if (value.length <= VALUE_OCTETS_MAX) return value

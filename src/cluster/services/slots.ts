@@ -5,32 +5,39 @@ import { fits } from './spec/constraints.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { ENDED_STATES, type RolloutRow, type UpdatePolicy } from './rows.ts'
 
-/**
- * "1" to "N", so that both sides of a split mean the same ones, and the highest number goes first.
- * Of a global service: every node that may have its task, also one that is not here just now.
- */
-export function wantedSlots(service: Pick<ServiceFact, 'spec'>, nodes: Iterable<NodeFact>): string[] {
-  if (service.spec.mode === 'replicated') return slotsBetween(0, service.spec.replicas ?? 0)
+type Slotted = Pick<ServiceFact, 'slots' | 'spec'>
+
+/** The slots of a replicated service: 1 to N, unless its row lists others. */
+export function slotNumbers({ slots, spec: { replicas } }: Slotted): number[] {
+  return slots?.slice(0, replicas ?? 0) ?? Array.from({ length: replicas ?? 0 }, (_, n) => n + 1)
+}
+
+/** Whether these are other slots than 1 to N, in any order. */
+export const hasGaps = (slots: readonly number[] = []): boolean => slots.some(slot => slot > slots.length)
+
+/** Of a global service: every node that may have its task, also one that is not here just now. */
+export function wantedSlots(service: Slotted, nodes: Iterable<NodeFact>): string[] {
+  if (service.spec.mode === 'replicated') return slotNumbers(service).sort((a, b) => a - b).map(String)
   return [...nodes].filter(node => isWantedSlot(service, node.id, node)).map(node => node.id)
 }
 
 /** @param node the one whose id is `slot`, if any */
-export function isWantedSlot({ spec }: Pick<ServiceFact, 'spec'>, slot: string, node: NodeFact | undefined): boolean {
-  if (spec.mode === 'replicated') return /^[1-9]\d*$/.test(slot) && Number(slot) <= (spec.replicas ?? 0)
-  return node !== undefined && node.availability !== 'drain' && fits(spec.task, node)
+export function isWantedSlot({ slots, spec }: Slotted, slot: string, node: NodeFact | undefined): boolean {
+  if (spec.mode === 'global') return node !== undefined && node.availability !== 'drain' && fits(spec.task, node)
+  const index = slots?.indexOf(Number(slot)) ?? Number(slot) - 1
+  return /^[1-9]\d*$/.test(slot) && index >= 0 && index < (spec.replicas ?? 0)
 }
 
-/** The slots that a change of a service adds or removes; null if more than the number of replicas has changed. */
-export function scaledSlots(after: Pick<ServiceFact, 'generation' | 'spec'> | undefined, before: typeof after,
+/** The slots that a change of a service adds or removes; null if the change may affect the others too. */
+export function scaledSlots(after: Slotted & Pick<ServiceFact, 'generation' | 'kept'> | undefined, before: typeof after,
 ): string[] | null {
   if (after === undefined || before?.generation !== after.generation) return null
+  if (!isDeepStrictEqual(after.kept, before.kept)) return null
   if (!isDeepStrictEqual({ ...after.spec, replicas: 0 }, { ...before.spec, replicas: 0 })) return null
-  const counts = [after.spec.replicas ?? 0, before.spec.replicas ?? 0]
-  return slotsBetween(Math.min(...counts), Math.max(...counts))
-}
-
-function slotsBetween(above: number, last: number): string[] {
-  return Array.from({ length: last - above }, (_, i) => String(above + i + 1))
+  // At 0 replicas, slots that are not wanted keep their history.
+  if ((after.spec.replicas === 0) !== (before.spec.replicas === 0)) return null
+  const [now, then] = [new Set(slotNumbers(after)), new Set(slotNumbers(before))]
+  return [...now, ...then].filter(slot => now.has(slot) !== then.has(slot)).map(String)
 }
 
 /** "2" before "10", and names after numbers. */

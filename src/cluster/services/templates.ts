@@ -20,19 +20,27 @@ export function templateOf({ spec: { task } }: Pick<ServiceFact, 'spec'>): strin
   return task.identity?.id ?? legacyIds(task)[0]!
 }
 
-export function isCurrent(task: Pick<TaskFact, 'template'>,
-  service: Pick<ServiceFact, 'spec'>): boolean {
+type Started = Pick<TaskFact, 'template'> & Partial<Pick<TaskFact, 'slot'>>
+type Version = Pick<ServiceFact, 'kept' | 'spec'>
+
+export function isCurrent(task: Started, service: Version): boolean {
   return task.template === templateOf(service) || idsOf(service.spec.task).includes(task.template)
+    || isKept(task, service)
+}
+
+/** Whether a task was started before a change of placement that it satisfies. */
+export function isKept({ slot = '', template }: Started, { kept }: Version): boolean {
+  return kept !== undefined && kept.templates.includes(template) && !kept.misplaced.includes(slot)
 }
 
 /** Whether a task belongs to the latest update: one that was rolled back may have had the same template. */
-export function isOfGeneration(task: Pick<TaskFact, 'generation' | 'template'>,
-  service: Pick<ServiceFact, 'generation' | 'spec'>): boolean {
+export function isOfGeneration(task: Started & Pick<TaskFact, 'generation'>,
+  service: Version & Pick<ServiceFact, 'generation'>): boolean {
   return task.generation === service.generation && isCurrent(task, service)
 }
 
 /** Whether a task is to be replaced: it has another template, or a rebalance moves it. */
-export function isOutdated(task: Pick<TaskFact, 'id' | 'template'>, service: Pick<ServiceFact, 'spec'>,
+export function isOutdated(task: Started & Pick<TaskFact, 'id'>, service: Version,
   rollout: RolloutRow | undefined): boolean {
   return !isCurrent(task, service) || rollout?.moving?.includes(task.id) === true
 }

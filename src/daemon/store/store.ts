@@ -12,7 +12,7 @@ import { StorageError, unwritable } from '../../base/storage-error.ts'
 import { FEATURES } from '../../cluster/features/level.ts'
 import { isFqdnPolicy, TABLE_POLICY } from '../../cluster/policy/rows.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
-import { hasFields, levelOfFields } from '../../cluster/services/service-codec.ts'
+import { levelOfRow } from '../../cluster/services/service-codec.ts'
 import type { Persist, ReplicaMeta, Restored, StoredRow } from '../../cluster/tables/events.ts'
 import { OctetReader, OctetWriter } from '../../cluster/tables/octets.ts'
 import { readRow, writeRow } from '../../cluster/tables/row-codec.ts'
@@ -39,11 +39,11 @@ const CLUSTER_DB: DatabaseKind = {
 }
 
 const formatOfLevel = (level: number): number =>
-  level > FEATURES.nearestTask ? 5 : level > FEATURES.serviceFields ? 3 : 2
+  level > FEATURES.nearestTask ? 5 : level > FEATURES.serviceFields ? 3 : level === FEATURES.serviceFields ? 2 : 1
 
 /** By table, the format that the store needs for a value. */
 const FORMAT_OF = new Map<string, (value: Uint8Array) => number>([
-  [TABLE_SERVICE, value => !hasFields(value) ? 1 : formatOfLevel(levelOfFields(value))],
+  [TABLE_SERVICE, value => formatOfLevel(levelOfRow(value))],
   [TABLE_POLICY, value => isFqdnPolicy(value) ? 2 : 1],
 ])
 

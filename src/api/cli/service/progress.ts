@@ -60,11 +60,11 @@ export function progressOf(service: ServiceView, tasks: readonly ServiceTaskView
 }
 
 /** The slots that are wanted, each with its tasks, newest first. */
-function slotsOf({ name, spec, wanted }: ServiceView, tasks: readonly ServiceTaskView[]): Slot[] {
+function slotsOf({ name, slots, spec, wanted }: ServiceView, tasks: readonly ServiceTaskView[]): Slot[] {
   const bySlot = Map.groupBy(tasks, task => task.slot)
   if (spec.mode === 'replicated') {
-    return Array.from({ length: wanted }, (_, n) => ({
-      name: `${name}.${n + 1}`, label: `${n + 1}/${wanted}`, tasks: bySlot.get(String(n + 1)) ?? [],
+    return (slots ?? Array.from({ length: wanted }, (_, n) => n + 1)).map((slot, n) => ({
+      name: `${name}.${slot}`, label: `${n + 1}/${wanted}`, tasks: bySlot.get(String(slot)) ?? [],
     }))
   }
   return [...bySlot].filter(([, [newest]]) => isWanted(newest!))

@@ -9,7 +9,8 @@ export class Spread {
   readonly #tasks = new Map<string, number>()
 
   /** @param preferences such as "spread=node.labels.zone" */
-  constructor(preferences: readonly string[], nodes: readonly NodeFact[], tasksOn: (node: string) => number) {
+  constructor(preferences: readonly string[], nodes: readonly Pick<NodeFact, 'id' | 'labels'>[],
+    tasksOn: (node: string) => number) {
     const keys = preferences.map(preference => preference.replace(/^spread=\w+\.labels\./, ''))
     for (const { id, labels } of nodes) {
       const path = [...keys.map(key => labels[key] ?? ''), id]
@@ -24,6 +25,17 @@ export class Spread {
     if (this.#groups.get(nodes[0] ?? '')?.[level] === undefined) return nodes
     const fewest = Math.min(...nodes.map(node => this.#count(node, level)))
     return this.emptiest(nodes.filter(node => this.#count(node, level) === fewest), level + 1)
+  }
+
+  /** Those of `nodes` whose groups have the most tasks, level by level. */
+  fullest(nodes: readonly string[], level = 0): readonly string[] {
+    if (this.#groups.get(nodes[0] ?? '')?.[level] === undefined) return nodes
+    const most = Math.max(...nodes.map(node => this.#count(node, level)))
+    return this.fullest(nodes.filter(node => this.#count(node, level) === most), level + 1)
+  }
+
+  removeTask(node: string): void {
+    for (const group of this.#groups.get(node)!) this.#tasks.set(group, this.#tasks.get(group)! - 1)
   }
 
   /** Whether moving one task would even out the outermost groups in which two nodes differ. */

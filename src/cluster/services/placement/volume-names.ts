@@ -1,6 +1,7 @@
 // The names of the volumes that keep the data of a slot on its node.
 import { UsageError } from '../../../base/errors.ts'
 import type { NodeFact, ServiceFact } from '../facts.ts'
+import { wantedSlots } from '../slots.ts'
 import { namedVolumesOf } from '../spec/mounts.ts'
 import { fillPlaceholders } from '../spec/placeholders.ts'
 import { sampleContext } from '../spec/template-context.ts'
@@ -35,8 +36,8 @@ export function volumeNamesOn({ id, spec }: ServiceFact, slot: string, node?: Pi
 }
 
 /** A service that is scaled to zero still has the data of its first slot. */
-export function slotsWithData({ spec }: ServiceFact): string[] {
-  return Array.from({ length: Math.max(1, spec.replicas ?? 0) }, (_, n) => String(n + 1))
+export function slotsWithData(service: ServiceFact): string[] {
+  return service.spec.replicas ? wantedSlots(service, []) : [String(service.slots?.[0] ?? 1)]
 }
 
 /** Whether several slots mount a volume of this name, so that each of their nodes has its own. */

@@ -110,6 +110,22 @@ export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): s
   return limited([...ofSlots, ...ofFormerSlots, ...ofMounts])
 }
 
+/** A user may expect that scaling down removes the highest slots, so it is reported when data of a lower one goes unused. */
+export function removedSlotWarnings(facts: ClusterFacts, service: ServiceFact): string[] {
+  const before = facts.services.get(service.id)
+  if (before === undefined || service.slots === undefined || service.spec.replicas === 0) return []
+  const staying = slotsWithData(service)
+  const removed = slotsWithData(before).filter(slot => !staying.includes(slot) && Number(slot) < Number(staying.at(-1)))
+  const used = new Set([...usesOf(facts, service)].flatMap(({ copies }) => copies))
+  const unused = [...usesOf(facts, before, removed)].filter(({ newest }) => !newest.some(copy => used.has(copy)))
+  return limited(
+    unused.map(({ newest, slot }) =>
+      `service ${service.spec.name} continues without slot ${slot}: its volume "${newest[0]!.name}" stays on `
+      + `${nodesOf(facts, newest)}, and is used again if the service is scaled up`
+    ),
+  )
+}
+
 const pinTo = (facts: ClusterFacts, copies: Copies): string => `node.hostname==${nodesOf(facts, copies.slice(0, 1))}`
 
 const withTask = (service: ServiceFact, change: Partial<ServiceTemplate>): ServiceFact => ({ ...service,

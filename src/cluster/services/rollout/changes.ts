@@ -3,9 +3,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isLegacy, requiresPolicy, specRequiringPolicy } from '../../legacy/template.ts'
 import type { Write } from '../../tables/events.ts'
-import type { TaskFact } from '../facts.ts'
+import type { ClusterFacts, TaskFact } from '../facts.ts'
 import { withIdsOf, withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
+import { nextSlots } from '../placement/scaling.ts'
+import { nextGivenUp } from '../placement/volume-rule.ts'
 import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
 import {
   previousKey, type RolloutRow, type ServiceRow, type ServiceSpec, type ServiceTemplate, TABLE_ROLLOUT, TABLE_SERVICE,
@@ -16,6 +18,7 @@ import { isLive } from '../slots.ts'
 import { hasSameTasks } from '../spec/effect.ts'
 import { fieldsLevel } from '../spec/levels.ts'
 import { isCurrent, templateOf } from '../templates.ts'
+import { nextKept } from './kept-tasks.ts'
 
 /** The tables as a manager has them. */
 export type ServiceTables = Readonly<{
@@ -32,6 +35,14 @@ export type RowChange = Readonly<{ row: ServiceRow; writes: Write[] }>
 const INDEPENDENT = ['labels', 'replicas', 'rollback', 'scheduler', 'update', 'weights'] as const
 /** These depend on each other, and on the networks. */
 const ENDPOINT = ['endpointMode', 'ports'] as const
+
+/** What a manager derives from the state of the cluster for a version that it writes. `facts` has the version before it. */
+export function placementRecords(facts: ClusterFacts, id: string, next: Pick<ServiceRow, 'pins' | 'spec'>, wallMs: number,
+): Pick<ServiceRow, 'givenUp' | 'kept' | 'slots'> {
+  const slots = nextSlots(facts, id, next, wallMs)
+  const service = { id, spec: next.spec, slots, version: 0, generation: 0 }
+  return { slots, kept: nextKept(facts, id, service), givenUp: nextGivenUp(facts, service, wallMs) }
+}
 
 export function creation({ rows }: Pick<ServiceTables, 'rows'>, id: string, spec: ServiceSpec, wallMs: number,
   version?: number): RowChange {
@@ -92,14 +103,15 @@ export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wal
   return { row, writes: [rolloutWrite(id, rollout), serviceWrite(id, row)] }
 }
 
-/** The next version keeps what the row records about policies, secrets, configs and volumes. */
+/** The next version keeps what the row records about policies, secrets, configs, volumes and slots. */
 function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const { awaitedPolicies, givenUp, pins, spec: { task } } = current
+  const { awaitedPolicies, givenUp, kept, pins, slots, spec: { task } } = current
   // A rollback may return to a template that has the same effect under another ID.
   const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
   const next = isAlias ? { ...spec, task: aliasOf(task, spec.task) } : spec
   return { ...nextVersion(current, specRequiringPolicy(next, requiresPolicy(task)), wallMs),
-    ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins }, ...givenUp && { givenUp } }
+    ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins }, ...givenUp && { givenUp }, ...slots && { slots },
+    ...kept && { kept } }
 }
 
 /** `task` with those options of `wanted` that replace no task. */
@@ -137,7 +149,7 @@ function serviceWrite(key: string, row: ServiceRow): Write {
 
 function previousWrite(id: string, row: ServiceRow): Write {
   return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined, pins: undefined,
-    givenUp: undefined })
+    givenUp: undefined, slots: undefined, kept: undefined })
 }
 
 /** Whether the current version of a service has run, so that a rollback may return to it. */

@@ -3,14 +3,13 @@
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
 import { plural, printableLine } from '../../../base/text.ts'
 import type { Write } from '../../tables/events.ts'
-import { newRollout, reversal, rolloutWrite } from './changes.ts'
+import { newRollout, placementRecords, reversal, rolloutWrite } from './changes.ts'
 import { UNHEALTHY } from '../placement/claims.ts'
 import type { Decider } from '../placement/decide.ts'
 import { hasFailed, isDown, isGivenUp, isUnplaced, parallelismOf } from './disruption.ts'
 import type { ClusterFacts, ServiceFact, TaskFact } from '../facts.ts'
 import type { Majority } from '../placement/majority.ts'
 import type { Now } from '../orders.ts'
-import { nextGivenUp } from '../placement/volume-rule.ts'
 import { leftBehindWarnings } from '../placement/volume-users.ts'
 import { MOVING_TASKS_MAX, slotsToMove } from './rebalance.ts'
 import { previousKey, type RolloutRow, type ServiceTaskState, type UpdatePolicy } from '../rows.ts'
@@ -190,10 +189,10 @@ function fail({ now, facts, majority, service, row, policy }: Step, failed: Task
       message: `${nameOf(row)} paused ${why}${hint}` })]
   }
   // The owner of the service chose this rollback with the update, so its constraints decide as those of a command do.
-  const restored = { ...service, spec: previous.spec }
-  const givenUp = nextGivenUp(facts, restored, now.wallMs)
-  const message = [`update rolled back ${why}`, ...leftBehindWarnings(facts, { ...restored, givenUp }).slice(0, 1)]
-  return reversal({ ...current, givenUp }, service.id, previous.spec, now.wallMs, message.join('; ')).writes
+  const records = placementRecords(facts, service.id, { ...current, spec: previous.spec }, now.wallMs)
+  const restored = { ...service, ...records, spec: previous.spec }
+  const message = [`update rolled back ${why}`, ...leftBehindWarnings(facts, restored).slice(0, 1)]
+  return reversal({ ...current, ...records }, service.id, previous.spec, now.wallMs, message.join('; ')).writes
 }
 
 function waitUntil(atMs: number, wake: Wake): Write[] {
@@ -218,7 +217,9 @@ function driveOf(known: Drive | undefined, service: ServiceFact, row: RolloutRow
   nowMs: number): Drive {
   const rollout = `${row.generation} ${row.state} ${row.startedAt} ${templateOf(service)}`
   if (known?.rollout === rollout) return known
-  return { rollout, doneAtMs: row.cause === 'rebalance' ? nowMs - policy.delayMs : nowMs,
+  // Tasks that stay make these rollouts look as if a batch had just been replaced.
+  const startsAtOnce = row.cause === 'rebalance' || (service.kept !== undefined && row.slots.length === 0)
+  return { rollout, doneAtMs: startsAtOnce ? nowMs - policy.delayMs : nowMs,
     isProven: row.cause !== undefined, starting: new Set(), runningMs: new Map(), failed: new Set() }
 }
 

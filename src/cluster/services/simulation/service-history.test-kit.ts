@@ -9,6 +9,9 @@ import {
   leaseKey, previousKey, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE,
 } from '../rows.ts'
 import { SERVICE_TABLES } from '../tables.test-kit.ts'
+import { placementRecords } from '../rollout/changes.ts'
+import { factsOf } from '../snapshots.test-kit.ts'
+import { fits } from '../spec/constraints.ts'
 import { firstVersion, nextVersion } from '../versions.ts'
 import {
   BAD_COMMAND, type LocalTask, NETWORK, rowWrite, ServiceHost,
@@ -98,6 +101,7 @@ class ServiceHistory {
     }
     this.#mend()
     this.#settle()
+    for (const { id } of this.#hosts[0]!.facts.services) this.#rearrange(id)
   }
 
   #chance(below: number): number {
@@ -215,11 +219,49 @@ class ServiceHistory {
     const command = [isBad ? BAD_COMMAND : 'sleep', String(this.#world.random())]
     const spec = isScaled ? { ...before.spec, replicas: this.#chance(2 + this.nodes * 2) }
       : { ...before.spec, task: { ...before.spec.task, command } }
-    const next = nextVersion(before, spec, this.#world.wallMs(host.node))
+    const next = this.#write(host, before, this.#chance(4) === 0 ? this.#placed(spec) : spec)
     this.#tell(`${host.node.name} ${isScaled ? `scales ${name} to ${spec.replicas}`
-      : `updates ${name} to ${command[0]}, generation ${next.generation}`}`)
-    host.write(rowWrite(TABLE_SERVICE, name, next),
-      rowWrite(TABLE_SERVICE, previousKey(name), before))
+      : `updates ${name} to ${command[0]}`}, generation ${next.generation}, slots ${next.slots ?? '1 to N'}`)
+  }
+
+  /** With another zone, or with none. */
+  #placed(spec: ServiceSpec): ServiceSpec {
+    const constraints = [[], ['node.labels.zone==a'], ['node.labels.zone==b']][this.#chance(3)]!
+    return { ...spec, task: { ...spec.task, constraints } }
+  }
+
+  #write(host: ServiceHost, before: ServiceRow, spec: ServiceSpec): ServiceRow {
+    const wallMs = this.#world.wallMs(host.node)
+    const next = { ...nextVersion(before, spec, wallMs),
+      ...placementRecords(factsOf(host.facts), spec.name, { spec }, wallMs) }
+    host.write(rowWrite(TABLE_SERVICE, spec.name, next), rowWrite(TABLE_SERVICE, previousKey(spec.name), before))
+    return next
+  }
+
+  /**
+   * Scales a settled service down, or changes its placement. Neither may stop more processes than it must, and scaling
+   * takes no task from a node that then has two fewer than another.
+   */
+  #rearrange(name: string): void {
+    const host = this.#hosts[0]!
+    const row = host.rows<ServiceRow>(TABLE_SERVICE).get(name)!
+    const running = (): string[][] => this.#hosts.map(({ local }) =>
+      [...local.values()].flatMap(task => task.service === name && task.state === 'running' ? task.id : []))
+    const rollout = host.facts.rollouts.get(name)
+    const isUpdating = rollout !== undefined && (rollout.finishedAt === null || rollout.slots.length > 0)
+    if (isUpdating || row.spec.task.command[0] === BAD_COMMAND || this.#chance(2) === 0) return
+    const isScaled = row.spec.replicas !== null && this.#chance(2) === 0
+    const spec = isScaled ? { ...row.spec, replicas: this.#chance(row.spec.replicas! + 1) } : this.#placed(row.spec)
+    const before = running()
+    this.#tell(`${name} gets ${spec.replicas} replicas on ${spec.task.constraints.join() || 'any node'}`)
+    this.#write(host, row, spec)
+    this.#settle()
+    const stayed = running().map((ids, n) => ids.filter(id => before[n]!.includes(id)).length)
+    const allowed = before.map((ids, n) => fits(spec.task, host.facts.nodes[n]!) ? ids.length : 0)
+    const sum = (counts: number[]): number => counts.reduce((all, count) => all + count, 0)
+    const isEven = stayed.every((count, n) => count === allowed[n] || count + 1 >= Math.max(...stayed))
+    if (sum(stayed) === Math.min(sum(allowed), spec.replicas ?? Infinity) && isEven) return
+    throw new Error(`of the tasks ${before.map(ids => ids.length)} of ${name}, ${stayed} have stayed`)
   }
 
   #remove(): void {
@@ -361,6 +403,8 @@ class ServiceHistory {
     for (const service of facts.services) {
       const own = running.filter(task => task.service === service.id)
       const { state } = facts.rollouts.get(service.id) ?? {}
+      const wanted = plans.get(service.id)!.filter(plan => plan.isWanted).length
+      if (wanted !== (service.spec.replicas ?? wanted)) throw new Error(`${service.id} has ${wanted} slots`)
       // Where a slot waits for a node that may take the new task, others wait for that slot.
       const hasPlace = plans.get(service.id)!.every(plan => plan.reason === '')
       for (const plan of plans.get(service.id)!) this.#checkSlot(service, plan, own, !hasPlace)

@@ -3,6 +3,7 @@
 import { makeRandom, pick, type Random32 } from '../../../base/prng.ts'
 import type { Change, Write } from '../../tables/events.ts'
 import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
+import { FEATURE_LEVEL } from '../../features/level.ts'
 import { OWN_LABELS } from '../../features/node-labels.ts'
 import { SERVICE_TABLES } from '../tables.test-kit.ts'
 import { makeDrainCounters } from '../tasks/drains.ts'
@@ -245,10 +246,10 @@ export class ServiceHost {
 
   get facts(): Snapshot {
     const services = this.#made('services', TABLE_SERVICE, () => existingServices(this.rows<ServiceRow>(TABLE_SERVICE))
-      .map(([id, { spec: written, version, generation, spreads }]): ServiceFact => {
+      .map(([id, { spec: written, version, generation, spreads, slots, kept }]): ServiceFact => {
         const spec = !this.isStoppingFirst ? written
           : { ...written, update: { ...written.update, order: 'stop-first' as const } }
-        return { id, spec, version, generation, spreads }
+        return { id, spec, version, generation, spreads, slots, kept }
       }))
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
       .map(([key, row]) => taskFactOf(key, row))
@@ -297,7 +298,7 @@ export class ServiceHost {
         || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
       ...restarts.has(node.id) && { isRestarting: true },
       availability: specs.get(node.id)?.availability ?? 'active',
-      level: isOld || isStoppingFirst ? 2 : 4, labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
+      level: isOld || isStoppingFirst ? 2 : FEATURE_LEVEL, labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
       ...this.#contact(node),
     }))
   }

@@ -1,20 +1,21 @@
 // Where the tasks of a service may be: "node.labels.zone==b" and the like, as Docker writes them.
 import { UsageError } from '../../../base/errors.ts'
+import { IpAddress, Prefix } from '../../../base/ip.ts'
 import { levelOf } from '../../features/level.ts'
 import { hasCipher } from '../../features/node-labels.ts'
 import type { NodeFact } from '../facts.ts'
 import type { ServiceTemplate } from '../rows.ts'
 
 type Constraint = Readonly<{
-  /** "hostname", "id", "role", or "labels." and the name of a label */
+  /** "hostname", "id", "ip", "role", or "labels." and the name of a label */
   of: string
   isEqual: boolean
   value: string
 }>
 
-const SHAPE = /^\s*node\.(hostname|id|role|labels\.[\w./-]+)\s*(==|!=)\s*(\S(?:.*\S)?)\s*$/
-const HINT = 'use node.hostname==NAME, node.id==ID, node.role==manager, node.platform.os==linux, '
-  + 'node.platform.arch==x86_64 or node.labels.KEY==VALUE, with == or !='
+const SHAPE = /^\s*node\.(hostname|id|ip|role|labels\.[\w./-]+)\s*(==|!=)\s*(\S(?:.*\S)?)\s*$/
+const HINT = 'use node.hostname==NAME, node.id==ID, node.ip==ADDRESS[/BITS], node.role==manager, '
+  + 'node.platform.os==linux, node.platform.arch==x86_64 or node.labels.KEY==VALUE, with == or !='
 
 /**
  * The spelling that nodes of every release understand. Docker ignores the case of the attribute and the role, and has
@@ -59,7 +60,8 @@ export function meetsAll(constraints: readonly string[], node: NodeFact): boolea
     const constraint = read(text)
     if (constraint === null) return false
     // As Docker does it: without regard to case, and a label that is not there is empty.
-    const isSame = valueOf(constraint.of, node).toLowerCase() === constraint.value.toLowerCase()
+    const isSame = constraint.of === 'ip' ? hasAddress(node, constraint.value)
+      : valueOf(constraint.of, node).toLowerCase() === constraint.value.toLowerCase()
     return isSame === constraint.isEqual
   })
 }
@@ -73,6 +75,8 @@ export function namesNode(text: string): boolean {
   return ['hostname', 'id'].includes(read(text)?.of ?? '')
 }
 
+export const namesAddress = (text: string): boolean => read(text)?.of === 'ip'
+
 export function isSameConstraint(one: string, other: string): boolean {
   const [a, b] = [read(one), read(other)]
   return a?.of === b?.of && a?.isEqual === b?.isEqual && a?.value.toLowerCase() === b?.value.toLowerCase()
@@ -82,7 +86,14 @@ function read(text: string): Constraint | null {
   const [, of, operator, value] = SHAPE.exec(text) ?? []
   if (of === undefined || value === undefined) return null
   const isRole = of !== 'role' || value === 'manager' || value === 'worker'
-  return isRole ? { of, isEqual: operator === '==', value } : null
+  const isIp = of !== 'ip' || (IpAddress.tryParse(value) ?? Prefix.tryParse(value)) !== null
+  return isRole && isIp ? { of, isEqual: operator === '==', value } : null
+}
+
+/** @param value an address or a CIDR */
+function hasAddress({ address = '' }: NodeFact, value: string): boolean {
+  const own = IpAddress.tryParse(address)
+  return own !== null && (Prefix.tryParse(value)?.contains(own) ?? IpAddress.tryParse(value)!.equals(own))
 }
 
 function valueOf(of: string, node: NodeFact): string {

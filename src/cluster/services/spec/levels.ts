@@ -1,5 +1,6 @@
 // What raises the feature level of a task template above 4. Every other template is written as level 4 writes it.
 import { FEATURES } from '../../features/level.ts'
+import { namesAddress } from './constraints.ts'
 import { optionsOf, type ServiceOptions, serviceOptions } from './task-options.ts'
 
 /** Networks of a task below feature level 5, including the ingress network. */
@@ -12,12 +13,15 @@ const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {
 }
 
 /** Also a task record, whose signal is a number. */
-type Template = Omit<ServiceOptions, 'stopSignal'> & Readonly<{ networks?: readonly unknown[] }>
+type Template = Omit<ServiceOptions, 'stopSignal'> & Readonly<
+  { constraints?: readonly string[]; networks?: readonly unknown[] }
+>
 
 /** The features that nodes of level 4 lack, by name, each with the level that it needs. */
 export function laterFeatures(task: Template): Map<string, number> {
   const options = optionsOf(serviceOptions, task)
   const features = new Map(Object.entries(OPTION_LEVELS).filter(([name]) => name in options))
+  if (task.constraints?.some(namesAddress)) features.set('node.ip', FEATURES.addressConstraints)
   const hasMany = (task.networks?.length ?? 0) > FEW_NETWORKS_MAX
   return hasMany ? features.set(`more than ${FEW_NETWORKS_MAX} networks`, FEATURES.manyNetworks) : features
 }

@@ -59,6 +59,11 @@ export class OwnTask implements StoppingTask {
     this.#row = { ...this.#row, attempt: 0 }
   }
 
+  /** It stays as history of a service that is scaled to 0. Without a template, it has no effect on the slot's restarts. */
+  retire(): void {
+    if (this.#row.template !== '') this.#row = { ...this.#row, template: '' }
+  }
+
   setOwnsSlot(ownsSlot: boolean): void {
     if (ownsSlot !== (this.#row.ownsSlot === true)) this.#row = { ...this.#row, ownsSlot: ownsSlot || undefined }
   }

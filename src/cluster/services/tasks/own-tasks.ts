@@ -67,13 +67,18 @@ export class OwnTasks {
   }
 
   /**
-   * Of each slot that is wanted the last ended tasks are kept, of others where the last one was.
+   * The last ended tasks are kept of each slot that is wanted, and at 0 replicas of every slot. Of other slots, one
+   * row records where the slot was.
    * @returns whether what is left of the task on this node is to be removed now
    */
   forget(own: OwnTask, plan: SlotPlan | undefined, now: Now): boolean {
     const { state } = own
     if (state.phase !== 'ended') return false
     if (plan !== undefined && isJob(plan.service) ? this.#keepsOfJob(own, plan) : isHistory(own, plan)) return false
+    if (plan !== undefined && isHistoryAtZero(own, plan)) {
+      own.retire()
+      return false
+    }
     const logs = this.#jobLogs.get(own.row.service)
     if (logs?.delete(own) && logs.size === 0) this.#jobLogs.delete(own.row.service)
     const keepsPlace = plan !== undefined && (isLastOf(plan, own.id) || volumeTaskOf(plan.service, plan)?.id === own.id)
@@ -131,6 +136,14 @@ export class OwnTasks {
 function isHistory(own: OwnTask, plan: Pick<SlotPlan, 'ended' | 'isWanted'> | undefined): boolean {
   const isWithdrawn = own.row.state === 'shutdown' && !isLaunched(own.state)
   return !isWithdrawn && plan?.isWanted === true && plan.ended.findIndex(task => task.id === own.id) < HISTORY_TASKS
+}
+
+/** As in Docker, the task that the scaling itself has stopped is no part of the history. */
+function isHistoryAtZero(own: OwnTask, plan: SlotPlan): boolean {
+  const { ended, holder, service } = plan
+  const { container, state } = own.row
+  const isScaledAway = state === 'shutdown' && (container === null || (holder === null && isLastOf(plan, own.id)))
+  return service.spec.replicas === 0 && !isJob(service) && !isScaledAway && isHistory(own, { ended, isWanted: true })
 }
 
 /** The slot was taken from a service that was made smaller, and this task was in it last. */

@@ -248,7 +248,10 @@ function checkedConstraints(texts: readonly string[]): string[] {
     )
   }
   const all = texts.map(storedConstraint)
-  for (const text of all) parseConstraint(text)
+  for (const text of all) {
+    if (parseConstraint(text).of !== 'ip') continue
+    throw new UsageError(`a floating address cannot have the constraint "${text}"; use node.hostname or a label`)
+  }
   return all.filter((one, n) => all.findIndex(other => isSameConstraint(one, other)) === n)
 }
 

@@ -6,7 +6,6 @@ import { findNamed } from '../../../base/ids.ts'
 import { clusterLevel, FEATURES } from '../../../cluster/features/level.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import { nextPins } from '../../../cluster/secrets/pins.ts'
-import { nextGivenUp } from '../../../cluster/services/placement/volume-rule.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import * as changes from '../../../cluster/services/rollout/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/spec/image-names.ts'
@@ -446,8 +445,8 @@ export class Services {
     // The pins may take the row over 4 KiB.
     const pins = clusterLevel(clusterLevels(records)) < FEATURES.largeRows ? undefined
       : nextPins(row.spec.task, existingRow(records.facts.rows, id), records.contents)
-    const givenUp = nextGivenUp(records.facts, { ...row, id }, this.#clock.wallMs())
-    const marked = withPolicyMarks({ ...row, pins, givenUp, ...isForced && { awaitedPolicies: undefined } }, records, true)
+    const placed = changes.placementRecords(records.facts, id, { spec: row.spec, pins }, this.#clock.wallMs())
+    const marked = withPolicyMarks({ ...row, pins, ...placed, ...isForced && { awaitedPolicies: undefined } }, records, true)
     const writes = unmarked.map(write => write.table === TABLE_SERVICE && write.key === id
       ? { ...write, value: encodeService(marked) } : write)
     for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)

@@ -15,7 +15,9 @@ import {
 } from '../../../cluster/services/rows.ts'
 import { basicTaskOf, shownSpec } from '../../../cluster/services/shown-spec.ts'
 import type { ServiceSlots, SlotPlan } from '../../../cluster/services/placement/slot-plans.ts'
-import { compareSlots, isLive, isWantedSlot, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
+import {
+  compareSlots, hasGaps, isLive, isWantedSlot, leaseSlot, slotNumbers, wantedSlots,
+} from '../../../cluster/services/slots.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
 import { nodeFacts } from '../../store/records/facts.ts'
 import { lacksMajority, NEEDS_MAJORITY } from '../../store/records/majority.ts'
@@ -50,6 +52,7 @@ export function serviceView(records: ClusterRecords, service: NamedService): Ser
     vips: vipsOf(records, id),
     running: tasks.filter(task => task.state === 'running' && task.desired === 'running').length,
     wanted: wantedSlots(service, nodeFacts(records).filter(node => node.isAlive)).length,
+    ...hasGaps(slotNumbers(service)) && { slots: wantedSlots(service, []).map(Number) },
     completed: completed.size,
     ...isJob(service) && jobStatus(records.facts, id),
     update: rollout === undefined || isJob(service) ? null : updateView(rollout),
@@ -97,8 +100,10 @@ export function serviceTaskViews(records: ClusterRecords, service: NamedService)
   }
   // Of slots that are not wanted any more a row says where they were: nobody needs to see that.
   const unwanted = new Set(plans.filter(plan => !plan.isWanted).map(plan => plan.slot))
+  const isHistory = (task: TaskFact): boolean =>
+    service.spec.replicas === 0 && (task.state !== 'shutdown' || task.container !== null)
   const shown = tasksOf(records, service.id)
-    .filter(task => isLive(task) || !unwanted.has(task.slot))
+    .filter(task => isLive(task) || !unwanted.has(task.slot) || isHistory(task))
     .map(task => taskView(service, task, records))
   return [...shown, ...waiting].sort(bySlotAndAge)
 }

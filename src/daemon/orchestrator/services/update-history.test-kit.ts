@@ -12,6 +12,7 @@ import {
   type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import { BAD_COMMAND, CRASHING_COMMAND, decode, ServiceHost } from '../../../cluster/services/simulation/service-host.test-kit.ts'
+import { slotNumbers } from '../../../cluster/services/slots.ts'
 import { SERVICE_TABLES } from '../../../cluster/services/tables.test-kit.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import { QUIET_NETWORK, World } from '../../../cluster/tables/simulation.test-kit.ts'
@@ -262,8 +263,10 @@ class UpdateHistory {
 
   /** Healthy replicas never fall below the desired count minus the parallelism. */
   #checkReplicas(): void {
-    const desired = Math.min(...this.#hosts.map(host => this.#rowOn(host)?.spec.replicas ?? 0))
-    const healthy = new Set([...this.#healthy.values()].filter(slot => slot <= desired)).size
+    const rows = this.#hosts.map(host => this.#rowOn(host))
+    const slots = slotNumbersOf(rows[0]).filter(slot => rows.every(row => slotNumbersOf(row).includes(slot)))
+    const desired = slots.length
+    const healthy = new Set([...this.#healthy.values()].filter(slot => slots.includes(slot))).size
     this.#reached = desired < this.#desired ? Math.min(this.#reached, healthy) : Math.max(this.#reached, healthy)
     this.#desired = desired
     if (healthy < this.#reached - this.#policy.parallelism) this.#fail(`${healthy} of ${desired} replicas are healthy`)
@@ -333,6 +336,8 @@ class UpdateHistory {
     if (this.#fault === null) this.story.push(`${(this.#world.nowMs / 1000).toFixed(3)} ${what}`)
   }
 }
+
+const slotNumbersOf = (row: ServiceRow | undefined): number[] => row === undefined ? [] : slotNumbers(row)
 
 function isGood({ spec }: ServiceRow): boolean {
   return spec.task.imageName!.startsWith(GOOD)

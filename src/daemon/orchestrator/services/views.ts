@@ -27,7 +27,7 @@ export const serviceShape = z.strictObject({
   id: z.string().describe('25 base-36 characters, derived from the name'),
   name: z.string(),
   version: count.describe('Incremented on every change to the service'),
-  generation: count.describe('Incremented on every change that replaces the tasks'),
+  generation: count.describe('Incremented on every change to how or where the tasks run'),
   createdAt: time,
   updatedAt: time,
   spec: specShape,
@@ -38,6 +38,7 @@ export const serviceShape = z.strictObject({
     .describe('Virtual IPs: the network ID and an address such as "10.0.1.2/24"'),
   running: count,
   wanted: count,
+  slots: z.array(count).optional().describe('The slots of a replicated service in ascending order; absent: 1 to `wanted`'),
   completed: count.describe('Number of tasks that completed successfully'),
   job: z.strictObject({
     iteration: count.describe('Starts at 0; every update of a job starts a new iteration'),

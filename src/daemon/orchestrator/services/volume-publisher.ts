@@ -4,6 +4,7 @@ import { Throttle } from '../../../base/throttle.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
 import { taskKey } from '../../../cluster/services/rows.ts'
 import { storageOf } from '../../../cluster/services/spec/volume-storage.ts'
+import { isKept } from '../../../cluster/services/templates.ts'
 import { TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
   type VolumeUses } from '../../../cluster/services/volume-rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -153,7 +154,8 @@ export class VolumePublisher {
     const { nodeId, records: { facts } } = this.#link!
     const current = facts.services.get(service!.service)
     const isRunning = ['running', 'paused'].includes(phaseOf(task))
-    if (!isRunning || current === undefined || claim?.generation !== current.generation) return 0
+    if (!isRunning || current === undefined || claim === undefined) return 0
+    if (claim.generation !== current.generation && !isKept({ ...claim, slot: service!.slot }, current)) return 0
     const others = [...facts.volumesNamed(name).values()].filter(({ node, storage }) => node !== nodeId && !storage)
     return Math.max(0, ...others.map(({ uses }) => (uses[key] ?? -1) + 1))
   }

@@ -1,10 +1,14 @@
 // What a user should know about a service that was accepted.
 import { octetsText } from '../../../base/text.ts'
+import { nextPins } from '../../../cluster/secrets/pins.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
-import { nextGivenUp } from '../../../cluster/services/placement/volume-rule.ts'
-import { leftBehindWarnings, sharedWriterWarnings } from '../../../cluster/services/placement/volume-users.ts'
+import { dependsOnSlots } from '../../../cluster/services/placement/scaling.ts'
+import { leftBehindWarnings, removedSlotWarnings,
+  sharedWriterWarnings } from '../../../cluster/services/placement/volume-users.ts'
+import { placementRecords } from '../../../cluster/services/rollout/changes.ts'
+import { existingRow } from '../../../cluster/services/removals.ts'
 import { isChecked, serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
-import { isLive } from '../../../cluster/services/slots.ts'
+import { hasGaps, isLive, wantedSlots } from '../../../cluster/services/slots.ts'
 import { fits } from '../../../cluster/services/spec/constraints.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { labelWarnings } from '../../../cluster/services/spec/labels.ts'
@@ -35,11 +39,18 @@ export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: 
   ]
 }
 
-/** What a specification that is not written yet means for the data of its service. */
-export function volumeWarnings({ facts }: ClusterRecords, spec: ServiceSpec, wallMs: number): string[] {
-  const service = { id: serviceIdOf(spec.name), spec, version: 0, generation: 0 }
-  const next = { ...service, givenUp: nextGivenUp(facts, service, wallMs) }
-  return [...leftBehindWarnings(facts, next), ...sharedWriterWarnings(facts, next)]
+/** What a specification that is not written yet means for the slots of its service and their data. */
+export function volumeWarnings({ contents, facts }: ClusterRecords, spec: ServiceSpec, wallMs: number): string[] {
+  const id = serviceIdOf(spec.name)
+  const version = { spec, pins: nextPins(spec.task, existingRow(facts.rows, id), contents) }
+  const next = { id, spec, version: 0, generation: 0, ...placementRecords(facts, id, version, wallMs) }
+  const gaps = !spec.replicas || !hasGaps(next.slots) || !dependsOnSlots(version) ? []
+    : [
+      `warning: service ${spec.name} depends on its slot numbers, but they are not 1 to ${spec.replicas}, because it was `
+      + `scaled down earlier; to close the gaps, scale it to ${wantedSlots(next, []).at(-1)} and back`,
+    ]
+  return [...leftBehindWarnings(facts, next), ...removedSlotWarnings(facts, next), ...sharedWriterWarnings(facts, next),
+    ...gaps]
 }
 
 /** The nodes that are down, and that a new global service is for. */

@@ -4,7 +4,7 @@ import { ConflictError } from '../../../base/errors.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import type { ServiceFact } from '../../../cluster/services/facts.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
-import { volumeNamesOn } from '../../../cluster/services/placement/volume-names.ts'
+import { slotsWithData, volumeNamesOn } from '../../../cluster/services/placement/volume-names.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import type { VolumeUses } from '../../../cluster/services/volume-rows.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -62,9 +62,7 @@ export function serviceVolumes(parts: Parts, usesOf: (volume: string) => VolumeU
       templated.push(service)
       // volumeNamesOn() skips global services, because volumes do not affect their placement.
       const replicated: ServiceFact = { ...service, spec: { ...spec, mode: 'replicated' } }
-      for (let slot = 1; slot <= Math.max(1, spec.replicas ?? 0); slot += 1) {
-        names.push(...volumeNamesOn(replicated, String(slot), node))
-      }
+      for (const slot of slotsWithData(replicated)) names.push(...volumeNamesOn(replicated, slot, node))
     }
     for (const name of new Set(names)) users.set(name, [...users.get(name) ?? [], spec.name])
   }

@@ -23,7 +23,8 @@ const steps = z.array(z.object({
 }))
 const DIGITS = /^(?:sha256:)?[0-9a-f]{4,64}$/
 
-export function makeImageControl(images: Images): ImageControl {
+/** @param release gets the names of the tasks that use an image, before it is removed */
+export function makeImageControl(images: Images, release?: (tasks: string[]) => Promise<void>): ImageControl {
   const { archives, changes, podman } = images
   // Clients with read-only access can repeat these at will. Tasks, pulls and removals do not wait for the inspections.
   const inspections = new SharedQueries(name => images.inspect(name))
@@ -102,6 +103,7 @@ export function makeImageControl(images: Images): ImageControl {
       const tag = tagAmong(image.names, which)
       const names = tag === undefined ? image.names : [tag]
       const isWhole = names.length >= image.names.length
+      if (isWhole && (names.length <= 1 || force)) await release?.(image.tasks)
       if (isWhole && images.isUsed(image.id)) {
         throw new ConflictError(`image ${which} is in use by ${image.tasks.map(name => `"${name}"`).join(', ')
           || 'a starting task'}; remove the tasks that use it first, including stopped ones`, { image: which })

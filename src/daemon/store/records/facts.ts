@@ -26,7 +26,8 @@ export function levelInUse({ endpoints, floating, policies, services }: ClusterR
   const least = floating.size > 0 ? FEATURES.floatingAddresses
     : [...endpoints.values()].some(row => row.permitted !== undefined) ? FEATURES.permittedAddresses
     : [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
-  return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), least)
+  return [...services.values()].reduce((level, { slots, spec }) =>
+    Math.max(level, spec.task.identity?.level ?? 1, slots === undefined ? 1 : FEATURES.slotGaps), least)
 }
 
 /** @throws ConflictError that names the nodes to upgrade */
@@ -65,7 +66,7 @@ export function serviceTables(records: ClusterRecords): ServiceTables {
 export function rightsFacts(records: ClusterRecords, nodeId: string): RightsFacts {
   return { services: records.services, rollouts: records.rollouts, tasks: taskFacts(records),
     nodeSpec: records.nodeSpecs.get(nodeId), nodeLabels: records.nodes.get(nodeId)?.labels ?? {},
-    nodeLevel: records.nodes.get(nodeId)?.level }
+    nodeLevel: records.nodes.get(nodeId)?.level, nodeAddress: records.facts.nodes.get(nodeId)?.address }
 }
 
 /** Rows of the tasks of one node, by task id. */

@@ -103,7 +103,7 @@ export class ClusterRecords extends KindMaps {
       if (key === previousKey(id)) return
       const found = existingRow(facts.rows, id)
       facts.services.put(id, found && { id, spec: found.spec, version: found.version, generation: found.generation,
-        spreads: found.spreads, givenUp: found.givenUp })
+        spreads: found.spreads, givenUp: found.givenUp, slots: found.slots, kept: found.kept })
     })
   }
 
@@ -163,6 +163,7 @@ export class ClusterRecords extends KindMaps {
     return node && {
       id, name: node.name, role: node.role, isAlive: !node.hidden, availability: spec?.availability ?? 'active',
       level: levelOf(node), labels: { ...node.labels, ...spec?.labels }, resources: node.resources, joinedAt: node.joinedAt,
+      address: node.meshAddress ?? node.address,
       ...this.restarting.has(id) && { isRestarting: true },
     }
   }
