@@ -196,8 +196,7 @@ export function makeControl(parts: Parts) {
     trace: makeTrace(parts),
     disk: makeDiskControl(parts, tasks),
     images: makeImageControl(tasks.images, names => removeIdleHistory(parts.state, tasks, names)),
-    volumes: makeVolumeControl(tasks.volumes, changes, () => clock.wallMs(),
-      names => removeIdleHistory(parts.state, tasks, names)),
+    volumes: makeVolumeControl(tasks.volumes, changes, () => clock.wallMs()),
   }
 }
 

@@ -58,25 +58,30 @@ test('scaling down keeps the spread, and a change of placement replaces only mis
   t.like(await settled(2), [first, { slot: '3', node: 'node1' }])
 })
 
-test('at 0 replicas, failed tasks keep their logs, but hold up neither a new start nor the removal of a volume', async t => {
-  const { create, manager: { client, processOf }, run, settled, tasks } = await lab(t)
-  await create('--replicas 2 --restart-condition none --mount src=data,dst=/data')
+test('at 0 replicas, failed tasks keep their logs, but hold up no new start, no volume and no image', async t => {
+  const { manager, run, settled, tasks } = await lab(t)
+  const { client, processOf } = manager
+  await run('service create -d --name web --update-monitor 1ms --replicas 2 --restart-condition none '
+    + '--mount src=data,dst=/data app:1')
   await settled(2)
   const crashing = await processOf('web.2')
   crashing.write('the reason\n')
   crashing.exit(1)
   await settled(1)
-  await run('service scale -q web=0')
-  await until(async () => (await client.tasks()).length === 1, 'the removal of the task that was stopped')
+  const stop = async (): Promise<void> => {
+    await run('service scale -q web=0')
+    await until(async () => (await client.tasks()).length === 1, 'the removal of the tasks that were stopped')
+  }
+  await stop()
   t.deepEqual((await tasks()).map(({ name, state }) => [name, state]), [['web.2', 'failed']])
+  t.is(await run('ps -aq --filter volume=data'), '')
+  await run('volume rm data')
   t.is(await run('service logs --raw web'), 'the reason\n')
   await run('service scale -q web=2')
   await settled(2)
-  await t.throwsAsync(client.removeVolume('data'), { message: /is in use/ })
-  await run('service scale -q web=0')
-  await until(async () => (await client.tasks()).length === 1, 'the removal of the tasks that were stopped')
-  await run('volume rm data')
-  t.deepEqual(await client.tasks(), [])
+  t.is((await manager.run('image', 'rm', 'app:1')).code, 1)
+  await stop()
+  await run('image rm app:1')
   t.is(await run('service logs --raw web'), '')
   await run('service scale -q web=1')
   await until(async () => (await client.table('task')).filter(({ deleted }) => !deleted).length === 3,

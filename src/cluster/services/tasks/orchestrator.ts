@@ -100,6 +100,11 @@ export class Orchestrator {
     return this.#own.get(task)?.isLive === true
   }
 
+  /** Whether a task has been kept as history of a service that was scaled to 0. */
+  isRetired(task: string): boolean {
+    return this.#own.get(task)?.isRetired === true
+  }
+
   /** Whether a standby task may start. */
   isReleased(task: string): boolean {
     const own = this.#own.get(task)

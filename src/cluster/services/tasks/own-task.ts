@@ -42,6 +42,11 @@ export class OwnTask implements StoppingTask {
     return this.#state.phase !== 'ended'
   }
 
+  /** See retire(). */
+  get isRetired(): boolean {
+    return !this.isLive && this.#row.template === ''
+  }
+
   get waits(): StopTime | null {
     return this.#state.phase === 'draining' ? this.#state.stop : null
   }

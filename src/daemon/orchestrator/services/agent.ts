@@ -20,6 +20,7 @@ import { type ServiceTaskRow, taskName } from '../../../cluster/services/rows.ts
 import { inheritedLabels } from '../../../cluster/services/spec/stack-label.ts'
 import type { Needs } from '../../network/parts.ts'
 import { ImageError } from '../../runtime/images/failure.ts'
+import { releaseVolumes } from '../../runtime/tasks/idle-history.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { timeoutMsOf } from '../../store/replica/state.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -182,6 +183,10 @@ export class ServiceAgent {
         log.warn({ task, nodes }, 'stopping task before all nodes acknowledged the drain')
       }
       for (const id of orders.forgets) this.#forget(id)
+      // A new daemon writes every row again, so this is repeated after a crash.
+      for (const id of orders.writes.map(({ key }) => key.slice(key.indexOf('/') + 1))) {
+        if (machine.isRetired(id) && this.#local.has(id)) releaseVolumes(state, this.#local.get(id)!)
+      }
       this.#steps.callIn(orders.wakeAtMs - clock.nowMs())
     } catch (error) {
       log.error({ err: error }, 'failed to reconcile services; retrying')

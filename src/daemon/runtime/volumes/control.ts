@@ -4,17 +4,12 @@ import type { VolumeControl } from './views.ts'
 import type { Volumes } from './volumes.ts'
 import { exportVolume, importVolume } from './transfer.ts'
 
-/** @param release gets the names of the tasks that use a volume, before it is removed */
-export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: () => number,
-  release: (tasks: string[]) => Promise<void>): VolumeControl {
+export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: () => number): VolumeControl {
   return {
     list: () => volumes.list(),
     get: name => volumes.get(name),
     create: spec => changes.run(() => volumes.create(spec, spec.name === undefined, wallMs())),
-    remove: async name => {
-      await release(volumes.usersOf(name))
-      await changes.run(() => volumes.remove(name))
-    },
+    remove: name => changes.run(() => volumes.remove(name)),
     prune: async spec => {
       const chosen = volumes.prunable(spec)
       // Freeing space matters more than reporting how much.

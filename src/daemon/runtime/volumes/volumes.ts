@@ -45,7 +45,7 @@ export class Volumes {
     this.store = new VolumeStore(parts.config.paths.state, parts.state.disk)
     this.#clear(this.store.sweep())
     parts.state.tasks.watch((_, after, before) => {
-      if (after?.name === before?.name) return
+      if (after?.name === before?.name && after?.mounts === before?.mounts) return
       for (const name of before === undefined ? [] : volumesOf(before)) this.#release(name, before!.name)
       for (const name of after === undefined ? [] : volumesOf(after)) {
         this.#users.set(name, (this.#users.get(name) ?? new Set<string>()).add(after!.name))
