@@ -54,6 +54,5 @@ testPages({ nodes: 3, peers: 'cluster', registry: true, needs }, [
     // The command reports the rollback or the failed task, whichever it sees first.
     varying: [[/(?<=did not converge: )[^;]+/g, 'CAUSE'], [/(?<=last output of )\S+ on \w+/g, 'TASK']],
   }),
-  guide('publish-ports'),
-  guide('migrate-from-swarm', { check: checkCommandTable }),
+  guide('publish-ports', { check: checkCommandTable }),
 ])

@@ -18,7 +18,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'exposure floating'],
 }
 
-const LOADS_DAEMON = /^src\/api\/(?:server\/(?:server|routes|serve|resume|stop-tasks)|kubernetes\/options)\.ts$/
+const LOADS_DAEMON =
+  /^src\/api\/(?:server\/(?:server|routes|serve|resume|stop-tasks)|kubernetes\/options|cli\/migrate\/node\/\w+)\.ts$/
 /** Definitions that the daemon shares with its clients. */
 const DAEMON_SHARES = ['diagnostics/counters/*', 'diagnostics/doctor/definitions.ts', 'diagnostics/doctor/findings.ts',
   'diagnostics/trace/labels.ts', 'runtime/tasks/exec-words.ts', 'store/task-phase.ts'].map(path => `daemon/${path}`)

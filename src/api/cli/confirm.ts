@@ -1,9 +1,9 @@
-// A question before something is removed.
+// A question before something is removed or stopped.
 import { createInterface } from 'node:readline'
 import { ConflictError } from '../../base/errors.ts'
 
 /** @throws ConflictError unless the next line of the standard input is yes */
-export async function confirm(question: string): Promise<void> {
+export async function confirm(question: string, outcome = 'removed'): Promise<void> {
   process.stdout.write(`${question}\nAre you sure you want to continue? [y/N] `)
   const lines = createInterface({ input: process.stdin })
   try {
@@ -11,7 +11,7 @@ export async function confirm(question: string): Promise<void> {
       if (/^y(es)?$/i.test(line.trim())) return
       break
     }
-    throw new ConflictError('nothing was removed; use --force to skip the confirmation')
+    throw new ConflictError(`nothing was ${outcome}; use --force to skip the confirmation`)
   } finally {
     lines.close()
   }

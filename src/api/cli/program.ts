@@ -85,6 +85,7 @@ const CLUSTER: readonly Row[] = [
   ['leave', 'Leave the cluster', () => import('./cluster/leave.ts')],
   ['backup', "Save this node's identity, cluster tables and secrets", () => import('./host/backup.ts')],
   ['restore', 'Restore this node from a backup', () => import('./host/restore.ts')],
+  ['migrate', 'Move the services of a Docker Swarm to this cluster', () => import('./migrate/migrate.ts')],
   ['cluster tables', 'List the replicated tables, or the rows of one table', () => import('./cluster/tables.ts')],
   ['cluster watch', 'Stream membership and table changes', () => import('./cluster/watch.ts')],
   ['cluster rotate-keys', 'Rotate the gossip encryption key', () => import('./cluster/rotate-keys.ts')],

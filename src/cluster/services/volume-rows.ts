@@ -5,6 +5,9 @@ import { STORAGE_KINDS } from './spec/volume-storage.ts'
 
 export const TABLE_VOLUME = 'volume'
 
+/** The slots, such as "db.1,db.2", whose data a volume had before any task of this cluster used it. */
+export const SLOTS_LABEL = 'tapmesh.slots'
+
 /** A volume remembers this many slots: those that used it last. */
 export const VOLUME_USES_MAX = 32
 

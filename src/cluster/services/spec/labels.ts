@@ -19,6 +19,8 @@ export const LABEL_PLACES: Readonly<Record<string, readonly Place[]>> = {
   'tapmesh.alias': ['network'],
   'tapmesh.cni': ['task'],
   'tapmesh.container': ['task'],
+  'tapmesh.migration': ['volume'],
+  'tapmesh.slots': ['volume'],
   'tapmesh.registry': ['secret'],
   'tapmesh.stack.version-of': ['secret', 'config'],
 }

@@ -2,10 +2,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Throttle } from '../../../base/throttle.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
-import { taskKey } from '../../../cluster/services/rows.ts'
+import { serviceIdOf, taskKey } from '../../../cluster/services/rows.ts'
 import { storageOf } from '../../../cluster/services/spec/volume-storage.ts'
 import { isKept } from '../../../cluster/services/templates.ts'
-import { TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
+import { SLOTS_LABEL, TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
   type VolumeUses } from '../../../cluster/services/volume-rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -21,6 +21,14 @@ type Parts = Needs<'clock' | 'log' | 'state'>
 
 const mountedBy = ({ mounts }: TaskRecord): string[] =>
   mounts.flatMap(({ source, type }) => (type === 'volume' && source !== undefined ? [source] : []))
+
+/** They have the earliest time, so that the use of any other copy by a task counts more. */
+function declaredUses(labels: VolumeFacts['labels']): VolumeUses {
+  return Object.fromEntries((labels[SLOTS_LABEL] ?? '').split(',').flatMap(entry => {
+    const [, service, slot] = /^([\w-]+)\.(\d{1,4})$/.exec(entry) ?? []
+    return service === undefined ? [] : [[slotKey(serviceIdOf(service), slot!), 1]]
+  }))
+}
 
 export class VolumePublisher {
   readonly #parts: Parts
@@ -103,7 +111,7 @@ export class VolumePublisher {
   }
 
   #rowOf(name: string, { labels, options }: VolumeFacts, tasks: readonly TaskRecord[]): VolumeRow {
-    const uses = this.#recordUses(name, tasks)
+    const uses = this.#recordUses(name, labels, tasks)
     const storage = storageOf(options, labels)
     if (storage !== undefined) return { uses, storage }
     // With options, the files are not in the volume's directory.
@@ -112,9 +120,9 @@ export class VolumePublisher {
   }
 
   /** Adds the slots of these tasks to those that the volume remembers. */
-  #recordUses(name: string, tasks: readonly TaskRecord[]): VolumeUses {
+  #recordUses(name: string, labels: VolumeFacts['labels'], tasks: readonly TaskRecord[]): VolumeUses {
     const stored = this.#store.usesOf(name)
-    const all = { ...stored }
+    const all = { ...declaredUses(labels), ...stored }
     for (const task of tasks) {
       const { service } = task
       if (service === null || phaseOf(task) === 'starting') continue

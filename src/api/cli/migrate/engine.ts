@@ -1,0 +1,158 @@
+// A client of a Docker engine's socket, and the parts of its objects that a migration reads.
+import type { IncomingMessage } from 'node:http'
+import { ApiError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
+import { readAtMost } from '../../../base/read-stream.ts'
+import { ANSWER_OCTETS_MAX } from '../../http-client.ts'
+import { request } from '../../node-http.ts'
+
+export const ENGINE_SOCKET_PATH = '/run/docker.sock'
+/** An engine is silent for minutes while it prepares the archive of a large image. */
+const IDLE_MS_MAX = 600_000
+
+export type Labels = Record<string, string>
+export type SwarmPort = { Protocol: 'tcp' | 'udp'; TargetPort: number; PublishedPort?: number; PublishMode?: string }
+export type SwarmMount = { Type: string; Source?: string; Target: string; ReadOnly?: boolean }
+
+/** It has more fields, which are passed on unchanged. */
+export type SwarmSpec = {
+  Name: string
+  Labels?: Labels
+  Mode: { Replicated?: { Replicas: number }; Global?: object }
+  Networks?: { Target: string }[]
+  EndpointSpec?: { Ports?: SwarmPort[] }
+  TaskTemplate: {
+    ContainerSpec?: {
+      Image: string
+      Mounts?: SwarmMount[]
+      Secrets?: { SecretID?: string; SecretName: string }[]
+      Configs?: { ConfigID?: string; ConfigName: string }[]
+    }
+    Networks?: { Target: string }[]
+    Placement?: { Constraints?: string[]; Platforms?: object[] }
+  }
+}
+
+export type SwarmService = {
+  ID: string
+  Version: { Index: number }
+  Spec: SwarmSpec
+  PreviousSpec?: SwarmSpec
+  Endpoint?: { Ports?: SwarmPort[] }
+  UpdateStatus?: { State?: string }
+}
+
+export type SwarmTask = {
+  ServiceID: string
+  NodeID?: string
+  Slot?: number
+  CreatedAt: string
+  DesiredState: string
+  Spec: SwarmSpec['TaskTemplate']
+  Status: { State: string; Err?: string; ContainerStatus?: { ContainerID?: string } }
+}
+
+export type SwarmNode = {
+  ID: string
+  Spec: { Labels?: Labels; Role: string; Availability: string }
+  Description: { Hostname: string; Platform?: { Architecture: string; OS: string }; Engine?: { Labels?: Labels } }
+  Status: { State: string; Addr?: string }
+}
+
+export type SwarmNetwork = {
+  Id: string
+  Name: string
+  Driver: string
+  Scope: string
+  Ingress?: boolean
+  Internal?: boolean
+  Attachable?: boolean
+  EnableIPv6?: boolean
+  Labels?: Labels | null
+  Options?: Labels | null
+  IPAM?: { Driver?: string; Config?: { Subnet?: string; Gateway?: string }[] | null }
+}
+
+/** A secret or config. Only a config has `Data`. */
+export type SwarmContent = {
+  ID: string
+  Spec: { Name: string; Labels?: Labels; Data?: string; Templating?: { Name?: string }; Driver?: { Name?: string } }
+}
+
+export type EngineVolume = {
+  Name: string
+  Driver: string
+  Mountpoint: string
+  Labels?: Labels | null
+  Options?: Labels | null
+}
+
+export type EngineContainer = {
+  Id: string
+  Names: string[]
+  State: string
+  Labels?: Labels | null
+  Mounts?: { Type: string; Name?: string }[] | null
+  NetworkSettings?: { Networks?: Record<string, unknown> | null }
+}
+
+export type Engine = Readonly<{
+  /** Sends a POST request if there is a body. @throws NotFoundError, ApiError or TapmeshError */
+  json: <T>(path: string, body?: object) => Promise<T>
+  stream: (path: string) => Promise<AsyncIterable<Buffer>>
+}>
+
+/** Paths have no API version, so a specification that is read and written back loses no field. */
+export function makeEngine(socketPath: string): Engine {
+  const send = async (path: string, body?: object): Promise<IncomingMessage> => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      const headers = { 'host': 'docker', 'content-type': 'application/json' }
+      const sent = request({ socketPath, path, headers, agent: false, method: body === undefined ? 'GET' : 'POST' })
+      sent.setTimeout(IDLE_MS_MAX, () => sent.destroy(new Error(`no response within ${IDLE_MS_MAX / 1000} s`)))
+      sent.on('response', resolve).on('error', ({ message }) => {
+        reject(new ApiError(`cannot reach the Docker engine at ${socketPath}: ${message}; start Docker, run as root, `
+          + 'or specify --docker-socket', { socketPath }))
+      })
+      sent.end(body && JSON.stringify(body))
+    })
+    if (response.statusCode! < 300) return response
+    const { message } = await bodyOf(response, socketPath) as { message?: string }
+    const text = `the Docker engine refused ${path.split('?')[0]}: ${message}`
+    throw response.statusCode === 404 ? new NotFoundError(text) : new TapmeshError('TM_DOCKER', text)
+  }
+  return {
+    json: async <T>(path: string, body?: object) => await bodyOf(await send(path, body), socketPath) as T,
+    stream: path => send(path),
+  }
+}
+
+async function bodyOf(response: IncomingMessage, socketPath: string): Promise<unknown> {
+  const invalid = (): ApiError => new ApiError(`unexpected response from ${socketPath}: not a Docker engine`)
+  const text = (await readAtMost(response, ANSWER_OCTETS_MAX, invalid)).toString()
+  try {
+    return JSON.parse(text || '{}')
+  } catch {
+    throw invalid()
+  }
+}
+
+const ENDED_STATES = ['complete', 'shutdown', 'failed', 'rejected', 'remove']
+
+/** The task of a node that was lost is "orphaned", and may still run. */
+export const hasEnded = ({ Status }: SwarmTask): boolean => ENDED_STATES.includes(Status.State)
+export const isRunning = ({ Status }: SwarmTask): boolean => Status.State === 'running'
+export const isJob = ({ Spec: { Mode } }: SwarmService): boolean => (Mode.Replicated ?? Mode.Global) === undefined
+
+export const networksOf = ({ Networks, TaskTemplate }: SwarmSpec): { Target: string }[] =>
+  TaskTemplate.Networks ?? Networks ?? []
+
+export const namedVolumesOf = ({ TaskTemplate }: SwarmSpec): string[] =>
+  (TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap((
+    { Source, Type },
+  ) => (Type === 'volume' && Source ? [Source] : []))
+
+export const hasWritableBind = ({ TaskTemplate }: SwarmSpec): boolean =>
+  (TaskTemplate.ContainerSpec?.Mounts ?? [])
+    .some(({ ReadOnly, Source = '', Type }) => Type === 'bind' && ReadOnly !== true && !Source.endsWith('.sock'))
+
+/** Whether it matters on which node a task of this service runs. */
+export const hasLocalData = (spec: SwarmSpec): boolean => namedVolumesOf(spec).length > 0 || hasWritableBind(spec)

@@ -1,0 +1,111 @@
+// Collects what the plan must know about one node. It changes nothing.
+import { execFile } from 'node:child_process'
+import { existsSync, statfsSync } from 'node:fs'
+import { AbsentError, ApiError, NotFoundError } from '../../../../base/errors.ts'
+import { familiarName } from '../../../../cluster/services/spec/image-names.ts'
+import { filteredOut, legacyFilters, nftFilters } from '../../../../daemon/diagnostics/firewall/filters.ts'
+import { needsOf } from '../../../../daemon/diagnostics/firewall/needs.ts'
+import type { EngineVolume } from '../engine.ts'
+import { MIGRATION_LABEL } from '../record.ts'
+import { hasProcess, type Host, listContainers, nameOf, type Port, SERVICE_ID_LABEL, volumesOf } from './host.ts'
+
+/** Only the firewall's verdict on it matters, and no packet is sent. */
+const SAMPLE_TASK_ADDRESS = '172.18.0.3'
+const ANONYMOUS_VOLUME = /^[0-9a-f]{64}$/
+
+export type InspectRequest = Readonly<{ volumes: readonly string[]; images: readonly string[]; ports: readonly Port[] }>
+
+export type NodeReport = Readonly<{
+  /** The ID of this host in its Swarm; empty if it has no engine, or is in no Swarm. */
+  swarmId: string
+  tunnelPort: number
+  freeBytes: number
+  /** `bytes` is measured only for the requested ones. Mount options are omitted, because they may hold passwords. */
+  volumes: { name: string; driver: string; device?: string | undefined; bytes: number }[]
+  ownVolumes: { name: string; migration?: string | undefined; device?: string | undefined }[]
+  /** The requested images that the engine has. `own`: whether tapmesh has the same image under that name, or another. */
+  images: { name: string; bytes: number; own: 'same' | 'other' | 'none' }[]
+  /** `service` is the ID of a Swarm service. */
+  containers: { name: string; service?: string | undefined; isRunning: boolean; volumes: string[]; networks: string[];
+    hasAnonymousVolume: boolean }[]
+  /** What its firewall would drop, and the commands that allow it. */
+  firewall: { reason: string; help: string[] }[]
+}>
+
+export async function inspect(host: Host, request: InspectRequest): Promise<NodeReport> {
+  const { client, engine, scratch } = host
+  const { obstacles, underlay, wayOut } = await client.status()
+  const { bavail, bsize } = statfsSync(existsSync(`${scratch}/../../volumes`) ? `${scratch}/../../volumes` : scratch)
+  // The daemon checks only what it uses now, which is neither these ports nor, before its first task, egress.
+  const needs = needsOf({ uplinks: [underlay.device], published: request.ports, underlay: null,
+    wayOut: wayOut.state === 'off' ? null : SAMPLE_TASK_ADDRESS })
+  const filters = await nftFilters().catch((error: unknown) => {
+    if (error instanceof AbsentError) return []
+    throw error
+  })
+  const own = {
+    tunnelPort: underlay.port,
+    freeBytes: bavail * bsize,
+    ownVolumes: (await client.volumes()).filter(({ isOwn }) => !isOwn)
+      .map(({ labels, name, options }) => ({ name, migration: labels[MIGRATION_LABEL], device: options?.device })),
+    firewall: [
+      ...obstacles.filter(({ hinders }) => hinders === 'tunnels' || hinders === 'cluster'),
+      ...filteredOut([...filters, ...await legacyFilters()], needs),
+    ].map(({ help, reason }) => ({ reason, help })),
+  }
+  const info = await engine.json<{ Swarm?: { NodeID?: string } }>('/info').catch((error: unknown) => {
+    if (error instanceof ApiError) return null
+    throw error
+  })
+  const swarmId = info?.Swarm?.NodeID ?? ''
+  if (swarmId === '') return { ...own, swarmId, volumes: [], images: [], containers: [] }
+  return {
+    ...own,
+    swarmId,
+    volumes: await volumesIn(host, request.volumes),
+    images: await imagesIn(host, request.images),
+    containers: (await listContainers(engine)).map(container => ({
+      name: nameOf(container),
+      service: container.Labels?.[SERVICE_ID_LABEL],
+      isRunning: hasProcess(container),
+      volumes: volumesOf(container).filter(name => !ANONYMOUS_VOLUME.test(name)),
+      networks: Object.keys(container.NetworkSettings?.Networks ?? {}),
+      hasAnonymousVolume: volumesOf(container).some(name => ANONYMOUS_VOLUME.test(name)),
+    })),
+  }
+}
+
+async function volumesIn({ engine }: Host, measured: readonly string[]): Promise<NodeReport['volumes']> {
+  const { Volumes } = await engine.json<{ Volumes: EngineVolume[] | null }>('/volumes')
+  const volumes: NodeReport['volumes'] = []
+  for (const { Driver: driver, Mountpoint, Name: name, Options } of Volumes ?? []) {
+    if (ANONYMOUS_VOLUME.test(name)) continue
+    const device = Options?.['device']
+    const isMeasured = driver === 'local' && device === undefined && measured.includes(name)
+    volumes.push({ name, driver, device, bytes: isMeasured ? await bytesIn(Mountpoint) : 0 })
+  }
+  return volumes
+}
+
+/** du fails if a file disappears meanwhile, and still prints the sum. */
+function bytesIn(directory: string): Promise<number> {
+  return new Promise(resolve => execFile('du', ['-sB1', '--', directory], (_, text) => resolve(parseInt(text) || 0)))
+}
+
+async function imagesIn({ client, engine }: Host, names: readonly string[]): Promise<NodeReport['images']> {
+  const present = await client.images()
+  const images: NodeReport['images'] = []
+  for (const name of names) {
+    const found = await engine.json<{ Id: string; Size: number }>(`/images/${name}/json`).catch((error: unknown) => {
+      if (error instanceof NotFoundError) return null
+      throw error
+    })
+    if (found === null) continue
+    // podman puts "localhost/" before a name without a registry.
+    const id = present.find(one =>
+      one.names.some(tag => [familiarName(name), `localhost/${name}`].includes(familiarName(tag)))
+    )?.id
+    images.push({ name, bytes: found.Size, own: id === undefined ? 'none' : found.Id.endsWith(id) ? 'same' : 'other' })
+  }
+  return images
+}

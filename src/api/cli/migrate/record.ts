@@ -1,0 +1,129 @@
+// The progress of a migration, as a label of each Swarm service.
+//
+// The label changes in the same update as the service itself, so an interruption cannot separate the two. It also keeps
+// what stopping the service erases: its replicas, its ports, and the node of each slot.
+import { z } from 'zod'
+import { ConflictError } from '../../../base/errors.ts'
+import { parseJson } from '../../../base/parse-json.ts'
+import { compareText } from '../../../base/text.ts'
+import { type Engine, isRunning, type SwarmPort, type SwarmService, type SwarmSpec, type SwarmTask } from './engine.ts'
+
+/** On a Swarm service, its record. On a tapmesh volume, the ID of the migration that copied it. */
+export const MIGRATION_LABEL = 'tapmesh.migration'
+/** A global service cannot be scaled, but no node meets this constraint. */
+const NO_NODE = 'node.id==moved-to-tapmesh'
+const UPDATE_ATTEMPTS_MAX = 5
+
+const recordShape = z.object({
+  /** New each time a service stops in Swarm, so a copy from an earlier stop never counts. */
+  id: z.string(),
+  /**
+   * stopped: Swarm stops its tasks, and tapmesh has never had the service.
+   * starting: its tasks have exited and its volumes are copied, so tapmesh may run it.
+   * moved: it has run in tapmesh.
+   * returning: a rollback has started, and tapmesh may still run it.
+   * restoring: its tasks in tapmesh have exited, so Swarm may run it.
+   */
+  phase: z.enum(['stopped', 'starting', 'moved', 'returning', 'restoring']),
+  /** The Swarm node of each slot, or null if it has never run. For a global service, those that run it. */
+  nodes: z.array(z.string().nullable()),
+  running: z.number(),
+  constraints: z.array(z.string()),
+  /** With the numbers that Swarm has chosen. */
+  ports: z.array(z.custom<SwarmPort>()),
+})
+export type MigrationRecord = z.output<typeof recordShape>
+
+/** @throws ConflictError if the label is damaged */
+export function recordOf({ Labels, Name }: SwarmSpec): MigrationRecord | null {
+  const text = Labels?.[MIGRATION_LABEL]
+  if (text === undefined) return null
+  const record = parseJson(text, recordShape)
+  if (record !== null) return record
+  throw new ConflictError(`Swarm service "${Name}" has an invalid label ${MIGRATION_LABEL}; restore its value from `
+    + `PreviousSpec in \`docker service inspect ${Name}\`, or remove it if the service runs in Swarm`)
+}
+
+/** For each slot, or each node of a global service, the task that has its data. By slot number. */
+export function currentTasks({ ID, Spec }: SwarmService, all: readonly SwarmTask[]): SwarmTask[] {
+  const tasks = all.filter(({ DesiredState, ServiceID }) => ServiceID === ID && DesiredState !== 'remove')
+  const rank = (task: SwarmTask): number =>
+    Number(isRunning(task)) + Number(Boolean(task.Status.ContainerStatus?.ContainerID) && task.Status.State !== 'ready')
+  return [...Map.groupBy(tasks, ({ NodeID, Slot }) => Slot ?? NodeID).values()]
+    .filter(own => Spec.Mode.Global === undefined || own.some(({ DesiredState }) => DesiredState !== 'shutdown'))
+    .map(own => own.toSorted((a, b) => rank(b) - rank(a) || compareText(b.CreatedAt, a.CreatedAt))[0]!)
+    .map(task => (rank(task) > 0 || Spec.Mode.Global ? task : { ...task, NodeID: undefined }))
+    .sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || compareText(a.NodeID ?? '', b.NodeID ?? ''))
+}
+
+/** The record that a service gets when it stops. */
+export function firstRecord(id: string, service: SwarmService, all: readonly SwarmTask[]): MigrationRecord {
+  const { Endpoint, Spec } = service
+  const tasks = currentTasks(service, all)
+  const ports = Spec.EndpointSpec?.Ports ?? []
+  const chosen = (Endpoint?.Ports ?? []).filter(({ PublishedPort }) =>
+    !ports.some(one => one.PublishedPort === PublishedPort)
+  )
+  const withNumber = (port: SwarmPort): SwarmPort => {
+    const at = chosen.findIndex(one => one.TargetPort === port.TargetPort && one.Protocol === port.Protocol)
+    return port.PublishedPort || at < 0 ? port : { ...port, PublishedPort: chosen.splice(at, 1)[0]!.PublishedPort }
+  }
+  return {
+    id,
+    phase: 'stopped',
+    nodes: Array.from({ length: Spec.Mode.Replicated?.Replicas ?? tasks.length }, (_, n) => tasks[n]?.NodeID ?? null),
+    running: tasks.filter(isRunning).length,
+    constraints: Spec.TaskTemplate.Placement?.Constraints ?? [],
+    ports: ports.map(withNumber),
+  }
+}
+
+export function withRecord(spec: SwarmSpec, record: MigrationRecord | null): SwarmSpec {
+  const { [MIGRATION_LABEL]: _, ...others } = spec.Labels ?? {}
+  return { ...spec, Labels: record === null ? others : { ...others, [MIGRATION_LABEL]: JSON.stringify(record) } }
+}
+
+type Placed = Readonly<{ replicas: number; constraints: string[]; ports: SwarmPort[] }>
+
+export function placed(spec: SwarmSpec, { constraints, ports, replicas }: Placed): SwarmSpec {
+  const { EndpointSpec, Mode, TaskTemplate } = spec
+  return {
+    ...spec,
+    Mode: Mode.Replicated ? { Replicated: { Replicas: replicas } } : Mode,
+    EndpointSpec: { ...EndpointSpec, Ports: ports },
+    TaskTemplate: { ...TaskTemplate, Placement: { ...TaskTemplate.Placement, Constraints: constraints } },
+  }
+}
+
+/** Without its ports too, because Swarm reserves them for a service that has no task. */
+export function stoppedSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpec {
+  const constraints = spec.Mode.Global ? [...record.constraints, NO_NODE] : record.constraints
+  return withRecord(placed(spec, { replicas: 0, constraints, ports: [] }), record)
+}
+
+export function originalSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpec {
+  return withRecord(placed(spec, { ...record, replicas: record.nodes.length }), null)
+}
+
+/** Whether a user may have run the service in Swarm since the migration stopped it. Its copies would be outdated. */
+export function wasRestarted({ PreviousSpec, Spec }: SwarmService): boolean {
+  const isStopped = ({ Mode, TaskTemplate }: SwarmSpec): boolean =>
+    Mode.Replicated?.Replicas === 0 || TaskTemplate.Placement?.Constraints?.includes(NO_NODE) === true
+  const wasRecorded = PreviousSpec?.Labels?.[MIGRATION_LABEL] !== undefined
+  return !isStopped(Spec) || (wasRecorded && !isStopped(PreviousSpec))
+}
+
+/** `change` gets the latest version. Swarm itself writes new ones, so it may be called again. */
+export async function updateSwarmService(engine: Engine, id: string,
+  change: (service: SwarmService) => SwarmSpec | Promise<SwarmSpec>): Promise<void> {
+  for (let attempt = 1;; attempt++) {
+    const service = await engine.json<SwarmService>(`/services/${id}`)
+    const spec = await change(service)
+    try {
+      await engine.json(`/services/${id}/update?version=${service.Version.Index}`, spec)
+      return
+    } catch (error) {
+      if (attempt === UPDATE_ATTEMPTS_MAX || !String(error).includes('update out of sequence')) throw error
+    }
+  }
+}

@@ -1,0 +1,72 @@
+// One run of the command: it plans, shows the plan, and carries it out once that is confirmed.
+import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
+import { plural, shellWord } from '../../../base/text.ts'
+import { removeLeftovers } from './jobs.ts'
+import { withLock } from './lock.ts'
+import { moveGroup, prepare } from './move.ts'
+import type { Findings } from './plan/findings.ts'
+import { makePlan, type PlanOptions } from './plan/plan.ts'
+import { planRollback, rollBack } from './rollback.ts'
+import type { Session } from './swarm.ts'
+
+export type RunOptions = PlanOptions & Readonly<{
+  rollback: boolean
+  dryRun: boolean
+  /** Throws if the user declines. */
+  confirm: (question: string) => Promise<void>
+}>
+
+export async function runMigration(session: Session, options: RunOptions): Promise<void> {
+  const { client } = session
+  const self = (await client.nodes()).find(node => node.self)!
+  if (self.role !== 'manager') {
+    throw new ConflictError('this node is a tapmesh worker; run the command on a host that is a manager of both Swarm '
+      + 'and tapmesh')
+  }
+  await withLock(client, self, async () => {
+    await removeLeftovers(client)
+    await (options.rollback ? goBack : goForward)(session, options)
+  })
+}
+
+async function goForward(session: Session, options: RunOptions): Promise<void> {
+  const plan = await makePlan(session, options)
+  if (plan === null) return session.report('Nothing to migrate')
+  if (!await review(session, plan, options, 'The services are down from their stop until they run in tapmesh.')) return
+  const back = ['tapmesh migrate --rollback', ...options.names.map(shellWord)].join(' ')
+  await advising('no further service was stopped; run the command again to continue', prepare(session, plan))
+  for (const group of plan.groups) {
+    await advising(`these services may be down: ${group.services.map(({ spec }) => spec.Name).join(', ')}; run the `
+      + `command again to continue, or \`${back}\` to return to Swarm`, moveGroup(session, plan, group))
+  }
+  session.report(`Done. Swarm keeps the stopped services and their volumes; to return to them, run: ${back}`)
+}
+
+async function goBack(session: Session, options: RunOptions): Promise<void> {
+  const plan = await planRollback(session, options.names)
+  if (plan === null) return session.report('Nothing to roll back')
+  if (!await review(session, plan, options, 'The services are down from their removal until they run in Swarm.')) return
+  await advising('the services may be down; run the command again to continue', rollBack(session, plan))
+}
+
+/** Prints a plan. @returns whether to carry it out @throws ConflictError if it has problems, or the user declines */
+async function review({ report }: Session, { notes, problems, steps }: Findings, { confirm, dryRun }: RunOptions,
+  question: string): Promise<boolean> {
+  for (const [title, lines] of [['Plan', steps], ['Does not carry over', notes], ['Problems', problems]] as const) {
+    if (lines.length > 0) report([`${title}:`, ...new Set(lines)].join('\n').replaceAll('\n', '\n  '))
+  }
+  if (problems.length > 0) {
+    throw new ConflictError(`the plan has ${plural(new Set(problems).size, 'problem')}, and nothing was changed`)
+  }
+  if (!dryRun) await confirm(question)
+  return !dryRun
+}
+
+async function advising(advice: string, work: Promise<void>): Promise<void> {
+  try {
+    await work
+  } catch (error) {
+    throw new TapmeshError(error instanceof TapmeshError ? error.code : 'TM_MIGRATION',
+      `${messageOf(error)}; ${advice}`, {}, error)
+  }
+}
