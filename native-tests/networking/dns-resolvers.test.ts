@@ -193,3 +193,22 @@ lab.test('the host\'s name servers are asked in their order, in the host\'s own 
     await until('the next server has logged that query', () => outside.stdout.includes(`next.${OUTSIDE_NAME}`))
     t.same(internalNames.filter(name => outside.stdout.includes(name)), [], 'who would deny it is not asked')
   })
+
+lab.test('short names of the LAN resolve with musl and glibc, and a public server never gets a label alone', async t => {
+  const router = await names.startNameServer('node3', '127.0.0.53', 'nas.lan')
+  const bare = await names.startNameServer('node3', '127.0.0.54', 'printer')
+  const program = await compileMuslLookup(directory)
+  const configure = (text: string) => lab.sh('node3', `printf '${text}' >/etc/resolv.conf`)
+  // On a busy machine a response can be later than the resolver waits for a short name.
+  const resolves = (...command: string[]) => until(`${command.join(' ')} prints the address`,
+    async () => (await outOf('node3', 'util', ...command)).includes(OUTSIDE_ADDRESS))
+  await configure('search corp.example lan\\nnameserver 127.0.0.53\\n')
+  await resolves(program, 'nas')
+  await resolves('getent', 'ahosts', 'nas')
+  await configure(`nameserver ${INET}\\nnameserver 127.0.0.54\\n`)
+  await resolves(program, 'printer')
+  await resolves('getent', 'ahosts', 'printer')
+  t.notMatch(outside.stdout, /^printer /m)
+  await configure(`nameserver ${INET}\\n`)
+  await Promise.all([router.stop(), bare.stop()])
+}, { tools: ['musl-gcc'] })

@@ -133,8 +133,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   // network
   const networks = new Networks(base, host)
   const lookups = openLookups(base)
-  const dns = new DnsServers({ state, lookups, directory: plane.publisher.directory, policies: plane.publisher.policies },
-    clock, componentLog(log, 'dns'), tunnel.held)
+  const dns = new DnsServers({ state, lookups, directory: plane.publisher.directory, policies: plane.publisher.policies,
+    settings: config.dns }, clock, componentLog(log, 'dns'), tunnel.held)
   const connections = new Connections(base)
   const record = openHostRecord(base)
   const reconciler = new HostReconciler({ ...base, record, kernel: openHostKernel(host) })

@@ -28,6 +28,8 @@ export type Verdict =
     additionals?: readonly Additional[]
     /** Something of ours is called so, whether or not it has such a record. */
     isKnown: boolean
+    /** It is an unknown single label, which may be a host of the LAN. */
+    isShort?: true
   }>
   /**
    * Not ours. `below`: the last label of a network of ours that the name could belong to; it is
@@ -54,6 +56,8 @@ const INFRASTRUCTURE_TYPES = [TYPE_NS, TYPE_SOA, TYPE_DS, TYPE_DNSKEY]
 const TASKS_NAMED_MAX = 3
 /** "web.1.<25 digits>": no top-level domain looks so. */
 const TASK_NAME = /\.[0-9a-z]{25}$/
+/** Not the short ID of a task. */
+const HOST_LABEL = /^(?![0-9a-f]{12}$)[\w-]+$/
 const SERVICE_PORT = /^_([1-9]\d{0,4})\._(?:tcp|udp)\.(.+)$/
 
 export function answerName(asker: Asker, question: Question, random: Random32,
@@ -113,8 +117,12 @@ function unknown({ networks, others }: Asker, { name, type }: Question, note?: N
   }
   const bare = name.replace(/^(_[^.]*\.)+/, '')
   const isSingle = name !== '' && !bare.includes('.')
+  if (HOST_LABEL.test(name) && (type === TYPE_A || type === TYPE_AAAA)) {
+    note?.('not a cluster name')
+    return { kind: 'ours', rcode: 'NXDOMAIN', records: [], isKnown: false, isShort: true }
+  }
   if (isSingle && !INFRASTRUCTURE_TYPES.includes(type)) {
-    return nobody("single-label names are not forwarded to the host's name servers", note)
+    return nobody("this single-label query is not forwarded to the host's name servers", note)
   }
   if (TASK_NAME.test(name) || (name.startsWith(TASKS_PREFIX) && name.split('.').length === 2)) {
     return nobody("names in the form of a task name are not forwarded to the host's name servers", note)

@@ -22,7 +22,7 @@ const NAME_OCTETS_MAX = 255
 /** RFC 1035 section 4.2.1: what fits into a datagram when nothing was said. */
 export const DATAGRAM_OCTETS = 512
 export const MESSAGE_OCTETS_MAX = 65_535
-/** Docker's, and the addresses of services and their slots stay. */
+/** The default, as in Docker: the addresses of services and their slots stay. */
 export const TTL_SECONDS = 600
 /** OPT, and perhaps a signature. */
 const ADDITIONALS_MAX = 2
@@ -70,11 +70,11 @@ export type Reading =
   | Readonly<{ kind: 'refused'; rcode: Rcode; reply: Buffer }>
   | Readonly<{ kind: 'ignored' }>
 
-export type NameRecord =
-  | Readonly<{ type: 'A'; data: string }>
-  | Readonly<{ type: 'AAAA'; data: string }>
-  | Readonly<{ type: 'PTR'; data: string }>
+/** Without `name`, it belongs to the name of the question. */
+export type NameRecord = Readonly<{ name?: string; ttl?: number }> & (
+  | Readonly<{ type: 'A' | 'AAAA' | 'CNAME' | 'PTR'; data: string }>
   | Readonly<{ type: 'SRV'; data: Readonly<{ port: number; target: string }> }>
+)
 
 export type Additional = Readonly<{ name: string; type: 'A' | 'AAAA'; data: string }>
 
@@ -146,21 +146,22 @@ export function datagramLimit({ edns }: Pick<Query, 'edns'>): number {
 /**
  * The answer to `query`: as many of `records` as fit, and the flag TC when they are not all.
  * @param additionals are left out unless all of them fit, which is no truncation: RFC 2181 section 9
+ * @param ttl in seconds, for the records that have none
  */
 export function writeReply(query: Query, rcode: Rcode, records: readonly NameRecord[],
-  limitOctets: number, additionals: readonly Additional[] = []): Buffer {
+  limitOctets: number, additionals: readonly Additional[] = [], ttl = TTL_SECONDS): Buffer {
   const opt = query.edns === null ? [] : [optOctets(query.edns.datagramOctets, 0, rcode)]
   const fixed = HEADER_OCTETS + query.question.length + (opt[0]?.length ?? 0)
   const fitting: Buffer[] = []
   let octets = fixed
   for (const record of records) {
-    const next = recordOctets(record)
+    const next = recordOctets({ ttl, ...record })
     if (octets + next.length > limitOctets) break
     octets += next.length
     fitting.push(next)
   }
   const extra = additionals.length === 0 || fitting.length < records.length ? null
-    : dnsPacket.encode({ answers: additionals.map(one => ({ ttl: TTL_SECONDS, ...one })) }).subarray(HEADER_OCTETS)
+    : dnsPacket.encode({ answers: additionals.map(one => ({ ttl, ...one })) }).subarray(HEADER_OCTETS)
   const hasExtra = extra !== null && octets + extra.length <= limitOctets
   const flags = FLAG_RESPONSE | FLAG_RECURSION_AVAILABLE
     | (rcode === 'NOERROR' || rcode === 'NXDOMAIN' ? FLAG_AUTHORITATIVE : 0)
@@ -217,9 +218,10 @@ function optOctets(datagramOctets: number, flags: number, rcode: Rcode): Buffer 
   return octets
 }
 
-/** A record whose owner is the name of the question: a pointer to it, RFC 1035 section 4.1.4. */
+/** The name of the question is a pointer to it: RFC 1035 section 4.1.4. */
 function recordOctets(record: NameRecord): Buffer {
-  const named = dnsPacket.encode({ answers: [{ name: '.', ttl: TTL_SECONDS, ...record }] })
+  const named = dnsPacket.encode({ answers: [{ name: '.', ...record }] })
+  if (record.name !== undefined) return named.subarray(HEADER_OCTETS)
   const owner = Buffer.from([0xc0, HEADER_OCTETS])
   return Buffer.concat([owner, named.subarray(HEADER_OCTETS + 1)])
 }

@@ -5,6 +5,7 @@ import { availableParallelism } from 'node:os'
 import { z } from 'zod'
 import { canonicalIp, familyOf, ipv6Problem, isAddress, isIp, parsePrefix } from '../../base/ip.ts'
 import { LOG_FORMATS, LOG_LEVELS } from '../../base/log.ts'
+import { TTL_SECONDS } from '../../cluster/dns/message.ts'
 import { ROTATE_GAP_MS } from '../../cluster/identity/keyring.ts'
 import { checkPoolSubnet, REST_MS } from '../../cluster/networks/ipam.ts'
 import { RESTART_MAX_MS } from '../../cluster/tables/restarts.ts'
@@ -217,6 +218,12 @@ export const configSchema = z.strictObject({
   addresses: section({
     restSeconds: z.number().min(1).max(86_400).default(REST_MS / 1000).describe('Address reuse delay: the time '
       + 'before a released address is allocated again. Use the same value on all managers.'),
+  }),
+  dns: section({
+    ttlSeconds: z.int().min(0).max(86_400).default(TTL_SECONDS).describe('TTL of the cluster names that this node '
+      + 'resolves. Lower it for clients that cache the addresses of `tasks.NAME` or of a `dnsrr` service.'),
+    forwardShortNames: z.boolean().default(true).describe('Look up a single-label name that the cluster does not have '
+      + 'with the search domains, and then on name servers with a private address.'),
   }),
   timers: section({
     failureDetectionMultiplier: z.number().min(1).max(60).default(1).describe('Multiplies the time before an '

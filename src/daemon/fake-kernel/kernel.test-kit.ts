@@ -141,7 +141,7 @@ let hosts = 0
 export function fakeHostSettings(directory: string, name: string): object {
   const address = `127.${1 + (process.pid >> 8) % 254}.${process.pid & 255}.${1 + hosts++ % 254}`
   return { node: { name }, underlay: { address }, paths: { run: directory, state: `${directory}/state` },
-    plane: { flows: 1024 }, egress: { enabled: false },
+    plane: { flows: 1024 }, egress: { enabled: false }, dns: { forwardShortNames: false },
     timers: { failureDetectionMultiplier: 60, keyRotationGapSeconds: 1, reconcileSeconds: 3600 } }
 }
 

@@ -5,14 +5,16 @@ import type { Clock } from '../../../base/clock.ts'
 import { makeRandom, type Random32 } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Asker } from '../../../cluster/dns/answer.ts'
+import { TTL_SECONDS } from '../../../cluster/dns/message.ts'
 import type { Lookups } from '../fqdn/lookups.ts'
 import { makeDnsCounts } from './counts.ts'
 import type { NamedTask } from './directory.ts'
 import { Forwarder, type ForwarderParts } from './forwarder.ts'
 import { HostResolver } from './host.ts'
 import { searchOf } from './resolv-conf.ts'
+import { ShortNames } from './short-names.ts'
 import { DNS_PORT, DnsSockets, type DnsSocketsParts } from './sockets.ts'
-import { TaskNames } from './task.ts'
+import { type NameParts, TaskNames } from './task.ts'
 import type { NameServer } from './upstream.ts'
 
 /** How long drain() waits for pending queries and open TCP connections. Clients give up after the same time. */
@@ -35,27 +37,39 @@ export type NameSource = Readonly<{
 /** A task or the host, with the inode of its namespace and the address of its sockets. */
 export type Client = Readonly<{ task: NamedTask; inode: number; address: string }>
 
-type Served = Client & Readonly<{ sockets: DnsSockets; forwarder: Forwarder | null }>
+/** The section `dns` of the settings. */
+export type DnsSettings = Readonly<{ ttlSeconds: number; forwardShortNames: boolean }>
+
+/** How a release without these settings answers. */
+const FORMER_SETTINGS: DnsSettings = { ttlSeconds: TTL_SECONDS, forwardShortNames: false }
+
+/** What asks one list of name servers. */
+type Upstream = Pick<NameParts, 'forwarder' | 'shortNames'>
+type Served = Client & Readonly<{ sockets: DnsSockets; own: Upstream | null }>
 
 export class Resolver {
   source: NameSource
   readonly counts = makeDnsCounts()
   readonly host: HostResolver
+  readonly settings: DnsSettings
   readonly #clock: Clock
   readonly #lookups: Lookups | undefined
   readonly #random: Random32 = makeRandom(randomInt(2 ** 32))
   readonly #pending = { count: 0 }
-  readonly #forwarder: Forwarder
+  /** Apart, so that missing names of the cluster cannot use up the limit of other queries. */
+  readonly #pendingShort = { count: 0 }
+  readonly #upstream: Upstream
   readonly #served = new Map<string, Served>()
   #addresses: readonly string[] = []
   #servers: readonly NameServer[] = []
 
-  constructor(source: NameSource, clock: Clock, lookups?: Lookups) {
+  constructor(source: NameSource, clock: Clock, lookups?: Lookups, settings = FORMER_SETTINGS) {
+    this.settings = settings
     this.#lookups = lookups
     this.source = source
     this.#clock = clock
     this.host = new HostResolver(clock)
-    this.#forwarder = this.#forwarderTo(() => this.#upstreams())
+    this.#upstream = this.#upstreamOf(() => this.#upstreams())
   }
 
   /** By the ID of the task. */
@@ -63,14 +77,16 @@ export class Resolver {
     return this.#served
   }
 
-  namesFor(task: NamedTask, own = this.#ownForwarder(task), onNoAddress?: (name: string) => void): TaskNames {
+  namesFor(task: NamedTask, own = this.#ownUpstream(task), hooks?: Pick<NameParts, 'onForwarded' | 'onNoAddress'>,
+  ): TaskNames {
     const { counts, host } = this
     return new TaskNames({
       clock: this.#clock,
       counts,
-      onNoAddress,
+      ...hooks,
       random: this.#random,
-      forwarder: own ?? this.#forwarder,
+      ...own ?? this.#upstream,
+      ttlSeconds: this.settings.ttlSeconds,
       directory: { askerOf: one => this.source.askerOf(one), mayAskOutside: one => this.source.mayAskOutside(one) },
       host: {
         get search() {
@@ -85,19 +101,15 @@ export class Resolver {
     const { address, task } = client
     const id = task.id ?? HOST_ID
     this.end(id)
-    const forwarder = this.#ownForwarder(task)
-    const names = this.namesFor(task, forwarder, name => this.source.onNoAddress?.(task, name))
+    const own = this.#ownUpstream(task)
+    const names = this.namesFor(task, own, {
+      onNoAddress: name => this.source.onNoAddress?.(task, name),
+      onForwarded: response => this.#lookups?.learn(id, response),
+    })
     const sockets = DnsSockets.open(netns, {
       ...parts,
       address,
-      answer: (bytes, isTcp) => {
-        const response = names.answer(bytes, isTcp)
-        // Only forwarded queries are answered later, even from the cache, and only they have outside addresses.
-        return !(response instanceof Promise) ? response : response.then(async forwarded => {
-          await this.#lookups?.learn(id, forwarded)
-          return forwarded
-        })
-      },
+      answer: (bytes, isTcp) => names.answer(bytes, isTcp),
       onFull: () => {
         this.counts.streams_full += 1
       },
@@ -106,12 +118,12 @@ export class Resolver {
         parts.onFailure(error)
       },
     })
-    this.#served.set(id, { ...client, sockets, forwarder })
+    this.#served.set(id, { ...client, sockets, own })
   }
 
   end(id: string): void {
     this.#served.get(id)?.sockets.close()
-    this.#served.get(id)?.forwarder?.close()
+    closeUpstream(this.#served.get(id)?.own)
     this.#served.delete(id)
   }
 
@@ -124,26 +136,28 @@ export class Resolver {
 
   close(): void {
     for (const id of this.#served.keys()) this.end(id)
-    this.#forwarder.close()
+    closeUpstream(this.#upstream)
     this.#lookups?.close()
   }
 
-  #ownForwarder(task: NamedTask): Forwarder | null {
+  #ownUpstream(task: NamedTask): Upstream | null {
     const servers = this.source.serversOf(task)
     if (servers.length === 0) return null
-    return this.#forwarderTo(() => servers, protocol => this.source.denial(task, protocol))
+    return this.#upstreamOf(() => servers, protocol => this.source.denial(task, protocol))
   }
 
-  #forwarderTo(servers: () => readonly NameServer[], denial?: ForwarderParts['denial']): Forwarder {
-    return new Forwarder({
+  #upstreamOf(servers: () => readonly NameServer[], denial?: ForwarderParts['denial']): Upstream {
+    const parts = {
       clock: this.#clock,
       servers,
       denial,
-      counts: this.counts,
-      pending: this.#pending,
       options: () => this.host.options,
       randomId: () => randomBytes(2).readUInt16BE(0),
-    })
+    }
+    return {
+      forwarder: new Forwarder({ ...parts, counts: this.counts, pending: this.#pending }),
+      shortNames: this.settings.forwardShortNames ? new ShortNames({ ...parts, pending: this.#pendingShort }) : undefined,
+    }
   }
 
   #upstreams(): readonly NameServer[] {
@@ -154,4 +168,9 @@ export class Resolver {
     }
     return this.#servers
   }
+}
+
+function closeUpstream(upstream: Upstream | null | undefined): void {
+  upstream?.forwarder.close()
+  upstream?.shortNames?.close()
 }

@@ -114,6 +114,16 @@ test('the saved directory has the VIP of a service without a ready task', t => {
   t.like(answerName(asker, { name: 'db', type: TYPE_A }, () => 0), { records: [{ data: VIP }] })
 })
 
+test('the standby gets the settings of the daemon', t => {
+  const passed = new PassedSockets(new Map())
+  const settings = { ttlSeconds: 5, forwardShortNames: true }
+  passed.giveNames(JSON.stringify({ ...saveNames(sourceOf(cluster()), []), settings }))
+  const standby = serveSavedNames(passed, new FakeClock())!
+  t.deepEqual(standby.settings, settings)
+  standby.close()
+  passed.closeRest()
+})
+
 test('names of an unknown version are not used', t => {
   const passed = new PassedSockets(new Map())
   t.is(serveSavedNames(passed, new FakeClock()), null)

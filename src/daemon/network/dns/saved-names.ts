@@ -6,7 +6,7 @@ import type { DirectoryService, DirectoryTask } from '../../../cluster/services/
 import { Lookups, type LookupSettings } from '../fqdn/lookups.ts'
 import type { NamedTask } from './directory.ts'
 import type { PassedSockets } from './passed-sockets.ts'
-import { type Client, HOST_ID, type NameSource, Resolver } from './resolver.ts'
+import { type Client, type DnsSettings, HOST_ID, type NameSource, Resolver } from './resolver.ts'
 import type { NameServer } from './upstream.ts'
 
 /** The standby may be of another release. Increase this when a field that DNS reads changes its name or meaning. */
@@ -23,9 +23,13 @@ type SavedClient =
   & Client
   & Readonly<{ mayAskOutside: boolean; servers: readonly NameServer[]; denials: Record<'tcp' | 'udp', string | null> }>
 
-export type SavedNames = Readonly<
-  { version: number; networks: readonly SavedNetwork[]; clients: readonly SavedClient[]; lookups?: LookupSettings }
->
+export type SavedNames = Readonly<{
+  version: number
+  networks: readonly SavedNetwork[]
+  clients: readonly SavedClient[]
+  lookups?: LookupSettings
+  settings?: DnsSettings
+}>
 
 export function saveNames(source: NameSource, clients: readonly Client[]): SavedNames {
   return {
@@ -75,7 +79,8 @@ export function savedSource(saved: SavedNames): NameSource {
 export function serveSavedNames(passed: PassedSockets, clock: Clock): Resolver | null {
   const saved = JSON.parse(passed.readNames() ?? 'null') as SavedNames | null
   if (saved?.version !== VERSION) return null
-  const resolver = new Resolver(savedSource(saved), clock, saved.lookups && new Lookups(saved.lookups, () => {}))
+  const lookups = saved.lookups && new Lookups(saved.lookups, () => {})
+  const resolver = new Resolver(savedSource(saved), clock, lookups, saved.settings)
   try {
     for (const client of saved.clients) {
       const sockets = passed.copy(client.inode)

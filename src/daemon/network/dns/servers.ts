@@ -15,12 +15,13 @@ import { type DirectoryOwner, NameDirectory, type NamedTask } from './directory.
 import { PassedSockets } from './passed-sockets.ts'
 import { CONTAINER_NAME_SERVER, TASK_NAME_SERVER } from './resolv-conf.ts'
 import { HOST_NAME_SERVER } from '../host/names.ts'
-import { HOST_ID, Resolver } from './resolver.ts'
+import { type DnsSettings, HOST_ID, Resolver } from './resolver.ts'
 import { savedSource, saveNames } from './saved-names.ts'
 import { DNS_PORT } from './sockets.ts'
 import type { TaskNames } from './task.ts'
 
-type Owner = DirectoryOwner & Readonly<{ policies: Pick<NodePolicies, 'selected'>; lookups?: Lookups }>
+type Owner = DirectoryOwner
+  & Readonly<{ policies: Pick<NodePolicies, 'selected'>; lookups?: Lookups; settings?: DnsSettings }>
 
 /** In place of a namespace's inode, for the host's sockets. */
 const HOST_INODE = 0
@@ -58,7 +59,7 @@ export class DnsServers {
       serversOf: task => task.dns?.map(address => ({ address, port: DNS_PORT, netns: netnsOf(task) })) ?? [],
       denial: (task, protocol) => this.#denial(task, protocol),
       onNoAddress: (task, name) => this.onNoAddress?.(task, name),
-    }, clock, owner.lookups)
+    }, clock, owner.lookups, owner.settings)
   }
 
   /** The number of tasks that are served, and the host's name servers. */
@@ -162,7 +163,8 @@ export class DnsServers {
       if (served.length === 0) return
       const saved = saveNames(this.#resolver.source, served)
       this.#resolver.source = savedSource(saved)
-      this.#passed.giveNames(JSON.stringify({ ...saved, lookups: this.#lookups?.settings }))
+      this.#passed.giveNames(
+        JSON.stringify({ ...saved, lookups: this.#lookups?.settings, settings: this.#resolver.settings }))
     } catch (error) {
       this.#log.warn({ err: error }, 'failed to pass DNS on to the standby; queries fail until the next start')
       this.close()

@@ -4,6 +4,7 @@ import test, { type ExecutionContext } from 'ava'
 import dnsPacket from 'dns-packet'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { makeRandom } from '../../../base/prng.ts'
+import { addressesIn } from '../../../cluster/dns/addresses.ts'
 import { SEARCH_MEMORY_MS } from '../../../cluster/dns/search-domains.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import {
@@ -14,7 +15,8 @@ import { makeDnsCounts } from './counts.ts'
 import { Directory } from '../directory/directory.ts'
 import { NameDirectory } from './directory.ts'
 import { Forwarder } from './forwarder.ts'
-import { answersWith, FakeUpstream } from './forwarder.test-kit.ts'
+import { answersWith, FakeUpstream, type Says } from './forwarder.test-kit.ts'
+import { SHORT_NAME_SILENT_WAIT_MS, SHORT_NAME_WAIT_MS, ShortNames } from './short-names.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { QUERIES_PER_SECOND_MAX, TASK_FORWARDS_MAX, TaskNames } from './task.ts'
 
@@ -23,9 +25,12 @@ const BUSY_MS = 120_000
 const SEARCH = ['corp.example']
 const REFUSED = 5
 const NXDOMAIN = 3
+let lastId = 5
+
+type World = { internal?: boolean; silent?: boolean; lan?: Says; search?: string[]; ttlSeconds?: number }
 
 /** A node with the networks "net" (shared) and "own" (of this node alone). */
-async function world(t: ExecutionContext, parts: { internal?: boolean; silent?: boolean } = {}) {
+async function world(t: ExecutionContext, parts: World = {}) {
   const state = memoryState()
   state.networks.add({ id: 'own-id', name: 'own', subnet: '10.9.0.0/24' } as NetworkRecord)
   state.tasks.add({ id: 'c'.repeat(64), name: 'here', endpoints: [
@@ -44,16 +49,21 @@ async function world(t: ExecutionContext, parts: { internal?: boolean; silent?: 
   const clock = new FakeClock(0)
   const counts = makeDnsCounts()
   const upstream = await FakeUpstream.open(parts.silent === true ? () => null
-    : answersWith('192.0.2.1'))
+    : parts.lan ?? answersWith('192.0.2.1'))
   const servers = [upstream.server]
   const forwarder = new Forwarder({ clock, counts, servers: () => servers, randomId: () => 5, pending: { count: 0 },
     options: () => ({ silenceMs: BUSY_MS, isRotating: false }), timeoutMs: BUSY_MS })
+  const shortNames = parts.lan && new ShortNames({ clock, servers: () => servers, randomId: () => ++lastId,
+    pending: { count: 0 }, options: () => ({ silenceMs: BUSY_MS, isRotating: false }), timeoutMs: BUSY_MS })
+  const learned: string[] = []
   t.teardown(() => {
+    shortNames?.close()
     forwarder.close()
     upstream.close()
   })
   const names = new TaskNames({ clock, counts, forwarder, random: makeRandom(1),
-    host: { search: SEARCH },
+    host: { search: parts.search ?? SEARCH }, shortNames, ttlSeconds: parts.ttlSeconds,
+    onForwarded: response => void learned.push(...addressesIn(response).map(({ name }) => name)),
     directory: new NameDirectory({ state, directory: new Directory(state) }) },
   { endpoints: [{ network: 'net-id' }, ...parts.internal === true ? [] : [{ network: 'own-id' }]] })
   const ask = async (name: string, type: 'A' | 'AAAA' = 'A') => {
@@ -62,7 +72,7 @@ async function world(t: ExecutionContext, parts: { internal?: boolean; silent?: 
     return octets === null ? null : { rcode: octets[3]! & 0xf,
       data: (dnsPacket.decode(octets).answers ?? []).map(one => 'data' in one ? one.data : '') }
   }
-  return { ask, clock, counts, endpoint, forwarder, names, put, upstream }
+  return { ask, clock, counts, endpoint, forwarder, learned, names, put, upstream }
 }
 
 test('a row is a name at once, and is none any more when it is gone', async t => {
@@ -118,6 +128,61 @@ test('where all networks are internal, nothing is asked outside', async t => {
   t.like(await ask('web'), { rcode: 0, data: ['10.0.1.9'] })
   t.is(counts.internal, 1)
   t.is(upstream.asked.length, 0)
+})
+
+/** A router that has an IPv4 address for these names. */
+const router = (...known: string[]): Says => asked => !known.includes(asked.name) ? { flags: NXDOMAIN }
+  : asked.type === 'A' ? answersWith('192.168.1.5')(asked) : {}
+
+test('a short name is found with the first search domain that has it, and policies learn the whole name', async t => {
+  const { ask, learned, upstream } = await world(t, { lan: router('nas.lan', 'nas.home', 'nas'),
+    search: ['corp.example', 'Lan.', 'home'] })
+  t.like(await ask('nas'), { rcode: 0, data: ['nas.lan', '192.168.1.5'] })
+  t.deepEqual(upstream.asked.map(({ name }) => name), ['nas.corp.example', 'nas.lan'])
+  t.deepEqual(await ask('nas', 'AAAA'), { rcode: 0, data: [] })
+  t.deepEqual(learned, ['nas.lan'])
+})
+
+test('a private server gets the label alone, also after a domain that has no addresses', async t => {
+  const { ask } = await world(t, { lan: asked => asked.name.includes('.') ? {} : router('nas')(asked) })
+  t.deepEqual(await ask('nas'), { rcode: 0, data: ['192.168.1.5'] })
+  t.like(await ask('printer'), { rcode: NXDOMAIN })
+})
+
+test('only servers with a private address get a label alone', t => {
+  const isAsked = (address: string) => new ShortNames({ servers: () => [{ address, port: 53 }] }).hasPrivateServer
+  for (const one of ['192.168.1.1', '127.0.0.53', '100.100.100.100', 'fd00::1', 'fe80::1%eth0']) t.true(isAsked(one), one)
+  for (const one of ['198.51.100.8', '172.32.0.1', '2001:db8::53']) t.false(isAsked(one), one)
+})
+
+test('no name of the cluster is searched for in the LAN, and no name at all from an internal network', async t => {
+  const open = await world(t, { lan: answersWith('192.168.1.5'), search: ['lan'] })
+  open.put(TABLE_NETWORK, 'far-id', { name: 'far', subnet: '10.0.2.0/24', gateway: '10.0.2.1',
+    vni: 4098, mtu: null, labels: {}, attachable: true, internal: false, createdAt: '' })
+  open.put(TABLE_ENDPOINT, 'n2/1', { ...open.endpoint('10.0.2.9', 'hidden'), network: 'far-id' })
+  t.deepEqual(await open.ask('here', 'AAAA'), { rcode: 0, data: [] })
+  for (const name of ['hidden', '0123456789ab']) t.like(await open.ask(name), { rcode: NXDOMAIN })
+  const closed = await world(t, { lan: answersWith('192.168.1.5'), internal: true })
+  t.like(await closed.ask('nas'), { rcode: NXDOMAIN })
+  t.deepEqual([open.upstream.asked, closed.upstream.asked], [[], []])
+})
+
+test('a missing name fails fast while upstream is silent, and counts as no failure', async t => {
+  const { ask, clock, counts } = await world(t, { lan: () => null })
+  for (const waitMs of [SHORT_NAME_WAIT_MS, SHORT_NAME_SILENT_WAIT_MS]) {
+    const asked = ask('db')
+    clock.advance(waitMs)
+    t.like(await asked, { rcode: NXDOMAIN })
+  }
+  t.like(counts, { servfail: 0, upstream_late: 0, upstream_failed: 0 })
+})
+
+test('the TTL of cluster names can be set', async t => {
+  for (const [ttlSeconds, ttl] of [[undefined, 600], [5, 5], [0, 0]]) {
+    const { names } = await world(t, { ttlSeconds })
+    const reply = await names.answer(dnsPacket.encode({ questions: [{ name: 'here', type: 'A' }] }), false)
+    t.like(dnsPacket.decode(reply!).answers, [{ ttl }])
+  }
 })
 
 test('one task asks not for more than its share', async t => {
