@@ -220,3 +220,16 @@ test('the label "__proto__" is not stored, so it gets a warning and does not com
   t.regex(String((await docker.post('/services/create', body)).Warnings), /^Labels\.__proto__ is ignored/)
   t.deepEqual(Object.entries((await docker.get('/services/web')).Spec.Labels), [['constructor', 'b']])
 })
+
+test('the driver option "vip" chooses the VIP, and survives an update that sends the spec back', async t => {
+  const { client, docker, generation, update } = await lab(t)
+  const { id: Target, subnet } = await client.network('mynet')
+  const at = (host: number) => [{ Target, DriverOpts: { vip: subnet.replace(/\d+\/\d+$/, `${host}`) } }]
+  t.like(await docker.post('/services/create', specOf({}, { Networks: at(50) })), { Warnings: null })
+  const { Spec } = await docker.get('/services/web')
+  await update({ ...Spec, Labels: { a: 'b' } })
+  t.deepEqual((await docker.get('/services/web')).Spec.TaskTemplate.Networks, at(50))
+  await update({ ...Spec, TaskTemplate: { ...Spec.TaskTemplate, Networks: at(60) } })
+  t.is((await client.service('web')).spec.task.networks[0]!.vip, at(60)[0]!.DriverOpts.vip)
+  t.is(await generation(), 1)
+})

@@ -29,7 +29,8 @@ export function requestOf(spec: ShownSpec): JsonObject {
     // The ingress network follows from the ports, and a request must not name it.
     networks: hostNetwork === true
       ? [{ network: HOST_NETWORK_ID }]
-      : networks.filter(({ id }) => id !== INGRESS_ID).map(({ aliases, id }) => ({ network: id, aliases })),
+      : networks.filter(({ id }) => id !== INGRESS_ID)
+        .map(({ aliases, id, vip }) => ({ network: id, aliases, ...vip !== undefined && { address: vip } })),
   }
 }
 

@@ -6,7 +6,7 @@ import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/
 import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
 import { splitNearestLabel, withNearestLabel } from '../../cluster/services/spec/nearest.ts'
 import { splitNodeLossLabel, withNodeLossLabel } from '../../cluster/services/spec/node-loss.ts'
-import { serviceAttachmentOf } from '../values/network-attachment.ts'
+import { type ServiceAttachment, serviceAttachmentOf } from '../values/network-attachment.ts'
 import type { ShownSpec } from '../client.ts'
 import type { Fields } from './fields.ts'
 import { choice, LIST, MAPPING, withoutEmpty } from './codecs.ts'
@@ -78,7 +78,24 @@ export function networkKeysOf(networks: StackNetworks = {}): string[] {
   return keys.length === 0 ? [DEFAULT_NETWORK] : keys
 }
 
-export const NETWORKS: Codec<{ network: string; aliases?: string[] }[]> = {
+/** Docker's attachments have no field for an address, so its clients choose the VIP with this driver option. */
+export const VIP_OPTION = 'vip'
+
+/** An address of either family. */
+function vipFields(vip: string | null | undefined): Pick<ServiceAttachment, 'address' | 'address6'> {
+  return !vip ? {} : vip.includes(':') ? { address6: vip } : { address: vip }
+}
+
+const driverOptionsOf = (vip: string | undefined): object => vip === undefined ? {} : { DriverOpts: { [VIP_OPTION]: vip } }
+
+/** Swarm ignores `ipv4_address` and `ipv6_address`, so files have some that cannot apply. */
+function stackVip(attachment: StackNetworks[string] | undefined): object {
+  const { driver_opts: options, ipv4_address: address, ipv6_address: address6 } = attachment ?? {}
+  if (options?.[VIP_OPTION] || !(address || address6)) return vipFields(options?.[VIP_OPTION])
+  return { ...address && { address }, ...address6 && { address6 }, isAddressOptional: true }
+}
+
+export const NETWORKS: Codec<ServiceAttachment[]> = {
   list: (words, option) => words.map(word => serviceAttachmentOf(word, option)),
   shape: yaml =>
     yaml.z.union(
@@ -89,19 +106,23 @@ export const NETWORKS: Codec<{ network: string; aliases?: string[] }[]> = {
   fromStack: (networks: StackNetworks = {}, { nameOf, service }) =>
     networkKeysOf(networks).flatMap(key => {
       const network = nameOf('networks', key)
-      return network === undefined ? [] : { network, aliases: [...new Set([service, ...networks[key]?.aliases ?? []])] }
+      return network === undefined ? []
+        : { network, aliases: [...new Set([service, ...networks[key]?.aliases ?? []])], ...stackVip(networks[key]) }
     }),
   fromDocker: (parent, name) =>
     parent.children(name).map(one => {
-      one.ignore('DriverOpts', 'the overlay driver has no options for attachments', 'mapping')
-      return { network: one.text('Target'), aliases: one.texts('Aliases') }
+      const { [VIP_OPTION]: vip, ...others } = one.mapping('DriverOpts') ?? {}
+      if (Object.keys(others).length > 0) one.warn('DriverOpts', `is ignored: only "${VIP_OPTION}" is supported`)
+      return { network: one.text('Target'), aliases: one.texts('Aliases'), ...vipFields(vip) }
     }),
   // Only `tapmesh service inspect` also shows the ingress network.
   toDocker: (networks, { isDocker, spec: { task } }) =>
     isDocker
-      ? networks?.map(({ aliases, network }) => withoutEmpty({ Target: network, Aliases: aliases }))
-      : [...task.hostNetwork === true ? [{ id: HOST_NETWORK_ID, aliases: [] }] : [], ...task.networks]
-        .map(({ aliases, id }) => ({ Target: id, Aliases: aliases })),
+      ? networks?.map(({ address, aliases, network }) =>
+        withoutEmpty({ Target: network, Aliases: aliases, ...driverOptionsOf(address) })
+      )
+      : [...task.hostNetwork === true ? [{ id: HOST_NETWORK_ID, aliases: [], vip: undefined }] : [], ...task.networks]
+        .map(({ aliases, id, vip }) => ({ Target: id, Aliases: aliases, ...driverOptionsOf(vip) })),
 }
 
 /** Swarm ignores any other preference. */

@@ -1,5 +1,6 @@
 // Requests that concern services. The daemon finds out what a name stands for, and whether a port is free.
 import { z } from 'zod'
+import { Prefix } from '../../base/ip.ts'
 import { text } from '../../base/schemas.ts'
 import { hasProcess } from '../../cluster/services/spec/task-template.ts'
 import { pinnedShape, serviceChange, serviceInput } from '../../cluster/services/spec/requests.ts'
@@ -33,7 +34,10 @@ export const servicesCheck = z.strictObject({
   services: z.array(z.looseObject({ name: z.string() })).max(CHECKED_SERVICES_MAX)
     .describe('Specifications as for POST /v1/services, in deployment order; existing services would be replaced'),
   remove: z.array(text).default([]).describe('Names of services that would be removed first'),
-  networks: z.array(z.strictObject({ name: text, encrypted: z.boolean().optional() })).default([])
+  networks: z.array(z.strictObject({
+    name: text, encrypted: z.boolean().optional(), subnet: text.optional(), gateway: text.optional(),
+    subnet6: text.refine(cidr => Prefix.tryParse(cidr)?.address.family === 6, 'must be an IPv6 subnet').optional(),
+  })).default([])
     .describe('Networks that would be created first, like `secrets` and `configs`'),
   secrets: z.array(text).default([]),
   configs: z.array(text).default([]),

@@ -18,14 +18,13 @@ test('the network is the first field, or name= at any position', t => {
 test('an error names the option, the cause and the accepted form', t => {
   const forms = new Map<(text: string, option: string) => object, string>([
     [taskAttachmentOf, '[name=]NETWORK[,ip=ADDRESS][,ip6=ADDRESS]'],
-    [serviceAttachmentOf, '[name=]NETWORK[,alias=NAME]'],
+    [serviceAttachmentOf, '[name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]'],
   ])
   const cases = [
     [taskAttachmentOf, 'a,alias=b', 'only services have aliases'],
     [taskAttachmentOf, 'ip=10.0.1.8', 'no network is specified'],
     [taskAttachmentOf, 'a,ip=10.0.1.8,ip=10.0.1.9', 'ip is specified twice'],
     [taskAttachmentOf, 'a,b', 'invalid field "b"'],
-    [serviceAttachmentOf, 'a,ip6=fd00::8', 'the tasks of a service cannot have a fixed address'],
     [serviceAttachmentOf, 'a,name=b', 'name is specified twice'],
     [serviceAttachmentOf, 'name=', 'no network is specified'],
     [serviceAttachmentOf, 'a,driver-opt=x=y', 'invalid field "driver-opt=x=y"'],

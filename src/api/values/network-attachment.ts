@@ -2,13 +2,13 @@
 import { UsageError } from '../../base/errors.ts'
 
 export type TaskAttachment = { network: string; address?: string; address6?: string }
-export type ServiceAttachment = { network: string; aliases?: string[] }
+export type ServiceAttachment = TaskAttachment & { aliases?: string[] }
 
 type Fields = Partial<Record<string, string[]>>
 
 const KEYS = ['name', 'ip', 'ip6', 'alias']
 const TASK_FORM = '[name=]NETWORK[,ip=ADDRESS][,ip6=ADDRESS]'
-const SERVICE_FORM = '[name=]NETWORK[,alias=NAME]'
+const SERVICE_FORM = '[name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]'
 
 /** @param option names the option or argument in errors */
 export function taskAttachmentOf(text: string, option: string): TaskAttachment {
@@ -21,8 +21,7 @@ export function taskAttachmentOf(text: string, option: string): TaskAttachment {
 export function serviceAttachmentOf(text: string, option: string): ServiceAttachment {
   const refuse = refusal(option, text, SERVICE_FORM)
   const { network, fields: { alias, ip, ip6 } } = parse(text, refuse)
-  if (ip || ip6) throw refuse('the tasks of a service cannot have a fixed address')
-  return { network, ...alias && { aliases: alias } }
+  return { network, ...alias && { aliases: alias }, ...ip && { address: ip[0] }, ...ip6 && { address6: ip6[0] } }
 }
 
 function refusal(option: string, text: string, form: string): (cause: string) => UsageError {

@@ -69,6 +69,8 @@ export const FEATURES = {
   keptTasks: 8,
   /** Constraints on `node.ip`. */
   addressConstraints: 8,
+  /** The VIP of a service in a network is chosen by the user. */
+  chosenVips: 8,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -41,6 +41,28 @@ test('addresses are given in order, after the last that was given', t => {
   t.deepEqual(givenBy(later), { c: '10.0.1.10' })
 })
 
+test('a chosen VIP replaces the one that is held, and no other holder gets it', t => {
+  const vip = want('vip', { named: '10.0.1.3', createdAt: 1 })
+  t.deepEqual(givenBy(step({ wants: [want('a'), want('b'), vip] })), { a: '10.0.1.2', b: '10.0.1.4', vip: '10.0.1.3' })
+  const changed = step({ wants: [vip], leases: [lease('vip', '10.0.1.9')] })
+  t.deepEqual([givenBy(changed), changed.moved], [{ vip: '10.0.1.3' }, []])
+  t.deepEqual(step({ wants: [vip], leases: [lease('vip', '10.0.1.3')] }).writes, [])
+  const others = step({ wants: [want('a'), want('ask', { named: '10.0.1.3', node: 'n1' }), vip],
+    leases: [lease('a', '10.0.1.3', { freed: true })] })
+  t.deepEqual([givenBy(others), [...others.lacks.keys()]], [{ a: '10.0.1.4', vip: '10.0.1.3' }, ['ask']])
+})
+
+test('a service waits for a chosen VIP that another holds, but leaves one that two hold', t => {
+  const wants = [want('a'), want('vip', { named: '10.0.1.3' })]
+  for (const own of [[], [lease('vip', '10.0.1.9')]]) {
+    const waiting = step({ wants, leases: [lease('a', '10.0.1.3'), ...own] })
+    t.deepEqual(waiting.writes, [])
+    t.regex(waiting.lacks.get('vip')!, /10\.0\.1\.3 is already in use/)
+  }
+  const both = step({ wants, leases: [lease('a', '10.0.1.3'), lease('vip', '10.0.1.3', {}, NOW_MS + 1)] })
+  t.deepEqual(givenBy(both), { vip: '10.0.1.4' })
+})
+
 test('without a lease the order goes on after the youngest endpoint', t => {
   const inUse = [{ address: '10.0.1.9', node: 'n1', stamp: 1n },
     { address: '10.0.1.6', node: 'n1', stamp: 2n }]

@@ -11,7 +11,7 @@ import { REST_MS } from '../networks/ipam.ts'
 import { reservedRanges } from '../networks/permitted.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import { type AddressInUse, ByAddress, type Lease, LeaseSpace, newestOf, restsUntilMs } from './space.ts'
-import { compareWants, type Want } from './wants.ts'
+import { chosenBy, compareWants, type Want } from './wants.ts'
 
 /** A lease that nobody wants is freed after this: the row of who does may be on its way. */
 export const FREE_DELAY_MS = 1000
@@ -73,6 +73,8 @@ export class NetworkLeases {
   readonly #wants = new Map<string, Want>()
   readonly #leases = new ByAddress<Lease>()
   readonly #inUse = new ByAddress<AddressInUse>()
+  /** The chosen VIPs, by the key of their want. */
+  readonly #chosen = new ByAddress<Readonly<{ address: string }>>()
   /** By the service, request or endpoint that lists them. */
   readonly #permitted = new Map<string, readonly string[]>()
   /** null: it must be computed again. */
@@ -116,6 +118,11 @@ export class NetworkLeases {
 
   setWant(key: string, want: Want | undefined): boolean {
     if (isDeepStrictEqual(this.#wants.get(key), want)) return false
+    const address = chosenBy(want)
+    if (address !== chosenBy(this.#wants.get(key))) {
+      this.#chosen.set(key, address === null ? undefined : { address })
+      this.#full = null
+    }
     if (want === undefined) this.#wants.delete(key)
     else this.#wants.set(key, want)
     this.#starved.delete(key)
@@ -185,14 +192,15 @@ export class NetworkLeases {
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
       gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share, mayBorrow,
-      reserved: this.#reserved ??= reservedRanges([...this.#permitted.values()].flat(), network),
+      chosen: this.#chosen, reserved: this.#reserved ??= reservedRanges([...this.#permitted.values()].flat(), network),
       nowMs, restMs, full: this.#full?.error ?? null })
     for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {
       const { key } = want
       const lease = this.#leases.byKey.get(key)
       if (lease === undefined && space!.full !== null && this.#starved.has(key)) continue
       this.#starved.delete(key)
-      if (isHeld(lease) ? space!.holderOf(lease.address) === key : want.isAway) continue
+      const isHolder = isHeld(lease) && space!.holderOf(lease.address) === key
+      if (isHeld(lease) ? isHolder && (chosenBy(want) ?? lease.address) === lease.address : want.isAway) continue
       const refusal = isHeld(lease) ? null : refusalOf?.(want)
       if (refusal != null) {
         lacks.set(key, refusal)
@@ -205,7 +213,7 @@ export class NetworkLeases {
       try {
         const value = space!.give(want, lease)
         writes.push({ key, value })
-        if (isHeld(lease)) moved.push({ key, before: lease.address, address: value.address })
+        if (isHeld(lease) && !isHolder) moved.push({ key, before: lease.address, address: value.address })
       } catch (error) {
         if (!(error instanceof TapmeshError)) throw error
         lacks.set(key, error.message)

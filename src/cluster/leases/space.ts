@@ -1,12 +1,12 @@
 // The addresses of one network as its leases and endpoints leave them: who has which, what is free,
 // and where the order goes on. It follows from the rows alone, so that every allocator sees the same.
-import { ConflictError, LimitError } from '../../base/errors.ts'
+import { ConflictError, LimitError, TapmeshError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, type Prefix } from '../../base/ip.ts'
 import type { Range } from '../../base/ranges.ts'
 import { AddressPool, POOL_TAKEN_MAX } from '../networks/ipam.ts'
 import { isInRanges } from '../networks/permitted.ts'
 import type { LeaseRow } from '../services/rows.ts'
-import type { Want } from './wants.ts'
+import { chosenBy, type Want } from './wants.ts'
 
 export type Lease = LeaseRow & Readonly<{
   key: string
@@ -50,6 +50,8 @@ type LeaseSpaceParts = Readonly<{
   /** newestOf() the leases */
   newest: Lease | null
   inUse: ByAddress<AddressInUse>
+  /** The VIPs that services have chosen. No other holder gets one, even while it is free. */
+  chosen: ByAddress<Readonly<{ address: string }>>
   /** See AddressPool.reserved. */
   reserved: readonly Range[]
   share: ((address: IpAddress) => boolean) | null
@@ -88,17 +90,33 @@ export class LeaseSpace {
   }
 
   /**
-   * An address for a holder that has none: what it had before, what it named, or the next one.
+   * An address for a holder that has none, or has chosen another: its choice, what it had before, what it named, or the
+   * next one.
    * @throws TapmeshError of a kind that says why there is none
    */
   give(want: Want, lease: Lease | undefined): LeaseRow {
-    const value = this.#kept(lease) ?? this.#named(want, lease) ?? this.#next()
+    const value = this.#chosen(want, lease) ?? this.#kept(lease) ?? this.#named(want, lease) ?? this.#next()
     this.#given.set(value.address, want.key)
     return value
   }
 
+  /** A service waits for the VIP that it has chosen, unless it must leave an address that two hold after a partition. */
+  #chosen(want: Want, lease: Lease | undefined): LeaseRow | null {
+    const address = chosenBy(want)
+    if (address === null) return null
+    try {
+      this.#poolOf(this.#isUsed(address) ? [address] : []).claim(parseAddress(address))
+      this.#checkShare(address)
+      return { address, apart: this.#parts.share !== null, turn: 0, freed: false }
+    } catch (error) {
+      if (error instanceof TapmeshError && lease?.freed === false && this.holderOf(lease.address) !== want.key) return null
+      throw error
+    }
+  }
+
   #kept(lease: Lease | undefined): LeaseRow | null {
     if (lease === undefined || !lease.freed || this.holderOf(lease.address) !== undefined) return null
+    if (this.#parts.chosen.at(lease.address).length > 0) return null
     const { address, apart, turn } = lease
     return this.#mayGive(parseAddress(address)) ? { address, apart, turn, freed: false } : null
   }
@@ -150,8 +168,8 @@ export class LeaseSpace {
 
   /** Counts all addresses, which the error needs. */
   #fromWholePool(share: LeaseSpaceParts['share']): IpAddress {
-    const { inUse, leases, nowMs } = this.#parts
-    const known = [...leases.byKey.values(), ...inUse.byKey.values()].map(({ address }) => address)
+    const { chosen, inUse, leases, nowMs } = this.#parts
+    const known = [leases, inUse, chosen].flatMap(({ byKey }) => [...byKey.values()].map(({ address }) => address))
     try {
       return this.#poolOf([...new Set([...known, ...this.#given.keys()])]).allocate(nowMs, share ?? undefined)
     } catch (error) {
@@ -173,6 +191,10 @@ export class LeaseSpace {
   }
 
   #isTaken(address: string): boolean {
+    return this.#isUsed(address) || this.#parts.chosen.at(address).length > 0
+  }
+
+  #isUsed(address: string): boolean {
     return this.holderOf(address) !== undefined || this.#parts.inUse.at(address).length > 0
   }
 

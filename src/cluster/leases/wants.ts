@@ -31,6 +31,9 @@ export function isOpenToWorkers(network: Readonly<{ attachable: boolean; expose?
   return network.attachable || network.expose === true
 }
 
+/** The VIP that a service has chosen. Unlike the address of a request, it replaces one that is already held. */
+export const chosenBy = (want: Want | undefined): string | null => want?.node === null ? want.named : null
+
 export function compareWants(a: Want, b: Want): number {
   return a.createdAt - b.createdAt || compareText(a.owner, b.owner) || compareSlots(a.slot, b.slot)
 }
@@ -46,10 +49,10 @@ export function watchServiceWants(facts: ClusterFacts, setWant: SetWant): void {
   const tasksIn = facts.tasks.index(({ service, slot }) => `${service}/${slot}`)
 
   function set({ id, row, spec }: Wanting, holder: Holder, isWanted: boolean): void {
-    for (const { id: network } of spec.task.networks) {
+    for (const { id: network, vip = null } of spec.task.networks) {
       const key = leaseKey(network, holder)
-      setWant(network, key, !isWanted ? undefined : { key, named: null, node: null, isAway: false,
-        createdAt: row.createdAt, owner: id, slot: holder.kind === 'slot' ? holder.slot : '' })
+      setWant(network, key, !isWanted ? undefined : { key, named: holder.kind === 'vip' ? vip : null, node: null,
+        isAway: false, createdAt: row.createdAt, owner: id, slot: holder.kind === 'slot' ? holder.slot : '' })
     }
   }
 

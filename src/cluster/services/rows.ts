@@ -133,7 +133,9 @@ export const storedTemplate = z.object({
   readOnly: z.boolean().optional(),
   tty: z.boolean().default(false),
   /** With the ingress network. */
-  networks: z.array(z.object({ id, aliases: z.array(z.string().max(63)) })).max(NETWORKS_PER_TASK_MAX + 1),
+  networks: z.array(z.object({
+    id, aliases: z.array(z.string().max(63)), vip: ipv4.optional().describe('The VIP that was chosen, if any'),
+  })).max(NETWORKS_PER_TASK_MAX + 1),
   restart: z.object({
     condition: z.enum(['any', 'on-failure', 'none']),
     delayMs: ms,

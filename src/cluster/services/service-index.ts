@@ -1,4 +1,4 @@
-// Finds the services that have a name or a published port, without a search through all of them.
+// Finds the services that have a name, a published port or a chosen VIP, without a search through all of them.
 import { MultiMap } from '../../base/multi-map.ts'
 import type { PublishedPort, ServiceSpec } from './rows.ts'
 import { type HostPort, numberOf } from './spec/port-claims.ts'
@@ -12,10 +12,14 @@ export type ServiceLookup = Readonly<{
   publishing: (port: HostPort, mode: PublishedPort['mode']) => IndexedService[]
   /** Whether a service that `counts` publishes this number and protocol, in any mode. */
   isPublished: (port: HostPort, counts: (service: IndexedService) => boolean) => boolean
+  /** The services that have chosen this VIP in the network with this ID. */
+  choosing: (network: string, vip: string) => IndexedService[]
 }>
 
 export class ServiceIndex implements ServiceLookup {
   readonly #byName = new MultiMap<string, IndexedService>()
+  /** By "NETWORK VIP". */
+  readonly #byVip = new MultiMap<string, IndexedService>()
   /** By numberOf(). */
   readonly #byPort = { host: new MultiMap<number, IndexedService>(), ingress: new MultiMap<number, IndexedService>() }
   /** The numberOf() of ports that several services publish, not all of them in host mode. */
@@ -43,6 +47,10 @@ export class ServiceIndex implements ServiceLookup {
     return this.#byPort.ingress.some(numberOf(port), counts) || this.#byPort.host.some(numberOf(port), counts)
   }
 
+  choosing(network: string, vip: string): IndexedService[] {
+    return this.#byVip.get(`${network} ${vip}`)
+  }
+
   /** @param before the object that was last given for this service */
   update(after: IndexedService | undefined, before: IndexedService | undefined): void {
     if (before !== undefined) this.#toggle(before, false)
@@ -52,6 +60,9 @@ export class ServiceIndex implements ServiceLookup {
   #toggle(service: IndexedService, isPresent: boolean): void {
     const { host, ingress } = this.#byPort
     this.#byName.toggle(service.spec.name.toLowerCase(), service, isPresent)
+    for (const { id, vip } of service.spec.task.networks) {
+      if (vip !== undefined) this.#byVip.toggle(`${id} ${vip}`, service, isPresent)
+    }
     for (const port of service.spec.ports) {
       const key = numberOf(port)
       this.#byPort[port.mode].toggle(key, service, isPresent)
@@ -90,6 +101,10 @@ export class PlannedServices implements ServiceLookup {
   isPublished(port: HostPort, counts: (service: IndexedService) => boolean): boolean {
     return this.#index.isPublished(port, counts)
       || this.#stored.isPublished(port, service => !this.#planned.has(service.id) && counts(service))
+  }
+
+  choosing(network: string, vip: string): IndexedService[] {
+    return this.#find(services => services.choosing(network, vip))
   }
 
   #find(find: (services: ServiceLookup) => IndexedService[]): IndexedService[] {

@@ -42,6 +42,8 @@ export function servicePretty(service: ServiceView, nowMs: number): string {
     ...resourceLines(spec.resources),
     ...task.hostNetwork === true ? [`Networks: ${HOST_NETWORK} `] : networks.length === 0 ? []
       : [`Networks: ${networks.map(one => `${one.name} (${one.id})`).join(', ')} `],
+    ...networks.flatMap(network => task.networks.filter(one => one.id === network.id && one.vip !== undefined)
+      .map(({ vip }) => `Chosen VIP:\t${vip} (${network.name})`)),
     `Endpoint Mode:\t${spec.endpointMode}`,
     ...spec.ports.length === 0 ? [] : ['Ports:', ...spec.ports.flatMap(portLines)],
   ].join('\n')

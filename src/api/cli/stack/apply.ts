@@ -11,6 +11,7 @@ import type { NamedService } from './file/plan.ts'
 import { removePolicies, reportPolicyWarnings } from './policies.ts'
 import { type Changes, withReplicas } from './prepare.ts'
 import { untilDropped, untilRemoved } from './removal.ts'
+import { choosesVip } from './vips.ts'
 
 /** Of an update that other changes of the same service overtake. */
 export const ATTEMPTS_MAX = 5
@@ -70,10 +71,10 @@ export async function apply(client: Client, { before, contents, networks, polici
         batchFrom = Math.max(batchFrom, deployed.length + batch.length)
         const [body, old] = [withPin(rest[0]!), before.get(rest[0]!.body.name)]
         results = [await located(rest[0]!.place, old === undefined ? create(client, body) : update(client, body, old))]
-        images.set(body.image, results[0]!.pinned)
       }
       for (const result of results) {
         const old = before.get(result.service.name)
+        images.set(services[deployed.length]!.body.image, result.pinned)
         deployed.push(result)
         if (old === undefined) undo.unshift(() => client.removeService(result.service.id))
         else if (result.service.version !== old.version) changed.push(old.name)
@@ -121,21 +122,27 @@ async function create(client: Client, body: NamedService): Promise<Written> {
   return { service, pending, pinned, known: new Set() }
 }
 
-/** The new services at the start of the list that need no pull; none if they are too few to gain from a batch. */
+/**
+ * The new services at the start of the list that choose a VIP: inVipOrder(). Otherwise those that need no pull, unless
+ * they are too few to gain from a batch.
+ */
 function nextBatch(bodies: readonly NamedService[], before: Changes['before']): NamedService[] {
+  const hasVips = choosesVip(bodies[0]!)
   const batch: NamedService[] = []
   let bytes = 0
   for (const body of bodies) {
     bytes += Buffer.byteLength(JSON.stringify(body))
-    if (before.has(body.name) || (body.image !== undefined && body.pinned === undefined) || bytes > BATCH_BYTES_MAX / 2) break
+    const fits = hasVips ? choosesVip(body) : body.image === undefined || body.pinned !== undefined
+    if (before.has(body.name) || !fits || bytes > BATCH_BYTES_MAX / 2) break
     batch.push(body)
   }
-  return batch.length < BATCH_SERVICES_MIN ? [] : batch
+  return batch.length < (hasVips ? 2 : BATCH_SERVICES_MIN) ? [] : batch
 }
 
 /** @returns null if the daemon refuses the batch, or is too old to know batches */
 async function createBatch(client: Client, batch: readonly NamedService[]): Promise<Written[] | null> {
-  const results = await client.createServices(batch.map(body => withReplicas(body, undefined))).catch((error: unknown) => {
+  const request = client.createServices(batch.map(body => withReplicas(body, undefined)))
+  const results = await showingPulls(client, request).catch((error: unknown) => {
     if (!(error instanceof TapmeshError) || error instanceof ApiError || error instanceof NoMajorityError) throw error
     return null
   })

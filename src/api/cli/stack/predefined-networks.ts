@@ -21,6 +21,7 @@ export function withPredefinedNetworks(plan: StackPlan, networks: readonly Reado
       if (one.network !== HOST_NETWORK || !hasHost) return one
       // The first alias is the service's key in the file.
       if ((one.aliases ?? []).length > 1) warnings.push(`${place}: ignored: aliases; the host network has no DNS names`)
+      if (one.address ?? one.address6) warnings.push(`${place}: ignored: the address; the host network has no VIP`)
       return { network: HOST_NETWORK }
     })
     return { place, body: { ...body, networks: attached } }

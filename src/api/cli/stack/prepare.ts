@@ -12,6 +12,7 @@ import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './
 import { policiesOf, type PolicyChanges, policyChanges } from './policies.ts'
 import { atLevel, newerOptionsIn } from '../../../cluster/legacy/ignored-options.ts'
 import { BRIDGE_NETWORK, withPredefinedNetworks } from './predefined-networks.ts'
+import { choosesVip, inVipOrder, vipsAtLevel } from './vips.ts'
 
 /** Docker's predefined networks. */
 const PREDEFINED = [HOST_NETWORK, BRIDGE_NETWORK, 'none']
@@ -62,13 +63,14 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   const policies = policyChanges(stack, plan, allPolicies, prune, refuse)
   warnings.push(...policies.warnings)
   const wanted = new Set([...plan.services.map(({ body }) => body.name), ...plan.refused.service])
-  const needsLevel = plan.services.some(({ body }) => newerOptionsIn(body).length > 0)
+  const needsLevel = plan.services.some(({ body }) => newerOptionsIn(body).length > 0 || choosesVip(body))
   const level = needsLevel ? (await client.featureLevel()).level : Infinity
-  const services = plan.services.map(({ body, place }) => {
+  const services = inVipOrder(plan.services.map(({ body, place }) => {
     const { request, warnings: ignored } = atLevel(level, withVersions(body, contents))
-    warnings.push(...ignored.map(line => `${place}: ${line}`))
-    return { body: request, place }
-  })
+    const leveled = vipsAtLevel(level, request)
+    warnings.push(...[...ignored, ...leveled.warnings].map(line => `${place}: ${line}`))
+    return { body: leveled.body, place }
+  }), before)
   const changes = {
     networks: distinct(plan.networks, ({ body }) => body.name)
       .filter(({ body }) => !networks.some(({ name }) => name === body.name)),
@@ -199,9 +201,12 @@ async function checkServices(client: Client, changes: Omit<Changes, 'accepted'>,
     : [...refused[kind], ...external.filter(one => one.kind === kind).map(({ name }) => name)]
   const created = (kind: 'secret' | 'config'): string[] => [...assumed(kind),
     ...contents.filter(({ existing, planned }) => existing === null && planned.kind === kind).map(({ body }) => body.name)]
+  // Only chosen VIPs need the subnets, which the daemon of an earlier release would refuse.
+  const hasVips = services.some(({ body }) => choosesVip(body))
   const { accepted = [], problems } = await client.checkServices({
     services: services.map(({ body }) => withReplicas(body, before.get(body.name))), remove: [...remove],
-    networks: [...networks.map(({ body: { encrypted = false, name } }) => ({ name, encrypted })),
+    networks: [...networks.map(({ body: { encrypted = false, gateway, name, subnet, subnet6 } }) =>
+      ({ name, encrypted, ...hasVips && { subnet, gateway, subnet6 } })),
       ...assumed('network').map(name => ({ name }))],
     secrets: created('secret'), configs: created('config'),
   })

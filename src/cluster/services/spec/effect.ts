@@ -50,10 +50,15 @@ export function hasSameTasks(a: ServiceTemplate, b: ServiceTemplate): boolean {
   return a === b || effectOf(a) === effectOf(b)
 }
 
+/** By the ID of the network. They are not part of the effect on tasks. */
+export function chosenVipsOf({ networks }: Pick<ServiceTemplate, 'networks'>): Map<string, string> {
+  return new Map(networks.flatMap(({ id, vip }) => vip === undefined ? [] : [[id, vip]]))
+}
+
 export function hasSameEffect(a: ServiceSpec, b: ServiceSpec): boolean {
   const settingsOf = (
     { ports, submitted: _submitted, task, ...settings }: ServiceSpec,
-  ) => [settings, setOf(ports), task.nearest, task.onNodeLoss]
+  ) => [settings, setOf(ports), chosenVipsOf(task), task.nearest, task.onNodeLoss]
   return isDeepStrictEqual(settingsOf(a), settingsOf(b)) && hasSameTasks(a.task, b.task)
 }
 

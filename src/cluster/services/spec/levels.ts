@@ -14,7 +14,7 @@ const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {
 
 /** Also a task record, whose signal is a number. */
 type Template = Omit<ServiceOptions, 'stopSignal'> & Readonly<
-  { constraints?: readonly string[]; networks?: readonly unknown[] }
+  { constraints?: readonly string[]; networks?: readonly object[] }
 >
 
 /** The features that nodes of level 4 lack, by name, each with the level that it needs. */
@@ -22,6 +22,7 @@ export function laterFeatures(task: Template): Map<string, number> {
   const options = optionsOf(serviceOptions, task)
   const features = new Map(Object.entries(OPTION_LEVELS).filter(([name]) => name in options))
   if (task.constraints?.some(namesAddress)) features.set('node.ip', FEATURES.addressConstraints)
+  if (task.networks?.some(one => 'vip' in one)) features.set('chosen VIP', FEATURES.chosenVips)
   const hasMany = (task.networks?.length ?? 0) > FEW_NETWORKS_MAX
   return hasMany ? features.set(`more than ${FEW_NETWORKS_MAX} networks`, FEATURES.manyNetworks) : features
 }

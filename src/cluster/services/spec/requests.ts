@@ -22,7 +22,13 @@ const which = z.string().min(1).max(63)
 /** The size of the whole service limits the values. */
 const labels = labelsOf(z.string(), SERVICE_LABELS_MAX)
 const names = z.array(text)
-const attachments = z.array(z.strictObject({ network: which, aliases: z.array(name).default([]) }))
+const attachments = z.array(z.strictObject({
+  network: which,
+  aliases: z.array(name).default([]),
+  address: text.optional().describe('The VIP in this network. Default: the present one, or the next free address'),
+  address6: text.optional().describe('The IPv6 VIP, which has the same host number as `address`'),
+  isAddressOptional: z.boolean().optional().describe('Ignore an address that cannot be assigned, with a warning'),
+}))
 const protocol = oneOf('tcp', 'udp').default('tcp')
 const hostIp = z.string().refine(address => hostIpProblem(address) === null,
   { error: ({ input }) => `is not a host address: ${hostIpProblem(String(input))}` }).overwrite(canonicalIp)
@@ -127,7 +133,7 @@ export const serviceChange = z.strictObject({
   labelsRemove: names,
   constraintsAdd: names,
   constraintsRemove: names,
-  networksAdd: attachments,
+  networksAdd: attachments.describe('With an address, it may name an attached network to change the VIP'),
   networksRemove: z.array(which),
   portsAdd: z.array(publish),
   portsRemove: z.array(z.strictObject({ target: port, protocol, hostIp: hostIp.optional() })).max(PUBLISHED_PORTS_MAX)

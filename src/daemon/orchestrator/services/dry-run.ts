@@ -34,13 +34,14 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
       const pinned = image === undefined ? undefined
         : { name: withTag(image), reference: image.includes('@') ? image : image + ANY_DIGEST }
       const now = { ...facts, services }
-      const spec = planService(name, { ...input, image: pinned }, now, before)
+      const ignored: string[] = []
+      const spec = planService(name, { ...input, image: pinned }, { ...now, warn: text => ignored.push(text) }, before)
       const recorded = pinned && pinned.name === before?.task.imageName && !image!.includes('@')
         ? { ...pinned, reference: before.task.image! } : pinned
       const isChanged = before === undefined || isJob({ spec })
         || !hasSameEffect(planService(name, { ...input, image: recorded }, now, before), before)
       services.put(serviceIdOf(name), spec)
-      accept({ service: name, isChanged, warnings: await checkOnNodes(spec, before) })
+      accept({ service: name, isChanged, warnings: [...ignored, ...await checkOnNodes(spec, before)] })
     } catch (error) {
       if (!(error instanceof TapmeshError)) throw error
       problems.push({ service: name, message: error.message })

@@ -47,6 +47,7 @@ import {
   changedFiles, checkFiles, hasTemplatedFiles, type KnownContents, plannedFiles,
 } from '../../runtime/secrets/plan.ts'
 import { changedOptions } from './changed-options.ts'
+import { checkVip, chosenVip } from './chosen-vips.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/spec/requests.ts'
@@ -61,6 +62,7 @@ const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 export type PlanFacts = Readonly<{
   networks: readonly Readonly<{
     id: string; name: string; encrypted?: boolean | undefined; subnet6?: string | undefined
+    subnet?: string | undefined; gateway?: string | undefined
   }>[]
   /** Networks that `network ls` shows, but that only this node has. */
   localNetworks?: readonly Readonly<{ id: string; name: string }>[]
@@ -71,6 +73,10 @@ export type PlanFacts = Readonly<{
   portConflicts?: readonly PortConflict[]
   nodes?: readonly NodeFact[]
   maxLevel?: number | undefined
+  /** See addressUser(). */
+  userOf?: (networkId: string, address: string, serviceId: string) => string | null
+  /** Gets what the plan leaves out of the request. */
+  warn?: (text: string) => void
 }>
 
 /** An image as all nodes are to have it. `name`: as people say it. */
@@ -115,7 +121,8 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
       resources: changeResources(undefined, task.resources ?? {}),
       secrets: plannedFiles('secret', task.secrets ?? [], facts.contents),
       configs: plannedFiles('config', task.configs ?? [], facts.contents),
-      networks: networks.map(one => attachmentOf(one, facts)), hostNetwork: hasHost || task.hostNetwork,
+      networks: networks.map(one => attachmentOf({ name, endpointMode }, one, facts)),
+      hostNetwork: hasHost || task.hostNetwork,
       force: Math.max(task.force ?? 0, before?.task.force ?? 0),
       ...plannedJob(mode, maxConcurrent, before),
     },
@@ -226,13 +233,24 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
     configs: files('config'),
     mounts: changedMounts(before, change),
     env: [...env, ...change.envAdd ?? []],
-    networks: [...task.networks.filter(({ id }) => !gone.has(id)),
-      ...(change.networksAdd ?? []).map(one => attachmentOf(one, facts))],
+    networks: withAttachments(task.networks.filter(({ id }) => !gone.has(id)), (change.networksAdd ?? [])
+      .map(one => attachmentOf({ name, endpointMode: change.endpointMode ?? before.endpointMode }, one, facts))),
     restart: { ...task.restart, ...change.restart },
     constraints: [...constraints, ...change.constraintsAdd ?? []],
     force: task.force + (change.force === true ? 1 : 0),
     ...plannedJob(shownMode(before), change.maxConcurrent ?? task.job?.maxConcurrent, before),
   }
+}
+
+/** An attachment with a VIP changes the one that the service has to its network, and adds to its aliases. */
+function withAttachments(kept: ServiceTemplate['networks'], added: ServiceTemplate['networks'],
+): ServiceTemplate['networks'] {
+  const changes = kept.map(({ id }) => added.find(one => one.id === id && one.vip !== undefined))
+  return [
+    ...kept.map((one, n) => changes[n] === undefined ? one
+      : { ...changes[n], aliases: [...new Set([...one.aliases, ...changes[n].aliases])] }),
+    ...added.filter(one => !changes.includes(one)),
+  ]
 }
 
 function changedPorts({ name, ports }: ServiceSpec, change: WithImage<ServiceChange>): PortInput[] {
@@ -290,6 +308,9 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const networks = withIngress(task, isOnHost ? [] : ports)
   if (isOnHost) checkHostNetwork({ ...task, networks })
   checkNetworks(name, withIngress(task, []))
+  for (const { id, vip } of networks) {
+    if (vip !== undefined) checkVip(draft, findNamed('network', facts.networks, id), vip, facts)
+  }
   if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {
     throw new ConflictError('a port published in ingress mode requires a VIP and cannot be used with '
       + '--endpoint-mode dnsrr; publish it as host,PORT:TARGET', { name })
@@ -406,13 +427,16 @@ function clusterNetwork({ localNetworks = [], networks }: PlanFacts, which: stri
   }
 }
 
-function attachmentOf({ network, aliases }: ServiceInput['networks'][number], facts: PlanFacts) {
-  const { id } = clusterNetwork(facts, network)
+function attachmentOf(service: Pick<ServiceSpec, 'endpointMode' | 'name'>, wanted: ServiceInput['networks'][number],
+  facts: PlanFacts): ServiceTemplate['networks'][number] {
+  const { aliases, network } = wanted
+  const found = clusterNetwork(facts, network)
+  const { id } = found
   if (id === networkIdOf(INGRESS_NETWORK)) {
     throw new UsageError(`network "${network}" is reserved for the routing mesh; `
       + 'use --publish to attach a service to it', { network })
   }
-  return { id, aliases }
+  return { id, aliases, ...present({ vip: chosenVip(service, found, wanted, facts) }) }
 }
 
 /** Of two entries for a variable the later one counts. */

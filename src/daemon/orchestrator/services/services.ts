@@ -34,6 +34,7 @@ import {
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
 import type { FeatureLevelView } from '../membership/views.ts'
+import { addressUser } from './chosen-vips.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { featureLevelView, setMaxLevel } from './feature-level.ts'
@@ -155,11 +156,12 @@ export class Services {
       const services = new PlannedServices(facts.services)
       const planned = prepared.map(creation => {
         const id = serviceIdOf(creation.name)
-        const spec = planService(creation.name, creation.input, { ...facts, services })
+        const ignored: string[] = []
+        const spec = planService(creation.name, creation.input, { ...facts, services, warn: text => ignored.push(text) })
         services.put(id, spec)
         const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs(),
           firstVersionIn(link.records, TABLE_SERVICE))
-        const notes = [...creation.notes, ...this.#volumeWarnings(link, spec)]
+        const notes = [...creation.notes, ...ignored, ...this.#volumeWarnings(link, spec)]
         return { ...creation, id, notes, spec, writes: this.#writesOf(link, change) }
       })
       const claims = planned.flatMap(({ spec }) => claimsOf(spec))
@@ -252,7 +254,8 @@ export class Services {
           { service: base.name })
       }
       checkVersion(service, version)
-      const spec = planned(service, image, facts(service))
+      const ignored: string[] = []
+      const spec = planned(service, image, { ...facts(service), warn: text => ignored.push(text) })
       checkUndoesNothing(base.spec, service.spec, spec)
       const tables = serviceTables(link.records)
       const isUpdate = isJob(service) || !hasSameEffect(spec, service.spec)
@@ -264,7 +267,7 @@ export class Services {
       return { writes, claims: [service.spec, spec].flatMap(claimsOf), result: () => {
         if (isUpdate) this.#tell(service, next!.row, 'service updated')
         return { service: writtenView(link, service.id, writes) ?? serviceView(link.records, service), ...pinned && { pinned },
-          pending: [...notes, ...left, ...deferredChanges(link.records, service),
+          pending: [...notes, ...ignored, ...left, ...deferredChanges(link.records, service),
             ...warningsOf(link.records, spec, service.spec)] }
       } }
     }, { mayShare: true })
@@ -470,10 +473,12 @@ export class Services {
   #facts({ records }: ClusterLink, service?: string): PlanFacts {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
-    const networks = [...records.networks].map(([id, { encrypted, name, subnet6 }]) => ({ id, name, encrypted, subnet6 }))
+    const networks = [...records.networks].map(([id, { encrypted, gateway, name, subnet, subnet6 }]) =>
+      ({ id, name, encrypted, subnet, subnet6, gateway }))
     const localNetworks = this.#parts.state.networks.list().filter(({ scope }) => scope === 'local')
     return { networks, localNetworks, services: records.facts.serviceIndex, reserved, ...clusterLevels(records),
-      contents: contentFacts(records, service), portConflicts: portConflictsOf(records) }
+      contents: contentFacts(records, service), portConflicts: portConflictsOf(records),
+      userOf: (network, address, id) => addressUser(records, network, address, id) }
   }
 
   #needed(): ClusterLink {
@@ -527,7 +532,8 @@ function writtenView({ records }: ClusterLink, id: string, writes: readonly Writ
 
 /** What the checks of one service read of the others. */
 function claimsOf({ ports, task }: ServiceSpec): string[] {
-  return [...ports.length > 0 ? ['ports'] : [], ...task.mounts?.length ? ['volumes'] : []]
+  return [...ports.length > 0 ? ['ports'] : [], ...task.mounts?.length ? ['volumes'] : [],
+    ...task.networks.some(({ vip }) => vip !== undefined) ? ['vips'] : []]
 }
 
 /** As long as its digest is not known. */

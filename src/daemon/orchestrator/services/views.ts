@@ -114,7 +114,8 @@ export interface ServiceRebalanced extends z.output<typeof rebalancedShape> {}
 export type ServicesCheck = {
   services: (ServiceInput & { name: string })[]
   remove: string[]
-  networks: { name: string; encrypted?: boolean | undefined }[]
+  networks: ({ name: string; encrypted?: boolean | undefined }
+    & Partial<Record<'gateway' | 'subnet' | 'subnet6', string | undefined>>)[]
   secrets: string[]
   configs: string[]
 }

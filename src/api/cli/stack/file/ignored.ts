@@ -5,7 +5,7 @@ import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes
 import { NO_QUOTA } from '../../../../cluster/services/spec/limits.ts'
 import { stackLogOptions } from '../../../options/container.ts'
 import { valueAt } from '../../../values/paths.ts'
-import { spreadsOverLabel } from '../../../options/service.ts'
+import { spreadsOverLabel, VIP_OPTION } from '../../../options/service.ts'
 import { DEFAULT_DENY } from '../../../values/network-options.ts'
 import type { Path } from './mistake.ts'
 import { IGNORED, type Stack, type StackService } from './shape.ts'
@@ -16,8 +16,6 @@ type Rule<T> = readonly [key: string, isSet: (part: T) => boolean, why: string]
 type Definition<K extends 'networks' | 'volumes' | 'secrets'> = NonNullable<Stack[K]>[string]
 
 const has = (value: unknown): boolean => value !== undefined
-const inAttachment = (key: 'ipv4_address' | 'ipv6_address' | 'driver_opts') => ({ networks = {} }: StackService) =>
-  Object.values(networks).some(attachment => has(attachment?.[key]))
 const inMount = (isSet: (mount: StackMount) => boolean) => ({ volumes = [] }: StackService) => volumes.some(isSet)
 const isUnchecked = ({ healthcheck }: StackService): boolean =>
   healthcheck?.disable === true || healthcheck?.test?.[0] === 'NONE'
@@ -44,9 +42,8 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
   ['deploy.placement.preferences', ({ deploy }) => !isGlobalMode(deploy?.mode)
     && deploy?.placement?.preferences?.every(spreadsOverLabel) === false,
   'entries that do not start with "node.labels." have no effect; tasks are spread over nodes by default'],
-  ['networks.ipv4_address', inAttachment('ipv4_address'), 'tasks get the next free address; use the service name'],
-  ['networks.ipv6_address', inAttachment('ipv6_address'), 'tasks get the next free address; use the service name'],
-  ['networks.driver_opts', inAttachment('driver_opts'), 'network attachments have no driver options'],
+  ['networks.driver_opts', ({ networks = {} }) => Object.values(networks).some(attachment =>
+    Object.keys(attachment?.driver_opts ?? {}).some(key => key !== VIP_OPTION)), `only "${VIP_OPTION}" is supported`],
   ...(['name', 'app_protocol'] as const).map((key): Rule<StackService> =>
     [`ports.${key}`, ({ ports = [] }) => ports.some(port => has(port[key])), 'not supported']),
   ['volumes.consistency', inMount(({ consistency }) => has(consistency)), 'applies only to Docker Desktop'],

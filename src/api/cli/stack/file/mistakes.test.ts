@@ -174,7 +174,7 @@ for (const [text, key] of [
   [service('healthcheck: {test: x, start_interval: 1s}'), 'healthcheck.start_interval of a'],
   [service('healthcheck: {disable: true, retries: 1}'), 'healthcheck.retries of a'],
   ['services: {a: {command: x, healthcheck: {retries: 1}}}', 'healthcheck of a'],
-  [service('networks: {default: {ipv4_address: 10.0.0.9}}'), 'networks.ipv4_address of a'],
+  [service('networks: {default: {driver_opts: {a: b}}}'), 'networks.driver_opts of a'],
   [service('deploy: {mode: global, replicas: 2}'), 'deploy.replicas of a'],
   [service('deploy: {resources: {reservations: {devices: []}}}'), 'deploy.resources.reservations.devices of a'],
   [service('deploy: {mode: global, placement: {max_replicas_per_node: 1}}'), 'deploy.placement.max_replicas_per_node of a'],
