@@ -86,7 +86,8 @@ function vipFields(vip: string | null | undefined): Pick<ServiceAttachment, 'add
   return !vip ? {} : vip.includes(':') ? { address6: vip } : { address: vip }
 }
 
-const driverOptionsOf = (vip: string | undefined): object => vip === undefined ? {} : { DriverOpts: { [VIP_OPTION]: vip } }
+const driverOptionsOf = (vip: string | undefined): object =>
+  vip === undefined ? {} : { DriverOpts: { [VIP_OPTION]: vip } }
 
 /** Swarm ignores `ipv4_address` and `ipv6_address`, so files have some that cannot apply. */
 function stackVip(attachment: StackNetworks[string] | undefined): object {

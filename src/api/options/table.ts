@@ -57,8 +57,11 @@ export const OPTIONS: readonly Option[] = [
       { only: RUN, list: (words, flag) => words.map(word => taskAttachmentOf(word, flag)) })
     .flag('--network <network>', 'attach to a network: [name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]; the '
       + "interfaces are eth0, eth2, …; host shares the node's network instead", edit('a network', '<network>',
-        { addHelp: 'add a network, or change the VIP in an attached one: [name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]',
-          list: (words: string[], flag: string) => words.map(word => serviceAttachmentOf(word, flag).network) })),
+        {
+          addHelp:
+            'add a network, or change the VIP in an attached one: [name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]',
+          list: (words: string[], flag: string) => words.map(word => serviceAttachmentOf(word, flag).network),
+        })),
   option('ports', PORTS, SERVICE).compose('ports').docker('EndpointSpec.Ports')
     .flag('-p, --publish <port>', 'publish a port', {
       ...edit('a published port', '<target[/udp]>',

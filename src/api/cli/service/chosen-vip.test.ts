@@ -10,7 +10,8 @@ async function bench(t: ExecutionContext) {
   const { client, folder, run } = lab
   await client.createNetwork({ name: 'net', subnet: '10.7.0.0/24', ipv6: true, subnet6: 'fd00:7::/64' })
   const create = (name: string, network: string, ...words: string[]) =>
-    run('service', 'create', '-d', '--name', name, '--replicas', '0', '--network', network, ...words, '--', 'sleep', '9')
+    run('service', 'create', '-d', '--name', name, '--replicas', '0', '--network', network, ...words, '--', 'sleep',
+      '9')
   const untilVip = (name: string, vip: string) =>
     until(async () => (await client.service(name)).vips[0]?.address === `${vip}/24`, `${name} has ${vip}`)
   const deploy = (text: string, ...words: string[]) => {
@@ -60,13 +61,16 @@ test('an address that cannot be the VIP is refused with the reason', async t => 
     t.not(code, 0, words[0])
     t.regex(stderr, message)
   }
-  t.regex((await run('service', 'update', '--endpoint-mode', 'dnsrr', 'web')).stderr, /no VIP with --endpoint-mode dnsrr/)
+  t.regex((await run('service', 'update', '--endpoint-mode', 'dnsrr', 'web')).stderr,
+    /no VIP with --endpoint-mode dnsrr/)
   await client.removeService('web')
   t.like(await create('other', 'net,ip=10.7.0.50'), { code: 0 }, 'a removed service gives its VIP up')
   await untilVip('other', '10.7.0.50')
 })
 
-const stackOf = (services: Record<string, string>): string => `networks: {default: {ipam: {config: [{subnet: 10.9.0.0/24}]}}}
+const stackOf = (
+  services: Record<string, string>,
+): string => `networks: {default: {ipam: {config: [{subnet: 10.9.0.0/24}]}}}
 services:\n${Object.entries(services).map(([name, keys]) => `  ${name}: {image: x, ${keys}}\n`).join('')}`
 const at = (address: string): string => `networks: {default: {ipv4_address: ${address}}}`
 

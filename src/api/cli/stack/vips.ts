@@ -20,8 +20,8 @@ export function vipsAtLevel(level: number, body: NamedService): { body: NamedSer
  * Any service that is written takes the next free addresses, which a later one may have chosen. So new services that
  * choose one come first, to be created together, and then the existing ones.
  */
-export function inVipOrder(services: readonly Planned<NamedService>[], before: ReadonlyMap<string, unknown>,
-): Planned<NamedService>[] {
+export function inVipOrder(services: readonly Planned<NamedService>[],
+  before: ReadonlyMap<string, unknown>): Planned<NamedService>[] {
   const rank = ({ body }: Planned<NamedService>): number => !choosesVip(body) ? 2 : Number(before.has(body.name))
   return services.toSorted((a, b) => rank(a) - rank(b))
 }

@@ -77,8 +77,8 @@ export class Resolver {
     return this.#served
   }
 
-  namesFor(task: NamedTask, own = this.#ownUpstream(task), hooks?: Pick<NameParts, 'onForwarded' | 'onNoAddress'>,
-  ): TaskNames {
+  namesFor(task: NamedTask, own = this.#ownUpstream(task),
+    hooks?: Pick<NameParts, 'onForwarded' | 'onNoAddress'>): TaskNames {
     const { counts, host } = this
     return new TaskNames({
       clock: this.#clock,
@@ -156,7 +156,8 @@ export class Resolver {
     }
     return {
       forwarder: new Forwarder({ ...parts, counts: this.counts, pending: this.#pending }),
-      shortNames: this.settings.forwardShortNames ? new ShortNames({ ...parts, pending: this.#pendingShort }) : undefined,
+      shortNames: this.settings.forwardShortNames ? new ShortNames({ ...parts, pending: this.#pendingShort })
+        : undefined,
     }
   }
 

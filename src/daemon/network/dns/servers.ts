@@ -20,8 +20,9 @@ import { savedSource, saveNames } from './saved-names.ts'
 import { DNS_PORT } from './sockets.ts'
 import type { TaskNames } from './task.ts'
 
-type Owner = DirectoryOwner
-  & Readonly<{ policies: Pick<NodePolicies, 'selected'>; lookups?: Lookups; settings?: DnsSettings }>
+type Owner = DirectoryOwner & Readonly<
+  { policies: Pick<NodePolicies, 'selected'>; lookups?: Lookups; settings?: DnsSettings }
+>
 
 /** In place of a namespace's inode, for the host's sockets. */
 const HOST_INODE = 0
@@ -164,7 +165,8 @@ export class DnsServers {
       const saved = saveNames(this.#resolver.source, served)
       this.#resolver.source = savedSource(saved)
       this.#passed.giveNames(
-        JSON.stringify({ ...saved, lookups: this.#lookups?.settings, settings: this.#resolver.settings }))
+        JSON.stringify({ ...saved, lookups: this.#lookups?.settings, settings: this.#resolver.settings }),
+      )
     } catch (error) {
       this.#log.warn({ err: error }, 'failed to pass DNS on to the standby; queries fail until the next start')
       this.close()

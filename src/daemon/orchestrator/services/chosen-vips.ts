@@ -35,8 +35,11 @@ export function chosenVip(service: Service, network: Network, wanted: Wanted, fa
 /** A VIP that the service has already chosen stays valid, so that it blocks no other update. @throws TapmeshError */
 export function checkVip({ endpointMode, name }: Service, network: Network, vip: string, facts: PlanFacts): void {
   if (endpointMode === 'dnsrr') {
-    throw new UsageError(`service "${name}" has no VIP with --endpoint-mode dnsrr, so it cannot have the address ${vip}; `
-      + `specify --endpoint-mode vip, or attach network "${network.name}" without an address`, { name })
+    throw new UsageError(
+      `service "${name}" has no VIP with --endpoint-mode dnsrr, so it cannot have the address ${vip}; `
+        + `specify --endpoint-mode vip, or attach network "${network.name}" without an address`,
+      { name },
+    )
   }
   const id = serviceIdOf(name)
   const choosers = facts.services.choosing(network.id, vip)
@@ -44,7 +47,8 @@ export function checkVip({ endpointMode, name }: Service, network: Network, vip:
   requireLevel({ nodes: [], ...facts }, FEATURES.chosenVips, `a chosen VIP for service "${name}"`)
   const gateway = network.gateway === undefined ? undefined : parseAddress(network.gateway)
   new AddressPool(parsePrefix(subnetOf(network)), gateway).claim(parseAddress(vip))
-  const user = choosers.length > 0 ? `the VIP of service "${choosers[0]!.spec.name}"` : facts.userOf?.(network.id, vip, id)
+  const user = choosers.length > 0 ? `the VIP of service "${choosers[0]!.spec.name}"`
+    : facts.userOf?.(network.id, vip, id)
   if (user == null) return
   throw new ConflictError(`address ${vip} in network "${network.name}" is already in use as ${user}; choose another`,
     { address: vip, network: network.name })
@@ -54,7 +58,8 @@ export function checkVip({ endpointMode, name }: Service, network: Network, vip:
  * What keeps a service from getting an address, or null. A lease that is about to be freed or moved does not: the
  * allocator waits for it.
  */
-export function addressUser(records: ClusterRecords, networkId: string, address: string, serviceId: string): string | null {
+export function addressUser(records: ClusterRecords, networkId: string, address: string, serviceId: string): string
+  | null {
   const { inUse, leases, network, permitted = [], wants } = records.leaseBook.factsOf(networkId)
   if (network !== null && isInRanges(reservedRanges(permitted, network), parseAddress(address))) {
     return 'a permitted address of a task or service'
