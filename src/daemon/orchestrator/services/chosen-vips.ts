@@ -1,24 +1,34 @@
 // Decides whether a service can have the VIPs that were chosen for it. The allocator then moves its leases.
 import { ConflictError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { parseAddress, parsePrefix } from '../../../base/ip.ts'
-import { FEATURES, requireLevel } from '../../../cluster/features/level.ts'
+import { type ClusterLevels, FEATURES, requireLevel } from '../../../cluster/features/level.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { isInRanges, reservedRanges } from '../../../cluster/networks/permitted.ts'
 import { parseLeaseKey, serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
+import type { ServiceLookup } from '../../../cluster/services/service-index.ts'
 import type { ServiceInput } from '../../../cluster/services/spec/requests.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import type { PlanFacts } from './plan.ts'
 
 type Service = Pick<ServiceSpec, 'endpointMode' | 'name'>
-type Network = PlanFacts['networks'][number]
+type Network = Readonly<
+  { id: string; name: string } & Partial<Record<'gateway' | 'subnet' | 'subnet6', string | undefined>>
+>
 type Wanted = Pick<ServiceInput['networks'][number], 'address' | 'address6' | 'isAddressOptional'>
+
+export type VipFacts = Partial<ClusterLevels> & Readonly<{
+  services: ServiceLookup
+  /** See addressUser(). */
+  userOf?: (networkId: string, address: string, serviceId: string) => string | null
+  /** Gets what the plan leaves out of the request. */
+  warn?: (text: string) => void
+}>
 
 /**
  * The IPv4 VIP that an attachment asks for. One that is optional and impossible is reported to `facts.warn`.
  * @throws TapmeshError
  */
-export function chosenVip(service: Service, network: Network, wanted: Wanted, facts: PlanFacts): string | undefined {
+export function chosenVip(service: Service, network: Network, wanted: Wanted, facts: VipFacts): string | undefined {
   const { address, address6, isAddressOptional } = wanted
   if (address === undefined && address6 === undefined) return undefined
   try {
@@ -33,7 +43,7 @@ export function chosenVip(service: Service, network: Network, wanted: Wanted, fa
 }
 
 /** A VIP that the service has already chosen stays valid, so that it blocks no other update. @throws TapmeshError */
-export function checkVip({ endpointMode, name }: Service, network: Network, vip: string, facts: PlanFacts): void {
+export function checkVip({ endpointMode, name }: Service, network: Network, vip: string, facts: VipFacts): void {
   if (endpointMode === 'dnsrr') {
     throw new UsageError(
       `service "${name}" has no VIP with --endpoint-mode dnsrr, so it cannot have the address ${vip}; `

@@ -47,7 +47,7 @@ import {
   changedFiles, checkFiles, hasTemplatedFiles, type KnownContents, plannedFiles,
 } from '../../runtime/secrets/plan.ts'
 import { changedOptions } from './changed-options.ts'
-import { checkVip, chosenVip } from './chosen-vips.ts'
+import { checkVip, chosenVip, type VipFacts } from './chosen-vips.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/spec/requests.ts'
@@ -59,7 +59,7 @@ import { afterRemoval, withAddedPorts, withFamilies } from './port-families.ts'
 /** A label of a host name: RFC 1035 section 2.3.1, with "_" as Docker allows it. */
 const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 
-export type PlanFacts = Readonly<{
+export type PlanFacts = Pick<VipFacts, 'userOf' | 'warn'> & Readonly<{
   networks: readonly Readonly<{
     id: string; name: string; encrypted?: boolean | undefined; subnet6?: string | undefined
     subnet?: string | undefined; gateway?: string | undefined
@@ -73,10 +73,6 @@ export type PlanFacts = Readonly<{
   portConflicts?: readonly PortConflict[]
   nodes?: readonly NodeFact[]
   maxLevel?: number | undefined
-  /** See addressUser(). */
-  userOf?: (networkId: string, address: string, serviceId: string) => string | null
-  /** Gets what the plan leaves out of the request. */
-  warn?: (text: string) => void
 }>
 
 /** An image as all nodes are to have it. `name`: as people say it. */
