@@ -31,9 +31,9 @@ lab.test('a device that somebody took away is made again', async t => {
     [{ address: '02:42:0a:00:01:0b', mtu: 1450 }])
 })
 
-lab.test('subnet routes that a task deletes are restored, but not one that it replaces', async t => {
+lab.test('the routes of a task without NET_ADMIN are restored, but not a subnet route that was replaced', async t => {
   await lab.createNetwork('dual', [NODE], { subnet: '10.70.0.0/24', subnet6: 'fd00:70::/64', ipv6: true })
-  await lab.bareTask(NODE, 'router', 'dual,ip=10.70.0.5')
+  await lab.bareTask(NODE, 'router', 'dual,ip=10.70.0.5', { command: ['sleep', '100000'], capDrop: ['NET_ADMIN'] })
   const inTask = (script: string) => lab.shWithDaemonPaused(NODE, `ip netns exec tm-router sh -ec '${script}'`)
   const routes = async () => {
     const lists = await Promise.all(['-4', '-6'].map(family => lab.out('node1/router', 'ip', '-j', family, 'route')))
@@ -47,8 +47,46 @@ lab.test('subnet routes that a task deletes are restored, but not one that it re
   await inTask('ip route replace prohibit 10.70.0.0/24; ip route del default')
   await until('the task has been repaired', async () => (await routes()).some(({ dst }) => dst === 'default'))
   t.match(await lab.out('node1/router', 'ip', 'route', 'show', '10.70.0.0/24'), /^prohibit 10\.70\.0\.0\/24\s*$/)
-  await removeTask('router')
-  await lab.client(NODE).removeNetwork('dual')
+})
+
+lab.test('a task with NET_ADMIN keeps its routes through repairs, new networks and kill -9', async t => {
+  const client = lab.client(NODE)
+  const changes = {
+    replaced: 'ip route replace default via 10.70.0.99; ip -6 route replace default via fd00:70::63',
+    deleted: 'ip route flush table main; ip -6 route flush via $(ip -6 route | awk "/via/ { print \\$3; exit }")',
+    down: 'ip link set eth1 down; ip link set eth0 mtu 1300',
+  }
+  const names = Object.keys(changes)
+  const settings = () =>
+    Promise.all(names.map(name =>
+      lab.sh(`${NODE}/${name}`, `cat /sys/class/net/eth0/mtu
+        { ip route; ip -6 route; } | grep -v 'dev eth2' | sed 's/ *linkdown//; s/ *$//'`)
+    ))
+  for (const [name, script] of Object.entries(changes)) {
+    await lab.runTask(NODE, name, 'dual', 'sleep', '100000')
+    await lab.sh(`${NODE}/${name}`, script)
+  }
+  const changed = await settings()
+  t.notMatch(changed[1], 'via')
+  const untilRepaired = async () => {
+    for (let round = 0; round < 2; round++) {
+      await lab.out(NODE, 'ip', '-n', 'tm-router', 'route', 'del', 'default')
+      await until('a repair', async () => (await lab.out(NODE, 'ip', '-n', 'tm-router', 'route')).includes('default'))
+    }
+  }
+  await untilRepaired()
+  t.same(await settings(), changed, 'repairs')
+  for (const task of names) await client.connectTask('mynet', { task })
+  t.same(await settings(), changed, 'network connect')
+  await lab.daemon(NODE, 'kill')
+  await lab.daemon(NODE, 'start')
+  await untilRepaired()
+  t.same(await settings(), changed, 'kill -9')
+  t.same((await client.tasks()).flatMap(({ error }) => error ?? []), [])
+  t.match((await lab.status(NODE)).wayOut, { state: 'open', reason: null })
+  t.notMatch((await lab.run(NODE, 'tapmesh', 'doctor')).stdout, /task (?:replaced|deleted|down)/)
+  for (const name of [...names, 'router']) await removeTask(name)
+  await client.removeNetwork('dual')
 })
 
 const inode = (where: string) => lab.out(where, 'readlink', '/proc/self/ns/net')

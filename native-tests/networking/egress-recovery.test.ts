@@ -26,7 +26,7 @@ const FIREWALLS: [name: RegExp, begin: string, end: string][] = [
 lab.test('a firewall in the way is named, and what helps helps', async t => {
   await lab.createNetwork('mynet', lab.nodes)
   for (const node of lab.nodes) await lab.runTask(node, 'web', 'mynet', 'sleep', '1000')
-  await lab.bareTask(NODE, 'other', 'mynet')
+  await lab.bareTask(NODE, 'other', 'mynet', { command: ['sleep', '1000'], capDrop: ['NET_ADMIN'] })
   const reasons: string[] = []
   for (const [name, begin, end] of FIREWALLS) {
     await lab.sh(NODE, begin)
@@ -86,7 +86,7 @@ lab.test('a daemon that runs makes it anew, too', async () => {
   const device = await hostEnd(NODE, 'web')
   await lab.sh(NODE, `nft flush ruleset; ip link set ${device} name elsewhere
     sysctl -qw net.ipv4.conf.eth0.forwarding=0`)
-  await lab.out(`${NODE}/other`, 'ip', 'route', 'delete', 'default')
+  await lab.out(NODE, 'ip', '-n', 'tm-other', 'route', 'delete', 'default')
   for (const task of ['web', 'other']) await untilReached(lab, `${NODE}/${task}`, INET)
   await until('the device has its name again', async () =>
     (await lab.run(NODE, 'ip', 'link', 'show', 'dev', device)).code === 0)

@@ -210,7 +210,9 @@ extendReplacements({
   },
   'kernel/netlink/neighbour.ts': { setNeighbour: netlinkChange('setNeighbour', () => {}) },
   'kernel/netlink/route.ts': {
-    routes: async rt => linksOf(rt).flatMap(link => [...link.routes.values()].map(routeOf)),
+    routes: async (rt, family = 4) =>
+      linksOf(rt).flatMap(link => [...link.routes.values()].map(routeOf))
+        .filter(({ destination }) => destination.includes(':') === (family === 6)),
     deviceTowards: async () => null,
     putRoute: netlinkChange('putRoute', putRoute),
     setRoute: netlinkChange('setRoute', putRoute),

@@ -51,7 +51,7 @@ const KINDS: Record<string, Kind> = {
   'own namespace': {
     record: () => ({ endpoints: ENDPOINTS, wayOut: EGRESS }),
     creates: ['tm-web: eth1 10.8.0.2/24', 'tm-web: eth0 route 224.0.0.0/4 table main', 'tm-web: eth2 172.18.0.3/16',
-      'tm-web: resolver'],
+      'tm-web: eth2 route 0.0.0.0/0 table main via 172.18.0.1', 'tm-web: resolver'],
     tap: [false, 'eth0'],
   },
   'given namespace': {
@@ -74,7 +74,7 @@ const KINDS: Record<string, Kind> = {
 }
 
 /** A node with the stored task "web", which is not attached yet, and the namespace of a container. */
-async function makeNode(t: ExecutionContext, { record }: Kind) {
+async function makeNode(t: ExecutionContext, { record }: Kind, options: Partial<TaskRecord> = { runtime: 'crun' }) {
   const directory = mkdtempSync(join(tmpdir(), 'tapmesh-attachment-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   const kernel = startFakeNetwork(directory)
@@ -84,7 +84,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind) {
   const conditions = { pathMtu: 1450, canEnforcePolicies: true }
   const inUse = (network: NetworkRecord) => ({ ...network, mtu: conditions.pathMtu })
   const config = { wayOut: { enabled: true, subnet: '172.18.0.0/16' }, addresses: { restSeconds: 0 },
-    mesh: { port: 7946 }, underlay: { port: 4789 }, timers: { reconcileSeconds: 10 } }
+    egress: {}, mesh: { port: 7946 }, underlay: { port: 4789 }, timers: { reconcileSeconds: 10 } }
   const policy = {
     async protect() {
       kernel.onChange('protect')
@@ -135,6 +135,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind) {
     givenNetns: null,
     endpoints: [],
     wayOut: null,
+    ...options,
     ...record({ path: container.path, inode: statSync(container.path).ino }),
   } as TaskRecord
   state.tasks.add(task)
@@ -271,6 +272,102 @@ for (const [name, row] of Object.entries(KINDS)) {
     t.true(link.up)
   })
 }
+
+const NET_ADMIN: Partial<TaskRecord> = { runtime: 'crun', capAdd: ['CAP_NET_ADMIN'] }
+const DEFAULT = '0.0.0.0/0 table main'
+const linkOf = ({ kernel }: Node, name: string) => kernel.find('tm-web').links.get(name)!
+const defaultsOf = ({ describe }: Node) => describe().filter(line => /^tm-web: .* route 0\.0\.0\.0\/0/.test(line))
+
+const OWN_CHANGES: Record<string, (node: Node) => unknown> = {
+  'deletes its default route': node => linkOf(node, 'eth2').routes.delete(DEFAULT),
+  'replaces its default route': node => {
+    linkOf(node, 'eth2').routes.delete(DEFAULT)
+    const link = linkOf(node, 'eth0')
+    link.routes.set(DEFAULT, { destination: '0.0.0.0/0', device: link.index, gateway: '10.7.0.99' })
+  },
+  'flushes its routes': node => ['eth0', 'eth1', 'eth2'].forEach(name => linkOf(node, name).routes.clear()),
+  'takes its interfaces down': ({ kernel }) =>
+    ['eth0', 'eth2'].forEach(name => kernel.setLink(kernel.find('tm-web'), name, { up: false })),
+  'removes its addresses': node => ['eth0', 'eth2'].forEach(name => linkOf(node, name).addresses.clear()),
+  'lowers its MTU': node => linkOf(node, 'eth0').mtu = 1300,
+  'renames its egress interface': ({ kernel }) => kernel.find('tm-web').links.delete('eth2'),
+}
+
+for (const [what, change] of Object.entries(OWN_CHANGES)) {
+  test.serial(`nothing undoes it when a task with NET_ADMIN ${what}`, async t => {
+    for (const kind of ['own namespace', 'given namespace']) {
+      const node = await makeNode(t, KINDS[kind]!, NET_ADMIN)
+      await node.attach()
+      change(node)
+      const changed = node.describe()
+      await node.repair()
+      await applyMtus(node.parts)
+      for (const { fds } of node.state.taps.values()) node.kernel.openTaps.delete(fds[0]!)
+      node.state.taps.clear() // as after a restart of the daemon
+      await node.attach()
+      t.deepEqual(node.describe(), changed, kind)
+    }
+  })
+}
+
+test.serial('only a task that cannot configure its network gets its default route back', async t => {
+  const rows: [Partial<TaskRecord>, number][] = [[{ runtime: 'crun' }, 1], [{ runtime: 'crun', capAdd: ['ALL'] }, 0],
+    [{ runtime: 'crun', capAdd: ['ALL'], capDrop: ['CAP_NET_ADMIN'] }, 1], [{ runtime: 'process' }, 0],
+    [{ runtime: 'process', capDrop: ['ALL'] }, 1], [{ ...NET_ADMIN, capDrop: ['ALL'] }, 0]]
+  for (const [options, count] of rows) {
+    const node = await makeNode(t, KINDS['own namespace']!, options)
+    await node.attach()
+    linkOf(node, 'eth2').routes.delete(DEFAULT)
+    await node.repair()
+    t.is(defaultsOf(node).length, count, JSON.stringify(options))
+  }
+})
+
+test.serial('a routed task keeps the default route deleted', async t => {
+  const node = await makeNode(t, KINDS['routed']!, { runtime: 'process' })
+  await node.attach()
+  t.true(linkOf(node, 'eth0').routes.delete(DEFAULT))
+  await node.repair()
+  t.deepEqual(defaultsOf(node), [])
+})
+
+test.serial('a new egress interface gets a default route, unless the task had deleted the last one', async t => {
+  const node = await makeNode(t, KINDS['own namespace']!, NET_ADMIN)
+  await node.attach()
+  const attached = node.describe()
+  node.kernel.deleteLink(node.kernel.host, EGRESS.device)
+  await node.repair()
+  t.deepEqual(node.describe(), attached)
+  linkOf(node, 'eth2').routes.delete(DEFAULT)
+  await node.parts.egress.disconnect(node.task)
+  node.state.tasks.update(node.task, { wayOut: EGRESS })
+  await node.attach()
+  t.deepEqual([...linkOf(node, 'eth2').addresses], ['172.18.0.3/16'])
+  t.deepEqual(defaultsOf(node), [])
+  // A reboot takes the namespace of a task without a process.
+  node.kernel.deleteLink(node.kernel.host, EGRESS.device)
+  node.kernel.names.clear()
+  node.state.taps.clear()
+  await node.attach()
+  t.deepEqual(node.describe(), attached)
+})
+
+test.serial('whichever step of its setup is interrupted, a task with NET_ADMIN gets the rest', async t => {
+  const whole = await makeNode(t, KINDS['own namespace']!, NET_ADMIN)
+  await whole.attach()
+  const attached = whole.describe()
+  for (let failing = 0;; failing += 1) {
+    const { attach, describe, kernel, repair } = await makeNode(t, KINDS['own namespace']!, NET_ADMIN)
+    let steps = 0
+    kernel.onChange = () => {
+      if (steps++ === failing) throw new Error('injected')
+    }
+    await attach().catch(() => {})
+    if (steps <= failing) return t.true(failing > 10)
+    await repair()
+    t.deepEqual(describe(), attached, `step ${failing}`)
+  }
+})
 
 test.serial('resume reopens the TAPs of an own namespace and changes nothing else', async t => {
   const { attach, describe, kernel, kind, parts, state, task } = await makeNode(t, KINDS['own namespace']!)

@@ -3,6 +3,7 @@
 import { parsePrefix } from '../../../base/ip.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { withApplied } from '../endpoints/applied.ts'
 import { answerDatagrams, configureEndpoint, dropAddress, netnsOf, openTap, removeTap, setEndpointMtu,
   type TaskPort } from '../endpoints/endpoints.ts'
 import { routeMulticast } from '../endpoints/multicast.ts'
@@ -42,7 +43,7 @@ export function attachmentOf(task: TaskRecord): AttachmentKind {
 const OWN_STEPS: Steps = {
   prepare: async (parts, task) => ensureOwn(parts, task),
   open: async ({ plane }, { endpoint, task }) => openTap(netnsOf(task), endpoint, plane.tapKind),
-  configure: (_, { endpoint, network, task }) => configureEndpoint(netnsOf(task), endpoint, network),
+  configure: (_, { endpoint, network, task }, applied) => configureEndpoint(netnsOf(task), endpoint, network, applied),
 }
 
 /** A namespace that tapmesh creates, with a TAP for each endpoint. The TAPs disappear with it. */
@@ -56,17 +57,20 @@ const OWN: AttachmentKind = {
   },
   async resume(parts, task) {
     if (!restoreFromTaps(parts, task)) return false
-    await openTaps({ ...OWN_STEPS, async configure() {} }, parts, task, async () => parts.dns.look(task, true))
+    await openTaps(OWN_STEPS, parts, task, async () => {}, async () => parts.dns.look(task, true))
     return true
   },
-  setMtu: (_, { endpoint, network, task }) => setEndpointMtu(netnsOf(task), endpoint, network),
+  setMtu: ({ state }, { endpoint, network, task }) =>
+    withApplied(state, task, applied => setEndpointMtu(netnsOf(task), endpoint, network, applied)),
   async setAddress(parts, { endpoint, network, task }, before) {
     for (const cidr of [`${before}/${parsePrefix(network.subnet).length}`, ipv6CidrOf(network, before)]) {
       if (cidr !== null) await dropAddress(netnsOf(task), endpoint.interface, cidr)
     }
-    await configureEndpoint(netnsOf(task), endpoint, network)
-    await answerDatagrams(parts, task)
-    await routeMulticast(parts, task) // the kernel removed the routes with the old address
+    await withApplied(parts.state, task, async applied => {
+      await configureEndpoint(netnsOf(task), endpoint, network, applied)
+      await answerDatagrams(parts, task)
+      await routeMulticast(parts, task, applied)
+    })
   },
 }
 
@@ -101,7 +105,7 @@ const ROUTED: AttachmentKind = {
       await ensureGiven(parts, task, restoreFromPath)
     },
     open: async ({ plane }, port) => openRouted(port, plane.tapKind),
-    configure: ({ state }, port) => configureRouted(state, port),
+    configure: ({ state }, port, applied) => configureRouted(state, port, applied),
   }),
   async detach(parts, task, cleanUp) {
     leaveGiven(parts, task, restoreFromPath)

@@ -17,6 +17,7 @@ import { isProcess, pidsInNetns } from '../../../kernel/process/processes.ts'
 import { removeNameRules } from '../dns/sockets.ts'
 import type { Needs } from '../parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { EMPTY_NETNS } from '../../store/task-record.ts'
 import { checkNoDevice, netnsOf } from '../endpoints/endpoints.ts'
 
 type Parts = Needs<'log' | 'state'>
@@ -32,8 +33,10 @@ const HOST_NETNS = ['/proc/self/ns/net', '/proc/1/ns/net']
 /** Creates a namespace for the task unless it has one. @returns whether it is a new one */
 export function ensureOwn(parts: Parts, task: TaskRecord): boolean {
   const isNew = !restoreFromTaps(parts, task) && netnsInode(pathOf(netnsOf(task))) === null
-  if (isNew) createNetns(netnsOf(task))
-  return isNew
+  if (!isNew) return false
+  parts.state.tasks.update(task, EMPTY_NETNS)
+  createNetns(netnsOf(task))
+  return true
 }
 
 /** A Restore for a task whose TAP is on the host. */

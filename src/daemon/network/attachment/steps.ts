@@ -4,10 +4,11 @@ import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { deleteNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { withoutEndpoints } from '../../store/task-record.ts'
+import { EMPTY_NETNS, withoutEndpoints } from '../../store/task-record.ts'
 import type { DnsServers } from '../dns/servers.ts'
 import type { Egress } from '../egress/egress.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
+import { type Applied, withApplied } from '../endpoints/applied.ts'
 import { answerDatagrams, netnsOf, setLoopbackUp, type TaskPort } from '../endpoints/endpoints.ts'
 import { datagramPorts } from '../endpoints/ingress-routes.ts'
 import { routeMulticast } from '../endpoints/multicast.ts'
@@ -36,23 +37,25 @@ export type Steps = Readonly<{
   /** Afterwards the task's name leads to its namespace. @returns true if that is a new one */
   prepare(parts: AttachmentParts, task: TaskRecord): Promise<boolean | void>
   open(parts: AttachmentParts, port: TaskPort): Promise<Tap>
-  configure(parts: AttachmentParts, port: TaskPort): Promise<void>
+  configure(parts: AttachmentParts, port: TaskPort, applied: Applied): Promise<void>
 }>
 
 /** @param isWatched repairs are skipped while nothing changes: see drift.ts */
 export function attachAndRepair(steps: Steps, isWatched = false) {
   const setUp = async (parts: AttachmentParts, task: TaskRecord, isRepair: boolean): Promise<void> => {
     const isNew = await steps.prepare(parts, task) === true
-    const run = () => configure(parts, task, isRepair, isNew)
+    const run = () => withApplied(parts.state, task, applied => configure(parts, task, isRepair, isNew, applied))
     await (isRepair && isWatched ? repairIfNeeded(parts, task, run) : run())
   }
-  const configure = async (parts: AttachmentParts, task: TaskRecord, isRepair: boolean, isNew: boolean) => {
+  const configure = async (parts: AttachmentParts, task: TaskRecord, isRepair: boolean, isNew: boolean,
+    applied: Applied) => {
     await setLoopbackUp(netnsOf(task))
     try {
-      if (isRepair) await configureHeld(steps, parts, task) // before the routes, which need their interface up
+      if (isRepair) await configureHeld(steps, parts, task, applied) // the routes need their interface up
     } finally {
       // One broken interface must not keep the missing ones, egress and DNS from being repaired.
-      await openTaps(steps, parts, task, () => configureNamespace(parts, task, isNew))
+      await openTaps(steps, parts, task, port => steps.configure(parts, port, applied),
+        () => configureNamespace(parts, task, isNew, applied))
     }
   }
   return {
@@ -79,20 +82,21 @@ async function repairIfNeeded(parts: AttachmentParts, task: TaskRecord, repair: 
   dns.look(task)
 }
 
-async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRecord): Promise<void> {
+async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRecord, applied: Applied): Promise<void> {
   const { plane, state } = parts
   plane.queueDrops.look(task, task.endpoints)
   for (const [index, endpoint] of task.endpoints.entries()) {
     if (startsTurn(index)) await nextTurn()
     const network = state.networks.get(endpoint.network)
     if (network === undefined || !state.taps.has(endpoint.portId)) continue
-    await steps.configure(parts, { task, endpoint, network: plane.inUse(network) })
+    await steps.configure(parts, { task, endpoint, network: plane.inUse(network) }, applied)
   }
 }
 
-async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNew: boolean): Promise<void> {
-  await routeMulticast(parts, task)
-  await parts.egress.attach(task)
+async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNew: boolean,
+  applied: Applied): Promise<void> {
+  await routeMulticast(parts, task, applied)
+  await parts.egress.attach(task, applied)
   await divertFirstDatagrams(parts, task, parts.egress.hasIpv6(task))
   await answerDatagrams(parts, task)
   if (isNew) setNetworkSysctls(netnsOf(task), task) // they may name any interface, and may disable IPv6
@@ -102,7 +106,7 @@ async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNe
 
 /** Opens the TAPs that the packet workers do not hold. They get them only after `finish` has succeeded. */
 export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskRecord,
-  finish: () => Promise<void>): Promise<void> {
+  configure: (port: TaskPort) => Promise<void>, finish: () => Promise<void>): Promise<void> {
   const { log, networks, plane, state } = parts
   const opened = new Map<number, Tap>()
   try {
@@ -112,7 +116,7 @@ export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskR
       const port = { task, endpoint, network: plane.inUse(networks.find(endpoint.network)) }
       const tap = await steps.open(parts, port)
       opened.set(endpoint.portId, tap)
-      await steps.configure(parts, port)
+      await configure(port)
       if (tap.isMultiQueue || plane.tapKind.count === 1 || plane.tapKind.steering < 0) continue
       const message = 'existing TAP device is single-queue; one packet worker serves it until the task is recreated'
       log.info({ task: task.name, device: endpoint.interface }, message)
@@ -133,7 +137,7 @@ export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskR
 export async function release(parts: AttachmentParts, task: TaskRecord, cleanUp: () => Promise<void>): Promise<void> {
   const { dns, egress, networks, plane, state } = parts
   const { endpoints } = task
-  state.tasks.update(task, withoutEndpoints(task)) // first, or the reconciler would replace the TAPs
+  state.tasks.update(task, { ...withoutEndpoints(task), ...EMPTY_NETNS }) // first, or the TAPs would be replaced
   plane.queueDrops.end(task, endpoints)
   parts.drift.forget(netnsOf(task))
   dns.end(task)

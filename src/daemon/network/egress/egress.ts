@@ -16,16 +16,18 @@ import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { RouteCache } from '../host/route-cache.ts'
+import { type Applied, withApplied } from '../endpoints/applied.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
 import type { SelectedRoutes } from '../networks/route-subnets.ts'
 import type { Needs } from '../parts.ts'
-import { clearPlugIpv6, leadsElsewhere, type Reach, removePlug, setPlug, setPlugIpv6 } from './devices.ts'
+import { clearPlugIpv6, removePlug, setPlug, setPlugIpv6 } from './devices.ts'
 import { WayOutFaults } from './faults.ts'
 import { uplinkMtu } from './mtu.ts'
 import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
 import { hasPublicRoute } from './reach.ts'
+import { leadsElsewhere, type Reach, releaseRoutes } from './routes.ts'
 import { type ServicePort, StaleFlows } from './stale-flows.ts'
 import { address6Of, CANDIDATES, chooseWayOutSubnet, egressMtuOf, gateway6Of,
   gatewayOf } from '../networks/gateway-subnet.ts'
@@ -179,7 +181,7 @@ export class Egress implements HostFeature {
   }
 
   /** Creates or repairs the task's veth pair. After a failure, which `problem()` reports, the task runs without egress. */
-  async attach(task: TaskRecord): Promise<void> {
+  async attach(task: TaskRecord, applied: Applied): Promise<void> {
     const { host, policy, reconciler, state } = this.#parts
     if (task.wayOut === null || state.wayOut === null) return this.#flows.clearFor(task)
     const [netns, plug, network, wantsIpv6] = [netnsOf(task), task.wayOut, state.wayOut, this.hasIpv6(task)]
@@ -199,7 +201,10 @@ export class Egress implements HostFeature {
       await policy.protect(task)
       const isIpv6Only = isDualStack && this.isPublic[6] && !this.isPublic[4]
       const mtu = egressMtuOf(state.wayOut, task.endpoints.flatMap(one => state.networks.get(one.network) ?? []))
-      await setPlug(host, netns, { ...plug, mtu, isDualStack }, gatewayOf(network), await reach(4, !isIpv6Only))
+      if (!isDualStack) await this.#releaseRoutes(task, [6], applied) // before a lower MTU removes them
+      await setPlug(host, netns, { ...plug, mtu, isDualStack }, gatewayOf(network), await reach(4, !isIpv6Only),
+        applied,
+        () => this.#releaseRoutes(task, [4, 6], applied))
       if (task.boundPorts !== undefined && isOpen(4)) writeSysctl(['ipv4', 'conf', plug.device, 'route_localnet'], 1)
     } catch (error) {
       return this.#faults[4].tell('devices', error)
@@ -208,7 +213,7 @@ export class Egress implements HostFeature {
       if (!isDualStack) return clearPlugIpv6(netns, plug)
       const plug6 = { ...plug, address: address6Of(network, plug.address) }
       const isDeclined = task.sysctls?.[`net.ipv6.conf.${plug.interface}.disable_ipv6`] === '1'
-      await setPlugIpv6(host, netns, plug6, gateway6Of(network), await reach(6, this.isPublic[6]), isDeclined)
+      await setPlugIpv6(host, netns, plug6, gateway6Of(network), await reach(6, this.isPublic[6]), isDeclined, applied)
     } catch (error) {
       this.#faults[6].tell('devices', error)
     }
@@ -226,6 +231,12 @@ export class Egress implements HostFeature {
     return task.boundPorts === undefined && this.problem(4) === null && this.problem(6) === null
   }
 
+  /** As detach(), for a task that keeps running. If it has changed its routes, a later interface gets none. */
+  async disconnect(task: TaskRecord): Promise<void> {
+    await withApplied(this.#parts.state, task, applied => this.#releaseRoutes(task, [4, 6], applied))
+    await this.detach(task)
+  }
+
   async detach(task: TaskRecord): Promise<void> {
     const { host, state } = this.#parts
     const plug = task.wayOut
@@ -235,6 +246,20 @@ export class Egress implements HostFeature {
     state.tasks.update(task, { wayOut: null, ...container && { container } })
     this.release(plug)
     if (task.boundPorts !== undefined) await this.#parts.reconciler.settled()
+  }
+
+  /** Records that the daemon is about to remove the task's egress in these families. */
+  async #releaseRoutes(task: TaskRecord, families: readonly Family[], applied: Applied): Promise<void> {
+    const [plug, network] = [task.wayOut, this.#parts.state.wayOut]
+    if (plug === null || network === null) return
+    for (const family of families) {
+      const { address: gateway } = family === 4 ? gatewayOf(network) : gateway6Of(network)
+      await releaseRoutes(netnsOf(task), plug.interface, { family, gateway }, applied)
+      const setting = `${plug.interface} ipv${family}`
+      if (applied.get(setting) === undefined) continue
+      applied.forget(setting)
+      applied.save()
+    }
   }
 
   #queueSubnet(): void {

@@ -1,20 +1,22 @@
 // The kernel objects of an endpoint: a TAP in the task's network namespace, with its addresses.
 // Each step looks first and changes only what differs, so all of it can be done again at any time.
-import { ConflictError, KernelError } from '../../../base/errors.ts'
+import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
 import { ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
-import { readSysctl, writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { isIpv6Enabled, unlessMissing } from '../../../kernel/device/ipv6-settings.ts'
+import { writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
-import { deleteLink, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
+import { deleteLink, type Link, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
 import { openRtnetlink, type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import type { Applied } from './applied.ts'
 import { datagramPorts, routeAnswers, routeAnswers6, routeDatagrams } from './ingress-routes.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { restoreSubnetRoute } from './subnet-route.ts'
@@ -59,29 +61,51 @@ export function openTap(netns: string, endpoint: EndpointRecord, kind: TapKind):
   return withNetns(netns, () => makeTap({ ...kind, name: endpoint.interface, offload: tapOffload(kind.offload) }))
 }
 
-/** Set what the endpoint's device must have. */
-export async function configureEndpoint(netns: string, endpoint: EndpointRecord,
-  network: NetworkRecord): Promise<void> {
-  const device = endpoint.interface
-  // Before it is up, so that the kernel makes no address of its own; but a device that was too
-  // narrow for IPv6 has these settings only once it is wide enough.
-  const isReady = withNetns(netns, () => prepareIpv6(device))
-  const { address } = endpoint
+/** Sets what the endpoint's device must have. The ingress interface belongs to the routing mesh, never to the task. */
+export async function configureEndpoint(netns: string, endpoint: EndpointRecord, network: NetworkRecord,
+  applied: Applied): Promise<void> {
+  const { address, interface: device, mac } = endpoint
   const { gateway, subnet, subnet6 } = network
+  const isIngress = network.vni === VNI_INGRESS
   await withRtnetlink(netns, async rt => {
-    await setLink(rt, device, { mac: endpoint.mac, mtu: network.mtu, up: true })
     const link = await linkByName(rt, device)
-    if (link === null) return // taken away this moment; the worker tells, and it is made again
-    await setAddress(rt, link.index, `${address}/${parsePrefix(subnet).length}`)
-    await restoreSubnetRoute(rt, link.index, { address, gateway, subnet })
-    if (network.vni === VNI_INGRESS) await routeAnswers(rt, link.index, endpoint, network)
-    if (!hasIpv6(network) || !(isReady || withNetns(netns, () => prepareIpv6(device)))) return
-    await setAddress(rt, link.index, `${linkLocalOfMac(endpoint.mac)}/64`, { noDad: true })
-    if (subnet6 === undefined) return
-    await setAddress(rt, link.index, ipv6CidrOf(network, address)!, { noDad: true })
-    await restoreSubnetRoute(rt, link.index,
-      { address: ipv6Of(network, address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6 })
+    if (link === null && applied.isSelfManaged) return // renamed; if it was deleted, the worker reports that
+    if (link === null) throw new NotFoundError(`interface ${device} not found`, { device })
+    const once = (setting: string, value: string, apply: () => Promise<void>): Promise<void> =>
+      isIngress ? apply() : applied.once(`${device} ${setting}`, `${link.index} ${value}`, apply)
+    let isUp = link.up
+    await setMtu(rt, link, network, applied) // first, because a device below 1,280 bytes has no IPv6 settings
+    await once('ipv4', address, async () => {
+      withNetns(netns, () => prepareIpv6(device)) // before it is up, so that the kernel creates no address
+      await setLink(rt, device, { mac, up: true })
+      isUp = true
+      await setAddress(rt, link.index, `${address}/${parsePrefix(subnet).length}`)
+      await restoreSubnetRoute(rt, link.index, { address, gateway, subnet })
+    })
+    if (isIngress) await routeAnswers(rt, link.index, endpoint, network)
+    if (!isUp || !hasIpv6(network) || !withNetns(netns, () => isIpv6Enabled(device))) {
+      return applied.forget(`${device} ipv6`)
+    }
+    await once('ipv6', `${address} ${subnet6 ?? 'link-local'}`, async () => {
+      if (applied.isSelfManaged) withNetns(netns, () => prepareIpv6(device)) // IPv6 may have come back since
+      await setAddress(rt, link.index, `${linkLocalOfMac(mac)}/64`, { noDad: true })
+      if (subnet6 === undefined) return
+      await setAddress(rt, link.index, ipv6CidrOf(network, address)!, { noDad: true })
+      await restoreSubnetRoute(rt, link.index,
+        { address: ipv6Of(network, address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6 })
+    })
   })
+}
+
+/** A task that configures its network may lower the MTU until the network's changes. A larger one cannot work. */
+async function setMtu(rt: Rtnetlink, link: Link, network: NetworkRecord, applied: Applied): Promise<void> {
+  const [setting, value] = [`${link.name} mtu`, `${link.index} ${network.mtu}`]
+  const isOwn = link.mtu < network.mtu && applied.get(setting) === value
+  if (link.mtu !== network.mtu && !isOwn) {
+    await setLink(rt, link.name, { mtu: network.mtu })
+    if (!hasIpv6(link) || !hasIpv6(network)) applied.forget(`${link.name} ipv6`)
+  }
+  applied.set(setting, value)
 }
 
 /** RFC 8200 section 5: the kernel takes IPv6 from a device that is narrower. */
@@ -89,32 +113,24 @@ export function hasIpv6({ mtu }: Pick<NetworkRecord, 'mtu'>): boolean {
   return mtu >= IPV6_MTU_MIN_OCTETS
 }
 
-/**
- * The link-local address is ours to give, and on an overlay there is no router to ask for.
- * @returns false: the task has switched IPv6 off, or there is none on this device or in this kernel
- */
-function prepareIpv6(device: string): boolean {
-  try {
+/** The link-local address is ours to give, and on an overlay there is no router to ask for. */
+function prepareIpv6(device: string): void {
+  unlessMissing(() => {
     writeSysctl(['ipv6', 'conf', device, 'addr_gen_mode'], 1)
     writeSysctl(['ipv6', 'conf', device, 'accept_ra'], 0)
     writeSysctl(['ipv6', 'conf', device, 'router_solicitations'], 0)
-    return readSysctl(['ipv6', 'conf', device, 'disable_ipv6']) === 0
-  } catch (error) {
-    if (error instanceof KernelError && error.errnoName === 'ENOENT') return false
-    throw error
-  }
+  })
 }
 
 /** Set the MTU of an endpoint's device, which exists; with enough of it IPv6 comes back. */
-export async function setEndpointMtu(netns: string, endpoint: EndpointRecord,
-  network: NetworkRecord): Promise<void> {
-  const device = endpoint.interface
+export async function setEndpointMtu(netns: string, endpoint: EndpointRecord, network: NetworkRecord,
+  applied: Applied): Promise<void> {
   const wasNarrow = await withRtnetlink(netns, async rt => {
-    const link = await linkByName(rt, device)
-    await setLink(rt, device, { mtu: network.mtu })
+    const link = await linkByName(rt, endpoint.interface)
+    if (link !== null) await setMtu(rt, link, network, applied)
     return link !== null && !hasIpv6(link)
   })
-  if (wasNarrow && hasIpv6(network)) await configureEndpoint(netns, endpoint, network)
+  if (wasNarrow && hasIpv6(network)) await configureEndpoint(netns, endpoint, network, applied)
 }
 
 /** See routeDatagrams() and routeAnswers6(); a task without an endpoint in the ingress network needs neither. */

@@ -15,7 +15,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
 
 /** In a task's namespace. Its number is the VNI of the ingress network. */
-const INGRESS_TABLE = 4096
+export const INGRESS_TABLE = 4096
 const SOURCE_PRIORITY = 99
 /** The kernel stores a path MTU with the route for the reply's source. A socket without an address must use that route too. */
 const DATAGRAMS_TO_NODES: RuleSpec = { priority: 97, table: INGRESS_TABLE, protocol: PROTOCOL_UDP, suppressedPrefix: 0 }

@@ -20,6 +20,7 @@ import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { ROUTER_MAC } from '../../../path/router.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { type Applied, withApplied } from '../endpoints/applied.ts'
 import { DEFAULT_ROUTES, hostPrefix } from '../endpoints/destinations.ts'
 import { hasIpv6, netnsOf, type TaskPort, withRtnetlink } from '../endpoints/endpoints.ts'
 import { tapOf, vethOf } from '../host/names.ts'
@@ -37,7 +38,7 @@ export function openRouted({ task }: TaskPort, kind: TapKind): Tap {
 }
 
 /** An intact veth pair is kept, with what chained CNI plugins added to it. */
-export async function configureRouted(state: NodeState, routed: TaskPort): Promise<void> {
+export async function configureRouted(state: NodeState, routed: TaskPort, applied: Applied): Promise<void> {
   const { endpoint, network, task } = routed
   await withHost(host => withRtnetlink(netnsOf(task), async rt => {
     const tap = await linkByName(host, tapOf(task))
@@ -60,9 +61,10 @@ export async function configureRouted(state: NodeState, routed: TaskPort): Promi
       families.push({ address: ipv6Of(network, endpoint.address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6,
         hostAddress: hostAddress && ipv6Of(network, hostAddress) })
     }
+    if (families.length === 1) applied.forget(`${endpoint.interface} default6`)
     for (const one of families) {
       await setNeighbour(host, near.index, one.address, endpoint.mac)
-      await configureInside(rt, far, one, macOf(gateway))
+      await configureInside(rt, far, one, macOf(gateway), applied)
       await setNeighbour(host, tap.index, one.gateway, ROUTER_MAC)
       await routeToTap(host, tap.index, endpoint, one)
       await routeToTask(host, near.index, one.address, one.hostAddress)
@@ -73,7 +75,7 @@ export async function configureRouted(state: NodeState, routed: TaskPort): Promi
 /** Applies a new address or MTU. A pair that is down or missing may lack its policies, and is left to the reconciler. */
 export async function updateRouted(state: NodeState, routed: TaskPort): Promise<void> {
   const near = await withHost(host => linkByName(host, vethOf(routed.task)))
-  if (near?.up === true) await configureRouted(state, routed)
+  if (near?.up === true) await withApplied(state, routed.task, applied => configureRouted(state, routed, applied))
 }
 
 /** Removes whatever exists. The task's end of the pair disappears with the host's. */
@@ -148,20 +150,24 @@ async function setUp(rt: Rtnetlink, link: Link, mac: string, mtu: number): Promi
   if (!link.up || link.mac !== mac || link.mtu !== mtu) await setLink(rt, link.name, { mac, mtu, up: true })
 }
 
-/** Everything goes to the gateway, also the task's own subnet. Another interface's default route is left alone. */
-async function configureInside(rt: Rtnetlink, { index: device }: Link, { address, gateway, subnet }: Addresses,
-  gatewayMac: string): Promise<void> {
+/**
+ * Everything goes to the gateway, also the task's own subnet. The default route is set once for each address, and only
+ * if the task has none.
+ */
+async function configureInside(rt: Rtnetlink, { index: device, name }: Link, { address, gateway, subnet }: Addresses,
+  gatewayMac: string, applied: Applied): Promise<void> {
   const family = familyOf(address)
   await setAddress(rt, device, address + subnet.slice(subnet.indexOf('/')), { noDad: family === 6 })
   await setNeighbour(rt, device, gateway, gatewayMac)
   const present = await routes(rt, family)
   const wanted = [{ destination: hostPrefix(gateway), gateway: null, metric: 0 },
     { destination: subnet, gateway, metric: family === 4 ? 0 : SUBNET6_METRIC }]
-  if (!present.some(({ destination }) => destination === DEFAULT_ROUTES[family])) {
-    wanted.push({ destination: DEFAULT_ROUTES[family], gateway, metric: 0 })
-  }
   for (const route of wanted) {
     if (present.some(one => one.destination === route.destination && one.gateway === route.gateway)) continue
     await putRoute(rt, { ...route, device })
   }
+  await applied.once(`${name} default${family}`, `${device} ${address}`, async () => {
+    const destination = DEFAULT_ROUTES[family]
+    if (!present.some(route => route.destination === destination)) await putRoute(rt, { destination, gateway, device })
+  })
 }

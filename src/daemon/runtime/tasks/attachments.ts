@@ -6,6 +6,7 @@ import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
+import { withApplied } from '../../network/endpoints/applied.ts'
 import { leadOutside } from '../../network/endpoints/outside.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -113,8 +114,10 @@ export class Attachments {
         { task: task.name, network: network.name })
     }
     await this.#letGo(task, endpoint)
-    await routeMulticast(this.#parts, task)
-    await this.#egress.attach(task) // it may have left its last dual-stack network
+    await withApplied(this.#parts.state, task, async applied => {
+      await routeMulticast(this.#parts, task, applied)
+      await this.#egress.attach(task, applied) // it may have left its last dual-stack network
+    })
     this.#parts.log.info({ task: task.name, network: network.name }, 'task disconnected from a network')
     return this.#tasks.view(task.id)
   }
@@ -169,7 +172,7 @@ export class Attachments {
     const others = (): EndpointRecord[] => task.endpoints.filter(one => one.portId !== endpoint.portId)
     // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.
     const left = others().flatMap(({ network }) => this.#parts.state.networks.get(network) ?? [])
-    if (!leadOutside(left) && !isOnDefaultBridge(task)) await this.#egress.detach(task)
+    if (!leadOutside(left) && !isOnDefaultBridge(task)) await this.#egress.disconnect(task)
     this.#parts.state.tasks.update(task, { endpoints: others(), ...withoutNetwork(task, endpoint.network) })
     this.#parts.state.taps.delete(endpoint.portId)
     this.#networks.releaseAddress(endpoint.network, endpoint.address)
