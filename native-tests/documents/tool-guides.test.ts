@@ -2,7 +2,7 @@
 // Compose and Traefik.
 import { join } from 'node:path'
 import { loadImage, makeRootfs } from '../harness/images.ts'
-import { ROOT } from '../harness/lab.ts'
+import { type Lab, ROOT } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { testPages } from '../harness/pages.ts'
 import { guide, install } from './guide.ts'
@@ -12,6 +12,18 @@ const monitoring = join(ROOT, 'monitoring')
 
 const needs = { dockerClients: true, tools: ['curl', 'jq', 'podman', 'crun'], files: ['/bin/busybox'] }
 
+async function installDocker(lab: Lab): Promise<void> {
+  await install(lab, { '/usr/local/sbin/docker': docker, '/usr/local/sbin/traefik': traefik,
+    '/usr/local/lib/docker/cli-plugins/docker-compose': compose })
+  // As in docs/reference/lab.md. podman would warn about a default network whose CNI plugins are not installed.
+  await lab.sh('node1', `rm -f /etc/cni/net.d/*podman*
+    echo 'storage = { driver = "vfs", graphroot = "/run/podman/store", runroot = "/run/podman/run" }' \
+      >/etc/containers/storage.conf`)
+  await makeRootfs(lab, 'node1', '/run/box')
+  await lab.sh('node1', 'mkdir -p /run/box/tmp')
+  await loadImage(lab, 'node1', 'docker.io/library/busybox:latest', '/run/box', {})
+}
+
 testPages({ nodes: 3, peers: 'cluster', needs }, [
   guide('free-disk-space', { varying: [[/[\d.]+(?:[KM]i)?B(?: \(\d+%\))?/g, 'SIZE']] }),
   guide('monitor', {
@@ -20,16 +32,7 @@ testPages({ nodes: 3, peers: 'cluster', needs }, [
   }),
   guide('docker-api', {
     varying: [[/[\d.]+(?:%|[kKMGT]?i?B\b)/g, 'AMOUNT'], [/(?<=AMOUNT +)\d+$/g, 'PIDS']],
-    setUp: async lab => {
-      await install(lab, { '/usr/local/sbin/docker': docker, '/usr/local/sbin/traefik': traefik,
-        '/usr/local/lib/docker/cli-plugins/docker-compose': compose })
-      // As in docs/reference/lab.md. podman would warn about a default network whose CNI plugins are not installed.
-      await lab.sh('node1', `rm -f /etc/cni/net.d/*podman*
-        echo 'storage = { driver = "vfs", graphroot = "/run/podman/store", runroot = "/run/podman/run" }' \
-          >/etc/containers/storage.conf`)
-      await makeRootfs(lab, 'node1', '/run/box')
-      await lab.sh('node1', 'mkdir /run/box/tmp')
-      await loadImage(lab, 'node1', 'docker.io/library/busybox:latest', '/run/box', {})
-    },
+    setUp: installDocker,
   }),
+  guide('share-a-network', { setUp: installDocker }),
 ])

@@ -63,6 +63,8 @@ import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts
 import type { TrafficControl } from './diagnostics/traffic/views.ts'
 import type { HostReconciler } from './network/host/reconciler.ts'
 import type { Resumption } from './resumption.ts'
+import { withContainerNetwork } from './runtime/tasks/guests.ts'
+import { networkOwnerOf } from './store/network-owner.ts'
 import { withHostNetwork } from './runtime/tasks/host-network.ts'
 import { removeIdleHistory } from './runtime/tasks/idle-history.ts'
 import { makeVolumeControl } from './runtime/volumes/control.ts'
@@ -108,7 +110,8 @@ export type Control = ReturnType<typeof makeControl>
 
 export function makeControl(parts: Parts) {
   const { addresses, attachments, changes, clock, cluster, networks, secrets, services, tasks, vteps } = parts
-  const dns = makeDnsControl(parts.dns, tasks, word => findAnyTask(parts, word)?.fullName)
+  const dns = makeDnsControl(parts.dns, { find: which => networkOwnerOf(parts.state.tasks, tasks.find(which)) },
+    word => findAnyTask(parts, word)?.fullName)
   return {
     status: () => statusOf(parts),
     hostPlan: () => parts.reconciler.view(),
@@ -163,7 +166,7 @@ export function makeControl(parts: Parts) {
     fdbEntries: () => fdbEntries(parts),
     vtepEntries: () => vtepEntries(parts),
     runTask: async (request: TaskSpec, files: ContentFiles) => {
-      const spec = withHostNetwork(request, parts.state.networks.list())
+      const spec = withHostNetwork(withContainerNetwork(request, which => tasks.find(which)), parts.state.networks.list())
       const checkNetworks = (): void => spec.networks.forEach(({ network }) => attachments.checkAttachable(network))
       checkNetworks()
       if (spec.routed === true) await parts.kubernetes.admit(spec.labels)

@@ -124,7 +124,7 @@ test('a request that cannot be honored creates nothing', async t => {
   const { client, create, status } = await containerLab(t)
   const port = (binding: object, key = '80/tcp') => ({ PortBindings: { [key]: [binding] } })
   for (const HostConfig of [{ Privileged: true }, { PidMode: 'host' }, { SecurityOpt: ['apparmor=strict'] },
-    { NetworkMode: 'container:a' }, { Binds: ['./a:/a'] }, { Binds: ['a:/a', 'b:/a/'] }, { Mounts: [{}] },
+    { NetworkMode: 'container:' }, { Binds: ['./a:/a'] }, { Binds: ['a:/a', 'b:/a/'] }, { Mounts: [{}] },
     { RestartPolicy: { Name: 'often' } }, { AutoRemove: true, RestartPolicy: { Name: 'always' } }, { Memory: 5 },
     { ConsoleSize: 'big' }, port({ HostPort: '70000' }), port({ HostIp: '::1' }), port({}, '80/sctp')]) {
     t.is(await status('create', { Image, HostConfig }), 400, JSON.stringify(HostConfig))

@@ -1,5 +1,7 @@
 // The networks and published ports of a new container.
 import { isIPv4 } from 'node:net'
+import { NotFoundError, UsageError } from '../../base/errors.ts'
+import { CONTAINER_NETWORK_PREFIX, containerNamedIn } from '../../cluster/networks/container-network.ts'
 import { isHostNetwork } from '../../cluster/networks/host-network.ts'
 import { NETWORKS_PER_TASK_MAX } from '../../cluster/services/spec/limits.ts'
 import type { Control } from '../../daemon/control.ts'
@@ -12,12 +14,20 @@ import type { Fields } from '../options/fields.ts'
 export const CONTAINER_PORTS_MAX = 1024
 const PORT_MAX = 65_535
 
+type Networking = { networks: ContainerNetwork[]; isIsolated: boolean; hostNetwork?: true | undefined;
+  networkContainer?: string }
+
 /** "default" and "bridge" mean egress alone, and "none" no interface, unless a network has that name. */
-export function readNetworks(control: Control,
-  config: Fields): { networks: ContainerNetwork[]; isIsolated: boolean; hostNetwork: true | undefined } {
+export function readNetworks(control: Control, config: Fields): Networking {
   const host = config.child('HostConfig')
   const mode = config.flag('NetworkDisabled') ? 'none' : host.text('NetworkMode') ?? 'default'
-  if (mode.startsWith('container:')) host.refuse('NetworkMode', 'connect both containers to one network instead')
+  const target = containerNamedIn(mode)
+  if (target !== undefined) {
+    checkGuest(config, mode, target)
+    const networkContainer = idOrName(control, target)
+    host.show('NetworkMode', CONTAINER_NETWORK_PREFIX + networkContainer)
+    return { networks: [], isIsolated: true, networkContainer }
+  }
   const names = config.child('NetworkingConfig').keys('EndpointsConfig')
   const endpoints = config.child('NetworkingConfig').child('EndpointsConfig')
   const known = control.networks()
@@ -45,6 +55,40 @@ export function readNetworks(control: Control,
   }
   return { networks: [...networks.values()], isIsolated: builtIn.has('none'),
     hostNetwork: builtIn.has('host') || undefined }
+}
+
+/** The conflicts of "container:NAME" begin with Docker's words. */
+function checkGuest(config: Fields, mode: string, target: string): void {
+  const [host, networking] = [config.child('HostConfig'), config.child('NetworkingConfig')]
+  if (!/^[a-zA-Z0-9][\w.-]{0,254}$/.test(target)) throw host.error('NetworkMode', 'must have the form container:NAME')
+  const conflicts = {
+    'hostname and the network mode': config.text('Hostname'),
+    "container type network can't be used with links": host.texts('Links'),
+    'dns and the network mode': host.texts('Dns'),
+    'custom host-to-IP mapping and the network mode': host.texts('ExtraHosts'),
+    'port publishing and the container type network mode': host.keys('PortBindings')[0] ?? host.flag('PublishAllPorts'),
+    'port exposing and the container type network mode': config.keys('ExposedPorts')[0],
+    'other networks, aliases or addresses and the container type network mode': networking.keys('EndpointsConfig')
+      .find(name =>
+        ![mode, 'default'].includes(name)
+        || Object.keys(endpointSpecOf(networking.child('EndpointsConfig').child(name))).length > 0
+      ),
+  }
+  const [conflict] = Object.entries(conflicts).find(([, value]) => value !== undefined) ?? []
+  if (conflict !== undefined) {
+    throw new UsageError(`conflicting options: ${conflict}; specify that for container "${target}" instead`)
+  }
+  for (const name of ['DnsSearch', 'DnsOptions']) host.ignore(name, `the container uses the resolv.conf of "${target}"`)
+}
+
+/** As in Docker, a container that does not exist yet is looked up by its name at each start. */
+function idOrName({ tasks }: Control, which: string): string {
+  try {
+    return tasks.findContainer(which).id
+  } catch (error) {
+    if (error instanceof NotFoundError) return which
+    throw error
+  }
 }
 
 export function readPorts(config: Fields, { Config }: ImageFacts): PortRequest[] {

@@ -1,5 +1,6 @@
 // Converts the body of POST /containers/create to a task and its settings. Most fields come from the option table.
 import { z } from 'zod'
+import { UsageError } from '../../base/errors.ts'
 import { labelsOf } from '../../base/schemas.ts'
 import { PERMITTED_LABEL, splitPermittedLabel } from '../../cluster/networks/permitted.ts'
 import { DOCKER_API_LABEL, splitDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
@@ -34,10 +35,17 @@ export function parseContainer(control: Control, config: Fields,
   const host = config.child('HostConfig')
   checkHostConfig(host)
   checkConfig(config)
-  const { hostNetwork, ...networking } = readNetworks(control, config)
+  const { hostNetwork, networkContainer, ...networking } = readNetworks(control, config)
   const request = { ...readConfigOptions(config), ...readHostOptions(host), ...readCommand(config, image),
     ...readLabels(config, image), ...readLogging(host), env: readEnv(config, image), hostNetwork, image: image.Id,
     mounts: readMounts(control, config), stopGraceMs: readStopTimeout(config) }
+  if (networkContainer !== undefined) {
+    if (request.permittedAddresses?.length) {
+      throw new UsageError('conflicting options: permitted addresses and the container type network mode; specify them '
+        + 'for the container that has the network')
+    }
+    Object.assign(request, { dnsSearch: undefined, dnsOptions: undefined })
+  }
   const isOnce = config.flag('StdinOnce')
   const stdin = !config.flag('OpenStdin') ? 'none' : isOnce ? 'once' : 'open'
   const autoRemove = host.flag('AutoRemove') ?? false
@@ -48,7 +56,7 @@ export function parseContainer(control: Control, config: Fields,
   const { HostConfig: _, NetworkingConfig: __, ...shown } = config.submitted()
   return {
     spec: { ...check(template, JSON.parse(JSON.stringify(request))), imageName: config.text('Image'), stdin,
-      networks: [], awaitsClient: false, promiscuous: false, remove: false },
+      networks: [], networkContainer, awaitsClient: false, promiscuous: false, remove: false },
     settings: { ...settings, config: shown, hostConfig: host.submitted() },
   }
 }

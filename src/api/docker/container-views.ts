@@ -1,4 +1,5 @@
 // The responses of container list and inspect, from the view and the record of a task.
+import { CONTAINER_NETWORK_PREFIX } from '../../cluster/networks/container-network.ts'
 import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/spec/image-names.ts'
 import { perFamily } from '../../cluster/services/spec/port-claims.ts'
@@ -97,12 +98,14 @@ export function networksOf({ networks, record, view }: Container): Record<string
 }
 
 function networkMode({ record, view: { endpoints, hostNetwork } }: Container): unknown {
+  if (record.networkContainer !== undefined) return CONTAINER_NETWORK_PREFIX + record.networkContainer
   if (record.container !== undefined) return record.container.hostConfig['NetworkMode'] ?? 'default'
   return hostNetwork === true ? HOST_NETWORK : endpoints[0]?.network ?? 'default'
 }
 
 /** As in Docker, a port of the routing mesh belongs to the service, and has no public port here. */
 export function portsOf({ record, view: { pid, ports } }: Container): Port[] {
+  if (record.networkContainer !== undefined) return []
   const targets = new Set(ports.map(({ protocol, target }) => `${target}/${protocol}`))
   const exposed = Object.keys(record.container?.config['ExposedPorts'] ?? {}).filter(key => pid !== null && !targets.has(key))
     .map(key => ({ PrivatePort: Number.parseInt(key, 10), Type: key.split('/')[1]! }))

@@ -1,5 +1,6 @@
 // The codecs of the mode, labels, networks and placement preferences of a service.
 import type { z } from 'zod'
+import { refuseContainerNetwork } from '../../cluster/networks/container-network.ts'
 import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { splitPermittedLabel, withPermittedLabel } from '../../cluster/networks/permitted.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
@@ -112,6 +113,7 @@ export const NETWORKS: Codec<ServiceAttachment[]> = {
     }),
   fromDocker: (parent, name) =>
     parent.children(name).map(one => {
+      refuseContainerNetwork(one.text('Target'))
       const { [VIP_OPTION]: vip, ...others } = one.mapping('DriverOpts') ?? {}
       if (Object.keys(others).length > 0) one.warn('DriverOpts', `is ignored: only "${VIP_OPTION}" is supported`)
       return { network: one.text('Target'), aliases: one.texts('Aliases'), ...vipFields(vip) }

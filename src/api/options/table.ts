@@ -53,7 +53,7 @@ export const OPTIONS: readonly Option[] = [
     }),
   option('networks', NETWORKS, SERVICE).compose('networks').template('Networks')
     .flag('--network <network[,ip=address]>', 'attach to a network: [name=]NETWORK[,ip=ADDRESS][,ip6=ADDRESS]; the '
-      + "interfaces are eth0, eth2, …; host shares the node's network instead",
+      + "interfaces are eth0, eth2, …; host shares the node's network instead, and container:NAME that of a task",
       { only: RUN, list: (words, flag) => words.map(word => taskAttachmentOf(word, flag)) })
     .flag('--network <network>', 'attach to a network: [name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]; the '
       + "interfaces are eth0, eth2, …; host shares the node's network instead", edit('a network', '<network>',

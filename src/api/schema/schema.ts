@@ -124,9 +124,13 @@ export const taskExec = z.strictObject({ user: user.optional().describe('Default
 
 const processOptions = taskOptions.pick({ init: true, stopSignal: true, capAdd: true, capDrop: true, groups: true })
 
+const taskNetwork = z.string().regex(/^(?:[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}|container:[a-zA-Z0-9][a-zA-Z0-9_.@-]{0,254})$/,
+  'must be 1 to 63 letters, digits, "_", "." or "-", starting with a letter or digit, or container:NAME')
+  .describe('A network, "host", or "container:NAME" for the network namespace of another task of this node')
+
 export const taskRun = taskTemplate.omit({ hostNetwork: true }).extend({
   name: name.optional(),
-  networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), address6, interface: device }))
+  networks: z.array(z.strictObject({ network: taskNetwork, address: ipv4.optional(), address6, interface: device }))
     .min(1, 'at least one network is required; specify --network')
     .max(NETWORKS_PER_TASK_MAX, `at most ${NETWORKS_PER_TASK_MAX} networks are allowed`),
   netns: absolutePath.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '

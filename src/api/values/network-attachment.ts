@@ -1,5 +1,6 @@
 // Parses a network attachment. Every command takes the same syntax: NETWORK or name=NETWORK, then KEY=VALUE fields.
 import { UsageError } from '../../base/errors.ts'
+import { refuseContainerNetwork } from '../../cluster/networks/container-network.ts'
 
 export type TaskAttachment = { network: string; address?: string; address6?: string }
 export type ServiceAttachment = TaskAttachment & { aliases?: string[] }
@@ -21,6 +22,7 @@ export function taskAttachmentOf(text: string, option: string): TaskAttachment {
 export function serviceAttachmentOf(text: string, option: string): ServiceAttachment {
   const refuse = refusal(option, text, SERVICE_FORM)
   const { network, fields: { alias, ip, ip6 } } = parse(text, refuse)
+  refuseContainerNetwork(network)
   return { network, ...alias && { aliases: alias }, ...ip && { address: ip[0] }, ...ip6 && { address6: ip6[0] } }
 }
 

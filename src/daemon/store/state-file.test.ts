@@ -231,6 +231,9 @@ test('older releases refuse the file exactly while a task with options of featur
   const permitted = { ...OLD_TASK, permittedAddresses: ['10.0.1.200'] }
   t.is(formatAfter(file => file.commit('tasks', task.id, permitted)), 3, 'an option of level 5 excludes level 4 too')
   t.is(formatAfter(() => {}), 3)
+  const guest = { ...OLD_TASK, networkContainer: 'vpn' }
+  t.is(formatAfter(file => file.commit('tasks', task.id, guest)), 4, 'a guest excludes 0.3.0 too')
+  t.is(formatAfter(file => file.commit('tasks', task.id, { ...guest, state: 'exited' })), 1)
   t.is(formatAfter(file => file.commit('tasks', task.id, task)), 2)
   t.is(formatAfter(file => file.note('tasks', task.id, undefined)), 1)
 })

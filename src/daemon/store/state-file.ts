@@ -35,7 +35,8 @@ const STATE_DB: DatabaseKind = {
   applicationId: 0x544d534c, // "TMSL"
   // Format 2: it has a record that an older daemon would not adopt, or whose options it would ignore: see isNewer().
   // Format 3: the same for options of feature level 5.
-  formatMax: 3,
+  // Format 4: it has a guest, whose shared network namespace an older daemon would configure as the guest's own.
+  formatMax: 4,
   schema:
     'CREATE TABLE records (kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, UNIQUE (kind, key)) STRICT;',
   remedy: path => `move it, ${path}-wal and ${JSON_FILE} aside to start with an empty state`,
@@ -267,13 +268,17 @@ export class StateFile implements StateWriter {
 function isNewer(record: TaskRecord | NetworkRecord): boolean {
   if ('vni' in record) return record.bridge !== undefined
   if (record.container !== undefined) return true
-  return !hasEnded(record) && (record.paused === true || newerOptionsIn(record).length > 0 || hasLaterOption(record))
+  return !hasEnded(record)
+    && (record.paused === true || newerOptionsIn(record).length > 0 || hasLaterOption(record) || isGuest(record))
 }
+
+const isGuest = (record: TaskRecord | NetworkRecord): boolean => !('vni' in record) && record.networkContainer !== undefined
 
 /** Level 4 adopts a task with any number of networks. */
 const hasLaterOption = (record: TaskRecord | NetworkRecord): boolean => !('vni' in record) && laterFeatures(record).size > 0
 
-const formatOf = (record: TaskRecord | NetworkRecord): number => !isNewer(record) ? 1 : hasLaterOption(record) ? 3 : 2
+const formatOf = (record: TaskRecord | NetworkRecord): number =>
+  !isNewer(record) ? 1 : isGuest(record) ? 4 : hasLaterOption(record) ? 3 : 2
 
 const newerRecords = ({ networks, tasks }: State): (TaskRecord | NetworkRecord)[] => [...networks, ...tasks].filter(isNewer)
 

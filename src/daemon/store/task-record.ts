@@ -145,6 +145,12 @@ export const taskRecord = z.object({
   endpoints: z.array(endpoint.readonly()).readonly(),
   /** null: it has no way out of the cluster */
   wayOut: plug.nullable().default(null),
+  /** From `--network container:NAME`: the ID of that task, or NAME if it did not exist yet. See runtime/tasks/guests.ts. */
+  networkContainer: z.string().optional(),
+  /** The ID of the task whose interfaces this guest uses, for as long as that task has them. */
+  netnsOwner: z.string().optional(),
+  /** Guests have joined its namespace. "configuring": one of them may have changed its settings, which outlast the guest. */
+  guests: z.enum(['plain', 'configuring']).optional(),
   /** What has been set in its namespace, if it may configure that itself: see network/endpoints/applied.ts. */
   appliedSettings: z.record(z.string(), z.string()).readonly().optional(),
   /** Present if it can be started again. */
@@ -174,9 +180,6 @@ export function newTaskRecord(record: z.input<typeof taskRecord>): TaskRecord {
   throw new UsageError(`task "${record.name}" cannot be saved: ${issuesOf(error)}; correct that value in its `
     + 'options or its image', { task: record.name })
 }
-
-/** The change that removes what a record says about the content of a network namespace. */
-export const EMPTY_NETNS = { appliedSettings: undefined } as const
 
 /** The change that removes a task's endpoints. A container remembers their addresses for its next run. */
 export function withoutEndpoints({ container, endpoints }: TaskRecord,

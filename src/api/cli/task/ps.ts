@@ -1,5 +1,6 @@
 // tapmesh ps: the tasks of this host.
 import type { Command } from 'commander'
+import { CONTAINER_NETWORK_PREFIX } from '../../../cluster/networks/container-network.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import type { TaskView } from '../../client.ts'
 import { isRunning, ownStatusOf, phaseIn, STATUSES, statusOf, statusText } from '../../values/task-status.ts'
@@ -97,7 +98,8 @@ function addressesText(all: readonly string[], { isCell, isWhole }: Readonly<{ i
   return isCell && !isWhole && all.length > CELL_ADDRESSES_MAX ? `${all[0]} and ${all.length - 1} more` : all.join(', ')
 }
 
-function networksOf({ endpoints, hostNetwork }: TaskView): string[] {
+function networksOf({ endpoints, hostNetwork, networkContainer }: TaskView): string[] {
+  if (networkContainer !== undefined) return [CONTAINER_NETWORK_PREFIX + networkContainer]
   return hostNetwork === true ? [HOST_NETWORK] : endpoints.map(({ network }) => network)
 }
 

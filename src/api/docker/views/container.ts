@@ -25,9 +25,9 @@ export function containerConfig({ hostname, image, labels, stdin, tty, user }: T
 }
 
 /** @param idOf the ID of the network of an interface, if it is known */
-export function containerNetworks({ endpoints, hostNetwork }: TaskView,
+export function containerNetworks({ endpoints, hostNetwork, networkContainer }: TaskView,
   idOf: (device: string) => string | undefined = () => '') {
-  if (hostNetwork === true) {
+  if (hostNetwork === true && networkContainer === undefined) {
     return { [HOST_NETWORK]: { NetworkID: HOST_NETWORK_ID, IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0,
       GlobalIPv6Address: '', MacAddress: '' } }
   }

@@ -10,6 +10,7 @@ import { type Echo, openEcho } from '../../../kernel/socket/echo.ts'
 import type { DnsNameView } from '../../network/dns/views.ts'
 import type { Needs } from '../../network/parts.ts'
 import { pingLineOf } from '../../orchestrator/membership/ping.ts'
+import { networkOwnerOf } from '../../store/network-owner.ts'
 import { findAnyTask, findLocalTask, serviceNamed } from '../../store/find-task.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -105,7 +106,7 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   // A task that asks itself shows little.
   const living = parts.state.tasks.list().filter(task => isAttached(task) && task.handedOver === undefined)
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))
-  for (const task of from === undefined ? living : [findLocalTask(parts, from)]) {
+  for (const task of from === undefined ? living : [networkOwnerOf(parts.state.tasks, findLocalTask(parts, from))]) {
     if (from !== undefined && task.hostNetwork === true) {
       throw new ConflictError(`task "${from}" is on the host network; run ping(8) on its node instead`, { task: from })
     }

@@ -83,8 +83,8 @@ async function makeNode(t: ExecutionContext, { record }: Kind, options: Partial<
   state.taps.watch((_, after, before) => after ?? kernel.openTaps.delete(before!.fds[0]!)) // as the packet workers do
   const conditions = { pathMtu: 1450, canEnforcePolicies: true }
   const inUse = (network: NetworkRecord) => ({ ...network, mtu: conditions.pathMtu })
-  const config = { wayOut: { enabled: true, subnet: '172.18.0.0/16' }, addresses: { restSeconds: 0 },
-    egress: {}, mesh: { port: 7946 }, underlay: { port: 4789 }, timers: { reconcileSeconds: 10 } }
+  const config = { wayOut: { enabled: true, subnet: '172.18.0.0/16' }, addresses: { restSeconds: 0 }, egress: {},
+    mesh: { port: 7946 }, underlay: { port: 4789 }, timers: { reconcileSeconds: 10 } }
   const policy = {
     async protect() {
       kernel.onChange('protect')

@@ -2,6 +2,7 @@
 // first: whatever a failed or interrupted attach() has created, detach() finds through the record.
 import { parsePrefix } from '../../../base/ip.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
+import { deleteNetns } from '../../../kernel/namespace/netns.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { withApplied } from '../endpoints/applied.ts'
 import { answerDatagrams, configureEndpoint, dropAddress, netnsOf, openTap, removeTap, setEndpointMtu,
@@ -9,13 +10,14 @@ import { answerDatagrams, configureEndpoint, dropAddress, netnsOf, openTap, remo
 import { routeMulticast } from '../endpoints/multicast.ts'
 import type { Needs } from '../parts.ts'
 import { configureRouted, openRouted, removeRouted, updateRouted } from '../routed/devices.ts'
-import { ensureGiven, ensureOwn, isAbandoned, leaveGiven, restoreFromPath, restoreFromTaps } from './netns.ts'
+import { ensureGiven, ensureOwn, isAbandoned, leaveGiven, restoreFromPath, restoreFromTaps,
+  restoreOwn } from './netns.ts'
 import { type AttachmentParts, attachAndRepair, openTaps, release, type Steps } from './steps.ts'
 import { vethOf } from '../host/names.ts'
 
 export type AttachmentKind = Readonly<{
   /** Whose network namespace the task has. Other programs have processes in a foreign one. */
-  netns: 'own' | 'host' | 'foreign' | 'none'
+  netns: 'own' | 'shared' | 'host' | 'foreign' | 'none'
   /** Another program may change it at any time, so it is repaired in every round instead of taking turns. */
   isVolatile: boolean
   /** Creates what is missing. Interfaces that already forward are left as they are. */
@@ -36,6 +38,7 @@ export type AttachmentKind = Readonly<{
 export function attachmentOf(task: TaskRecord): AttachmentKind {
   if (task.handedOver !== undefined) return HANDED_OVER
   if (task.hostNetwork === true) return HOST
+  if (task.networkContainer !== undefined) return GUEST
   if (task.routed === true) return ROUTED
   return task.givenNetns === null ? OWN : GIVEN
 }
@@ -46,13 +49,14 @@ const OWN_STEPS: Steps = {
   configure: (_, { endpoint, network, task }, applied) => configureEndpoint(netnsOf(task), endpoint, network, applied),
 }
 
-/** A namespace that tapmesh creates, with a TAP for each endpoint. The TAPs disappear with it. */
+/** A namespace that tapmesh creates, with a TAP for each endpoint. The TAPs disappear with it, unless a guest keeps it. */
 const OWN: AttachmentKind = {
   netns: 'own',
   isVolatile: false,
   ...attachAndRepair(OWN_STEPS, true),
   async detach(parts, task, cleanUp) {
     if (task.complete) restoreFromTaps(parts, task) // leftover processes are found by the name
+    if (task.guests !== undefined) await leaveGuests(parts, task)
     await release(parts, task, cleanUp)
   },
   async resume(parts, task) {
@@ -74,16 +78,41 @@ const OWN: AttachmentKind = {
   },
 }
 
+/** Guests keep the namespace alive, so its TAPs are deleted before their addresses are released. */
+async function leaveGuests(parts: AttachmentParts, task: TaskRecord): Promise<void> {
+  const { log, state: { tasks } } = parts
+  if (task.endpoints.length > 0 && restoreOwn(parts, task)) await removeTaps(parts, task)
+  for (const guest of tasks.list().filter(({ netnsOwner }) => netnsOwner === task.id)) {
+    tasks.update(guest, { netnsOwner: undefined })
+    log.warn({ task: guest.name, owner: task.name }, 'task has lost the network that it shared; restart it to rejoin')
+  }
+}
+
+async function removeTaps(parts: AttachmentParts, task: TaskRecord): Promise<void> {
+  parts.plane.queueDrops.look(task, task.endpoints) // while the TAPs exist
+  for (const endpoint of task.endpoints) await removeTap(netnsOf(task), endpoint.interface)
+}
+
+/** A second name for the namespace of another task, which configures it: see runtime/tasks/guests.ts. */
+const GUEST: AttachmentKind = {
+  netns: 'shared',
+  isVolatile: false,
+  attach: async (parts, task) => void restoreFromTaps(parts, task),
+  repair: async (parts, task) => void restoreFromTaps(parts, task),
+  async detach({ state }, task, cleanUp) {
+    await cleanUp()
+    deleteNetns(netnsOf(task))
+    state.tasks.update(task, { netnsOwner: undefined })
+  },
+}
+
 /** The same TAPs in the namespace of a container engine or a CNI runtime, which outlives the task. */
 const GIVEN: AttachmentKind = {
   netns: 'foreign',
   isVolatile: true,
   ...attachAndRepair({ ...OWN_STEPS, prepare: (parts, task) => ensureGiven(parts, task, restoreFromTaps) }),
   async detach(parts, task, cleanUp) {
-    if (leaveGiven(parts, task, restoreFromTaps)) {
-      parts.plane.queueDrops.look(task, task.endpoints) // while the TAPs exist
-      for (const endpoint of task.endpoints) await removeTap(netnsOf(task), endpoint.interface)
-    }
+    if (leaveGiven(parts, task, restoreFromTaps)) await removeTaps(parts, task)
     await release(parts, task, cleanUp)
   },
   isAbandoned: (parts, task) => isAbandoned(parts, task, restoreFromTaps),

@@ -17,7 +17,6 @@ import { isProcess, pidsInNetns } from '../../../kernel/process/processes.ts'
 import { removeNameRules } from '../dns/sockets.ts'
 import type { Needs } from '../parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { EMPTY_NETNS } from '../../store/task-record.ts'
 import { checkNoDevice, netnsOf } from '../endpoints/endpoints.ts'
 
 type Parts = Needs<'log' | 'state'>
@@ -32,11 +31,25 @@ const HOST_NETNS = ['/proc/self/ns/net', '/proc/1/ns/net']
 
 /** Creates a namespace for the task unless it has one. @returns whether it is a new one */
 export function ensureOwn(parts: Parts, task: TaskRecord): boolean {
-  const isNew = !restoreFromTaps(parts, task) && netnsInode(pathOf(netnsOf(task))) === null
-  if (!isNew) return false
-  parts.state.tasks.update(task, EMPTY_NETNS)
+  if (restoreOwn(parts, task)) return false
+  parts.state.tasks.update(task, { appliedSettings: undefined, guests: undefined })
   createNetns(netnsOf(task))
   return true
+}
+
+/** Gives a guest its own name for the namespace of `target`. @throws AbsentError if that is gone */
+export function shareNetns(parts: Parts, guest: TaskRecord, target: TaskRecord): void {
+  if (!restoreOwn(parts, target)) {
+    throw new AbsentError(`the network namespace of task "${target.name}" no longer exists; start that task again`,
+      { task: target.name })
+  }
+  deleteNetns(netnsOf(guest))
+  nameNetns(netnsOf(guest), pathOf(netnsOf(target)))
+}
+
+/** A Restore for a namespace that tapmesh has created, which may have nothing left but its name. */
+export function restoreOwn(parts: Parts, task: TaskRecord): boolean {
+  return restoreFromTaps(parts, task) || netnsInode(pathOf(netnsOf(task))) !== null
 }
 
 /** A Restore for a task whose TAP is on the host. */

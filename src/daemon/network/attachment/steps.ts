@@ -4,7 +4,7 @@ import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { deleteNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { EMPTY_NETNS, withoutEndpoints } from '../../store/task-record.ts'
+import { withoutEndpoints } from '../../store/task-record.ts'
 import type { DnsServers } from '../dns/servers.ts'
 import type { Egress } from '../egress/egress.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
@@ -72,7 +72,8 @@ async function repairIfNeeded(parts: AttachmentParts, task: TaskRecord, repair: 
     return [endpoint, state.taps.has(endpoint.portId), network && plane.inUse(network)]
   })
   const udpPorts = datagramPorts(state, task)
-  const wanted = [ports, udpPorts, udpPorts?.length ? await diversionFingerprint(netns) : null, egress.inputsOf(task)]
+  const wanted = [ports, udpPorts, udpPorts?.length ? await diversionFingerprint(netns) : null, egress.inputsOf(task),
+    task.guests]
   const hasRun = await drift.repairIfNeeded(netns, netnsInode(`${NETNS_DIRECTORY}/${netns}`), wanted, async () => {
     await repair()
     return egress.isSettled(task)
@@ -137,7 +138,7 @@ export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskR
 export async function release(parts: AttachmentParts, task: TaskRecord, cleanUp: () => Promise<void>): Promise<void> {
   const { dns, egress, networks, plane, state } = parts
   const { endpoints } = task
-  state.tasks.update(task, { ...withoutEndpoints(task), ...EMPTY_NETNS }) // first, or the TAPs would be replaced
+  state.tasks.update(task, { ...withoutEndpoints(task), appliedSettings: undefined }) // first, or the TAPs would be replaced
   plane.queueDrops.end(task, endpoints)
   parts.drift.forget(netnsOf(task))
   dns.end(task)

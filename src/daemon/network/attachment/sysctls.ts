@@ -10,10 +10,11 @@ const DEFAULTS = { 'net.ipv4.ip_unprivileged_port_start': '0', 'net.ipv4.ping_gr
 
 export const isNetworkSysctl = (key: string): boolean => key.startsWith('net.')
 
-/** Sets the parameters of a new network namespace, once it has its interfaces. @throws UsageError */
-export function setNetworkSysctls(netns: string, { sysctls = {} }: Pick<TaskOptions, 'sysctls'>): void {
+/** Sets the task's parameters, once its namespace has its interfaces. @throws UsageError */
+export function setNetworkSysctls(netns: string, { sysctls = {} }: Pick<TaskOptions, 'sysctls'>,
+  defaults: Readonly<Record<string, string>> = DEFAULTS): void {
   withNetns(netns, () => {
-    for (const [key, value] of Object.entries({ ...DEFAULTS, ...sysctls }).filter(([name]) => isNetworkSysctl(name))) {
+    for (const [key, value] of Object.entries({ ...defaults, ...sysctls }).filter(([name]) => isNetworkSysctl(name))) {
       try {
         writeFileSync(`/proc/sys/${key.replaceAll('.', '/')}`, value, { flag: 'r+' })
       } catch (error) {

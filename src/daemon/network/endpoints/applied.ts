@@ -26,7 +26,7 @@ export class Applied {
   readonly #values: Map<string, string>
 
   constructor(tasks: NodeState['tasks'], task: TaskRecord) {
-    this.isSelfManaged = hasNetAdmin(task)
+    this.isSelfManaged = hasNetAdmin(task) || task.guests === 'configuring'
     this.#tasks = tasks
     this.#task = task
     this.#values = new Map(Object.entries(task.appliedSettings ?? {}))

@@ -19,6 +19,7 @@ import { layerOf, prepareLayer } from '../images/layers.ts'
 import { checkAttachable } from '../tasks/attachments.ts'
 import { DOCKER_SOCKET_NAME, fullAccessWarnings } from '../tasks/docker-socket.ts'
 import { taskDirectory } from '../tasks/files.ts'
+import { findJoinable } from '../tasks/guests.ts'
 import { checkTask, planEndpoints, planRecord } from '../tasks/plan.ts'
 import { interruptedPath } from '../tasks/tasks-unit.ts'
 import type { Tasks } from '../tasks/tasks.ts'
@@ -250,6 +251,7 @@ export class Containers {
       if (isCanceled() || task.container!.networks !== wanted) {
         throw new ConflictError(`container "${task.name}" was changed while it was starting; start it again`)
       }
+      if (task.networkContainer !== undefined) findJoinable(this.#parts, task)
       for (const { network } of wanted) {
         if (state.networks.get(network) === undefined) {
           throw new NotFoundError(`network ${network} not found; disconnect container "${task.name}" from it, or `

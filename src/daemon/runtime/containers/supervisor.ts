@@ -4,6 +4,7 @@ import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { Needs } from '../../network/parts.ts'
+import { awaitsOwner, namedByGuest } from '../../store/network-owner.ts'
 import { hasEnded, phaseOf } from '../../store/task-phase.ts'
 import { type TaskRecord } from '../../store/task-record.ts'
 import type { TasksUnit } from '../tasks/tasks-unit.ts'
@@ -41,6 +42,9 @@ export class ContainerSupervisor {
     for (const task of tasks.list()) tasks.advance(task, { type: 'boot', bootId })
     this.#unwatch = tasks.watch((id, task, before) => {
       if (task === undefined || phaseOf(task) !== 'restarting') this.#cancel(id)
+      if (task !== undefined && before !== undefined && phaseOf(before) === 'starting' && phaseOf(task) === 'running') {
+        this.#hurryGuestsOf(task)
+      }
       if (task?.container === undefined) return
       if (task.container.isStopped) this.#delaysMs.delete(task)
       if (hasEnded(task) && (before === undefined || !hasEnded(before))) this.#exited(task, before)
@@ -62,6 +66,17 @@ export class ContainerSupervisor {
     containers.autoRemove(task).catch(err => log.warn({ task: task.name, err }, 'failed to remove exited container'))
   }
 
+  /** The guests that wait for their restart can succeed now, however long their delay has become. */
+  #hurryGuestsOf(owner: TaskRecord): void {
+    const { tasks } = this.#parts.state
+    const waiting = [...this.#timers.keys()].flatMap(id => tasks.get(id) ?? [])
+    for (const guest of waiting.filter(one => namedByGuest(tasks, one) === owner)) {
+      this.#cancel(guest.id)
+      this.#delaysMs.delete(guest)
+      this.#schedule(guest)
+    }
+  }
+
   #schedule(task: TaskRecord): void {
     const { clock, state } = this.#parts
     if (this.#isStopped || !state.tasks.has(task) || phaseOf(task) !== 'restarting' || this.#timers.has(task.id)) return
@@ -77,7 +92,8 @@ export class ContainerSupervisor {
   async #restart(task: TaskRecord): Promise<void> {
     const { containers, log, state, unit } = this.#parts
     try {
-      if (!this.#isStopped && unit.acceptsTasks) await containers.restartByPolicy(task)
+      if (!this.#isStopped && unit.acceptsTasks && !awaitsOwner(state.tasks, task))
+        await containers.restartByPolicy(task)
     } catch (err) {
       if (this.#isStopped || task.container!.isStopped) return
       log.warn({ task: task.name, err }, 'failed to restart container')

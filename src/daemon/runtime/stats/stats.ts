@@ -10,6 +10,7 @@ import { makeUsageReader } from '../../../kernel/process/cgroup-usage.ts'
 import { CounterFiles, type ReadFile } from '../../../kernel/process/counter-files.ts'
 import type { ProcessRow } from '../../../kernel/process/process-table.ts'
 import type { Needs } from '../../network/parts.ts'
+import { networkOwnerOf } from '../../store/network-owner.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { TaskCgroups } from '../tasks/cgroups.ts'
 import { listProcesses } from './process-list.ts'
@@ -119,7 +120,8 @@ export class TaskStats {
     const { limits, netPath, usage } = this.#meterOf(task, task.pid)
     const monotonicMs = Number(process.hrtime.bigint()) / 1e6 // unlike the clock, it continues in the next daemon
     const { blockDevices, cpu, memory, pids, throttling } = usage(read)
-    const links = task.wayOut === null ? task.endpoints : [...task.endpoints, task.wayOut]
+    const { endpoints, wayOut } = networkOwnerOf(this.#parts.state.tasks, task)
+    const links = wayOut === null ? endpoints : [...endpoints, wayOut]
     const netText = links.length === 0 ? '' : read(netPath)
     const interfaces: TaskStatsView['interfaces'] = {}
     for (const { interface: name } of links) {

@@ -142,6 +142,10 @@ export class Attachments {
       throw new ConflictError(
         `the container of task "${task.name}" has not started yet; try again`, { task: task.name })
     }
+    if (task.networkContainer !== undefined) {
+      throw new ConflictError(`task "${task.name}" shares the network namespace of another container, so it cannot be `
+        + "connected to any other network; change that container's networks instead", { task: task.name })
+    }
     if (task.hostNetwork === true) {
       throw new ConflictError(`task "${task.name}" is on the host network, which cannot be combined with other `
         + 'networks; to reach one from this node, run `tapmesh network expose NETWORK`', { task: task.name })

@@ -43,8 +43,19 @@ export const TASK_FILES = {
 export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
   const directory = taskDirectory(parts, task)
   makeDirectory(directory, 0o700)
-  writeGenerated(directory, { ...nameFiles(parts, task), ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory) })
+  writeGenerated(directory, { ...task.networkContainer === undefined && nameFiles(parts, task),
+    ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory) })
   refreshed.delete(task)
+}
+
+/** As in Docker, a guest has the very files of the task whose network it uses, so it sees a VPN client's name servers. */
+export function shareTaskFiles(parts: Parts, guest: TaskRecord, target: TaskRecord): void {
+  const directory = taskDirectory(parts, guest)
+  makeDirectory(directory, 0o700)
+  for (const name of Object.keys(TASK_FILES)) {
+    rmSync(`${directory}/${name}`, { force: true })
+    linkSync(`${taskDirectory(parts, target)}/${name}`, `${directory}/${name}`)
+  }
 }
 
 /** What the files of each task were last refreshed from. */

@@ -13,6 +13,7 @@ import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
+import { sharesNetns } from '../../store/network-owner.ts'
 import { isAttached } from '../../store/task-phase.ts'
 import { mountedFiles, taskDirectory } from './files.ts'
 import { HOST_ROOT, inRoot, LINKS_MAX } from './rootfs.ts'
@@ -24,7 +25,7 @@ export type MountedTask = Readonly<{
   /** Of its first process, if it has one. */
   pid: number | null
   id: string
-  /** null: it is on the host network. */
+  /** null: it shares its network namespace, with the host or with other tasks. */
   netnsInode: number | null
   /** Its file system, as a path of the host. */
   root: string
@@ -148,9 +149,9 @@ export class TaskMounts {
 const rootOf = ({ rootfs }: Pick<TaskRecord, 'rootfs'>): string => rootfs ?? HOST_ROOT
 
 function mountedTask(parts: Parts, task: TaskRecord): MountedTask[] {
-  const isOnHost = task.hostNetwork === true
-  const inode = isOnHost ? null : netnsInode(`${NETNS_DIRECTORY}/${netnsOf(task)}`)
-  if (inode === null && !isOnHost) return []
+  const isShared = task.hostNetwork === true || sharesNetns(task)
+  const inode = isShared ? null : netnsInode(`${NETNS_DIRECTORY}/${netnsOf(task)}`)
+  if (inode === null && !isShared) return []
   const root = rootOf(task)
   return [{ id: task.id, name: task.name, pid: task.pid, netnsInode: inode, root,
     files: mountedFiles(root, taskDirectory(parts, task)) }]

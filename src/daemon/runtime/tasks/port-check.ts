@@ -22,9 +22,9 @@ export function checkTaskPort(task: TaskRecord, cgroup: string | null, port: num
   return checkPort(task.pid ?? 0, cgroup, port, ownersOf(task, cgroup))
 }
 
-/** On the host network, only the sockets of the task's own processes count. */
+/** On the host network and in a guest, only the sockets of the task's own processes count. */
 function ownersOf(task: TaskRecord, cgroup: string | null): number[] | undefined {
-  return attachmentOf(task).netns === 'host' ? pidsOfTask({ id: task.id, cgroup }) : undefined
+  return ['host', 'shared'].includes(attachmentOf(task).netns) ? pidsOfTask({ id: task.id, cgroup }) : undefined
 }
 
 /**

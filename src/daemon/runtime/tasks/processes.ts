@@ -59,6 +59,8 @@ export type Home = Readonly<{
   id: string
   /** null: it is on the host network. */
   netns: string | null
+  /** Other tasks may have processes in that namespace. */
+  isNetnsShared?: boolean
   directory: string
   /** What it writes upon its image: layers.ts. */
   layer: string | null
@@ -255,17 +257,17 @@ function firstProcessOf(directory: string, id: string): number | null {
 /**
  * Kill all that is left of a task: the processes of its cgroups. If it has no cgroup, those in its network namespace
  * too, except host processes that only entered it (`ip netns exec`), which still have our UTS namespace.
- * The host's network namespace is never searched.
+ * The host's network namespace is never searched, nor is a shared one.
  * @param everyone all in its network namespace, where a shim may be that has not joined the cgroup yet
  * @returns whether all are gone
  */
-export async function killRest({ id, netns, cgroup, limiting }: Home, everyone: boolean, clock: Clock,
-): Promise<boolean> {
+export async function killRest({ id, netns, isNetnsShared, cgroup, limiting }: Home, everyone: boolean,
+  clock: Clock): Promise<boolean> {
   const isContained = !everyone && cgroup !== null && existsSync(cgroup)
   const ours = namespaceOf(process.pid, 'uts')
   const deadline = clock.nowMs() + KILL_TIMEOUT_MS
   for (;;) {
-    const inside = isContained ? [] : netns === null ? pidsOfTask({ id, cgroup })
+    const inside = isContained ? [] : netns === null || isNetnsShared === true ? pidsOfTask({ id, cgroup })
       : pidsInNetns(`${NETNS_DIRECTORY}/${netns}`).filter(pid => everyone || namespaceOf(pid, 'uts') !== ours)
     const left = [...new Set([...inside, ...limiting.flatMap(pidsInCgroup)])].filter(pid => processStart(pid) !== null)
     const isPopulated = cgroup !== null && isCgroupPopulated(cgroup)

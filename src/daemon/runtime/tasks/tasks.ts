@@ -21,6 +21,7 @@ import type { AttachmentParts } from '../../network/attachment/steps.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import { findLocalTask } from '../../store/find-task.ts'
+import { sharesNetns } from '../../store/network-owner.ts'
 import { hasEnded, isHalfMade, phaseOf, type TaskEvent, type TaskPatch } from '../../store/task-phase.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
@@ -34,6 +35,7 @@ import { netnsOf } from '../../network/endpoints/endpoints.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import { ExitWatcher } from './exits.ts'
 import { prepareContainer, refreshTaskFiles, taskDirectory, writeTaskFiles } from './files.ts'
+import { joinNetwork } from './guests.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
 import { nextEviction } from './history.ts'
 import { withMounts } from './mount-sources.ts'
@@ -217,6 +219,7 @@ export class Tasks {
       check()
       await this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
       check()
+      if (task.networkContainer !== undefined) await joinNetwork(this.#parts, task, owner => this.#share(owner))
       await this.attach(task)
       if (task.command.length > 0) return { task, setUp: this.#spawn(task, spec) }
       this.#advance(task, { type: 'prepared' })
@@ -225,6 +228,12 @@ export class Tasks {
       await this.undoStart(task, messageOf(error))
       throw error
     }
+  }
+
+  /** A stop without the daemon must spare the guests, and the repair records the settings that they may now change. */
+  async #share(owner: TaskRecord): Promise<void> {
+    if (owner.pid !== null) this.unit.register(owner, this.#homeOf(owner))
+    if (owner.guests === 'configuring') await this.repair(owner)
   }
 
   async #untilSetUp(creating: Promise<Created>): Promise<TaskView> {
@@ -558,7 +567,7 @@ export class Tasks {
     this.unpause(task)
     const attachment = attachmentOf(task)
     await attachment.detach(this.#parts, task, async () => {
-      if (attachment.netns === 'own' || attachment.netns === 'host') {
+      if (['own', 'shared', 'host'].includes(attachment.netns)) {
         if (!await killRest(this.#homeOf(task), isHalfMade(task), this.#clock)) this.remnants.addSurvivor(task)
       }
       if (task.places.length > 0) {
@@ -573,7 +582,7 @@ export class Tasks {
 
   #homeOf(task: TaskRecord): Home {
     return { id: task.id, netns: attachmentOf(task).netns === 'host' ? null : netnsOf(task),
-      directory: taskDirectory(this.#parts, task),
+      isNetnsShared: sharesNetns(task), directory: taskDirectory(this.#parts, task),
       layer: task.image === null ? null : layerOf(this.#parts.config.paths.state, task.id),
       cgroup: this.#cgroups.pathOf(task), limiting: this.#cgroups.limitingOf(task) }
   }

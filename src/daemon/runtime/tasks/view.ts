@@ -46,6 +46,7 @@ export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], w
     hostname: hostnameOf(task),
     netns: task.hostNetwork === true ? '' : netnsOf(task),
     givenNetns: task.givenNetns?.path ?? null,
+    ...task.networkContainer !== undefined && { networkContainer: task.networkContainer },
     directory,
     command: task.command,
     user: task.user,

@@ -29,6 +29,8 @@ export const taskShape = z.strictObject({
   netns: z.string().describe('Network namespace name, as listed by `ip netns`; empty on the host network'),
   givenNetns: z.string().nullable()
     .describe('Path of an externally created network namespace; null if the daemon created it'),
+  networkContainer: z.string().optional()
+    .describe('With the network "container:NAME": the ID of that task, or NAME if it did not exist at creation'),
   directory: z.string()
     .describe("Host directory that holds the task's log, its /etc files and other state"),
   command: z.array(z.string()).describe('Empty for a network namespace without a process'),
@@ -93,6 +95,8 @@ export type TaskSpec = Omit<TaskTemplate, 'secrets' | 'configs' | 'mounts'> & {
   routed?: boolean | undefined
   /** A container engine will make one, and put the device there. */
   isHandedOver?: boolean | undefined
+  /** The task whose network namespace it shares. */
+  networkContainer?: string | undefined
   /** It gets no egress. */
   isIsolated?: boolean | undefined
   labels: Record<string, string>
