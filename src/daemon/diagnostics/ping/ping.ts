@@ -104,7 +104,8 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   const isTarget = ({ endpoints }: TaskRecord): boolean => endpoints.some(({ address, network }) =>
     addresses.has(address) || addresses.has(ipv6Of(parts.state.networks.get(network)!, address)))
   // A task that asks itself shows little.
-  const living = parts.state.tasks.list().filter(task => isAttached(task) && task.handedOver === undefined)
+  const living = parts.state.tasks.list()
+    .filter(task => isAttached(task) && task.handedOver === undefined && task.networkContainer === undefined)
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))
   for (const task of from === undefined ? living : [networkOwnerOf(parts.state.tasks, findLocalTask(parts, from))]) {
     if (from !== undefined && task.hostNetwork === true) {

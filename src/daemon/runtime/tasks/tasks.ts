@@ -233,7 +233,9 @@ export class Tasks {
   /** A stop without the daemon must spare the guests, and the repair records the settings that they may now change. */
   async #share(owner: TaskRecord): Promise<void> {
     if (owner.pid !== null) this.unit.register(owner, this.#homeOf(owner))
-    if (owner.guests === 'configuring') await this.repair(owner)
+    if (owner.guests !== 'configuring') return
+    // The guest may have come to find out what is broken.
+    await this.repair(owner).catch(err => this.#parts.log.warn({ task: owner.name, err }, 'failed to repair a task; will retry'))
   }
 
   async #untilSetUp(creating: Promise<Created>): Promise<TaskView> {
