@@ -38,10 +38,11 @@ lab.test("a guest has its owner's addresses, names and ports, and its end leaves
 })
 
 lab.test("the owner's policy applies to its guest", async t => {
+  const connects = async () => await inside('guest', 'nc -w 2 peer 80 </dev/null >/dev/null; echo $?') === '0'
+  await until('the guest connects', connects)
   await lab.tapmesh(NODE, 'policy', 'create', 'closed', '--egress', '--from', 'label=role=owner', '--to',
     'cidr=203.0.113.0/24')
-  await until('the guest is denied',
-    async () => await inside('guest', 'nc -w 1 peer 80 </dev/null || echo no') === 'no')
+  await until('the guest is denied', async () => !await connects())
   await lab.tapmesh(NODE, 'policy', 'rm', 'closed')
   t.equal(await inside('guest', 'wget -qO- peer'), 'peer')
 })
@@ -74,10 +75,12 @@ lab.test('a guest loses every interface with its owner, even while no daemon run
 
 lab.test('a guest can join the task of a service', async t => {
   await lab.tapmesh(NODE, 'service', 'create', '-q', '--name', 'web', '--hostname', 'web', IMAGE)
+  await until('it listens',
+    async () => await inside('$(docker ps -qf name=web.1)', 'wget -qO- 127.0.0.1 || :') === 'web')
   t.equal(await sh(`docker run --rm --network container:$(docker ps -qf name=web.1) ${IMAGE} wget -qO- 127.0.0.1`),
     'web')
   t.equal(await lab.tapmesh(NODE, 'run', '--rm', '--network', 'container:web.1', '--', 'curl', '-sS', '127.0.0.1'),
-    'web\n')
+    'web')
   await lab.tapmesh(NODE, 'service', 'rm', 'web')
 })
 

@@ -220,7 +220,7 @@ export class ExampleRunner {
 
   async #untilNetworkIsKnown({ command, host }: Example): Promise<void> {
     const [, node = host || this.#lab.nodes[0]!, network] = JOINS_NETWORK.exec(command) ?? []
-    if (network === undefined) return
+    if (network === undefined || command.includes('--network container:')) return
     await until(`${node} has the network ${network}`, async () =>
       (await exec(this.#lab.words(node, ['tapmesh', 'network', 'inspect', network]), LOOK_MAX_MS)).code === 0)
   }
