@@ -106,7 +106,7 @@ test('a guest follows its owner by ID, and starts only while that runs', async t
 
 test('after a reboot, a guest waits for its owner without using up its restarts', async t => {
   const lab = await guestLab(t, { RestartPolicy: { Name: 'always' } })
-  const { client, create, docker, inspect, processOf, restart, run } = lab
+  const { client, create, docker, processOf, restart, run } = lab
   const RestartPolicy = { Name: 'on-failure', MaximumRetryCount: 1 }
   await create('chained', { NetworkMode: 'container:app', RestartPolicy })
   await run('app', { ...JOIN, RestartPolicy })
@@ -114,12 +114,12 @@ test('after a reboot, a guest waits for its owner without using up its restarts'
   const names = ['vpn', 'app', 'chained']
   const pids = () => Promise.all(names.map(async name => (await client.task(name)).pid))
   const before = await pids()
-  await restart()
+  await (await restart()).control.tasks.recovered
   t.deepEqual(await pids(), before)
   const running = await Promise.all(names.map(name => processOf(name)))
-  await restart(() => running.forEach(one => one.exit(137)))
-  await until(async () => (await pids()).every(pid => pid !== null), 'all run again')
-  for (const name of names) t.is((await inspect(name)).RestartCount, 1, name)
+  const { control } = await restart(() => running.forEach(one => one.exit(137)))
+  await until(async () => (await pids()).every(pid => pid !== null && !before.includes(pid)), 'all run again')
+  for (const name of names) t.is(control.tasks.find(name).container!.restartCount, 1, name)
 })
 
 test('`run` joins any task of its node, and a service cannot', async t => {
