@@ -58,12 +58,15 @@ function fullDisk(directory: string, sizeBytes: number, state?: string): Fault {
     message: FULL, state }
 }
 
-/** Half of the cuts are at block boundaries, which include those between two files and inside the end marker. */
-async function cutInput(file: string, state: string): Promise<Fault> {
+/**
+ * Half of the cuts are at block boundaries.
+ * @param needsMarker also cut before and inside the end marker, which Docker's commands accept
+ */
+async function cutInput(file: string, state: string, needsMarker = false): Promise<Fault> {
   const sizeBytes = await sizeOf(file)
   const offsets = offsetsIn(sizeBytes).map((at, n) => n % 2 === 0 ? at - at % 512 : at)
   const boundaries = file.endsWith('.tar') ? [sizeBytes - 1024, sizeBytes - 512] : [sizeBytes - 4]
-  return { offsets: [...offsets, ...boundaries], before: `head -c $at ${file} >cut`, state,
+  return { offsets: [...offsets, ...needsMarker ? boundaries : []], before: `head -c $at ${file} >cut`, state,
     message: /truncated|input is empty|it is empty|does not look like a tar archive/ }
 }
 
@@ -127,7 +130,7 @@ lab.test('docker export and cp fail when their output fills the disk', async t =
 
 lab.test('a volume is imported completely, or not at all', async t => {
   const command = 'tapmesh volume import copy'
-  await fails(t, `${command} <cut`, await cutInput('volume.tar', VOLUMES))
+  await fails(t, `${command} <cut`, await cutInput('volume.tar', VOLUMES, true))
   const fault = fullDisk(`${STATE}/volumes`, 4 * FILE_BYTES + 1, VOLUMES)
   const before = `until [ -z "$(ls ${STATE}/volumes/.work)" ]; do sleep 0.1; done; ${fault.before}`
   await fails(t, `${command} volume.tar`, { ...fault, before })
@@ -168,7 +171,7 @@ lab.test('a backup is restored completely, or not at all', async t => {
   const command = 'tapmesh restore --force --config other.yaml'
   await sh(`${command} backup.tgz 2>&1`)
   const files = `find ${directory}/state -type f -exec cksum {} + | sort`
-  await fails(t, `${command} - <cut`, await cutInput('backup.tgz', files))
+  await fails(t, `${command} - <cut`, await cutInput('backup.tgz', files, true))
   // It needs room for the archive and for the checked copy of it.
   const sizeBytes = Number(await sh('tar -xzOf backup.tgz | wc -c'))
   await fails(t, `${command} backup.tgz`, fullDisk(directory, 2 * sizeBytes, files))

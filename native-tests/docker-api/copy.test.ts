@@ -77,6 +77,31 @@ lab.test('an interrupted copy leaves the old file, and does not block the contai
   t.equal(await sh('docker exec live sh -c "ls -A /data/tree/sub; wc -l </data/tree/link"'), 'big\n300000')
 })
 
+lab.test('an archive needs no end marker, but its upload and its entries must be complete', async t => {
+  const put = `curl -sf --unix-socket ${SOCKET} 'http://docker/containers/live/archive?path=/www'`
+  await sh('printf one >first; printf two >second; tar -cf two.tar -b1 --format=ustar first second')
+  // As Go's and Python's writers leave it when they are not closed.
+  for (const length of [1539, 2048]) {
+    await sh(`head -c ${length} two.tar >open.tar; docker cp - live:/www <open.tar`)
+    t.equal(await sh('docker exec -u 0 live sh -c "cd /www; cat first second; rm first second"'), 'onetwo')
+    t.equal(await sh(`docker cp $(docker create $(docker import open.tar) none):/second - | tar -xO`), 'two')
+  }
+  t.match(await failure('head -c 1538 two.tar | docker cp - live:/www'), 'truncated')
+  t.match(await failure('head -c 1538 two.tar | docker import -'), 'truncated')
+
+  await sh('docker save -o image.tar $(docker import two.tar)')
+  t.match(await sh('head -c -1024 image.tar | docker load'), 'Loaded image ID')
+  const layerEnd = `$(tar -tRf image.tar | sed -n '2s/^block \\([0-9]*\\).*/\\1/p')`
+  t.match(await failure(`head -c $((512 * ${layerEnd})) image.tar | docker load`), 'truncated')
+
+  const copies = `docker events --since 0 --until $(date +%s.%N) --filter event=extract-to-dir | wc -l`
+  const before = await sh(copies)
+  await sh(`docker exec -u 0 live rm /www/first; ${put} -T - <upload & exec 9>upload; head -c 1024 two.tar >&9
+    until docker exec live test -e /www/first; do sleep 0.1; done; kill $!
+    docker cp live:/www/first - >/dev/null`)
+  t.equal(await sh(copies), before, 'an upload that is aborted between two entries is not reported as a copy')
+})
+
 lab.test('a client that stalls blocks neither a restart policy nor a removal', async t => {
   await sh(`docker run -d --name crash --restart always -v data:/data box:1 \
       sh -c 'until rm /exit; do sleep 0.2; done'

@@ -60,11 +60,27 @@ test('a ustar prefix, a global header, and a name that starts like a compressed 
   t.is(list('to'), list('from'))
 })
 
-test('an archive that is cut anywhere is refused, and leaves each file old or new', async t => {
+test('an archive may end after any whole entry, as in Docker', async t => {
+  const { sh, to } = setUp(t, 'printf one >from/a; printf two >from/b')
+  const whole = sh('tar -cC from -b1 --format=ustar a b')
+  // Without the padding, with a part of it, without the end marker, and with half of that.
+  for (const length of [1539, 1600, 2048, 2560]) {
+    for (const archive of [whole.subarray(0, length), gzipSync(whole.subarray(0, length))]) {
+      await extract([archive], to, OPTIONS)
+      t.is(sh('cat to/*; rm to/*').toString(), 'onetwo', `${length}`)
+    }
+  }
+})
+
+test('an archive that is cut anywhere else is refused, and leaves each file old or new', async t => {
   const { sh, to } = setUp(t, `cd from; seq 300 >data; head -c 1024 /dev/zero >zeros; ln -s 文件 link`)
   const plain = sh('tar -cC from -b1 --format=posix data zeros link')
+  // Each entry has three blocks of headers.
+  const isAfterEntry = (length: number) =>
+    length >= 1536 + 1092 && length <= 3072 || [5632, 7168, 7680].includes(length)
   for (const [archive, stepBytes] of [[plain, 128], [gzipSync(plain), 7]] as const) {
     const lengths = Array.from({ length: archive.length / stepBytes }, (_, n) => n * stepBytes)
+      .filter(length => archive !== plain || !isAfterEntry(length))
     sh('echo old >to/data')
     for (const length of [...lengths, archive.length - 4, archive.length - 1]) {
       await t.throwsAsync(extract([archive.subarray(0, length)], to, OPTIONS), { message: /truncated/ }, `${length}`)

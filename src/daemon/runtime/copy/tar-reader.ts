@@ -1,4 +1,4 @@
-// Reads a tar archive strictly: ustar, pax or GNU, plain or with gzip. The parser of node-tar decodes names as UTF-8,
+// Reads a tar archive: ustar, pax or GNU, plain or with gzip. The parser of node-tar decodes names as UTF-8,
 // splits pax records at newlines and accepts a truncated archive, so only its decoder of a header block is used.
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
@@ -28,13 +28,20 @@ export type Entry = Readonly<{
   content: AsyncIterable<Buffer>
 }>
 
-/** Ends only after the end-of-archive marker, and the checksum of gzip. @throws UsageError */
+/**
+ * Like Go's archive/tar, it needs neither the end-of-archive marker nor the padding of the last entry: a writer that is
+ * not closed omits both. So the caller must know by other means that all of the input has arrived.
+ * @throws UsageError if the input is empty, or ends inside an entry, a block of the marker or a gzip stream
+ */
 export async function* readTar(archive: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Entry> {
   const input = new Input(decompressed(new Input(archive)))
   let records = new Map<string, string>()
+  let isAfterEntry = false
   for (;;) {
+    if (isAfterEntry && await input.isAtEnd()) return
     const block = await input.read(BLOCK_BYTES)
     if (isZero(block)) break
+    isAfterEntry = false
     const header = decode(block)
     if (header === null) throw invalid('corrupt header')
     if (header.type === 'NextFileHasLongPath') records.set('path', untilNul(await metadata(input, header)))
@@ -45,9 +52,12 @@ export async function* readTar(archive: AsyncIterable<Buffer> | Iterable<Buffer>
       const { sizeBytes, ...entry } = entryOf(block, header, records)
       records = new Map()
       yield { ...entry, content: input.chunks(sizeBytes) }
-      await input.read(paddingBytes(sizeBytes))
+      const padding = await input.peek(paddingBytes(sizeBytes))
+      await input.read(padding.length)
+      isAfterEntry = true
     }
   }
+  if (isAfterEntry && await input.isAtEnd()) return
   if (records.size > 0 || !isZero(await input.read(BLOCK_BYTES))) throw invalid('a header is missing')
   for await (const _ of input.rest());
 }
@@ -141,6 +151,10 @@ class Input {
     return this.#pending.subarray(0, lengthBytes)
   }
 
+  async isAtEnd(): Promise<boolean> {
+    return (await this.peek(1)).length === 0
+  }
+
   async read(lengthBytes: number): Promise<Buffer> {
     const chunks: Buffer[] = []
     for await (const chunk of this.chunks(lengthBytes)) chunks.push(chunk)
@@ -183,7 +197,5 @@ function invalid(cause: string): UsageError {
 }
 
 function truncated(): UsageError {
-  return new UsageError(
-    'the archive is truncated; send all of it, including the two blocks of zeros that end a tar file',
-  )
+  return new UsageError('the archive is truncated; send all of it')
 }

@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import test, { type ExecutionContext } from 'ava'
 import { tarOf } from '../../../base/tar.ts'
-import { Archives, isTruncated } from './archives.ts'
+import { Archives, endsAfterEntry, isTruncated } from './archives.ts'
 
 const WHOLE = tarOf(['** End of File **', 'x\nblock 9: ** Block of NULs **']
   .map(path => ({ path, uid: 0, gid: 0, mode: 0o600, content: Buffer.alloc(1024) })))
@@ -27,6 +27,18 @@ test('an archive is truncated unless it has both blocks of its end marker', asyn
   t.true(await check(gzipSync(WHOLE.subarray(0, 2560))))
   const large = tarOf([{ path: 'large', uid: 0, gid: 0, mode: 0o600, content: Buffer.alloc(100_000) }])
   t.deepEqual([await check(large), await check(large.subarray(0, 9000))], [false, true], 'tar seeks past the end')
+})
+
+test('an upload may end after a whole entry, but not inside one', async t => {
+  const path = `${scratch(t)}/image.tar`
+  const whole = tarOf(['a', 'b'].map(path => ({ path, uid: 0, gid: 0, mode: 0o600, content: Buffer.alloc(100, 1) })))
+  const accepted: number[] = []
+  // Each entry has three blocks of headers.
+  for (const length of [0, 100, 1024, 1536, 1635, 1636, 2048, 2100, 3072, 3684, 4096, 4200, 4608]) {
+    writeFileSync(path, whole.subarray(0, length))
+    if (await endsAfterEntry(path)) accepted.push(length)
+  }
+  t.deepEqual(accepted, [1636, 2048, 3684, 4096, 4608])
 })
 
 test('an incomplete archive is not sent', async t => {

@@ -12,6 +12,7 @@ import { errnoName, unwritable } from '../../../base/storage-error.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
+import { readTar } from '../copy/tar-reader.ts'
 import { ArchiveError } from '../volumes/archive.ts'
 import { PULL_MS_MAX } from './podman.ts'
 
@@ -37,6 +38,20 @@ export async function isTruncated(path: string): Promise<boolean> {
   )
   if (exitCode === 0 || exitCode === EXIT_TRUNCATED) return exitCode !== 0
   throw new ArchiveError('tar did not finish checking the archive; try again')
+}
+
+/** Whether a truncated archive lacks only its end marker and padding, which Docker does not need. */
+export async function endsAfterEntry(path: string): Promise<boolean> {
+  const file = createReadStream(path)
+  try {
+    for await (const { content } of readTar(file)) for await (const _ of content);
+    return true
+  } catch (error) {
+    if (error instanceof UsageError) return false
+    throw error
+  } finally {
+    file.destroy()
+  }
 }
 
 export class Archives {

@@ -8,7 +8,7 @@ import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
 import { hostProgram } from '../tasks/rootfs.ts'
 import { ArchiveError } from '../volumes/archive.ts'
-import { isTruncated } from './archives.ts'
+import { endsAfterEntry, isTruncated } from './archives.ts'
 import type { Images } from './images.ts'
 import { PodmanError, PULL_MS_MAX } from './podman.ts'
 import { DOCUMENT_BYTES_MAX } from './stored-documents.ts'
@@ -56,8 +56,13 @@ export async function tagImage(images: Images, id: string, name: string): Promis
 /** @returns the tags, or "sha256:ID" for an image that has none */
 export async function loadImages(images: Images, path: string): Promise<string[]> {
   const load = async (file: string): Promise<string> => {
-    if (await isTruncated(file)) throw new ArchiveError(`cannot load the archive: it ${TRUNCATED}`)
-    return images.podman.run(['load', '-q', '-i', file], { isLong: true }).catch(explainFullDisk(images, 'load'))
+    const truncated = new ArchiveError(`cannot load the archive: it ${TRUNCATED}`)
+    const lacksEnd = await isTruncated(file)
+    if (lacksEnd && !await endsAfterEntry(file)) throw truncated
+    return images.podman.run(['load', '-q', '-i', file], { isLong: true }).catch((error: unknown) => {
+      // For an archive that lacks some of its files, podman lists the formats that it does not match.
+      throw lacksEnd && error instanceof PodmanError && !isDiskFull(error) ? truncated : error
+    }).catch(explainFullDisk(images, 'load'))
   }
   const output = await images.archives.decompressed(path, load).finally(() => images.forgetTags())
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
@@ -96,7 +101,9 @@ export async function importImage(images: Images, path: string,
   { changes, message, name }: ImageImport): Promise<string> {
   if (statSync(path).size === 0)
     throw new UsageError('cannot import the archive: it is empty; send a tar archive of a root file system')
-  if (await isTruncated(path)) throw new UsageError(`cannot import the archive: it ${TRUNCATED}`)
+  if (await isTruncated(path) && !await endsAfterEntry(path)) {
+    throw new UsageError(`cannot import the archive: it ${TRUNCATED}`)
+  }
   const options = [...changes.map(change => `--change=${change}`), `--message=${message || 'Imported from -'}`]
   const output = await images.podman.run(['import', '-q', ...options, '--', path], { isLong: true })
     .catch(explainFullDisk(images, 'import')).catch(explain('cannot import the archive'))
@@ -107,10 +114,12 @@ export async function importImage(images: Images, path: string,
   return id
 }
 
+const isDiskFull = ({ message }: PodmanError): boolean => message.includes('no space left on device')
+
 /** podman hides this cause in a list of the formats that the archive does not match. */
 export function explainFullDisk({ podman }: Images, verb: string): (error: unknown) => never {
   return error => {
-    if (!(error instanceof PodmanError) || !error.message.includes('no space left on device')) throw error
+    if (!(error instanceof PodmanError) || !isDiskFull(error)) throw error
     throw new PodmanError(
       `cannot ${verb} the archive: no space left on device; free up space in ${podman.store}, or in podman's temporary `
         + `directory ${process.env['TMPDIR'] ?? '/var/tmp'}`,
