@@ -22,7 +22,8 @@ const LOADS_DAEMON =
   /^src\/api\/(?:server\/(?:server|routes|serve|resume|stop-tasks)|kubernetes\/options|cli\/migrate\/node\/\w+)\.ts$/
 /** Definitions that the daemon shares with its clients. */
 const DAEMON_SHARES = ['diagnostics/counters/*', 'diagnostics/doctor/definitions.ts', 'diagnostics/doctor/findings.ts',
-  'diagnostics/trace/labels.ts', 'runtime/tasks/exec-words.ts', 'store/task-phase.ts'].map(path => `daemon/${path}`)
+  'diagnostics/trace/labels.ts', 'runtime/tasks/exec-log.ts', 'runtime/tasks/exec-words.ts',
+  'store/task-phase.ts'].map(path => `daemon/${path}`)
 const BROWSER_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/diagnostics/counters/drops.ts',
   'daemon/diagnostics/trace/labels.ts']
 /** The schemas of responses. Loading them costs memory and time. */

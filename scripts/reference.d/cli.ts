@@ -9,6 +9,8 @@ export const EXIT_CODES = [
   ['1', 'The command failed, and stderr has the cause. `doctor`: it found a problem.'],
   ['2', 'Usage error.'],
   ['125', '`run`: the command could not be started.'],
+  ['126', '`exec`: the command cannot be executed.'],
+  ['127', '`exec`: the command or its working directory was not found.'],
   ['128 + N', '`run`, `exec`: the command was killed by signal N.'],
   ['other', "`run`, `exec`: the command's exit code."],
 ]

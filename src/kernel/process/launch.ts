@@ -16,6 +16,8 @@ export type LaunchSpec = Readonly<{
   uid: number
   /** Programs such as setpriv, with their arguments. Each runs the next. */
   dropPrivileges: readonly string[]
+  /** As `docker exec`, exit with 126 or 127 instead of 125 if `workdir` is inaccessible or missing. */
+  isExec?: boolean
 }>
 
 /**
@@ -29,16 +31,21 @@ for name in \${2#/}; do
 done; shift 2; exec "$@"`
 
 /** Arguments: DIRECTORY COMMAND…. It continues from the current directory, whose parents may be inaccessible. */
-const ENTER = `case $1 in "$PWD") ;; "$PWD"/*) cd -P "./\${1#"$PWD"/}" ;; *) cd -P "$1" ;; esac 2>/dev/null ||
-  { echo "tapmesh: cannot enter the working directory $1; check that it exists and the user has access" >&2; exit 125; }
+const enterScript = (
+  exit: string,
+): string => `case $1 in "$PWD") ;; "$PWD"/*) cd -P "./\${1#"$PWD"/}" ;; *) cd -P "$1" ;; esac 2>/dev/null ||
+  { echo "tapmesh: cannot enter the working directory $1; check that it exists and the user has access" >&2; ${exit}; }
 shift; exec "$@"`
+
+/** The deepest part of the path that the user can see is a closed directory, or else the rest is missing. */
+const EXIT_OF_EXEC = 'at=$1; until [ -e "$at/" ]; do at=${at%/*}; done; [ -x "$at/" ] && exit 127; exit 126'
 
 /** With its prefix, a piece of an entry stays below the kernel's limit of 128 KiB for one variable. */
 const PIECE = /.{1,32000}/gsu
 
-export function launchOf({ command, dropPrivileges, env, uid, workdir }: LaunchSpec): Launch {
+export function launchOf({ command, dropPrivileges, env, isExec, uid, workdir }: LaunchSpec): Launch {
   const directory = posix.resolve('/', workdir)
-  const enter = ['/bin/sh', '-c', ENTER, 'sh', directory]
+  const enter = ['/bin/sh', '-c', enterScript(isExec === true ? EXIT_OF_EXEC : 'exit 125'), 'sh', directory]
   const steps = uid === 0 || directory === '/'
     ? [...enter, ...dropPrivileges]
     : ['/bin/sh', '-c', ENTER_AS_ROOT, 'sh', String(uid), directory, ...dropPrivileges, ...enter]

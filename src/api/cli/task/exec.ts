@@ -14,13 +14,12 @@ import { environmentOf } from '../../values/words.ts'
 import { DETACH_KEYS, parseDetachKeys } from '../../values/detach-keys.ts'
 import { addExample, collect } from '../words.ts'
 import { runInBackground, runInherited } from './exec-run.ts'
+import { ExecLog, EXIT_NOT_FOUND } from '../../../daemon/runtime/tasks/exec-log.ts'
 import { earlierPlaceOf, execWords, netnsPathOf } from '../../../daemon/runtime/tasks/exec-words.ts'
 import { checkOwnTerminal, ownWindow } from './own-terminal.ts'
 
 /** What a terminal is, where nothing says which. */
 const TERMINAL = 'xterm'
-/** As in a shell. */
-const EXIT_NOT_FOUND = 127
 
 type Options = {
   detach?: boolean
@@ -38,7 +37,7 @@ export function define(command: Command): void {
   command
     .description("Run a command in the network, UTS and mount namespaces of a task, with the task's user, working "
       + "directory and environment. A program missing from the task's PATH is looked up in yours. Exits with the "
-      + "command's exit code. Requires root.")
+      + "command's exit code, 126 if it cannot be executed, or 127 if it is not found. Requires root.")
     .argument('<name>', 'task name or ID')
     .argument('<command...>', 'program and its arguments')
     .option('-i, --interactive', 'with -t, attach stdin; without -t, stdin is always attached')
@@ -87,16 +86,22 @@ export function define(command: Command): void {
       const env = [...isTerminal ? [`TERM=${process.env['TERM'] ?? TERMINAL}`] : [],
         ...(options.envFile ?? []).flatMap(environmentIn), ...environmentOf(options.env ?? [])]
       if (!isInside) refuseQuotedCommand(task, argv[0]!, workdir, [...place.env, ...env])
+      const crunLog = isInside && options.detach !== true ? ExecLog.open() : null
+      const hasTerminal = isTerminal || options.detach !== true && process.stdin.isTTY
+      const exit = (code: number): ExitError => {
+        const failure = code === 0 ? null : crunLog?.startFailure()
+        if (failure && hasTerminal) complain(failure.message)
+        return new ExitError(failure?.exitCode ?? code)
+      }
       const run = execWords(task, argv, {
         place: { ...place, workdir, capabilities }, window: isTerminal ? await ownWindow() : null,
-        isTerminal: isTerminal || options.detach !== true && process.stdin.isTTY,
-        env,
+        isTerminal: hasTerminal, env, logPath: crunLog?.path,
       }, process.env['PATH'] ?? '')
       for (const fd of inheritedDescriptors()) closeSync(fd)
       if (options.detach === true) return runInBackground(run)
-      if (!isTerminal) throw new ExitError(await runInherited(run))
+      if (!isTerminal) throw exit(await runInherited(run))
       const { runAtTerminal } = await import('./exec-terminal.ts')
-      throw new ExitError(await runAtTerminal(run, { isInside, isInteractive, detachKeys,
+      throw exit(await runAtTerminal(run, { isInside, isInteractive, detachKeys,
         uid: isInside ? 0 : place.user.uid }) ?? 0)
     })
   addExample(command, 'tapmesh exec web -- ip address', 'tapmesh exec -it web sh')

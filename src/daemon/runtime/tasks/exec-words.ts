@@ -28,19 +28,21 @@ export type ExecHow = Readonly<{
   isTerminal: boolean
   /** Of that terminal. */
   window: WindowSize | null
+  /** Where crun also writes its errors: exec-log.ts. */
+  logPath?: string | undefined
 }>
 
 /** @param path in which programs are looked for that the task's own PATH does not have */
 export function execWords(task: TaskView, command: readonly string[], how: ExecHow, path: string): ExecWords {
   if (task.pid !== null && task.runtime === 'crun') {
     const text = JSON.stringify(processOf(ownProcess(task.directory), command, how))
-    return { argv: inGroups(task, enterRootfs(task)), env: { PATH: path, [PROCESS_VARIABLE]: text } }
+    return { argv: inGroups(task, enterRootfs(task, how.logPath)), env: { PATH: path, [PROCESS_VARIABLE]: text } }
   }
   const env = environmentIn([...how.place.env, ...how.env])
   const program = programOf(command[0]!, env['PATH'] ?? '', path)
   const { capabilities = null, user, workdir } = how.place
   const isPlain = [user.uid, user.gid, ...user.groups].every(id => id === 0) && capabilities === null
-  const launch = launchOf({ command: [program, ...command.slice(1)], env, workdir, uid: user.uid,
+  const launch = launchOf({ command: [program, ...command.slice(1)], env, workdir, uid: user.uid, isExec: true,
     dropPrivileges: isPlain ? [] : ['/usr/bin/setpriv', ...setprivArguments(user, capabilities)] })
   return { argv: inGroups(task, enter(task, launch.argv)), env: launch.env }
 }
@@ -67,10 +69,11 @@ export function enter({ pid, netns, hostname, directory }: TaskView, words: read
  * crun must see the control groups as it did when it began, so it is called where that was. What it is to
  * run stands in a variable of ours, and not on its command line, which everybody can read.
  */
-function enterRootfs({ directory, id, pid }: TaskView): string[] {
+function enterRootfs({ directory, id, pid }: TaskView, logPath: string | undefined): string[] {
   return [
     '/bin/sh', '-c', WITH_PROCESS, 'sh', 'nsenter', '-t', String(pid), '-m', '--',
-    'crun', '--root', `${directory}/crun`, '--cgroup-manager=disabled', 'exec', '--process=/proc/self/fd/4', id,
+    'crun', '--root', `${directory}/crun`, '--cgroup-manager=disabled',
+    ...logPath === undefined ? [] : [`--log=${logPath}`], 'exec', '--process=/proc/self/fd/4', id,
   ]
 }
 

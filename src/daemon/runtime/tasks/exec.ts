@@ -8,6 +8,7 @@ import { closeDescriptor, openPipe } from '../../../kernel/descriptor.ts'
 import { spawnProgram, type Streams } from '../../../kernel/process/spawn.ts'
 import { openTerminal, resizeBelow, type WindowSize } from '../../../kernel/process/terminal.ts'
 import type { Needs } from '../../network/parts.ts'
+import { ExecLog } from './exec-log.ts'
 import { execPlaceOf } from './exec-place.ts'
 import { execWords } from './exec-words.ts'
 import type { LogSink } from './log-sink.ts'
@@ -22,9 +23,6 @@ import type { OutputName, TaskStdio, TaskView } from './views.ts'
 export const EXEC_DRAIN_MS = 2000
 /** Backpressure ends when the command exits, so the remaining output has a limit. */
 export const EXEC_DRAIN_BYTES_MAX = 4 << 20
-const CRUN_FAILED = 255
-/** Enough output for an error message of crun. */
-const HEAD_BYTES = 1024
 const RESIZE_RETRY_MS = 10
 const RESIZE_RETRY_MS_MAX = 10_000
 
@@ -66,11 +64,20 @@ export function makeExec(parts: Parts) {
     /** Throws what `start` would throw for this task, user and options. */
     check: (which: string, spec: ExecSpec): void => void plan(parts, which, spec),
     /** @param output null: nothing reads the output */
-    start: (which: string, spec: ExecSpec, output: ExecOutput | null): RunningExec => start(parts, which, spec, output),
+    start: (which: string, spec: ExecSpec, output: ExecOutput | null): RunningExec => {
+      const crunLog = parts.tasks.find(which).runtime === 'crun' ? ExecLog.open() : null
+      try {
+        const running = start(parts, which, spec, output, crunLog)
+        return { ...running, ended: running.ended.finally(() => crunLog?.close()) }
+      } catch (error) {
+        crunLog?.close()
+        throw error
+      }
+    },
   }
 }
 
-function plan({ tasks }: Parts, which: string, spec: ExecSpec) {
+function plan({ tasks }: Parts, which: string, spec: ExecSpec, logPath?: string) {
   const task = tasks.view(which)
   checkRunning(task)
   const isContainer = task.pid !== null && task.runtime === 'crun'
@@ -81,7 +88,7 @@ function plan({ tasks }: Parts, which: string, spec: ExecSpec) {
   const { capabilities, ...place } = execPlaceOf(tasks.find(task.id), spec.user)
   const words = execWords(task, spec.command, {
     place: { ...place, workdir: spec.workdir ?? place.workdir, capabilities: spec.privileged ? undefined : capabilities },
-    env: [...spec.tty ? ['TERM=xterm'] : [], ...spec.env], isTerminal: spec.tty, window: spec.window,
+    env: [...spec.tty ? ['TERM=xterm'] : [], ...spec.env], isTerminal: spec.tty, window: spec.window, logPath,
   }, hostPath())
   // crun creates a second terminal for the command.
   return { ...words, isContainer, terminalUid: isContainer ? 0 : place.user.uid }
@@ -95,9 +102,10 @@ function checkRunning({ name, phase }: TaskView): void {
   throw new ConflictError(`task "${name}" ${reason}`, { task: name })
 }
 
-function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput | null): RunningExec {
+function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput | null,
+  crunLog: ExecLog | null): RunningExec {
   const { clock, log } = parts
-  const { argv, env, isContainer, terminalUid } = plan(parts, which, spec)
+  const { argv, env, isContainer, terminalUid } = plan(parts, which, spec, crunLog?.path)
   const ends: StreamEnds = { terminal: null, input: null, output: null, errors: null }
   const given: number[] = []
   let child: ReturnType<typeof spawnProgram>
@@ -114,10 +122,8 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
   }
   const streams = new TaskStreams({ clock, log, ends, sink: DISCARD, clientAfter: null })
   let drainBytes = Infinity
-  let head = ''
   const stdio = streams.attach({
     output: async (from, bytes) => {
-      if (head.length < HEAD_BYTES) head += Buffer.from(bytes.subarray(0, HEAD_BYTES)).toString('latin1')
       drainBytes -= bytes.length
       if (drainBytes >= 0) await output?.(from, bytes)
     },
@@ -130,7 +136,9 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
     // A busy daemon runs timers before it reads, so it gets a second chance.
     if (!await settlesWithin(drained, EXEC_DRAIN_MS / 2, clock)) await settlesWithin(drained, EXEC_DRAIN_MS / 2, clock)
     await streams.close()
-    return isContainer && exitCode === CRUN_FAILED ? startFailureCode(head) : exitCode
+    const failure = exitCode === 0 ? null : crunLog?.startFailure()
+    if (failure && spec.tty) await output?.('stdout', Buffer.from(`${failure.message}\r\n`))
+    return failure?.exitCode ?? exitCode
   })
   const resizeInner = innerResizer(parts, child.pid, () => isContainer && ends.terminal !== null)
   return {
@@ -140,13 +148,6 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
       resizeInner(window)
     },
   }
-}
-
-/** Clients try another shell after 126 or 127, which Docker reports for a program that cannot run. */
-function startFailureCode(output: string): number {
-  const [line = ''] = output.split('\n', 1)
-  if (!/executable file|open executable|chdir `/.test(line)) return CRUN_FAILED
-  return /not found|No such file/.test(line) ? 127 : 126
 }
 
 /** Clients set the size right after the start, when crun may not have created its terminal yet. */
