@@ -70,7 +70,8 @@ export class Copies {
     const rootfs = task.rootfs!
     const directory = taskDirectory(this.#parts, task)
     const layer = task.image === null ? null : layerOf(this.#parts.config.paths.state, task.id)
-    const own = ownMounts(this.#parts, task, directory)
+    // /run/secrets stays read-only here: once the task has ended, its source is a directory on the disk.
+    const own = ownMounts(this.#parts, { ...task, readOnly: true }, directory)
     const generated = mountedFiles(rootfs, directory).filter(({ target }) => canCover(rootfs, target, own))
     const standard = [...KERNEL_DIRECTORIES.map(target => ({ source: null, target })), ...generated]
     return {

@@ -1,8 +1,7 @@
 // What a task writes upon its image: a folder for each, the upper one of an overlay that its shim mounts in
 // the mount namespace of the task (files.ts). So nothing is mounted on the host, and it goes with the task.
 import {
-  chmodSync, chownSync, existsSync, lstatSync, readdirSync, renameSync, type Stats, statSync, symlinkSync,
-  writeFileSync,
+  chmodSync, chownSync, existsSync, lstatSync, readdirSync, renameSync, type Stats, symlinkSync, writeFileSync,
 } from 'node:fs'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { errnoName } from '../../../base/storage-error.ts'
@@ -11,6 +10,8 @@ import { removeTree } from '../../../kernel/process/remove-tree.ts'
 
 /** No id of a task begins so. */
 const GONE = '.gone-'
+/** As in Docker, whatever the image says. In podman's store, the root of an image has the mode 555. */
+const ROOT_DIRECTORY = { uid: 0, gid: 0, mode: 0o755 }
 
 const layersFolder = (state: string): string => `${state}/images/layers`
 
@@ -28,7 +29,7 @@ export function prepareLayer(layer: string, image: string): string {
   for (const part of ['work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)
   // Only once: a container that has run may have put links there.
   if (!existsSync(upper)) {
-    makeLike(upper, statSync(image))
+    makeLike(upper, ROOT_DIRECTORY)
     addDockerFiles(upper, image)
   }
   return `overlay ${rootIn(layer)} overlay nodev,${overlayOptions(layer, image)} 0 0\n`
@@ -45,7 +46,7 @@ function addDockerFiles(upper: string, image: string): void {
   const etc = find(`${image}/etc`)
   // A directory in the upper layer would hide an /etc that is a link.
   if (etc?.isDirectory() === false || (find(`${image}/etc/mtab`) ?? find(`${upper}/etc/mtab`)) !== undefined) return
-  makeLike(`${upper}/etc`, etc ?? { uid: 0, gid: 0, mode: 0o755 })
+  makeLike(`${upper}/etc`, etc ?? ROOT_DIRECTORY)
   symlinkSync('/proc/mounts', `${upper}/etc/mtab`)
 }
 

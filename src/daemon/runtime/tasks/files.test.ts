@@ -22,6 +22,12 @@ test('hosts: not for the address of published ports, unless there is no other', 
   t.deepEqual(at(['in', '10.0.0.26']), ['10.0.0.26'])
 })
 
+test('hosts: a task without a network has its egress address', t => {
+  const wayOut = { interface: 'eth0', address: '172.18.0.3', mac: '02:42:ac:12:00:03', device: 'tm0' }
+  t.deepEqual(namedAddresses({ endpoints: [], wayOut }, []), ['172.18.0.3'])
+  t.deepEqual(namedAddresses({ endpoints: [], wayOut: null }, []), [])
+})
+
 test('hosts: a name with a domain is found without it, too', t => {
   t.true(renderHosts('web.example.com', ['10.0.1.8']).includes('\n10.0.1.8\tweb.example.com web\n'))
 })

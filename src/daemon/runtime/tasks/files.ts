@@ -12,6 +12,7 @@ import type { Needs } from '../../network/parts.ts'
 import { prepareLayer } from '../images/layers.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { prepareCgroupView, type TaskGroup } from './cgroup-view.ts'
+import { bindLine } from './fstab.ts'
 import { writeGenerated } from './generated-files.ts'
 import { resolveHosts } from './host-gateway.ts'
 import { hostHosts, hostResolvConf } from './host-network.ts'
@@ -110,18 +111,18 @@ export function prepareContainer(rootfs: string, directory: string, layer: strin
     linkSync(`${directory}/${name}`, link)
   }
   const view = prepareCgroupView(directory, groups)
-    .map(({ source, target }) => `${escaped(source)} ${escaped(target)} none bind,ro,nosuid,nodev,noexec 0 0\n`)
+    .map(({ source, target }) => `${bindLine(source, target, ['ro', 'nosuid', 'nodev', 'noexec'])}\n`)
   writeFileSync(`${directory}/fstab`, view.join('') + CRUN_FSTAB + (layer === null ? '' : prepareLayer(layer, rootfs)))
 }
 
 /**
  * Where the task's own name leads: programs tell the others what they find there. They are not to
- * tell the address in the network of published ports, which only nodes reach. A container without
+ * tell the address in the network of published ports, which only nodes reach. A task without
  * networks has its egress address, as on Docker's default bridge.
  */
-export function namedAddresses({ container, endpoints, wayOut }: Pick<TaskRecord, 'container' | 'endpoints' | 'wayOut'>,
+export function namedAddresses({ endpoints, wayOut }: Pick<TaskRecord, 'endpoints' | 'wayOut'>,
   networks: readonly Pick<NetworkRecord, 'id' | 'vni' | 'subnet' | 'subnet6'>[]): string[] {
-  if (container !== undefined && endpoints.length === 0 && wayOut !== null) return [wayOut.address]
+  if (endpoints.length === 0 && wayOut !== null) return [wayOut.address]
   const chosen = chosenOf(endpoints.map(({ address, network: which, noIpv6 }) => {
     const network = networks.find(({ id }) => id === which)
     return { address, address6: network && noIpv6 === undefined ? ipv6Of(network, address) : null, vni: network?.vni ?? 0 }
@@ -165,7 +166,7 @@ export function renderFstab(directory: string, exists: (path: string) => boolean
   return [
     ...ownSysfs ? ['task /sys sysfs defaults 0 0'] : [],
     ...mountedFiles(HOST_ROOT, directory).filter(({ target }) => exists(target))
-      .map(({ source, target }) => `${escaped(source)} ${target} none bind 0 0`),
+      .map(({ source, target }) => bindLine(source, target)),
     '',
   ].join('\n')
 }
@@ -205,7 +206,3 @@ export function canCover(root: string, target: string, mounts: readonly Covering
  * none: tasks have theirs from us. So it sees none.
  */
 const CRUN_FSTAB = 'task /sys/fs/cgroup tmpfs ro,mode=555 0 0\n'
-
-function escaped(path: string): string {
-  return path.replace(/[\s\\]/g, sign => `\\${sign.charCodeAt(0).toString(8).padStart(3, '0')}`)
-}

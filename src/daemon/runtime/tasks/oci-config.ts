@@ -162,7 +162,7 @@ function fileMounts({ directory, isReadonly, mounts, rootfs }: OciTask): Mount[]
 function ownMount({ isReadonly, options, propagation, source, target }: OwnMount, directory: string): Mount {
   if (source === null) return { destination: target, type: 'tmpfs', source: 'tmpfs', options }
   // "ro" alone leaves what is mounted below as it is. crun before 1.4 silently ignores "rro", so both are needed.
-  // Secrets, in the task's directory, have no mounts below them, and the mount table is long with many tasks.
+  // Secrets, in the task's directory, have only read-only mounts below them, and the mount table is long with many tasks.
   const access = !isReadonly ? [] : !isBelow(source, directory) && hasMountsBelow(source) ? ['ro', 'rro'] : ['ro']
   return { destination: target, type: 'bind', source, options: ['rbind', propagation, ...options, ...access] }
 }

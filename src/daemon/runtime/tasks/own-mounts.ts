@@ -4,6 +4,7 @@
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { pathExists } from '../../../base/read-file.ts'
+import { SECRETS_FOLDER } from '../../../cluster/secrets/rows.ts'
 import { isDockerSocketMount } from '../../../cluster/services/spec/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/spec/mounts.ts'
 import { mountOptionsOf } from '../../../cluster/services/spec/volume-options.ts'
@@ -29,7 +30,7 @@ export type OwnMount = Covering & Readonly<{
   isDockerSocket?: true
 }>
 
-type MountedTask = Pick<TaskRecord, 'contents' | 'dockerApi' | 'mounts' | 'rootfs'>
+type MountedTask = Pick<TaskRecord, 'contents' | 'dockerApi' | 'mounts' | 'readOnly' | 'rootfs'>
 
 /**
  * All of a task, in the order in which they are mounted: none hides one before it.
@@ -37,12 +38,12 @@ type MountedTask = Pick<TaskRecord, 'contents' | 'dockerApi' | 'mounts' | 'rootf
  */
 export function ownMounts({ config }: Readonly<{ config: Config }>, task: MountedTask,
   directory: string): OwnMount[] {
-  const { contents, mounts, rootfs } = task
+  const { contents, mounts, readOnly, rootfs } = task
   const socket = dockerSocketOf(task, directory)
   return inOrder(rootfs ?? HOST_ROOT, [
     ...mounts.map(mount => ownMount(mount, name => volumeData(config.paths.state, name), socket)),
     ...secretMounts(directory, contents).map(({ isExecutable, source, target }) => ({
-      ...ownMount({ type: 'bind', source, target, readOnly: true }, name => name),
+      ...ownMount({ type: 'bind', source, target, readOnly: readOnly || target !== SECRETS_FOLDER }, name => name),
       options: isExecutable ? ['exec'] : [],
     })),
   ])

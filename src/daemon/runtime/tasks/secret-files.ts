@@ -2,6 +2,9 @@
 // shim an archive by a descriptor, and the shim unpacks it into a tmpfs of the task's own mount
 // namespace. So they are on no disk, no other task and nobody on the host sees them by a path, and they
 // go with the last process of the task, whatever becomes of the daemon.
+//
+// As in Docker, a task may add files to /run/secrets. That directory is a writable part of the same tmpfs, whose size
+// bounds it, and the shim mounts each secret in it read-only on itself.
 import { rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
@@ -10,6 +13,7 @@ import { type TarEntry, tarOf } from '../../../base/tar.ts'
 import { type FilledFile, type PlacedFile, SECRETS_FOLDER } from '../../../cluster/secrets/rows.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { bindLine } from './fstab.ts'
 import { isExecutableMode } from './rootfs.ts'
 
 /** In the folder of a task, what the tmpfs is mounted upon. */
@@ -31,7 +35,8 @@ export function secretMounts(directory: string, files: readonly PlacedFile[]): M
 }
 
 /**
- * Make what the tmpfs is mounted upon, with an empty file or folder for each that will be mounted from it.
+ * Make what the tmpfs is mounted upon, with an empty file or folder for each that will be mounted from it,
+ * and list the shim's read-only mounts.
  * @returns what the tmpfs is filled with, for tar(1)
  */
 export function layOut(directory: string, files: readonly FilledFile[]): Buffer {
@@ -45,6 +50,10 @@ export function layOut(directory: string, files: readonly FilledFile[]): Buffer 
     makeDirectory(`${directory}/${FOLDER}/${RUN}`, FOLDER_MODE)
     return [{ path: RUN + file.target.slice(SECRETS_FOLDER.length), uid, gid, mode, content }]
   })
+  writeFileSync(`${directory}/${FOLDER}.fstab`, files.filter(isInFolder).map(({ mode, target }) => {
+    const path = `${directory}/${FOLDER}/${RUN}${target.slice(SECRETS_FOLDER.length)}`
+    return `${bindLine(path, path, ['ro', 'nosuid', 'nodev', isExecutableMode(mode) ? 'exec' : 'noexec'])}\n`
+  }).join(''), { mode: 0o600 })
   const folders = new Set(entries.flatMap(({ path }) => foldersAbove(path, '.')))
   return tarOf([...[...folders].sort().map(path =>
     ({ path, uid: 0, gid: 0, mode: FOLDER_MODE, content: null })), ...entries])

@@ -15,9 +15,10 @@ echo "$1" > /proc/sys/kernel/hostname
 if [ -d "$2/secrets" ]; then
   # Secrets come by descriptor 5, into memory that is in this mount namespace alone. It is not swapped
   # out where the kernel can do that (Linux 6.4).
-  { mount -n -t tmpfs -o mode=700,nosuid,nodev,noexec,size=64m,noswap tmpfs "$2/secrets" 2>/dev/null ||
-    mount -n -t tmpfs -o mode=700,nosuid,nodev,noexec,size=64m tmpfs "$2/secrets"; } &&
-    env -u TAR_OPTIONS tar -xmpf - -C "$2/secrets" <&5 3>&- ||
+  { mount -n -t tmpfs -o mode=700,nosuid,nodev,noexec,size=64m,nr_inodes=8k,noswap tmpfs "$2/secrets" 2>/dev/null ||
+    mount -n -t tmpfs -o mode=700,nosuid,nodev,noexec,size=64m,nr_inodes=8k tmpfs "$2/secrets"; } &&
+    env -u TAR_OPTIONS tar -xmpf - -C "$2/secrets" <&5 3>&- &&
+    { [ ! -s "$2/secrets.fstab" ] || mount -n -a -T "$2/secrets.fstab"; } ||
     { echo 'tapmesh: cannot unpack the secrets of this task' >&2; echo 125 1<> "$2/status"; exit 125; }
   exec 5<&-
 fi
