@@ -25,7 +25,7 @@ import { VOLUME_USES_MAX } from '../../../src/cluster/services/volume-rows.ts'
 import { MEASURE_MS_MAX } from '../../../src/daemon/runtime/disk/directory-sizes.ts'
 import { REMOVE_MS_MAX } from '../../../src/kernel/process/remove-tree.ts'
 import { IMAGE_TRANSFERS_MAX } from '../../../src/daemon/runtime/images/archives.ts'
-import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
+import { HEALTH_TIME_MS_MAX, IMAGE_SHOWN_BYTES_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
 import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
 import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/runtime/images/podman.ts'
 import { DOCUMENT_BYTES_MAX } from '../../../src/daemon/runtime/images/stored-documents.ts'
@@ -99,6 +99,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ["A task's placeholders; its templated secrets and configs",
     `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],
   ['Volumes that an image declares', count(IMAGE_VOLUMES_MAX), ERROR],
+  ["Image's labels that Docker clients see on a task that is not a container", bytes(IMAGE_SHOWN_BYTES_MAX),
+    'The longest are left out.'],
   ['Time to populate a new volume', duration(COPY_MS_MAX), 'Error; the volume is not created.'],
   ['Name of an image', `${count(IMAGE_NAME_MAX)} characters`, ERROR],
   ['Manifest or configuration of an image', bytes(DOCUMENT_BYTES_MAX), 'It is not read.'],

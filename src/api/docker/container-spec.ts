@@ -21,6 +21,7 @@ import { readMounts } from './container-mounts.ts'
 import { readNetworks, readPorts } from './container-networking.ts'
 import type { Fields } from '../options/fields.ts'
 import { checkHostConfig, readHostOptions, readRestartPolicy, readSecurityOptions } from './host-config.ts'
+import { inheritable, splitInherited } from './image-labels.ts'
 import { consoleSize } from './terminal-size.ts'
 
 const template = taskTemplate.extend({
@@ -100,14 +101,13 @@ function readEnv(config: Fields, { Config }: ImageFacts): string[] {
   return [...given, ...Config?.Env?.filter(entry => !names.has(nameOf(entry))) ?? []].filter(one => one.includes('='))
 }
 
-/** The labels of the image are only shown: they must not select a network policy, or grant addresses or API access. */
+/** The labels of the image are only shown: image-labels.ts. */
 function readLabels(config: Fields,
   { Config }: ImageFacts): Pick<TaskSpec, 'dockerApi' | 'labels' | 'permittedAddresses'> {
-  const given = config.mapping('Labels') ?? {}
+  const { copied, own: given } = splitInherited(config.mapping('Labels') ?? {})
   const { dockerApi, labels } = splitDockerApiLabel(given)
-  const { [DOCKER_API_LABEL]: _, [PERMITTED_LABEL]: __, ...inherited } = Config?.Labels ?? {}
   const options = Object.entries(given).filter(([key]) => key === DOCKER_API_LABEL || key === PERMITTED_LABEL)
-  config.show('Labels', { ...inherited, ...Object.fromEntries(options) })
+  config.show('Labels', { ...inheritable(Config?.Labels), ...copied, ...Object.fromEntries(options) })
   return { dockerApi, ...splitPermittedLabel(labels) }
 }
 

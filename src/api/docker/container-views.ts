@@ -4,6 +4,8 @@ import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/spec/image-names.ts'
 import { perFamily } from '../../cluster/services/spec/port-claims.ts'
 import type { Control } from '../../daemon/control.ts'
+import { netnsPathOf } from '../../daemon/runtime/tasks/exec-words.ts'
+import type { CheckResult } from '../../daemon/runtime/tasks/health.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { NS_PER_MS } from '../options/codecs.ts'
@@ -11,6 +13,7 @@ import { type JsonObject, valueAt } from '../values/paths.ts'
 import { OPTIONS } from '../options/table.ts'
 import { statusOf, statusText } from '../values/task-status.ts'
 import { INTERFACE_OPTION } from './endpoint-spec.ts'
+import { inspectedLabels, labelsOf } from './image-labels.ts'
 import { containerConfig, containerNetworks, containerState } from './views/container.ts'
 
 export type Container = Readonly<{ view: TaskView; record: TaskRecord; networks: ReturnType<Control['networkNames']> }>
@@ -19,10 +22,6 @@ export type Container = Readonly<{ view: TaskView; record: TaskRecord; networks:
 const DEFAULT_NETWORK = 'bridge'
 const NO_ENDPOINT = { NetworkID: '', IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0, GlobalIPv6Address: '',
   MacAddress: '', Aliases: null, Links: null, DriverOpts: null }
-
-/** With those that a container has from its image. */
-export const labelsOf = ({ container, labels }: TaskRecord): Record<string, string> =>
-  container === undefined ? labels : { ...container.config['Labels'] as object, ...labels }
 
 /** A task without an image shows its program, as in `tapmesh ps`. */
 const imageOf = ({ command, image }: TaskView): string => image ?? command[0] ?? ''
@@ -48,7 +47,8 @@ export function containerSummary(container: Container, nowMs: number) {
   }
 }
 
-export function containerInspection(container: Container) {
+/** @param checks its latest health checks */
+export function containerInspection(container: Container, checks: readonly CheckResult[]) {
   const { record, view } = container
   const { Health: health, ...state } = containerState(view)
   const [path = '', ...args] = view.command
@@ -58,24 +58,44 @@ export function containerInspection(container: Container) {
   const { Env: unset = [], Healthcheck: givenCheck, ...submitted } = record.container?.config ?? {}
   return {
     Id: view.id, Created: view.createdAt, Path: path, Args: args,
-    State: { ...state, ...health != null && { Health: health } },
+    State: { ...state, ...health != null && { Health: { ...health, Log: checks.map(healthLogEntry) } } },
     Image: imageIdOf(record), Name: `/${view.name}`, RestartCount: record.container?.restartCount ?? 0,
-    Driver: 'overlay', Platform: 'linux',
+    // As with Docker's other log drivers: no file has the format of json-file.
+    Driver: 'overlay', Platform: 'linux', LogPath: '',
     HostConfig: hostConfig(container, bindings),
     Mounts: mountsOf(container),
     Config: {
       ...containerConfig(view), Image: imageOf(view), Domainname: '', Volumes: null,
       AttachStdin: false, AttachStdout: false, AttachStderr: false,
       Env: [...record.env, ...unset as string[]],
-      Cmd: view.command, Entrypoint: null, WorkingDir: record.workdir ?? '',
-      ExposedPorts: Object.fromEntries(Object.keys(bindings).map(port => [port, {}])),
+      ...commandOf(record), WorkingDir: record.workdir ?? '',
+      ExposedPorts: Object.fromEntries([...exposedOf(record), ...Object.keys(bindings)].map(port => [port, {}])),
       StopSignal: view.stopSignal?.toString(), StopTimeout: Math.ceil(view.stopGraceMs / 1000),
       Healthcheck: record.health === null ? givenCheck : { ...healthcheck(record.health), ...givenCheck as object },
-      ...submitted, Labels: labelsOf(record),
+      ...submitted, Labels: inspectedLabels(record),
     },
-    NetworkSettings: { Ports: bindings, Gateway, IPAddress, IPPrefixLen, MacAddress, Networks: networks },
+    NetworkSettings: { Ports: bindings, Gateway, IPAddress, IPPrefixLen, MacAddress, Networks: networks,
+      SandboxKey: sandboxKeyOf(view) },
   }
 }
+
+function commandOf({ command, image }: TaskRecord) {
+  const [entrypoint, args] = [command.slice(0, image?.entrypointWords ?? 0), command.slice(image?.entrypointWords ?? 0)]
+  return entrypoint.length === 0 ? { Cmd: args, Entrypoint: null }
+    : { Cmd: args.length === 0 ? null : args, Entrypoint: entrypoint }
+}
+
+/** The path of its network namespace, while it has one of its own. */
+function sandboxKeyOf(view: TaskView): string {
+  return view.pid === null || view.netns === '' ? '' : netnsPathOf(view)
+}
+
+function healthLogEntry({ endMs, exitCode, output, startMs }: CheckResult) {
+  return { Start: new Date(startMs).toISOString(), End: new Date(endMs).toISOString(), ExitCode: exitCode, Output: output }
+}
+
+const exposedOf = ({ container, image }: TaskRecord): readonly string[] =>
+  container === undefined ? image?.exposedPorts ?? [] : Object.keys(container.config['ExposedPorts'] ?? {})
 
 /** A container that does not run has its networks without addresses. */
 export function networksOf({ networks, record, view }: Container): Record<string, JsonObject & { NetworkID: string }> {
@@ -107,7 +127,7 @@ function networkMode({ record, view: { endpoints, hostNetwork } }: Container): u
 export function portsOf({ record, view: { pid, ports } }: Container): Port[] {
   if (record.networkContainer !== undefined) return []
   const targets = new Set(ports.map(({ protocol, target }) => `${target}/${protocol}`))
-  const exposed = Object.keys(record.container?.config['ExposedPorts'] ?? {}).filter(key => pid !== null && !targets.has(key))
+  const exposed = exposedOf(record).filter(key => pid !== null && !targets.has(key))
     .map(key => ({ PrivatePort: Number.parseInt(key, 10), Type: key.split('/')[1]! }))
   return ports.flatMap(port => port.mode === 'host' ? perFamily([port]) : port)
     .map(({ family, hostIp = family === 'ipv6' ? '::' : '0.0.0.0', mode, protocol, published, target }): Port =>

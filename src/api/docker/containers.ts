@@ -8,9 +8,10 @@ import type { TaskRecord } from '../../daemon/store/task-record.ts'
 import { GRACE_MS_MAX } from '../limits.ts'
 import { isRunning, STATUSES, statusOf } from '../values/task-status.ts'
 import {
-  type Container, containerInspection, containerSummary, hasImage, labelsOf, networksOf, portsOf,
+  type Container, containerInspection, containerSummary, hasImage, networksOf, portsOf,
 } from './container-views.ts'
 import { booleanFilter, type Filters, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
+import { labelsOf } from './image-labels.ts'
 import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
@@ -118,7 +119,8 @@ function list({ control, query }: Context) {
 async function inspect(context: Context) {
   const record = containerOf(context)
   const { control, query } = context
-  const shown = containerInspection({ record, view: control.tasks.view(record.id), networks: control.networkNames() })
+  const shown = containerInspection({ record, view: control.tasks.view(record.id), networks: control.networkNames() },
+    control.tasks.health.logOf(record.id))
   return isSet(query, 'size') ? (await withSizes(control, [shown]))[0] : shown
 }
 

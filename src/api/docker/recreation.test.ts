@@ -78,7 +78,8 @@ const updates = some(undefined, undefined, { NanoCpus: 25e7 }, { CpuQuota: 20_00
 /** IDs, times, the process and its health, and the names of anonymous volumes. */
 function withoutIdentity(object: object): unknown {
   return JSON.parse(
-    JSON.stringify(object, (key, value) => ['Pid', 'pid', 'Health'].includes(key) ? Boolean(value) : value)
+    JSON.stringify(object,
+      (key, value) => ['Pid', 'pid', 'Health', 'SandboxKey'].includes(key) ? Boolean(value) : value)
       .replaceAll(/\b[0-9a-f]{64}\b|\b20\d\d-\d\d-\d\dT[\d:.]+Z/g, '*'),
   )
 }

@@ -46,7 +46,7 @@ function currentState({ isAway, iteration, state }: ListedTask): string {
 export function dockerTasks(tasks: readonly ListedTask[]): object[] {
   const templates = new Map<ShownSpec, unknown>()
   return tasks.map(task => {
-    const { attachments, container, createdAt, error, exitCode, ports, spec, stateAt } = task
+    const { attachments, container, createdAt, error, exitCode, pid, ports, spec, stateAt } = task
     if (!templates.has(spec)) templates.set(spec, canonicalSpec(spec)['TaskTemplate'])
     const state = currentState(task)
     return present({
@@ -57,7 +57,7 @@ export function dockerTasks(tasks: readonly ListedTask[]): object[] {
       ServiceID: task.service, Slot: slotNumber(task), NodeID: nodeId(task),
       Status: present({
         Timestamp: stateAt, State: state, Message: MESSAGES[state] ?? state, Err: error || null,
-        ContainerStatus: container === null ? null : { ContainerID: container, ExitCode: exitCode ?? 0 },
+        ContainerStatus: container === null ? null : { ContainerID: container, PID: pid, ExitCode: exitCode ?? 0 },
         PortStatus: withoutEmpty({ Ports: ports.map(dockerPort) }),
       }),
       DesiredState: desiredState(task),

@@ -42,7 +42,7 @@ export type LocalEvent =
   | Readonly<{ type: 'prepared'; task: string }>
   /** Its process has begun, and takes no connections yet. */
   | Readonly<{ type: 'started'; task: string; container: string; awaitsPorts?: boolean }>
-  | Readonly<{ type: 'running'; task: string; container: string; listens?: number | undefined }>
+  | Readonly<{ type: 'running'; task: string; container: string; listens?: number | undefined; pid?: number | undefined }>
   /** It has begun a while ago, and takes no connections yet: why. */
   | Readonly<{ type: 'late'; task: string; error: string }>
   /** It was found out on how many ports it listens. */

@@ -276,6 +276,8 @@ export const taskRow = z.object({
   exitCode: z.int().nullable(),
   /** Id of the local task that runs it, 64 hex digits; null before there is one. */
   container: z.string().max(64).nullable(),
+  /** Of that task, once it is in service. It is only shown, so older nodes may drop it. */
+  pid: z.int().min(1).optional(),
   createdAt: ms,
   /** When its node claimed the slot for it last: when it was created, or taken up again. */
   claimedAt: ms.default(0),

@@ -108,6 +108,11 @@ export const taskRecord = z.object({
     name: z.string(),
     /** 64 hex digits */
     id: z.string(),
+    /** These three are only shown to Docker's clients. Earlier releases did not store them. */
+    labels: z.record(z.string(), z.string()).optional(),
+    exposedPorts: z.array(z.string()).optional(),
+    /** How many words of `command` are the entrypoint. */
+    entrypointWords: z.int().optional(),
   }).nullable().default(null),
   /** By which it is asked to end; its number. */
   stopSignal: z.int().default(constants.signals.SIGTERM),

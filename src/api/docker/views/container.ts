@@ -13,7 +13,7 @@ export function containerState(task: TaskView) {
     Status: status, Running: isRunning(task), Paused: status === 'paused', Restarting: status === 'restarting',
     OOMKilled: task.oomKilled, Dead: false, Pid: task.pid ?? 0, ExitCode: task.exitCode ?? 0, Error: task.error ?? '',
     StartedAt: task.startedAt ?? NO_TIME, FinishedAt: task.finishedAt ?? NO_TIME,
-    // Only the output of the last check is kept, without its times.
+    // The view has only the output of the last check, without its times.
     Health: health && { Status: health.status, FailingStreak: health.failures, Log: health.output === '' ? []
       : [{ ExitCode: health.status === 'healthy' && health.failures === 0 ? 0 : 1, Output: health.output }] },
   }

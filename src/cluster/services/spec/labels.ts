@@ -21,6 +21,7 @@ export const LABEL_PLACES: Readonly<Record<string, readonly Place[]>> = {
   'tapmesh.container': ['task'],
   'tapmesh.migration': ['volume'],
   'tapmesh.slots': ['volume'],
+  'tapmesh.image-labels': ['container'],
   'tapmesh.registry': ['secret'],
   'tapmesh.stack.version-of': ['secret', 'config'],
 }

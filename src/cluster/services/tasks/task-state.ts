@@ -15,7 +15,8 @@ const UNRECORDED = 'the record of the task on its node was lost'
 
 /** The fields of the row that a state holds as they are. */
 type Report = Readonly<
-  Pick<ServiceTaskRow, 'awaitsPorts' | 'container' | 'error' | 'exitCode' | 'isJob' | 'listens' | 'standby' | 'stateAt'>
+  Pick<ServiceTaskRow,
+    'awaitsPorts' | 'container' | 'error' | 'exitCode' | 'isJob' | 'listens' | 'pid' | 'standby' | 'stateAt'>
 >
 
 /** A task that has given up its slot, and may still have a process. */
@@ -127,9 +128,9 @@ function follow(state: TaskState, event: LocalEvent, now: Now): TaskState {
       return shownState(state) === 'starting' ? amend(state, { error: event.error }) : state
     case 'running': {
       if (['running', 'draining'].includes(shownState(state))) return state
-      const { container, listens } = event
+      const { container, listens, pid } = event
       const serving = amend(state, { container, error: '', stateAt: now.wallMs,
-        ...(listens !== undefined && { listens }) })
+        ...(listens !== undefined && { listens }), ...(pid !== undefined && { pid }) })
       return isLeaving(serving) ? hurry({ ...serving, hasServed: true }, now)
         : enter(serving, { phase: 'running' }, now)
     }
@@ -269,6 +270,7 @@ export function restoredState(task: RestoredTask, now: Now): TaskState {
 }
 
 function reportOf(row: ServiceTaskRow): Report {
-  const { awaitsPorts, container, error, exitCode, isJob, listens, standby, stateAt } = row
-  return { container, error, exitCode, isJob, listens, standby, stateAt, ...awaitsPorts && { awaitsPorts } }
+  const { awaitsPorts, container, error, exitCode, isJob, listens, pid, standby, stateAt } = row
+  return { container, error, exitCode, isJob, listens, standby, stateAt, ...awaitsPorts && { awaitsPorts },
+    ...(pid !== undefined && { pid }) }
 }

@@ -12,6 +12,8 @@ import type { ServiceTaskView, ShownSpec } from './views.ts'
 export type ListedTask = ServiceTaskView & Readonly<{
   /** Whether it has the current task template of its service. */
   isUpToDate: boolean
+  /** On its node, while it is in service; otherwise 0. */
+  pid: number
   /** Only the current and the previous spec are stored: an older task has the current one. Tasks share these objects. */
   spec: ShownSpec
   /** `addresses`, each with its network. */
@@ -34,7 +36,9 @@ export function listTasks(records: ClusterRecords, names?: readonly string[]): L
     return serviceTaskViews(records, service).map(task => {
       const fact = facts.get(task.id)
       const isUpToDate = fact === undefined || isCurrent(fact, service)
-      return { ...task, isUpToDate, spec: !isUpToDate && previous && isCurrent(fact, previous) ? previousSpec! : spec,
+      const pid = task.state === 'running' || task.state === 'draining' ? fact?.pid ?? 0 : 0
+      return { ...task, isUpToDate, pid,
+        spec: !isUpToDate && previous && isCurrent(fact, previous) ? previousSpec! : spec,
         attachments: task.addresses.map(({ network, ...addresses }) =>
           ({ ...addresses, network: networks.find(({ name }) => name === network)! })) }
     })

@@ -79,8 +79,10 @@ export class Containers {
         // The program may be copied into the container before its start.
         checkTask({ ...ready, command: [] })
         const container = { ...settings, bootId: this.bootId, ...FIRST_POLICY_STATE }
-        const task: TaskRecord = { ...planRecord(this.#parts, { ...ready, env: spec.env }, clock.wallMs()), container,
-          ...firstState('container') }
+        // Its `config` already has what clients see of the image.
+        const unpacked = { id: ready.unpacked!.id, stopSignal: ready.unpacked!.stopSignal }
+        const task: TaskRecord = { ...planRecord(this.#parts, { ...ready, env: spec.env, unpacked }, clock.wallMs()),
+          container, ...firstState('container') }
         state.tasks.add(task)
         try {
           await state.disk.saved()

@@ -39,6 +39,8 @@ const INTERVAL_MIN_MS = 100
 /** Seven days, as in requests. A timer cannot wait longer than 24 days. */
 export const HEALTH_TIME_MS_MAX = 604_800_000
 export const IMAGE_VOLUMES_MAX = 256
+/** Of the image's labels, and of its exposed ports, in the record of a task, which is saved at each change. */
+export const IMAGE_SHOWN_BYTES_MAX = 16_384
 
 /**
  * The task with all that the image says and nobody has said otherwise.
@@ -67,13 +69,29 @@ export function inImage(spec: TaskSpec, image: ImageFacts, rootfs: string): Task
   const mounts = [...spec.mounts ?? [], ...volumes]
   return {
     ...spec, command, rootfs, runtime: 'crun',
-    env: [...Env ?? [], ...spec.env],
+    env: [...(Env ?? []).filter(entry => !spec.envUnset?.includes(entry.split('=', 1)[0]!)), ...spec.env],
     user: spec.user ?? (User || undefined),
     workdir: spec.workdir ?? (WorkingDir || undefined),
     mounts: mounts.length === 0 ? undefined : mounts,
     health: mergedHealth(spec.health, spec.noHealthcheck === true ? undefined : healthOf(image)),
-    unpacked: { id: image.Id, stopSignal: signalNumber(image.Config?.StopSignal ?? '') },
+    unpacked: { id: image.Id, stopSignal: signalNumber(image.Config?.StopSignal ?? ''),
+      entrypointWords: entrypoint.length, ...shownOf(image) },
   }
+}
+
+function shownOf({ Config }: ImageFacts): { labels: Record<string, string>; exposedPorts: string[] } {
+  const ports = Object.keys(Config?.ExposedPorts ?? {}).map(key => key.includes('/') ? key : `${key}/tcp`)
+  return { labels: Object.fromEntries(shortestOf(Object.entries(Config?.Labels ?? {}))),
+    exposedPorts: shortestOf([...new Set(ports)].filter(key => /^\d{1,5}\//.test(key))) }
+}
+
+/** Leaves out the longest entries, so that the rest fits into IMAGE_SHOWN_BYTES_MAX. */
+function shortestOf<T>(entries: readonly T[]): T[] {
+  let totalBytes = 0
+  return entries.map(entry => ({ entry, bytes: Buffer.byteLength(JSON.stringify(entry)) }))
+    .sort((a, b) => a.bytes - b.bytes)
+    .filter(({ bytes }) => (totalBytes += bytes) <= IMAGE_SHOWN_BYTES_MAX)
+    .map(({ entry }) => entry)
 }
 
 /** An image with an unknown or empty signal is stopped with SIGTERM. */

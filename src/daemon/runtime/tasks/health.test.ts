@@ -136,3 +136,12 @@ test('checks that hang delay others only briefly, and not at all once they are k
   await pass(300)
   t.is(monitor.of('second')?.status, 'healthy')
 })
+
+test('the last five checks are kept with their times and exit codes', async t => {
+  const { clock, monitor, pass } = bench()
+  let count = 0
+  monitor.watch('a', { ...CHECK, intervalMs: 1000 }, async () => ({ ...ILL, exitCode: count += 1 }), 'healthy')
+  await pass(7000)
+  t.deepEqual(monitor.logOf('a').map(({ exitCode }) => exitCode), [3, 4, 5, 6, 7])
+  t.like(monitor.logOf('a').at(-1), { startMs: clock.wallMs(), endMs: clock.wallMs(), output: 'refused' })
+})

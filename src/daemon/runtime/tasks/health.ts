@@ -9,7 +9,12 @@ import type { HealthCheck } from '../../../cluster/services/rows.ts'
 export type HealthStatus = 'starting' | 'healthy' | 'unhealthy'
 
 /** `output`: what the check has said, or why it did not come to that. */
-export type Verdict = Readonly<{ isWell: boolean; output: string }>
+export type Verdict = Readonly<{ isWell: boolean; output: string; exitCode?: number }>
+
+/** A check that has ended, with wall-clock times. As in Docker, the exit code is -1 if its command has none. */
+export type CheckResult = Readonly<{ startMs: number; endMs: number; exitCode: number; output: string }>
+/** As many as Docker keeps. */
+const RESULTS_MAX = 5
 
 export type TaskHealth = Readonly<{
   status: HealthStatus
@@ -32,6 +37,7 @@ type Watched = {
   readonly check: () => Promise<Verdict | null>
   readonly alarm: Alarm
   health: TaskHealth
+  results: readonly CheckResult[]
   /** Until it has been healthy, a failure before this time does not count. */
   countsAtMs: number
   gapMs: number
@@ -62,7 +68,7 @@ export class HealthMonitor {
     this.end(id)
     const one: Watched = {
       spec, check, alarm: makeAlarm(this.#clock), awaited: [], gapMs: STARTING_GAP_MS, isSlow: false,
-      health: { status, failures: 0, output: '' },
+      health: { status, failures: 0, output: '' }, results: [],
       countsAtMs: this.#clock.nowMs() + Math.max(spec.startPeriodMs, spec.intervalMs),
     }
     this.#watched.set(id, one)
@@ -84,6 +90,11 @@ export class HealthMonitor {
   /** null: nothing is looked at. */
   of(id: string): TaskHealth | null {
     return this.#watched.get(id)?.health ?? null
+  }
+
+  /** Its latest checks, oldest first. */
+  logOf(id: string): readonly CheckResult[] {
+    return this.#watched.get(id)?.results ?? []
   }
 
   /** The first of these states that it is in, now or later; null when it is watched no more. */
@@ -117,10 +128,15 @@ export class HealthMonitor {
   }
 
   async #look(id: string, one: Watched): Promise<void> {
+    const startMs = this.#clock.wallMs()
     const verdict = await one.check()
     if (this.#watched.get(id) !== one) return
     const before = one.health.status
-    if (verdict !== null) this.#judge(one, verdict)
+    if (verdict !== null) {
+      const { isWell, exitCode = isWell ? 0 : 1, output } = verdict
+      one.results = [...one.results, { startMs, endMs: this.#clock.wallMs(), exitCode, output }].slice(-RESULTS_MAX)
+      this.#judge(one, verdict)
+    }
     if (one.health.status !== before) this.onStatus(id, one.health.status)
     this.#next(id, one)
   }

@@ -115,7 +115,9 @@ function ofImage({ facts, message }: UsageError, { image = '', imageName = image
 }
 
 function imageOf({ image = '', imageName = image, unpacked }: TaskSpec): TaskRecord['image'] {
-  return unpacked === undefined ? null : { name: imageName, id: unpacked.id }
+  if (unpacked === undefined) return null
+  const { stopSignal: _, ...facts } = unpacked
+  return { name: imageName, ...facts }
 }
 
 /** The image's check is merged in already. A service may have a start period without a check: readiness.ts. */

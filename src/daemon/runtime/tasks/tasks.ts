@@ -532,10 +532,10 @@ export class Tasks {
     try {
       const { exitCode, output } = await runBeside(task, this.#homeOf(task), command, timeoutMs)
       return exitCode === null
-        ? { isWell: false, output: `health check exceeded timeout (${timeoutMs / 1000}s)` }
-        : { isWell: exitCode === 0, output: output === '' && exitCode !== 0 ? `exit code ${exitCode}` : output }
+        ? { isWell: false, exitCode: -1, output: `health check exceeded timeout (${timeoutMs / 1000}s)` }
+        : { isWell: exitCode === 0, exitCode, output: output === '' && exitCode !== 0 ? `exit code ${exitCode}` : output }
     } catch (error) {
-      return { isWell: false, output: messageOf(error) }
+      return { isWell: false, exitCode: -1, output: messageOf(error) }
     }
   }
 

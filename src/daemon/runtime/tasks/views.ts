@@ -9,7 +9,7 @@ import { endpointShape, plugShape } from '../../network/endpoints/views.ts'
 import { type Attachment } from '../../network/networks/views.ts'
 import { routedShape } from '../../network/routed/views.ts'
 import { TASK_PHASES } from '../../store/task-phase.ts'
-import { recordedOptions, taskService, taskState, taskStdin } from '../../store/task-record.ts'
+import { recordedOptions, type TaskRecord, taskService, taskState, taskStdin } from '../../store/task-record.ts'
 import type { Covering } from './rootfs.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 
@@ -105,8 +105,10 @@ export type TaskSpec = Omit<TaskTemplate, 'secrets' | 'configs' | 'mounts'> & {
   imageName?: string | undefined
   /** The first word of `command` is an image where this node has no such program. */
   orImage?: boolean | undefined
+  /** Names of the image's variables that it does not get. */
+  envUnset?: readonly string[] | undefined
   /** By inImage(): the image is mounted at `rootfs`. */
-  unpacked?: Readonly<{ id: string; stopSignal: number }>
+  unpacked?: Readonly<Omit<NonNullable<TaskRecord['image']>, 'name'> & { stopSignal: number }>
   /** Secrets and configs that it sees as files. */
   contents?: readonly FilledFile[] | undefined
   mounts?: (TaskMount & { isOwn?: boolean | undefined })[] | undefined
