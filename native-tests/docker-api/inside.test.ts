@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { until } from '../harness/wait.ts'
-import { loadBox } from './box.ts'
+import { BOX_ROOT, loadBox } from './box.ts'
 
 const lab = useLab({ nodes: 1, peers: 'cluster',
   needs: { dockerClients: true, tools: ['podman', 'crun', 'python3'], files: ['/bin/busybox'] } })
@@ -18,14 +18,21 @@ const SERVICES = ['boxed', 'hosted']
 const sh = async (script: string) =>
   (await lab.sh(NODE, `docker() { ${DOCKER.join(' ')} "$@"; }; set -e; ${script}`)).trim()
 const containerOf = (service: string) =>
-  until(`a task of ${service}`, async () =>
-    (await lab.client(NODE).tasks()).find(({ name, phase }) => name.startsWith(`${service}.`) && phase === 'running')?.id)
+  until(`a task of ${service}`,
+    async () =>
+      (await lab.client(NODE).tasks()).find(({ name, phase }) => name.startsWith(`${service}.`) && phase === 'running')
+        ?.id)
 const inside = async (service: string, script: string) =>
   (await lab.out(NODE, ...DOCKER, 'exec', await containerOf(service), 'sh', '-c', script)).trim()
 
+async function load(name: string, settings: object): Promise<void> {
+  await lab.sh(NODE, `rm -rf ${BOX_ROOT}`)
+  await loadBox(lab, NODE, name, settings)
+}
+
 lab.test('a task without a network resolves its own name, and root can write to /', async t => {
-  await loadBox(lab, NODE, 'inside:1', {})
-  const options = '-d --stop-signal KILL --secret key --secret "src=key,target=sub/a b,mode=0555"'
+  await load('inside:1', {})
+  const options = '-d --stop-signal KILL --secret src=key,mode=0644 --secret "src=key,target=sub/a b,mode=0755"'
   await sh(`printf '#!/bin/sh\necho hidden\n' | tapmesh secret create key -
     tapmesh service create ${options} --name boxed --cap-drop ALL ${IMAGE} sleep 1d
     tapmesh service create ${options} --name hosted -- sleep 1d`)
@@ -83,4 +90,31 @@ lab.test('/run/secrets is read-only in a read-only task', async t => {
     t.match(await sh(`! tapmesh run --rm --network inside --read-only --secret key ${command} /run/secrets/x 2>&1`),
       'Read-only file system')
   }
+})
+
+lab.test("a stack of the docker CLI can use the network bridge, keep stdin open and unset the image's variables", async t => {
+  await load('inside:2', { Entrypoint: ['env'], Cmd: ['cat'], Env: ['GONE=1', 'KEPT=1'], Labels: { role: 'backup' },
+    ExposedPorts: { '80/tcp': {} } })
+  const stack = { version: '3.8', networks: { bridge: { external: true } }, services: { cat: {
+    image: 'localhost/inside:2',
+    networks: ['bridge'],
+    stdin_open: true,
+    environment: ['GONE'],
+    stop_signal: 'KILL',
+    healthcheck: { test: ['CMD', 'echo', 'fine'], interval: '1s' },
+  } } }
+  await sh(`echo '${JSON.stringify(stack)}' | docker stack deploy -d --resolve-image never -c - s`)
+  const id = await containerOf('s_cat')
+  t.equal(await inside('s_cat', 'echo ${GONE-absent} $KEPT $(ls /sys/class/net | grep eth)'), 'absent 1 eth0')
+  const task = await until('its health', async () => {
+    const [one] = JSON.parse(await sh('docker inspect $(docker service ps -q s_cat)'))
+    return one.Status.State === 'running' && one
+  })
+  t.equal(await sh(`docker ps -f label=role=backup -f expose=80 --format '{{.Ports}} {{.Networks}}'`), '80/tcp bridge')
+  const [{ Config, NetworkSettings, State }] = JSON.parse(await sh(`docker inspect ${id}`))
+  t.has(Config, { Entrypoint: ['env'], Cmd: ['cat'], OpenStdin: true, Labels: { role: 'backup' } })
+  t.match(State.Health.Log[0], { Start: /^20/, End: /^20/, ExitCode: 0, Output: 'fine\n' })
+  t.has(task.Status.ContainerStatus, { ContainerID: id, PID: State.Pid })
+  t.equal(await sh(`stat -Lc %i ${NetworkSettings.SandboxKey}`), await inside('s_cat', 'stat -Lc %i /proc/self/ns/net'))
+  await sh(`docker service create -d --no-resolve-image --replicas 0 --network bridge ${IMAGE}`)
 })

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
+import { BRIDGE_NETWORK, BRIDGE_NETWORK_ID, isBridgeNetwork } from '../../cluster/networks/bridge-network.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { NetworkView } from '../client.ts'
@@ -67,6 +68,10 @@ function inspect({ control, params, query }: Context): object {
   if (namesHostNetwork(control, params['id']!)) {
     return hostNetworkView(query.get('scope') === 'swarm' ? 'swarm' : 'local',
       control.tasks.list().filter(({ hostNetwork, pid }) => hostNetwork === true && pid !== null))
+  }
+  if (params['id'] === BRIDGE_NETWORK_ID
+    || (query.get('scope') === 'swarm' && isBridgeNetwork(params['id']!, control.networks()))) {
+    return { ...hostNetworkView('swarm'), Name: BRIDGE_NETWORK, Id: BRIDGE_NETWORK_ID, Driver: 'bridge' }
   }
   const network = defaultBridge(control, params['id']!) ?? control.network(params['id']!)
   const scope = query.get('scope') || network.scope

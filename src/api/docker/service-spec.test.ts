@@ -28,7 +28,7 @@ const REFUSED: [path: string, value: unknown][] = [
   ['TaskTemplate.Runtime', 'plugin'], ['TaskTemplate.ForceUpdate', -1], ['Mode', 'global'],
 ]
 const IGNORED: [path: string, value: unknown][] = [
-  [`${CONTAINER}.OpenStdin`, true], [`${CONTAINER}.OomScoreAdj`, 5], [`${CONTAINER}.Env`, ['UNSET']],
+  [`${CONTAINER}.OomScoreAdj`, 5], [`${CONTAINER}.Env`, ['NAME: VALUE']],
   [`${CONTAINER}.Healthcheck.StartInterval`, 1e9],
   [`${CONTAINER}.Mounts.0.Consistency`, 'cached'], [`${CONTAINER}.Mounts.0.Future`, 1], ['Future', { a: 'b' }],
   ['TaskTemplate.Placement.Platforms', [{ OS: 'linux' }]], ['TaskTemplate.Networks.0.DriverOpts', { a: 'b' }],

@@ -73,7 +73,6 @@ function checkTemplate(template: Fields): void {
 function checkContainer(container: Fields): void {
   if (container.text('Image') === undefined) throw container.error('Image', 'is required')
   if ((container.text('Isolation') ?? 'default') !== 'default') throw container.error('Isolation', 'must be "default"')
-  container.ignore('OpenStdin', 'the tasks of a service have no standard input', 'flag')
   container.ignore('OomScoreAdj', 'tapmesh does not adjust the OOM score of tasks', 'number')
   container.child('Healthcheck')
     .ignore('StartInterval', 'checks run at the same interval during the start period', 'number')

@@ -2,6 +2,7 @@
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import { findNamed } from '../../base/ids.ts'
 import { FEATURES } from '../../cluster/features/level.ts'
+import { BRIDGE_NETWORK_ID, isBridgeNetwork } from '../../cluster/networks/bridge-network.ts'
 import { HOST_NETWORK_ID, isHostNetwork } from '../../cluster/networks/host-network.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { encodeService } from '../../cluster/services/service-codec.ts'
@@ -25,7 +26,7 @@ import { mergeService } from './service-merge.ts'
 import { parseServiceSpec, type SubmittedSpec } from './service-spec.ts'
 import { canonicalSpec, submittedSpec } from './service-view.ts'
 import { differences } from './submitted.ts'
-import { atLevel } from '../../cluster/legacy/ignored-options.ts'
+import { atLevel, newerOptionsIn } from '../../cluster/legacy/ignored-options.ts'
 
 /** Enough for the counters, times and policy stamps that a row has besides its specification. */
 const HISTORY_BYTES = 512
@@ -116,7 +117,7 @@ async function prepare(context: Context, { forceUpdate, input, json, warnings }:
   }
   const { request, warnings: ignored } = atLevel(context.control.services.featureLevel().level, input)
   // If they came back, the client's next update, such as a scale, would apply them and replace the tasks.
-  if (ignored.length > 0) {
+  if (newerOptionsIn(request).length < newerOptionsIn(input).length) {
     for (const name of ['Devices', 'Hosts']) delete (valueAt(json, CONTAINER) as JsonObject)[name]
   }
   return { input: { ...request, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...ignored, ...notes] }
@@ -137,7 +138,9 @@ function spareBytes({ control }: Context, planned: ServiceSpec): number {
 /** Docker shows the IDs of networks, also if the client specified their names. */
 function resolveNetworks(json: JsonObject, networks: readonly { id: string; name: string }[]): void {
   for (const one of (valueAt(json, 'TaskTemplate.Networks') ?? []) as { Target: string }[]) {
-    one.Target = isHostNetwork(one.Target, networks) ? HOST_NETWORK_ID : findNamed('network', networks, one.Target).id
+    if (isBridgeNetwork(one.Target, networks)) one.Target = BRIDGE_NETWORK_ID
+    else
+      one.Target = isHostNetwork(one.Target, networks) ? HOST_NETWORK_ID : findNamed('network', networks, one.Target).id
   }
 }
 

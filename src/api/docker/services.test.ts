@@ -143,3 +143,22 @@ test("refusals have Docker's status codes", async t => {
   t.is((await docker.call('GET', `/tasks?${filters({ 'desired-state': ['up'] })}`)).status, 400)
   t.is((await docker.call('GET', `/nodes?${filters({ role: ['leader'] })}`)).status, 400)
 })
+
+test('the network "bridge" gives a service only egress', async t => {
+  const { client, docker } = await swarmLab(t)
+  await client.createNetwork({ name: 'inner', internal: true })
+  const create = (Name: string, ...targets: string[]) => docker.post('/services/create', { Name,
+    TaskTemplate: { ContainerSpec: { Image: 'app:1' }, Networks: targets.map(Target => ({ Target })) } })
+  const { Id } = await docker.get('/networks/bridge?scope=swarm')
+  for (const [name, target] of [['by-name', 'bridge'], ['by-id', Id]]) {
+    await create(name, target)
+    const { Spec, Version } = await docker.get(`/services/${name}`)
+    t.deepEqual(Spec.TaskTemplate.Networks, [{ Target: Id }])
+    await docker.post(`/services/${name}/update?version=${Version.Index}`, Spec)
+    await client.updateService(name, { networksAdd: [{ network: 'bridge' }] })
+    const { generation, spec } = await client.service(name)
+    t.deepEqual([generation, spec.task.networks], [1, []])
+  }
+  await create('mixed', 'bridge', 'inner', 'mynet')
+  await t.throwsAsync(create('closed', 'bridge', 'inner'), { message: /cannot give egress/ })
+})

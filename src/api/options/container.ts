@@ -3,11 +3,12 @@ import { loggingOf } from '../../cluster/services/spec/log-options.ts'
 import type { Ulimit } from '../../cluster/services/spec/resources.ts'
 import { inheritedLabels, withoutInheritedLabels } from '../../cluster/services/spec/stack-label.ts'
 import { OPTION_ENTRIES_MAX } from '../../cluster/services/spec/limits.ts'
+import { VARIABLE_NAME } from '../../cluster/services/spec/task-options.ts'
 import { environmentIn } from '../values/env-file.ts'
 import { ulimitOf } from '../values/resources.ts'
 import { environmentOf } from '../values/words.ts'
 import { each, LIST, MAPPING, TEXT, withoutEmpty } from './codecs.ts'
-import type { Codec } from './option.ts'
+import type { Codec, View } from './option.ts'
 
 type Labels = Record<string, string>
 
@@ -25,12 +26,28 @@ export const ENV: Codec<string[]> = {
   fromDocker(container, name) {
     const env = container.texts(name) ?? []
     const assignments = env.filter(entry => entry.includes('='))
-    if (assignments.length < env.length) {
-      container.warn(name, 'has entries without "=", which are ignored: they do not unset variables of the image')
+    if (assignments.length + unsetNames(env).length < env.length) {
+      container.warn(name,
+        `has entries that are ignored: specify NAME=VALUE, or up to ${OPTION_ENTRIES_MAX} names to unset`)
     }
     return assignments
   },
+  toDocker: (env, { isDocker, spec }) => isDocker ? dockerEnv(spec) : env,
 }
+
+/** Stack files and Docker clients list them among the variables, without a value. */
+export const ENV_UNSET: Codec<string[]> = {
+  ...LIST,
+  shape: ENV.shape!,
+  fromStack: (variables: Record<string, string | null> = {}) =>
+    unsetNames(Object.keys(variables).filter(name => variables[name] === null)),
+  fromDocker: (container, name) => unsetNames(container.texts(name) ?? []),
+  toDocker: (names, { isDocker, spec }) => isDocker ? dockerEnv(spec) : names,
+}
+
+const unsetNames = (entries: readonly string[]): string[] =>
+  entries.filter(entry => VARIABLE_NAME.test(entry)).slice(0, OPTION_ENTRIES_MAX)
+const dockerEnv = ({ task: { env, envUnset = [] } }: View['spec']): string[] => [...env, ...envUnset]
 
 export const ENV_FILE: Codec = {
   list: each(environmentIn),

@@ -82,6 +82,7 @@ const SAMPLES: Partial<Record<Field, Sample[]>> = {
   'hosts': plain(['db:10.0.0.5', 'a:::1', 'db:10.0.0.4', 'node:host-gateway']),
   'devices': [{ value: ['/dev/fuse', '/dev/serial/by-path/pci-0000:00:14.0-usb-0:2:1.0:/dev/zigbee:rw', '/dev/sda:r'],
     keys: ['/dev/fuse', '/dev/serial/by-path/pci-0000:00:14.0-usb-0:2:1.0', '/dev/sda'] }],
+  'envUnset': [{ value: ['GONE', 'ALSO_GONE'], yaml: { GONE: null, ALSO_GONE: null } }],
   'dns': plain(['10.0.0.2', '10.0.0.1']),
   'dnsSearch': plain(['b.test', 'a.test'], ['.']),
   'dnsOptions': plain(['rotate', 'ndots:2']),

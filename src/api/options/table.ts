@@ -9,7 +9,8 @@ import { labelsOf, wholeNumber } from '../values/words.ts'
 import { GRACE_MS_MAX, PIDS_UNLIMITED } from '../limits.ts'
 import { BOOLEAN, choice, COMMAND, count, CPUS, each, LIST, MAPPING, MEMORY, OPTIONAL_TIME, RATIO, TEXT, TEXT_OR_LIST,
   time } from './codecs.ts'
-import { CONTAINER_LABELS, dockerUlimits, ENV, ENV_FILE, HOSTS, LOG_DRIVER, LOG_OPTIONS, ULIMITS } from './container.ts'
+import { CONTAINER_LABELS, dockerUlimits, ENV, ENV_FILE, ENV_UNSET, HOSTS, LOG_DRIVER, LOG_OPTIONS,
+  ULIMITS } from './container.ts'
 import { DEVICES, dockerDevices } from './devices.ts'
 import { files } from './files.ts'
 import { HEALTH_COMMAND, HEALTH_PORT, healthSetting, NO_HEALTHCHECK } from './health.ts'
@@ -97,6 +98,9 @@ export const OPTIONS: readonly Option[] = [
     .flag('-e, --env <key=value>',
       'set an environment variable; KEY alone takes the value from the current environment',
       edit('an environment variable', '<key>')),
+  option('envUnset', ENV_UNSET, SERVICE).compose('environment').container('Env').inspect(`${CONTAINER}.EnvUnset`)
+    .flag('--env-unset <key>', 'remove an environment variable of the image',
+      edit('a variable of the image that new tasks do not get', '<key>')),
   option('workdir', PATH).compose('working_dir').container('Dir').config('WorkingDir')
     .flag('-w, --workdir <directory>', 'working directory'),
   option('user', TEXT).compose('user').container('User').config()
@@ -104,6 +108,9 @@ export const OPTIONS: readonly Option[] = [
   option('tty', BOOLEAN).compose('tty').container('TTY').config('Tty')
     .flag('-t, --tty', 'allocate a pseudo-TTY')
     .flag('--tty=false', 'do not allocate a pseudo-TTY (default)', { only: SERVICE }),
+  option('openStdin', BOOLEAN, SERVICE).compose('stdin_open').container('OpenStdin')
+    .flag('--open-stdin', 'keep stdin open in new tasks')
+    .flag('--open-stdin=false', 'give new tasks an empty stdin (default)'),
   option('hostname', TEXT).compose('hostname').container('Hostname').config()
     .flag('--hostname <name>', 'task hostname (default: the first 12 characters of the task ID)'),
   option('stopGraceMs', time(Math.ceil, GRACE_MS_MAX)).compose('stop_grace_period').container('StopGracePeriod')

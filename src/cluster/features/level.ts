@@ -71,6 +71,8 @@ export const FEATURES = {
   addressConstraints: 8,
   /** The VIP of a service in a network is chosen by the user. */
   chosenVips: 8,
+  /** Services with an open stdin, or without some variables of their image. */
+  stdinAndUnset: 8,
 } as const
 export type Feature = keyof typeof FEATURES
 

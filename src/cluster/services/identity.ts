@@ -5,7 +5,7 @@ import { type Capability, levelOfCapability } from '../legacy/capabilities.ts'
 import { capabilitiesOf, isLegacy, legacyTemplate, newerOptions } from '../legacy/template.ts'
 import { FORMER_IDS_MAX, type ServiceSpec, type ServiceTemplate } from './rows.ts'
 import { dockerApiOf } from './spec/docker-socket.ts'
-import { hasSameTasks } from './spec/effect.ts'
+import { hasSameTasks, LIVE_OPTIONS } from './spec/effect.ts'
 import { fieldsLevel, laterFeatures } from './spec/levels.ts'
 import { idsOf, newTemplateId } from './templates.ts'
 
@@ -18,7 +18,7 @@ export function addedFeatures(task: ServiceTemplate, before: ServiceTemplate | u
   const all = [...neededLevels(task, needs)]
   if (before === undefined) return all
   if (hasSameTasks(task, before)) {
-    return all.filter(([feature]) => (feature === 'nearest' || feature === 'onNodeLoss') && !before[feature])
+    return all.filter(([feature]) => LIVE_OPTIONS.some(name => name === feature && !before[name]))
   }
   // A row written below level 3 mounts Docker's socket without the option.
   const dockerApi = before.dockerApi ?? dockerApiOf({ mounts: before.mounts })

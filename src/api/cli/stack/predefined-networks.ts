@@ -1,9 +1,8 @@
 // Resolves Docker's networks "host" and "bridge" in a stack, unless an overlay network from an earlier release has the
 // name. Stacks use "bridge" to reach the outside without an overlay network. Tasks here need none.
+import { BRIDGE_NETWORK } from '../../../cluster/networks/bridge-network.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
 import type { StackPlan } from './file/plan.ts'
-
-export const BRIDGE_NETWORK = 'bridge'
 
 /** @param networks of the cluster */
 export function withPredefinedNetworks(plan: StackPlan, networks: readonly Readonly<{ name: string }>[]) {

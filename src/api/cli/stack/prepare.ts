@@ -10,8 +10,9 @@ import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVers
 import { attempt, inFileOrder, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
 import { policiesOf, type PolicyChanges, policyChanges } from './policies.ts'
-import { atLevel, newerOptionsIn } from '../../../cluster/legacy/ignored-options.ts'
-import { BRIDGE_NETWORK, withPredefinedNetworks } from './predefined-networks.ts'
+import { atLevel } from '../../../cluster/legacy/ignored-options.ts'
+import { BRIDGE_NETWORK } from '../../../cluster/networks/bridge-network.ts'
+import { withPredefinedNetworks } from './predefined-networks.ts'
 import { choosesVip, inVipOrder, vipsAtLevel } from './vips.ts'
 
 /** Docker's predefined networks. */
@@ -63,7 +64,7 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   const policies = policyChanges(stack, plan, allPolicies, prune, refuse)
   warnings.push(...policies.warnings)
   const wanted = new Set([...plan.services.map(({ body }) => body.name), ...plan.refused.service])
-  const needsLevel = plan.services.some(({ body }) => newerOptionsIn(body).length > 0 || choosesVip(body))
+  const needsLevel = plan.services.some(({ body }) => atLevel(0, body).warnings.length > 0 || choosesVip(body))
   const level = needsLevel ? (await client.featureLevel()).level : Infinity
   const services = inVipOrder(plan.services.map(({ body, place }) => {
     const { request, warnings: ignored } = atLevel(level, withVersions(body, contents))

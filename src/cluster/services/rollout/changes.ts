@@ -15,7 +15,7 @@ import {
 import { firstVersion, nextVersion } from '../versions.ts'
 import { encodeService } from '../service-codec.ts'
 import { isLive } from '../slots.ts'
-import { chosenVipsOf, hasSameTasks } from '../spec/effect.ts'
+import { chosenVipsOf, hasSameTasks, liveOptionsOf } from '../spec/effect.ts'
 import { fieldsLevel } from '../spec/levels.ts'
 import { isCurrent, templateOf } from '../templates.ts'
 import { nextKept } from './kept-tasks.ts'
@@ -116,11 +116,10 @@ function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): Serv
 
 /** `task` with those options of `wanted` that replace no task. */
 function aliasOf(task: ServiceTemplate, wanted: ServiceTemplate): ServiceTemplate {
-  const { nearest, onNodeLoss } = wanted
   const networks = isDeepStrictEqual(chosenVipsOf(wanted), chosenVipsOf(task)) ? task.networks : wanted.networks
-  if (nearest === task.nearest && onNodeLoss === task.onNodeLoss && networks === task.networks) return task
+  if (isDeepStrictEqual(liveOptionsOf(wanted), liveOptionsOf(task)) && networks === task.networks) return task
   if (isLegacy(task)) return withIdsOf(wanted, task)
-  const changed = { ...task, nearest, networks, onNodeLoss }
+  const changed = { ...task, ...liveOptionsOf(wanted), networks }
   return withIdsOf({ ...changed, identity: { ...task.identity, level: fieldsLevel(changed) } }, task)
 }
 

@@ -10,14 +10,25 @@ import { isDockerSocketMount } from './docker-socket.ts'
 import { familiarName } from './image-names.ts'
 import { cleanPath } from './mounts.ts'
 
+/**
+ * The options whose change replaces no task. The last two apply to tasks that start later: releases below level 8 ignored
+ * them in stack files, so the first deployment of an unchanged file after an upgrade adds them.
+ */
+export const LIVE_OPTIONS = ['nearest', 'onNodeLoss', 'openStdin', 'envUnset'] as const
+
+export function liveOptionsOf(task: ServiceTemplate): Pick<ServiceTemplate, typeof LIVE_OPTIONS[number]> {
+  return Object.fromEntries(LIVE_OPTIONS.map(name => [name, task[name]]))
+}
+
 /** A text that is equal for two templates exactly when their tasks behave alike. */
 export function effectOf(template: ServiceTemplate): string {
-  const { configs, identity: _, nearest: _nearest, onNodeLoss: _onNodeLoss, secrets, ...task } = template
+  const { configs, identity: _, secrets, ...task } = template
   const { entrypoint, hosts = [], imageName, mounts = [], resources, stopSignal } = task
   const hostName = (entry: string): string => entry.slice(0, entry.indexOf(':'))
   return canonical({
     ...withoutDefaults({
       ...task,
+      ...Object.fromEntries(LIVE_OPTIONS.map(name => [name, undefined])),
       imageName: imageName && familiarName(imageName.replace(/@.*/, '')),
       stopSignal: stopSignal && parseSignal(stopSignal),
       dockerApi: mounts.some(isDockerSocketMount) && (task.dockerApi ?? 'read-only'),
@@ -58,7 +69,7 @@ export function chosenVipsOf({ networks }: Pick<ServiceTemplate, 'networks'>): M
 export function hasSameEffect(a: ServiceSpec, b: ServiceSpec): boolean {
   const settingsOf = (
     { ports, submitted: _submitted, task, ...settings }: ServiceSpec,
-  ) => [settings, setOf(ports), chosenVipsOf(task), task.nearest, task.onNodeLoss]
+  ) => [settings, setOf(ports), chosenVipsOf(task), liveOptionsOf(task)]
   return isDeepStrictEqual(settingsOf(a), settingsOf(b)) && hasSameTasks(a.task, b.task)
 }
 

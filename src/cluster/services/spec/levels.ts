@@ -10,6 +10,8 @@ export const FEW_NETWORKS_MAX = 8
 const OPTION_LEVELS: Readonly<Partial<Record<keyof ServiceOptions, number>>> = {
   permittedAddresses: FEATURES.permittedAddresses,
   nearest: FEATURES.nearestTask,
+  openStdin: FEATURES.stdinAndUnset,
+  envUnset: FEATURES.stdinAndUnset,
 }
 
 /** Also a task record, whose signal is a number. */

@@ -14,6 +14,7 @@ import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
 import { DOCKER_API_LEVELS, NEAREST_PATTERN, NEAREST_VALUES, NODE_LOSS_ACTIONS } from './modes.ts'
 
 export const PLACEMENT_PREFS_MAX = 8
+export const VARIABLE_NAME = /^[^=\s\0]{1,255}$/
 
 /** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
 const SYSCTL =
@@ -112,6 +113,9 @@ export const serviceOptions = taskOptions.extend(z.object({
   placementPrefs: z.array(text.regex(/^spread=(?:node|engine)\.labels\.[\w./-]+$/,
     'must have the form spread=node.labels.KEY')).max(PLACEMENT_PREFS_MAX)
     .describe('Spread tasks evenly over the values of node labels, such as "spread=node.labels.zone"'),
+  openStdin: z.boolean().describe('Keep stdin open. A change replaces no task'),
+  envUnset: listOf(text.regex(VARIABLE_NAME, 'must be the name of a variable'))
+    .describe('Variables of the image that tasks do not get. A change replaces no task'),
   onNodeLoss: oneOf(...NODE_LOSS_ACTIONS).describe('"wait": a task is not replaced until its node confirms that it has '
     + 'stopped, or is removed; default: "replace"'),
   nearest: text.regex(NEAREST_PATTERN, `must be ${NEAREST_VALUES}`).describe('"node": each node sends new connections to '

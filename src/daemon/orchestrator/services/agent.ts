@@ -317,7 +317,7 @@ export class ServiceAgent {
     const found = await ready
     if (found === null) return
     const listens = found < 0 ? undefined : found
-    this.#tell(link, { type: 'running', task: id, container, listens })
+    this.#tell(link, { type: 'running', task: id, container, listens, pid: this.#pidOf(container) })
     if (link === this.#link) await this.#learn(id, openPorts, listens)
   }
 
@@ -351,6 +351,10 @@ export class ServiceAgent {
     return () => link === this.#link && link !== null ? this.#parts.openPorts(container, published) : null
   }
 
+  #pidOf(container: string): number | undefined {
+    return this.#parts.state.tasks.get(container)?.pid ?? undefined
+  }
+
   /** Tell when a task with a check takes connections, and when it is not well any more. */
   async #followHealth(id: string, container: string): Promise<void> {
     const { log, tasks } = this.#parts
@@ -359,7 +363,7 @@ export class ServiceAgent {
     void this.#explain(id, known, () => `not healthy yet${colon(this.#saidOf(container))}`)
     let status = await known
     if (status === 'healthy') {
-      this.#tell(link, { type: 'running', task: id, container })
+      this.#tell(link, { type: 'running', task: id, container, pid: this.#pidOf(container) })
       status = await tasks.reaches(container, 'unhealthy')
     }
     if (status !== 'unhealthy') return
@@ -461,7 +465,7 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder, content
       [`${LABEL}.task.name`]: fullName,
     },
     health: template.health && givenHealth(template.health),
-    stdin: 'none',
+    stdin: template.openStdin === true ? 'open' : 'none',
     awaitsClient: false,
     service: { service: service.id, slot, taskId: task },
     promiscuous: false,

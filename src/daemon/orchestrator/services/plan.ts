@@ -10,6 +10,7 @@ import { clusterLevel, FEATURES, requireLevel } from '../../../cluster/features/
 import { keptHealth } from '../../../cluster/legacy/health.ts'
 import { portListOf } from '../../../cluster/legacy/ports.ts'
 import { isHiddenConstraint } from '../../../cluster/legacy/template.ts'
+import { withoutBridge } from '../../../cluster/networks/bridge-network.ts'
 import { checkHostNetwork, splitHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/spec/constraints.ts'
@@ -62,7 +63,7 @@ const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 export type PlanFacts = Pick<VipFacts, 'userOf' | 'warn'> & Readonly<{
   networks: readonly Readonly<{
     id: string; name: string; encrypted?: boolean | undefined; subnet6?: string | undefined
-    subnet?: string | undefined; gateway?: string | undefined
+    subnet?: string | undefined; gateway?: string | undefined; internal?: boolean | undefined
   }>[]
   /** Networks that `network ls` shows, but that only this node has. */
   localNetworks?: readonly Readonly<{ id: string; name: string }>[]
@@ -105,7 +106,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
     throw new ConflictError(`service "${name}" cannot change mode from ${shownMode(before)} to ${mode}; `
       + 'remove it first', { name })
   }
-  const { hasHost, others: networks } = splitHostNetwork(task.networks, facts.networks)
+  const { hasHost, others: networks } = splitHostNetwork(withoutBridge(task.networks, facts.networks), facts.networks)
   const spec = checked({
     name, labels, endpointMode, ports, update, rollback, scheduler, weights,
     mode: isGlobalMode(mode) ? 'global' : 'replicated',
@@ -207,6 +208,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
     if (task.networks.some(one => one.id === id)) return id
     throw new ConflictError(`service "${name}" is not attached to network "${which}"`, { network: which })
   }))
+  const kept = task.networks.filter(({ id }) => !gone.has(id))
   const removed = new Set(change.envRemove)
   const env = task.env.filter(entry => !removed.has(nameOf(entry)))
   const dropped = new Set(change.constraintsRemove?.map(storedConstraint))
@@ -229,7 +231,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
     configs: files('config'),
     mounts: changedMounts(before, change),
     env: [...env, ...change.envAdd ?? []],
-    networks: withAttachments(task.networks.filter(({ id }) => !gone.has(id)), (change.networksAdd ?? [])
+    networks: withAttachments(kept, withoutBridge(change.networksAdd ?? [], facts.networks, kept)
       .map(one => attachmentOf({ name, endpointMode: change.endpointMode ?? before.endpointMode }, one, facts))),
     restart: { ...task.restart, ...change.restart },
     constraints: [...constraints, ...change.constraintsAdd ?? []],
@@ -325,6 +327,8 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     dockerApi: dockerApiOf(isDefault ? { mounts: leveled.mounts } : leveled),
     onNodeLoss: task.onNodeLoss === 'wait' ? task.onNodeLoss : undefined,
     nearest: task.nearest === 'none' ? undefined : task.nearest,
+    openStdin: task.openStdin || undefined,
+    envUnset: task.envUnset?.length ? [...new Set(task.envUnset)].sort() : undefined,
     // Without an image they have no effect, and neither a row of level 3 nor the API has a place for them.
     ...task.image === undefined && { entrypoint: undefined, noHealthcheck: undefined } }
   const planned = planPorts(serviceIdOf(name), name, ports, facts)

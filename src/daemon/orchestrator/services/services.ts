@@ -473,8 +473,8 @@ export class Services {
   #facts({ records }: ClusterLink, service?: string): PlanFacts {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
-    const networks = [...records.networks].map(([id, { encrypted, gateway, name, subnet, subnet6 }]) =>
-      ({ id, name, encrypted, subnet, subnet6, gateway }))
+    const networks = [...records.networks].map(([id, { encrypted, gateway, internal, name, subnet, subnet6 }]) =>
+      ({ id, name, encrypted, subnet, subnet6, gateway, internal }))
     const localNetworks = this.#parts.state.networks.list().filter(({ scope }) => scope === 'local')
     return { networks, localNetworks, services: records.facts.serviceIndex, reserved, ...clusterLevels(records),
       contents: contentFacts(records, service), portConflicts: portConflictsOf(records),

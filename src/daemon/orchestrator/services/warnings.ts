@@ -9,6 +9,7 @@ import { placementRecords } from '../../../cluster/services/rollout/changes.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import { isChecked, serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { hasGaps, isLive, wantedSlots } from '../../../cluster/services/slots.ts'
+import { hasSameTasks } from '../../../cluster/services/spec/effect.ts'
 import { fits } from '../../../cluster/services/spec/constraints.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { labelWarnings } from '../../../cluster/services/spec/labels.ts'
@@ -36,7 +37,15 @@ export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: 
     ...nearestWarnings(spec, records.facts.nodes),
     ...closedPortWarnings(records, spec),
     ...nameServerWarnings(records, spec),
+    ...newTaskWarnings(spec, before),
   ]
+}
+
+function newTaskWarnings({ name, task }: ServiceSpec, before: ServiceSpec | undefined): string[] {
+  if (before === undefined || task.job !== undefined || !hasSameTasks(task, before.task)) return []
+  if (task.openStdin === before.task.openStdin && String(task.envUnset) === String(before.task.envUnset)) return []
+  return [`the change to stdin or to unset variables of service "${name}" applies only to new tasks; to replace the `
+    + `running ones, run \`tapmesh service update --force ${name}\``]
 }
 
 /** What a specification that is not written yet means for the slots of its service and their data. */

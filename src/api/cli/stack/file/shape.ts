@@ -51,7 +51,6 @@ export const IGNORED: Readonly<Record<string, string>> = {
   restart: 'use deploy.restart_policy',
   security_opt: "tasks use Docker's default seccomp profile",
   shm_size: '/dev/shm is always 64 MiB',
-  stdin_open: 'service tasks have no stdin',
   userns_mode: 'tasks do not use user namespaces',
 }
 
