@@ -1,4 +1,6 @@
 // The responses of container list and inspect, from the view and the record of a task.
+import { existsSync } from 'node:fs'
+import { constants } from 'node:os'
 import { CONTAINER_NETWORK_PREFIX } from '../../cluster/networks/container-network.ts'
 import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/spec/image-names.ts'
@@ -70,7 +72,7 @@ export function containerInspection(container: Container, checks: readonly Check
       Env: [...record.env, ...unset as string[]],
       ...commandOf(record), WorkingDir: record.workdir ?? '',
       ExposedPorts: Object.fromEntries([...exposedOf(record), ...Object.keys(bindings)].map(port => [port, {}])),
-      StopSignal: view.stopSignal?.toString(), StopTimeout: Math.ceil(view.stopGraceMs / 1000),
+      StopSignal: signalName(view.stopSignal), StopTimeout: Math.ceil(view.stopGraceMs / 1000),
       Healthcheck: record.health === null ? givenCheck : { ...healthcheck(record.health), ...givenCheck as object },
       ...submitted, Labels: inspectedLabels(record),
     },
@@ -78,6 +80,9 @@ export function containerInspection(container: Container, checks: readonly Check
       SandboxKey: sandboxKeyOf(view) },
   }
 }
+
+const signalName = (signal: number | undefined): string | undefined =>
+  Object.entries(constants.signals).find(([, number]) => number === signal)?.[0] ?? signal?.toString()
 
 function commandOf({ command, image }: TaskRecord) {
   const [entrypoint, args] = [command.slice(0, image?.entrypointWords ?? 0), command.slice(image?.entrypointWords ?? 0)]
@@ -87,7 +92,7 @@ function commandOf({ command, image }: TaskRecord) {
 
 /** The path of its network namespace, while it has one of its own. */
 function sandboxKeyOf(view: TaskView): string {
-  return view.pid === null || view.netns === '' ? '' : netnsPathOf(view)
+  return view.netns !== '' && existsSync(netnsPathOf(view)) ? netnsPathOf(view) : ''
 }
 
 function healthLogEntry({ endMs, exitCode, output, startMs }: CheckResult) {

@@ -26,7 +26,7 @@ test("a recreation keeps the image's labels apart from the container's own, also
 
 test("the task of a service shows its image's labels, ports and entrypoint", async t => {
   const { client, control, docker } = await swarmLab(t)
-  await client.createService({ name: 'web', image: 'labeled:1' })
+  await client.createService({ name: 'web', image: 'labeled:1', stopSignal: 'USR1' })
   await until(async () => (await client.service('web')).running === 1, 'a running task')
   const [listed] = await docker.get(`/containers/json?${filters({ label: ['role=backup'], expose: ['80'] })}`)
   t.deepEqual(listed.Ports, [{ PrivatePort: 80, Type: 'tcp' }])
@@ -34,7 +34,7 @@ test("the task of a service shows its image's labels, ports and entrypoint", asy
   t.false('role' in control.tasks.find(listed.Id).labels)
 
   const { Config, LogPath, State } = await docker.get(`/containers/${listed.Id}/json`)
-  t.like({ ...Config, LogPath }, { Entrypoint: ['/bin/app'], Cmd: ['serve'], LogPath: '' })
+  t.like({ ...Config, LogPath }, { Entrypoint: ['/bin/app'], Cmd: ['serve'], StopSignal: 'SIGUSR1', LogPath: '' })
   t.deepEqual(Config.ExposedPorts, { '80/tcp': {} })
   t.is((await docker.get('/tasks'))[0].Status.ContainerStatus.PID, State.Pid)
   const { Id } = await docker.post('/containers/create', Config)
