@@ -94,7 +94,7 @@ lab.test('a task on a worker reads what was made on a manager', async t => {
   await until('it has read its own', async () =>
     (await serviceOutput(lab, 'node1', id)).join().includes(digestOf(marker)))
   t.equal(await inTask('node1', 'db', `cd /run/secrets; stat -c '%u %g %a' db-password app/own; sha256sum <db-password
-    cat /etc/tapmesh-site.conf; (echo >>db-password) 2>&1 | grep -o Read-only; stat -f -c %T /etc/tapmesh-site.conf`),
+    cat /etc/tapmesh-site.conf; chmod 600 app/own 2>&1 | grep -o Read-only; stat -f -c %T /etc/tapmesh-site.conf`),
   [`0 0 444`, '65534 65534 400', `${digestOf(marker)}  -`, 'listen 80',
     'Read-only', 'tmpfs'].join('\n'))
   t.notMatch(await lab.tapmesh('node1', 'secret', 'inspect', 'db-password'), /Data/)

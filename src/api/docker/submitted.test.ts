@@ -184,7 +184,7 @@ test("a mount without Type, a wrong constraint and the Docker socket get Docker'
 test('a service that fits its row is accepted, even if its spelling does not', async t => {
   const { docker, generation, update } = await lab(t)
   const Env = Array.from({ length: 50 }, (_, n) => `V${n}=${'x'.repeat(4000)}`)
-  const spec = specOf({ Env: [...Env, 'UNSET'], Isolation: 'default' }, { ForceUpdate: 7 })
+  const spec = specOf({ Env: [...Env, 'NOT A NAME'], Isolation: 'default' }, { ForceUpdate: 7 })
   await docker.post('/services/create', spec)
   t.is((await update(spec)).status, 200)
   t.deepEqual((await docker.get('/services/web')).Spec.TaskTemplate.ContainerSpec,

@@ -14,7 +14,7 @@ import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
 import { DOCKER_API_LEVELS, NEAREST_PATTERN, NEAREST_VALUES, NODE_LOSS_ACTIONS } from './modes.ts'
 
 export const PLACEMENT_PREFS_MAX = 8
-export const VARIABLE_NAME = /^[^=\s\0]{1,255}$/
+export const VARIABLE_NAME = /^[^=:\s\0]{1,255}$/
 
 /** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
 const SYSCTL =
