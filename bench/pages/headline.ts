@@ -24,9 +24,10 @@ export function withHeadline(readme: string, headline: string): string {
 
 /**
  * @param partial a later run. It supplies each line for which it has all figures, so no ratio mixes two runs.
+ * @param last the cells of a line from another benchmark, which names its own conditions
  * @throws BenchError if a figure is missing or has too few turns
  */
-export function headlineOf(apps: AppsReport, partial?: AppsReport): string {
+export function headlineOf(apps: AppsReport, partial?: AppsReport, last?: string[]): string {
   const peers = PEER_PLATFORMS.map(({ name }) => name)
     .filter(name => newerRelease(name, apps.versions[name] ?? '') === null)
   const newest = (lineOf: LineOf): string[] => (partial && markedLine(partial, lineOf)) ?? lineOf(apps)
@@ -38,6 +39,7 @@ export function headlineOf(apps: AppsReport, partial?: AppsReport): string {
     newest(run => requestLine(run, 'HTTP requests, 4 connections', 'http4', ['swarm'])),
     requestLine(apps, 'Encrypted HTTP requests, 64 connections', 'encrypted64', peers),
     memoryLine(apps, peers),
+    ...last === undefined ? [] : [last],
   ]
   return [
     '| | tapmesh | Compared with | Ratio or difference |',

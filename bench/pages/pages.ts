@@ -6,6 +6,7 @@ import type { AppsReport } from '../applications/results.ts'
 import { direct, haproxy, nftables } from '../balancer/balancers.ts'
 import { type BalanceReport, balanceTextOf } from '../balancer/report.ts'
 import { tapmeshBalancer } from '../balancer/tapmesh.ts'
+import { swarmLineOf, type SwarmReport, swarmTextOf } from '../orchestration/report.ts'
 import { chartOf } from '../tunnel/chart.ts'
 import type { Report } from '../tunnel/report.ts'
 import { textOf } from '../tunnel/text.ts'
@@ -15,6 +16,7 @@ export const BENCH = join(import.meta.dirname, '..')
 export const README = join(BENCH, '..', 'README.md')
 /** A run of some rows of bench/apps that is newer than the complete one. */
 export const APPS_PARTIAL = 'apps-partial.json'
+export const SWARM_LATEST = 'swarm-latest.json'
 
 /** The contents of each generated file, by its path below bench/. */
 export function pages(): Record<string, string> {
@@ -29,12 +31,14 @@ export function pages(): Record<string, string> {
       + balanceTextOf(balance, balancers),
     'APPS.md': headOf('Application benchmark', 'bench/apps', 'apps-latest.json')
       + appsTextOf(withoutBefore(stored<AppsReport>('apps-latest.json'))) + partialSection(),
+    'SWARM.md': swarmPage(),
   }
 }
 
 /** The README with the stored figures in its table. */
 export function readme(): string {
-  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), partialRun())
+  const swarm = swarmRun()
+  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), partialRun(), swarm && swarmLineOf(swarm))
   return withHeadline(readFileSync(README, 'utf8'), headline)
 }
 
@@ -45,6 +49,16 @@ export function writePages(): void {
 
 function partialRun(): AppsReport | undefined {
   return existsSync(join(BENCH, 'results', APPS_PARTIAL)) ? withoutBefore(stored<AppsReport>(APPS_PARTIAL)) : undefined
+}
+
+function swarmRun(): SwarmReport | undefined {
+  return existsSync(join(BENCH, 'results', SWARM_LATEST)) ? stored<SwarmReport>(SWARM_LATEST) : undefined
+}
+
+function swarmPage(): string {
+  const [title, report] = ['Orchestration benchmark', swarmRun()]
+  if (report !== undefined) return headOf(title, 'bench/swarm', SWARM_LATEST) + swarmTextOf(report)
+  return `# ${title}\n\nNo run is stored. \`bench/swarm --write\` generates this page.\n`
 }
 
 /** Without memory, which depends on the rows that ran. */

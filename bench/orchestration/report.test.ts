@@ -1,0 +1,26 @@
+import test from 'ava'
+import { swarmLineOf, swarmTextOf } from './report.ts'
+
+const report = {
+  when: '2027-01-03T10:00:00Z',
+  rounds: 3,
+  disturbed: 0,
+  machine: { cores: 2 },
+  versions: { 'Docker Engine': '26.1.5' },
+  samples: {
+    tapmesh: { startSeconds: [3, 2.04, 1], updateSeconds: [9, 12, 15], failoverSeconds: [30, 31, 29] },
+    swarm: { startSeconds: [4, 3.96, 3.5], updateSeconds: [10, 16, 20], failoverSeconds: [20, 21, 19] },
+  },
+}
+
+test("the README's row has medians, and ratios of the figures that it shows", t => {
+  t.deepEqual(swarmLineOf(report).slice(1),
+    ['2.0, 12.0 and 30.0 s', 'Docker Swarm 26.1.5: 4.0, 16.0 and 20.0 s', '0.50×, 0.75× and 1.50×'])
+})
+
+test('a ratio has a label only if the ranges do not overlap', t => {
+  const text = swarmTextOf(report).replaceAll(/ +/g, ' ')
+  t.true(text.includes('| 2.0 (1.0–3.0) | 4.0 (3.5–4.0) | 0.50× (better) |'))
+  t.true(text.includes('| 12.0 (9.0–15.0) | 16.0 (10.0–20.0) | 0.75× |'))
+  t.true(text.includes('| 1.50× (worse) |'))
+})
