@@ -76,11 +76,12 @@ export async function planRollback(session: Session, names: readonly string[]): 
   for (const { record, spec } of members.filter(member => hasLocalData(member.spec))) {
     for (const id of new Set(record.nodes.filter(one => one !== null))) {
       const node = swarm.nodes.find(({ ID }) => ID === id)
-      if (node?.Status.State === 'ready' && node.Spec.Availability === 'active') continue
-      problems.push(
-        `service ${spec.Name}: its data is on Swarm node ${node?.Description.Hostname ?? id}, which takes no `
-          + 'tasks; start the node and make it active',
-      )
+      if (node === undefined)
+        notes.push(`service ${spec.Name}: node ${id} has left the Swarm, so it STARTS WITHOUT THAT DATA`)
+      else if (node.Status.State !== 'ready' || node.Spec.Availability !== 'active') {
+        problems.push(`service ${spec.Name}: its data is on Swarm node ${node.Description.Hostname}, which takes no `
+          + 'tasks; start the node and make it active')
+      }
     }
   }
   return { ...findings, members, removed, swarm, nodes: nodes.filter(takesJobs) }
@@ -139,7 +140,8 @@ async function restore(session: Session, { record, spec, swarm: service }: Membe
   const { engine } = session
   const present = service.Spec.Mode.Replicated?.Replicas ?? Infinity
   const steps = hasLocalData(spec) ? record.nodes : []
-  for (let replicas = Math.max(present, 1); replicas <= steps.length && steps[replicas - 1] !== null; replicas++) {
+  for (let replicas = Math.max(present, 1); replicas <= steps.length; replicas++) {
+    if (!swarm.nodes.some(({ ID }) => ID === steps[replicas - 1])) continue
     const others = swarm.nodes.filter(({ ID }) => !steps.slice(0, replicas).includes(ID))
     const constraints = [...record.constraints, ...others.map(({ ID }) => `node.id!=${ID}`)]
     if (replicas > present) {

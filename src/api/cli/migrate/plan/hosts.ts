@@ -5,8 +5,6 @@ import type { NodeReport } from '../node/inspect.ts'
 import type { Swarm } from '../swarm.ts'
 import { type Findings, indented } from './findings.ts'
 
-const SWARM_GOSSIP_PORT = 7946
-
 export type PairedHost = Readonly<{
   swarm: SwarmNode
   /** As it will be after `update`. */
@@ -53,11 +51,12 @@ export function pairHosts(swarm: Swarm, nodes: readonly NodeView[], reports: Rea
     } else return [pair(one, node, report, findings)]
     return []
   })
-  if (hosts.some(({ node, report }) =>
-    report?.tunnelPort === swarm.tunnelPort || node.mesh.endsWith(`:${SWARM_GOSSIP_PORT}`)
-  )) {
-    problems.push(`Swarm uses the ports ${swarm.tunnelPort} and ${SWARM_GOSSIP_PORT}; set underlay.port and mesh.port `
-      + 'to others on all tapmesh nodes')
+  // With the same gossip port, one of the two would not have started.
+  if (hosts.some(({ report }) => report?.tunnelPort === swarm.tunnelPort)) {
+    problems.push(`both systems use UDP port ${swarm.tunnelPort}; set underlay.port to another on all tapmesh nodes`)
+  }
+  for (const [{ name }] of [...reports].filter(([, { swarmId }]) => !swarm.nodes.some(({ ID }) => ID === swarmId))) {
+    notes.push(`node ${name}: it is not in the Swarm and may get tasks, but lacks their local images and bind mounts`)
   }
   return hosts
 }

@@ -1,0 +1,196 @@
+// Migrations and rollbacks between a fake Swarm and real daemons, with interruptions.
+import { writeFileSync } from 'node:fs'
+import test from 'ava'
+import { withLock } from './lock.ts'
+import { recordOf } from './record.ts'
+import { type Intercept, startBoth, volume } from './swarm.test-kit.ts'
+
+const CHANGES = /^\w+ (?:create|update|remove|import|load|pull)/
+
+/** Repeats a run, which dies before and then after each change that no earlier run has made. @returns those changes */
+async function dieAtEachStep(run: (intercept: Intercept) => Promise<{ error: string }>,
+  check: (what: string) => Promise<void>): Promise<string[]> {
+  const reached = new Set<string>()
+  for (;;) {
+    let isDead = false
+    const dieAt = (point: string): void => {
+      // A repeated update of a Swarm service has a new version, so only the first few count.
+      isDead ||= CHANGES.test(point) && !reached.has(point) && !/version=(?:\d\d|[7-9])/.test(point)
+        && reached.add(point).size > 0
+      if (isDead) throw new Error('killed')
+    }
+    const { error } = await run(async (what, call) => {
+      dieAt(`${what} before`)
+      await check(what)
+      const result = await call()
+      dieAt(`${what} after`)
+      return result
+    })
+    if (isDead) continue
+    if (error !== '') throw new Error(error)
+    return [...reached]
+  }
+}
+
+test('a migration and its rollback survive an interruption at each step, and never run a service twice', async t => {
+  const { client, daemons, migrate, placesOf, swarm, valueIn } = await startBoth(t)
+  swarm.nodes[1]!.Spec.Labels = { disk: 'ssd' }
+  swarm.configs.push({ ID: 'c', Spec: { Name: 'settings', Data: btoa('a=1') } })
+  swarm.addVolume('node1', 'data', 'outdated')
+  swarm.addVolume('node2', 'data', 'current')
+  swarm.addService('db', { on: ['node2'], network: 'back',
+    container: { ...volume('data'), ...swarm.addSecret('password', 'hunter2') } })
+  swarm.addService('agent', { network: 'back' })
+  const before = structuredClone(swarm.services.map(({ Spec }) => Spec))
+
+  const steps = await dieAtEachStep(intercept => migrate({}, intercept), async what => {
+    if (!/createService|importVolume/.test(what)) return
+    t.deepEqual([...swarm.running('db'), ...swarm.running('agent')], [], what)
+    if (what.includes('createService')) t.is(await valueIn('node2', 'data'), 'current')
+  })
+  for (const step of ['updateNode', 'createNetwork back', 'createConfig settings', 'createSecret password',
+    'loadImages',
+    'importVolume data', 'createService db']) t.true(steps.some(one => one.includes(step)), step)
+  t.deepEqual(await placesOf('db'), ['node2'])
+  t.deepEqual((await placesOf('agent')).sort(), ['node1', 'node2'])
+  t.deepEqual(await daemons['node1']!.client.volumes(), [])
+  t.like(await client.node('node2'), { labels: { disk: 'ssd' } })
+  t.like(await client.network('back'), { subnet: '10.7.0.0/24', attachable: false })
+  await t.notThrowsAsync(client.createSecret({ name: 'password', data: btoa('hunter2'), keep: true }))
+  t.deepEqual(await migrate(), { output: 'Nothing to migrate', error: '' })
+
+  writeFileSync(`${(await daemons['node2']!.client.volume('data')).mountpoint}/value`, 'newer')
+  t.regex((await migrate({ rollback: true, dryRun: true })).output, /volume data on node2: WHAT WAS WRITTEN SINCE/)
+  swarm.onStart = async () => {
+    for (const daemon of Object.values(daemons))
+      t.false((await daemon.client.tasks()).some(({ state }) => state === 'running'))
+  }
+  await dieAtEachStep(intercept => migrate({ rollback: true }, intercept), async () => {})
+  t.deepEqual(swarm.services.map(({ Spec }) => Spec), before)
+  t.deepEqual(swarm.running('db').map(({ NodeID }) => NodeID), ['swarm-node2'])
+  t.is(swarm.running('agent').length, 2)
+  t.deepEqual(await client.services(), [])
+
+  const again = await migrate()
+  t.regex(again.output, /volume data on node2: tapmesh already has one, from an earlier migration/)
+  t.regex(again.error, /nothing was changed/)
+  t.is(await valueIn('node2', 'data'), 'newer')
+})
+
+test('each slot finds its own copy, a bind mount its node, and only the chosen group moves', async t => {
+  const { client, migrate, placesOf, swarm, valueIn } = await startBoth(t)
+  for (const [name, on] of [['up', ['node1', 'node2']], ['down', ['node2', 'node1']]] as const) {
+    for (const host of on) swarm.addVolume(host, name, `${name} on ${host}`)
+    swarm.addService(name, { on, stack: 'shop', network: 'front', container: volume(name) })
+  }
+  const Mounts = [{ Type: 'bind', Source: swarm.directory, Target: '/files' }]
+  swarm.addService('files', { on: ['node2', 'node2'], network: 'front', container: { Mounts } })
+  swarm.addService('pinned', { on: ['node2'], stack: 'shop', constraints: ['node.id==swarm-node2'] })
+  swarm.addService('other', { on: ['node1'], network: 'elsewhere' })
+  const { error, output } = await migrate({ names: ['shop'] })
+  t.is(error, '')
+  t.regex(output, /service files: it moves too/)
+  t.deepEqual(await Promise.all(['up', 'down', 'files', 'pinned'].map(placesOf)),
+    [['node1', 'node2'], ['node2', 'node1'], ['node2', 'node2'], ['node2']])
+  t.is(await valueIn('node1', 'down'), 'down on node1')
+  t.deepEqual((await client.service('files')).spec.task.constraints, [])
+  t.is(swarm.running('other').length, 1)
+  t.false((await client.networks()).some(({ name }) => name === 'elsewhere'))
+
+  t.is((await migrate({ names: ['shop'], rollback: true })).error, '')
+  t.deepEqual(swarm.running('down').map(({ NodeID }) => NodeID), ['swarm-node2', 'swarm-node1'])
+})
+
+test('the plan names what cannot move, and nothing changes', async t => {
+  const { client, daemons, migrate, swarm } = await startBoth(t)
+  swarm.addVolume('node1', 'taken', 'x')
+  await daemons['node2']!.client.createVolume({ name: 'taken' })
+  swarm.addVolume('node1', 'shared', 'x')
+  swarm.addVolume('node1', 'plugin', 'x', { Driver: 'rexray' })
+  for (const name of ['taken', 'shared', 'plugin'])
+    swarm.addService(name, { on: ['node1'], network: 'net', container: volume(name) })
+  swarm.strays.set('swarm-node1', [{ Id: '1', Names: ['/backup'], State: 'running',
+    Mounts: [{ Type: 'volume', Name: 'shared' }], NetworkSettings: { Networks: { net: {} } } }])
+  swarm.addService('idle', { on: [], container: swarm.addSecret('needed', 'x') })
+  swarm.addSecret('spare', 'x')
+  Object.assign(swarm.addService('logs', { on: ['node1'] }).Spec.TaskTemplate, { LogDriver: { Name: 'syslog' } })
+  swarm.addService('job', { on: ['node1'] }).Spec.Mode = { ReplicatedJob: {} } as never
+  swarm.addService('gaps', { on: ['node1'], container: { Hostname: 'n{{.Task.Slot}}' } })
+  swarm.tasks.at(-1)!.Slot = 3
+  swarm.addService('twice', { on: ['node1'] })
+  await client.createService({ name: 'twice', command: ['app'], replicas: 0 })
+  swarm.nodes.push({ ...swarm.nodes[1]!, ID: 'lost', Description: { Hostname: 'node3' }, Status: { State: 'down' } })
+  const changes: string[] = []
+  const { error, output } = await migrate({}, (what, call) => (changes.push(what), call()))
+  const [notes = '', problems = ''] = output.split('Problems:')
+  for (const text of ['secret spare: no running task holds it', 'container backup on node1: it stays in Docker',
+    'service logs: TaskTemplate.LogDriver']) t.true(notes.includes(text), text)
+  for (const text of ['Swarm node node3 is down', 'volume taken on node2: tapmesh already has one',
+    'container backup uses it too',
+    'its driver "rexray"', 'secret needed: no running task holds it', 'job job: it is running', 'has the slots 3',
+    'service twice: tapmesh already has one']) t.true(problems.includes(text), text)
+  t.is(error, 'the plan has 8 problems, and nothing was changed')
+  t.deepEqual(changes.filter(what => CHANGES.test(what) && !what.endsWith('tapmesh-migrate-lock')), [])
+})
+
+test('nothing stops without confirmation, with another secret of the same name, or after a task has moved', async t => {
+  const { client, migrate, swarm } = await startBoth(t)
+  swarm.addVolume('node1', 'data', 'x')
+  const { Spec } = swarm.addService('db', { on: ['node1'],
+    container: { ...volume('data'), ...swarm.addSecret('key', 'one') } })
+  t.is((await migrate({ confirm: () => Promise.reject(new Error('declined')) })).error, 'declined')
+  t.deepEqual([await client.secrets(), await client.images()], [[], []])
+  await client.createSecret({ name: 'key', data: btoa('two') })
+  t.regex((await migrate()).error, /cannot copy secret "key"/)
+  await client.removeSecret('key')
+  t.regex((await migrate({ confirm: async () => void (swarm.tasks[0]!.NodeID = 'swarm-node2') })).error,
+    /moved since the plan/)
+  t.is(swarm.services[0]!.Spec, Spec)
+})
+
+test('a container that outlives its task, or a copy that fails, keeps the service from starting', async t => {
+  const { client, daemons, migrate, swarm } = await startBoth(t)
+  swarm.addVolume('node2', 'data', 'x')
+  const service = swarm.addService('db', { on: ['node2'], container: volume('data') })
+  const stray = { Id: '1', Names: ['/stray'], State: 'running', Labels: { 'com.docker.swarm.service.id': service.ID } }
+  swarm.strays.set('swarm-node2', [stray])
+  let listings = 0
+  const { error } = await migrate({}, (what, call) => {
+    if (what.startsWith('node2 get /containers/json') && ++listings === 4) stray.State = 'exited'
+    if (!what.includes('importVolume')) return call()
+    t.is(stray.State, 'exited')
+    // Another container takes the volume while it is read.
+    swarm.strays.set('swarm-node2', [{ Id: '2', Names: ['/writer'], State: 'running',
+      Mounts: [{ Type: 'volume', Name: 'data' }] }])
+    return call()
+  })
+  t.regex(error, /container writer uses volume "data".*may be down: db.*--rollback/)
+  t.deepEqual([await client.services(), await daemons['node2']!.client.volumes()], [[], []])
+
+  // A user who starts it again by hand, even briefly, makes any copy outdated.
+  swarm.strays.clear()
+  for (const Replicas of [1, 0]) {
+    await swarm.update(service, { ...service.Spec, Mode: { Replicated: { Replicas } } })
+    t.regex((await migrate()).output, /service db: it was started again in Swarm/)
+  }
+  t.is((await migrate({ rollback: true })).error, '')
+  t.is(recordOf(service.Spec), null)
+})
+
+test('a secret is read only from its own mount', async t => {
+  const { client, migrate, swarm } = await startBoth(t)
+  swarm.addService('db', { on: ['node1'], container: swarm.addSecret('key', 'one') })
+  writeFileSync(`${swarm.directory}/proc/1/mountinfo`, '0 1 0:1 /id-key /run/secrets/key ro\n')
+  t.regex((await migrate()).error, /cannot read secret "key" from container 1: another file hides it/)
+  t.deepEqual(await client.secrets(), [])
+})
+
+test('one command runs at a time, on this node and in the cluster', async t => {
+  const { client, migrate } = await startBoth(t)
+  const self = await client.node('node1')
+  await withLock(client, self,
+    async () => t.regex((await migrate()).error, /another `tapmesh migrate` is running on this node/))
+  await withLock(client, { ...self, id: `${self.id}x`, name: 'node9' },
+    async () => t.regex((await migrate({ rollback: true })).error, /is running on node9/))
+  t.deepEqual(await migrate({ rollback: true }), { output: 'Nothing to roll back', error: '' })
+})

@@ -1,0 +1,236 @@
+// A small Swarm in memory, with an engine for each node, beside real tapmesh daemons on the fake kernel. The operations of
+// the nodes run in this process.
+import { once } from 'node:events'
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import type { AddressInfo } from 'node:net'
+import { dirname } from 'node:path'
+import { Readable } from 'node:stream'
+import type { ExecutionContext } from 'ava'
+import { NotFoundError } from '../../../base/errors.ts'
+import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
+import type { Client } from '../../client.ts'
+import { addWorker, startTestDaemon, type TestDaemon } from '../../server/daemon.test-kit.ts'
+import { type Engine, type EngineContainer, type EngineVolume, hasEnded, namedVolumesOf, type SwarmContent,
+  type SwarmNetwork, type SwarmNode, type SwarmService, type SwarmSpec, type SwarmTask } from './engine.ts'
+import type { Nodes } from './jobs.ts'
+import { OPERATIONS } from './node/agent.ts'
+import { SERVICE_ID_LABEL } from './node/host.ts'
+import { makeRelay } from './node/secrets.ts'
+import { runMigration, type RunOptions } from './run.ts'
+
+type ServiceOptions = Readonly<{
+  /** The node of each slot; none: a global service. */
+  on?: readonly string[]
+  container?: Partial<SwarmSpec['TaskTemplate']['ContainerSpec']> & Record<string, unknown>
+  network?: string
+  stack?: string
+  constraints?: string[]
+}>
+
+export const volume = (Source: string) => ({ Mounts: [{ Type: 'volume', Source, Target: '/data' }] })
+
+export class FakeSwarm {
+  readonly nodes: SwarmNode[]
+  readonly services: SwarmService[] = []
+  tasks: SwarmTask[] = []
+  readonly networks: SwarmNetwork[] = []
+  readonly secrets: SwarmContent[] = []
+  readonly configs: SwarmContent[] = []
+  /** By the ID of a node. */
+  readonly volumes = new Map<string, EngineVolume[]>()
+  /** Containers that belong to no task. */
+  readonly strays = new Map<string, EngineContainer[]>()
+  /** Called before a task starts. */
+  onStart: (name: string) => Promise<void> = async () => {}
+  readonly directory: string
+  readonly #contents = new Map<string, string>()
+  #count = 0
+
+  /** The host "node1" has the ID "swarm-node1". */
+  constructor(directory: string, hosts: readonly string[]) {
+    this.directory = directory
+    this.nodes = hosts.map((Hostname, n) => ({ ID: `swarm-${Hostname}`, Description: { Hostname },
+      Spec: { Role: n === 0 ? 'manager' : 'worker', Availability: 'active' }, Status: { State: 'ready' } })
+    )
+  }
+
+  addVolume(host: string, Name: string, value: string, more: Partial<EngineVolume> = {}): void {
+    const Mountpoint = `${this.directory}/${host}/${Name}/_data`
+    mkdirSync(Mountpoint, { recursive: true })
+    writeFileSync(`${Mountpoint}/value`, value)
+    this.volumes.set(`swarm-${host}`, [...this.volumes.get(`swarm-${host}`) ?? [], { Name, Driver: 'local', Mountpoint,
+      ...more }])
+  }
+
+  addSecret(Name: string, content: string) {
+    this.secrets.push({ ID: `id-${Name}`, Spec: { Name } })
+    this.#contents.set(`id-${Name}`, content)
+    return { Secrets: [{ SecretID: `id-${Name}`, SecretName: Name, File: { Name, UID: '0', GID: '0', Mode: 0o444 } }] }
+  }
+
+  addService(Name: string, { constraints = [], container, network, on, stack }: ServiceOptions): SwarmService {
+    if (network !== undefined && !this.networks.some(one => one.Name === network)) {
+      this.networks.push({ Id: `id-${network}`, Name: network, Driver: 'overlay', Scope: 'swarm',
+        IPAM: { Config: [{ Subnet: `10.7.${this.networks.length}.0/24` }] } })
+    }
+    const service: SwarmService = { ID: `id-${Name}`, Version: { Index: 1 }, Spec: {
+      Name,
+      Labels: stack === undefined ? {} : { 'com.docker.stack.namespace': stack },
+      Mode: on === undefined ? { Global: {} } : { Replicated: { Replicas: on.length } },
+      EndpointSpec: { Ports: [] },
+      TaskTemplate: { ContainerSpec: { Image: 'local/app:1', ...container }, Placement: { Constraints: constraints },
+        Networks: network === undefined ? [] : [{ Target: `id-${network}` }] },
+    } }
+    this.services.push(service)
+    for (const [n, host] of (on ?? this.nodes.map(node => node.Description.Hostname)).entries()) {
+      this.#start(service, `swarm-${host}`, on && n + 1)
+    }
+    return service
+  }
+
+  running(name: string): SwarmTask[] {
+    return this.tasks.filter(task => task.ServiceID === `id-${name}` && !hasEnded(task))
+  }
+
+  /** As Swarm's scheduler, it knows nothing of volumes, and here prefers the first of the emptiest nodes. */
+  async update(service: SwarmService, spec: SwarmSpec): Promise<void> {
+    Object.assign(service, { PreviousSpec: service.Spec, Spec: spec, Version: { Index: service.Version.Index + 1 } })
+    const eligible = this.nodes.filter(({ Description, ID, Spec }) =>
+      meetsAll(spec.TaskTemplate.Placement?.Constraints ?? [],
+        { id: ID, name: Description.Hostname, labels: Spec.Labels ?? {} } as never)
+    ).map(({ ID }) => ID)
+    const replicas = spec.Mode.Replicated?.Replicas
+    const own = (): SwarmTask[] => this.running(spec.Name).filter(({ DesiredState }) => DesiredState === 'running')
+    for (const task of own())
+      if (task.Slot! > replicas! || !eligible.includes(task.NodeID!)) task.DesiredState = 'remove'
+    const load = (id: string): number => own().filter(({ NodeID }) => NodeID === id).length
+    while (own().length < (replicas ?? eligible.length)) {
+      await this.onStart(spec.Name)
+      this.#start(service, eligible.toSorted((a, b) => load(a) - load(b))[0]!, replicas && own().length + 1)
+    }
+  }
+
+  #start({ ID, Spec }: SwarmService, NodeID: string, Slot: number | undefined): void {
+    const pid = String(++this.#count)
+    this.tasks.push({ ServiceID: ID, NodeID, Slot, CreatedAt: pid.padStart(9), DesiredState: 'running',
+      Spec: Spec.TaskTemplate, Status: { State: 'running', ContainerStatus: { ContainerID: pid } } })
+    for (const { SecretID, SecretName } of Spec.TaskTemplate.ContainerSpec?.Secrets ?? []) {
+      const path = `${this.directory}/proc/${pid}/root/run/secrets/${SecretName}`
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, this.#contents.get(SecretID!)!)
+      const fd = openSync(path, 'r')
+      const [, mount] = /mnt_id:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))!
+      closeSync(fd)
+      writeFileSync(`${this.directory}/proc/${pid}/mountinfo`,
+        `${mount} 1 0:1 /${SecretID} /run/secrets/${SecretName} ro\n`)
+    }
+  }
+
+  engineOf(host: string): Engine {
+    return {
+      json: async <T>(path: string, body?: object) =>
+        structuredClone(await this.#respond(`swarm-${host}`, path, body)) as T,
+      stream: async path => Readable.from([Buffer.from(`docker.io/${/^\/images\/(.*)\/get$/.exec(path)![1]}`)]),
+    }
+  }
+
+  async #respond(node: string, target: string, body?: object): Promise<unknown> {
+    const { pathname, searchParams } = new URL(target, 'http://docker')
+    const [, kind, id, action] = pathname.split('/')
+    const service = this.services.find(({ ID }) => ID === id)
+    if (kind === 'info') return { Swarm: { NodeID: node, ControlAvailable: true, Cluster: { DataPathPort: 1 } } }
+    if (kind === 'images') return { Id: 'sha256:1', Size: 1000 }
+    if (kind === 'containers') return id === 'json' ? this.#containersOf(node) : { State: { Pid: Number(id) } }
+    if (kind === 'volumes')
+      return id ? this.volumes.get(node)!.find(({ Name }) => Name === id) : { Volumes: this.volumes.get(node) }
+    if (kind === 'tasks') return this.#listTasks(JSON.parse(searchParams.get('filters') ?? '{}').service)
+    if (id === undefined) return this[kind as 'nodes' | 'services' | 'networks' | 'secrets' | 'configs']
+    if (service === undefined) throw new NotFoundError(target)
+    if (action === undefined) return service
+    if (Number(searchParams.get('version')) !== service.Version.Index) throw new Error('update out of sequence')
+    return this.update(service, structuredClone(body) as SwarmSpec)
+  }
+
+  /** A withdrawn task runs until a client has seen it, so one that does not wait finds it running. */
+  #listTasks(services: string[] | undefined): SwarmTask[] {
+    const listed = this.tasks.filter(({ ServiceID }) => services?.includes(ServiceID) ?? true)
+    if (services !== undefined)
+      this.tasks = this.tasks.filter(task => !listed.includes(task) || task.DesiredState !== 'remove')
+    return listed
+  }
+
+  #containersOf(node: string): EngineContainer[] {
+    const ofTasks = this.tasks.filter(task => task.NodeID === node && !hasEnded(task)).map(({ ServiceID, Status }) => ({
+      Id: Status.ContainerStatus!.ContainerID!,
+      Names: [`/${ServiceID}`],
+      State: 'running',
+      Labels: { [SERVICE_ID_LABEL]: ServiceID },
+      Mounts: namedVolumesOf(this.services.find(({ ID }) => ID === ServiceID)!.Spec).map(Name => ({ Type: 'volume',
+        Name })
+      ),
+    }))
+    return [...ofTasks, ...this.strays.get(node) ?? []]
+  }
+}
+
+/** Wraps each call of the command to a daemon or an engine. */
+export type Intercept = <T>(what: string, call: () => Promise<T>) => Promise<T>
+
+/** node1 is the manager, and node2 a worker. */
+export async function startBoth(t: ExecutionContext) {
+  const node1 = await startTestDaemon(t)
+  await node1.client.initCluster({})
+  const daemons: Record<string, TestDaemon> = { node1, node2: await addWorker(t, node1) }
+  const swarm = new FakeSwarm(`${node1.folder}/swarm`, Object.keys(daemons))
+  const migrate = async (options: Partial<RunOptions> = {}, intercept: Intercept = (_, call) => call()) => {
+    const lines: string[] = []
+    const report = (line: string): void => void lines.push(line)
+    const clientOf = (host: string): Client => new Proxy(daemons[host]!.client, {
+      get: (client, name: 'status') => (...args: []) =>
+        intercept(`${host} ${name} ${(args[0] as { name?: string } | undefined)?.name ?? args[0]}`,
+          () => client[name](...args)),
+    })
+    const engineOf = (host: string): Engine => {
+      const { json, stream } = swarm.engineOf(host)
+      return { stream,
+        json: (path, body) => intercept(`${host} ${body ? 'updateSwarm' : 'get'} ${path}`, () => json(path, body)) }
+    }
+    const nodes: Nodes = {
+      async run(operation, requests) {
+        const failed = new AbortController()
+        const results = await Promise.all([...requests].map(async ([node, request]) => {
+          const client = clientOf(node.name)
+          // As the removal of its job does, a failure on one node ends the wait of the others.
+          const clusterVolumes = (
+            all?: boolean,
+          ) => (failed.signal.aborted ? Promise.reject(failed.signal.reason) : client.clusterVolumes(all))
+          const host = { engine: engineOf(node.name), scratch: daemons[node.name]!.folder,
+            proc: `${swarm.directory}/proc`,
+            client: new Proxy(client, {
+              get: (_, name) => (name === 'clusterVolumes' ? clusterVolumes : client[name as 'status']),
+            }), progress: report }
+          return [node,
+            await OPERATIONS[operation](host, request as never).catch(error => failed.abort(error))] as const
+        }))
+        failed.signal.throwIfAborted()
+        return new Map(results) as never
+      },
+      async withRelay(names, use) {
+        const server = makeRelay(clientOf('node1'), names).listen(0, '127.0.0.1')
+        await once(server, 'listening')
+        await use({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }, '').finally(() => server.close())
+      },
+    }
+    const error = await runMigration({ client: clientOf('node1'), engine: engineOf('node1'), nodes, report },
+      { names: [], ignoreFirewall: false, rollback: false, dryRun: false, confirm: async () => {}, ...options })
+      .then(() => '', ({ message }: Error) => message)
+    return { output: lines.join('\n'), error }
+  }
+  /** The file "value" of a tapmesh volume. */
+  const valueIn = async (host: string, name: string): Promise<string> =>
+    readFileSync(`${(await daemons[host]!.client.volume(name)).mountpoint}/value`, 'utf8')
+  /** The nodes of a tapmesh service, by slot. */
+  const placesOf = async (name: string): Promise<(string | undefined)[]> =>
+    (await node1.client.serviceTasks(name)).filter(({ desired }) => desired === 'running').map(({ node }) => node?.name)
+  return { client: node1.client, daemons, swarm, migrate, placesOf, valueIn }
+}
