@@ -101,6 +101,24 @@ test('each slot finds its own copy, a bind mount its node, and only the chosen g
   t.deepEqual(swarm.running('down').map(({ NodeID }) => NodeID), ['swarm-node2', 'swarm-node1'])
 })
 
+test('a digest is pulled, driver options are kept, and a drained node is drained and left alone', async t => {
+  const { client, migrate, placesOf, swarm } = await startBoth(t)
+  swarm.nodes[1]!.Spec.Availability = 'drain'
+  swarm.addVolume('node1', 'media', 'x', { Options: { type: 'nfs', o: 'addr=192.0.2.1', device: ':/media' } })
+  swarm.addService('idle', { on: [], container: volume('media') })
+  const [image] = (await client.pullImage('docker.io/library/web:1')).digests
+  swarm.addService('web', { on: ['node1'], container: { Image: `web:1@${image!.split('@')[1]}` } })
+  const { error, output } = await migrate()
+  t.is(error, '')
+  t.regex(output, /drain node node2.*pull image web:1 on node1.*create volume media on node1, for :\/media/s)
+  t.like(await client.volume('media'), { options: { type: 'nfs', o: 'addr=192.0.2.1', device: ':/media' } })
+  t.like(await client.node('node2'), { availability: 'Drain' })
+  t.like((await client.serviceTasks('web'))[0], { image: `web:1@${image!.split('@')[1]}` })
+  t.deepEqual(await placesOf('web'), ['node1'])
+  t.is((await migrate({ rollback: true })).error, '')
+  t.is(swarm.running('web').length, 1)
+})
+
 test('the plan names what cannot move, and nothing changes', async t => {
   const { client, daemons, migrate, swarm } = await startBoth(t)
   swarm.addVolume('node1', 'taken', 'x')
@@ -112,6 +130,8 @@ test('the plan names what cannot move, and nothing changes', async t => {
   swarm.strays.set('swarm-node1', [{ Id: '1', Names: ['/backup'], State: 'running',
     Mounts: [{ Type: 'volume', Name: 'shared' }], NetworkSettings: { Networks: { net: {} } } }])
   swarm.addService('idle', { on: [], container: swarm.addSecret('needed', 'x') })
+  swarm.strays.set('swarm-node2', [{ Id: '2', Names: ['/logs.2'], State: 'running',
+    Labels: { 'com.docker.swarm.service.id': 'id-logs' }, Mounts: [{ Type: 'volume', Name: 'a'.repeat(64) }] }])
   swarm.addSecret('spare', 'x')
   Object.assign(swarm.addService('logs', { on: ['node1'] }).Spec.TaskTemplate, { LogDriver: { Name: 'syslog' } })
   swarm.addService('job', { on: ['node1'] }).Spec.Mode = { ReplicatedJob: {} } as never
@@ -123,7 +143,9 @@ test('the plan names what cannot move, and nothing changes', async t => {
   const changes: string[] = []
   const { error, output } = await migrate({}, (what, call) => (changes.push(what), call()))
   const [notes = '', problems = ''] = output.split('Problems:')
-  for (const text of ['secret spare: no running task holds it', 'container backup on node1: it stays in Docker',
+  for (const text of ['node node1: its Docker engine has the default log driver journald',
+    'service logs: Swarm DELETES ITS ANONYMOUS VOLUMES', 'secret spare: no running task holds it',
+    'container backup on node1: it stays in Docker',
     'service logs: TaskTemplate.LogDriver']) t.true(notes.includes(text), text)
   for (const text of ['Swarm node node3 is down', 'volume taken on node2: tapmesh already has one',
     'container backup uses it too',

@@ -138,7 +138,9 @@ export class FakeSwarm {
     const { pathname, searchParams } = new URL(target, 'http://docker')
     const [, kind, id, action] = pathname.split('/')
     const service = this.services.find(({ ID }) => ID === id)
-    if (kind === 'info') return { Swarm: { NodeID: node, ControlAvailable: true, Cluster: { DataPathPort: 1 } } }
+    if (kind === 'info')
+      return { LoggingDriver: 'journald',
+        Swarm: { NodeID: node, ControlAvailable: true, Cluster: { DataPathPort: 1 } } }
     if (kind === 'images') return { Id: 'sha256:1', Size: 1000 }
     if (kind === 'containers') return id === 'json' ? this.#containersOf(node) : { State: { Pid: Number(id) } }
     if (kind === 'volumes')

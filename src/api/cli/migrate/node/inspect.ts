@@ -21,16 +21,25 @@ export type NodeReport = Readonly<{
   tunnelPort: number
   freeBytes: number
   /** `bytes` is measured only for the requested ones. Mount options are omitted, because they may hold passwords. */
-  volumes: { name: string; driver: string; device?: string | undefined; bytes: number }[]
+  volumes: { name: string; driver: string; device?: string | undefined; bytes: number; deviceFile: string }[]
   ownVolumes: { name: string; migration?: string | undefined; device?: string | undefined }[]
   /** The requested images that the engine has. `own`: whether tapmesh has the same image under that name, or another. */
   images: { name: string; bytes: number; own: 'same' | 'other' | 'none' }[]
   /** `service` is the ID of a Swarm service. */
   containers: { name: string; service?: string | undefined; isRunning: boolean; volumes: string[]; networks: string[];
     hasAnonymousVolume: boolean }[]
+  /** Settings of its engine that tapmesh does not read. */
+  engineSettings: string[]
   /** What its firewall would drop, and the commands that allow it. */
   firewall: { reason: string; help: string[] }[]
 }>
+
+type EngineInfo = {
+  Swarm?: { NodeID?: string }
+  LoggingDriver?: string
+  SecurityOptions?: string[] | null
+  RegistryConfig?: { Mirrors?: string[] | null; IndexConfigs?: Record<string, { Secure: boolean }> | null } | null
+}
 
 export async function inspect(host: Host, request: InspectRequest): Promise<NodeReport> {
   const { client, engine, scratch } = host
@@ -53,15 +62,16 @@ export async function inspect(host: Host, request: InspectRequest): Promise<Node
       ...filteredOut([...filters, ...await legacyFilters()], needs),
     ].map(({ help, reason }) => ({ reason, help })),
   }
-  const info = await engine.json<{ Swarm?: { NodeID?: string } }>('/info').catch((error: unknown) => {
+  const info = await engine.json<EngineInfo>('/info').catch((error: unknown) => {
     if (error instanceof ApiError) return null
     throw error
   })
   const swarmId = info?.Swarm?.NodeID ?? ''
-  if (swarmId === '') return { ...own, swarmId, volumes: [], images: [], containers: [] }
+  if (swarmId === '') return { ...own, swarmId, volumes: [], images: [], containers: [], engineSettings: [] }
   return {
     ...own,
     swarmId,
+    engineSettings: settingsOf(info!),
     volumes: await volumesIn(host, request.volumes),
     images: await imagesIn(host, request.images),
     containers: (await listContainers(engine)).map(container => ({
@@ -75,6 +85,17 @@ export async function inspect(host: Host, request: InspectRequest): Promise<Node
   }
 }
 
+function settingsOf({ LoggingDriver = 'local', RegistryConfig, SecurityOptions }: EngineInfo): string[] {
+  const hasRegistries = Boolean(RegistryConfig?.Mirrors?.length)
+    || Object.values(RegistryConfig?.IndexConfigs ?? {}).some(({ Secure }) => !Secure)
+  return [
+    ...['json-file', 'local'].includes(LoggingDriver) ? []
+      : [`the default log driver ${LoggingDriver}; output stays on the node`],
+    ...SecurityOptions?.includes('name=userns') ? ['userns-remap; copied files keep their remapped owners'] : [],
+    ...hasRegistries ? ['mirrors or insecure registries; add them to /etc/containers/registries.conf'] : [],
+  ]
+}
+
 async function volumesIn({ engine }: Host, measured: readonly string[]): Promise<NodeReport['volumes']> {
   const { Volumes } = await engine.json<{ Volumes: EngineVolume[] | null }>('/volumes')
   const volumes: NodeReport['volumes'] = []
@@ -82,14 +103,16 @@ async function volumesIn({ engine }: Host, measured: readonly string[]): Promise
     if (ANONYMOUS_VOLUME.test(name)) continue
     const device = Options?.['device']
     const isMeasured = driver === 'local' && device === undefined && measured.includes(name)
-    volumes.push({ name, driver, device, bytes: isMeasured ? await bytesIn(Mountpoint) : 0 })
+    const size = isMeasured ? await outputOf('du', '-sB1', Mountpoint) : ''
+    const deviceFile = isMeasured ? await outputOf('find', Mountpoint, '-type', 'b,c', '-print', '-quit') : ''
+    volumes.push({ name, driver, device, bytes: parseInt(size) || 0, deviceFile })
   }
   return volumes
 }
 
-/** du fails if a file disappears meanwhile, and still prints the sum. */
-function bytesIn(directory: string): Promise<number> {
-  return new Promise(resolve => execFile('du', ['-sB1', '--', directory], (_, text) => resolve(parseInt(text) || 0)))
+/** Whatever its exit code: these programs fail if a file disappears meanwhile, and still print their result. */
+function outputOf(program: string, ...words: string[]): Promise<string> {
+  return new Promise(resolve => execFile(program, words, (_, text) => resolve(text.trim())))
 }
 
 async function imagesIn({ client, engine }: Host, names: readonly string[]): Promise<NodeReport['images']> {

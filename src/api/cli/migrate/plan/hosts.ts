@@ -78,6 +78,7 @@ function pair(swarm: SwarmNode, node: NodeView, report: NodeReport | null,
   if (Spec.Availability === 'pause') notes.push(`node ${node.name}: it is paused in Swarm, and stays active in tapmesh`)
   if (Spec.Role !== node.role)
     notes.push(`node ${node.name}: it is a ${Spec.Role} in Swarm and a ${node.role} in tapmesh`)
+  for (const setting of report?.engineSettings ?? []) notes.push(`node ${node.name}: its Docker engine has ${setting}`)
   const labelsAdd = Object.fromEntries(added)
   return {
     swarm,

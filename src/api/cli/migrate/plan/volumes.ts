@@ -51,7 +51,7 @@ export function planVolumes(members: readonly Member[], hosts: readonly PairedHo
   const migration = members[0]!.record.id
   const pending: VolumeCopy[] = []
   for (const { node, report } of hosts) {
-    for (const { bytes, device, driver, name } of report?.volumes ?? []) {
+    for (const { bytes, device, deviceFile, driver, name } of report?.volumes ?? []) {
       const copy = copies.find(one => one.node === node.id && one.from === name)
       const what = `volume ${name} on ${node.name}`
       if (copy === undefined) {
@@ -61,6 +61,7 @@ export function planVolumes(members: readonly Member[], hosts: readonly PairedHo
       }
       if (driver !== 'local')
         problems.push(`${what}: its driver "${driver}" is not supported; use a local volume or a bind mount`)
+      if (deviceFile !== '') problems.push(`${what}: device files cannot be copied; remove them, such as ${deviceFile}`)
       for (const user of report!.containers.filter(one => one.service === undefined && one.volumes.includes(name))) {
         if (user.isRunning) problems.push(`${what}: container ${user.name} uses it too; stop that container`)
         else notes.push(`${what}: the stopped container ${user.name} keeps the original; do not start it again`)
