@@ -7,7 +7,7 @@ import { wantedSlots } from '../../../cluster/services/slots.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { TABLE_VOLUME, volumeKey } from '../../../cluster/services/volume-rows.ts'
 import { levelInUse, rightsFacts } from '../../store/records/facts.ts'
-import { bench, input, NOW, WEB } from './services.test-kit.ts'
+import { bench, input, NOW, putNode, WEB } from './services.test-kit.ts'
 import type { ServiceChange, ServiceInput } from './views.ts'
 
 const DATA = { mounts: [{ type: 'volume', source: 'data', target: '/data' }] } satisfies Partial<ServiceInput>
@@ -169,4 +169,11 @@ test('a constraint on node.ip keeps the cluster at level 8', async t => {
   const { records, services } = await web('1', { constraints: ['node.ip==192.168.56.0/24'] })
   t.is(levelInUse(records), 8)
   await t.throwsAsync(services.setMaxLevel(7), { message: /web \(node.ip\)/ })
+})
+
+test('a change of placement also keeps tasks that were started at feature level 3', async t => {
+  const { outdated, put, services } = await web('1 2', { ...BY_ZONE, constraints: ['node.role==manager'] }, 3)
+  for (const n of [1, 2, 3]) putNode(put, n, true)
+  await services.update('web', { constraintsAdd: ['node.ip==192.168.56.11'], maxReplicasPerNode: 2 })
+  t.is(outdated(), '2')
 })
