@@ -53,6 +53,7 @@ export type SwarmTask = {
 
 export type SwarmNode = {
   ID: string
+  Version: { Index: number }
   Spec: { Labels?: Labels; Role: string; Availability: string }
   Description: { Hostname: string; Platform?: { Architecture: string; OS: string }; Engine?: { Labels?: Labels } }
   Status: { State: string; Addr?: string }

@@ -101,6 +101,30 @@ test('each slot finds its own copy, a bind mount its node, and only the chosen g
   t.deepEqual(swarm.running('down').map(({ NodeID }) => NodeID), ['swarm-node2', 'swarm-node1'])
 })
 
+test('a rollback returns each slot to its node, also if nodes have several, and leaves none paused', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  const on = ['node1', 'node2', 'node2', 'node2', 'node1']
+  for (const [n, host] of on.entries()) swarm.addVolume(host, `data-${n + 1}`, host)
+  swarm.addService('db', { on, container: volume('data-{{.Task.Slot}}') })
+  const stopped = await migrate({},
+    (what, call) => (what.includes('importVolume') ? Promise.reject(new Error('full')) : call()))
+  t.regex(stopped.output, /copy volume data-3 on node2/)
+  t.deepEqual(swarm.running('db'), [])
+  // Nodes keep their version here, so a call is identified by the replicas at that time.
+  await dieAtEachStep(
+    intercept =>
+      migrate({ rollback: true },
+        (what, call) =>
+          intercept(
+            `${what.replace(/version=\d+/, '')} ${swarm.running('db').length} ${swarm.nodes[0]!.Spec.Availability}`,
+            call,
+          )),
+    async () => {},
+  )
+  t.deepEqual(swarm.running('db').map(({ NodeID }) => NodeID), on.map(host => `swarm-${host}`))
+  t.deepEqual(swarm.nodes.map(({ Spec }) => Spec.Availability), ['active', 'active'])
+})
+
 test('a digest is pulled, driver options are kept, and a drained node is drained and left alone', async t => {
   const { client, migrate, placesOf, swarm } = await startBoth(t)
   swarm.nodes[1]!.Spec.Availability = 'drain'
@@ -135,7 +159,7 @@ test('the plan names what cannot move, and nothing changes', async t => {
   swarm.addSecret('spare', 'x')
   Object.assign(swarm.addService('logs', { on: ['node1'] }).Spec.TaskTemplate, { LogDriver: { Name: 'syslog' } })
   swarm.addService('job', { on: ['node1'] }).Spec.Mode = { ReplicatedJob: {} } as never
-  swarm.addService('gaps', { on: ['node1'], container: { Hostname: 'n{{.Task.Slot}}' } })
+  swarm.addService('gaps', { on: ['node1'], container: volume('part-{{.Task.Slot}}') })
   swarm.tasks.at(-1)!.Slot = 3
   swarm.addService('twice', { on: ['node1'] })
   await client.createService({ name: 'twice', command: ['app'], replicas: 0 })

@@ -1,6 +1,6 @@
 // Returns services to Swarm. They continue with their Docker volumes, which the migration has only read.
 import type { NodeView, ServiceView } from '../../client.ts'
-import { hasLocalData, isRunning, namedVolumesOf, type SwarmService, type SwarmTask } from './engine.ts'
+import { hasLocalData, isRunning, namedVolumesOf, type SwarmNode, type SwarmService, type SwarmTask } from './engine.ts'
 import { START_MS_MAX } from './move.ts'
 import { type Findings, makeFindings } from './plan/findings.ts'
 import { takesJobs } from './plan/hosts.ts'
@@ -74,11 +74,14 @@ export async function planRollback(session: Session, names: readonly string[]): 
     }`)
   }
   for (const { record, spec } of members.filter(member => hasLocalData(member.spec))) {
+    const paused = spec.Mode.Replicated ? record.nodes.flatMap((_, n) => rivalsOf(record.nodes, n + 1)) : []
+    if (paused.length > 0) steps.push(`pause Swarm nodes briefly, so that each slot of ${spec.Name} finds its data`)
     for (const id of new Set(record.nodes.filter(one => one !== null))) {
       const node = swarm.nodes.find(({ ID }) => ID === id)
+      const isOwnPause = record.phase === 'restoring' && paused.includes(id) && node?.Spec.Availability === 'pause'
       if (node === undefined)
         notes.push(`service ${spec.Name}: node ${id} has left the Swarm, so it STARTS WITHOUT THAT DATA`)
-      else if (node.Status.State !== 'ready' || node.Spec.Availability !== 'active') {
+      else if (node.Status.State !== 'ready' || (node.Spec.Availability !== 'active' && !isOwnPause)) {
         problems.push(`service ${spec.Name}: its data is on Swarm node ${node.Description.Hostname}, which takes no `
           + 'tasks; start the node and make it active')
       }
@@ -131,35 +134,56 @@ async function tasksOf({ engine }: Session, { ID }: SwarmService): Promise<Swarm
   )
 }
 
+/** The nodes of earlier slots that Swarm could prefer to the right one, because they have no more tasks than it. */
+function rivalsOf(nodes: MigrationRecord['nodes'], slot: number): string[] {
+  const earlier = nodes.slice(0, slot - 1).filter(id => id !== null)
+  const countOn = (node: unknown): number => earlier.filter(id => id === node).length
+  const target = nodes[slot - 1]
+  return [...new Set(earlier)].filter(id => id !== target && countOn(id) <= countOn(target))
+}
+
+async function setAvailability({ engine }: Session, ids: readonly string[], Availability: string): Promise<void> {
+  for (const id of ids) {
+    const { Spec, Version } = await engine.json<SwarmNode>(`/nodes/${id}`)
+    await engine.json(`/nodes/${id}/update?version=${Version.Index}`, { ...Spec, Availability })
+  }
+}
+
 /**
  * Swarm would start a slot on any node, with an empty volume. So a service with local data gains one replica at a time,
- * restricted to the nodes of the slots so far, of which Swarm chooses the one with the fewest tasks. Lifting a
- * restriction restarts nothing.
+ * restricted to the nodes of the slots so far, of which Swarm chooses the one with the fewest tasks. Where that could be
+ * the wrong one, it is paused meanwhile. Lifting a restriction restarts nothing.
+ *
+ * After an interruption, the step of the last replica is repeated, which also ends its pauses.
  */
 async function restore(session: Session, { record, spec, swarm: service }: Member, swarm: Swarm): Promise<void> {
   const { engine } = session
   const present = service.Spec.Mode.Replicated?.Replicas ?? Infinity
-  const steps = hasLocalData(spec) ? record.nodes : []
+  const steps = (hasLocalData(spec) ? record.nodes : []).map(id => swarm.nodes.find(({ ID }) => ID === id)?.ID ?? null)
   for (let replicas = Math.max(present, 1); replicas <= steps.length; replicas++) {
-    if (!swarm.nodes.some(({ ID }) => ID === steps[replicas - 1])) continue
+    if (steps[replicas - 1] === null) continue
     const others = swarm.nodes.filter(({ ID }) => !steps.slice(0, replicas).includes(ID))
     const constraints = [...record.constraints, ...others.map(({ ID }) => `node.id!=${ID}`)]
-    if (replicas > present) {
-      await updateSwarmService(engine, service.ID,
-        ({ Spec }) => placed(Spec, { replicas, constraints, ports: record.ports }))
-    }
+    const rivals = rivalsOf(steps, replicas)
     let nodeId: string | undefined
-    await waitFor(async () => {
-      nodeId = (await tasksOf(session, service)).find(({ NodeID, Slot }) => Slot === replicas && NodeID)?.NodeID
-      return nodeId === undefined ? `Swarm has found no node for ${spec.Name}.${replicas}` : undefined
-    })
+    try {
+      await setAvailability(session, rivals, 'pause')
+      if (replicas > present) {
+        await updateSwarmService(engine, service.ID,
+          ({ Spec }) => placed(Spec, { replicas, constraints, ports: record.ports }))
+      }
+      await waitFor(async () => {
+        nodeId = (await tasksOf(session, service)).find(({ NodeID, Slot }) => Slot === replicas && NodeID)?.NodeID
+        return nodeId === undefined ? `Swarm has found no node for ${spec.Name}.${replicas}` : undefined
+      })
+    } finally {
+      await setAvailability(session, rivals, 'active')
+    }
     if (nodeId === steps[replicas - 1]) continue
-    const nameOf = (id: unknown): unknown => swarm.nodes.find(({ ID }) => ID === id)?.Description.Hostname
-    session.report(
-      `Warning: Swarm runs ${spec.Name}.${replicas} on ${nameOf(nodeId)}, and its data is on ${
-        nameOf(steps[replicas - 1])
-      }`,
+    const [actual, wanted] = [nodeId, steps[replicas - 1]].map(id =>
+      swarm.nodes.find(({ ID }) => ID === id)?.Description.Hostname
     )
+    session.report(`Warning: Swarm runs ${spec.Name}.${replicas} on ${actual}, and its data is on ${wanted}`)
   }
   await updateSwarmService(engine, service.ID, ({ Spec }) => originalSpec(Spec, record))
 }

@@ -49,8 +49,9 @@ export class FakeSwarm {
   /** The host "node1" has the ID "swarm-node1". */
   constructor(directory: string, hosts: readonly string[]) {
     this.directory = directory
-    this.nodes = hosts.map((Hostname, n) => ({ ID: `swarm-${Hostname}`, Description: { Hostname },
-      Spec: { Role: n === 0 ? 'manager' : 'worker', Availability: 'active' }, Status: { State: 'ready' } })
+    this.nodes = hosts.map((Hostname, n) => ({ ID: `swarm-${Hostname}`, Version: { Index: 1 },
+      Description: { Hostname }, Spec: { Role: n === 0 ? 'manager' : 'worker', Availability: 'active' },
+      Status: { State: 'ready' } })
     )
   }
 
@@ -106,7 +107,8 @@ export class FakeSwarm {
     const load = (id: string): number => own().filter(({ NodeID }) => NodeID === id).length
     while (own().length < (replicas ?? eligible.length)) {
       await this.onStart(spec.Name)
-      this.#start(service, eligible.toSorted((a, b) => load(a) - load(b))[0]!, replicas && own().length + 1)
+      const active = eligible.filter(id => this.nodes.find(({ ID }) => ID === id)!.Spec.Availability === 'active')
+      this.#start(service, active.toSorted((a, b) => load(a) - load(b))[0]!, replicas && own().length + 1)
     }
   }
 
@@ -147,6 +149,7 @@ export class FakeSwarm {
       return id ? this.volumes.get(node)!.find(({ Name }) => Name === id) : { Volumes: this.volumes.get(node) }
     if (kind === 'tasks') return this.#listTasks(JSON.parse(searchParams.get('filters') ?? '{}').service)
     if (id === undefined) return this[kind as 'nodes' | 'services' | 'networks' | 'secrets' | 'configs']
+    if (kind === 'nodes') return Object.assign(this.nodes.find(({ ID }) => ID === id)!, body && { Spec: body })
     if (service === undefined) throw new NotFoundError(target)
     if (action === undefined) return service
     if (Number(searchParams.get('version')) !== service.Version.Index) throw new Error('update out of sequence')

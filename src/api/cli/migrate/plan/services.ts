@@ -103,12 +103,21 @@ function checkState({ record, spec, swarm: service }: Member, swarm: Swarm, refu
       + `\`tapmesh migrate --rollback ${spec.Name}\` first`)
   } else if (['updating', 'rollback_started'].includes(service.UpdateStatus?.State ?? '')) {
     refuse('Swarm is updating it; wait until that has finished')
-  } else if (JSON.stringify(spec).includes('.Task.Slot')) {
+  } else if (usesSlot(spec, swarm)) {
     const slots = currentTasks(service, swarm.tasks).flatMap(({ Slot }) => Slot ?? [])
     if (slots.every((slot, n) => slot === n + 1)) return
     refuse(`it uses {{.Task.Slot}} and has the slots ${slots.join(', ')}, but would get 1 to ${slots.length}; scale it `
       + `to ${slots.at(-1)} in Swarm first`)
   }
+}
+
+function usesSlot(spec: SwarmSpec, { configs }: Swarm): boolean {
+  const templates = configs.filter(({ Spec }) =>
+    Spec.Templating?.Name && spec.TaskTemplate.ContainerSpec?.Configs?.some(one => one.ConfigName === Spec.Name)
+  )
+  return [JSON.stringify(spec), ...templates.map(({ Spec }) => atob(Spec.Data ?? ''))].some(text =>
+    text.includes('.Task.Slot')
+  )
 }
 
 /** With names and tapmesh's IDs in the place of Swarm's. */
