@@ -16,3 +16,5 @@ export const OPTION_ENTRIES_MAX = 256
 export const NO_QUOTA = 'volumes have no size limit'
 /** PID_MAX_LIMIT of linux/threads.h. No task can exceed it, so this value of `limitPids` means no limit. */
 export const PIDS_UNLIMITED = 4_194_304
+/** The names of the environment variables that a service can unset. */
+export const VARIABLE_NAME = /^[^=:\s\0]{1,255}$/

@@ -9,12 +9,11 @@ import { oneOf, text, whole } from '../../../base/schemas.ts'
 import { parseSignal } from '../../../base/signals.ts'
 import { fitsInRow, PERMITTED_TOO_LONG, permittedProblem, storedPermitted } from '../../networks/permitted.ts'
 import { DEVICES_MAX, parseDevice } from './devices.ts'
-import { DURATION_MS_MAX, OPTION_ENTRIES_MAX } from './limits.ts'
+import { DURATION_MS_MAX, OPTION_ENTRIES_MAX, VARIABLE_NAME } from './limits.ts'
 import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
 import { DOCKER_API_LEVELS, NEAREST_PATTERN, NEAREST_VALUES, NODE_LOSS_ACTIONS } from './modes.ts'
 
 export const PLACEMENT_PREFS_MAX = 8
-export const VARIABLE_NAME = /^[^=:\s\0]{1,255}$/
 
 /** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
 const SYSCTL =
