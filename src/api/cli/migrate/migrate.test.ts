@@ -168,14 +168,17 @@ test('the plan names what cannot move, and nothing changes', async t => {
   const { error, output } = await migrate({}, (what, call) => (changes.push(what), call()))
   const [notes = '', problems = ''] = output.split('Problems:')
   for (const text of ['node node1: its Docker engine has the default log driver journald',
-    'service logs: Swarm DELETES ITS ANONYMOUS VOLUMES', 'secret spare: no running task holds it',
+    'secret spare: no running task holds it',
     'container backup on node1: it stays in Docker',
     'service logs: TaskTemplate.LogDriver']) t.true(notes.includes(text), text)
   for (const text of ['Swarm node node3 is down', 'volume taken on node2: tapmesh already has one',
-    'container backup uses it too',
+    'container backup uses it too', 'service logs: Swarm deletes its anonymous volumes',
     'its driver "rexray"', 'secret needed: no running task holds it', 'job job: it is running', 'has the slots 3',
     'service twice: tapmesh already has one']) t.true(problems.includes(text), text)
-  t.is(error, 'the plan has 8 problems, and nothing was changed')
+  t.is(error, 'the plan has 9 problems, and nothing was changed')
+  const discarding = await migrate({ discardAnonymousVolumes: true })
+  t.regex(discarding.output, /deletes its anonymous volumes.*Problems:/s)
+  t.is(discarding.error, 'the plan has 8 problems, and nothing was changed')
   t.deepEqual(changes.filter(what => CHANGES.test(what) && !what.endsWith('tapmesh-migrate-lock')), [])
 })
 

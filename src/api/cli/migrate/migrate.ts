@@ -7,7 +7,8 @@ import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { ENGINE_SOCKET_PATH, makeEngine } from './engine.ts'
 
-type Options = Partial<Record<'dryRun' | 'force' | 'ignoreFirewall' | 'rollback', boolean>> & { dockerSocket?: string }
+type Flag = 'discardAnonymousVolumes' | 'dryRun' | 'force' | 'ignoreFirewall' | 'rollback'
+type Options = Partial<Record<Flag, boolean>> & { dockerSocket?: string }
 
 export function define(command: Command): void {
   command
@@ -24,6 +25,11 @@ export function define(command: Command): void {
       new Option('--ignore-firewall', "continue although a node's firewall would block published ports or egress")
         .conflicts('rollback'),
     )
+    .addOption(
+      new Option('--discard-anonymous-volumes',
+        'move services with anonymous volumes, which Swarm deletes when they stop')
+        .conflicts('rollback'),
+    )
     .option('--docker-socket <path>', `socket of the Docker engine on every node (default: ${ENGINE_SOCKET_PATH})`)
     .action(async (names: string[], options: Options) => {
       const { dryRun = false, force = false, ignoreFirewall = false, rollback = false } = options
@@ -32,7 +38,7 @@ export function define(command: Command): void {
       const socketPath = resolve(options.dockerSocket ?? ENGINE_SOCKET_PATH)
       await runMigration(
         { client, engine: makeEngine(socketPath), nodes: makeNodes(client, socketPath, print), report: print },
-        { names, dryRun, ignoreFirewall, rollback,
+        { names, dryRun, ignoreFirewall, rollback, discardAnonymousVolumes: options.discardAnonymousVolumes ?? false,
           confirm: async question => void (force || await confirm(question, 'changed')) },
       )
     })

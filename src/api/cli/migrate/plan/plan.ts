@@ -28,11 +28,14 @@ export type Plan = Findings & Readonly<{
   groups: readonly Group[]
 }>
 
-export type PlanOptions = Readonly<{ names: readonly string[]; ignoreFirewall: boolean }>
+export type PlanOptions = Readonly<
+  { names: readonly string[]; ignoreFirewall: boolean; discardAnonymousVolumes: boolean }
+>
 
 /** @returns null if no service is left to move */
-export async function makePlan(session: Session, { ignoreFirewall, names }: PlanOptions): Promise<Plan | null> {
+export async function makePlan(session: Session, options: PlanOptions): Promise<Plan | null> {
   const { client } = session
+  const { discardAnonymousVolumes, ignoreFirewall, names } = options
   const findings = makeFindings()
   const swarm = await readSwarm(session)
   const memberGroups = groupsOf(swarm, names).map(group => membersOf(group, swarm, names, findings))
@@ -53,6 +56,7 @@ export async function makePlan(session: Session, { ignoreFirewall, names }: Plan
   const hosts = pairHosts(swarm, present, reports, findings)
   const nodes = present.map(node => hosts.find(host => host.node.id === node.id)?.node ?? node)
   findings[ignoreFirewall ? 'notes' : 'problems'].push(...firewallFindings(reports))
+  checkAnonymousVolumes(members, hosts, discardAnonymousVolumes, findings)
 
   const services = members.flatMap(member => planService(member, swarm, hosts, nodes, findings) ?? [])
   const scope = { swarm, members, hosts, isAll: names.length === 0 }
@@ -95,6 +99,20 @@ function membersOf(group: readonly SwarmService[], swarm: Swarm, names: readonly
     notes.push(`service ${Spec.Name}: it moves too, because it shares a stack, network or volume with the others`)
   }
   return left.map(service => memberOf(service, recordOf(service.Spec) ?? firstRecord(id, service, swarm.tasks)))
+}
+
+/** Stopping a service destroys them, which a rollback cannot undo. */
+function checkAnonymousVolumes(members: readonly Member[], hosts: readonly PairedHost[], mayDiscard: boolean,
+  { notes, problems }: Findings): void {
+  const containers = hosts.flatMap(({ report }) => report?.containers ?? [])
+  for (const { spec, swarm } of members) {
+    if (!containers.some(one => one.service === swarm.ID && one.isRunning && one.hasAnonymousVolume)) continue
+    const text =
+      `service ${spec.Name}: Swarm deletes its anonymous volumes when its tasks stop, and they are not copied`
+    if (mayDiscard) notes.push(text)
+    else
+      problems.push(`${text}; save the files that you need with \`docker cp\`, and specify --discard-anonymous-volumes`)
+  }
 }
 
 function checkSpace(hosts: readonly PairedHost[], copies: readonly VolumeCopy[], images: Plan['images'],

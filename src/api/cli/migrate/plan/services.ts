@@ -79,11 +79,6 @@ export function planService(member: Member, swarm: Swarm, hosts: readonly Paired
   }
   if (input.restart.condition !== 'any' && record.running < record.nodes.length)
     note('its tasks that have ended run again')
-  const reports = hosts.flatMap(({ report }) => report?.containers ?? [])
-  if (reports.some(one => one.service === member.swarm.ID && one.isRunning && one.hasAnonymousVolume)) {
-    note('Swarm DELETES ITS ANONYMOUS VOLUMES when its tasks stop, and they are not copied; save their files first if '
-      + 'you need them')
-  }
   const excluded = used.filter(({ node }) => !eligible.includes(node)).map(({ node }) => node.name)
   if (excluded.length > 0 && (hasLocalData(spec) || eligible.length === 0)) {
     refuse(`it has run on ${excluded.join(', ')}, where tapmesh could not start it; check the availability, name, role `
