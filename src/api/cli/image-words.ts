@@ -8,16 +8,24 @@ import { complain } from './failure.ts'
 /** Many programs have these letters as options too, so they count only with a value in Docker's form. */
 const SHORT_OPTION = /^(?:-p \S*\d:\d|-v \S+:\/|-e \w+=)/
 
+type DecidingOption = 'entrypoint' | 'image' | 'rootfs' | 'runtime'
+
 /** @param words what follows the options */
 export function imageWords(command: Command, words: string[],
-  { image, rootfs, runtime }: Readonly<Partial<Record<'image' | 'rootfs' | 'runtime', unknown>>>,
+  { entrypoint, image, rootfs, runtime }: Readonly<Partial<Record<DecidingOption, unknown>>>,
 ): Pick<TaskRun, 'command' | 'image' | 'orImage'> {
   const [first, ...args] = words
   const isDecided = (image ?? rootfs ?? runtime) !== undefined || isAfterDashes(command, words)
-  if (first === undefined || isDecided) return { command: words }
-  if (isSurelyImage(first) || isImageName(first)) warnOfLateOptions(command, first, args)
-  return isSurelyImage(first) ? { command: args, image: first }
-    : { command: words, orImage: isImageName(first) || undefined }
+  if (first === undefined || isDecided || !(isSurelyImage(first) || isImageName(first))) {
+    if (entrypoint !== undefined && image === undefined) {
+      complain('warning: --entrypoint is ignored without an image; remove it, or specify --image')
+    }
+    return { command: words }
+  }
+  warnOfLateOptions(command, first, args)
+  // Only an image has an entrypoint, so a program of the same name, such as busybox, is not meant.
+  return isSurelyImage(first) || entrypoint !== undefined ? { command: args, image: first }
+    : { command: words, orImage: true }
 }
 
 /** Only a warning, because the entrypoint may have options of the same names. Those after a command are its own. */

@@ -55,6 +55,7 @@ const words: [words: string, asked: object][] = [
   ['sleep -- 9', { command: ['sleep', '--', '9'], orImage: true }],
   ['--image nginx', { command: [], image: 'nginx' }],
   ['--image nginx --entrypoint=sh -- -c x', { command: ['-c', 'x'], image: 'nginx', entrypoint: ['sh'] }],
+  ['--entrypoint sh busybox -c x', { command: ['-c', 'x'], image: 'busybox', entrypoint: ['sh'] }],
   ['--no-healthcheck nginx:1', { command: [], image: 'nginx:1', noHealthcheck: true }],
   ['--rootfs /srv sh', { command: ['sh'] }],
 ]
@@ -70,6 +71,17 @@ for (const [line, expected] of words) {
     }
   })
 }
+
+test('--entrypoint without an image causes a warning', async t => {
+  const refuse = () => Promise.reject(new ConflictError('seen'))
+  const { run } = await stubLab(t, { createService: refuse, runTask: refuse })
+  for (const begin of ['service create -d --name web', 'run -d --network mynet']) {
+    for (const program of ['-- busybox', '/bin/busybox', '--rootfs /srv busybox']) {
+      const { stderr } = await run(...`${begin} --entrypoint sh ${program}`.split(' '))
+      t.regex(stderr, /^tapmesh: warning: --entrypoint is ignored without an image; .*\ntapmesh: seen\n$/)
+    }
+  }
+})
 
 test('--with-registry-auth shares the login first, and warns if there is none', async t => {
   const { client, lastInput, run } = await clusterLab(t)
