@@ -106,7 +106,7 @@ test('a container that is created from an inspection has the same inspection and
       if (isStarted) await docker.post('/containers/c/start')
       if (update !== undefined) await docker.post('/containers/c/update', update)
       const inspection = await docker.get('/containers/c/json')
-      const { container, ...record } = control.tasks.find('c')
+      const { appliedSettings: _addresses, container, ...record } = control.tasks.find('c')
       const { config: _, hostConfig: __, ...settings } = container!
       // The old container's default hostname is now a given one.
       const effect = { ...record, ...settings, hostname: (await client.task('c')).hostname,
