@@ -89,7 +89,7 @@ test('each slot finds its own copy, a bind mount its node, and only the chosen g
   swarm.addService('other', { on: ['node1'], network: 'elsewhere' })
   const { error, output } = await migrate({ names: ['shop'] })
   t.is(error, '')
-  t.regex(output, /service files: it moves too/)
+  t.regex(output, /also move files, which shares/)
   t.deepEqual(await Promise.all(['up', 'down', 'files', 'pinned'].map(placesOf)),
     [['node1', 'node2'], ['node2', 'node1'], ['node2', 'node2'], ['node2']])
   t.is(await valueIn('node1', 'down'), 'down on node1')

@@ -87,7 +87,7 @@ export async function makePlan(session: Session, options: PlanOptions): Promise<
 /** The services of a group that have yet to move. They share the ID of the migration, which their volumes get. */
 function membersOf(group: readonly SwarmService[], swarm: Swarm, names: readonly string[],
   findings: Findings): Member[] {
-  const { notes, problems } = findings
+  const { notes, problems, steps } = findings
   for (const { ID, Spec } of group.filter(isJob)) {
     if (swarm.tasks.some(task => task.ServiceID === ID && !hasEnded(task))) {
       problems.push(`job ${Spec.Name}: it is running; wait until it has completed, or remove it`)
@@ -96,7 +96,7 @@ function membersOf(group: readonly SwarmService[], swarm: Swarm, names: readonly
   const left = group.filter(one => !isJob(one) && (recordOf(one.Spec)?.phase !== 'moved' || wasRestarted(one)))
   const id = left.flatMap(({ Spec }) => recordOf(Spec)?.id ?? [])[0] ?? makeObjectId()
   for (const { Spec } of left.filter(service => !isSelected(names, service))) {
-    notes.push(`service ${Spec.Name}: it moves too, because it shares a stack, network or volume with the others`)
+    steps.push(`also move ${Spec.Name}, which shares a stack, network or volume with the specified services`)
   }
   return left.map(service => memberOf(service, recordOf(service.Spec) ?? firstRecord(id, service, swarm.tasks)))
 }
