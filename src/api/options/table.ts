@@ -56,11 +56,10 @@ export const OPTIONS: readonly Option[] = [
     .flag('--network <network[,ip=address]>', 'attach to a network: [name=]NETWORK[,ip=ADDRESS][,ip6=ADDRESS]; the '
       + "interfaces are eth0, eth2, …; host shares the node's network instead, and container:NAME that of a task",
       { only: RUN, list: (words, flag) => words.map(word => taskAttachmentOf(word, flag)) })
-    .flag('--network <network>', 'attach to a network: [name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]; the '
+    .flag('--network <network>', 'attach to a network: NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]; the '
       + "interfaces are eth0, eth2, …; host shares the node's network instead", edit('a network', '<network>',
         {
-          addHelp:
-            'add a network, or change the VIP in an attached one: [name=]NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]',
+          addHelp: 'add a network, or change the VIP in an attached one: NETWORK[,alias=NAME][,ip=VIP][,ip6=VIP]',
           list: (words: string[], flag: string) => words.map(word => serviceAttachmentOf(word, flag).network),
         })),
   option('ports', PORTS, SERVICE).compose('ports').docker('EndpointSpec.Ports')
