@@ -12,7 +12,12 @@ const monitoring = join(ROOT, 'monitoring')
 
 const needs = { dockerClients: true, tools: ['curl', 'jq', 'podman', 'crun'], files: ['/bin/busybox'] }
 
+const labsWithDocker = new WeakSet<Lab>()
+
+/** Once for each lab, because the kernel stacks only two overlay mounts on /usr. */
 async function installDocker(lab: Lab): Promise<void> {
+  if (labsWithDocker.has(lab)) return
+  labsWithDocker.add(lab)
   await install(lab, { '/usr/local/sbin/docker': docker, '/usr/local/sbin/traefik': traefik,
     '/usr/local/lib/docker/cli-plugins/docker-compose': compose })
   // As in docs/reference/lab.md. podman would warn about a default network whose CNI plugins are not installed.
