@@ -291,6 +291,8 @@ export const taskRow = z.object({
   restarts: z.array(z.tuple([ms, z.int().min(1)])).optional(),
   /** templateOf() of what it was started with. */
   template: z.string().max(16).default(''),
+  /** Its `template` before the service gave that another ID, for nodes that get this row before that of the service. */
+  formerTemplate: z.string().max(16).optional(),
   /** Which of the two addresses of its slot it has: see leaseSlot(). */
   side: z.int().min(0).max(1).default(0),
   /** On so many ports it listens; absent: that is not known, or was never asked. */

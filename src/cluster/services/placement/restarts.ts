@@ -24,9 +24,9 @@ const WINDOW_PARTS = 32
 /** @param last the task that ended last in this slot */
 export function restartAfter(service: Pick<ServiceFact, 'generation' | 'spec'>,
   last: TaskFact | undefined): Restart {
-  if (last === undefined || last.state === 'shutdown' || !isOfGeneration(last, service)) {
-    return AT_ONCE
-  }
+  if (last === undefined || last.state === 'shutdown') return AT_ONCE
+  const templates = [last.template, last.formerTemplate ?? last.template]
+  if (!templates.some(template => isOfGeneration({ ...last, template }, service))) return AT_ONCE
   const { condition, maxAttempts } = service.spec.task.restart
   const delayMs = Math.max(service.spec.task.restart.delayMs, RESTART_DELAY_MIN_MS)
   if (condition === 'none') return { delayMs: null, reason: 'restart condition is "none"' }

@@ -6,6 +6,7 @@ import { makeDrainCounters } from './drains.ts'
 import { ClusterFacts } from '../facts.ts'
 import { Orchestrator } from './orchestrator.ts'
 import type { LocalEvent } from '../orders.ts'
+import { restartAfter } from '../placement/restarts.ts'
 import { leaseKey, type ServiceTaskRow, TABLE_ROLLOUT, taskRow } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { CheckedOrchestrator } from '../snapshots.test-kit.ts'
@@ -118,4 +119,22 @@ test('a member whose node row is missing counts toward the size of the cluster',
     { mayJudge: true, isFollowed: true, contact: () => null, unlisted: () => unlisted }, [])
   t.deepEqual(step(0, ['n3']).writes, [])
   t.is(step(1000, []).starts.length, 1)
+})
+
+test('a completed slot does not run again on a node that gets its new template ID before the service', t => {
+  const restart = { condition: 'none', delayMs: 0, maxAttempts: null } as const
+  const withIds = (id: string, formerIds?: string[]) =>
+    serviceOf('web', 1, { restart, identity: { id, formerIds, level: 4 } })
+  const facts = new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
+  facts.nodes.set('n1', nodeOf('n1'))
+  facts.services.set('web', withIds('new', ['old']))
+  const row = taskRow.parse(taskOf('web.1@n1', 'complete', { template: 'old' }))
+  const now = { nowMs: 0, wallMs: 0 }
+  const machine = new Orchestrator({ node: 'n1', facts, makeId: () => 'again', drainCounters: makeDrainCounters(),
+    restored: [{ id: 'done', row, container: null, exitCode: 0, local: 'none' }] }, now)
+  const { writes } = machine.step(now, { mayJudge: true, isFollowed: true, contact: () => null }, [])
+  const written = taskRow.parse(JSON.parse(new TextDecoder().decode(writes.at(-1)!.value!)))
+  t.is(written.template, 'new')
+  t.is(restartAfter(withIds('old'), taskOf('web.1@n1', 'complete', written)).delayMs, null)
+  t.is(restartAfter(withIds('other'), taskOf('web.1@n1', 'complete', written)).delayMs, 0)
 })

@@ -66,7 +66,7 @@ export class OwnTask implements StoppingTask {
 
   /** It stays as history of a service that is scaled to 0. Without a template, it has no effect on the slot's restarts. */
   retire(): void {
-    if (this.#row.template !== '') this.#row = { ...this.#row, template: '' }
+    if (this.#row.template !== '') this.#row = { ...this.#row, template: '', formerTemplate: undefined }
   }
 
   setOwnsSlot(ownsSlot: boolean): void {
@@ -84,7 +84,8 @@ export class OwnTask implements StoppingTask {
   /** Takes the present ID of its template. An older node knows no other, and would run a completed slot again. */
   followId(service: ServiceFact): void {
     const template = templateOf(service)
-    if (this.#row.template !== template && isCurrent(this.#row, service)) this.#row = { ...this.#row, template }
+    if (this.#row.template === template || !isCurrent(this.#row, service)) return
+    this.#row = { ...this.#row, template, ...!this.isLive && { formerTemplate: this.#row.template } }
   }
 
   /** Joins the current generation of its service, unless it was launched with another template. */
