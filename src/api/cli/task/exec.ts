@@ -89,9 +89,9 @@ export function define(command: Command): void {
       const crunLog = isInside && options.detach !== true ? ExecLog.open() : null
       const hasTerminal = isTerminal || options.detach !== true && process.stdin.isTTY
       const exit = (code: number): ExitError => {
-        const failure = code === 0 ? null : crunLog?.startFailure()
-        if (failure && hasTerminal) complain(failure.message)
-        return new ExitError(failure?.exitCode ?? code)
+        const outcome = crunLog?.outcome(code)
+        if (outcome !== undefined && hasTerminal) process.stdout.write(outcome.unshown)
+        return new ExitError(outcome?.exitCode ?? code)
       }
       const run = execWords(task, argv, {
         place: { ...place, workdir, capabilities }, window: isTerminal ? await ownWindow() : null,

@@ -73,7 +73,7 @@ function enterRootfs({ directory, id, pid }: TaskView, logPath: string | undefin
   return [
     '/bin/sh', '-c', WITH_PROCESS, 'sh', 'nsenter', '-t', String(pid), '-m', '--',
     'crun', '--root', `${directory}/crun`, '--cgroup-manager=disabled',
-    ...logPath === undefined ? [] : [`--log=${logPath}`], 'exec', '--process=/proc/self/fd/4', id,
+    ...logPath === undefined ? [] : [`--log=${logPath}`, '--log-format=json'], 'exec', '--process=/proc/self/fd/4', id,
   ]
 }
 

@@ -136,9 +136,10 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
     // A busy daemon runs timers before it reads, so it gets a second chance.
     if (!await settlesWithin(drained, EXEC_DRAIN_MS / 2, clock)) await settlesWithin(drained, EXEC_DRAIN_MS / 2, clock)
     await streams.close()
-    const failure = exitCode === 0 ? null : crunLog?.startFailure()
-    if (failure && spec.tty) await output?.('stdout', Buffer.from(`${failure.message}\r\n`))
-    return failure?.exitCode ?? exitCode
+    if (crunLog === null || exitCode === null) return exitCode
+    const outcome = crunLog.outcome(exitCode)
+    if (spec.tty && outcome.unshown.length > 0) await output?.('stdout', outcome.unshown)
+    return outcome.exitCode
   })
   const resizeInner = innerResizer(parts, child.pid, () => isContainer && ends.terminal !== null)
   return {
