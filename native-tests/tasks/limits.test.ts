@@ -67,7 +67,7 @@ lab.test('a task has the default PID limit, unless it asks for none', async t =>
   const limitOf = async (name: string, ...options: string[]) => {
     await run(name, ...options, '--', 'sleep', '1000')
     const { cgroups } = await lab.task(NODE, name)
-    return (await lab.sh(NODE, `cat ${cgroups.map(group => `${group}/pids.max`).join(' ')} 2>/dev/null; true`)).trim()
+    return (await lab.sh(NODE, `cat ${cgroups.map(group => `${group}/pids.max`).join(' ')} 2>/dev/null || true`)).trim()
   }
   t.match(await limitOf('usual'), /^\d+$/)
   t.equal(await limitOf('free', '--pids-limit', '-1'), 'max')

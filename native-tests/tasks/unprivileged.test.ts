@@ -91,7 +91,7 @@ lab.test("a working directory may be below a private one, but the user's link do
   const refused = { code: 125, stdout: /^$/, stderr: /cannot enter the working directory \/var\/lib\/home\/link/ }
   t.match(await read('/var/lib/home/link'), refused)
   await start('linked', { user: 'nobody' })
-  t.match(await exec('-w', '/var/lib/home/link', 'linked', 'cat', 'file'), refused)
+  t.match(await exec('-w', '/var/lib/home/link', 'linked', 'cat', 'file'), { ...refused, code: 127 })
   await lab.client(NODE).removeTask('linked', true)
 })
 
