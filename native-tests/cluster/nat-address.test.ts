@@ -36,6 +36,7 @@ lab.test('mesh.advertiseAddress keeps the ID and the tasks of the node', async t
 
   appendFileSync(lab.path('node2', '/etc/tapmesh/tapmesh.yaml'), `mesh:\n  advertiseAddress: ${ADDRESS}\n`)
   await lab.daemon('node2', 'planned-restart')
+  await until('node1 has the new address', async () => (await peersOf(lab, 'node1'))[0]?.mesh === `${ADDRESS}:7946`)
   await untilWhole(lab, lab.nodes, DEATH_DEADLINE_MS)
   await untilEqual(lab)
   await untilReached(lab, 'node1/a', '10.1.0.102')
