@@ -90,6 +90,9 @@ t.test('bulk sockets', { skip }, async t => {
   await t.test('a socket reports only what it has in the qdisc itself', async t => {
     const { port, send } = openPort(t)
     await exec(['tc', '-n', NETNS, ...'qdisc add dev lo root tbf rate 800bit burst 2000 limit 1000000'.split(' ')])
+    // Queued datagrams keep their namespace alive after it is deleted, here for 17 minutes. The ICMP errors for them
+    // would wait in this qdisc too, and fill the socket from which the kernel answers pings in every namespace.
+    t.teardown(() => exec(['tc', '-n', NETNS, 'qdisc', 'del', 'dev', 'lo', 'root']))
     for (let n = 0; n < 100; n++) send(BULK, n)
     t.ok(port.queuedBytes(0, BULK) > 50_000)
     t.same([port.queuedBytes(0, 0), port.queuedBytes(0, 2 * BULK)], [0, 0])
