@@ -192,8 +192,6 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, floating: holder,
       volumes: new VolumePublisher(base, tasks.volumes.store),
       networks: state.networks, published: plane.balancing.published }),
-    onDrain: (link, from, octets) => agent.hear(link, from, octets),
-    onFloating: (link, from, bytes) => holder.hear(link, from, bytes),
     copyContents: (nodeId, isThorough) => keeper.copyFrom(nodeId, isThorough),
     leavers: [() => holder.leave(), () => agent.leave(), () => ingress.leave()],
     advertise: async wanted => {

@@ -8,9 +8,10 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { makeLog } from '../../../src/base/log.ts'
 import { formatMeshAddress, type MeshAddress } from '../../../src/cluster/mesh/address.ts'
 import type { Change } from '../../../src/cluster/tables/events.ts'
-import { ClusterNode } from '../../../src/daemon/orchestrator/membership/node.ts'
+import { SHARED_TABLES } from '../../../src/daemon/store/records/kinds.ts'
 import { TABLE_ENDPOINT } from '../../../src/daemon/store/records/shapes.ts'
 import { openStore } from '../../../src/daemon/store/store.ts'
+import { ClusterNode } from '../../../src/overlay/gossip.ts'
 import { type GossipCommand, obeyLines, SPREAD_MARK, tell } from './lines.ts'
 
 const LEAVE_MS = 5000
@@ -45,6 +46,7 @@ const node = new ClusterNode({
   store: openStore(join(values.store, 'store'), systemClock.wallMs()),
   clock: systemClock,
   log: await makeLog({ level: 'silent', format: 'json' }, values.name),
+  tables: SHARED_TABLES,
   check: () => null,
   prove: () => new Uint8Array(0),
   onTls: socket => socket.destroy(),
@@ -52,7 +54,6 @@ const node = new ClusterNode({
   onMembers: () => {},
   onRestarting: () => {},
   onRemoved: () => {},
-  onDrain: () => {}, onTunnel: () => {},
   onEvent: tellMember,
 })
 

@@ -5,6 +5,7 @@ import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { Election, type Standing } from '../../../cluster/floating/election.ts'
+import { FLOATING_MESSAGE } from '../../../cluster/floating/message.ts'
 import type { SavedGrants } from '../../../cluster/floating/grants.ts'
 import { lifetimeSeconds } from '../../../cluster/floating/timings.ts'
 import { isRunning } from '../../../cluster/services/facts.ts'
@@ -107,11 +108,10 @@ export class FloatingHolder implements HostFeature {
     if (link === this.#link) return this.#election?.step()
     this.#link = link
     this.#isLeaving = false
+    link.onMessage(FLOATING_MESSAGE, (from, bytes) => {
+      if (link === this.#link) this.#election?.hear(from, bytes)
+    })
     void this.#setUp(link)
-  }
-
-  hear(link: ClusterLink, from: string | null, bytes: Uint8Array): void {
-    if (link === this.#link) this.#election?.hear(from, bytes)
   }
 
   /** Asks the other nodes to leave this node's addresses with it during a planned restart. */

@@ -3,7 +3,6 @@ import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { SharedNetworks } from '../../network/networks/shared-networks.ts'
 import type { Needs } from '../../network/parts.ts'
-import type { ClusterLink } from '../../store/records/link.ts'
 import type { WantedUnderlay } from '../../network/underlay/advertise.ts'
 import type { HostAddress } from '../../network/underlay/host-addresses.ts'
 import type { Follower } from './followers.ts'
@@ -25,13 +24,6 @@ export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
   addresses: () => Promise<HostAddress[]>
   /** Called when rows have changed, after networks, addresses and the packet path followed them. */
   followers: readonly Follower[]
-  /**
-   * A message about tasks that are about to stop has come.
-   * @param from id of the node at whose address it began, null where there is none
-   */
-  onDrain: (cluster: ClusterLink, from: string | null, octets: Uint8Array) => void
-  /** The same for a message about floating addresses. */
-  onFloating: ClusterHost['onDrain']
   /** Stores the secrets and configs that another manager has and this one lacks. */
   copyContents: (nodeId: string, isThorough?: boolean) => Promise<void>
   /** Called before this node leaves its cluster, and when it starts in none. */

@@ -7,9 +7,9 @@ import { joinCluster as joinThrough, type Joined } from '../../../cluster/identi
 import { joinVersion } from '../../../cluster/legacy/capabilities.ts'
 import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
+import { listenError } from '../../../overlay/gossip.ts'
 import { reachHint } from './address.ts'
 import type { ClusterHost } from './host.ts'
-import { listenError } from './node.ts'
 import type { OwnAddresses } from './own-addresses.ts'
 import type { JoinSpec } from './views.ts'
 

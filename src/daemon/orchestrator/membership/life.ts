@@ -14,6 +14,7 @@ import { ReachCaller } from '../../../cluster/identity/reach.ts'
 import { activeRole, isSteppingDown } from '../../../cluster/identity/roles.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import { type Contact, contactOf } from '../../../cluster/mesh/contact.ts'
+import { TUNNEL_MESSAGE } from '../../../cluster/path-probing/tunnel-message.ts'
 import { RpcClient } from '../../../cluster/rpc/client.ts'
 import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { makeFloatingCounters } from '../../../cluster/floating/counters.ts'
@@ -21,13 +22,15 @@ import { makeDrainCounters } from '../../../cluster/services/tasks/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import type { ChangeOptions, Plan } from '../../../cluster/tables/plan.ts'
-import type { Row } from '../../../cluster/tables/rows.ts'
+import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
+import { ClusterNode, type Seeds } from '../../../overlay/gossip.ts'
 import { type AddressPair, meshAddressFor, meshAddressOf } from '../../store/records/addresses.ts'
+import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
 import { tasksOf } from '../../store/records/facts.ts'
-import { isManagers, SHARED_TABLES, writerOf } from '../../store/records/kinds.ts'
+import { isManagers, needsMajority, SHARED_TABLES, writerOf } from '../../store/records/kinds.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords, recordOf } from '../../store/records/records.ts'
-import { encodeRow, nodeKey, type NodeRow, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
+import { encodeRow, nodeKey, type NodeRow, TABLE_CLUSTER, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
 import { History } from '../../store/replica/history.ts'
@@ -40,7 +43,6 @@ import { familyFault } from './families.ts'
 import { Followers, where } from './followers.ts'
 import type { ClusterHost } from './host.ts'
 import { ManagerWrites } from './manager-writes.ts'
-import { ClusterNode, type Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
 import { settingsView, updateSettings } from './settings.ts'
@@ -115,7 +117,9 @@ export class ClusterLife implements ClusterLink {
       nodeId: identity.certificate.nodeId, name: identity.certificate.nodeName,
       label: identity.cluster.id, keys: this.trust.keys.meshKeys(), address: this.address,
       localHost: own.mesh.local, isAddressAbsent: !own.isPresent, store: this.#keeper, clock,
-      log: componentLog(log, 'cluster'),
+      log: componentLog(log, 'cluster'), tables: SHARED_TABLES,
+      order: { table: TABLE_CLUSTER, key: KEY_VOTERS, needsMajority,
+        isManagers: place => isManagers(writerOf(place)) || ownerOfKey(place.key) !== identity.certificate.nodeId },
       failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
       voidFromMs: node => this.trust.revocations.voidFromMs(node),
@@ -127,9 +131,7 @@ export class ClusterLife implements ClusterLink {
       onRows: changes => this.#changed(changes),
       onRestarting: nodes => this.#restartingChanged(nodes),
       onMembers: left => this.#membersChanged(left),
-      onTunnel: (from, octets) => this.health.tunnels.spoken(from, octets),
-      onRemoved, onDrain: (from, octets) => host.onDrain(this, from, octets),
-      onFloating: (from, bytes) => host.onFloating(this, from, bytes),
+      onRemoved,
       onEvent: (what, name, detail) => host.notify({ what, name, detail }),
     })
     this.replica = new Replica({
@@ -139,6 +141,7 @@ export class ClusterLife implements ClusterLink {
     })
     this.#writes = new ManagerWrites(host, this, votes, handlers)
     this.health = new PeerHealth(host, this, identity.certificate.nodeName)
+    this.node.onMessage(TUNNEL_MESSAGE, (from, bytes) => this.health.tunnels.spoken(from.name, bytes))
     const { state } = host
     this.#followers = new Followers(this, [
       { follow: () => host.shared.follow(this), inputs: ({ records }) => [records.networks, state.networks,
@@ -376,6 +379,10 @@ export class ClusterLife implements ClusterLink {
 
   sendNow(to: string, bytes: Uint8Array): void {
     this.node.send(this.records.nodes.get(to)?.name ?? '', bytes)
+  }
+
+  onMessage(tag: number, handler: (from: string | null, bytes: Uint8Array) => void): void {
+    this.node.onMessage(tag, (from, bytes) => handler(from.id, bytes))
   }
 
   contact(nodeId: string): Contact | null {

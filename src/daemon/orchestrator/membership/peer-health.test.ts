@@ -3,9 +3,9 @@ import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import type { KeepAliveState } from '../../../cluster/mesh/keepalive.ts'
+import type { ClusterNode, GossipMember } from '../../../overlay/gossip.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import type { ClusterHost } from './host.ts'
-import type { ClusterNode, GossipMember } from './node.ts'
 import { PeerHealth } from './peer-health.ts'
 
 const MEMBER: GossipMember = { name: 'node2', id: 'n2', epoch: 1, address: { host: '192.168.56.12', port: 7946 },

@@ -5,10 +5,10 @@ import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { withoutOwnLabels } from '../../../cluster/features/node-labels.ts'
 import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
+import type { GossipMember } from '../../../overlay/gossip.ts'
 import { meshAddressOf } from '../../store/records/addresses.ts'
 import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import type { NodeRow } from '../../store/records/shapes.ts'
-import type { GossipMember } from './node.ts'
 import type { NodeView } from './views.ts'
 
 const AVAILABILITY = { active: 'Active', pause: 'Pause', drain: 'Drain' } as const

@@ -13,6 +13,8 @@ import { renderContents } from '../../../cluster/secrets/templating.ts'
 import { UNHEALTHY } from '../../../cluster/services/placement/claims.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
+import { DRAIN_MESSAGE } from '../../../cluster/services/tasks/drain-message.ts'
+import { PERMIT_MESSAGE } from '../../../cluster/services/tasks/permit-message.ts'
 import { Orchestrator } from '../../../cluster/services/tasks/orchestrator.ts'
 import { fillPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import type { LocalEvent, Now, RestoredTask, StartOrder, Surroundings } from '../../../cluster/services/orders.ts'
@@ -91,7 +93,7 @@ export class ServiceAgent {
   }
 
   /** A message about tasks that are about to stop or start has come. */
-  hear(link: ClusterLink, from: string | null, octets: Uint8Array): void {
+  #hear(link: ClusterLink, from: string | null, octets: Uint8Array): void {
     const nowMs = this.#parts.clock.nowMs()
     if (link !== this.#link || this.#machine?.hear(nowMs, from, octets) !== true) return
     this.#steps.callIn(0)
@@ -127,6 +129,7 @@ export class ServiceAgent {
     const { log, state, tasks: { remnants } } = this.#parts
     this.#rest()
     this.#link = link
+    for (const tag of [DRAIN_MESSAGE, PERMIT_MESSAGE]) link.onMessage(tag, (from, bytes) => this.#hear(link, from, bytes))
     this.#waits = new AbortController()
     setMaxListeners(0, this.#waits.signal)
     const local = new Map(state.tasks.list().filter(task => task.service !== null)

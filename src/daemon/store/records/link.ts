@@ -75,6 +75,11 @@ export interface ClusterLink {
   send(to: string, octets: Uint8Array): void
   /** As send(), but without waiting until this node's rows are on disk. */
   sendNow(to: string, bytes: Uint8Array): void
+  /**
+   * Passes the messages whose first byte is `tag` to `handler`, which replaces an earlier one. `from` is the ID of the
+   * node at whose address a message began, or null.
+   */
+  onMessage(tag: number, handler: (from: string | null, bytes: Uint8Array) => void): void
   /** How well this node hears that of this id; null when it has not met it. */
   contact(nodeId: string): Contact | null
   /** Ping all nodes. */

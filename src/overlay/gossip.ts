@@ -3,39 +3,32 @@
 import { randomInt } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { z } from 'zod'
-import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
-import { ConflictError } from '../../../base/errors.ts'
-import { parseJson } from '../../../base/parse-json.ts'
-import { makeRandom } from '../../../base/prng.ts'
-import { settlesWithin } from '../../../base/promises.ts'
-import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
-import { FLOATING_MESSAGE } from '../../../cluster/floating/message.ts'
-import { formatMeshAddress, type MeshAddress, sameAddress, sameOctets } from '../../../cluster/mesh/address.ts'
-import { MeshDriver } from '../../../cluster/mesh/driver.ts'
-import type { MeshKeys, MeshNews } from '../../../cluster/mesh/events.ts'
-import { failureDetectionTimings } from '../../../cluster/mesh/failure-detection.ts'
-import type { NatAddress } from '../../../cluster/mesh/local-paths.ts'
-import { Mesh } from '../../../cluster/mesh/mesh.ts'
-import { makeNonces } from '../../../cluster/mesh/seal.ts'
-import { STREAMS_MAX } from '../../../cluster/mesh/transport.ts'
-import { NodeTransport } from '../../../cluster/mesh/transport.node.ts'
-import { ipv6 } from '../../../cluster/rpc/protocol.ts'
-import { DRAIN_MESSAGE } from '../../../cluster/services/tasks/drain-message.ts'
-import { PERMIT_MESSAGE } from '../../../cluster/services/tasks/permit-message.ts'
-import { TUNNEL_MESSAGE } from '../../../cluster/path-probing/tunnel-message.ts'
-import type { MemberView } from '../../../cluster/swim/members.ts'
-import { TABLES_MESSAGE } from '../../../cluster/tables/codec.ts'
+import { type Alarm, makeAlarm } from '../base/alarm.ts'
+import type { Clock } from '../base/clock.ts'
+import { ConflictError } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import { parseJson } from '../base/parse-json.ts'
+import { makeRandom } from '../base/prng.ts'
+import { settlesWithin } from '../base/promises.ts'
+import { RateLimitedLog } from '../base/rate-limited-log.ts'
+import { formatMeshAddress, type MeshAddress, sameAddress, sameOctets } from '../cluster/mesh/address.ts'
+import { MeshDriver } from '../cluster/mesh/driver.ts'
+import type { MeshKeys, MeshNews } from '../cluster/mesh/events.ts'
+import { failureDetectionTimings } from '../cluster/mesh/failure-detection.ts'
+import type { NatAddress } from '../cluster/mesh/local-paths.ts'
+import { Mesh } from '../cluster/mesh/mesh.ts'
+import { makeNonces } from '../cluster/mesh/seal.ts'
+import { STREAMS_MAX } from '../cluster/mesh/transport.ts'
+import { NodeTransport } from '../cluster/mesh/transport.node.ts'
+import { ipv6 } from '../cluster/rpc/protocol.ts'
+import type { MemberView } from '../cluster/swim/members.ts'
+import { TABLES_MESSAGE } from '../cluster/tables/codec.ts'
 import type {
-  Change, Notice, Peer, TablesEffect, TablesEvent, Write,
-} from '../../../cluster/tables/events.ts'
-import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
-import { Tables } from '../../../cluster/tables/tables.ts'
-import { reusedGcm } from '../../../kernel/aes-gcm.ts'
-import type { Needs } from '../../network/parts.ts'
-import { KEY_VOTERS } from '../../store/records/cluster-rows.ts'
-import { isManagers, needsMajority, SHARED_TABLES, writerOf } from '../../store/records/kinds.ts'
-import { TABLE_CLUSTER } from '../../store/records/shapes.ts'
-import type { StoreKeeper } from '../../store/store-keeper.ts'
+  Change, Notice, Peer, Persist, Restored, TablesEffect, TablesEvent, TablesOptions, Write,
+} from '../cluster/tables/events.ts'
+import type { Row } from '../cluster/tables/rows.ts'
+import { Tables } from '../cluster/tables/tables.ts'
+import { reusedGcm } from '../kernel/aes-gcm.ts'
 
 /** What SWIM knows of another member. */
 export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'heardMs' | 'roundTripMs'> & Readonly<{
@@ -55,7 +48,12 @@ export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'hear
 /** The advertised addresses at which to look for the cluster, and the local ones of those behind NAT. */
 export type Seeds = Readonly<{ seeds: readonly MeshAddress[]; behindNat: readonly NatAddress[] }>
 
-type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
+/** Who sent a message: the member at whose address it began, and its node ID. Both are null where there is none. */
+type Sender = Readonly<{ name: string | null; id: string | null }>
+
+type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order'> & Readonly<{
+  log: Log
+  clock: Clock
   nodeId: string
   name: string
   /** Label of every packet: the cluster's id. */
@@ -68,7 +66,7 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   /** The address is not this machine's yet: `move` says when it is. */
   isAddressAbsent: boolean
   /** It keeps rows also while the disk does not take them: saving never fails. */
-  store: Pick<StoreKeeper, 'epoch' | 'restored' | 'save' | 'sync'>
+  store: Readonly<{ epoch: number; restored: Restored | null; save(change: Persist): void; sync(): Promise<void> }>
   /** See `failureDetectionTimings`; absent: 1. */
   failureDetectionMultiplier?: number
   /** Why a row that came from elsewhere is not taken; null when it is. */
@@ -90,11 +88,6 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   onRows: (changes: readonly Change[]) => void
   /** The nodes that are waited for have changed. */
   onRestarting: (nodes: ReadonlySet<string>) => void
-  /** @param from id of the node at whose address it began, null where there is none */
-  onDrain: (from: string | null, octets: Uint8Array) => void
-  onFloating?: ClusterNodeParts['onDrain']
-  /** A message about the tunnels between that member and this node. */
-  onTunnel: (from: string | null, octets: Uint8Array) => void
   /** @param left name of the member that has just said goodbye, if one has */
   onMembers: (left: string | null) => void
   /** A manager has taken this node out of the cluster. */
@@ -113,6 +106,7 @@ export class ClusterNode {
   readonly #driver: MeshDriver
   readonly #alarm: Alarm
   readonly #reasons = new Map<string, string>()
+  readonly #handlers = new Map<number, (from: Sender, bytes: Uint8Array) => void>()
   readonly #joined = Promise.withResolvers<void>()
   readonly #gone = Promise.withResolvers<void>()
   readonly #waiting: TablesEvent[] = []
@@ -157,13 +151,13 @@ export class ClusterNode {
       onRound: () => { if (this.tables.isDigestNear(clock.nowMs())) this.#step({ type: 'awake' }) },
     })
     this.tables = new Tables({
-      name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
+      name, node: parts.nodeId, epoch, tables: parts.tables, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, isComplete: parts.isComplete, voidFromMs: parts.voidFromMs, keepsRows: true,
-      order: { table: TABLE_CLUSTER, key: KEY_VOTERS, needsMajority,
-        isManagers: place => isManagers(writerOf(place)) || ownerOfKey(place.key) !== parts.nodeId },
+      order: parts.order,
       failureDetectionMultiplier: parts.failureDetectionMultiplier,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
+    this.onMessage(TABLES_MESSAGE, (from, bytes) => this.#step({ type: 'message', from: from.name, octets: bytes }))
   }
 
   get epoch(): number {
@@ -251,6 +245,11 @@ export class ClusterNode {
     this.#step(event)
   }
 
+  /** Passes the messages whose first byte is `tag` to `handler`, which replaces an earlier one. Other tags are dropped. */
+  onMessage(tag: number, handler: (from: Sender, bytes: Uint8Array) => void): void {
+    this.#handlers.set(tag, handler)
+  }
+
   /** To a member; with `isReliable` in a stream, else it may be lost. */
   send(to: string, octets: Uint8Array, isReliable = false): void {
     this.#driver.handle({ type: 'send', to, octets, reliable: isReliable })
@@ -321,17 +320,10 @@ export class ClusterNode {
   }
 
   #heard(news: MeshNews): void {
-    const { log, onDrain, onEvent, onMembers, onTunnel } = this.#parts
+    const { log, onEvent, onMembers } = this.#parts
     switch (news.type) {
       case 'user':
-        if (news.octets[0] === TABLES_MESSAGE) {
-          this.#step({ type: 'message', from: news.from, octets: news.octets })
-        } else if (news.octets[0] === DRAIN_MESSAGE || news.octets[0] === PERMIT_MESSAGE) {
-          onDrain(memberId(this.mesh, news.from), news.octets)
-        } else if (news.octets[0] === FLOATING_MESSAGE) {
-          this.#parts.onFloating?.(memberId(this.mesh, news.from), news.octets)
-        } else if (news.octets[0] === TUNNEL_MESSAGE) onTunnel(news.from, news.octets)
-        return
+        return this.#handlers.get(news.octets[0]!)?.({ name: news.from, id: memberId(this.mesh, news.from) }, news.octets)
       case 'member': {
         const { change, member, reason } = news
         const isHere = member.state === 'alive' || change === 'forgotten'

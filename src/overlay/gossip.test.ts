@@ -1,10 +1,10 @@
 // Two nodes with real sockets on loopback.
 import test from 'ava'
 import { pino } from 'pino'
-import { systemClock } from '../../../base/clock.ts'
-import { OWN_HOSTS, unusedPort } from '../../../base/own-address.test-kit.ts'
-import { until } from '../../../base/until.test-kit.ts'
-import { ClusterNode } from './node.ts'
+import { systemClock } from '../base/clock.ts'
+import { OWN_HOSTS, unusedPort } from '../base/own-address.test-kit.ts'
+import { until } from '../base/until.test-kit.ts'
+import { ClusterNode } from './gossip.ts'
 
 const port = unusedPort()
 const [FIRST, SECOND] = OWN_HOSTS.map(host => ({ host, port }))
@@ -21,6 +21,7 @@ async function start(t, name, address, epoch) {
     store: { epoch, restored: null, save: ignore, sync: async () => {} },
     clock: systemClock,
     log: pino({ level: 'silent' }),
+    tables: [],
     check: () => null,
     prove: () => new Uint8Array(),
     onTls: ignore,
@@ -28,8 +29,6 @@ async function start(t, name, address, epoch) {
     onMembers: ignore,
     onRestarting: ignore,
     onRemoved: ignore,
-    onDrain: ignore,
-    onTunnel: ignore,
     onEvent: ignore,
   })
   t.teardown(() => node.close())
@@ -37,7 +36,7 @@ async function start(t, name, address, epoch) {
   return node
 }
 
-test('a node that restarts without its tables and with an earlier clock is heard again', async t => {
+test.serial('a node that restarts without its tables and with an earlier clock is heard again', async t => {
   const a = await start(t, 'a', FIRST, 2000)
   const earlier = await start(t, 'b', SECOND, 2000)
   await until(() => a.mesh.keepAlive.counters.beatsIn > 0 && a.tables.peers().some(({ isEqual }) => isEqual),
@@ -49,4 +48,15 @@ test('a node that restarts without its tables and with an earlier clock is heard
   await until(() => a.mesh.keepAliveOf('b')?.doubt === null && b.mesh.keepAliveOf('a')?.doubt === null,
     'neither doubts the other')
   t.true(b.epoch > 2000)
+})
+
+test.serial('a message goes to the handler of its tag, with its sender', async t => {
+  const [a, b] = [await start(t, 'a', FIRST, 2000), await start(t, 'b', SECOND, 2000)]
+  const heard = []
+  a.onMessage(1, (from, bytes) => heard.push({ ...from, bytes: [...bytes] }))
+  await until(() => a.members().length === 1 && b.members().length === 1, 'the nodes have met')
+  b.send('a', Uint8Array.of(2, 7))
+  b.send('a', Uint8Array.of(1, 8))
+  await until(() => heard.length > 0, 'a has received a message')
+  t.deepEqual(heard, [{ name: 'b', id: 'b'.repeat(25), bytes: [1, 8] }])
 })
