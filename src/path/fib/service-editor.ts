@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts'
 import { BACKENDS_MAX } from '../conntrack/memory.ts'
 import { MAGLEV_ENTRIES, maglevTable } from '../lb/maglev.ts'
-import { turnsOf } from '../lb/round-robin.ts'
+import { turnsOf } from '../lb/weighted-turns.ts'
 import { AllowLists } from './allow-lists.ts'
 import type { HashIndex } from './hash-index.ts'
 import type { WordHeap } from './heap.ts'

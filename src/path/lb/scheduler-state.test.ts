@@ -3,9 +3,9 @@ import { crc32 } from 'node:zlib'
 import test from 'ava'
 import type { Scheduler } from '../fib/rows.ts'
 import { maglevTable } from './maglev.ts'
-import { turnsOf } from './round-robin.ts'
 import { pickBackend, pickedTurn } from './scheduler.ts'
 import { MARK, serviceLab } from './services.test-kit.ts'
+import { turnsOf } from './weighted-turns.ts'
 
 function setUp(scheduler: Scheduler, firstTurn = 0) {
   const { one } = serviceLab(

@@ -1,6 +1,6 @@
 // Rounds of weighted round robin: everybody in his measure, and evenly mixed.
 import test from 'ava'
-import { TURNS_MAX, turnsOf } from './round-robin.ts'
+import { TURNS_MAX, turnsOf } from './weighted-turns.ts'
 
 const rows: [name: string, weights: number[], turns: number[]][] = [
   ['nobody', [], []],
