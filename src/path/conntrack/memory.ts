@@ -116,7 +116,7 @@ export const FLOWS_MAX = 2_097_152
 /** Backends that may be told apart in counting flows; ids are below it, and have 16 bits. */
 export const BACKENDS_MAX = 65_536
 
-/** Services that may be served in turn, a power of two; see lb/scheduler.ts. */
+/** Services that may be served in turn, a power of two; see lb/round-robin.ts. */
 export const CURSORS = 16_384
 
 export const SHARD_USED = 0

@@ -94,7 +94,7 @@ export type BackendRow = {
 
 /** A virtual address of a network, behind which backends stand. */
 export type ServiceRow = {
-  /** Identifies the service in flows: never 0, and the same after a restart. */
+  /** The fwmark, which identifies the service in flows: never 0, and the same after a restart. */
   mark: number
   network: number
   /** null: nobody calls it but through published ports */

@@ -3,6 +3,7 @@
 
 export const SERVICES_MAX = 16_384
 
+/** The fwmark of the service: see lb/vip.ts. */
 export const SERVICE_MARK = 0
 export const SERVICE_ADDRESS = 1
 /** Index into SCHEDULERS. */
@@ -27,6 +28,7 @@ export const BACKEND_MAC_LOW = 6
 // The last word is BACKEND_IS_PINNED in tables.ts.
 export const BACKEND_WORDS = 8
 
+// Indexes into SCHEDULERS in rows.ts.
 export const SCHEDULER_RR = 0
 export const SCHEDULER_WRR = 1
 export const SCHEDULER_LC = 2

@@ -1,13 +1,14 @@
-// hot: which backend gets a new flow, by the scheduler of its service
-import { CURSORS, type Shard } from '../conntrack/memory.ts'
+// hot: which backend gets a new flow, by the scheduler of its service. The default is round robin.
+import { CURSORS } from '../conntrack/memory.ts'
 import type { Flows } from '../conntrack/table.ts'
 import {
   BACKEND_WEIGHT, SCHEDULER_LC, SCHEDULER_MAGLEV, SCHEDULER_SH, SCHEDULER_WRR, SERVICE_AT_MAGLEV, SERVICE_AT_TURNS,
-  SERVICE_MARK, SERVICE_SCHEDULER, SERVICE_TURNS,
+  SERVICE_SCHEDULER, SERVICE_TURNS,
 } from '../fib/services.ts'
 import { backendWord, serviceWord, type Tables } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
 import { MAGLEV_ENTRIES } from './maglev.ts'
+import { roundRobin } from './round-robin.ts'
 
 /** All nodes hash alike, so that a flow that comes to another one goes to the same backend. */
 const FLOW_SEED = 0x6c622121
@@ -37,15 +38,7 @@ export function pickBackend(t: Flows, tables: Tables, service: number, kind: num
   if (scheduler === SCHEDULER_SH) {
     return fromMaglev(tables, service, hash3(SOURCE_SEED, client, 0, 0))
   }
-  const cursor = service & (CURSORS - 1)
-  const mark = serviceWord(tables, service, SERVICE_MARK)
-  const { cursorMarks, cursors } = t.own
-  if (cursorMarks[cursor] !== mark) moveCursor(t.own, mark, cursor)
-  const turn = cursors[cursor]!
-  const turns = serviceWord(tables, service, SERVICE_TURNS)
-  const now = turn >= 0 && turn < turns ? turn : 0
-  cursors[cursor] = now + 1
-  return tables.words[serviceWord(tables, service, SERVICE_AT_TURNS) + (now + tables.firstTurn) % turns]!
+  return roundRobin(t.own, tables, service)
 }
 
 /** The position among the service's turns of the backend that pickBackend() has just returned. */
@@ -54,20 +47,6 @@ export function pickedTurn(t: Flows, tables: Tables, service: number, backend: n
   // Only weighted round robin gives a backend several turns.
   if (serviceWord(tables, service, SERVICE_SCHEDULER) !== SCHEDULER_WRR) return tables.words.indexOf(backend, at) - at
   return (t.own.cursors[service & (CURSORS - 1)]! - 1 + tables.firstTurn) % serviceWord(tables, service, SERVICE_TURNS)
-}
-
-/** A service is new, or has another row after a restart. The cursor that is displaced stays in the table. */
-function moveCursor(shard: Shard, mark: number, to: number): void {
-  const { cursorMarks, cursors } = shard
-  const found = cursorMarks.indexOf(mark)
-  const from = found < 0 ? cursorMarks.indexOf(0) : found
-  const turn = found < 0 ? 0 : cursors[found]!
-  if (from >= 0) {
-    cursors[from] = cursors[to]!
-    cursorMarks[from] = cursorMarks[to]!
-  }
-  cursors[to] = turn
-  cursorMarks[to] = mark
 }
 
 function fromMaglev(tables: Tables, service: number, hash: number): number {

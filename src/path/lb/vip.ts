@@ -4,6 +4,10 @@
 // The backend sees the client's own address, so its answer comes to this node by itself: see
 // reverse-nat.ts. Only where a task meets itself it is shown the gateway, or it would answer
 // itself without us.
+//
+// Swarm maps a VIP to a firewall mark (fwmark) with iptables, and IPVS balances by that mark. Here
+// the FDB entry of the VIP's MAC selects the service's row, which holds the fwmark (SERVICE_MARK).
+// The mark keys the round robin (round-robin.ts) and the flows; the kernel never sees it.
 import { ETHERTYPE_ARP, ETHER_SOURCE, writeMac } from '../../wire/ether.ts'
 import { ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, icmpType, ICMPV6_ECHO_REQUEST } from '../../wire/icmp.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
@@ -55,6 +59,7 @@ export function toVirtual(plane: Plane, slot: number, network: number, place: nu
   if (frame.etherType === ETHERTYPE_ARP) {
     return switchArp(plane, slot, network) ? undefined : drop(plane, DROP_VIP_PROTOCOL)
   }
+  // The fwmark lookup: the place of a VIP encodes the row of its service.
   const service = PLACE_FIRST_SERVICE - place
   const address = service < 0 ? networkWord(tables, network, NETWORK_GATEWAY)
     : serviceWord(tables, service, SERVICE_ADDRESS)

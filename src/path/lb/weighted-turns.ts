@@ -1,5 +1,5 @@
 // Weighted round robin: one round of the backends of a service, each as often as its weight says,
-// and evenly mixed. The packet path goes round and round in it.
+// and evenly mixed. round-robin.ts rotates through it.
 
 /** Turns of one round. */
 export const TURNS_MAX = 4096
