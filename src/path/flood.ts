@@ -1,5 +1,6 @@
 // hot: frames for several: copied to local ports, and sent to VTEPs by head-end replication
 import { COUNT_FLOODED, DROP_BROADCAST_STORM } from './counters.ts'
+import { tunnel } from './encapsulate.ts'
 import {
   MEMBER_NEXT, MEMBER_PROMISCUOUS, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORK_STRICT, NETWORK_VNI, PORT_NEXT,
   PORT_PROMISCUOUS, PORTS_MAX, STATION_ADDRESS,
@@ -8,7 +9,6 @@ import { isUnfiltered, WHOLE_NETWORK } from './fib/permits.ts'
 import { findStation, memberWord, networkWord, portWord, stationWord } from './fib/tables.ts'
 import { flowHash, type Frame } from './frame.ts'
 import { hash3 } from './hash.ts'
-import { tunnel } from './offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from './plane.ts'
 import { mayReceive } from './policy/guard.ts'
 import { admitFlood, chargeFlood, FLOOD_END_MS, FLOOD_START_MS, REMOTE_SENDERS, STORM_COPIES_MIN } from './shares/storm.ts'

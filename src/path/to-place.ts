@@ -1,13 +1,13 @@
 // hot: the last step for a unicast frame from a port, when its destination is known
 import { isHolding } from './conntrack/table.ts'
 import { DROP_NO_VTEP, DROP_TO_ITSELF } from './counters.ts'
+import { tunnelAlone } from './encapsulate.ts'
 import { NOWHERE, PORT_BALANCED } from './fib/image.ts'
 import { isBalanced, portWord } from './fib/tables.ts'
 import { flowHash } from './frame.ts'
 import { mapDirect } from './lb/direct.ts'
 import { answerFromPort } from './lb/reverse-nat.ts'
 import { toVirtual } from './lb/vip.ts'
-import { tunnelAlone } from './offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from './plane.ts'
 import { mayPass } from './policy/guard.ts'
 

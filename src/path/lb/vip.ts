@@ -27,6 +27,7 @@ import {
   DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_FRAGMENT, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW,
   DROP_VIP_PROTOCOL,
 } from '../counters.ts'
+import { tunnelAlone } from '../encapsulate.ts'
 import { NETWORK_GATEWAY, NOWHERE, PLACE_FIRST_SERVICE } from '../fib/image.ts'
 import { writeIpv6OfIpv4 } from '../fib/ipv6.ts'
 import {
@@ -35,7 +36,6 @@ import {
 import { backendWord, isBackendAbsent, networkWord, serviceWord } from '../fib/tables.ts'
 import { bytesFrom, flowHash, isIpv6 } from '../frame.ts'
 import { switchArp } from '../neighbour-suppression.ts'
-import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { mayPass } from '../policy/guard.ts'
 import { EGRESS, INGRESS } from '../policy/state.ts'
