@@ -28,7 +28,7 @@ export type DirectoryTask = Readonly<{
   isTaking: boolean
   /** Only among the `starting` of a service: it runs, has no health check, and does not listen yet. */
   awaitsPorts?: true
-  /** Only among the `tasks` of a service: the keepalives of its node are missing. */
+  /** Only among the `tasks` of a service: the keepalives of its node are missing, or the tunnel to it is closed. */
   isDoubtful?: true
   /** Only among the `tasks` of a service with `nearest`. */
   locality?: Locality

@@ -51,7 +51,7 @@ export class Directory {
   readonly #staleTasks = new Set<string>()
   readonly #staleServices = new Set<string>()
   readonly #awaited: AwaitedTasks
-  /** IDs of the nodes that new flows avoid. */
+  /** IDs of the nodes that new flows avoid: those that are silent, or behind a closed tunnel. */
   #doubtful = new Set<string>()
   /** IDs of the nodes whose silence a restart explains. It lasts until the next daemon's first keepalive. */
   #excused = new Set<string>()
@@ -82,10 +82,12 @@ export class Directory {
       for (const service of this.#definitions.attachedTo(id)) this.#touchService(id, service)
     })
     const touchPreferring = (): void => this.#preferring.forEach(key => this.#staleServices.add(key))
-    watchRows(state, ({ doubtful }) => doubtful, () => {
+    const touchDoubts = (): void => {
       this.#areDoubtsStale = true
       onStale()
-    })
+    }
+    watchRows(state, ({ doubtful }) => doubtful, touchDoubts)
+    watchRows(state, ({ closedTunnels }) => closedTunnels, touchDoubts)
     watchRows(state, ({ facts }) => facts.nodes, (_, after, before) => {
       this.#areDoubtsStale = true
       if (!isDeepStrictEqual(after?.labels, before?.labels)) touchPreferring()
@@ -138,12 +140,15 @@ export class Directory {
     }
   }
 
-  /** A restarting node sends no keepalives either, but its standby forwards. */
-  #updateDoubts({ doubtful, facts }: ClusterRecords): void {
+  /** A restarting node sends no keepalives either, but its standby forwards. Nothing excuses a closed tunnel. */
+  #updateDoubts({ closedTunnels, doubtful, facts }: ClusterRecords): void {
     const before = this.#doubtful
     const nodes = doubtful.size === 0 ? [] : [...facts.nodes.values()].filter(({ name }) => doubtful.has(name))
     this.#excused = new Set(nodes.filter(node => node.isRestarting === true || this.#excused.has(node.id)).map(({ id }) => id))
     const after = new Set(nodes.map(({ id }) => id).filter(id => !this.#excused.has(id)))
+    if (closedTunnels.size > 0) {
+      for (const { id, name } of facts.nodes.values()) if (closedTunnels.has(name)) after.add(id)
+    }
     this.#doubtful = after
     this.#areDoubtsStale = false
     if (isDeepStrictEqual(after, before)) return

@@ -39,7 +39,7 @@ export class PeerHealth {
     this.#cluster = cluster
     this.#paths = makeProber(host)
     this.#underlay = host.plane.underlay
-    this.tunnels = new ClusterTunnels(host, cluster.node, name)
+    this.tunnels = new ClusterTunnels(host, cluster.node, name, cluster.records.closedTunnels)
     this.tunnels.onSwitch = () => this.#followPaths()
   }
 

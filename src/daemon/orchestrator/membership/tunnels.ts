@@ -5,6 +5,7 @@ import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import type { Cancel } from '../../../base/clock.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
+import type { WatchedMap } from '../../../base/watched-map.ts'
 import { type NatPeer, PrivatePaths } from '../../../cluster/path-probing/private-paths.ts'
 import { decodeTunnel, type TunnelSign } from '../../../cluster/path-probing/tunnel-message.ts'
 import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
@@ -39,6 +40,7 @@ export class ClusterTunnels {
   readonly #name: string
   readonly #probe: TunnelProbe
   readonly #alarm: Alarm
+  readonly #closed: WatchedMap<true>
   /** The other nodes by name, and the address from which they have been probed. */
   #ends = new Map<string, TunnelEnd>()
   #ownAddress: AddressPair | null = null
@@ -53,7 +55,9 @@ export class ClusterTunnels {
   readonly #unanswered = new Unanswered()
   #stopLooking: Cancel | undefined
 
-  constructor(host: ClusterHost, node: ClusterNode, name: string) {
+  /** @param closed gets the names of the nodes that have faults() */
+  constructor(host: ClusterHost, node: ClusterNode, name: string, closed: WatchedMap<true>) {
+    this.#closed = closed
     this.#host = host
     this.#node = node
     this.#alarm = makeAlarm(host.clock)
@@ -93,6 +97,7 @@ export class ClusterTunnels {
         this.#do(this.#probe.moved(this.#nowMs, end.name))
       }
     }
+    for (const name of new Set([...before.keys(), ...this.#ends.keys()])) this.#publishClosed(name)
   }
 
   /** Where frames for this node are sent. */
@@ -107,6 +112,7 @@ export class ClusterTunnels {
     if (message.heardEpoch === this.#node.epoch) this.#paths.confirmed(from, message.heardNumber)
     this.#publishPaths()
     this.#do(this.#probe.spoken(this.#nowMs, from, message))
+    this.#publishClosed(from) // after a move, a report with the same source address counts again
   }
 
   /** null: that node is not here. */
@@ -212,6 +218,11 @@ export class ClusterTunnels {
     if (this.#host.plane.publisher.publishPrivatePeers(peers)) this.onSwitch()
   }
 
+  #publishClosed(name: string): void {
+    const isClosed = this.faults(name).length > 0
+    if (isClosed !== this.#closed.has(name)) this.#closed.put(name, isClosed || undefined)
+  }
+
   #do(effects: readonly TunnelEffect[]): void {
     if (this.#isClosed) return
     for (const effect of effects) {
@@ -220,6 +231,7 @@ export class ClusterTunnels {
       else if (effect.type === 'turn') void this.#takeTurn(effect)
     }
     for (const effect of effects) if (effect.type === 'change') this.#tell(effect.name)
+    for (const effect of effects) if (effect.type === 'change') this.#publishClosed(effect.name)
     for (const waiting of this.#waiting) {
       if (this.#probe.isFound(waiting.sinceMs, waiting.name)) waiting.done()
     }

@@ -66,6 +66,8 @@ export class ClusterRecords extends KindMaps {
   readonly restarting = new WatchedMap<true>()
   /** By node name: the nodes whose keepalives are missing. */
   readonly doubtful = new WatchedMap<true>()
+  /** By node name: the nodes to or from which frames are known not to get through. Only ClusterTunnels writes it. */
+  readonly closedTunnels = new WatchedMap<true>()
   /** IDs of this node's tasks that only a restored backup lists, until the node has the changes that it missed. */
   readonly absentTasks = new Set<string>()
   readonly policyTargets = new TargetIndex<Known<PolicyRow>>()
