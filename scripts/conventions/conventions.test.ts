@@ -5,7 +5,7 @@ import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import { garbageFaults, isHot, type Source } from './allocations.test-kit.ts'
-import { isTest } from './files.ts'
+import { filesIn, isTest, read } from './files.ts'
 
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
 
@@ -44,8 +44,8 @@ test('the tree: only commands and the start and end of the daemon sync on their 
   ], 'use base/durable-files.ts in a job of state.disk')
 })
 
-test('every file that docs/explanation/architecture.md names is there', t => {
-  const page = readFileSync(posix.join(SRC, '../docs/explanation/architecture.md'), 'utf8')
+test('every file that the pages of docs/explanation/ name is there', t => {
+  const page = filesIn(posix.join(SRC, '../docs/explanation')).map(read).join('\n')
   const there = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).map(path => `/src/${path}`)
   const named = [...page.matchAll(/(?<![\w./-])[\w/.-]+\.(?:ts|sh)\b/g)].map(([path]) => path)
   t.true(named.length > 0)
