@@ -22,6 +22,7 @@ import {
   COUNT_MLD_SUPPRESSED, DROP_CLIENT_NOT_ALLOWED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP,
   DROP_VIP_PROTOCOL,
 } from '../counters.ts'
+import { tunnelAlone } from '../encapsulate.ts'
 import {
   NOWHERE, PLACE_GATEWAY, PLACE_HOST, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
@@ -37,7 +38,6 @@ import { clampFromPort, hasSyn } from '../mss.ts'
 import { enforceMtu } from '../mtu.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { deliverBundled } from '../offload/gro.ts'
-import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { maySend } from '../policy/guard.ts'
 import { EGRESS } from '../policy/state.ts'
