@@ -36,7 +36,7 @@ export default {
         'src/daemon/diagnostics/{doctor/checks/arrival,ping/ping}.ts',
         'src/daemon/diagnostics/trace/{headers,packet,packet-spec,what-if}.ts',
         'src/daemon/network/dataplane/{networks,ports,remotes,services}.ts',
-        'src/daemon/network/{dns/sockets,ingress/ports,lb/show,policy-tables/peers,workers/record-choice}.ts',
+        'src/daemon/network/{dns/sockets,ingress/ports,lb/show,policy-tables/peers}.ts',
         'src/daemon/network/networks/networks.ts'
       ],
       rules: { 'id-denylist': 'off' }

@@ -7,7 +7,7 @@ import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE,
   FLOW_VIRTUAL, FLOWS_DEFAULT, PHASE_DATAGRAMS,
 } from '../../src/path/conntrack/memory.ts'
-import { openFlowStore } from '../../src/daemon/network/workers/flow-store.ts'
+import { openFlowStore } from '../../src/overlay/workers/flow-store.ts'
 import {
   enterFlow, findForward, findReply, type Flows, makeFlows, NO_FLOW, takeRow,
 } from '../../src/path/conntrack/table.ts'

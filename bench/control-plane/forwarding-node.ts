@@ -1,7 +1,7 @@
 // The part of a daemon that turns the cluster's rows into forwarding tables and names, without devices or gossip.
 import pino from 'pino'
 import { Publisher, type PublisherParts } from '../../src/daemon/network/dataplane/publisher.ts'
-import { TrafficTable } from '../../src/daemon/network/workers/traffic.ts'
+import { TrafficTable } from '../../src/overlay/workers/traffic.ts'
 import { NameDirectory } from '../../src/daemon/network/dns/directory.ts'
 import { NodeState } from '../../src/daemon/store/node-state.ts'
 import type { ClusterLink } from '../../src/daemon/store/records/link.ts'

@@ -6,7 +6,7 @@
 // until the worker's verdict changes. The time is taken where the tables are made, so it holds all:
 // decoding the rows, editing the tables, handing over, waking up, and the datagram's own way.
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../src/base/text.ts'
-import { PacketWorker } from '../../src/daemon/network/workers/packet-worker.ts'
+import { PacketWorker } from '../../src/overlay/workers/packet-worker.ts'
 import { makeArena } from '../../src/kernel/io/arena.ts'
 import { makeRoom } from '../../src/kernel/io/ring.ts'
 import { UdpPort } from '../../src/kernel/io/udp-port.ts'

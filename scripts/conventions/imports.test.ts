@@ -1,5 +1,5 @@
 // The linter's rules for imports, tried on planted ones, and applied to the forms of import that it overlooks.
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import test from 'ava'
 import { filesIn, isTest, read } from './files.ts'
 import { type File, lintImports, withPlainImports } from './lint.test-kit.ts'
@@ -11,6 +11,20 @@ test('dynamic imports and inline types keep to the layers and form no cycle', t 
   const paths = filesIn().filter(path => /^(?:src|bench)\/.*\.tsx?$/.test(path) && !isTest(path))
   t.true(paths.includes('src/api/cli/program.ts'))
   t.deepEqual(lintImports(paths.map(path => withPlainImports([path, read(path)]))), [])
+})
+
+test('the overlay loads nothing of services, tasks or secrets through other files', t => {
+  const importers = new Map(filesIn().filter(path => /^src\/overlay\/.*\.ts$/.test(path) && !isTest(path))
+    .map(path => [path, '']))
+  // A Map also iterates over the entries that are added meanwhile.
+  for (const path of importers.keys()) {
+    for (const [, name] of read(path).matchAll(/(?:from |import ?\(?|new URL\()'(\.[^']*\.ts)'/g)) {
+      const target = join(dirname(path), name!)
+      if (!importers.has(target)) importers.set(target, path)
+    }
+  }
+  t.true(importers.has('src/wire/vxlan.ts'))
+  t.deepEqual([...importers].filter(([path]) => /^src\/(?:api|daemon|cluster\/(?:secrets|services))\//.test(path)), [])
 })
 
 /** A file named "a" gets a number, so that each row has its own. */
@@ -38,6 +52,15 @@ const imports: [name: string, path: string, text: string, why: RegExp | undefine
   ['path, tap', 'path/a.ts', "import { a } from '../kernel/io/tap.ts'", /only port/],
   ['cluster, path', 'cluster/a.ts', "import { a } from '../path/a.ts'", /cluster imports neither/],
   ['cluster, kernel', 'cluster/a.ts', "import { a } from '../kernel/a.ts'", /cluster imports/],
+  ['cluster, overlay', 'cluster/a.ts', "import { a } from '../overlay/a.ts'", /lower layers/],
+  ['overlay, cluster', 'overlay/a.ts', "import { a } from '../cluster/tables/tables.ts'", undefined],
+  ['overlay, daemon', 'overlay/a.ts', "import { a } from '../daemon/a.ts'", /lower layers/],
+  ['overlay, daemon for a type', 'overlay/workers/a.ts', "import type { A } from '../../daemon/a.ts'", /lower layers/],
+  ['overlay, api', 'overlay/forwarding/a.ts', "import { a } from '../../api/a.ts'", /lower layers/],
+  ['overlay, services', 'overlay/a.ts', "import { a } from '../cluster/services/rows.ts'", /nothing of services/],
+  ['overlay, services for a type', 'overlay/forwarding/a.ts',
+    "import type { A } from '../../cluster/services/spec/a.ts'", /nothing of services/],
+  ['daemon, overlay', 'daemon/a.ts', "import { a } from '../overlay/a.ts'", undefined],
   ['api, daemon', 'api/client.ts', "import { a } from '../daemon/a.ts'", /API server/],
   ['api, daemon for a type', 'api/a.ts', "import type { A } from '../daemon/a.ts'", undefined],
   ['api, daemon for a type inside', 'api/a.ts', "import { type A } from '../daemon/a.ts'", /API server/],

@@ -7,7 +7,7 @@ import { type File, lintImports } from './lint.test-kit.ts'
 
 const LAYERS = ['common', 'store', 'network', 'runtime', 'orchestrator', 'diagnostics', '.']
 /** Inside network/. The directories of one layer do not import each other. */
-const NETWORK_LAYERS = ['directory host workers', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
+const NETWORK_LAYERS = ['directory host', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
   'cluster-ports dns egress ingress kubernetes policy routed sealing', 'attachment lb restart', 'leases underlay',
   'exposure floating']
 

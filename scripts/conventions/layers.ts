@@ -10,10 +10,10 @@ type Pattern = { message: string; regex?: string; group?: string[]; allowTypeImp
 const WIRE_RULE = "wire imports nothing but base/assert.ts and zlib's crc32."
 /** Lowest first. "." is the files directly in the directory. The directories of one layer do not import each other. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  'src': ['base', 'wire', 'kernel', 'path', 'cluster', 'daemon', 'api'],
+  'src': ['base', 'wire', 'kernel', 'path', 'cluster', 'overlay', 'daemon', 'api'],
   'src/api': ['values', 'http', 'options', 'docker', 'server', 'cli'],
   'src/daemon': ['common', 'store', 'network', 'runtime', 'orchestrator', 'diagnostics', '.'],
-  'src/daemon/network': ['directory host workers', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
+  'src/daemon/network': ['directory host', 'endpoints', 'policy-tables', 'dataplane', '.', 'fqdn networks',
     'cluster-ports dns egress ingress kubernetes policy routed sealing', 'attachment lb restart', 'leases underlay',
     'exposure floating'],
 }
@@ -64,6 +64,7 @@ function* forbidden(path: string): Generator<Pattern> {
   yield { regex: '^(node:)?https?$', allowTypeImports: true, message: 'It loads far more than api/node-http.ts.' }
   if (isIn('wire')) yield { regex: '^[^.]', allowImportNames: ['crc32'], message: WIRE_RULE }
   if (isIn('cluster')) yield { regex: '\\.\\./(kernel|path)/', message: 'cluster imports neither kernel nor path.' }
+  if (isIn('overlay')) yield { regex: '/cluster/services/', message: 'overlay knows nothing of services and tasks.' }
   if (!isIn('kernel')) yield { regex: '/kernel/syscalls\\.ts$', message: 'Only kernel makes system calls.' }
   if (!isIn('api/ui/page')) yield { regex: '(\\.|/ui)/page/', message: 'Only the browser runs the web UI.' }
   if (!VIEWS.test(path) && !isIn('api/openapi')) {

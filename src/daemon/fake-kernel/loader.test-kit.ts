@@ -1,5 +1,5 @@
-// Loads a second copy of src/daemon and src/kernel, in which given exports are replaced. Modules that a test imports
-// by itself are not affected, whatever the order of its imports.
+// Loads a second copy of src/daemon, src/overlay and src/kernel, in which given exports are replaced. Modules that a
+// test imports by itself are not affected, whatever the order of its imports.
 import { registerHooks } from 'node:module'
 import type { Modules } from './modules.test-kit.ts'
 
@@ -27,7 +27,7 @@ registerHooks({
     if (context.parentURL?.endsWith(MARK) !== true) return nextResolve(specifier, context)
     const resolved = nextResolve(specifier, context)
     const name = resolved.url.replace(SRC, '')
-    const url = /^(?:daemon|kernel)\//.test(name) ? resolved.url + MARK : resolved.url
+    const url = /^(?:daemon|kernel|overlay)\//.test(name) ? resolved.url + MARK : resolved.url
     const replaced = replacements.get(name)
     if (replaced === undefined) return { ...resolved, url }
     const source = `export * from ${JSON.stringify(url)}

@@ -5,7 +5,7 @@ import { familyOf } from '../../base/ip.ts'
 import { COUNT_JOIN_PROBES, GAUGE_GENERATION } from '../../path/counters.ts'
 import { TABLE_NAMES } from '../../path/shares/usage.ts'
 import { vtepNumber, vtepText } from '../../path/vtep-numbers.ts'
-import type { ToWorker, WorkerSpec } from '../network/workers/packet-worker.ts'
+import type { ToWorker, WorkerSpec } from '../../overlay/workers/packet-worker.ts'
 
 const EMPTY_TABLE = { used: 0, capacity: 1024, holder: null, held: 0 }
 const USAGE = { tables: Object.fromEntries(TABLE_NAMES.map(name => [name, EMPTY_TABLE])), storm: null }

@@ -2,7 +2,7 @@
 // size, so that other workers find them, and the main thread can list them. Only the worker that
 // owns it writes rows, chains and lists; table.ts says what the others may do.
 // The head, the marks, the cursors, the rows and their IPv6 addresses can be in a file
-// (daemon/network/workers/flow-store.ts). The rest is derived.
+// (overlay/workers/flow-store.ts). The rest is derived.
 import { SHARED_CHUNK_BYTES, type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
 
 /** The version of the file. Change it with the layout or the meaning of the head, the cursors or a row. */

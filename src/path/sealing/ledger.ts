@@ -1,5 +1,5 @@
 // The ledger: the numbers that must outlive the process for its keys to stay in use. They are doubles in a shared
-// file, each updated by one store, so a process may be killed at any time. daemon/network/workers/sealing-store.ts owns it.
+// file, each updated by one store, so a process may be killed at any time. overlay/workers/sealing-store.ts owns it.
 //
 // - A counter for each worker is above every sequence number that the worker has used.
 // - A mark for each lane of an inbound key is above every sequence number that was accepted in the lane.

@@ -11,7 +11,7 @@ import {
   FAULTS_MAX, faultCounts, type FaultRule, keepTime, makeFault, makeFaultMemory,
 } from '../../../path/faults/rules.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
-import type { Datapath } from '../../network/workers/datapath.ts'
+import type { Datapath } from '../../../overlay/workers/datapath.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import { GossipFaults } from './gossip-faults.ts'

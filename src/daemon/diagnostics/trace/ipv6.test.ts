@@ -2,7 +2,7 @@
 import test from 'ava'
 import { station } from '../../../path/frames.test-kit.ts'
 import { frame6, icmp6, solicitation } from '../../../path/ipv6.test-kit.ts'
-import { fitsFilter } from '../../network/workers/record-choice.ts'
+import { fitsFilter } from '../../../overlay/workers/record-choice.ts'
 import { TransitMatcher } from './transits.ts'
 import { hintsOf } from './hints.ts'
 import { makeFrame, makeNeighborRequest } from './synthetic-frames.ts'

@@ -7,8 +7,8 @@ import { LimitError, UsageError } from '../../../base/errors.ts'
 import { packetRequest } from '../../../cluster/packets/question.ts'
 import type { PacketFilter, PacketRecord } from '../../../path/trace/reader.ts'
 import { bpfFault, type BpfInstruction, runBpf } from '../../../wire/bpf.ts'
-import { fitsFilter } from '../../network/workers/record-choice.ts'
-import type { Watches } from '../../network/workers/watches.ts'
+import { fitsFilter } from '../../../overlay/workers/record-choice.ts'
+import type { Watches } from '../../../overlay/workers/watches.ts'
 
 /** Concurrent watches of all clients. */
 export const WATCHES_MAX = 16

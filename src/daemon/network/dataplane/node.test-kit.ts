@@ -17,7 +17,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import { NameDirectory } from '../dns/directory.ts'
 import { Publisher } from './publisher.ts'
-import { TrafficTable } from '../workers/traffic.ts'
+import { TrafficTable } from '../../../overlay/workers/traffic.ts'
 
 /** It fails an assertion where a real worker would misuse a descriptor. */
 export class FakeWorkers {

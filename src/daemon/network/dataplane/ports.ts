@@ -13,7 +13,7 @@ import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.
 import { INGRESS_DEVICE, tapOf } from '../host/names.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import type { NetworkRows } from './networks.ts'
-import type { OpenPort, TapChanges } from '../workers/taps.ts'
+import type { OpenPort, TapChanges } from '../../../overlay/workers/taps.ts'
 
 type Attached = OpenPort & Readonly<{ network: string }>
 

@@ -19,13 +19,13 @@ import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.t
 import { Balancing } from './services.ts'
 import { NodePolicies } from '../policy-tables/policies.ts'
 import { RuleSetRows } from '../policy-tables/rule-sets.ts'
-import type { Datapath } from '../workers/datapath.ts'
+import type { Datapath } from '../../../overlay/workers/datapath.ts'
 import { NetworkRows } from './networks.ts'
 import { OwnRows } from './own-rows.ts'
 import { PortRows } from './ports.ts'
 import { RemoteRows } from './remotes.ts'
-import type { TrafficTable } from '../workers/traffic.ts'
-import type { Tunnel } from '../workers/tunnel.ts'
+import type { TrafficTable } from '../../../overlay/workers/traffic.ts'
+import type { Tunnel } from '../../../overlay/workers/tunnel.ts'
 
 export type PublisherParts = Readonly<{
   log: Log

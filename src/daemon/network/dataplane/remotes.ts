@@ -15,7 +15,7 @@ import { type NodeRow, ownerOf } from '../../store/records/shapes.ts'
 import type { NetworkRecord, VtepRecord } from '../../store/state.ts'
 import { drain, presence, watchRows } from '../directory/sources.ts'
 import type { NetworkRows } from './networks.ts'
-import type { TrafficTable } from '../workers/traffic.ts'
+import type { TrafficTable } from '../../../overlay/workers/traffic.ts'
 
 /** The bit of a multicast MAC, in its upper 16 bits. */
 const GROUP = 0x0100

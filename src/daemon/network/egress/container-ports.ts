@@ -9,7 +9,7 @@ import { localPortRange } from '../../../kernel/socket/port-holders.ts'
 import type { BoundPort, PortRequest } from '../../store/container-record.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
-import { reservationAddress } from '../workers/source-ports.ts'
+import { reservationAddress } from '../../../overlay/workers/source-ports.ts'
 
 type Parts = Needs<'log' | 'plane' | 'state'>
 

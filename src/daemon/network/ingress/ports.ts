@@ -9,8 +9,8 @@ import { EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT } from '../../../kernel/constan
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { dropSegments, openReserved } from '../../../kernel/socket/listening.ts'
 import { heldPorts, localPortRange, programsOf } from '../../../kernel/socket/port-holders.ts'
-import { reservationAddress } from '../workers/source-ports.ts'
-import type { Tunnel } from '../workers/tunnel.ts'
+import { reservationAddress } from '../../../overlay/workers/source-ports.ts'
+import type { Tunnel } from '../../../overlay/workers/tunnel.ts'
 import { portKey, type Steered, widePorts } from './steered-ports.ts'
 
 /** The name of a socket among the descriptors that are passed on in a planned restart. */

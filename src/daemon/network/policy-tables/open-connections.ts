@@ -3,7 +3,7 @@ import type { Log } from '../../../base/log.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { tcpSockets } from '../../../kernel/socket/tcp-listeners.ts'
 import type { NodeState } from '../../store/node-state.ts'
-import type { Datapath } from '../workers/datapath.ts'
+import type { Datapath } from '../../../overlay/workers/datapath.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { type NodePolicies, taskNumber } from './policies.ts'
 

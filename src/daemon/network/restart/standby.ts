@@ -11,7 +11,7 @@ import { PassedSockets } from '../dns/passed-sockets.ts'
 import type { Resolver } from '../dns/resolver.ts'
 import { Holder, poll } from './holder.ts'
 import { readOffer, withdrawOffer, writeOffer } from './offer.ts'
-import { readSnapshot, snapshotPath } from '../workers/snapshot.ts'
+import { readSnapshot, snapshotPath } from '../../../overlay/workers/snapshot.ts'
 
 /** For the standby to start and take over. */
 export const STANDBY_START_MS = 20_000

@@ -14,7 +14,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { NO_CIPHER, ownLabels, probeCipher, sealingObstacle } from './cipher.ts'
 import { NetworkKeys } from './network-keys.ts'
-import { SealingStore } from '../workers/sealing-store.ts'
+import { SealingStore } from '../../../overlay/workers/sealing-store.ts'
 
 test('the probe finds the cipher, except in FIPS mode', t => {
   t.true(probeCipher())

@@ -24,7 +24,7 @@ import { Saver } from '../../store/saver.ts'
 import type { Needs } from '../parts.ts'
 import { NO_CIPHER, probeCipher } from './cipher.ts'
 import { sealingView } from './show.ts'
-import type { SealingStore } from '../workers/sealing-store.ts'
+import type { SealingStore } from '../../../overlay/workers/sealing-store.ts'
 import { compileTunnels, keepSalts, needsNewSalt, type ServedNetwork } from './tunnels.ts'
 import type { SealingView } from '../../store/records/views.ts'
 

@@ -15,7 +15,7 @@ import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.t
 import { makeReplayWindows } from '../../../path/sealing/replay-window.ts'
 import { NONCE_AT, NONCE_OCTETS } from '../../../wire/sealed.ts'
 import { NetworkKeys } from './network-keys.ts'
-import { SealingStore, type StoreSpec } from '../workers/sealing-store.ts'
+import { SealingStore, type StoreSpec } from '../../../overlay/workers/sealing-store.ts'
 
 const PEER_PORTS = 2
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')

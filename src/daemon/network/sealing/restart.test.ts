@@ -7,7 +7,7 @@ import { RETIRE_MS } from '../../../cluster/sealing/key-holder.ts'
 import { viewShared } from '../../../kernel/io/shared-file.ts'
 import { counterAt, FIRST_MARK, LEDGER_DOUBLES, LEDGER_FACTOR, LEDGER_OFFSET } from '../../../path/sealing/ledger.ts'
 import { RestartingNode } from './restart.test-kit.ts'
-import { KEYS_FILE, LEDGER_FILE } from '../workers/sealing-store.ts'
+import { KEYS_FILE, LEDGER_FILE } from '../../../overlay/workers/sealing-store.ts'
 
 function started(t: ExecutionContext): RestartingNode {
   const node = new RestartingNode(t)

@@ -2,7 +2,7 @@
 import { commonKey, type SealingPeer } from '../../../cluster/sealing/key-holder.ts'
 import { deriveTunnelKey, type NetworkKey, type TunnelEnd } from '../../../cluster/sealing/keys.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
-import type { Pair, SealingStore, StoredNetwork } from '../workers/sealing-store.ts'
+import type { Pair, SealingStore, StoredNetwork } from '../../../overlay/workers/sealing-store.ts'
 
 export type ServedNetwork = Readonly<{
   id: string

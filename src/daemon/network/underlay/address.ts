@@ -9,7 +9,7 @@ import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { isOverlayDevice } from '../host/names.ts'
 import { uplinkName } from '../host/routes.ts'
 import { addressesText, hostAddresses } from './host-addresses.ts'
-import type { UnderlayAddress } from '../workers/underlay.ts'
+import type { UnderlayAddress } from '../../../overlay/workers/underlay.ts'
 
 /** Settings of the configuration. `address6` is an address, "auto" or "off". */
 export type Named = Readonly<Partial<Record<'address' | 'address6' | 'device', string | undefined>>>

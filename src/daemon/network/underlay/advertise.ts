@@ -6,7 +6,7 @@ import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { findUnderlay } from './address.ts'
-import { type UnderlayAddress } from '../workers/underlay.ts'
+import { type UnderlayAddress } from '../../../overlay/workers/underlay.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
 

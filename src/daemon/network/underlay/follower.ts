@@ -11,7 +11,7 @@ import type { Settings } from '../../store/state.ts'
 import { watchRows } from '../directory/sources.ts'
 import type { Needs } from '../parts.ts'
 import { type Advertised, findUnderlay } from './address.ts'
-import { NO_UNDERLAY, type UnderlayAddress } from '../workers/underlay.ts'
+import { NO_UNDERLAY, type UnderlayAddress } from '../../../overlay/workers/underlay.ts'
 import { type Attacher, moveTunnels } from './advertise.ts'
 import { applyMtus } from './task-mtus.ts'
 

@@ -10,7 +10,7 @@ import {
   FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
 } from '../../../path/offload/tunnel-gso-state.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
-import type { Datapath } from '../workers/datapath.ts'
+import type { Datapath } from '../../../overlay/workers/datapath.ts'
 import type { HostFacts } from '../host/facts.ts'
 import { type HostFeature, type HostPlan, IPV6_FORWARDING, IPV6_OFF, SENDS_AS_HOST } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'

@@ -7,7 +7,7 @@ import type { Needs } from '../parts.ts'
 import { applyMtus } from './task-mtus.ts'
 import { sourceFor } from '../dataplane/families.ts'
 import { checkMembers } from '../dataplane/remotes.ts'
-import { NO_UNDERLAY } from '../workers/underlay.ts'
+import { NO_UNDERLAY } from '../../../overlay/workers/underlay.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
 

@@ -4,7 +4,7 @@ import { ConflictError } from '../../../base/errors.ts'
 import { type Family, familyOf, isIp } from '../../../base/ip.ts'
 import { deviceOfAddress } from '../../../kernel/netlink/device.ts'
 import { findAddress6 } from '../../network/underlay/address.ts'
-import { NO_UNDERLAY } from '../../network/workers/underlay.ts'
+import { NO_UNDERLAY } from '../../../overlay/workers/underlay.ts'
 import type { AddressPair } from '../../store/records/addresses.ts'
 import type { ClusterHost } from './host.ts'
 

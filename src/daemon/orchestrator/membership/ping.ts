@@ -5,7 +5,7 @@ import type { KeepAliveState } from '../../../cluster/mesh/keepalive.ts'
 import { SMALL_PROBE_OCTETS } from '../../../cluster/path-probing/probed-path.ts'
 import { openEcho } from '../../../kernel/socket/echo.ts'
 import { sourceFor } from '../../network/dataplane/families.ts'
-import type { UnderlayAddress } from '../../network/workers/underlay.ts'
+import type { UnderlayAddress } from '../../../overlay/workers/underlay.ts'
 import type { PingLine } from './views.ts'
 
 /** Between two samples; a keepalive comes every 300 ms. */

@@ -12,7 +12,7 @@ import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tu
 import type { ClusterNode } from '../../../overlay/gossip.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import { sourceFor } from '../../network/dataplane/families.ts'
-import type { HeardProbes, ProbesToSend } from '../../network/workers/packet-worker.ts'
+import type { HeardProbes, ProbesToSend } from '../../../overlay/workers/packet-worker.ts'
 import type { AddressPair } from '../../store/records/addresses.ts'
 import type { ClusterHost } from './host.ts'
 import { type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence } from './tunnel-words.ts'

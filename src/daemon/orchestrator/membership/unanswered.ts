@@ -1,5 +1,5 @@
 // Nodes to whom frames go and from whom none come: their tunnel may be closed, and is worth a probe.
-import type { TrafficRow } from '../../network/workers/traffic.ts'
+import type { TrafficRow } from '../../../overlay/workers/traffic.ts'
 
 /** Between two looks. A task that begins says a few things to all, which nobody answers. */
 const FRAMES_MIN = 5

@@ -1,18 +1,18 @@
 // Reads the flows that an earlier process left in its file. It may have been killed at any line, and the file may be
 // damaged, so no link, list or count is trusted: only rows with a correct checksum are taken.
 import { closeSync, fstatSync, readSync } from 'node:fs'
-import { preferHugePages } from '../../../kernel/io/huge-pages.ts'
-import { checkSharedHeader, openExisting, SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
-import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
-import { WORKERS_MAX } from '../../../path/steering.ts'
+import { preferHugePages } from '../../kernel/io/huge-pages.ts'
+import { checkSharedHeader, openExisting, SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.ts'
+import { PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { WORKERS_MAX } from '../../path/steering.ts'
 import {
   ADDRESSES_WORDS, addressesOffset, CURSORS, CURSORS_OFFSET, DIRECT_OFFSET, DIRECT_WORDS, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION,
   FLOW_FILE_VERSION_IPV4, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE, FLOW_WORDS, FLOWS_MAX, HEAD_WORDS,
   keptBytes, KIND_IPV6_CLIENT, PHASE_DATAGRAMS, PHASE_MASK, protocolOf, ROWS_OFFSET, SHARD_CAPACITY, SHARD_CLOCK_BASE,
   SHARD_FRESH, STATE_RETIRED,
-} from '../../../path/conntrack/memory.ts'
-import { checkOf, phaseSeconds } from '../../../path/conntrack/table.ts'
-import { phaseOf } from '../../../path/conntrack/tracking.ts'
+} from '../../path/conntrack/memory.ts'
+import { checkOf, phaseSeconds } from '../../path/conntrack/table.ts'
+import { phaseOf } from '../../path/conntrack/tracking.ts'
 
 export type SavedShard = Readonly<{
   /** The marks of direct conversations. Damage to them is harmless. */

@@ -1,17 +1,17 @@
 // The memory that the packet workers use for network policy: their connection table, in a file that the next process
 // uses as it is, and their reports.
 import { randomInt } from 'node:crypto'
-import { systemClock } from '../../../base/clock.ts'
+import { systemClock } from '../../base/clock.ts'
 import {
   openSharedFile, reserveShared, SHARED_CHUNK_BYTES, type SharedFile, tryReserveShared,
-} from '../../../kernel/io/shared-file.ts'
+} from '../../kernel/io/shared-file.ts'
 import {
   CONNECTION_FILE_VERSION, connectionBytes, type Connections, makeConnections,
-} from '../../../path/policy/connections.ts'
-import { makeReportMemory } from '../../../path/policy/report-ring.ts'
-import { type ConnectionReport, takeReports } from '../../../path/policy/reports.ts'
-import { addHints, type TaskSockets } from '../../../path/policy/sockets.ts'
-import type { PolicyMemory } from '../../../path/policy/state.ts'
+} from '../../path/policy/connections.ts'
+import { makeReportMemory } from '../../path/policy/report-ring.ts'
+import { type ConnectionReport, takeReports } from '../../path/policy/reports.ts'
+import { addHints, type TaskSockets } from '../../path/policy/sockets.ts'
+import type { PolicyMemory } from '../../path/policy/state.ts'
 import type { OnWarning } from './journal.ts'
 
 type PolicyStoreSpec = Readonly<{

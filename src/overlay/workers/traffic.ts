@@ -2,8 +2,8 @@
 import {
   makeTraffic, type Traffic, TRAFFIC_IN_FRAMES, TRAFFIC_IN_OCTETS, TRAFFIC_OUT_FRAMES, TRAFFIC_OUT_OCTETS,
   TRAFFIC_ROWS, TRAFFIC_WORDS,
-} from '../../../path/traffic.ts'
-import { vtepText } from '../../../path/vtep-numbers.ts'
+} from '../../path/traffic.ts'
+import { vtepText } from '../../path/vtep-numbers.ts'
 
 export type TrafficRow = Readonly<{
   vni: number

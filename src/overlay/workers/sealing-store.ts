@@ -3,12 +3,12 @@
 // doubt both files are discarded, and new salts make new keys. Forwarding resumes with this file: keep its imports few.
 import { hash } from 'node:crypto'
 import { readFileSync, renameSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
-import { messageOf } from '../../../base/errors.ts'
-import { openSharedFile, type SharedFile, type SharedMemory, viewShared } from '../../../kernel/io/shared-file.ts'
-import type { Association, SealedTunnel } from '../../../path/sealing/associations.ts'
-import { counterAt, FIRST_MARK, LEDGER_DOUBLES, LEDGER_OFFSET, readLedger } from '../../../path/sealing/ledger.ts'
-import { makeReplayWindows, type ReplayWindows, skipBelow } from '../../../path/sealing/replay-window.ts'
-import { SEQUENCE_MAX } from '../../../wire/sealed.ts'
+import { messageOf } from '../../base/errors.ts'
+import { openSharedFile, type SharedFile, type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
+import type { Association, SealedTunnel } from '../../path/sealing/associations.ts'
+import { counterAt, FIRST_MARK, LEDGER_DOUBLES, LEDGER_OFFSET, readLedger } from '../../path/sealing/ledger.ts'
+import { makeReplayWindows, type ReplayWindows, skipBelow } from '../../path/sealing/replay-window.ts'
+import { SEQUENCE_MAX } from '../../wire/sealed.ts'
 
 /** Of both files. */
 const VERSION = 1

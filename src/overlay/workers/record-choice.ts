@@ -1,12 +1,12 @@
 // Which records are whose: all who look at packets share the rings, and each sees what it has asked for.
-import { addressBytes } from '../../../base/ip-bytes.ts'
-import { fitsProtocol } from '../../../path/trace/choose.ts'
-import type { PacketFilter, PacketRecord } from '../../../path/trace/reader.ts'
-import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, typeFieldAt } from '../../../wire/ether.ts'
+import { addressBytes } from '../../base/ip-bytes.ts'
+import { fitsProtocol } from '../../path/trace/choose.ts'
+import type { PacketFilter, PacketRecord } from '../../path/trace/reader.ts'
+import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, typeFieldAt } from '../../wire/ether.ts'
 import {
   IPV4_HEADER_OCTETS, IPV4_SOURCE, ipv4HeaderOctets, ipv4IsFragment, ipv4Protocol, PROTOCOL_TCP, PROTOCOL_UDP,
-} from '../../../wire/ipv4.ts'
-import { IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6NextHeader } from '../../../wire/ipv6.ts'
+} from '../../wire/ipv4.ts'
+import { IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6NextHeader } from '../../wire/ipv6.ts'
 
 /** What is known of a worker's latest frame from its first record on. */
 type Latest = { from: PacketRecord; isCaptured: boolean; isDropWanted: boolean }

@@ -1,6 +1,6 @@
 // Lets services and containers publish a UDP port from which the tunnel sends.
-import { familyOf } from '../../../base/ip.ts'
-import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
+import { familyOf } from '../../base/ip.ts'
+import type { UnderlaySockets } from '../../kernel/io/underlay.ts'
 
 type Port = Readonly<{ protocol: 'tcp' | 'udp'; published: number }>
 

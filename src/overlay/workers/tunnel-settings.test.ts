@@ -1,5 +1,5 @@
 import test from 'ava'
-import { parseConfig } from '../../common/config.ts'
+import { parseConfig } from '../../daemon/common/config.ts'
 import { realtimePercentOf, tunnelConfigOf, withNewSettings } from './tunnel-settings.ts'
 
 const settings = plane => ({ config: { plane, underlay: { port: 4789 } }, offload: { tcp: true }, uring: {} })

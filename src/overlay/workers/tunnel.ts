@@ -1,11 +1,11 @@
 // Where the tunnels of this node begin: an address of the underlay, the sockets that are bound to
 // it, and the packet workers that read from them. All three change together, or not at all.
 import { isDeepStrictEqual } from 'node:util'
-import type { Clock } from '../../../base/clock.ts'
-import { closeTap, stopSharingTaps } from '../../../kernel/device/tap-device.ts'
-import { closeUnderlay, openUnderlay, type UnderlaySockets, type UnderlaySpec } from '../../../kernel/io/underlay.ts'
-import { wholeUpdate } from '../../../path/fib/editor.ts'
-import type { PrivatePeer } from '../../../path/private-peers.ts'
+import type { Clock } from '../../base/clock.ts'
+import { closeTap, stopSharingTaps } from '../../kernel/device/tap-device.ts'
+import { closeUnderlay, openUnderlay, type UnderlaySockets, type UnderlaySpec } from '../../kernel/io/underlay.ts'
+import { wholeUpdate } from '../../path/fib/editor.ts'
+import type { PrivatePeer } from '../../path/private-peers.ts'
 import { NO_UNDERLAY, type UnderlayAddress } from './underlay.ts'
 import { Datapath } from './datapath.ts'
 import { type Entry, Journal, type OnWarning } from './journal.ts'

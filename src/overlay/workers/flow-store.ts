@@ -2,19 +2,19 @@
 // file and then renames it, so kill -9 leaves one of the two, and the number of workers and the capacity may change.
 // Flows of another cluster need no check here: their marks match no backend, so the workers remove them.
 import { renameSync, rmSync } from 'node:fs'
-import type { Clock } from '../../../base/clock.ts'
-import { preferHugePages } from '../../../kernel/io/huge-pages.ts'
-import { openSharedFile, reserveShared, SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
-import { makeCounters } from '../../../path/counters.ts'
-import { hash3 } from '../../../path/hash.ts'
-import { workerOf } from '../../../path/steering.ts'
+import type { Clock } from '../../base/clock.ts'
+import { preferHugePages } from '../../kernel/io/huge-pages.ts'
+import { openSharedFile, reserveShared, SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.ts'
+import { makeCounters } from '../../path/counters.ts'
+import { hash3 } from '../../path/hash.ts'
+import { workerOf } from '../../path/steering.ts'
 import {
   ADDRESS_CLIENT, ADDRESS_VIRTUAL, CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_PORTS,
   FLOW_SEEN_SECONDS, FLOW_VIRTUAL, type FlowMemory, keptBytes, KIND_IPV6_CLIENT, makeFlowMemory, protocolOf,
   ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_DIRECT_SECONDS, SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
-} from '../../../path/conntrack/memory.ts'
+} from '../../path/conntrack/memory.ts'
 import { readSavedFlows, type SavedShard } from './saved-flows.ts'
-import { addressesAt, enterCopy, type Flows, makeFlows } from '../../../path/conntrack/table.ts'
+import { addressesAt, enterCopy, type Flows, makeFlows } from '../../path/conntrack/table.ts'
 
 export type FlowStoreSpec = Readonly<{
   /** null: private memory. No other process may be forwarding from it. */

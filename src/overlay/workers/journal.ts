@@ -1,9 +1,9 @@
 // Keeps the snapshot of one set of packet workers current, and knows which TAPs they use.
 import { readFileSync, statSync, utimesSync } from 'node:fs'
-import type { Cancel, Clock } from '../../../base/clock.ts'
-import type { Patch } from '../../../path/fib/heap.ts'
-import type { PrivatePeer } from '../../../path/private-peers.ts'
-import { type SavedHandles, vtepNumbers } from '../../../path/vtep-numbers.ts'
+import type { Cancel, Clock } from '../../base/clock.ts'
+import type { Patch } from '../../path/fib/heap.ts'
+import type { PrivatePeer } from '../../path/private-peers.ts'
+import { type SavedHandles, vtepNumbers } from '../../path/vtep-numbers.ts'
 import type { OpenPort, TapChanges } from './taps.ts'
 import { type Origin, removeSnapshot, type SavedPort, snapshotPath, SnapshotWriter } from './snapshot.ts'
 

@@ -1,5 +1,5 @@
 // The TAPs that the packet workers are given.
-import type { Tap } from '../../../kernel/device/tap-device.ts'
+import type { Tap } from '../../kernel/device/tap-device.ts'
 
 /** `netns` is null for the host's namespace. */
 export type OpenPort = Readonly<{ slot: number; portId: number; tap: Tap; netns: string | null; device: string }>

@@ -1,12 +1,12 @@
 // What somebody looks at of the packets of this node: filters and records of all packet workers, which outlive
 // the workers themselves.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { LimitError } from '../../../base/errors.ts'
-import type { DetailContext } from '../../../path/trace/details-reader.ts'
-import { type TraceMemory, makeTraceControl, makeTraceRing, CONTROL_ON, ON_RECORDER, RECORD_WORDS, RECORDS_LEAST } from '../../../path/trace/memory.ts'
+import { LimitError } from '../../base/errors.ts'
+import type { DetailContext } from '../../path/trace/details-reader.ts'
+import { type TraceMemory, makeTraceControl, makeTraceRing, CONTROL_ON, ON_RECORDER, RECORD_WORDS, RECORDS_LEAST } from '../../path/trace/memory.ts'
 import {
   FILTERS_MAX, lastSpoofed, type PacketFilter, type PacketRecord, type PolicyNames, TraceFilters, TraceReader,
-} from '../../../path/trace/reader.ts'
+} from '../../path/trace/reader.ts'
 import { RecordChoice } from './record-choice.ts'
 
 /** How often the rings are read while somebody looks. */

@@ -1,7 +1,7 @@
 // Whose row of traffic is whose, while VTEPs come and go.
 import test from 'ava'
-import { parseIpv4 } from '../../../base/text.ts'
-import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES, TRAFFIC_ROWS } from '../../../path/traffic.ts'
+import { parseIpv4 } from '../../base/text.ts'
+import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES, TRAFFIC_ROWS } from '../../path/traffic.ts'
 import { TrafficTable } from './traffic.ts'
 
 const TWO = ['red two', 4097, parseIpv4('192.168.56.12')] as const

@@ -3,24 +3,24 @@ import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, statSync, trunca
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
-import { makeRandom } from '../../../base/prng.ts'
-import { SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
-import { makeCounters } from '../../../path/counters.ts'
-import { foldIpv6, storeAddresses } from '../../../path/conntrack/addresses.ts'
-import { ageFlows } from '../../../path/conntrack/ageing.ts'
-import { isUsedDirectly, noteDirect } from '../../../path/conntrack/direct.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { makeRandom } from '../../base/prng.ts'
+import { SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.ts'
+import { makeCounters } from '../../path/counters.ts'
+import { foldIpv6, storeAddresses } from '../../path/conntrack/addresses.ts'
+import { ageFlows } from '../../path/conntrack/ageing.ts'
+import { isUsedDirectly, noteDirect } from '../../path/conntrack/direct.ts'
 import {
   addressesOffset, CHUNK_ROWS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_MARK, FLOW_SHIFT, FLOWS_DEFAULT, KIND_IPV6,
   KIND_TRANSLATED, PHASE_DATAGRAMS, ROWS_OFFSET,
-} from '../../../path/conntrack/memory.ts'
-import { flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
+} from '../../path/conntrack/memory.ts'
+import { flowsInUse, flowsOfBackend, makeFlowRows } from '../../path/conntrack/rows.ts'
 import { openFlowStore, type FlowStoreSpec } from './flow-store.ts'
 import {
   enterFlow, findForward, findForward6, findReply, findReply6, type Flows, flowWord, makeFlows, NO_FLOW, removeFlow,
   ROW_MASK, takeRow,
-} from '../../../path/conntrack/table.ts'
-import { STATE_IN_MIDDLE, touchFlow } from '../../../path/conntrack/tracking.ts'
+} from '../../path/conntrack/table.ts'
+import { STATE_IN_MIDDLE, touchFlow } from '../../path/conntrack/tracking.ts'
 
 const [TCP, UDP] = [6 << 24 | 4097, 17 << 24 | 4097]
 const range = (count: number): number[] => [...Array(count).keys()]

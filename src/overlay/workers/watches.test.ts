@@ -1,10 +1,10 @@
 // Several who look at packets at one time: each sees what it has asked for.
 import test from 'ava'
-import { LimitError } from '../../../base/errors.ts'
-import { payloadOf, station } from '../../../path/frames.test-kit.ts'
-import { datagram } from '../../../path/lb/services.test-kit.ts'
-import { openTraceRing, RECORD_NUMBER, RECORD_TIME, RECORD_WORDS } from '../../../path/trace/memory.ts'
-import { FILTERS_MAX, type PacketFilter, type PacketRecord } from '../../../path/trace/reader.ts'
+import { LimitError } from '../../base/errors.ts'
+import { payloadOf, station } from '../../path/frames.test-kit.ts'
+import { datagram } from '../../path/lb/services.test-kit.ts'
+import { openTraceRing, RECORD_NUMBER, RECORD_TIME, RECORD_WORDS } from '../../path/trace/memory.ts'
+import { FILTERS_MAX, type PacketFilter, type PacketRecord } from '../../path/trace/reader.ts'
 import { fitsFilter, RecordChoice } from './record-choice.ts'
 import { Watches } from './watches.ts'
 
