@@ -35,7 +35,6 @@ export default {
         '**/*.test.ts', '**/*.test-kit.ts',
         'src/daemon/diagnostics/{doctor/checks/arrival,ping/ping}.ts',
         'src/daemon/diagnostics/trace/{headers,packet,packet-spec,what-if}.ts',
-        'src/daemon/network/dataplane/{networks,ports,remotes,services}.ts',
         'src/daemon/network/{dns/sockets,ingress/ports,lb/show,policy-tables/peers}.ts',
         'src/daemon/network/networks/networks.ts'
       ],

@@ -76,3 +76,10 @@ export class WatchedMap<V, K = string> extends Map<K, V> {
     for (const key of this.keys()) this.delete(key)
   }
 }
+
+/** Empties a set of changed keys and returns them. */
+export function drain<K>(keys: Set<K>): K[] {
+  const all = [...keys]
+  keys.clear()
+  return all
+}

@@ -1,31 +1,28 @@
-// Passes changes of the local state and of the cluster's rows on to the packet workers, and changes of the local
-// endpoints on to the cluster. Each part notes its changed keys, so the work depends only on the size of the change.
-import { randomInt } from 'node:crypto'
+// Connects the daemon to the overlay. It translates changes of the local state and of the cluster's rows into the
+// overlay's values, decides when the packet workers get them, and announces the local endpoints to the cluster. Each
+// part notes its changed keys, so the work depends only on the size of the change.
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
-import { TableEditor } from '../../../path/fib/editor.ts'
-import {
-  HEAD_GENERATION, HEAD_SEED, MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS,
-} from '../../../path/fib/image.ts'
+import { Forwarding } from '../../../overlay/forwarding/forwarding.ts'
+import type { Datapath } from '../../../overlay/workers/datapath.ts'
+import type { TrafficTable } from '../../../overlay/workers/traffic.ts'
+import type { Tunnel } from '../../../overlay/workers/tunnel.ts'
+import { MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS } from '../../../path/fib/image.ts'
 import { findMember, findNetwork, makeTables, type Tables } from '../../../path/fib/tables.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
-import { vtepNumbers } from '../../../path/vtep-numbers.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
-import { Balancing } from './services.ts'
 import { NodePolicies } from '../policy-tables/policies.ts'
 import { RuleSetRows } from '../policy-tables/rule-sets.ts'
-import type { Datapath } from '../../../overlay/workers/datapath.ts'
-import { NetworkRows } from './networks.ts'
+import { NetworkValues } from './networks.ts'
 import { OwnRows } from './own-rows.ts'
-import { PortRows } from './ports.ts'
-import { RemoteRows } from './remotes.ts'
-import type { TrafficTable } from '../../../overlay/workers/traffic.ts'
-import type { Tunnel } from '../../../overlay/workers/tunnel.ts'
+import { PortValues } from './ports.ts'
+import { RemoteValues } from './remotes.ts'
+import { Balancing } from './services.ts'
 
 export type PublisherParts = Readonly<{
   log: Log
@@ -45,20 +42,17 @@ export class Publisher {
   readonly directory: Directory
   readonly balancing: Balancing
   readonly policies: NodePolicies
-  readonly remotes: RemoteRows
+  readonly remotes: RemoteValues
   readonly #parts: PublisherParts
-  readonly #editor: TableEditor
-  readonly #networks: NetworkRows
+  readonly #forwarding: Forwarding
+  readonly #networks: NetworkValues
   readonly #ruleSets: RuleSetRows
-  readonly #ports: PortRows
+  readonly #ports: PortValues
   readonly #own: OwnRows
   readonly #once = new LogOnce()
   readonly #released = Promise.withResolvers<void>()
-  #generation: number
   #isReleased = false
   #isFrozen = false
-  /** The workers that got the last update. */
-  #datapath: object | null = null
   #tunnels: readonly SealedTunnel[]
   #areKeysStale = true
   #arePeersUnsaved = false
@@ -66,26 +60,22 @@ export class Publisher {
   #isWorkingOff = false
 
   constructor(parts: PublisherParts) {
-    const { remoteChecksum, state, tunnel: { resumed, traffic } } = parts
-    const editor = this.#editor = new TableEditor(resumed?.words[HEAD_SEED] ?? randomInt(0, 2 ** 31))
-    this.#generation = resumed?.words[HEAD_GENERATION] ?? 0
+    const { remoteChecksum, state } = parts
+    const forwarding = this.#forwarding = new Forwarding(parts.tunnel)
     this.#tunnels = parts.tunnel.datapath.sealing?.tunnels ?? []
     const touchKeys = (): void => { this.#areKeysStale = true }
     this.#parts = parts
-    this.#networks = new NetworkRows(state, editor)
-    const networks = this.#networks.placed
+    this.#networks = new NetworkValues(state, forwarding)
+    const networks = forwarding.placedNetworks
     const soon = (): void => this.#publishSoon()
     this.policies = new NodePolicies(state, soon, () => parts.tunnel.datapath.prepareGuards?.() ?? true)
-    this.#ruleSets = new RuleSetRows({ state, networks, policies: this.policies, editor: editor.policy })
-    this.#ports = new PortRows(state, editor, this.#networks, this.#ruleSets.guards)
-    this.remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
+    this.#ruleSets = new RuleSetRows({ state, networks, policies: this.policies, editor: forwarding.policy })
+    this.#ports = new PortValues(state, forwarding, this.#ruleSets.guards)
+    this.remotes = new RemoteValues(state, forwarding, remoteChecksum)
     this.#own = new OwnRows(state, touchKeys)
     this.directory = new Directory(state, parts.clock, soon)
-    this.balancing = new Balancing(this.directory.services, networks, editor)
-    networks.watch((_, after, before) => {
-      if (before !== undefined && before.vni !== after?.vni) traffic.forget(before.vni)
-      touchKeys()
-    })
+    this.balancing = new Balancing(this.directory.services, forwarding)
+    networks.watch(touchKeys)
     watchRows(state, records => records.networks, touchKeys)
     watchRows(state, ({ nodes }) => nodes, touchKeys)
     watchRows(state, ({ dataAddresses }) => dataAddresses, touchKeys)
@@ -96,7 +86,7 @@ export class Publisher {
     watchRows(state, ({ nodes }) => nodes, presence(({ hidden }, isPresent, id) => {
       if (isPresent && !hidden && id < state.link!.nodeId) lower.add(id)
       else lower.delete(id)
-      editor.setFirstTurn(lower.size)
+      forwarding.setFirstTurn(lower.size)
     }))
     watchLocalEndpoints(state, soon)
     state.networks.watch(soon)
@@ -106,12 +96,12 @@ export class Publisher {
   }
 
   get generation(): number {
-    return this.#generation
+    return this.#forwarding.generation
   }
 
   /** The packet workers use the last update, and no local change is waiting. */
   get isCurrent(): boolean {
-    return !this.#isDue && !this.isHeld && this.#parts.tunnel.datapath.generation >= this.#generation
+    return !this.#isDue && !this.isHeld && this.#parts.tunnel.datapath.generation >= this.generation
   }
 
   /** The workers still use resumed tables, because this daemon's are incomplete. */
@@ -147,7 +137,7 @@ export class Publisher {
   tablesOf(worker: number): Tables {
     this.publish()
     const { resumed } = this.#parts.tunnel
-    const tables = makeTables(resumed?.words.slice() ?? this.#editor.copy(), worker)
+    const tables = makeTables(resumed?.words.slice() ?? this.#forwarding.copy(), worker)
     for (const { address, outbound, vni } of this.#tunnels) {
       const member = findMember(tables, findNetwork(tables, vni), address | 0)
       if (member >= 0 && outbound !== null) tables.words[tables.members + member * MEMBER_WORDS + MEMBER_SEALED] = 0
@@ -158,7 +148,7 @@ export class Publisher {
 
   /** The `distance` of the backends that get the new flows of a service; Infinity if none does. @param mark of its row */
   distanceInUse(mark: number): number {
-    return this.#editor.distanceInUse(mark)
+    return this.#forwarding.distanceInUse(mark)
   }
 
   /** The keys of encrypted networks have changed, or what this node announces about them. */
@@ -180,12 +170,12 @@ export class Publisher {
    * membership calls it after each batch of rows.
    */
   publish(): void {
-    const { state: { link }, tunnel } = this.#parts
-    const { datapath, resumed, underlay } = tunnel
-    const areNew = datapath !== this.#datapath
+    const { state: { link }, tunnel: { underlay } } = this.#parts
+    const forwarding = this.#forwarding
     this.#isDue = false
-    this.#areKeysStale ||= areNew
+    this.#areKeysStale ||= forwarding.hasNewWorkers
     this.#networks.update(underlay.mtu, underlay.address)
+    forwarding.placeNetworks()
     const writes = this.#own.endpointWrites(this.isHeld)
     const refusal = link && this.#own.write(link, writes, this.#areKeysStale && !this.#isFrozen)
     if (refusal === null) this.#once.forget('refused')
@@ -194,32 +184,29 @@ export class Publisher {
     }
     this.#ruleSets.update(!this.#isWorkingOff)
     if (this.#ruleSets.hasBacklog) void this.#workOffBacklog()
-    const taps = this.isHeld || this.#isFrozen ? null : this.#ports.update(datapath, areNew)
+    const maySend = !this.isHeld && !this.#isFrozen
+    if (maySend) this.#ports.update()
     this.remotes.update()
     this.directory.update()
     this.balancing.update(link?.nodeId ?? '')
+    if (maySend) {
+      forwarding.publish({ force: this.#areKeysStale || this.#arePeersUnsaved, node: link?.nodeId ?? null,
+        tunnels: generation => this.#takeTunnels(generation), otherAddresses: () => this.#vtepsInUse() })
+    } else forwarding.prepare()
     this.#reportLeftOut()
-    if (taps === null) return
-    const isChanged = this.#editor.isChanged || this.#areKeysStale || this.#arePeersUnsaved
-    if (!isChanged && Object.values(taps).every(list => list.length === 0)) return
-    this.#generation += 1
-    if (this.#areKeysStale) this.#tunnels = link?.sealing.tunnels(this.#generation) ?? []
+  }
+
+  /** The keys for an update that is about to be saved and sent. A node outside a cluster has no keys and no peers. */
+  #takeTunnels(generation: number): readonly SealedTunnel[] {
+    const { state: { link }, tunnel } = this.#parts
+    if (this.#areKeysStale) this.#tunnels = link?.sealing.tunnels(generation) ?? []
     if (link === null) {
-      datapath.sealing?.clear()
+      tunnel.datapath.sealing?.clear()
       tunnel.setPrivatePeers?.([])
     }
     this.#areKeysStale = false
     this.#arePeersUnsaved = false
-    this.#datapath = datapath
-    // The resumed TAPs that are still wanted are attached again as duplicates.
-    for (const { slot, tap } of resumed?.ports ?? []) {
-      taps.detached.push(slot)
-      taps.closed.push(tap)
-    }
-    vtepNumbers.sweep(() => this.#vtepsInUse())
-    const update = this.#editor.commit(this.#generation, areNew)
-    tunnel.save?.({ update, taps, node: link?.nodeId ?? null, copy: () => this.#editor.copy() })
-    datapath.publish(update, taps, this.#tunnels)
+    return this.#tunnels
   }
 
   /** Changes that are made without an `await` between them reach the workers together. */
@@ -243,7 +230,7 @@ export class Publisher {
   }
 
   #reportLeftOut(): void {
-    const leftOut = { ...this.remotes.leftOut, services: this.balancing.leftOut }
+    const { leftOut } = this.#forwarding
     const counts = Object.values(leftOut)
     if (!this.#once.isNew('left out', counts.join()) || counts.every(count => count === 0)) return
     this.#parts.log.warn({ leftOut }, 'forwarding tables are full; some cluster entries were omitted')

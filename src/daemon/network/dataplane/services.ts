@@ -1,190 +1,120 @@
-// The services of the directory as the packet path takes them: each has a mark in each of its
-// networks, and each backend a number, which they keep as long as they are there.
-import { hash } from 'node:crypto'
+// Translates the services of the directory into the overlay's VirtualService values: one for each network of a service,
+// and one more for its published ports of mode "host". The overlay gives each of them its fwmark.
 import { isDeepStrictEqual } from 'node:util'
 import { isAddress, Prefix } from '../../../base/ip.ts'
-import { parseIpv4 } from '../../../base/text.ts'
-import { WatchedMap } from '../../../base/watched-map.ts'
+import { drain, WatchedMap } from '../../../base/watched-map.ts'
 import type { DirectoryService } from '../../../cluster/services/directory.ts'
+import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { LOCALITIES } from '../../../cluster/services/spec/nearest.ts'
 import { familiesOf } from '../../../cluster/services/spec/port-claims.ts'
-import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
-import { BACKENDS_MAX } from '../../../path/conntrack/memory.ts'
-import type { TableEditor } from '../../../path/fib/editor.ts'
-import { ANY_ADDRESS, PUBLISHED_MAX } from '../../../path/fib/published.ts'
-import type { BackendRow, PublishedRow, ServiceRow } from '../../../path/fib/rows.ts'
-import { SERVICES_MAX } from '../../../path/fib/services.ts'
+import type { Forwarding } from '../../../overlay/forwarding/forwarding.ts'
+import type { PlacedService } from '../../../overlay/forwarding/services.ts'
+import type { Backend, VirtualService } from '../../../overlay/forwarding/values.ts'
+import { ANY_ADDRESS } from '../../../path/fib/published.ts'
+import type { PublishedRow } from '../../../path/fib/rows.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
-import type { PlacedNetwork } from '../endpoints/placed-network.ts'
-import { drain } from '../directory/sources.ts'
 
-/** The first mark that users see, as Docker counts them: 0x100. A mark is not given again by this daemon. */
-export const FIRST_MARK = 256
 /** Ends the key of the entry for a service's ports of mode "host", which lead only to the tasks of this node. */
 const HERE = ' here'
 
-/** A service in one network, with what people want to know of it. */
-export type Balanced = Readonly<{
-  /** The mark that users see. The row has another one, which flows can rely on after a restart. */
-  mark: number
-  row: Required<ServiceRow>
+/** A service in one network of the forwarding tables. */
+export type Balanced = Pick<PlacedService, 'mark' | 'row'> & Readonly<{
   networkId: string
   service: DirectoryService
-  /** Those of the host that lead to it. */
+  /** The ports of the host that lead to it. */
   ports: readonly PublishedPort[]
 }>
 
-type Wanted = Pick<Balanced, 'service' | 'ports'> & Readonly<{ network: number; vip: string | null }>
-/** `backends` by address. */
-type Entry = Balanced & Readonly<{ backends: ReadonlyMap<string, BackendRow> }>
+type Source = Pick<Balanced, 'service' | 'ports'> & Pick<VirtualService, 'vip'>
+type Overlay = Pick<Forwarding, 'services' | 'placedNetworks' | 'placedServices'>
 
 export class Balancing {
   /** The ports that this node must accept, with the name of their service. An entry is set only when it differs. */
   readonly published = new WatchedMap<Readonly<{ service: string; ports: readonly PublishedPort[] }>>()
   readonly #services: WatchedMap<DirectoryService>
-  readonly #networks: WatchedMap<PlacedNetwork>
-  readonly #editor: Pick<TableEditor, 'setService'>
-  readonly #entries = new Map<string, Entry>()
+  readonly #forwarding: Overlay
+  /** What each virtual service was made from. */
+  readonly #sources = new Map<string, Source>()
+  readonly #balanced = new Map<string, Balanced>()
   readonly #stale = new Set<string>()
-  /** How much of each entry found no room. */
-  readonly #leftOut = new Map<string, number>()
-  /** Numbers of backends that are gone, the first that is given again first. */
-  readonly #freed = new Set<number>()
-  readonly #rowMarks = new Set<number>()
-  #nextMark = FIRST_MARK
-  #nextId = 0
-  #publishedCount = 0
 
-  constructor(services: WatchedMap<DirectoryService>, networks: WatchedMap<PlacedNetwork>,
-    editor: Pick<TableEditor, 'setService'>) {
+  constructor(services: WatchedMap<DirectoryService>, forwarding: Overlay) {
     this.#services = services
-    this.#networks = networks
-    this.#editor = editor
+    this.#forwarding = forwarding
     const servicesIn = services.index(({ network }) => network)
     const touch = (key: string): unknown => this.#stale.add(key).add(key + HERE)
     services.watch(touch)
-    networks.watch(id => servicesIn(id).forEach((_, key) => touch(key)))
+    forwarding.placedNetworks.watch(id => servicesIn(id).forEach((_, key) => touch(key)))
+    forwarding.placedServices.watch((key, placed) => this.#follow(key, placed))
   }
 
   get all(): readonly Balanced[] {
-    return [...this.#entries.values()]
+    return [...this.#balanced.values()]
   }
 
-  /** Services, backends and published ports for which there is no room in the tables. */
-  get leftOut(): number {
-    return [...this.#leftOut.values()].reduce((sum, count) => sum + count, 0)
-  }
-
-  /** @param node the ID of this node */
+  /** `all` and `published` follow when the overlay writes its tables. @param node the ID of this node */
   update(node: string): void {
-    const stale = drain(this.#stale)
-    for (const key of stale) this.#place(key, this.#wanted(key, node))
-    if (stale.length === 0) return
-    // These changes may have made room.
-    for (const key of Array.from(this.#leftOut.keys())) this.#place(key, this.#wanted(key, node))
+    for (const key of drain(this.#stale)) {
+      const source = this.#sourceOf(key, node)
+      if (source === undefined) this.#sources.delete(key)
+      else this.#sources.set(key, source)
+      this.#forwarding.services.put(key, source && virtualService(key, source))
+    }
   }
 
-  #wanted(key: string, node: string): Wanted | null {
+  #sourceOf(key: string, node: string): Source | undefined {
     const isHere = key.endsWith(HERE)
     const service = this.#services.get(isHere ? key.slice(0, -HERE.length) : key)
-    const placed = this.#networks.get(service?.network ?? '')
-    if (service === undefined || placed === undefined) return null
-    const { index: network, isIngress } = placed
-    const ports = isIngress ? service.ports.filter(({ mode }) => mode === (isHere ? 'host' : 'ingress')) : []
-    // Nobody calls an address of the ingress network that no port leads to.
-    if (ports.length === 0 && (isHere || isIngress)) return null
-    if (!isHere) return !isAddress(service.vip ?? '') ? null : { network, ports, service, vip: service.vip }
-    return { network, ports, vip: null,
-      service: { ...service, awaited: [], tasks: service.tasks.filter(task => task.node === node) } }
+    const placed = this.#forwarding.placedNetworks.get(service?.network ?? '')
+    if (service === undefined || placed === undefined) return undefined
+    const ports = placed.isIngress ? service.ports.filter(({ mode }) => mode === (isHere ? 'host' : 'ingress')) : []
+    // In the ingress network, only published ports lead to a service.
+    if (ports.length === 0 && (isHere || placed.isIngress)) return undefined
+    if (!isHere) return isAddress(service.vip ?? '') ? { ports, service, vip: service.vip } : undefined
+    const tasks = service.tasks.filter(task => task.node === node)
+    return { ports, service: { ...service, awaited: [], tasks }, vip: null }
   }
 
-  #place(key: string, wanted: Wanted | null): void {
-    const before = this.#entries.get(key)
-    this.#leftOut.delete(key)
-    if (wanted === null) return this.#remove(key)
-    if (before === undefined && this.#entries.size >= SERVICES_MAX) return this.#leaveOut(key, 1)
-    const { network, ports, service, vip } = wanted
-    const backends = this.#backendsOf(key, service, before?.backends ?? new Map())
-    // Those of mode "host" only where a task is: elsewhere the port may lead to another service.
-    const open = vip === null && backends.size === 0 ? [] : ports
-    this.#publishedCount -= before?.row.published.length ?? 0
-    const published = open.slice(0, PUBLISHED_MAX - this.#publishedCount)
-      .map(port => publishedRow(port, service))
-    this.#publishedCount += published.length
-    this.#leaveOut(key, open.length - published.length)
-    const row = { mark: before?.row.mark ?? this.#takeRowMark(key), network, scheduler: service.scheduler, published,
-      address: vip === null ? null : parseIpv4(vip), backends: [...backends.values()],
-      rank: `${+service.isRemoved} ${key}` }
-    const mark = before?.mark ?? this.#nextMark++
-    this.#entries.set(key, { mark, row, networkId: service.network, service, ports, backends })
-    this.#editor.setService(row.mark, row)
-    const accepted = { service: service.name, ports: open }
-    if (open.length === 0) this.published.delete(key)
-    else if (!isDeepStrictEqual(this.published.get(key), accepted)) this.published.set(key, accepted)
-  }
-
-  #remove(key: string): void {
-    const { row } = this.#entries.get(key) ?? {}
-    if (row === undefined) return
-    for (const { id } of row.backends) this.#freed.add(id)
-    this.#publishedCount -= row.published.length
-    this.#entries.delete(key)
-    this.#rowMarks.delete(row.mark)
-    this.#editor.setService(row.mark, null)
-    this.published.delete(key)
-  }
-
-  /** A hash of the IDs of the network and the service, so every daemon derives the same one. Never 0. */
-  #takeRowMark(key: string): number {
-    let mark = hash('sha256', key, 'buffer').readUInt32BE() >>> 2
-    while (mark === 0 || this.#rowMarks.has(mark)) mark += 1
-    this.#rowMarks.add(mark)
-    return mark
-  }
-
-  /** Tasks with the same address are one backend. */
-  #backendsOf(key: string, { awaited = [], tasks, weights }: DirectoryService, before: Entry['backends'],
-  ): Entry['backends'] {
-    const wanted = new Map<string, Omit<BackendRow, 'address' | 'id'>>()
-    for (const { address, isDoubtful, isTaking, locality, slot } of tasks) {
-      const weight = isTaking ? weights[slot] ?? 1 : 0
-      if (weight <= (wanted.get(address)?.weight ?? -1)) continue
-      wanted.set(address, { weight, ...locality && { distance: LOCALITIES.indexOf(locality) },
-        ...isDoubtful && { isDoubtful } })
+  #follow(key: string, placed: PlacedService | undefined): void {
+    if (placed === undefined) {
+      this.#balanced.delete(key)
+      this.published.delete(key)
+      return
     }
-    for (const address of awaited) if (!wanted.has(address)) wanted.set(address, { weight: 0 })
-    for (const [address, { id }] of before) if (!wanted.has(address)) this.#freed.add(id)
-    const backends = new Map<string, BackendRow>()
-    for (const [address, choice] of wanted) {
-      const known = before.get(address)
-      const id = known?.id ?? this.#takeId()
-      if (id === undefined) this.#leaveOut(key, 1)
-      else if (known?.weight === choice.weight && known.distance === choice.distance && known.isDoubtful === choice.isDoubtful) {
-        backends.set(address, known)
-      } else backends.set(address, { id, address: parseIpv4(address), ...choice })
-    }
-    return backends
+    const { mark, row } = placed
+    const { ports, service, vip } = this.#sources.get(key)!
+    this.#balanced.set(key, { mark, row, networkId: service.network, service, ports })
+    // A port of mode "host" is open only where a task is: elsewhere it may lead to another service.
+    const isOpen = ports.length > 0 && (vip !== null || row.backends.length > 0)
+    const accepted = isOpen ? { service: service.name, ports } : undefined
+    if (!isDeepStrictEqual(this.published.get(key), accepted)) this.published.put(key, accepted)
   }
+}
 
-  /** Flows of the last owner may still be counted, so a number rests as long as there are others. */
-  #takeId(): number | undefined {
-    if (this.#nextId < BACKENDS_MAX) return this.#nextId++
-    const [id] = this.#freed
-    if (id !== undefined) this.#freed.delete(id)
-    return id
-  }
+/** A service that is being removed yields its VIP and its ports to any other. */
+function virtualService(key: string, { ports, service, vip }: Source): VirtualService {
+  return { network: service.network, vip, scheduler: service.scheduler, backends: backendsOf(service),
+    published: ports.map(port => publishedRow(port, service)), rank: `${+service.isRemoved} ${key}` }
+}
 
-  #leaveOut(key: string, count: number): void {
-    if (count > 0) this.#leftOut.set(key, (this.#leftOut.get(key) ?? 0) + count)
-  }
+/** A task that is stopping, or whose node has just gone down, keeps its connections and gets no new ones. */
+function backendsOf({ awaited = [], tasks, weights }: DirectoryService): Backend[] {
+  const backends = tasks.map(({ address, isDoubtful, isTaking, locality, slot }): Backend => (
+    { address, weight: isTaking ? weights[slot] ?? 1 : 0, distance: locality && LOCALITIES.indexOf(locality),
+      isDoubtful }
+  ))
+  return backends.concat(awaited.map(address => ({ address, weight: 0 })))
 }
 
 function publishedRow(port: PublishedPort, { isDualStack = false }: DirectoryService): PublishedRow {
   const { hostIp, mode, protocol, published, source, target } = port
   const bound = hostIp === undefined ? undefined : octetsOfIp(hostIp)
   return {
-    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP, port: published, target, families: familiesOf(port),
+    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP,
+    port: published,
+    target,
+    families: familiesOf(port),
     address: bound?.length === 4 ? bound.readUInt32BE() : ANY_ADDRESS,
     ...bound?.length === 16
       && { address6: [bound.readInt32BE(0), bound.readInt32BE(4), bound.readInt32BE(8), bound.readInt32BE(12)] },
@@ -201,8 +131,9 @@ const ALLOWED_RANGES = new WeakMap<readonly string[], PublishedRow['allow']>()
 function allowedRanges(cidrs: readonly string[]): PublishedRow['allow'] {
   if (!ALLOWED_RANGES.has(cidrs)) {
     const prefixes = cidrs.map(cidr => Prefix.tryParse(cidr)!)
-    const ranges = (family: 4 | 6) => prefixes.filter(({ first }) => first.family === family)
-      .map(({ first, last }) => ({ first: first.value, last: last.value }))
+    const ranges = (family: 4 | 6) =>
+      prefixes.filter(({ first }) => first.family === family)
+        .map(({ first, last }) => ({ first: first.value, last: last.value }))
     ALLOWED_RANGES.set(cidrs, { 4: ranges(4), 6: ranges(6) })
   }
   return ALLOWED_RANGES.get(cidrs)

@@ -4,6 +4,8 @@ import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { EndpointRecord, ExposureRecord, TaskRecord } from '../../store/state.ts'
 
+export { drain } from '../../../base/watched-map.ts'
+
 /** Watches a table of whichever cluster this node is in. When the node leaves it, each row is reported as deleted. */
 export function watchRows<V>(state: NodeState, tableOf: (records: ClusterRecords) => WatchedMap<V>,
   watcher: Watcher<V>): void {
@@ -27,13 +29,6 @@ export function presence<V, K = string>(toggle: (value: V, isPresent: boolean, k
     if (before !== undefined) toggle(before, false, key)
     if (after !== undefined) toggle(after, true, key)
   }
-}
-
-/** Empties a set of changed keys and returns them. */
-export function drain<K>(keys: Set<K>): K[] {
-  const all = [...keys]
-  keys.clear()
-  return all
 }
 
 /** The endpoint of a task, or that of the host in an exposed network or in the ingress network. */

@@ -4,19 +4,19 @@ import { MultiMap } from '../../../base/multi-map.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { matchesTask, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import type { WatchedMap } from '../../../base/watched-map.ts'
+import type { Watched } from '../../../base/watched-map.ts'
 import type { PolicyEditor } from '../../../path/policy/editor.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
-import type { PlacedNetwork } from '../endpoints/placed-network.ts'
+import type { PlacedNetwork } from '../../../overlay/forwarding/networks.ts'
 import type { KnownPeer } from './peer-numbers.ts'
 import type { NodePolicies } from './policies.ts'
 
 export type PeerParts = Readonly<{
   state: NodeState
   policies: NodePolicies
-  networks: WatchedMap<PlacedNetwork>
+  networks: Watched<PlacedNetwork>
   editor: Pick<PolicyEditor, 'setPeer' | 'setRuleSet'>
 }>
 

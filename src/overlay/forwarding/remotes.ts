@@ -1,0 +1,167 @@
+// Writes the peer tables: which MAC and address is behind which VTEP (the FDB and ARP entries of a kernel VXLAN device),
+// and the VTEPs of each network, which the tables call its members. A host is a VTEP only of the networks in which it
+// has remotes, so that flooded frames go to no other host.
+//
+// The tables hold MEMBERS_MAX pairs of a VTEP and a network. Further ones wait until there is room, and their remotes
+// are unreachable meanwhile. A static VTEP does not wait: it displaces one that is not static.
+import { MultiMap } from '../../base/multi-map.ts'
+import { parseIpv4, parseMac } from '../../base/text.ts'
+import { drain, type Index, type Watched, type WatchedMap } from '../../base/watched-map.ts'
+import type { TableEditor } from '../../path/fib/editor.ts'
+import { MEMBERS_MAX } from '../../path/fib/image.ts'
+import type { MemberRow, RemoteRow } from '../../path/fib/rows.ts'
+import { vtepNumber } from '../../path/vtep-numbers.ts'
+import type { TrafficTable } from '../workers/traffic.ts'
+import type { PlacedNetwork } from './networks.ts'
+import { type Remote, type StaticVtep, type Vtep, vtepKey } from './values.ts'
+
+/** A VTEP of one network. `remotes` counts those behind it, and is 0 for a static one. */
+export type Member = Readonly<{ network: string; vtep: Vtep; remotes: number; promiscuous: boolean }>
+
+type Parts = Readonly<{
+  remotes: WatchedMap<Remote>
+  staticVteps: Watched<StaticVtep>
+  networks: Watched<PlacedNetwork>
+  editor: TableEditor
+  traffic: TrafficTable
+}>
+
+export class RemoteRows {
+  readonly #parts: Parts
+  /** Remotes by vtepKey(). */
+  readonly #behind: Index<Remote>
+  /** Keys of remotes. */
+  readonly #staleRemotes = new Set<string>()
+  readonly #invalid = new Set<string>()
+  /** Keys of VTEPs: all by their network, those that have changed, those in the tables, and those without room. */
+  readonly #vtepsIn = new MultiMap<string, string>()
+  readonly #staleVteps = new Set<string>()
+  readonly #members = new Set<string>()
+  readonly #waiting = new Set<string>()
+
+  constructor(parts: Parts) {
+    const { networks, remotes, staticVteps } = parts
+    this.#parts = parts
+    this.#behind = remotes.index(({ mac, network, vtep }) => isMulticast(mac) ? null : vtepKey(network, vtep.address))
+    const touchVtep = (network: string, key: string): void => {
+      this.#vtepsIn.toggle(network, key, this.#behind(key).size > 0 || staticVteps.has(key))
+      this.#staleVteps.add(key)
+    }
+    remotes.watch((key, after, before) => {
+      this.#staleRemotes.add(key)
+      if (after !== undefined && isMulticast(after.mac)) this.#invalid.add(key)
+      else this.#invalid.delete(key)
+      for (const one of [before, after]) {
+        if (one !== undefined) touchVtep(one.network, vtepKey(one.network, one.vtep.address))
+      }
+    })
+    staticVteps.watch((key, after, before) => touchVtep((after ?? before)!.network, key))
+    networks.watch(id => {
+      for (const key of this.#vtepsIn.get(id)) {
+        this.#staleVteps.add(key)
+        this.#touchBehind(key)
+      }
+    })
+  }
+
+  /** VTEPs for which there is no room, and remotes with a multicast MAC. */
+  get leftOut(): { members: number; damaged: number } {
+    return { members: this.#waiting.size, damaged: this.#invalid.size }
+  }
+
+  members(): Member[] {
+    return [...this.#members].flatMap(key => this.#wanted(key) ?? [])
+  }
+
+  /** The remotes whose VTEP is in the tables, with their keys. */
+  reachable(): [key: string, remote: Remote][] {
+    return [...this.#parts.remotes]
+      .filter(([key, { network, vtep }]) =>
+        !this.#invalid.has(key) && this.#members.has(vtepKey(network, vtep.address))
+      )
+  }
+
+  update(): void {
+    this.#updateMembers(drain(this.#staleVteps))
+    for (const key of drain(this.#staleRemotes)) this.#parts.editor.setRemote(key, this.#remoteRow(key))
+  }
+
+  #updateMembers(keys: readonly string[]): void {
+    const { staticVteps } = this.#parts
+    // Changes and removals come first, because they may make room.
+    for (const key of keys) {
+      const member = this.#wanted(key)
+      if (member === null || this.#members.has(key)) this.#write(key, member)
+      else this.#waiting.add(key)
+    }
+    for (const key of keys) {
+      if (!staticVteps.has(key) || !this.#waiting.has(key)) continue
+      if (this.#members.size >= MEMBERS_MAX) {
+        const displaced = [...this.#members].find(one => !staticVteps.has(one))
+        if (displaced === undefined) break
+        this.#write(displaced, null)
+        this.#waiting.add(displaced)
+      }
+      this.#write(key, this.#wanted(key))
+    }
+    for (const key of this.#waiting) {
+      if (this.#members.size >= MEMBERS_MAX) break
+      this.#write(key, this.#wanted(key))
+    }
+  }
+
+  /** If a static VTEP also has remotes, their description of it applies. */
+  #wanted(key: string): Member | null {
+    const { networks, staticVteps } = this.#parts
+    const behind = this.#behind(key)
+    let newest: Remote | undefined
+    let promiscuous = false
+    for (const remote of behind.values()) {
+      if (newest === undefined || (remote.vtep.version ?? 0n) > (newest.vtep.version ?? 0n)) newest = remote
+      promiscuous ||= remote.promiscuous === true
+    }
+    const network = (newest ?? staticVteps.get(key))?.network
+    if (network === undefined || !networks.has(network)) return null
+    if (newest === undefined) return { network, vtep: staticVteps.get(key)!, remotes: 0, promiscuous: true }
+    return { network, vtep: newest.vtep, remotes: behind.size, promiscuous }
+  }
+
+  #write(key: string, member: Member | null): void {
+    const { editor, traffic } = this.#parts
+    // The row of a remote refers to that of its VTEP.
+    if (this.#members.has(key) !== (member !== null)) this.#touchBehind(key)
+    this.#waiting.delete(key)
+    if (member === null) {
+      this.#members.delete(key)
+      traffic.release(key)
+    } else this.#members.add(key)
+    editor.setMember(key, member && this.#memberRow(key, member))
+  }
+
+  #memberRow(key: string, { network, promiscuous, vtep }: Member): MemberRow {
+    const { index, vni } = this.#parts.networks.get(network)!
+    const { marksPartial, port, remoteChecksum, takesMarks } = vtep
+    const address = vtepNumber(vtep.address)
+    return { network: index, address, port, remoteChecksum, marksPartial, takesMarks, promiscuous,
+      traffic: this.#parts.traffic.take(key, vni, address) }
+  }
+
+  #remoteRow(key: string): RemoteRow | null {
+    const remote = this.#parts.remotes.get(key)
+    const network = remote && this.#parts.networks.get(remote.network)
+    if (remote === undefined || network === undefined || this.#invalid.has(key)) return null
+    const { address, mac, permit, rank = key, vtep } = remote
+    const [macHigh, macLow] = parseMac(mac)
+    return { network: network.index, macHigh, macLow, address: parseIpv4(address), member: vtepNumber(vtep.address),
+      permit, rank }
+  }
+
+  #touchBehind(vtep: string): void {
+    for (const key of this.#behind(vtep).keys()) this.#staleRemotes.add(key)
+  }
+}
+
+/** The group bit is the lowest of the first byte. */
+function isMulticast(mac: string): boolean {
+  return (Number.parseInt(mac.slice(0, 2), 16) & 1) === 1
+}
