@@ -1,4 +1,4 @@
-// The way to the terminal or the pipes of a task, as a program has it.
+// The client's side of a connection to a task's terminal or pipes.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { OutputName, WaitView } from '../daemon/runtime/tasks/views.ts'
@@ -8,18 +8,18 @@ import { Outflow } from './outflow.ts'
 
 export type TaskOutput =
   | Readonly<{ from: OutputName; octets: Uint8Array }>
-  /** The last of all: the task has ended. */
+  /** The last item: the task has exited. */
   | Readonly<{ from: 'end' } & WaitView>
 
 export const UPGRADE_HEADERS = { connection: 'Upgrade', upgrade: ATTACH_PROTOCOL }
 
-/** Who leaves waits no longer for a task to take what was written. */
+/** How long a closing client waits for the task to read the remaining input. */
 export const LAST_INPUT_MS = 2000
 
-/** What the daemon answers when the connection is the task's from now on. */
+/** The daemon's response that upgrades the connection. */
 export type Upgraded = Readonly<{ response: IncomingMessage; socket: Socket; head: Buffer }>
 
-/** Each function may be called until `close`; what a task does not read any more is lost. */
+/** Every method may be called until `close`. Input that the task no longer reads is lost. */
 export class TaskConnection {
   readonly #socket: Socket
   readonly #head: Buffer
@@ -31,15 +31,15 @@ export class TaskConnection {
     this.#head = head
     this.#outflow = new Outflow(socket)
     socket.setTimeout(0)
-    socket.on('error', () => {}) // whoever reads the output is told
+    socket.on('error', () => {}) // the reader of the output gets the error
   }
 
-  /** To the task's stdin; settles when there is room for more. */
+  /** Writes to the task's stdin. Resolves when more can be written. */
   async write(octets: Uint8Array): Promise<void> {
     await this.#outflow.write(framesOf(FRAME.stdin, octets))
   }
 
-  /** Nothing more comes. A task whose stdin is "open" does not notice. */
+  /** Signals the end of input. It has no effect on a task whose stdin is "open". */
   endInput(): void {
     if (this.#socket.writable) this.#socket.write(framesOf(FRAME.end))
   }
@@ -48,19 +48,16 @@ export class TaskConnection {
     if (this.#socket.writable) this.#socket.write(windowFrame(window))
   }
 
-  /** The task lives on, and still gets what was written. */
+  /** Detaches. The task keeps running, and still receives what was written. */
   close(): void {
     if (this.#isClosed || this.#socket.destroyed) return
     this.#isClosed = true
-    // We read on until the daemon hangs up: with a write of its own that fails, it would lose what it has not read.
+    // Keep reading until the daemon closes: if one of its writes failed, it would lose the input that it has not read.
     const timer = setTimeout(() => this.#socket.destroy(), LAST_INPUT_MS)
     this.#socket.once('close', () => clearTimeout(timer)).on('data', () => {}).end()
   }
 
-  /**
-   * What the task writes. It waits for whoever does not read on.
-   * It ends without a word of the task's end when the daemon stops, or after `close`.
-   */
+  /** The task's output, with backpressure. If the daemon stops, or after `close`, it ends without an 'end' item. */
   async* output(): AsyncGenerator<TaskOutput, void> {
     const reader = new FrameReader()
     try {

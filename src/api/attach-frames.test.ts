@@ -1,4 +1,4 @@
-// Frames as they go over the connection, and whatever else comes there.
+// The wire format of attach frames, and malformed input.
 import test from 'ava'
 import { makeRandom, pick } from '../base/prng.ts'
 import { FRAME, FRAME_OCTETS_MAX, FrameReader, framesOf, windowFrame, windowIn } from './attach-frames.ts'
@@ -10,7 +10,7 @@ const rows: [name: string, octets: Buffer, hex: string][] = [
 ]
 for (const [name, octets, hex] of rows) test(`frame: ${name}`, t => t.is(octets.toString('hex'), hex))
 
-test('what is longer than a frame becomes several, and nothing is lost however it is cut', t => {
+test('long data is split into several frames, and is reassembled wherever the stream is cut', t => {
   const seed = Number(process.env['TAPMESH_SEED'] ?? 1)
   t.log(`seed ${seed}`)
   const random = makeRandom(seed)
@@ -37,7 +37,7 @@ for (const [name, hex, code] of refused) {
   test(`frame refused: ${name}`, t => t.throws(() => new FrameReader().read(Buffer.from(hex, 'hex')), { code }))
 }
 
-test('a window that is none is refused', t => {
+test('an invalid window size is refused', t => {
   t.deepEqual(windowIn(Buffer.from('00000000', 'hex')), { columns: 0, rows: 0 })
   t.throws(() => windowIn(Buffer.from('0050', 'hex')), { code: 'TM_USAGE' })
 })

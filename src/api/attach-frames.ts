@@ -1,12 +1,11 @@
-// What goes over a connection to the terminal or the pipes of a task, once it is upgraded: frames, in
-// both directions. Each has a header, its kind as an octet and its length as 32 bits in network order, and
-// then so many octets.
+// The frames that travel in both directions on an upgraded connection to a task's terminal or pipes. Each has a header
+// (one byte for the kind, and a 32-bit length in network byte order), followed by the payload.
 import { LimitError, UsageError } from '../base/errors.ts'
 import type { WindowSize } from '../kernel/process/terminal.ts'
 
-/** The word of the header "upgrade". */
+/** The value of the Upgrade header. */
 export const ATTACH_PROTOCOL = 'tapmesh-attach'
-/** Of a frame without its header; longer ones are refused. */
+/** The maximum payload of a frame; longer frames are refused. */
 export const FRAME_OCTETS_MAX = 65_536
 const HEADER_OCTETS = 5
 
@@ -17,7 +16,7 @@ export const FRAME = {
   stderr: 2,
   /** Columns and rows, 16 bits each. */
   window: 3,
-  /** Nothing more comes to stdin. */
+  /** End of file on stdin. */
   end: 4,
   /** The task has ended: {"exitCode":0,"state":"exited"}. */
   ended: 5,
@@ -27,7 +26,7 @@ export type Frame = Readonly<{ kind: FrameKind; octets: Buffer }>
 
 const NOTHING = new Uint8Array()
 
-/** The frames, with their headers, that hold these octets: as many as it takes. */
+/** Encodes the bytes in as many frames as they need. */
 export function framesOf(kind: FrameKind, octets: Uint8Array = NOTHING): Buffer {
   const parts: Uint8Array[] = []
   let at = 0
@@ -55,13 +54,13 @@ export function windowIn(octets: Buffer): WindowSize {
   return { columns: octets.readUInt16BE(), rows: octets.readUInt16BE(2) }
 }
 
-/** Puts frames together again, however they were cut on their way. */
+/** Reassembles frames from a stream that may be cut anywhere. */
 export class FrameReader {
   #rest: Buffer = Buffer.alloc(0)
 
   /**
-   * The frames that are whole with these octets.
-   * @throws UsageError an unknown kind; LimitError a frame that is too long
+   * Returns the frames that these bytes complete.
+   * @throws UsageError for an unknown kind; LimitError for a frame that is too long
    */
   read(octets: Uint8Array): Frame[] {
     const all = this.#rest.length === 0 ? Buffer.from(octets.buffer, octets.byteOffset, octets.length)

@@ -1,5 +1,5 @@
-// One question to a daemon over its socket: sent, answered as JSON or as a stream, bounded in time and
-// size, with the errors that the daemon itself threw.
+// HTTP requests to a daemon over its socket. Responses are JSON or a stream, bounded in time and size, and the daemon's
+// errors are rethrown with their original classes.
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
@@ -21,7 +21,7 @@ type Ask = {
   path: string
   body?: unknown
   upload?: Readonly<{ type: string; content: AsyncIterable<Uint8Array> }> | undefined
-  /** Zero: as long as it takes. */
+  /** Zero means no timeout. */
   timeoutMs?: number
   signal?: AbortSignal | undefined
 }
@@ -80,14 +80,14 @@ async function* streamOf(socketPath: string, question: Ask): AsyncGenerator<Buff
   }
 }
 
-/** @throws what the daemon refuses */
+/** @throws the daemon's error if it refuses the upgrade */
 async function upgradeOf(socketPath: string, question: Ask): Promise<TaskConnection> {
   const answer = await begin(socketPath, question, UPGRADE_HEADERS)
   if ('head' in answer) return new TaskConnection(answer)
   throw await refusalOf(socketPath, answer)
 }
 
-/** One JSON value a line. */
+/** Parses one JSON value per line. */
 async function* linesOf<T>(octets: AsyncIterable<Uint8Array>): AsyncGenerator<T> {
   const decoder = new TextDecoder()
   let rest = ''
@@ -98,7 +98,7 @@ async function* linesOf<T>(octets: AsyncIterable<Uint8Array>): AsyncGenerator<T>
   }
 }
 
-/** Sends one question and hands over the answer at its first octet; refusals are thrown. */
+/** Sends one request and returns the response as soon as its headers arrive. Error responses are thrown. */
 async function send(socketPath: string, question: Ask): Promise<IncomingMessage> {
   const response = await begin(socketPath, question)
   if ('head' in response) throw strange(socketPath)
@@ -136,7 +136,7 @@ function begin(socketPath: string, question: Ask, more: Record<string, string> =
   }
   return new Promise((resolve, reject) => {
     const asked = httpRequest({ socketPath, method, path, headers, agent: false, signal })
-    // An idle time-out on the connection: it covers the wait for the answer and a stalled body.
+    // An idle timeout on the connection, which covers both the wait for the response and a stalled body.
     asked.setTimeout(timeoutMs, () => asked.destroy(new ApiError(
       `the daemon at ${socketPath} did not respond within ${timeoutMs / 1000} s`, { socketPath })))
     asked.on('error', error => {
@@ -206,7 +206,7 @@ function unanswered(socketPath: string, cause: unknown): TapmeshError {
   return new ApiError(`request to the daemon at ${socketPath} failed: ${message}`, facts, cause)
 }
 
-/** The error that the daemon threw, as far as its code tells. */
+/** Reconstructs the daemon's error from its code. */
 function errorOf({ error: { code, message, facts } }: ErrorView): TapmeshError {
   const plain = facts as ConstructorParameters<typeof UsageError>[1]
   switch (code) {

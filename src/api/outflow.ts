@@ -1,7 +1,7 @@
-// Writing to a connection at the pace of whoever reads it, with a limit for what is under way.
+// Writes to a connection with backpressure, and limits the bytes in flight.
 import type { Socket } from 'node:net'
 
-/** What waits for the other side, besides what the kernel holds for it. */
+/** How much may be buffered for the peer, in addition to the kernel's buffer. */
 export const IN_FLIGHT_OCTETS_MAX = 262_144
 
 export class Outflow {
@@ -13,7 +13,7 @@ export class Outflow {
     socket.on('drain', () => this.#goOn()).on('close', () => this.#goOn())
   }
 
-  /** Settles when there is room for more, or nobody is there any more. */
+  /** Resolves when more can be written, or when the connection has closed. */
   async write(octets: Uint8Array): Promise<void> {
     if (!this.#socket.writable) return
     if (this.#socket.write(octets) || this.#socket.writableLength < IN_FLIGHT_OCTETS_MAX) return

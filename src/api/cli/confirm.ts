@@ -1,4 +1,4 @@
-// A question before something is removed or stopped.
+// Prompts for confirmation before something is removed or stopped.
 import { createInterface } from 'node:readline'
 import { ConflictError } from '../../base/errors.ts'
 

@@ -33,7 +33,7 @@ for (const [docker, tapmesh] of rows) {
   })
 }
 
-test("Docker's words for tasks, as they are typed", async t => {
+test("Docker's container commands are accepted as typed", async t => {
   const { run } = await lab(t)
   const [listed, inspected, unknown, alone] = await Promise.all([
     run('container', 'ls', '--format', '{{.Names}}'),
@@ -68,14 +68,14 @@ const misplaced: [words: string, line: RegExp][] = [
   ['run -d -p 8080:80 sleep 9', /only services can publish ports; use `tapmesh service create -p 8080:80 -- COMMAND/],
 ]
 for (const [words, line] of misplaced) {
-  test(`what stands elsewhere: ${words}`, async t => {
+  test(`a misplaced command or option gets a hint: ${words}`, async t => {
     const { code, stderr } = await cli(words.split(' '), { TAPMESH_SOCKET: '/none' })
     t.is(code, 2)
     t.regex(stderr, line)
   })
 }
 
-test('service update knows each option of service create, or says what to do instead', async t => {
+test('service update accepts each option of service create, or suggests an alternative', async t => {
   const { commands } = await makeWholeProgram()
   const [create, update] = ['create', 'update'].map(name => commands.find(one => one.name() === 'service')!
     .commands.find(one => one.name() === name)!)

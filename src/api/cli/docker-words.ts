@@ -1,10 +1,10 @@
-// Docker's longer words for commands that have shorter ones here: "container ls" is "ps". And commands
-// and options that people look for where they are not.
+// Maps Docker's longer command names to the shorter ones here ("container ls" is "ps"), and gives hints for commands
+// and options that users expect but that are elsewhere or missing.
 import { type Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import { BUILD_GUIDE } from '../values/build-hint.ts'
 
-/** Commands for images that Docker has had from before it had groups. */
+/** Docker's top-level image commands, which predate its command groups. */
 const IMAGE: Readonly<Record<string, string>> = {
   history: 'history', images: 'ls', import: 'import', load: 'load', pull: 'pull', rmi: 'rm', save: 'save', tag: 'tag',
 }
@@ -22,8 +22,8 @@ const ALIASES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const DISSOLVED = ['container', 'swarm', 'system']
 
 /**
- * The words of the command that is meant; other words stay as they are.
- * @param words what stands after "tapmesh", perhaps with options for all commands first
+ * Translates Docker's command names, and leaves all other arguments unchanged.
+ * @param words the arguments after "tapmesh", possibly starting with global options
  */
 export function withoutDockerWords(words: readonly string[]): string[] {
   const at = words.findIndex((word, n) => !word.startsWith('-') && words[n - 1] !== '--socket')
@@ -40,15 +40,15 @@ export function withoutDockerWords(words: readonly string[]): string[] {
 }
 
 /**
- * An option that stands in no help: who types it is told what to do.
- * @param flags as commander takes them: "-p, --publish <port>"
+ * Adds a hidden option that fails with a hint.
+ * @param flags in commander's syntax: "-p, --publish <port>"
  */
 export function refuseOption(command: Command, flags: string, hint: string): void {
   const refuse = (): never => {
     throw new UsageError(hint)
   }
   const option = new Option(flags).hideHelp().argParser(refuse)
-  command.addOption(option).on(`option:${option.name()}`, refuse) // one without a value is not parsed
+  command.addOption(option).on(`option:${option.name()}`, refuse) // an option without a value never reaches the parser
 }
 
 const NO_BUILD = 'tapmesh does not build or push images; use podman or Docker, then pull the image from a registry '
@@ -56,7 +56,7 @@ const NO_BUILD = 'tapmesh does not build or push images; use podman or Docker, t
 const ENDED = 'tasks cannot be restarted; start a new one with `tapmesh run`'
 const COMPOSE = 'run `tapmesh stack deploy -c compose.yml STACK` and `tapmesh stack rm STACK`, or use `docker compose` '
   + 'with the Docker API'
-/** Commands of Docker that are not here, and why. */
+/** Docker commands that tapmesh lacks, and why. */
 const ABSENT: Readonly<Record<string, string>> = {
   build: `tapmesh does not build images; build with podman and load the result (${BUILD_GUIDE})`,
   commit: NO_BUILD, push: NO_BUILD,
@@ -67,7 +67,7 @@ const ABSENT: Readonly<Record<string, string>> = {
   port: 'only services publish ports; `tapmesh service ls` shows them',
 }
 
-/** Why there is no such command; null: it is none of Docker's either. */
+/** Why the command is missing, or null if Docker does not have it either. */
 export function absenceOf(command: string): string | null {
   return Object.hasOwn(ABSENT, command) ? ABSENT[command]! : null
 }

@@ -1,5 +1,5 @@
-// IMAGE [COMMAND] [ARG…], as `run` and `service create` take it in Docker. A program of the hosts is asked for
-// by the same words, and always was: after "--" they are nothing else.
+// Parses IMAGE [COMMAND] [ARG…], as Docker's `run` and `service create` do. The same arguments can name a program on
+// the hosts, as they always could; after "--" they always do.
 import type { Command } from 'commander'
 import { isImageName, isSurelyImage } from '../../cluster/services/spec/image-names.ts'
 import type { TaskRun } from '../client.ts'
@@ -10,7 +10,7 @@ const SHORT_OPTION = /^(?:-p \S*\d:\d|-v \S+:\/|-e \w+=)/
 
 type DecidingOption = 'entrypoint' | 'image' | 'rootfs' | 'runtime'
 
-/** @param words what follows the options */
+/** @param words the arguments after the options */
 export function imageWords(command: Command, words: string[],
   { entrypoint, image, rootfs, runtime }: Readonly<Partial<Record<DecidingOption, unknown>>>,
 ): Pick<TaskRun, 'command' | 'image' | 'orImage'> {
@@ -23,7 +23,7 @@ export function imageWords(command: Command, words: string[],
     return { command: words }
   }
   warnOfLateOptions(command, first, args)
-  // Only an image has an entrypoint, so a program of the same name, such as busybox, is not meant.
+  // Only an image has an entrypoint, so this cannot mean a program of the same name, such as busybox.
   return isSurelyImage(first) || entrypoint !== undefined ? { command: args, image: first }
     : { command: words, orImage: true }
 }
@@ -38,7 +38,7 @@ function warnOfLateOptions({ options }: Command, image: string, args: readonly s
     + `if they are for tapmesh, put them before "${image}"`)
 }
 
-/** commander takes "--" away, but keeps all that was typed. */
+/** commander removes "--" from the parsed arguments, but keeps the raw ones. */
 function isAfterDashes(command: Command, words: readonly string[]): boolean {
   let root: Command = command
   while (root.parent !== null) root = root.parent

@@ -1,10 +1,10 @@
-// The tree of commands: names every command, and loads only the one that is asked for, so that a
-// start stays fast. What each command does is in the folder of its noun.
+// The command tree. It names every command but loads only the requested one, so that startup stays fast. Each command
+// is implemented in the directory of its noun.
 import { Command, CommanderError } from 'commander'
 import { addSocketOption } from './connect.ts'
 
 type Load = () => Promise<{ define(command: Command): void }>
-/** One command; what begins with "_" is for programs and stands in no help. */
+/** One command. A name that starts with "_" is for programs, and is hidden from the help. */
 export type Row = readonly [words: string, summary: string, load: Load]
 
 /** The code of the error with which `--version` ends parsing. */
@@ -210,7 +210,7 @@ Example:
   tapmesh run -d --name web --network mynet -- sleep 600
 `
 
-/** The command line with all commands loaded, for whoever reads it and does not run it. */
+/** The program with all commands loaded, for tools that inspect it instead of running it. */
 export function makeWholeProgram(): Promise<Command> {
   return loadProgram(() => true)
 }
@@ -228,11 +228,11 @@ async function loadProgram(isNeeded: (name: string) => boolean): Promise<Command
 }
 
 type ProgramOptions = {
-  /** Commands besides those for people. */
+  /** Additional commands, besides those for users. */
   more?: readonly Row[]
-  /** Is told of the command that was named, before it is loaded. */
+  /** Called with the requested command, before it is loaded. */
   onAsked?(command: Command): void
-  /** Is given, for each command, the function that loads and defines it. */
+  /** Called for each command with the function that loads and defines it. */
   onDeclared?(define: () => Promise<void>, name: string): void
 }
 

@@ -1,9 +1,9 @@
-// A line on the terminal while a command waits for something that takes long.
+// A progress line on the terminal while a command waits for a slow operation.
 const STEP_MS = 200
 const FRAMES = ['|', '/', '-', '\\']
 const CLEAR = '\r\u001b[2K'
 
-/** @param what "looking at the nodes". Where stderr is no terminal nothing is shown. */
+/** @param what describes the operation. Nothing is shown unless stderr is a terminal. */
 export async function working<T>(what: string, work: Promise<T>): Promise<T> {
   if (!process.stderr.isTTY) return work
   const beganMs = performance.now()

@@ -11,7 +11,7 @@ import {
 } from './input.ts'
 
 const VERSIONS = ['0.3.1', '0.4.0', '1.0.0', '1.1.0']
-/** Name of the configuration by which a container came. */
+/** The label with the name of the CNI configuration that added a container. */
 const NETWORK_LABEL = 'tapmesh.cni'
 
 // Section 5 of the specification, "Error".
@@ -25,7 +25,7 @@ const REFUSED = 100
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** @param input what comes on stdin; it is not read where no engine calls */
+/** @param input reads stdin; it is not called unless an engine is the caller */
 export async function answerCni(client: Client, env: Environment, input: () => Promise<string>): Promise<EngineAnswer> {
   let cniVersion = '1.0.0'
   try {
@@ -74,14 +74,14 @@ async function add(client: Client, port: ContainerPort, conf: Fields): Promise<o
     interfaces: [...interfaces,
       { name: endpoint.interface, mac: endpoint.mac, ...version === '1.1.0' && { mtu: endpoint.mtu },
         sandbox: port.netns },
-      // The bandwidth plugin looks here for the host's end of the veth pair.
+      // The bandwidth plugin finds the host's end of the veth pair here.
       ...routed === undefined ? [] : [{ name: routed.device, mac: routed.mac }]],
     ips: [...listIn(previous, 'ips'), ...families.map(({ address, family, gateway }) => ({
       ...version.startsWith('0.') && { version: family }, interface: interfaces.length, address,
       ...routed !== undefined && { gateway } }))],
     routes: [...listIn(previous, 'routes'),
       ...families.flatMap(({ dst, gateway }) => gateway === undefined ? [] : [{ dst, gw: gateway }])],
-    // Resolvers ask the first server, and only ours knows the cluster's names.
+    // Resolvers query the first server, and only tapmesh's knows the cluster's names.
     dns: { ...dns, nameservers: [...new Set(['127.0.0.11', ...listIn(dns, 'nameservers')])],
       options: [...new Set(['ndots:0', ...listIn(dns, 'options')])] },
   }

@@ -1,11 +1,12 @@
-// A container of another engine in networks of tapmesh: a task without a process, in the container's own
-// network namespace. Engines call twice, in any order, and for what is gone, so each call looks what is there.
+// Connects another engine's container to tapmesh networks, as a task without a process in the container's network
+// namespace. Engines repeat calls, reorder them, and make them for objects that are gone, so each call checks the
+// current state first.
 import { statSync } from 'node:fs'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { requestedAddress } from '../../cluster/networks/dual-stack.ts'
 import type { Client, EndpointView, TaskView } from '../client.ts'
 
-/** Whose container it is, in the engine's words. */
+/** The label with the engine's ID of the container. */
 const CONTAINER_LABEL = 'tapmesh.container'
 const NETNS_DIRECTORY = '/run/netns'
 const SHORT_ID_DIGITS = 12
@@ -15,11 +16,11 @@ export type ContainerPort = Readonly<{
   /** Path of the container's network namespace. */
   netns: string
   network: string
-  /** As the container calls it: "eth0" */
+  /** The interface's name inside the container: "eth0". */
   interface: string
   address: string | undefined
   address6?: string | undefined
-  /** By which others find it, if no task has the name. */
+  /** The name by which others resolve it, unless a task already has that name. */
   name: string | undefined
   labels?: Readonly<Record<string, string>>
   /** All its traffic crosses the host. */
@@ -38,7 +39,7 @@ export function cidrsOf({ address, address6, prefix, prefix6 }: EndpointView): s
   return [`${address}/${prefix}`, ...address6 === undefined ? [] : [`${address6}/${prefix6}`]]
 }
 
-/** Give the container this interface, if it has not got it yet. */
+/** Adds the interface to the container, unless it already has it. */
 export async function connectContainer(client: Client, port: ContainerPort): Promise<Connected> {
   const { container, interface: device, network } = port
   const address = port.address6 === undefined ? port.address : requestedAddress(await client.network(network), port)
@@ -47,7 +48,7 @@ export async function connectContainer(client: Client, port: ContainerPort): Pro
   const tasks = await client.tasks()
   let task = tasks.find(one => containerOf(one) === container)
   if (task !== undefined && inodeOf(`${NETNS_DIRECTORY}/${task.netns}`) !== netns) {
-    await removeContainer(client, task) // from before the container was started again
+    await removeContainer(client, task) // left from before the container restarted
     task = undefined
   }
   const there = task?.endpoints.find(one => one.interface === device)
@@ -71,7 +72,7 @@ export async function connectContainer(client: Client, port: ContainerPort): Pro
   return { task: made, endpoint: made.endpoints.find(one => one.interface === device)! }
 }
 
-/** Take the interface away. With its last one the container leaves; that there is none is no error. */
+/** Removes the interface, and the task together with its last interface. A missing one is not an error. */
 export async function disconnectContainer(client: Client, container: string, device: string): Promise<void> {
   const task = (await tasksOfContainers(client)).find(one => containerOf(one) === container)
   if (task === undefined) return
@@ -89,7 +90,7 @@ function ignoreNotFound(error: unknown): void {
   if (!(error instanceof NotFoundError)) throw error
 }
 
-/** @throws NotFoundError when the container does not have this interface, or not there */
+/** @throws NotFoundError if the container lacks this interface, or has it in another namespace */
 export async function findPort(client: Client, { container, interface: device, netns }:
 Pick<ContainerPort, 'container' | 'interface' | 'netns'>): Promise<Connected> {
   const task = (await tasksOfContainers(client)).find(one => containerOf(one) === container)
@@ -98,7 +99,7 @@ Pick<ContainerPort, 'container' | 'interface' | 'netns'>): Promise<Connected> {
   throw new NotFoundError(`container ${container} has no tapmesh interface ${device} in ${netns}`)
 }
 
-/** Its own name as far as that is free and can name a task, else one that nobody else has. */
+/** The container's own name if it is free and valid for a task, otherwise one derived from its ID. */
 function nameFor({ container, name }: ContainerPort, taken: ReadonlySet<string>): string | undefined {
   return [name, `container-${container.slice(0, SHORT_ID_DIGITS)}`]
     .find(one => one !== undefined && /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/.test(one) && !taken.has(one))

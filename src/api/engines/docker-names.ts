@@ -1,14 +1,14 @@
-// What Docker's engine calls its containers: it does not tell its drivers, but everybody who asks by its API.
+// Finds the names of Docker containers through the engine's API, because the engine does not pass them to drivers.
 import { askJson } from '../http-client.ts'
 
-/** The engine waits for our answer meanwhile, and so does who starts a container. */
+/** Short, because the engine, and the user who starts a container, wait for the driver meanwhile. */
 const PATIENCE_MS = 2000
 
 type Network = { Containers?: Record<string, { Name?: string; EndpointID?: string }> } | null
 
 /**
  * @param socketPath of the engine's API
- * @throws ApiError when nobody answers there
+ * @throws ApiError if the engine does not respond
  */
 export async function nameOfContainer(socketPath: string, network: string, endpoint: string): Promise<string | undefined> {
   const view = await askJson(socketPath, { method: 'GET', path: `/networks/${network}`, timeoutMs: PATIENCE_MS,

@@ -1,4 +1,4 @@
-// The driver for Docker's engine, call by call, with a daemon that only remembers what it is asked.
+// The Docker Engine driver, call by call, against a stub daemon that only records requests.
 import test from 'ava'
 import { ConflictError } from '../../base/errors.ts'
 import type { NetworkView } from '../../daemon/network/networks/views.ts'
@@ -35,7 +35,7 @@ function makeDriver(networks = [MYNET]): { driver: DockerDriver; asked: string[]
   return { driver, asked }
 }
 
-test('the life of a network and a container', async t => {
+test('the lifecycle of a network and a container', async t => {
   const { asked, driver } = makeDriver()
   const both = { NetworkID: NETWORK, EndpointID: ENDPOINT }
   const steps: [call: string, body: object, answer: object][] = [
@@ -103,7 +103,7 @@ for (const [what, call, body, message] of refusals) {
   })
 }
 
-test('addresses of a network that is gone are free already', async t => {
+test('releasing an address of a removed network succeeds', async t => {
   const { asked, driver } = makeDriver([])
   t.deepEqual(await driver('IpamDriver.ReleaseAddress', { PoolID: POOL, Address: '10.0.1.5' }), {})
   t.deepEqual(asked, [])

@@ -1,8 +1,8 @@
-// The network and address driver of Docker's engine, by its protocol for plugins: each call is a name and JSON, and
-// each answer JSON, in which "Err" is what the engine shows to its user.
+// The network and IPAM driver for Docker Engine, over its plugin protocol: each call is a name and a JSON body, and
+// each response is JSON, whose "Err" field the engine shows to its user.
 //
-// One network of Docker is one of tapmesh, on each node anew: docker network create says which. Its containers
-// are endpoints there, and nothing of it is remembered but these.
+// A Docker network maps to one tapmesh network, which `docker network create` selects separately on each node. Its
+// containers are endpoints of that network, and they are the only state that is stored.
 import { z } from 'zod'
 import { TapmeshError, UsageError } from '../../base/errors.ts'
 import { isAddress, isIp, parsePrefix } from '../../base/ip.ts'
@@ -11,7 +11,7 @@ import type { HandedDevice } from '../../daemon/runtime/engines/endpoints.ts'
 import type { NetworkView } from '../../daemon/network/networks/views.ts'
 import { AddressPairs } from './docker-pairs.ts'
 
-/** What the driver asks of the daemon. */
+/** What the driver needs from the daemon. */
 export type DockerDaemon = Readonly<{
   networks(): NetworkView[] | Promise<NetworkView[]>
   hold(network: string, address: string | undefined, isReserved: boolean): Promise<string>
@@ -20,11 +20,11 @@ export type DockerDaemon = Readonly<{
   handOver(engineId: string, sandbox: string, name: string | undefined): Promise<HandedDevice>
   leave(engineId: string): Promise<void>
   remove(engineId: string): Promise<void>
-  /** What the engine calls the container of an endpoint; undefined: it does not say. */
+  /** The engine's name for the container of an endpoint, or undefined if it reports none. */
   nameOf(network: string, endpoint: string): Promise<string | undefined>
 }>
 
-/** Tells networks with our addresses from those that have Docker's. */
+/** Distinguishes networks whose addresses come from tapmesh from those that use Docker's IPAM. */
 const ADDRESS_SPACE = 'tapmesh'
 const GATEWAY_REQUEST = 'com.docker.network.gateway'
 const TEXT_MAX = 4096
@@ -47,7 +47,7 @@ const newEndpoint = endpoint.extend({
 })
 const join = endpoint.extend({ SandboxKey: text.startsWith('/') })
 
-/** Answers a call; undefined: there is none of this name. */
+/** Handles a call. Returns undefined if there is no call of that name. */
 export type DockerDriver = (call: string, body: unknown) => Promise<object | undefined>
 
 type Call = Readonly<{ body: z.ZodType; run: (body: never) => object | Promise<object> }>
@@ -73,10 +73,10 @@ export function makeDockerDriver(daemon: DockerDaemon): DockerDriver {
   }
 }
 
-/** When its connection breaks off the engine repeats the call, but not what it said with it. */
+/** When its connection breaks, the engine repeats the call without the body. */
 const isEmpty = (body: unknown): boolean => typeof body === 'object' && body !== null && Object.keys(body).length === 0
 
-/** What Docker's user reads. A fault of ours is for the log alone. */
+/** The message for Docker's user. The details of an internal error go only to the log. */
 export function errorText(error: unknown): string {
   return error instanceof TapmeshError ? error.message : 'internal error in the tapmesh daemon; see its log'
 }
@@ -85,11 +85,11 @@ function generalCalls(): Record<string, Call> {
   const none = call(nothing, () => ({}))
   return {
     'Plugin.Activate': call(nothing, () => ({ Implements: ['NetworkDriver', 'IpamDriver'] })),
-    // Containers reach those of other nodes, and yet each engine has its networks alone.
+    // Containers reach those on other nodes, but each engine defines its networks locally.
     'NetworkDriver.GetCapabilities': call(nothing, () => ({ Scope: 'local', ConnectivityScope: 'global' })),
     'NetworkDriver.DiscoverNew': none,
     'NetworkDriver.DiscoverDelete': none,
-    // Ports are published by Docker's own gateway, into which it puts containers beside their networks.
+    // Docker publishes ports through its own gateway network, which it attaches containers to as well.
     'NetworkDriver.ProgramExternalConnectivity': none,
     'NetworkDriver.RevokeExternalConnectivity': none,
     'IpamDriver.GetCapabilities': call(nothing, () => ({ RequiresMACAddress: false, RequiresRequestReplay: false })),
@@ -99,7 +99,7 @@ function generalCalls(): Record<string, Call> {
 }
 
 function addressCalls(daemon: DockerDaemon, pairs: AddressPairs): Record<string, Call> {
-  /** Pools whose network Docker has not made yet: what it asks for meanwhile is not for containers. */
+  /** Pools whose network Docker has not created yet. Addresses requested meanwhile are not for containers. */
   const fresh = new Set<string>()
   return {
     'IpamDriver.RequestPool': call(pool, async ({ Options, Pool, SubPool, V6 }) => {
@@ -138,7 +138,7 @@ function addressCalls(daemon: DockerDaemon, pairs: AddressPairs): Record<string,
     }),
     'IpamDriver.ReleaseAddress': call(poolAddress, async ({ Address, PoolID }) => {
       const [name] = splitPool(PoolID)
-      // With a network that is gone, its addresses are.
+      // A removed network has no addresses left to release.
       const isThere = (await daemon.networks()).some(one => one.name === name)
       pairs.end(Address, name)
       if (isThere && isAddress(Address)) await daemon.release(name, Address)
@@ -159,7 +159,7 @@ function addressCalls(daemon: DockerDaemon, pairs: AddressPairs): Record<string,
       const { name, subnet } = await networkFor(daemon, undefined, first.Pool)
       fresh.delete(`${name}/${subnet}`)
       for (const { Pool } of IPv6Data ?? []) {
-        await networkFor(daemon, name, Pool) // both subnets are of one network
+        await networkFor(daemon, name, Pool) // both subnets must belong to one network
         fresh.delete(`${name}/${Pool}`)
       }
       return {}
@@ -173,12 +173,12 @@ function networkCalls(daemon: DockerDaemon, pairs: AddressPairs): Record<string,
     'NetworkDriver.CreateEndpoint': call(newEndpoint, async ({ EndpointID, Interface }) => {
       const { Address = '', MacAddress = '' } = Interface ?? {}
       const [ipv4 = ''] = Address.split('/')
-      pairs.end(ipv4) // without --ipv6, Docker asks for no second address
+      pairs.end(ipv4) // without --ipv6, Docker requests no second address
       const mac = await daemon.claim(EndpointID, ipv4)
       if (MacAddress !== '' && MacAddress.toLowerCase() !== mac) {
         throw new UsageError('tapmesh derives the MAC address from the IP address; remove --mac-address')
       }
-      // Only what was not said may be answered.
+      // The response may contain only the fields that the request left empty.
       return { Interface: MacAddress === '' ? { MacAddress: mac } : {} }
     }),
     'NetworkDriver.EndpointOperInfo': call(endpoint, () => ({ Value: {} })),
@@ -215,7 +215,7 @@ function address6For(found: NetworkView, wanted: string, pairs: AddressPairs): s
     + `number; add --ip ${needed}`)
 }
 
-/** The network that Docker's user means, by --ipam-opt network=NAME, by --subnet, or both. */
+/** The network that the user selected with --ipam-opt network=NAME, --subnet, or both. */
 async function networkFor(daemon: DockerDaemon, name: unknown, subnet: string): Promise<NetworkView> {
   const networks = await daemon.networks()
   const found = typeof name === 'string' ? networks.find(one => one.name === name || one.id === name)

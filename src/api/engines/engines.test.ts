@@ -42,7 +42,7 @@ for (const [what, env, input, code, msg] of rows) {
   })
 }
 
-test('cni says its versions, and "try again later" without a daemon', async t => {
+test('cni reports its versions, and "try again later" without a daemon', async t => {
   const client = makeClient({ socketPath: '/nowhere/tapmesh.sock' })
   const input = async () => JSON.stringify(CONF)
   t.deepEqual(await answerCni(client, { CNI_COMMAND: 'VERSION' }, input),
@@ -51,7 +51,7 @@ test('cni says its versions, and "try again later" without a daemon', async t =>
   t.like((await answerCni(client, { CNI_COMMAND: 'STATUS' }, input)).answer, { code: 51 })
 })
 
-test('netavark is told what is wrong in its own form', async t => {
+test('netavark gets errors in its own format', async t => {
   const client = makeClient({ socketPath: '/nowhere/tapmesh.sock' })
   const ask = (words: string[], input: object = {}) => answerNetavark(client, words, async () => JSON.stringify(input), '1.2.3')
   t.deepEqual(await ask(['info']), { exitCode: 0, answer: { version: '1.2.3', api_version: '1.0.0' } })

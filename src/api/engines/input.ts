@@ -1,13 +1,13 @@
-// What engines tell their plugins: JSON of which only some fields matter, and those are looked at.
+// Parses the JSON that engines pass to plugins. Only the fields that matter are read and validated.
 import { UsageError } from '../../base/errors.ts'
 import { isAddress, macOf } from '../../base/ip.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** Exit code and what goes to stdout; null: nothing. */
+/** The exit code, and the JSON for stdout or null for no output. */
 export type EngineAnswer = Readonly<{ exitCode: 0 | 1; answer: object | null }>
 
-/** @throws UsageError when it is no object */
+/** @throws UsageError if it is not a JSON object */
 export function parseFields(text: string, source = 'stdin'): Fields {
   let value: unknown
   try {
@@ -19,7 +19,7 @@ export function parseFields(text: string, source = 'stdin'): Fields {
   throw new UsageError(`${source} must be a JSON object`)
 }
 
-/** An object in a field; an empty one when there is none. */
+/** The object in a field, or an empty one if there is none. */
 export function fieldsIn(fields: Fields, key: string): Fields {
   const value = fields[key]
   return typeof value === 'object' && value !== null ? value as Fields : {}
@@ -30,7 +30,7 @@ export function listIn(fields: Fields, key: string): readonly unknown[] {
   return Array.isArray(value) ? value : []
 }
 
-/** A text in a field; undefined when there is none, or an empty one. */
+/** The string in a field, or undefined if it is missing or empty. */
 export function textIn(fields: Fields, key: string): string | undefined {
   const value = fields[key]
   if (value === undefined || value === null || value === '') return undefined

@@ -1,5 +1,5 @@
-// A plugin of netavark, the network program of podman 5. A verb and a path stand in the words, the rest comes
-// on stdin: plugin-API.md of netavark.
+// A plugin for netavark, the network tool of podman 5. The arguments are a verb and a path, and everything else comes
+// on stdin; see netavark's plugin-API.md.
 import { messageOf, UsageError } from '../../base/errors.ts'
 import type { Client } from '../client.ts'
 import { cidrsOf, connectContainer, disconnectContainer } from './containers.ts'
@@ -29,7 +29,9 @@ export async function answerNetavark(client: Client, [verb, netns]: readonly str
   }
 }
 
-/** A network of podman is one of tapmesh that is there already: that of its name, or of `--opt network=NAME`. */
+/**
+ * A podman network maps to an existing tapmesh network: the one with the same name, or that of `--opt network=NAME`.
+ */
 async function create(client: Client, network: Fields): Promise<object> {
   const { gateway, gateway6, internal, name, subnet, subnet6 } = await client.network(networkOf(network))
   const subnets = [{ subnet, gateway }, ...subnet6 === undefined ? [] : [{ subnet: subnet6, gateway: gateway6 }]]
@@ -40,7 +42,7 @@ async function create(client: Client, network: Fields): Promise<object> {
   if (network['ipv6_enabled'] === true && subnet6 === undefined) {
     throw new UsageError(`tapmesh network "${name}" has no IPv6 subnet; remove --ipv6, or recreate that network with it`)
   }
-  // Podman is to choose no addresses, and to serve no names.
+  // Podman must neither allocate addresses nor serve DNS.
   return { ...network, subnets, internal, ipv6_enabled: subnet6 !== undefined, dns_enabled: false,
     ipam_options: { driver: 'none' } }
 }

@@ -1,4 +1,4 @@
-// What stands in the metrics: names that Prometheus takes, each once, and never too many.
+// The metrics: names that Prometheus accepts, each only once, and a bounded number of series.
 import test from 'ava'
 import { MESH_COUNTERS } from '../../cluster/mesh/mesh.ts'
 import { TRANSPORT_COUNTERS } from '../../cluster/mesh/transport.ts'
@@ -15,7 +15,7 @@ test.serial('a manager shows its peer', async t => {
   t.like(observed.peers, [{ name: 'node2' }])
 })
 
-test('each name is there once, and as Prometheus wants it', t => {
+test("each name appears once, and follows Prometheus's rules", t => {
   const families = familiesOf(observed)
   const names = families.map(({ name }) => name)
   t.is(new Set(names).size, names.length)
@@ -71,7 +71,7 @@ test('no two counters of a node get one name', t => {
   t.is(new Set(all.map(counterName)).size, all.length)
 })
 
-test('of too many links the busiest are shown, and the rest is counted', t => {
+test('with too many links, the busiest are shown and the others are counted', t => {
   const links = Array.from({ length: NAMED_MAX + 5 }, (_, n) =>
     ({ network: 'mynet', peer: `node${n}`, inFrames: 1, inOctets: n, outFrames: 1, outOctets: n }))
   const families = familiesOf({ ...observed, links })

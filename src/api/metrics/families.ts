@@ -1,5 +1,5 @@
-// What Prometheus is told of this node, out of what the API shows. How many series there are follows from
-// names that people chose, so each kind has a limit; what is above it is left out, and counted.
+// This node's Prometheus metrics, derived from the API's views. The number of series depends on user-chosen names, so
+// each kind has a limit; series above it are omitted and counted.
 import { findCounter } from '../../daemon/diagnostics/counters/descriptions.ts'
 import { DROP_REASONS } from '../../daemon/diagnostics/counters/drops.ts'
 import type { Total } from '../../daemon/network/policy/connections-log.ts'
@@ -11,7 +11,7 @@ import { ownStatusOf } from '../values/task-status.ts'
 import { taskFamilies } from './task-families.ts'
 import { counterName, type Family, type Sample } from './text.ts'
 
-/** Of each: pairs of network and peer, services, nodes, tasks. */
+/** The limit for each kind: pairs of network and peer, services, nodes, tasks. */
 export const NAMED_MAX = 1000
 
 const MEMBER_STATES: readonly PeerView['state'][] = ['alive', 'suspect', 'dead', 'left']
@@ -31,7 +31,7 @@ export type Observed = Readonly<{
   /** The shared tables of the packet path, by name; absent if a packet worker does not respond. */
   tables?: Readonly<Record<string, Readonly<{ used: number; capacity: number }>>> | undefined
   peers: readonly PeerView[]
-  /** As managers tell of them; other nodes would only say the same. */
+  /** Only managers report these; other nodes would only duplicate them. */
   nodes: readonly Pick<NodeView, 'name' | 'status'>[]
   services: readonly Pick<ServiceView, 'name' | 'running' | 'wanted' | 'completed'>[]
   connections: readonly Total[]
@@ -169,7 +169,7 @@ function octetsOf({ inOctets, outOctets }: LinkView): number {
   return inOctets + outOctets
 }
 
-/** A state in which nothing is has its 0, so that alerts can see it grow. */
+/** An empty state is reported as 0, so that alerts can see it increase. */
 function byState<T extends string>(states: readonly T[], things: readonly { state: T }[]): Sample[] {
   return states.map(state => [{ state }, things.filter(one => one.state === state).length])
 }

@@ -1,9 +1,9 @@
-// All metrics of this node as text, made when they are asked for.
+// All metrics of this node as text, generated on request.
 import type { Control } from '../../daemon/control.ts'
 import { familiesOf } from './families.ts'
 import { metricsText } from './text.ts'
 
-/** Who asks while an answer is being made gets the same. */
+/** Concurrent requests share one result. */
 export function makeMetrics(control: Control): () => Promise<string> {
   let made: Promise<string> | null = null
   return () => made ??= observe(control).finally(() => (made = null))

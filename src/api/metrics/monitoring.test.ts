@@ -1,4 +1,4 @@
-// The dashboard and the alerts of monitoring/ ask only for metrics that there are.
+// The dashboard and the alerts in monitoring/ query only metrics that exist.
 import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { parse } from 'yaml'
@@ -21,7 +21,7 @@ const asked: [where: string, expression: string][] = [
   ...alerts.groups.flatMap(({ rules }) => rules.map(({ alert, expr }): [string, string] => [alert, expr])),
 ]
 
-test('each metric is there', async t => {
+test('each metric exists', async t => {
   const known = new Set([...familiesOf(await observeCluster(t)).map(({ name }) => name),
     ...[...COUNT_NAMES, ...DNS_COUNTS.map(name => `dns.${name}`)].map(counterName)])
   t.true(asked.length > 30)
@@ -31,14 +31,14 @@ test('each metric is there', async t => {
   }
 })
 
-test('each reason of a drop is there', t => {
+test('each drop reason exists', t => {
   const reasons = asked.flatMap(([, expression]) => [...expression.matchAll(/reason!?[=~]+"([^"]+)"/g)]
     .flatMap(([, names = '']) => names.split('|')))
   t.true(reasons.length > 0)
   t.deepEqual(reasons.filter(reason => !(DROP_NAMES as readonly string[]).includes(reason)), [])
 })
 
-test('panels have ids of their own', t => {
+test('panels have unique IDs', t => {
   const ids = dashboard.panels.map(({ id }) => id)
   t.is(new Set(ids).size, ids.length)
 })

@@ -1,4 +1,4 @@
-// What Prometheus reads: its escapes, and names as it wants them.
+// The Prometheus text format: its escapes and its naming rules.
 import test from 'ava'
 import { counterName, metricsText } from './text.ts'
 

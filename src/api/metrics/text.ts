@@ -9,7 +9,7 @@ export type Sample = readonly [labels: Labels, value: number]
 export type Family = Readonly<{
   name: string
   type: 'counter' | 'gauge'
-  /** What it tells, in a sentence. */
+  /** A one-sentence description. */
   help: string
   samples: readonly Sample[]
 }>
@@ -30,7 +30,7 @@ function labelsText(labels: Labels): string {
   return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
 }
 
-/** Names that people chose may hold anything; half a surrogate pair is no UTF-8. */
+/** User-chosen names may contain anything, and a lone surrogate is not valid UTF-8. */
 function escaped(text: string): string {
   return text.toWellFormed().replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
 }
@@ -40,7 +40,7 @@ function valueText(value: number): string {
   return Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf'
 }
 
-/** Words that say what is counted: they stand behind all others, in the base unit. */
+/** Words that name the unit. They go last in a metric's name, as the base unit. */
 const UNITS: Readonly<Record<string, string>> = { bytes: 'bytes', octets: 'bytes', frames: 'frames' }
 
 /**

@@ -1,4 +1,4 @@
-// What the API answers when it refuses.
+// The body of the API's error responses.
 import { z } from 'zod'
 
 export const errorShape = z.strictObject({

@@ -1,4 +1,4 @@
-// Shape of a fault that somebody makes on purpose.
+// The schema of an injected fault.
 import { z } from 'zod'
 import {
   DURATION_MS_MAX, FAULT_DELAY_MS_MAX, FAULT_NODES_MAX, FAULT_RATE_BITS_MAX, FAULT_RATE_BITS_MIN,
@@ -33,7 +33,7 @@ export const faultAdd = z.strictObject({
 })
 export type FaultAdd = z.input<typeof faultAdd>
 
-/** What does not fit together, or null. */
+/** Describes a conflict between the options, or returns null. */
 function faultFault({ delayMs = 0, jitterMs = 0, mesh, network, partition, ...fault }: FaultAdd): string | null {
   const suffers = SUFFERED.some(name => ({ ...fault, delayMs }[name] ?? 0) > 0)
   if (jitterMs > delayMs) return 'the jitter must not exceed the delay'

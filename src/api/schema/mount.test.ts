@@ -5,12 +5,12 @@ import { serviceCreate } from './service.ts'
 
 const task = { networks: [{ network: 'a' }], command: ['x'] }
 
-test('targets are made plain, and what is not said is not there', t => {
+test('targets are normalized, and unspecified fields stay absent', t => {
   const { mounts } = check(taskRun, { ...task, mounts: [{ target: '/a//b/../c/' }] }) as { mounts: unknown }
   t.deepEqual(mounts, [{ type: 'volume', target: '/a/c' }])
 })
 
-test('a name of a volume may hold a template', t => {
+test('a volume name may contain a template', t => {
   t.notThrows(() => check(serviceCreate, { command: ['x'], mounts: [{ source: 'a-{{.Task.Slot}}', target: '/a' }] }))
 })
 
@@ -28,7 +28,7 @@ const refusals: [mount: object, line: RegExp][] = [
   [{ target: '/a', colour: 'red' }, /colour/],
 ]
 for (const [mount, line] of refusals) {
-  test(`no mount: ${JSON.stringify(mount)}`, t =>
+  test(`invalid mount: ${JSON.stringify(mount)}`, t =>
     t.throws(() => check(taskRun, { ...task, mounts: [mount] }), { code: 'TM_USAGE', message: line }))
 }
 

@@ -1,4 +1,4 @@
-// The way to a task's terminal through the real server and client.
+// Attaching to a task's terminal through the real server and client.
 import { request } from 'node:http'
 import test, { type ExecutionContext } from 'ava'
 import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
@@ -53,7 +53,7 @@ test('both directions, the window, and the end', async t => {
   t.deepEqual(asked.slice(-4), ['attach shell', 'resize 80x24', 'end of input', 'leave'])
 })
 
-test('who hangs up leaves, and so does who sends what is no frame', async t => {
+test('a client is detached when it disconnects or sends an invalid frame', async t => {
   const { asked, client, socketPath } = await withEcho(t)
   const connection = await client.attachTask('shell')
   connection.close()
@@ -89,7 +89,7 @@ for (const [what, octets] of [['a key', 1], ['more than the kernel holds', 400_0
 }
 
 // Serial, so that it runs before the tests above lengthen that wait.
-test.serial('who leaves does not wait for ever for a task that reads nothing', async t => {
+test.serial('a detaching client does not wait indefinitely for a task that reads nothing', async t => {
   const reads = Promise.withResolvers<void>()
   const { client } = await serving(t, () => ({ input: () => reads.promise, endInput() {}, resize() {}, leave() {} }))
   const connection = await client.attachTask('shell')
@@ -99,7 +99,7 @@ test.serial('who leaves does not wait for ever for a task that reads nothing', a
   reads.resolve()
 })
 
-test('refusals are answers like any other', async t => {
+test('refusals are ordinary HTTP responses', async t => {
   const { client, socketPath } = await withTask(t)
   await t.throwsAsync(client.attachTask('none'), { code: 'TM_NOT_FOUND', message: /"none" not found/ })
   const status = await new Promise(resolve => request({ socketPath, method: 'POST', agent: false,
@@ -115,7 +115,7 @@ test('an attached client gets the exit code', async t => {
   t.deepEqual(await Array.fromAsync(connection.output()), [{ from: 'end', exitCode: 7, state: 'exited', error: null }])
 })
 
-test('a server that stops lets go of who is attached', async t => {
+test('a server that stops disconnects attached clients', async t => {
   const { client, server } = await withTask(t)
   const connection = await client.attachTask('shell')
   const parts = Array.fromAsync(connection.output())

@@ -1,4 +1,4 @@
-// POST /v1/tasks/:task/attach: the connection itself becomes the way to the task, in both directions.
+// POST /v1/tasks/:task/attach: upgrades the connection to a bidirectional stream to the task.
 import type { Socket } from 'node:net'
 import { UsageError } from '../../base/errors.ts'
 import type { AttachedClient, OutputName, TaskStdio, WaitView } from '../../daemon/runtime/tasks/views.ts'
@@ -6,12 +6,12 @@ import { ATTACH_PROTOCOL, FRAME, type Frame, FrameReader, framesOf, windowIn } f
 import { Outflow } from '../outflow.ts'
 import type { Exchange } from '../http/http.ts'
 
-/** After the end of a task he may take his time for what is left, but not for ever. */
+/** How long a client may take to read the remaining output after its task has exited. */
 export const CLIENT_REST_MS = 3_600_000
-/** A daemon that stops waits no longer for those who are attached. */
+/** How long a stopping daemon waits for attached clients. */
 const STOP_MS = 500
 
-/** @throws what the daemon throws, before the connection is anything else than HTTP */
+/** @throws the daemon's error, before the connection is upgraded */
 export async function attach(join: (client: AttachedClient) => TaskStdio, { request, signal }: Exchange,
 ): Promise<void> {
   if (request.headers.upgrade !== ATTACH_PROTOCOL) {
@@ -29,7 +29,7 @@ export async function attach(join: (client: AttachedClient) => TaskStdio, { requ
       for (const frame of reader.read(octets)) await act(stdio, frame)
     }
   } catch {
-    // He has gone, or says what nobody understands: both ends the connection.
+    // The client has disconnected or sent an invalid frame. Either ends the connection.
   } finally {
     signal.removeEventListener('abort', stop)
     stdio.leave()
@@ -69,7 +69,7 @@ class SocketClient implements AttachedClient {
     this.close(CLIENT_REST_MS)
   }
 
-  /** What he has not got yet is still sent. */
+  /** Buffered output is still sent, for up to `withinMs`. */
   close(withinMs: number): void {
     this.#socket.end()
     const timer = setTimeout(() => this.#socket.destroy(), withinMs)

@@ -1,4 +1,4 @@
-// Metrics over TCP: one route, for reading alone, at an address that may come later.
+// Metrics over TCP: one read-only route, on an address that may appear later.
 import { request } from 'node:http'
 import { createServer } from 'node:net'
 import test from 'ava'
@@ -29,7 +29,7 @@ function ask(port: number, method: string, path: string): Promise<{ status: numb
   })
 }
 
-test('it answers one question, and that not more often than it costs', async t => {
+test('it serves one route, and reuses a recent result', async t => {
   const { listener } = make()
   t.teardown(() => listener.close())
   t.is(listener.view(), null)
@@ -46,7 +46,7 @@ test('it answers one question, and that not more often than it costs', async t =
   await t.throwsAsync(ask(port, 'GET', '/metrics'), { code: 'ECONNREFUSED' })
 })
 
-test.serial('an address that another program has is named', async t => {
+test.serial('an address that another program uses is reported', async t => {
   const clock = stopTime(t)
   const port = unusedPort()
   const other = createServer().listen(port, OWN_HOST)

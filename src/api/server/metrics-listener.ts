@@ -1,5 +1,5 @@
-// Metrics for a Prometheus on another host: one route over TCP, for reading alone, where the setting
-// `metrics.listen` says. An address that cannot be had is tried again; the daemon goes on meanwhile.
+// Serves metrics to a Prometheus on another host: one read-only route over TCP, at the address of the setting
+// `metrics.listen`. If the address cannot be bound, the daemon keeps running and retries.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -7,15 +7,15 @@ import type { StatusView } from '../client.ts'
 import { METRICS_TYPE } from '../metrics/text.ts'
 import { createServer } from '../node-http.ts'
 
-/** Where Prometheus looks by itself, and where the API has it. */
+/** Prometheus's default path, and that of the API. */
 const PATHS = ['/metrics', '/v1/metrics']
 const TRY_AGAIN_MS = 5000
-/** Whoever can reach the port may ask: it costs the daemon no more than an answer in this time. */
+/** Any client that reaches the port can request metrics, so the daemon generates them at most once in this interval. */
 const FRESH_MS = 1000
 export const CONNECTIONS_MAX = 16
 const HEADER_OCTETS_MAX = 8192
 const REQUEST_TIMEOUT_MS = 5000
-/** For an answer that nobody takes, and between two questions. */
+/** Applies to a response that the client does not read, and between two requests. */
 const IDLE_TIMEOUT_MS = 65_000
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -31,7 +31,7 @@ export class MetricsListener {
   #wanted: ListenAddress | null = null
   #server: Server | null = null
   #timer: NodeJS.Timeout | undefined
-  /** Why it does not listen. */
+  /** Why it is not listening. */
   #fault: string | null = null
   #made: { text: Promise<string>; atMs: number } | null = null
 
@@ -39,7 +39,7 @@ export class MetricsListener {
     this.#options = options
   }
 
-  /** null: it is not to listen. */
+  /** Returns null if no address is configured. */
   view(): StatusView['metrics'] {
     return this.#wanted === null ? null : { listen: this.#wanted.text, fault: this.#fault }
   }
@@ -50,7 +50,7 @@ export class MetricsListener {
     return typeof address === 'object' ? address?.port ?? null : null
   }
 
-  /** Listen there from now on, and nowhere else; null: nowhere. */
+  /** Listens on this address instead of the previous one. null stops listening. */
   async use(wanted: ListenAddress | null): Promise<void> {
     if (wanted?.text === this.#wanted?.text) return
     this.#wanted = wanted

@@ -1,4 +1,4 @@
-// The socket for Docker's engine: whose it is, and what is answered to calls that mean nothing.
+// The plugin socket for Docker Engine: its ownership, and the responses to invalid calls.
 import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { request } from 'node:http'
 import { createServer } from 'node:net'
@@ -33,13 +33,13 @@ function ask(socketPath: string, path: string, body = '{}', method = 'POST'): Pr
   })
 }
 
-test('it is made with its folder, for root and a group alone', async t => {
+test('it is created with its directory, for root and one group only', async t => {
   const plugin = await serve(t)
   t.is((await stat(plugin)).mode & 0o777, 0o660)
   t.deepEqual(await ask(plugin, '/Plugin.Activate', ''), [200, { Implements: ['NetworkDriver', 'IpamDriver'] }])
 })
 
-test('unknown calls are 404, and faults are said so that drivers of both kinds are understood', async t => {
+test('unknown calls get 404, and errors are in the formats of both kinds of drivers', async t => {
   const plugin = await serve(t)
   t.is((await ask(plugin, '/NetworkDriver.Fly'))[0], 404)
   t.is((await ask(plugin, '/Plugin.Activate', '', 'PUT'))[0], 404)
@@ -54,7 +54,7 @@ test('unknown calls are 404, and faults are said so that drivers of both kinds a
     { Err: 'internal error in the tapmesh daemon; see its log' })
 })
 
-test('a socket on which another plugin answers is refused', async t => {
+test('a socket on which another plugin listens is refused', async t => {
   const plugin = `${(await makePath(t)).replace('/plugins/', '/')}`
   const other = createServer(socket => socket.destroy())
   await new Promise<void>(resolve => other.listen(plugin, resolve))

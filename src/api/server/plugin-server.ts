@@ -1,4 +1,4 @@
-// The socket at which Docker's engine finds its driver. What a call means, docker.ts knows.
+// The socket through which Docker Engine calls its driver. engines/docker.ts implements the calls.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { TapmeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -12,7 +12,7 @@ import { createServer } from '../node-http.ts'
 import { answer, readJson } from '../http/http.ts'
 import { close, listen, refuseIfAnswered } from '../http/listener.ts'
 
-/** The engine has a connection for each container that begins or ends at this moment. */
+/** The engine opens a connection for each container that is starting or stopping. */
 const CONNECTIONS_MAX = 256
 export const PLUGIN_BODY_OCTETS_MAX = 1 << 20
 const CONTENT_TYPE = 'application/vnd.docker.plugins.v1.1+json'
@@ -25,7 +25,7 @@ export type PluginParts = Readonly<{
 }>
 
 /**
- * Make sure that the socket is free, or that what left it is dead.
+ * Checks that the socket is free, or was left by a process that has exited.
  * @throws ConflictError
  */
 export function checkPluginSocket(plugin: string): Promise<void> {
@@ -70,7 +70,7 @@ export async function startPluginServer({ control, engines, log, settings }: Plu
 async function exchange(driver: DockerDriver, request: IncomingMessage, response: ServerResponse, log: Log): Promise<void> {
   const name = (request.url ?? '').slice(1)
   const say = (status: number, body: object): void => {
-    // On a connection that ends while the engine asks again, it would repeat its question without the body.
+    // If a reused connection closed during a later call, the engine would repeat that call without its body.
     response.setHeader('connection', 'close')
     if (!response.destroyed) answer(response, status, body, CONTENT_TYPE)
   }
@@ -82,6 +82,6 @@ async function exchange(driver: DockerDriver, request: IncomingMessage, response
     if (err instanceof TapmeshError) log.info({ call: name, err }, 'Docker plugin request rejected')
     else log.error({ call: name, err }, 'Docker plugin request failed')
     const text = errorText(err)
-    say(200, { Err: text, Error: text }) // drivers of networks say the one, those of addresses the other
+    say(200, { Err: text, Error: text }) // network drivers use the first field, IPAM drivers the second
   }
 }

@@ -1,5 +1,5 @@
-// The files of the page. A package has its script made; in a working tree it is made when the page is served,
-// so that it is never older than its source.
+// The static files of the web UI. A package contains the built script; in a working tree it is built when the UI is
+// served, so that it is never older than its source.
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
@@ -16,7 +16,7 @@ const TYPES: Readonly<Record<string, string>> = {
   'map/map.css': 'text/css; charset=utf-8',
   'icon.svg': 'image/svg+xml',
 }
-/** The program itself: what npm puts into .bin starts it by whichever Node is there. */
+/** The native binary, because npm's wrapper in .bin would run with whichever Node is on the PATH. */
 const BUNDLER = fileURLToPath(
   new URL(`../../../node_modules/@esbuild/linux-${process.arch}/bin/esbuild`, import.meta.url))
 /** The script contains these, and starts with their licenses. */
@@ -24,7 +24,10 @@ const LIBRARIES = ['preact', '@dagrejs/dagre', '@dagrejs/graphlib']
 const BUNDLER_TIMEOUT_MS = 30_000
 const SCRIPT_OCTETS_MAX = 8 << 20
 
-/** By path: "/" is the page. @throws AbsentError without the tools of the working tree */
+/**
+ * The files by URL path; "/" is index.html.
+ * @throws AbsentError if a working tree lacks the build tools
+ */
 export async function readAssets(): Promise<ReadonlyMap<string, Asset>> {
   const files = Object.entries(TYPES).map(async ([name, type]) => {
     const path = name === 'index.html' ? '/' : `/${name}`
@@ -38,7 +41,7 @@ export async function readAssets(): Promise<ReadonlyMap<string, Asset>> {
 
 let bundled: Promise<Buffer> | undefined
 
-/** The script of the page with all that it imports, made once. */
+/** The web UI's script with all its imports, built once. */
 export function bundlePage(): Promise<Buffer> {
   return bundled ??= bundle()
 }

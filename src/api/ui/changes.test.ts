@@ -1,4 +1,4 @@
-// What a page is told must lead it to what the server knows, whatever things are called.
+// The changes sent to a browser must reproduce the server's view, whatever the keys are.
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { type Changes, changesBetween, withChanges } from './changes.ts'
@@ -10,7 +10,7 @@ function view(nodes: Record<string, Partial<NodeItem>>): View {
   return { ...emptyView(), nodes: new Map(Object.entries(nodes).map(([name, more]) => [name, { ...node, ...more }])) }
 }
 
-test('only what differs is told, section by section', t => {
+test('only differences are sent, section by section', t => {
   const before = view({ node1: {}, node2: {}, node3: {} })
   const after = view({ node1: {}, node2: { isReady: false }, node4: {} })
   t.deepEqual(changesBetween(before, after), { nodes: {

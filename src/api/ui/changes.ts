@@ -1,14 +1,14 @@
-// What is different between two views, so that a page with thousands of tasks is sent some octets a second.
+// The difference between two views, so that a browser showing thousands of tasks receives only a few bytes a second.
 import { type Items, type Sample, SECTIONS, type View } from './model.ts'
 
 type Section<T> = { set?: [key: string, item: T][]; gone?: string[] }
-/** By section; those without a change are absent. Lists of pairs, for a key may be any word. */
+/** By section; unchanged sections are absent. Entries are lists of pairs, because a key may be any string. */
 export type Changes = { [S in keyof Items]?: Section<Items[S]> }
 
-/** What a page is told at a time. */
+/** One update to a browser. */
 export type News = Readonly<{ changes: Changes | null; sample: Sample | null }>
 
-/** null: nothing has changed. */
+/** Returns null if nothing has changed. */
 export function changesBetween(before: View, after: View): Changes | null {
   const changes: Record<string, Section<unknown>> = {}
   for (const section of SECTIONS) {
@@ -22,7 +22,7 @@ export function changesBetween(before: View, after: View): Changes | null {
   return Object.keys(changes).length === 0 ? null : changes as Changes
 }
 
-/** Sections without a change are the same maps as before, which a page need not draw again. */
+/** Unchanged sections keep their Map object, so that the browser need not redraw them. */
 export function withChanges(view: View, changes: Changes): View {
   const next: Record<string, ReadonlyMap<string, unknown>> = { ...view }
   for (const section of SECTIONS) {

@@ -1,5 +1,5 @@
-// A daemon of a made-up cluster, as large as a test wants it: it answers on a socket what the page asks for, and
-// its traffic grows with time.
+// A stub daemon for a simulated cluster of any size. It serves the web UI's requests on a socket, and its traffic
+// counters grow with time.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -20,14 +20,14 @@ const nodeName = (n: number): string => `node${n + 1}`
 
 export type Cluster = {
   socketPath: string
-  /** Paths that were asked for, in order. */
+  /** The requested paths, in order. */
   asked: string[]
-  /** Of node1, since it began. */
+  /** node1's drop counters since it started. */
   drops: Record<string, number>
   services: ServiceView[]
-  /** Nobody is told of traffic, and nobody is refused. */
+  /** Traffic requests get no response at all. */
   isTrafficSilent: boolean
-  /** What POST /v1/trace answers. */
+  /** The response to POST /v1/trace. */
   trace: TraceLineView[]
   logs: object[]
   /** The tasks of every service. */
@@ -137,7 +137,7 @@ const step = (micros: number, node: string, what: TraceView['steps'][number]['wh
   ({ micros, node, what, text, isAnswer: false, reason: null, from: '10.10.0.0:40000', to: '10.9.0.1:80', vtep: null,
     vni: 4097, octets: 74, generation: 1, copies: 0, fromMac: '', toMac: '', isNewFlow: false, isLearned: false, ...more })
 
-/** A connection to a service on another node, and its answer. */
+/** A connection to a service on another node, and its reply. */
 export const TRACED: TraceView = {
   verdict: 'answered', title: 'tcp service1.1 → service2:80, network mynet', outcome: 'answered', protocol: 'tcp',
   from: 'service1.1', to: 'service2:80', fromAddress: '10.10.0.0:40000', toAddress: '10.9.0.1:80', network: 'mynet',

@@ -1,5 +1,5 @@
-// Keeps one view of the cluster fresh for all pages that are open, and asks nothing when none is. What there
-// is, is read when the cluster says that it has changed; traffic each second.
+// Keeps one view of the cluster current for all open browsers, and queries nothing while there are none. The layout is
+// read when the cluster reports a change, and traffic every second.
 import type { Clock } from '../../base/clock.ts'
 import { NotFoundError } from '../../base/errors.ts'
 import type { Client, PolicyView, StatusView } from '../client.ts'
@@ -14,15 +14,17 @@ import { nodeProblems, problemItems, serviceProblems, statusProblems } from './p
 import { TrafficMeter } from './traffic.ts'
 
 const LOOK_EVERY_MS = 1000
-/** Where a look takes long, there is so many times as long between two. */
+/** After a slow poll, the pause before the next one is this many times as long as the poll. */
 const REST_TIMES = 3
 /** Changes that come together are read together. */
 const GATHER_MS = 150
-/** What there is, is read so often also without a change: counts, and what no row tells. */
+/**
+ * The layout is also read at this interval without a change, for counts and other data that are in no replicated row.
+ */
 const LAYOUT_EVERY_MS = 10_000
 const DENIALS_EVERY_MS = 3000
 const WATCH_AGAIN_MS = 5000
-/** Services whose missing tasks are asked for their reasons. */
+/** For how many services the reasons for missing tasks are fetched. */
 const LACKING_MAX = 10
 
 type FeedParts = Readonly<{ client: Client; clock: Clock; doctor: Doctor; mayChange: boolean }>
@@ -39,9 +41,9 @@ export class Feed {
   /** Both are read with the layout. */
   #policies: readonly PolicyView[] = []
   #layoutProblems: readonly ProblemItem[] = []
-  /** Other nodes are asked for it, and one that does not answer takes seconds: nothing else waits for that. */
+  /** Traffic comes from other nodes, and an unresponsive one takes seconds, so nothing else waits for it. */
   #isReadingTraffic = false
-  /** Ends the pause between two looks. */
+  /** Ends the pause between two polls. */
   #wake = (): void => {}
   #first = Promise.withResolvers<void>()
 
@@ -49,14 +51,14 @@ export class Feed {
     this.#parts = parts
   }
 
-  /** What was seen last. */
+  /** The latest view. */
   get view(): View {
     return this.#view
   }
 
   /**
-   * Tells `listen` of all there is, and then of each change.
-   * @returns what ends that
+   * Calls `listen` with the whole view, and then with each change.
+   * @returns a function that unsubscribes
    */
   async subscribe(listen: (news: News) => void): Promise<() => void> {
     if (this.#running === null) this.#start()
@@ -145,14 +147,14 @@ export class Feed {
     const { client, clock } = this.#parts
     this.#isReadingTraffic = true
     try {
-      // Only managers may ask other nodes.
+      // Only managers may query other nodes.
       const scope = status.cluster?.role === 'manager' ? 'all' : 'self'
       const [{ nodes, notes }, denials] = await Promise.all([client.traffic(scope), this.#readDenials()])
       if (signal.aborted) return
       const rates = this.#meter.read(nodes, clock.nowMs())
       this.#publish(signal, { ...rates, denials, about: new Map([[SELF, { ...this.#about, notes }]]) })
     } catch {
-      // The daemon is gone: the next look says so.
+      // The daemon is gone, which the next poll reports.
     } finally {
       this.#isReadingTraffic = false
     }
@@ -198,7 +200,10 @@ export class Feed {
     return readDenials(client, this.#policies, this.#view.policies)
   }
 
-  /** Until the cluster changes; a node in none has nothing to watch, and is read now and then. */
+  /**
+   * Triggers a poll when the cluster changes. A node outside a cluster has nothing to watch, and is only polled
+   * periodically.
+   */
   async #watch(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -207,7 +212,7 @@ export class Feed {
           setTimeout(() => this.#wake(), GATHER_MS)
         }
       } catch {
-        // Its daemon is gone, or it is in no cluster: the next look says so.
+        // The daemon is gone or is in no cluster, which the next poll reports.
       }
       if (!signal.aborted) await new Promise(resolve => setTimeout(resolve, WATCH_AGAIN_MS).unref())
     }
@@ -240,7 +245,7 @@ function sampleOf({ flows, nodes }: View, atMs: number): Sample {
   return { atMs, out: { [ALL_NODES]: out.reduce((sum, [, bits]) => sum + bits, 0) } }
 }
 
-/** What was removed since it was listed, or what an older daemon does not have. */
+/** Returns an empty list for an object that was removed since it was listed, or a route that an older daemon lacks. */
 async function orNone<T>(things: Promise<T[]>): Promise<T[]> {
   try {
     return await things

@@ -1,4 +1,4 @@
-// Who gets in: names, other pages, tokens, and those who guess.
+// Access control: host names, other origins, tokens, and token guessing.
 import test from 'ava'
 import { Gate, TOKEN_HEADER } from './gate.ts'
 
@@ -23,17 +23,17 @@ const rows: [name: string, headers: Record<string, string>, status: number | und
   ['a page of the same machine by another name', { 'sec-fetch-site': 'same-site' }, 403],
 ]
 for (const [name, headers, status] of rows) {
-  test(`asked by ${name}`, t => t.is(ask(open, headers)?.status, status))
+  test(`a request from ${name}`, t => t.is(ask(open, headers)?.status, status))
 }
 
-test('without the token nobody gets in, and who has it is not kept waiting', t => {
+test('a request without the token is refused, and one with it is not delayed', t => {
   const gate = new Gate({ hostname: 'node1', proxies: [], token: 'the right one' })
   t.like(ask(gate, {}), { status: 401, waitMs: 0 })
   t.is(ask(gate, { [TOKEN_HEADER]: 'the right one' }), null)
   t.is(gate.refusePage({ headers: { host: 'localhost' } }), null)
 })
 
-test('wrong tokens are answered later and later; of too many at once none is looked at', t => {
+test('wrong tokens get increasing delays, and with too many pending, tokens are not checked', t => {
   const gate = new Gate({ hostname: 'node1', proxies: [], token: 'the right one' })
   const guess = (token: string, nowMs: number, address?: string) => ask(gate, { [TOKEN_HEADER]: token }, nowMs, address)
   t.deepEqual([1, 2, 3, 4].map(n => guess('wrong', n)?.waitMs), [250, 500, 1000, 2000])

@@ -1,17 +1,17 @@
-// Who may ask the page's server. A page of somebody else in the reader's browser may not, neither by its own
-// name (Origin) nor by one that was made to lead here (DNS rebinding: Host); and with a token nobody
-// without it, however often he guesses.
+// Access control for the web UI's server. It refuses other websites in the user's browser, whether they use their own
+// origin (Origin header) or a name that resolves to this server (DNS rebinding, Host header). If a token is set, it
+// refuses requests without it, and slows down guessing.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { putLast } from '../../base/lru.ts'
 
-/** Not `authorization`, which a proxy in front may want for itself. */
+/** Not `authorization`, which a reverse proxy may use itself. */
 export const TOKEN_HEADER = 'tapmesh-token'
-/** A wrong token is answered after this, twice as late each time. */
+/** The response to a wrong token is delayed by this, and the delay doubles each time. */
 const WAIT_MS = 250
 const WAIT_MS_MAX = 8000
-/** Wrong tokens of one address that wait for their answer: more are not even looked at. */
+/** How many wrong tokens from one address may await their response. Further tokens are not even checked. */
 export const WAITING_MAX = 4
 /** Wrong tokens are forgotten after this. */
 const FORGOTTEN_MS = 60_000
@@ -22,11 +22,11 @@ type Asked = Readonly<{ headers: IncomingHttpHeaders; address: string; nowMs: nu
 type Guesses = { count: number; waiting: number; lastMs: number }
 
 type GateOptions = Readonly<{
-  /** What this machine is called. */
+  /** This machine's name. */
   hostname: string
-  /** What proxies in front are called. */
+  /** The names of reverse proxies. */
   proxies: readonly string[]
-  /** null: none is needed. */
+  /** null if no token is required. */
   token: string | null
 }>
 
@@ -42,14 +42,14 @@ export class Gate {
     this.#digest = token === null ? null : digestOf(token)
   }
 
-  /** The page itself, which tells nothing: anybody may have it who asks for this server. */
+  /** Checks a request for the static files. They reveal nothing, so only the host name must match. */
   refusePage({ headers }: Pick<Asked, 'headers'>): Refusal | null {
     const host = nameOf(headers.host)
     if (host !== null && (isIP(host) !== 0 || this.#names.has(host))) return null
     return refusal(403, `host "${headers.host ?? ''}" is not allowed; to allow it, run \`tapmesh ui --host NAME\``)
   }
 
-  /** What the page asks for. */
+  /** Checks a request for data. */
   refuse(asked: Asked): Refusal | null {
     const { headers } = asked
     const site = headers['sec-fetch-site']
@@ -59,13 +59,13 @@ export class Gate {
       ?? (isForeign ? refusal(403, 'cross-origin requests are not allowed') : this.#refuseToken(asked))
   }
 
-  /** The answer to a wrong token has been given. */
+  /** Records that the delayed response to a wrong token has been sent. */
   waited(address: string): void {
     const guesses = this.#guesses.get(address)
     if (guesses !== undefined) guesses.waiting--
   }
 
-  /** The same name and port as was asked, or what a proxy in front is called. */
+  /** Whether the origin has the request's own host and port, or the name of a reverse proxy. */
   #isOwn(origin: string, host: string | undefined): boolean {
     const url = URL.parse(origin)
     return url !== null && (url.host === host?.toLowerCase() || this.#proxies.has(url.hostname))
@@ -93,7 +93,7 @@ function refusal(status: Refusal['status'], why: string): Refusal {
   return { status, why, waitMs: 0 }
 }
 
-/** "[::1]:4780" -> "::1"; null: it is no name and port */
+/** "[::1]:4780" -> "::1"; null if it is not a valid Host header. */
 function nameOf(host: string | undefined): string | null {
   const [, bracketed, plain] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i.exec(host ?? '') ?? []
   return (bracketed ?? plain)?.toLowerCase() ?? null

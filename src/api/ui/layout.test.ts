@@ -1,4 +1,4 @@
-// What the daemon answers becomes what the page shows.
+// Conversion of the daemon's responses into the web UI's model.
 import test from 'ava'
 import { type Answers, apart, layoutOf, shortName } from './layout.ts'
 
@@ -63,7 +63,7 @@ test('short names', t => {
   t.is(shortName('my.task', nodes), 'my.task')
 })
 
-test('who is not in step', t => {
+test('nodes that are out of sync', t => {
   const peer = (name: string, state: string, tables: string) => ({ name, state, tables })
   t.deepEqual(apart([peer('a', 'alive', 'equal'), peer('b', 'alive', 'unknown'), peer('c', 'suspect', 'equal'),
     peer('d', 'alive', 'differ'), peer('e', 'left', 'unknown')] as Parameters<typeof apart>[0]), ['c', 'd'])

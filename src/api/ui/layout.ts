@@ -1,4 +1,4 @@
-// What there is in the cluster, as the page shows it, made of answers of the daemon.
+// Builds the cluster's layout for the web UI from the daemon's responses.
 import { octetsText } from '../../base/text.ts'
 import { ipv6Of } from '../../cluster/networks/dual-stack.ts'
 import { STACK_LABEL } from '../../cluster/services/spec/stack-label.ts'
@@ -13,9 +13,9 @@ export type Answers = Readonly<{
   nodes: readonly NodeView[]
   networks: readonly NetworkView[]
   services: readonly ServiceView[]
-  /** By name of the network. */
+  /** By network name. */
   contents: ReadonlyMap<string, readonly NetworkServiceView[]>
-  /** Of services that lack tasks, by name. */
+  /** The tasks of the services that lack some, by service name. */
   lacking: ReadonlyMap<string, readonly ServiceTaskView[]>
 }>
 export type Layout = Pick<View, 'nodes' | 'networks' | 'services' | 'tasks'>
@@ -46,18 +46,18 @@ export function layoutOf(answers: Answers): Layout {
   }
 }
 
-/** Without the gateway network of a node, in which no frame is ours. */
+/** Excludes a node's gateway network, whose frames do not pass through the overlay. */
 export function overlays(networks: readonly NetworkView[]): NetworkView[] {
   return networks.filter(({ vni }) => vni !== 0)
 }
 
-/** Members that do not answer, or whose tables were others when they were last compared. */
+/** Members that do not respond, or whose tables differed at the last comparison. */
 export function apart(peers: readonly PeerView[]): string[] {
   return peers.filter(({ state, tables }) => state === 'suspect' || state === 'dead' || tables === 'differ')
     .map(({ name }) => name)
 }
 
-/** "web.1.<id>" -> "web.1"; of a service with one task on each node "web.node2" */
+/** "web.1.<id>" -> "web.1", or "web.node2" for a global service. */
 export function shortName(task: string, nodes: ReadonlyMap<string, string>): string {
   const [, service, slot] = OF_SERVICE.exec(task) ?? []
   return service === undefined ? task : `${service}.${nodes.get(slot!) ?? slot}`
@@ -88,11 +88,11 @@ function tasksOf({ contents, networks, services: all }: Answers, byAddress: Read
   const tasks = new Map<string, TaskItem & { places: Place[] }>()
   const ingress = networks.find(one => one.ingress)?.name
   const serviceNames = new Set(all.map(({ name }) => name))
-  // What others reach a task by comes first.
+  // The ingress network goes last, so that a task's first address is one that other tasks use.
   const ordered = [...contents].sort(([a], [b]) => Number(a === ingress) - Number(b === ingress))
   for (const [network, services] of ordered) {
     for (const { name: service, tasks: found } of services) {
-      // In the network of published ports the nodes themselves have addresses.
+      // In the ingress network, the nodes themselves have addresses.
       if (network === ingress && service === '') continue
       for (const { address, host, name } of found) {
         const node = byAddress.get(host) ?? host
@@ -133,14 +133,17 @@ function amountsOf(nanoCpus?: number, memoryBytes?: number, pids?: number): stri
     .filter(amount => typeof amount === 'string')
 }
 
-/** Of the tasks of a job, those of the slots that have not completed in this iteration. */
+/** The tasks of a job's slots that have not completed in this iteration. */
 function unfinished(tasks: readonly ServiceTaskView[], iteration: number): ServiceTaskView[] {
   const current = tasks.filter(task => task.iteration === iteration)
   const complete = new Set(current.filter(({ state }) => state === 'complete').map(({ slot }) => slot))
   return current.filter(({ slot }) => !complete.has(slot))
 }
 
-/** Why slots have no task that runs: what was said last of each. @param tasks the newest of a slot first */
+/**
+ * The latest error of each slot that has no running task.
+ * @param tasks newest first within each slot
+ */
 function faultsOf(tasks: readonly ServiceTaskView[]): string[] {
   const slots = Map.groupBy(tasks, ({ slot }) => slot)
   return [...slots.values()].filter(([newest]) => newest!.state !== 'running')

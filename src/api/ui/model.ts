@@ -1,30 +1,30 @@
-// What the page knows of the cluster: things by key, in sections. The server fills it, and the page is sent
-// what changed. Nothing here is more than the page shows: no commands, environments or labels.
+// The web UI's model of the cluster: sections of items by key. The server fills it, and sends browsers the changes. It
+// holds only what the UI shows: no commands, environments or labels.
 import type { Finding } from '../client.ts'
 
 export type About = Readonly<{
-  /** Of the asked node. */
+  /** The node whose daemon is queried. */
   node: string
   version: string
   cluster: string
   role: 'manager' | 'worker' | 'alone'
-  /** Nodes whose tables differ from those of the asked one, or that do not answer it. */
+  /** Nodes whose tables differ from this node's, or that do not respond to it. */
   apart: readonly string[]
-  /** The page may change services and read their logs. */
+  /** The web UI may change services and read their logs. */
   mayChange: boolean
-  /** What the daemon knows to be wrong, and what mends it. */
+  /** Problems that the daemon knows of, with their fixes. */
   troubles: readonly string[]
-  /** Nodes and things that cannot be shown, and why. */
+  /** Nodes and objects that cannot be shown, and why. */
   notes: readonly string[]
-  /** The daemon does not answer, and what is shown is old. */
+  /** Set while the daemon does not respond, so that the view is stale. */
   fault: string
 }>
 
 export type NodeItem = Readonly<{
   address: string
-  /** Of a dual-stack node. */
+  /** Only for a dual-stack node. */
   address6?: string
-  /** '' : not known, or no node of ours */
+  /** '' if unknown, or if it is not a tapmesh node. */
   role: string
   isReady: boolean
   availability: string
@@ -59,12 +59,12 @@ export type ServiceItem = Readonly<{
   running: number
   wanted: number
   completed: number
-  /** Another number of tasks can be asked for. */
+  /** The number of replicas can be changed. */
   isScalable: boolean
   isGlobal: boolean
-  /** null: its tasks run a program of the host. */
+  /** null if its tasks run a program of the host. */
   image: string | null
-  /** Of each task, such as "0.5 CPU" and "512 MiB". */
+  /** Per task, such as "0.5 CPU" and "512 MiB". */
   limits: readonly string[]
   reservations: readonly string[]
   constraints: readonly string[]
@@ -75,15 +75,15 @@ export type ServiceItem = Readonly<{
 export type Place = Readonly<{ network: string; address: string; address6?: string }>
 
 export type TaskItem = Readonly<{
-  /** "web.1"; the key has its id, too */
+  /** "web.1". The key also has the task's ID. */
   label: string
-  /** '' : started by hand */
+  /** '' for a standalone task. */
   service: string
   node: string
   places: readonly Place[]
 }>
 
-/** What a node has sent to another since the look before. The key is "NODE NODE". */
+/** The rate from one node to another since the previous poll. The key is "NODE NODE". */
 export type LinkItem = Readonly<{ from: string; to: string; bits: number }>
 
 export type FlowItem = Readonly<{
@@ -103,7 +103,7 @@ export type PolicyItem = Readonly<{
   /** Targets and rules as the CLI prints them. */
   targets: string
   rules: Readonly<Record<'ingress' | 'egress', readonly string[] | null>>
-  /** Of the default deny of a network, which has no list of services and no number of tasks. */
+  /** Set for a network's default deny, which has no list of services and no number of tasks. */
   network: string | null
   services: readonly string[]
   tasks: number | null
@@ -129,7 +129,7 @@ export type DenialItem = Readonly<{
 }>
 
 export type ProblemItem = Readonly<{
-  /** The page itself adds 'refused' and 'unanswered', from the flows that it polls. */
+  /** The browser adds 'refused' and 'unanswered' itself, from the flows that it polls. */
   kind: 'majority' | 'node' | 'host' | 'doctor' | 'replicas' | 'job' | 'crashLoop' | 'restarts' | 'update' | 'rollback'
     | 'refused' | 'unanswered'
   /** The service, node or connection; for 'majority', the managers that are down. */
@@ -176,12 +176,12 @@ export const SECTIONS = ['about', 'nodes', 'floating', 'networks', 'services', '
 /** The only key of `about`. */
 export const SELF = 'self'
 
-/** Of what was sent to other nodes, bits a second: of each node, or of all together where they are many. */
+/** Bits a second sent to other nodes: for each node, or as one total if there are many. */
 export type Sample = Readonly<{ atMs: number; out: Readonly<Record<string, number>> }>
 export const SAMPLES_MAX = 120
-/** Up to so many nodes are drawn as cards with links, and have a line each. */
+/** Up to this many nodes are drawn as linked cards, and get a chart line each. */
 export const CARDS_MAX = 6
-/** In a sample: all nodes together. */
+/** The key of the total of all nodes in a sample. */
 export const ALL_NODES = '*'
 
 export function emptyView(): View {

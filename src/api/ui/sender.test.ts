@@ -1,4 +1,4 @@
-// The page's server sends only what somebody of this node could send, and only within the cluster.
+// The web UI's server sends only what a task or the host of this node could send, and only within the cluster.
 import test, { type ExecutionContext } from 'ava'
 import { emptyView, SELF, type View } from './model.ts'
 import { makeClient } from '../client.ts'
@@ -20,7 +20,7 @@ async function makeView(t: ExecutionContext) {
   return { cluster, send: (wanted: Wanted, view: View = feed.view) => sendOne(client, view, wanted) }
 }
 
-test('an echo of a task of this node, by name or by a common network', async t => {
+test('a ping from a task of this node, selected by name or by a shared network', async t => {
   const { cluster, send } = await makeView(t)
   t.true(await send({ protocol: 'icmp', from: 'service1.1', to: 'service2.1' }))
   t.true(await send({ protocol: 'icmp', to: 'service2' }))
@@ -28,7 +28,7 @@ test('an echo of a task of this node, by name or by a common network', async t =
     ['GET /v1/ping?to=10.10.0.1&from=service1.1&count=1', 'GET /v1/ping?to=10.9.0.1&from=service1.1&count=1'])
 })
 
-test('nothing is sent by others, to others, or by what nobody here can send', async t => {
+test('nothing is sent from another node, to a foreign address, or with an unsupported protocol', async t => {
   const { cluster, send } = await makeView(t)
   const refused: Wanted[] = [
     { protocol: 'icmp', from: 'service2.1', to: 'service1.1' }, { protocol: 'icmp', from: 'service1.1', to: '192.0.2.1' },

@@ -1,19 +1,21 @@
-// Sends one packet for the page that follows it, so that a reader sees something at once: an echo, or a connection
-// that is closed as soon as it stands. Only within the cluster, and only from this host.
+// Sends one packet for a trace in the web UI, so that the user sees a result at once: a ping, or a connection that is
+// closed as soon as it is established. It sends only from this host, and only within the cluster.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { Client } from '../client.ts'
 import { type Place, SELF, type TaskItem, type View } from './model.ts'
 
 const CONNECT_TIMEOUT_MS = 5000
-/** Run by the Node that runs this, in another network namespace. It fails only where nothing could be sent. */
+/**
+ * A script for this process's Node binary, run in another network namespace. It fails only if nothing could be sent.
+ */
 const CONNECT = `const socket = require('node:net').connect({ host: process.argv[1], port: Number(process.argv[2]) })
 socket.setTimeout(${CONNECT_TIMEOUT_MS}, () => socket.destroy()).on('connect', () => socket.end())
   .on('error', ({ code }) => process.exit(['ENETUNREACH', 'EADDRNOTAVAIL'].includes(code) ? 1 : 0))`
 
 export type Wanted = Readonly<{ from?: string; to?: string; protocol?: string; port?: number }>
 
-/** @returns whether there was anybody here who could send it */
+/** @returns whether this node could send the packet */
 export async function sendOne(client: Client, view: View, wanted: Wanted): Promise<boolean> {
   const { from = '', port, protocol = 'icmp', to = '' } = wanted
   const sender = senderOf(view, from, to)
@@ -32,7 +34,10 @@ export async function sendOne(client: Client, view: View, wanted: Wanted): Promi
   return true
 }
 
-/** Into the namespace of a task, or of the host: that of the daemon, which may be another one than ours, as in the lab. */
+/**
+ * The command prefix that enters a task's namespace or the daemon's. The latter may differ from this process's, as in
+ * the lab.
+ */
 function enter(socketPath: string, netns: string | null): string[] {
   const [root = '', pid] = /^\/proc\/(\d+)\/root(?=\/)/.exec(socketPath) ?? []
   if (netns !== null) return ['nsenter', `--net=${root}/run/netns/${netns}`, '--']
@@ -42,8 +47,7 @@ function enter(socketPath: string, netns: string | null): string[] {
 type Sender = Readonly<{ label: string; name: string; networks: ReadonlySet<string> }>
 
 /**
- * A task of this node: the one that is named, or one that shares a network with what is to be reached, best one that
- * somebody started by hand.
+ * A task of this node: the named one, or one that shares a network with the destination, preferably a standalone task.
  */
 function senderOf({ about, networks, services, tasks }: View, from: string, to: string): Sender | null {
   const node = about.get(SELF)?.node
@@ -63,7 +67,7 @@ type Target = Readonly<{ address: string; port: number; isNode: boolean }>
 
 const HTTP_PORT = 80
 
-/** null: it is none of the cluster's, and nobody sends there from here */
+/** Returns null for a destination outside the cluster, to which nothing is sent. */
 function addressOf({ floating, networks, nodes, services, tasks }: View, to: string,
   sender: Sender | null): Target | null {
   if (floating.get(to)?.node) return { address: to, port: HTTP_PORT, isNode: true }

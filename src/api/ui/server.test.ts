@@ -1,4 +1,4 @@
-// The page's server in front of a made-up cluster: what it hands out, to whom, and how little.
+// The web UI's server against a simulated cluster: what it serves, to which clients, and what it withholds.
 import test, { type ExecutionContext } from 'ava'
 import { request } from 'node:http'
 import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
@@ -49,7 +49,7 @@ async function listen(answer: Response, isEnough: (view: View, heard: News[]) =>
 const json = (body: unknown, headers = {}): RequestInit =>
   ({ method: 'POST', body: JSON.stringify(body), headers: { 'content-type': 'application/json', ...headers } })
 
-test('the page comes from here alone, and no other page may hold it', async t => {
+test('the web UI loads only its own resources, and cannot be framed', async t => {
   const { ask } = await serve(t)
   const page = await ask('/')
   t.is(page.status, 200)
@@ -62,7 +62,7 @@ test('the page comes from here alone, and no other page may hold it', async t =>
   t.is((await ask('/', { method: 'POST' })).status, 404)
 })
 
-test('first all, then changes only', async t => {
+test('the whole view is sent first, then only changes', async t => {
   const { ask, cluster } = await serve(t)
   const { heard, view } = await listen(await ask('/events'), ({ drops, links, nodes, problems }) => {
     if (nodes.size > 0) cluster.drops['vip_no_backend'] = 5
@@ -76,14 +76,14 @@ test('first all, then changes only', async t => {
   t.is(heard.filter(({ changes }) => changes?.nodes !== undefined).length, 1)
 })
 
-test('while nobody looks, the daemon is asked nothing', async t => {
+test('while no browser is connected, the daemon gets no requests', async t => {
   const { ask, cluster } = await serve(t)
   t.deepEqual(cluster.asked, [])
   await listen(await ask('/events'), () => true)
   t.true(cluster.asked.length > 5)
 })
 
-test('nodes that are silent about their traffic hold up nothing else', async t => {
+test('nodes that do not report their traffic delay nothing else', async t => {
   const { ask, cluster } = await serve(t)
   cluster.isTrafficSilent = true
   const { view } = await listen(await ask('/events'), ({ services }) => {
@@ -94,13 +94,13 @@ test('nodes that are silent about their traffic hold up nothing else', async t =
   t.is(cluster.asked.filter(path => path.startsWith('GET /v1/traffic')).length, 1)
 })
 
-test('a worker is asked only for its own traffic', async t => {
+test('a worker is queried only for its own traffic', async t => {
   const worker = await serve(t, { role: 'worker' })
   await listen(await worker.ask('/events'), () => true)
   t.true(worker.cluster.asked.includes('GET /v1/traffic?node=self'))
 })
 
-test('a daemon that goes is told, and what was known stays', async t => {
+test('the loss of the daemon is reported, and the last view stays', async t => {
   const { ask, cluster } = await serve(t)
   const answer = await ask('/events')
   let isGone = false
@@ -115,7 +115,7 @@ test('a daemon that goes is told, and what was known stays', async t => {
   t.is(view.nodes.size, 3)
 })
 
-test('packets are followed as the daemon follows them', async t => {
+test('traces are passed on as the daemon reports them', async t => {
   const { ask, cluster } = await serve(t)
   const answer = await ask('/trace', json({ to: 'service2' }))
   t.deepEqual(JSON.parse(await answer.text()), TRACED)
@@ -129,7 +129,7 @@ test('findings from an older daemon get a severity', async t => {
   t.like(await (await ask('/doctor', json({}))).json(), { checks: [{ findings: [{ severity: 'error' }] }] })
 })
 
-test('it changes nothing without a token, and with it the number of tasks', async t => {
+test('nothing can be changed without a token, and the number of replicas with one', async t => {
   const body = { service: 'service1', replicas: 4 }
   const open = await serve(t)
   const refused = await open.ask('/scale', json(body))
@@ -178,7 +178,7 @@ for (const token of [undefined, 'right']) {
   })
 }
 
-test('a foreign name gets neither data nor page', async t => {
+test('a foreign host name gets neither data nor files', async t => {
   const { ui } = await serve(t)
   const statusOf = (path: string) => new Promise(resolve => request({ port: ui.port, host: '127.0.0.1', path,
     headers: { host: 'evil.example' } }, answer => {
@@ -188,14 +188,14 @@ test('a foreign name gets neither data nor page', async t => {
   t.deepEqual(await Promise.all(['/', '/events'].map(statusOf)), [403, 403])
 })
 
-test('an address in use, and one of another machine, are named', async t => {
+test('an address that is in use or belongs to another machine is reported', async t => {
   const { options, ui } = await serve(t)
   await t.throwsAsync(startUi({ ...options, port: ui.port }),
     { message: new RegExp(`^127.0.0.1:${ui.port} is already in use`) })
   await t.throwsAsync(startUi({ ...options, host: '192.0.2.1', port: 0 }), { message: /not an address of this host/ })
 })
 
-test('what the page is told holds no command and no environment', async t => {
+test('the data sent to the browser contains no command and no environment', async t => {
   const { ask, cluster } = await serve(t)
   const { spec } = cluster.services[0]!
   Object.assign(spec, { task: { constraints: [], command: ['secret-word'], env: ['PASSWORD=secret-word'] }, labels: { a: 'secret-word' } })

@@ -1,5 +1,5 @@
-// The server of `tapmesh ui`: the page, and what it asks for. It holds no state of its own, and asks the
-// daemon through the client library as any program does.
+// The server of `tapmesh ui`: static files and data routes. It has no state of its own, and queries the daemon through
+// the client library like any other program.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
@@ -20,14 +20,14 @@ import { redactingClient } from './redacting-client.ts'
 import { sendOne } from './sender.ts'
 import { readLogs, readTaskStates } from './service-details.ts'
 
-/** Each open page holds one, and one more while it follows a packet. */
+/** Each browser tab holds one connection, and a second one during a trace. */
 export const CONNECTIONS_MAX = 128
 const BODY_OCTETS_MAX = 16 << 10
 const HEADERS_TIMEOUT_MS = 10_000
 const REQUEST_TIMEOUT_MS = 30_000
-/** A page that takes nothing any more is let go; it comes back by itself. */
+/** A browser that stops reading is disconnected; it reconnects by itself. */
 const UNSENT_OCTETS_MAX = 8 << 20
-/** Proxies close a connection on which nothing is said. */
+/** Proxies close idle connections. */
 const SIGN_OF_LIFE_MS = 15_000
 const REPLICAS_MAX = 10_000
 
@@ -44,15 +44,15 @@ export type UiOptions = Readonly<{
   client: Client
   host: string
   port: number
-  /** Names of proxies in front. */
+  /** The names of reverse proxies. */
   proxies: readonly string[]
-  /** null: nobody needs one, and nobody may change anything. */
+  /** null if no token is required; then no changes are allowed. */
   token: string | null
 }>
 
 type Route = (request: IncomingMessage, response: ServerResponse) => Promise<void>
 
-/** @throws ConfigError when the address cannot be had */
+/** @throws ConfigError if the address cannot be bound */
 export async function startUi(options: UiOptions): Promise<{ port: number; close(): void }> {
   const { host, port, proxies, token } = options
   const client = token === null ? redactingClient(options.client) : options.client
@@ -156,10 +156,10 @@ function answerJson(response: ServerResponse, status: number, body: unknown): vo
   response.end(`${JSON.stringify(body)}\n`)
 }
 
-/** All there is, then each change, as server-sent events. */
+/** Sends the whole view, then each change, as server-sent events. */
 async function sendEvents(feed: Feed, request: IncomingMessage, response: ServerResponse): Promise<void> {
   request.socket.setTimeout(0)
-  // Proxies that collect an answer before they pass it on are told not to.
+  // x-accel-buffering disables response buffering in proxies.
   response.writeHead(200, { 'content-type': 'text/event-stream; charset=utf-8', 'x-accel-buffering': 'no' })
   response.flushHeaders()
   const write = (text: string): void => {
@@ -175,8 +175,8 @@ async function sendEvents(feed: Feed, request: IncomingMessage, response: Server
 }
 
 /**
- * A JSON object a line, as the daemon has it. With `send` a packet is sent as soon as somebody looks, and a line says
- * whether that could be done here.
+ * Streams the daemon's JSON lines. With `send`, a packet is sent as soon as the trace is watching, and an extra line
+ * reports whether this node could send it.
  */
 async function sendTrace(client: Client, feed: Feed, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { send, ...body } = await readObject(request)
@@ -224,7 +224,7 @@ async function scale(client: Client, mayChange: boolean, request: IncomingMessag
   answerJson(response, 200, { pending })
 }
 
-/** Only as JSON, which no form of another page can send. */
+/** Accepts only JSON, which a form on another website cannot send. */
 async function readObject(request: IncomingMessage): Promise<Record<string, unknown>> {
   if (!/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
     throw new UsageError('content-type must be application/json')

@@ -1,5 +1,5 @@
-// Following a packet for the page: what the daemon tells of it, and a line of the page's own server.
+// The lines of a trace in the web UI: those of the daemon, and one that the UI's server adds.
 import type { TraceLineView } from '../client.ts'
 
-/** The second is of the page's server: it has sent such a packet, or could not. */
+/** The second kind comes from the web UI's server, and reports whether it sent a test packet. */
 export type TraceLine = TraceLineView | Readonly<{ isSent: boolean }>

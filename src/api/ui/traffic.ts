@@ -1,29 +1,29 @@
-// Rates and fresh drops, from sums that nodes have counted since they began.
+// Computes rates and recent drops from the nodes' cumulative counters.
 import type { DropItem, FlowItem, LinkItem, View } from './model.ts'
 
-/** Sums of one node; links by peer, of all networks together. */
+/** One node's counters. Links are by peer, summed over all networks. */
 export type Reading = Readonly<{
   node: string
-  /** By a clock of the node that never steps. */
+  /** The node's monotonic clock. */
   monotonicMs: number
   links: readonly Readonly<{ peer: string; inOctets: number; outOctets: number }>[]
   drops: Readonly<Record<string, number>>
 }>
 export type Traffic = Pick<View, 'links' | 'flows' | 'drops'>
 
-/** So long a drop is shown. */
+/** How long a drop is shown. */
 export const DROPS_SHOWN_MS = 60_000
-/** Two figures are what the page shows; more would only make every look a change. */
+/** The web UI shows two significant digits; more would make every poll a change. */
 const FIGURES = 2
 
 type Growth = Readonly<{ atMs: number; node: string; reason: string; frames: number }>
 
-/** One for all pages. What was dropped before the first look is old, and not told. */
+/** Shared by all browsers. Drops from before the first poll are not reported. */
 export class TrafficMeter {
   #before = new Map<string, Reading>()
   #growths: Growth[] = []
 
-  /** @param nowMs of this machine */
+  /** @param nowMs this machine's clock */
   read(readings: readonly Reading[], nowMs: number): Traffic {
     const links = new Map<string, LinkItem>()
     const flows = new Map<string, FlowItem>()
@@ -62,7 +62,7 @@ function ratesOf(before: Reading, now: Reading, seconds: number, way: Way): { pe
     ({ peer, bits: Math.max(0, octets - (old.get(peer) ?? 0)) * 8 / seconds }))
 }
 
-/** A sum below the one before has begun anew. */
+/** A counter that has decreased was reset. */
 function growthOf(before: Reading['drops'], now: Reading['drops']): [reason: string, frames: number][] {
   return Object.entries(now).map(([reason, frames]): [string, number] => {
     const old = before[reason] ?? 0

@@ -1,5 +1,5 @@
-// Words of a stack file that mean the same in several forms, each with its one normal form: that of
-// `docker stack config`.
+// Schemas for stack file values that have several equivalent forms. Each produces the normal form of `docker stack
+// config`.
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { z } from 'zod'
@@ -11,7 +11,10 @@ import { commandOf, durationMsOf, keyAndValue, timeText } from './words.ts'
 /** Also when it is misspelled or misplaced: ignoring it would leave the tasks open. */
 const isPolicyKey = (key: string): boolean => /^x-tapmesh[-_.]?(?:network[-_]?)?polic/i.test(key)
 
-/** Among the keys of the format, such a one is for other programs. Names that people give may begin so, too. */
+/**
+ * Among the format's own keys, this prefix marks an extension for other programs. User-chosen names may start with it
+ * too.
+ */
 export const isExtension = (key: string): boolean => key.startsWith('x-') && !isPolicyKey(key)
 
 /** Drops extensions, and sections and lists without a value, such as "deploy:" with all its lines commented out. */
@@ -37,8 +40,8 @@ export function parsedBy<I, O>(parse: (value: I) => O): (value: I, context: z.co
 }
 
 /**
- * An object with these keys alone, and extensions, which are left out.
- * @param shown those that are named to who writes another one
+ * An object with only these keys. Extension keys are accepted and dropped.
+ * @param shown the keys that the error for an unknown key lists
  */
 export function object<S extends z.ZodRawShape>(shape: S, shown = Object.keys(shape)) {
   return z.preprocess(value => relevantKeys(value, shape), z.strictObject(shape, { error: issue =>
@@ -48,7 +51,7 @@ export function object<S extends z.ZodRawShape>(shape: S, shown = Object.keys(sh
     : 'must be a mapping' }))
 }
 
-// Variables leave texts where numbers are meant.
+// Variable substitution yields strings where numbers are expected.
 export const int = z.union([z.int(), z.string().regex(/^[-+]?\d+$/).transform(Number)], 'must be an integer')
 export const number = z.union([z.number(), z.string().regex(/^[-+]?(?:\d+\.?\d*|\.\d+)$/).transform(Number)],
   'must be a number')
@@ -58,7 +61,7 @@ export const text = z.union([z.string(), z.number().transform(String)], 'must be
 export const list = z.array(text, 'must be a list')
 export const textOrList = z.union([text.transform(word => [word]), list], 'must be a string or a list')
 
-/** {A: 1} or ["A=1", "B"]: a value that is not there is null. */
+/** {A: 1} or ["A=1", "B"]. A missing value is null. */
 export const mapping = z.union([
   z.record(z.string(), z.union([text, z.null()], 'must be a string, number or null; quote true and false')),
   list.transform(entries =>
@@ -69,7 +72,7 @@ export const mapping = z.union([
 export const labels = mapping.transform(entries =>
   Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, value ?? ''])))
 
-/** As a shell takes it apart. */
+/** A string is split into words as a shell would do it. */
 export const command = z.union([text, list], 'must be a string or a list')
   .transform(parsedBy(words => typeof words === 'string' ? commandOf(words) : words))
 
@@ -103,7 +106,7 @@ export function ignoredMountModes(entry: unknown): string[] {
   return modes.split(',').filter(mode => !['', 'ro', 'rw', 'nocopy'].includes(mode) && !PROPAGATION.test(mode))
 }
 
-/** @param folder from which relative paths go */
+/** @param folder the base directory of relative paths */
 export function mount(folder: string) {
   return z.union([text, longMount], 'must be SOURCE:TARGET or a mapping with "type" and "target"')
     .transform(parsedBy((entry): StackMount => {

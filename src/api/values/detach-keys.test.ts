@@ -1,4 +1,4 @@
-// What is typed, in the pieces in which it comes, and what of it the task gets.
+// Detach keys in input that arrives in arbitrary pieces, and what reaches the task.
 import test from 'ava'
 import { DETACH_KEYS, DetachKeys, parseDetachKeys } from './detach-keys.ts'
 

@@ -1,14 +1,14 @@
-// The keys by which one leaves a task and lets it run on: --detach-keys.
+// --detach-keys: the key sequence that detaches from a task and leaves it running.
 import { UsageError } from '../../base/errors.ts'
 
 export const DETACH_KEYS = 'ctrl-p,ctrl-q'
 
 const CONTROL = /^ctrl-([a-z@[\\\]^_])$/
-/** Ctrl takes these three bits away: ASCII. */
+/** In ASCII, Ctrl clears the top three bits. */
 const CONTROL_MASK = 0x1f
 
 /**
- * "ctrl-p,ctrl-q" or "ctrl-a,d" -> the octets that these keys send
+ * "ctrl-p,ctrl-q" or "ctrl-a,d" -> the bytes that these keys send
  * @throws UsageError
  */
 export function parseDetachKeys(text: string): Uint8Array {
@@ -21,19 +21,17 @@ export function parseDetachKeys(text: string): Uint8Array {
   })
 }
 
-/** Looks for the keys in what is typed. */
+/** Detects the sequence in the input. */
 export class DetachKeys {
   readonly #keys: Uint8Array
-  /** Of the keys so many have come one after the other; they are held back until it is clear. */
+  /** How many keys of the sequence have matched so far. They are withheld until it completes or fails. */
   #held = 0
 
   constructor(keys: Uint8Array) {
     this.#keys = keys
   }
 
-  /**
-   * What of this is for the task, and whether all keys have come: what was typed after them is for nobody.
-   */
+  /** Returns the input for the task, and whether the sequence is complete. Input after the sequence is discarded. */
   read(typed: Uint8Array): { passed: Uint8Array; isOver: boolean } {
     const passed: number[] = []
     for (const octet of typed) {
@@ -45,7 +43,7 @@ export class DetachKeys {
     return { passed: Uint8Array.from(passed), isOver: false }
   }
 
-  /** The first that is held back does not begin the keys after all; a later one still may. */
+  /** After a mismatch, releases withheld bytes up to the next one that could still start the sequence. */
   #giveBack(passed: number[]): void {
     const held = this.#keys.subarray(0, this.#held)
     let from = 1

@@ -1,4 +1,4 @@
-// Files of variables: what stands in them, and what is no variable.
+// Environment files: valid lines, and lines that are not variables.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ function read(text: string | Buffer): string[] {
   }
 }
 
-test('a variable a line, as it stands there', t => {
+test('one variable per line, taken literally', t => {
   process.env['TAPMESH_TEST_WORD'] = 'ours'
   t.deepEqual(read('# note\n\nA=b c\r\n  B="x"=y #z \nTAPMESH_TEST_WORD\nNO_SUCH_VARIABLE_1\nC='),
     ['A=b c', 'B="x"=y #z ', 'TAPMESH_TEST_WORD=ours', 'C='])
@@ -44,7 +44,7 @@ test('a file that is missing, a directory or endless is refused', t => {
   t.throws(() => environmentIn('/dev/zero'), { code: 'TM_USAGE', message: /larger than the limit of 1 MiB/ })
 })
 
-test('it is the same as other systems save it', t => {
+test('encodings and line endings of other systems give the same result', t => {
   for (const saved of ['A=b\rC=d', '\uFEFFA=b\r\nC=d', Buffer.from('\uFEFFA=b\r\nC=d', 'utf16le')]) {
     t.deepEqual(read(saved), ['A=b', 'C=d'])
   }

@@ -19,7 +19,7 @@ export function readEnvFile(path: string, variables: Variables): string[] {
   return parseEnvFile(readInput(path, ENV_FILE_BYTES_MAX), path, variables)
 }
 
-/** For --env-file: names without a value take that of this process. */
+/** For --env-file: a name without a value takes its value from this process. */
 export function environmentIn(path: string): string[] {
   return readEnvFile(path, process.env)
 }

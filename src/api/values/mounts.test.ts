@@ -1,4 +1,4 @@
-// Mounts in Docker's words, and what is wrong with others.
+// Docker's mount syntax, and the errors for invalid mounts.
 import test from 'ava'
 import { mountOf, tmpfsOf, volumeOf } from './mounts.ts'
 
@@ -33,10 +33,10 @@ const wrong: [words: string, line: RegExp][] = [
   ['type=bind,source=/a"b,target=/a', /invalid CSV/],
 ]
 for (const [words, line] of wrong) {
-  test(`no --mount: ${words}`, t => t.throws(() => mountOf(words), { code: 'TM_USAGE', message: line }))
+  test(`invalid --mount: ${words}`, t => t.throws(() => mountOf(words), { code: 'TM_USAGE', message: line }))
 }
 
-test('-v: a path is a folder that is made, a word is a volume', t => {
+test('-v: a path is a directory that is created if missing, and a name is a volume', t => {
   const said = (words: string) => JSON.parse(JSON.stringify(volumeOf(words)))
   t.deepEqual(said('/srv/a:/data:ro'),
     { type: 'bind', source: '/srv/a', target: '/data', readOnly: true, createSource: true })

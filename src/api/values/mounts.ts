@@ -1,4 +1,4 @@
-// Mounts of tasks in Docker's words: --mount, -v and --tmpfs become requests.
+// Parses Docker's mount options --mount, -v and --tmpfs into requests.
 import { csvFields, INVALID_CSV } from '../../base/csv.ts'
 import { resolve } from 'node:path'
 import { UsageError } from '../../base/errors.ts'
@@ -9,7 +9,7 @@ import { keyAndValue } from './words.ts'
 
 type Mount = MountInput & { type: NonNullable<MountInput['type']> }
 
-/** The keys of --mount, each with the only type that has it. */
+/** The keys of --mount, each with the only mount type that accepts it, or null for all types. */
 const KEYS: Readonly<Record<string, Mount['type'] | null>> = {
   type: null, source: null, target: null, readonly: null, 'bind-propagation': 'bind', 'volume-nocopy': 'volume',
   'volume-label': 'volume', 'volume-driver': 'volume', 'volume-opt': 'volume', 'tmpfs-size': 'tmpfs', 'tmpfs-mode': 'tmpfs',
@@ -74,7 +74,7 @@ export function driverOptionsOf(pairs: readonly string[]): MountInput['driverOpt
 
 const VOLUME_MODES = ['ro', 'rw', 'nocopy', 'private', 'rprivate', 'slave', 'rslave']
 
-/** "/srv/a:/data:ro", "data:/data", "/data": paths begin with "/" or ".", all else is a volume. */
+/** "/srv/a:/data:ro", "data:/data", "/data". A source that starts with "/" or "." is a path; any other is a volume. */
 export function volumeOf(words: string): MountInput {
   const parts = words.split(':')
   const [source, target, modes = ''] = parts.length === 1 ? [undefined, words] : parts

@@ -1,4 +1,4 @@
-// Options of the overlay driver, as `network create --opt` and `driver_opts` of stack files have them.
+// Options of the overlay driver, from `network create --opt` and from `driver_opts` in stack files.
 import { UsageError } from '../../base/errors.ts'
 import { familyOf } from '../../base/ip.ts'
 import { MTU_OPTION, mtuOptionOf } from '../../cluster/networks/mtu-option.ts'
@@ -16,7 +16,10 @@ export function encryptedOf(value: string): boolean | null {
 
 type DriverOptions = Readonly<{ encrypted: boolean; defaultDeny: boolean; mtu?: number; lowerMtu?: true }>
 
-/** @param words "KEY" or "KEY=VALUE" each @throws UsageError that says what is allowed */
+/**
+ * @param words each "KEY" or "KEY=VALUE"
+ * @throws UsageError that lists the allowed options
+ */
 export function driverOptionsOf(words: readonly string[]): DriverOptions {
   const options = { encrypted: false, defaultDeny: false }
   let mtu = {}

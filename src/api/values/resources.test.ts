@@ -17,7 +17,7 @@ const cpus: [text: string, nano: number | null][] = [
   ['0.5', 5e8], ['.5', 5e8], ['2', 2e9], ['1.', 1e9], ['0.000000001', 1], ['0', 0], ['', null], ['-1', null], ['1e3', null], ['9000', null],
 ]
 for (const [text, nano] of cpus) {
-  test(`processors "${text}"`, t => {
+  test(`CPUs "${text}"`, t => {
     if (nano === null) t.throws(() => nanoCpusOf('--cpus')(text), { message: /not a number of CPUs/ })
     else t.is(nanoCpusOf('--cpus')(text), nano)
   })

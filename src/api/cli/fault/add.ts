@@ -1,4 +1,4 @@
-// tapmesh fault add: makes a fault between this node and others, and prints its id.
+// tapmesh fault add: injects a fault between this node and others, and prints its ID.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../limits.ts'
@@ -54,7 +54,7 @@ export function define(command: Command): void {
     'tapmesh fault add --rate 10mbit --for 1m', 'tapmesh fault add --partition --to node2,node3')
 }
 
-/** "node2,node3", and perhaps once more. */
+/** Parses "node2,node3". The option may be repeated. */
 function namesOf(text: string, before?: string[]): string[] {
   const names = text.split(',')
   if (names.includes('')) throw new UsageError(`--to "${text}" contains an empty name; expected NODE or NODE,NODE`)

@@ -1,4 +1,4 @@
-// tapmesh fault ls: faults that were made on purpose, and what they have done so far.
+// tapmesh fault ls: lists injected faults and their effects so far.
 import type { Command } from 'commander'
 import type { FaultView } from '../../client.ts'
 import { defineList, type Listing } from '../listing.ts'

@@ -1,4 +1,4 @@
-// tapmesh fault rm: ends faults that were made on purpose.
+// tapmesh fault rm: removes injected faults.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { clientOf } from '../connect.ts'

@@ -1,4 +1,4 @@
-// Words of faults, and how a list says them again.
+// Parsing of fault options, and how `fault ls` prints them.
 import test from 'ava'
 import { addWorker } from '../../server/daemon.test-kit.ts'
 import { clusterLab } from '../cli.test-kit.ts'
@@ -34,12 +34,12 @@ for (const [name, parse, message] of REFUSED) {
   test(`refused: ${name}`, t => { t.throws(parse, { message }) })
 }
 
-test('shares and rates', t => {
+test('percentages and rates', t => {
   t.deepEqual(['0%', '0.1%', '100%'].map(percentOf('--loss')), [0, 0.1, 100])
   t.deepEqual(['64kbit', '10mbit', '1.5Mbit', '1gbit'].map(rateOf), [64e3, 10e6, 1.5e6, 1e9])
 })
 
-test('faults are made, listed in the same words, and ended', async t => {
+test('faults are added, listed in the same syntax, and removed', async t => {
   const manager = await clusterLab(t)
   const { run } = manager
   await addWorker(t, manager)

@@ -1,4 +1,4 @@
-// How faults are said: in the words of tc-netem(8), with a unit for every number.
+// The syntax of faults: that of tc-netem(8), with a unit on every number.
 import { UsageError } from '../../../base/errors.ts'
 import type { FaultView } from '../../client.ts'
 import { FAULT_DELAY_MS_MAX, FAULT_RATE_BITS_MAX, FAULT_RATE_BITS_MIN } from '../../limits.ts'
@@ -14,7 +14,7 @@ export function percentOf(option: string): (text: string) => number {
 
 const UNITS_MS: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 }
 
-/** The words behind --delay: "20ms", "20ms±5ms", "20ms+-5ms", or "20ms" and "5ms". */
+/** Parses the arguments of --delay: "20ms", "20ms±5ms", "20ms+-5ms", or "20ms" and "5ms". */
 export function delayOf(words: readonly string[]): { delayMs: number; jitterMs: number } {
   const text = words.join(' ')
   const [delay = '', jitter = '0ms', ...more] = text.trim().split(/\s*(?:±|\+\/?-)\s*|\s+/)
@@ -52,7 +52,7 @@ export function rateOf(text: string): number {
     rateText(FAULT_RATE_BITS_MAX)}; valid units are bit, kbit, mbit and gbit`)
 }
 
-/** As `fault add` takes it: "loss 5% delay 20ms±5ms". */
+/** Formats a fault in the syntax of `fault add`: "loss 5% delay 20ms±5ms". */
 export function faultText(fault: FaultView): string {
   const { delayMs, duplicatePercent, jitterMs, lossPercent, mesh, network, partition, rateBits, reorderPercent } = fault
   return [

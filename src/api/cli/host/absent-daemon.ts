@@ -1,4 +1,4 @@
-// What can be said and written down where no daemon answers: that is when people ask most.
+// The diagnosis and the report for a host whose daemon is not running, which is when users need them most.
 import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { ApiError } from '../../../base/errors.ts'
@@ -11,7 +11,7 @@ import type { Diagnosis } from '../../client.ts'
 const CONFIGURATION = '/etc/tapmesh/tapmesh.yaml'
 const SYSTEMD = '/run/systemd/system'
 
-/** Nobody listens: it does not run. One that does not answer in time is another matter. */
+/** Whether nothing listens on the socket. A daemon that times out is running, and does not count. */
 export function isAbsence(error: unknown): boolean {
   return error instanceof ApiError && ['ENOENT', 'ECONNREFUSED'].includes(String(error.facts['errno']))
 }
@@ -26,7 +26,7 @@ export function absenceDiagnosis(socketPath: string): Diagnosis {
     checks: [{ name: id, about: title, notTested: [], findings }] }
 }
 
-/** Of this machine alone. */
+/** A report about this host only. */
 export async function absenceReport(): Promise<Buffer> {
   const files = { ...await hostFiles(ownManifest().version),
     ...existsSync(CONFIGURATION) ? { 'tapmesh.yaml': readFileSync(CONFIGURATION, 'utf8') } : {} }

@@ -1,15 +1,15 @@
-// Where captured packets go: a file that is well formed at any moment, or stdout; and until when.
+// The output of a capture (stdout, or a file that is always well formed), and the signals that end it.
 import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs'
 import { once } from 'node:events'
 import { unwritable } from '../../../base/storage-error.ts'
 import { pathBytes } from '../path-bytes.ts'
 
-/** What may wait for a slow reader of stdout. */
+/** How many bytes may be buffered for a slow reader of stdout. */
 const WAITING_OCTETS_MAX = 4 << 20
 
 const STOPS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
-/** Calls `stop` at the first signal that asks for the end. Answers how to stop listening. */
+/** Calls `stop` on a termination signal. Returns a function that removes the handlers. */
 export function onStop(stop: () => void): () => void {
   for (const signal of STOPS) process.on(signal, stop)
   return () => {
@@ -18,11 +18,14 @@ export function onStop(stop: () => void): () => void {
 }
 
 export interface CaptureFile {
-  /** Whole blocks only. @throws StorageError names the file, which then ends with the last whole block */
+  /**
+   * Writes whole blocks only.
+   * @throws StorageError with the file's name; the file then ends with the last whole block
+   */
   write(octets: Uint8Array): void
-  /** Its reader is so far behind that more should wait. */
+  /** The reader is so far behind that the writer should wait. */
   readonly isBehind: boolean
-  /** Settles when more may come. */
+  /** Resolves when more can be written. */
   drained(): Promise<void>
   close(): void
 }
@@ -70,17 +73,17 @@ class DiskFile implements CaptureFile {
     closeSync(this.#fd)
   }
 
-  /** A full disk takes the beginning of a block: readers would call the file damaged. */
+  /** Removes a block that a full disk accepted only in part, because readers would report the file as damaged. */
   #cut(): void {
     try {
       ftruncateSync(this.#fd, this.#lengthOctets)
     } catch {
-      // It is no regular file, and nobody keeps it.
+      // Not a regular file, so there is no stored data to repair.
     }
   }
 }
 
-/** "17:04:05.123456" in local time, as tcpdump has it. */
+/** "17:04:05.123456" in local time, as tcpdump prints it. */
 export function clockText(micros: number): string {
   const date = new Date(micros / 1000)
   const two = (value: number) => String(value).padStart(2, '0')

@@ -1,5 +1,5 @@
-// Sealed datagrams of a capture, opened by the keys in this node's state folder: for who may read these. The daemon
-// hands out none, and the packet path has no part in it.
+// Decrypts captured datagrams with the keys in this node's state directory, so the user needs permission to read them.
+// The daemon hands out no keys, and the packet path is not involved.
 import { createDecipheriv } from 'node:crypto'
 import { TapmeshError } from '../../../base/errors.ts'
 import { putLast } from '../../../base/lru.ts'
@@ -16,14 +16,14 @@ import type { Client } from '../../client.ts'
 
 const KEYS_MAX = 65_536
 const RECORDS_MAX = 256
-/** Between two looks for keys, while datagrams come that none fits. */
+/** The minimum interval between key reloads, while datagrams arrive that match no key. */
 const REFRESH_MS = 1000
 
 export class SealedOpener {
   readonly #client: Client
   /** By SPI. */
   readonly #keys = new Map<number, Uint8Array>()
-  /** Pieces, by their header. */
+  /** The fragments of incomplete records, by header. */
   readonly #records = new Map<string, (Buffer | null)[]>()
   #refreshAtMs = 0
 
@@ -31,7 +31,7 @@ export class SealedOpener {
     this.#client = client
   }
 
-  /** Without a daemon, or the right to read its keys, there are none. */
+  /** Without a daemon, or permission to read its keys, no keys are loaded. */
   async refresh(): Promise<void> {
     this.#refreshAtMs = Infinity
     try {

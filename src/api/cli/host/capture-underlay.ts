@@ -1,4 +1,4 @@
-// The independent witness: what really passes the underlay, seen by libpcap and not by our own packet path.
+// Captures the underlay with libpcap, which shows what is really on the wire independently of the packet path.
 import { plural } from '../../../base/text.ts'
 import { openWitness, type WitnessedFrame, WITNESS_SNAP_OCTETS } from '../../../kernel/socket/capture.ts'
 import { frameLine, type OpenSealed, vxlanLine } from '../../../wire/dump.ts'
@@ -14,14 +14,14 @@ export type UnderlayCapture = Readonly<{
   /** pcap file, "-" for stdout; undefined: one line per packet on stdout. */
   file: string | undefined
   packetsMax: number
-  /** For lines; a file has what was on the wire. */
+  /** Decrypts datagrams for text output. A file keeps them as they were on the wire. */
   open: OpenSealed
 }>
 type Sink = Readonly<{ isBehind: boolean; take(witnessed: WitnessedFrame): void; close(): void }>
 
 const ETHERTYPE_OCTETS = 2
 
-/** Captures until `packetsMax` have passed or a signal asks to stop, then says how many it saw. */
+/** Captures until `packetsMax` packets have passed or a signal stops it, then prints the count. */
 export async function captureUnderlay({ device, filter, port, file, packetsMax, open }: UnderlayCapture): Promise<void> {
   const over = Promise.withResolvers<void>()
   const stop = () => over.resolve()
@@ -63,13 +63,13 @@ function makeSink(path: string | undefined, port: number, open: OpenSealed): Sin
   file.write(pcapFileHeader(WITNESS_SNAP_OCTETS))
   const take = ({ frame, lengthOctets, microseconds, originalOctets, seconds }: WitnessedFrame) => {
     const header = pcapRecordHeader(seconds, microseconds, lengthOctets, originalOctets)
-    // A copy, in one piece: the witness writes the next packet into the same place.
+    // Write a copy, in one piece, because the capture reuses its buffer for the next packet.
     file.write(Buffer.concat([header, new Uint8Array(frame.buffer, 0, lengthOctets)]))
   }
   return { get isBehind() { return file.isBehind }, take, close: () => file.close() }
 }
 
-/** IP packets with what VXLAN carries; anything else that a filter lets through as plain frame. */
+/** Formats an IP packet with its VXLAN payload, and anything else that the filter matches as a plain frame. */
 function lineOf(frame: DataView, lengthOctets: number, port: number, open: OpenSealed): string {
   const typeAt = typeFieldAt(frame, 0, lengthOctets)
   const type = typeAt < 0 ? -1 : frame.getUint16(typeAt)

@@ -1,4 +1,4 @@
-// tapmesh capture of hops, in front of a server that has seen three packets.
+// `tapmesh capture` of hops, against a stub server that has three packets.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -7,7 +7,7 @@ import { emptyLab, stubLab } from '../cli.test-kit.ts'
 
 const FRAME = '02:42:0a:00:01:08 > 02:42:0a:00:01:09, IPv4 10.0.1.8 > 10.0.1.9: ICMP echo request, id 5, seq 1, length 64'
 
-/** Two packets of node2 in the order in which they came, and one that was dropped on node1 before them. */
+/** Two packets of node2 in arrival order, and an earlier one that node1 dropped. */
 async function* threePackets(isPast: boolean): AsyncGenerator<PacketsView> {
   const rest = { missed: 0, notes: [], awaited: [], clocks: [{ node: 'node2', boundMicros: 79 }] }
   const past = isPast ? [{ node: 'node1', hasRecorder: true, reachesMs: 12_345 },
@@ -24,13 +24,13 @@ async function* threePackets(isPast: boolean): AsyncGenerator<PacketsView> {
   ] }
 }
 
-/** An echo request from 10.0.1.8 to 10.0.1.9: 98 octets, of which 80 were kept. */
+/** An echo request from 10.0.1.8 to 10.0.1.9: 98 bytes, of which 80 were kept. */
 const PING_HEAD = Buffer.from('02420a00010902420a00010808004500005415d44000400108b50a0001080a0001090800f7ff00050001'
   .padEnd(160, '0'), 'hex').toString('base64')
 
 const capturing = (t: ExecutionContext) => stubLab(t, { packets: ({ past }) => threePackets(past === true) })
 
-test('a line a packet, in order of time, with what is missing', async t => {
+test('one line per packet, sorted by time, with a note on missed packets', async t => {
   const { lastInput, run } = await capturing(t)
   const { code, stderr, stdout } = await run('capture', '--node', 'node1,node2', '--node', 'node3', '--network', 'mynet', '-c', '3')
   t.is(code, 0)
@@ -44,7 +44,7 @@ test('a line a packet, in order of time, with what is missing', async t => {
     { filters: [{ kind: 'capture' }], network: 'mynet', nodes: ['node1', 'node2', 'node3'] })
 })
 
-test('as many as are wanted, and only drops need no other packet noted', async t => {
+test('the count is honored, and capturing only drops records no other packets', async t => {
   const { lastInput, run } = await capturing(t)
   const { stdout } = await run('capture', '--hop', 'dropped', '-c', '1')
   t.is(stdout.split('\n').length, 2)
@@ -63,14 +63,14 @@ test('a file has an interface for each node and hop, and comments for drops and 
   t.regex(stderr, /\/none\/x/)
 })
 
-test('the past says how far back it reaches, and where it is not kept', async t => {
+test('--past reports how far back it reaches, and which nodes keep no history', async t => {
   const { run } = await capturing(t)
   const { code, stderr } = await run('capture', '--past', '--node', 'all')
   t.is(code, 0)
   t.regex(stderr, /^node1: the last 12\.3 s\nnode2: the flight recorder is off; set plane\.recorderBytes/m)
 })
 
-test('a daemon that stops is no end that was asked for', async t => {
+test('a daemon that stops during a capture is an error', async t => {
   const { run } = await capturing(t)
   const { code, stderr } = await run('capture', '--hop')
   t.is(code, 1)

@@ -1,4 +1,4 @@
-// tapmesh doctor: the verdict first, then what mends it, and an exit code for scripts.
+// tapmesh doctor: the verdict first, then the fixes, and an exit code for scripts.
 import { mkdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -19,7 +19,7 @@ test('nothing is wrong: one line, exit code 0', async t => {
   t.deepEqual(await run('doctor'), { code: 0, stderr: '', stdout: '2 checks found no problems\n' })
 })
 
-test('what is wrong stands with its node and what mends it, exit code 1', async t => {
+test('a finding is shown with its node and its fix, exit code 1', async t => {
   const { findings, run } = await diagnosing(t)
   findings.push({ check: 'firewall', node: 'node2', text: 'port 8080 is closed',
     mend: 'nft add rule …', severity: 'error' })
@@ -47,21 +47,21 @@ test('-v shows the label of a check, and JSON keeps its ID', async t => {
   t.like(JSON.parse((await run('doctor', '--json')).stdout), { checks: [{ name: 'return-way' }] })
 })
 
-test('no daemon is what is wrong', async t => {
+test('a daemon that is not running is itself the finding', async t => {
   const { code, stderr, stdout } = await cli(['doctor'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
   t.deepEqual([code, stderr], [1, ''])
   t.regex(stdout,
     /^1 of 1 check found problems: 1 error\n\nerror: \S+: the daemon is not running: cannot connect to \/tmp\/no-such.sock\n {2}\S/)
 })
 
-test('--clean prints what is gone', async t => {
+test('--clean prints what it removed', async t => {
   const { folder, run } = await emptyLab(t)
   const orphan = join(folder, 'state', 'tasks', 'ab'.repeat(32))
   mkdirSync(orphan, { recursive: true })
   t.deepEqual(await run('doctor', '--clean'), { code: 0, stderr: '', stdout: `${orphan}\n` })
 })
 
-test('a report is a file of its own, for its owner alone', async t => {
+test('a report is a new file that only its owner can read', async t => {
   const { folder, run } = await stubLab(t, { report: ({ response }) => void response.end('archive') })
   const path = join(folder, 'report.tar.gz')
   const { code, stdout } = await run('report', '-o', path)

@@ -1,4 +1,4 @@
-// tapmesh doctor: what is wrong, where, and what mends it. Exit code 1 when it found something.
+// tapmesh doctor: reports each problem, its location and its fix. Exits with 1 if it finds any.
 import type { Command } from 'commander'
 import { labelOf } from '../../../daemon/diagnostics/doctor/definitions.ts'
 import { findingText, summaryText, withSeverities } from '../../../daemon/diagnostics/doctor/findings.ts'

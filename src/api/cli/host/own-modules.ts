@@ -1,14 +1,14 @@
-// The daemon is hundreds of modules, and for each import Node asks the disk for the file, its real path and its
-// package. A module of ours that names another needs none of that.
+// A faster module resolver for tapmesh's own files. The daemon has hundreds of modules, and for each import Node reads
+// the file's status, real path and package from disk. Relative imports within tapmesh need none of that.
 import { registerHooks } from 'node:module'
 
 const OURS = new URL('../../../', import.meta.url).href
-/** Packages have JavaScript. */
+/** An installed package contains JavaScript, and a working tree TypeScript. */
 const [ENDING, FORMAT] = import.meta.url.endsWith('.ts') ? ['.ts', 'module-typescript'] : ['.js', 'module']
 
 let isRegistered = false
 
-/** From now on, in this thread. */
+/** Applies to later imports in this thread. */
 export function resolveOwnModulesAtOnce(): void {
   if (isRegistered) return
   isRegistered = true

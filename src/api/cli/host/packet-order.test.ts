@@ -4,7 +4,7 @@ import { PacketOrder } from './packet-order.ts'
 const at = (wallMs: number) => ({ wallMs })
 const times = (packets: { wallMs: number }[]) => packets.map(({ wallMs }) => wallMs)
 
-test('what arrives within the window finds its place, and what comes later is not held up', t => {
+test('packets that arrive within the window are sorted, and later ones are not held up', t => {
   const order = new PacketOrder(200)
   order.add([at(10), at(30)], 1000)
   t.deepEqual(order.take(1100), [])
@@ -15,7 +15,7 @@ test('what arrives within the window finds its place, and what comes later is no
   t.deepEqual(order.rest(), [])
 })
 
-test('the rest comes in order, too', t => {
+test('the remaining packets are flushed in order', t => {
   const order = new PacketOrder(2000)
   order.add([at(3)], 0)
   order.add([at(1), at(2)], 1)

@@ -1,4 +1,4 @@
-// Round trips of one way: sums of several probes, and their line in a table.
+// Round-trip statistics of one path: combines several probes, and formats them as a table row.
 import type { PingView } from '../../client.ts'
 
 export type PingLine = NonNullable<PingView['underlay']>
@@ -17,7 +17,7 @@ export function addPingLine(sum: PingLine, next: PingLine): PingLine {
   }
 }
 
-/** @param line null: it was not measured */
+/** @param line null if the path was not measured */
 export function lineCells(name: string, line: PingLine | null): string[] {
   return line === null ? [name, '-', '-', '-', '-'] : [
     name, `${Math.round((1 - line.received / line.sent) * 100)} %`,

@@ -1,5 +1,4 @@
-// Echoes to a task or service, through the overlay: from a task of this node, or from one that is there
-// only for that.
+// Pings a task or service through the overlay, from a task of this node or from a temporary one.
 import { setTimeout as delay } from 'node:timers/promises'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Client, EchoView } from '../../client.ts'
@@ -8,7 +7,7 @@ import { addPingLine, lineCells, PING_HEADING } from './ping-line.ts'
 
 const OWN_TASK = `ping-${process.pid}`
 const INTERVAL_MS = 300
-/** Of an echo without an answer, with all that belongs to it. */
+/** The longest that one echo request without a reply takes, including overhead. */
 const ECHO_SECONDS_MAX = 3
 
 type Repeat = (count: number, ask: () => Promise<EchoView>, add: (sum: EchoView, next: EchoView) => EchoView,
@@ -16,7 +15,7 @@ type Repeat = (count: number, ask: () => Promise<EchoView>, add: (sum: EchoView,
 type Asked = Readonly<{ client: Client; to: string; from: string | undefined; count: number; repeat: Repeat
   ipv6: boolean }>
 
-/** @throws NotFoundError nothing is called `to` */
+/** @throws NotFoundError if nothing has the name `to` */
 export async function echoes(asked: Asked): Promise<EchoView> {
   try {
     return await echoesFrom(asked)
@@ -31,13 +30,16 @@ async function echoesFrom({ client, count, from, ipv6, repeat, to }: Asked): Pro
   let before: EchoView | null = null
   return repeat(count, async () => {
     if (before !== null) await delay(INTERVAL_MS)
-    // All of them go the way that the first one went.
+    // All requests use the same source as the first.
     before = await client.ping(to, { count: 1, from: before?.from ?? from, ipv6 })
     return before
   }, (sum, next) => ({ ...next, ...addPingLine(sum, next), notes: [...new Set([...sum.notes, ...next.notes])] }))
 }
 
-/** No task of this node is in the network. If we are killed, it ends by itself. */
+/**
+ * Pings from a temporary task, when this node has none in the network. The task exits by itself if this process is
+ * killed.
+ */
 async function fromOwnTask(asked: Asked, network: string): Promise<EchoView> {
   const { client, count } = asked
   const { id, name } = await client.runTask({ name: OWN_TASK, networks: [{ network }], remove: true,

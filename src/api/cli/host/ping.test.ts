@@ -1,11 +1,11 @@
-// Echoes to nodes, as they always were, and through the overlay to all else.
+// Pings to nodes, which work as in earlier releases, and pings through the overlay to everything else.
 import test from 'ava'
 import { until } from '../../../base/until.test-kit.ts'
 import { silentAddresses } from '../../../daemon/fake-kernel/kernel.test-kit.ts'
 import { addWorker } from '../../server/daemon.test-kit.ts'
 import { clusterLab, lab } from '../cli.test-kit.ts'
 
-test('a node comes first, and what it says is as it was', async t => {
+test("a node's name takes precedence, and its output is unchanged", async t => {
   const manager = await clusterLab(t)
   await addWorker(t, manager)
   const { code, stdout } = await manager.run('ping', '-c', '1', 'node2')
@@ -22,7 +22,7 @@ test('a task or service, from a task of this node', async t => {
   t.is((await run('ping', '-c', '2', '--from', 'two', 'web', '-f', '{{.from}} {{.sent}}')).stdout, 'two 2\n')
 })
 
-test('no answer is exit code 1', async t => {
+test('no reply gives exit code 1', async t => {
   const { run } = await lab(t)
   silentAddresses.add('10.0.1.99')
   const { code, stdout } = await run('ping', '-c', '1', '10.0.1.99')
@@ -30,7 +30,7 @@ test('no answer is exit code 1', async t => {
   t.regex(stdout, /^overlay +100 % +- +- +-$/m)
 })
 
-test('no answer from another node points to the tunnel', async t => {
+test('no reply from another node points to the tunnel', async t => {
   const manager = await clusterLab(t)
   const worker = await addWorker(t, manager)
   await until(async () => (await worker.client.networks()).some(({ name }) => name === 'mynet'), 'the network')
@@ -43,7 +43,7 @@ test('no answer from another node points to the tunnel', async t => {
     + 'tapmesh drops the packet\n' })
 })
 
-test('without a task in the network there is one for the time', async t => {
+test('without a task in the network, a temporary one is used', async t => {
   const { client, lastInput, run } = await lab(t)
   await client.createNetwork({ name: 'other', subnet: '10.9.0.0/24' })
   const { code, stdout } = await run('ping', '-c', '1', '10.9.0.7')
@@ -53,7 +53,7 @@ test('without a task in the network there is one for the time', async t => {
   t.deepEqual((await client.tasks()).map(({ name }) => name), ['web'])
 })
 
-test('what is nowhere is named', async t => {
+test('an unknown target is named in the error', async t => {
   const { run } = await lab(t)
   t.regex((await run('ping', 'none')).stderr, /^tapmesh: this node is not part of a cluster; /)
   await run('init')

@@ -1,4 +1,5 @@
-// tapmesh _plugin: what container engines call by bin/tapmesh-plugin. Netavark says a verb, CNI no word at all.
+// tapmesh _plugin: what container engines call through bin/tapmesh-plugin. Netavark passes a verb, and CNI no
+// arguments.
 import type { Command } from 'commander'
 import { LimitError } from '../../../base/errors.ts'
 import { readAtMost } from '../../../base/read-stream.ts'

@@ -1,4 +1,4 @@
-// tapmesh report: one file with what somebody needs who looks for a fault, and without secrets.
+// tapmesh report: writes one archive with what troubleshooting needs, and without secrets.
 import { buffer } from 'node:stream/consumers'
 import type { Command } from 'commander'
 import { octetsText } from '../../../base/text.ts'
@@ -37,7 +37,7 @@ export function define(command: Command): void {
   addExample(command, 'tapmesh report', 'tapmesh report -o /tmp/report.tar.gz', 'tapmesh report -o - | tar tz')
 }
 
-/** "20261224-183000", by the clock here */
+/** "20261224-183000", in local time. */
 function dateText(now: Date): string {
   const two = (value: number): string => String(value).padStart(2, '0')
   return `${now.getFullYear()}${two(now.getMonth() + 1)}${two(now.getDate())}-${

@@ -1,4 +1,4 @@
-// What `tapmesh status` says of a host that stands in the way.
+// How `tapmesh status` reports a host whose configuration blocks traffic.
 import test from 'ava'
 import { lab } from '../cli.test-kit.ts'
 import { statusText } from './status.ts'
@@ -6,7 +6,7 @@ import { statusText } from './status.ts'
 const REASON = 'chain FORWARD of iptables-nft drops what tasks send out'
 const HELP = ['iptables-nft -I FORWARD -i tmg+ -j ACCEPT', 'sysctl -w a=1']
 
-test('what is in the way, and each command that helps on a line of its own', async t => {
+test('each obstacle is shown, with each fixing command on its own line', async t => {
   const status = await (await lab(t)).client.status()
   const text = statusText({ ...status, obstacles: [{ hinders: 'way out', reason: REASON, help: HELP }] }, 0)
   t.true(text.includes(`\n\nBlocked    egress: ${REASON}. To fix:\n  ${HELP.join('\n  ')}\n\n`))

@@ -1,4 +1,4 @@
-// tapmesh ui as it is typed: what is refused, and what it prints.
+// The command `tapmesh ui`: what it refuses, and what it prints.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -11,7 +11,7 @@ const refusals: [name: string, words: string[], why: RegExp][] = [
   ['a token that could be guessed', ['--token-file', 'short'],
     /must be at least 16 printable ASCII characters.*openssl rand -hex 24/],
 ]
-test('wrong words are named', async t => {
+test('invalid options are named', async t => {
   const { folder, run } = await stubLab(t, {})
   writeFileSync(join(folder, 'short'), 'secret\n')
   await Promise.all(refusals.map(async ([name, words, why]) => {
@@ -22,13 +22,13 @@ test('wrong words are named', async t => {
   }))
 })
 
-test('without a daemon it says so and ends', async t => {
+test('without a daemon it reports that and exits', async t => {
   const { folder } = await stubLab(t, {})
   const { ended } = start(t, ['--socket', join(folder, 'none'), 'ui'])
   t.like(await ended, { code: 1 })
 })
 
-test('it prints one address, with the token that it made, and ends by Ctrl-C', async t => {
+test('it prints one URL with the generated token, and exits on Ctrl-C', async t => {
   const { socketPath } = await lab(t)
   const { child, ended, seen } = start(t, ['--socket', socketPath, 'ui', '--listen', '127.0.0.1:0', '--token'])
   await new Promise(resolve => child.stdout.once('data', resolve))

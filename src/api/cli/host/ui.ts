@@ -1,4 +1,4 @@
-// tapmesh ui: a live page of the cluster, for the browser.
+// tapmesh ui: serves a live web UI of the cluster.
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -10,7 +10,7 @@ import { addExample } from '../words.ts'
 
 const LISTEN = '127.0.0.1:4780'
 const TOKEN_OCTETS = 24
-/** Below that it could be guessed. */
+/** A shorter token could be guessed. */
 const TOKEN_LENGTH_MIN = 16
 
 type Options = { listen: string; token?: boolean; tokenFile?: string; host: string[] }
@@ -46,7 +46,7 @@ export function define(command: Command): void {
       }
       await stop.promise
       ui.close()
-      // Questions to the daemon may be under way, and nobody waits for them.
+      // Requests to the daemon may still be pending, and their results are no longer needed.
       process.exit()
     })
   addExample(command, 'tapmesh ui', 'tapmesh ui --listen 192.168.56.11:4780 --token-file /root/ui-token')

@@ -1,4 +1,4 @@
-// The commands for images, and what `run` and `service create` take for one.
+// The image commands, and when `run` and `service create` treat an argument as an image.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { ConflictError } from '../../../base/errors.ts'
 import { makeClient } from '../../client.ts'
 import { clusterLab, emptyLab, stubLab } from '../cli.test-kit.ts'
 
-test('images are pulled, shown and removed in the words of Docker', async t => {
+test("images are pulled, shown and removed with Docker's commands", async t => {
   const { run } = await emptyLab(t)
   t.is((await run('pull', 'nginx')).stdout, 'docker.io/library/nginx:latest\n')
   t.regex((await run('images')).stdout,
@@ -95,7 +95,7 @@ test('--with-registry-auth shares the login first, and warns if there is none', 
   t.deepEqual(lastInput('shareLogin'), { image: 'a.example/app:2' })
 })
 
-test('a daemon from before an upgrade takes the word for a program', async t => {
+test('a daemon from before an upgrade treats the argument as a program', async t => {
   const bodies: Record<string, unknown>[] = []
   const directory = await mkdtemp(join(tmpdir(), 'tapmesh-old-'))
   t.teardown(() => rm(directory, { recursive: true }))

@@ -1,4 +1,4 @@
-// tapmesh image load: images of an archive, for nodes that reach no registry.
+// tapmesh image load: loads images from an archive, for nodes that cannot reach a registry.
 import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -22,7 +22,10 @@ export function define(command: Command): void {
   addExample(command, 'tapmesh image load -i app.tar', 'ssh build podman save app | tapmesh image load')
 }
 
-/** null: the daemon cannot read it. podman seeks in the file, and takes a colon for the start of an image name. */
+/**
+ * Returns null if the daemon cannot read the file itself: podman seeks in it, and treats a colon as the start of an
+ * image name.
+ */
 async function pathForDaemon(input: string): Promise<string | null> {
   const path = resolve(input)
   if (input === '-' || /[:\uFFFD]|^\/(?:dev\/fd\/|dev\/stdin$|proc\/)/u.test(path)) return null

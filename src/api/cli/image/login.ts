@@ -1,5 +1,5 @@
-// tapmesh login, logout: the credentials with which images are pulled. The password goes by the daemon's socket,
-// so no command line ever holds it.
+// tapmesh login, logout: manage the credentials for image pulls. The password goes through the daemon's socket, so it
+// never appears on a command line.
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { text as textOf } from 'node:stream/consumers'
@@ -9,7 +9,7 @@ import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
-/** What both mean without a name, as in Docker. */
+/** The default registry of both commands, as in Docker. */
 const REGISTRY = 'docker.io'
 
 type Options = { username?: string; passwordStdin?: boolean; local?: boolean }
@@ -47,7 +47,7 @@ export function define(command: Command): void {
     : ['tapmesh logout registry.example:5000'])
 }
 
-/** @param isHidden what is typed is not shown */
+/** @param isHidden do not echo the input */
 async function ask(question: string, isHidden: boolean): Promise<string> {
   if (!process.stdin.isTTY) throw new UsageError('cannot prompt for credentials: stdin is not a terminal; specify '
     + '--username and --password-stdin')

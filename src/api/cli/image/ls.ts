@@ -1,4 +1,4 @@
-// tapmesh image ls: Docker's columns, a row for each name.
+// tapmesh image ls: Docker's columns, with one row for each name.
 import type { Command } from 'commander'
 import { digestOf, repositoryOf } from '../../../cluster/services/spec/image-names.ts'
 import type { ImageView } from '../../client.ts'
@@ -33,7 +33,7 @@ export function define(command: Command): void {
   addExample(command, 'tapmesh image ls', "tapmesh image ls --format '{{.Repository}}:{{.Tag}}'")
 }
 
-/** One that was pulled by its digest has a repository and no tag. */
+/** An image that was pulled by digest has a repository but no tag. */
 export function rowsOf(image: ImageView): Row[] {
   const digestIn = (repository: string): string =>
     digestOf(image.digests.find(one => repositoryOf(one) === repository) ?? '') || NONE

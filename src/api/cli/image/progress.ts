@@ -1,4 +1,4 @@
-// What this node pulls, shown in one line of the terminal while a command waits for it.
+// Shows this node's image pulls on one line of the terminal while a command waits for them.
 import { setTimeout as delay } from 'node:timers/promises'
 import { plural, printableLine } from '../../../base/text.ts'
 import type { Client, PullView } from '../../client.ts'
@@ -6,7 +6,7 @@ import type { Client, PullView } from '../../client.ts'
 const LOOK_MS = 500
 const CLEAR = '\r\u001b[2K'
 
-/** @param work that may wait for images. Where stderr is no terminal nothing is shown. */
+/** @param work an operation that may wait for images. Nothing is shown unless stderr is a terminal. */
 export async function showingPulls<T>(client: Client, work: Promise<T>): Promise<T> {
   if (!process.stderr.isTTY) return work
   const over = new AbortController()

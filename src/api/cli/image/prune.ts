@@ -1,4 +1,4 @@
-// tapmesh image prune: removes images that no task or service needs, after a question.
+// tapmesh image prune: after confirmation, removes images that no task or service needs.
 import type { Command } from 'commander'
 import { confirm } from '../confirm.ts'
 import { clientOf } from '../connect.ts'

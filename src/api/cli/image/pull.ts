@@ -1,4 +1,4 @@
-// tapmesh image pull: prints the name with its registry, as the last line of Docker's does.
+// tapmesh image pull: prints the name with its registry, like the last line of `docker pull`.
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'

@@ -1,4 +1,4 @@
-// tapmesh image rm: says what is gone as Docker does.
+// tapmesh image rm: prints what it removed, as Docker does.
 import type { Command } from 'commander'
 import type { ImagesRemoved } from '../../client.ts'
 import { clientOf } from '../connect.ts'

@@ -1,5 +1,5 @@
-// tapmesh secret create, config create: prints the id. The content comes from a file or the standard
-// input and goes to the daemon by its socket, so no command line ever holds it.
+// tapmesh secret create, config create: prints the ID. The content comes from a file or stdin and goes through the
+// daemon's socket, so it never appears on a command line.
 import { createReadStream } from 'node:fs'
 import type { Command } from 'commander'
 import { LimitError, UsageError } from '../../../base/errors.ts'
@@ -40,7 +40,7 @@ export function define(command: Command): void {
     : ['tapmesh config create site.conf ./site.conf'])
 }
 
-/** @throws LimitError as soon as there is too much of it */
+/** @throws LimitError as soon as the content exceeds the limit */
 async function contentOf(file: string, octetsMax: number): Promise<Buffer> {
   try {
     return await readAtMost(file === '-' ? process.stdin : createReadStream(file), octetsMax,

@@ -1,5 +1,5 @@
-// tapmesh secret inspect, config inspect: a JSON array in Docker's shape, or lines for people. Nobody is
-// shown what a secret holds.
+// tapmesh secret inspect, config inspect: a JSON array in Docker's format, or readable text. A secret's content is
+// never shown.
 import type { Command } from 'commander'
 import { configInspection, secretInspection } from '../../docker/views/secret.ts'
 import { defineInspect } from '../inspections.ts'

@@ -24,7 +24,7 @@ const CONFIGS: Listing<SecretView> = {
   labels: ({ labels }) => labels,
 }
 
-/** Docker's secrets may come from a program, which stands there. */
+/** Docker shows the driver of externally stored secrets in this column. It is always empty here. */
 const SECRETS: Listing<SecretView> = {
   ...CONFIGS,
   columns: { ...CONFIGS.columns, Driver: { heading: 'DRIVER', of: () => '' } },

@@ -1,4 +1,4 @@
-// tapmesh secret rm, config rm: prints the name of each that it removed.
+// tapmesh secret rm, config rm: prints the name of each removed object.
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
 import { actOnEach } from '../output.ts'

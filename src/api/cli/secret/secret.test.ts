@@ -1,4 +1,4 @@
-// secret and config on the command line.
+// The `secret` and `config` commands.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -20,7 +20,7 @@ test('a secret comes from a file, and is shown without its content', async t => 
   t.is((await run('secret', 'rm', 'key')).stdout, 'key\n')
 })
 
-test('a config comes from the standard input, and is shown whole', async t => {
+test('a config comes from stdin, and is shown with its content', async t => {
   const { run, socketPath } = await clusterLab(t)
   const creating = start(t, ['--socket', socketPath, 'config', 'create', 'site.conf', '-'])
   creating.child.stdin.end('a b\n')
@@ -30,7 +30,7 @@ test('a config comes from the standard input, and is shown whole', async t => {
   t.regex((await run('config', 'ls')).stdout, /^ID +NAME +CREATED +UPDATED\n/)
 })
 
-test('a file that is not there, too long, or not said', async t => {
+test('a file that is missing, too long or not specified is refused', async t => {
   const { folder, run } = await emptyLab(t)
   t.like(await run('secret', 'create', 'key', '/none'), { code: 2,
     stderr: "tapmesh: no such file: /none; see 'tapmesh secret create --help'\n" })
@@ -60,7 +60,7 @@ for (const [words, message] of wrong) {
   test(`refused: --secret ${words}`, t => t.throws(() => contentOf('--secret', words), { instanceOf: UsageError, message }))
 }
 
-test('services are asked for with both, and changed', async t => {
+test('services are created and updated with secrets and configs', async t => {
   const { client, lastInput, run } = await clusterLab(t)
   for (const name of ['key', 'new']) await client.createSecret({ name, data: 'YWJj' })
   await client.createConfig({ name: 'site.conf', data: 'YWJj' })

@@ -1,5 +1,5 @@
-// Secrets and configs in the words of Docker. One file for a command serves both: what it is about is
-// the name of the group in which it stands.
+// Secrets and configs in Docker's output formats. Each command's file serves both kinds, and takes the kind from the
+// name of its parent command.
 import type { Command } from 'commander'
 import { printableLine } from '../../../base/text.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'

@@ -1,4 +1,4 @@
-// tapmesh stack config: what the files say together, as `docker stack config` prints it.
+// tapmesh stack config: prints the merged stack files, as `docker stack config` does.
 import type { Command } from 'commander'
 import { Document, Scalar, visit } from 'yaml'
 import { UNUSUAL_SPACE } from '../../../base/encoding.ts'
@@ -10,7 +10,7 @@ import { addFileOption } from './file-option.ts'
 import { readStack } from './file/read.ts'
 import type { Stack } from './file/shape.ts'
 
-/** Only escapes keep these characters as they are. */
+/** These characters survive in YAML only if they are escaped. */
 const INVISIBLE = new RegExp(`(?!\\n)\\p{Cc}|[\\u2028\\u2029]|${UNUSUAL_SPACE.source}`, 'gu')
 
 export function define(command: Command): void {
@@ -30,7 +30,7 @@ export function define(command: Command): void {
 /** A stack file with the same effect, in any directory and environment. Docker reads it as YAML 1.1. */
 function stackText(stack: Stack): string {
   const document = new Document(stack, { sortMapEntries: true, aliasDuplicateObjects: false, compat: 'yaml-1.1' })
-  // Their variables are in "environment".
+  // The variables from env_file are already in "environment".
   for (const name of Object.keys(stack.services ?? {})) document.deleteIn(['services', name, 'env_file'])
   visit(document, { Scalar(role, node) {
     if (typeof node.value !== 'string') return

@@ -1,4 +1,4 @@
-// tapmesh stack rm: the services of a stack end, and its networks, policies, secrets and configs go with them.
+// tapmesh stack rm: removes a stack's services, and then its networks, policies, secrets and configs.
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'

@@ -1,4 +1,4 @@
-// tapmesh stack services: those of one stack, as `service ls` lists all.
+// tapmesh stack services: lists one stack's services in the format of `service ls`.
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
 import { addListOptions, type ListOptions, printList } from '../listing.ts'

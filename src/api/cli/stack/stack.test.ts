@@ -1,4 +1,4 @@
-// Stacks.
+// The `stack` commands.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -23,7 +23,7 @@ volumes: {files: }
 configs: {conf: {file: site.conf}}
 `
 
-test('a stack is made, changed, listed and removed', async t => {
+test('a stack is created, changed, listed and removed', async t => {
   const { client, folder, requests, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')
   writeFileSync(path, FILE)
@@ -56,7 +56,7 @@ test('a stack is made, changed, listed and removed', async t => {
   t.like(await run('stack', 'rm', 'shop'), { code: 1, stderr: 'tapmesh: nothing found in stack: shop\n' })
 })
 
-test('what cannot be is refused before anything is made', async t => {
+test('an invalid stack is refused before anything is created', async t => {
   const { client, folder, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')
   for (const [text, why] of [
@@ -81,7 +81,7 @@ test('what cannot be is refused before anything is made', async t => {
   t.deepEqual([...await client.services(), ...await client.networks()].filter(({ name }) => name.includes('shop')), [])
 })
 
-test('a service that is not of the stack is left alone', async t => {
+test('a service that does not belong to the stack is left alone', async t => {
   const { folder, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')
   writeFileSync(path, 'services: {web: {image: a}}')
@@ -91,7 +91,7 @@ test('a service that is not of the stack is left alone', async t => {
   t.regex(stderr, /service "shop_web" already exists and is not part of stack "shop"/)
 })
 
-test('config writes out what anchors stand for', async t => {
+test('config expands YAML anchors', async t => {
   const { folder, run } = await stubLab(t, {})
   const path = join(folder, 'stack.yml')
   writeFileSync(path, 'x-logs: &logs {driver: local}\nservices: {web: {image: site, logging: *logs}}\n')

@@ -1,4 +1,4 @@
-// What the commands for stacks share.
+// Code shared by the `stack` commands.
 import { NotFoundError, UsageError } from '../../../base/errors.ts'
 import type { Client, ServiceView } from '../../client.ts'
 import { STACK_LABEL } from './file/plan.ts'
@@ -11,7 +11,7 @@ export function checkStackName(name: string): void {
     + 'starting with a letter or digit')
 }
 
-/** @throws NotFoundError as Docker does, when nothing has its name */
+/** @throws NotFoundError as Docker does, if no service belongs to the stack */
 export async function servicesOf(client: Client, stack: string): Promise<ServiceView[]> {
   const found = (await client.services()).filter(({ spec }) => spec.labels[STACK_LABEL] === stack)
   if (found.length === 0) throw new NotFoundError(`nothing found in stack: ${stack}`, { stack })

@@ -1,4 +1,4 @@
-// tapmesh attach: back to a task that runs.
+// tapmesh attach: attaches to a running task.
 import type { Command } from 'commander'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Client, TaskView } from '../../client.ts'
@@ -49,7 +49,7 @@ async function attachTo(client: Client, task: TaskView, isInteractive: boolean, 
   const window = tty ? await ownWindow() : null
   const connection = await client.attachTask(task.id)
   if (window !== null) {
-    // Another size for a moment: a program that uses the whole screen draws it anew.
+    // Change the size briefly, so that a full-screen program redraws itself.
     connection.resize({ ...window, rows: window.rows + 1 })
     connection.resize(window)
   }

@@ -1,27 +1,28 @@
-// Being at a task: what we read is its stdin, what it writes is ours.
+// An attached session: this process's stdin goes to the task, and the task's output to this process's stdout and
+// stderr.
 import { ApiError } from '../../../base/errors.ts'
 import type { TaskConnection, WaitView } from '../../client.ts'
 import { DetachKeys } from '../../values/detach-keys.ts'
 import { writeOutput } from './log-options.ts'
 import { giveTerminal, onWindowChange } from './own-terminal.ts'
 
-/** Where one can be: a task, by its daemon, or a terminal of ours. */
+/** The other end of a session: a task through its daemon, or a terminal that this process created. */
 export type AttachedTo = Pick<TaskConnection, 'close' | 'endInput' | 'output' | 'resize' | 'write'>
 
 export type AttachHow = Readonly<{
-  /** What we read goes to the task. */
+  /** Whether stdin is forwarded to the task. */
   isInteractive: boolean
   /** The task has a terminal. */
   tty: boolean
   detachKeys: Uint8Array
-  /** Fires when we are to leave. */
+  /** Aborts to detach. */
   left?: AbortSignal | undefined
 }>
 
 /**
- * Stays until the task has ended.
- * @returns how it has ended; null: the detach keys were typed, or `left` has fired
- * @throws  ApiError the daemon has gone
+ * Stays attached until the task exits.
+ * @returns how it exited, or null if the detach keys were typed or `left` was aborted
+ * @throws ApiError if the daemon goes away
  */
 export async function stayAttached(connection: AttachedTo, how: AttachHow): Promise<WaitView | null> {
   const { detachKeys, isInteractive, left, tty } = how
@@ -49,7 +50,7 @@ export async function stayAttached(connection: AttachedTo, how: AttachHow): Prom
   throw new ApiError('the daemon closed the connection; the task is still running')
 }
 
-/** @returns stops reading, so that nothing of ours keeps this process */
+/** @returns a function that stops reading, so that stdin does not keep this process alive */
 function passInput(connection: AttachedTo, keys: DetachKeys | null, leave: () => void): () => void {
   const { stdin } = process
   stdin.on('data', (octets: Buffer) => {

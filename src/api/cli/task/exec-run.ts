@@ -1,4 +1,4 @@
-// Running a command beside a task: with our stdin, stdout and stderr, or in the background.
+// Runs an `exec` command with this process's stdin, stdout and stderr, or in the background.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
@@ -7,7 +7,7 @@ import { EXIT_SIGNAL_BASE } from '../failure.ts'
 import type { ExecWords } from '../../../daemon/runtime/tasks/exec-words.ts'
 
 const PASSED_ON = ['SIGTERM', 'SIGHUP'] as const
-/** The terminal sends these to the program itself; we only must not end before it. */
+/** The terminal sends these signals to the program directly; this process only has to outlive it. */
 const LEFT_TO_IT = ['SIGINT', 'SIGQUIT'] as const
 
 /**
@@ -33,7 +33,7 @@ export async function runInherited({ argv, env }: ExecWords): Promise<number> {
   }
 }
 
-/** It has no terminal of ours, and what it writes is nobody's. */
+/** The command gets no terminal, and its output is discarded. */
 export async function runInBackground({ argv, env }: ExecWords): Promise<void> {
   const [file = '', ...args] = argv
   const child = spawn(file, args, { stdio: 'ignore', detached: true, env })

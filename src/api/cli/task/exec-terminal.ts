@@ -1,5 +1,5 @@
-// Running a command beside a task at a terminal of its own, which is copied to ours. It is loaded only then,
-// for it brings libc with it.
+// Runs an `exec` command on its own pseudo-terminal, which is relayed to the user's. This file is loaded on demand,
+// because it loads the libc bindings.
 import { chownSync, closeSync, openSync, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ReadStream } from 'node:tty'
@@ -15,24 +15,24 @@ import type { ExecWords } from '../../../daemon/runtime/tasks/exec-words.ts'
 import { ownWindow } from './own-terminal.ts'
 
 /**
- * It stays the parent, so that nobody who may live longer holds descriptor 3, by which its end is seen.
- * Keys reach the command by themselves. When we are killed the kernel hangs up on this one, and with its end
- * on all others there.
+ * The shell stays the parent, so that no longer-lived process inherits descriptor 3, whose closing signals the exit.
+ * Keys reach the command directly. If this process is killed, the kernel sends SIGHUP to the shell, and on its exit to
+ * the other processes on that terminal.
  */
 const AT_TERMINAL = 'trap : INT TERM QUIT; ("$@") 3>&-; exit $?'
-/** Nothing else of a program that writes nothing keeps this process. */
+/** The period of a timer that keeps this process alive while the program writes nothing. */
 const ALIVE_MS = 1000
-/** A terminal does not say when there is room for more input. */
+/** A terminal does not signal when it can take more input, so it is polled. */
 const FULL_LOOK_MS = 5
 
 type How = Omit<AttachHow, 'tty'> & {
-  /** crun makes one more terminal, and does not tell it of each change of ours. */
+  /** crun creates a second terminal, and does not forward every size change to it. */
   isInside: boolean
-  /** Whose terminal it is: programs open it by its name, too. */
+  /** The terminal's owner, because programs also open it by name. */
   uid: number
 }
 
-/** @returns its exit code; null: the detach keys were typed, and it runs on */
+/** @returns the exit code, or null if the detach keys were typed and the command keeps running */
 export async function runAtTerminal({ argv, env }: ExecWords, { isInside, uid, ...how }: How): Promise<number | null> {
   const { master, path } = openTerminal(await ownWindow())
   chownSync(path, uid, statSync(path).gid)
@@ -49,7 +49,7 @@ export async function runAtTerminal({ argv, env }: ExecWords, { isInside, uid, .
   }
 }
 
-/** The terminal that we have made, as if it were that of a task. */
+/** A terminal that this process created, with the interface of a task's connection. */
 class OwnTerminal implements AttachedTo {
   readonly #master: number
   readonly #source: ReadStream
@@ -73,7 +73,7 @@ class OwnTerminal implements AttachedTo {
   }
 
   endInput(): void {
-    // The end of a terminal's input is a key.
+    // On a terminal, the user ends the input with a key.
   }
 
   resize(window: Parameters<AttachedTo['resize']>[0]): void {
@@ -82,7 +82,7 @@ class OwnTerminal implements AttachedTo {
     this.#onResize(window)
   }
 
-  /** The command runs on, and somebody must read what it writes, or it would wait. */
+  /** The command keeps running, so `cat` must drain its output, or it would block. */
   close(): void {
     if (!this.#isOpen) return
     setBlocking(this.#master)
@@ -97,7 +97,7 @@ class OwnTerminal implements AttachedTo {
     try {
       for await (const octets of this.#source as AsyncIterable<Buffer>) yield { from: 'stdout', octets: crun.take(octets) }
     } catch {
-      // EIO: nobody has the other end any more.
+      // EIO: no process has the other end open any more.
     }
     if (!this.#isOpen) return
     if (crun.rest.length > 0) yield { from: 'stdout', octets: crun.rest }

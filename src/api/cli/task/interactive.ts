@@ -1,4 +1,4 @@
-// tapmesh run -i and -t in the foreground: we are attached to the task from its first octet on.
+// tapmesh run -i and -t in the foreground: attaches to the task before its first byte of output.
 import type { Client, TaskRun } from '../../client.ts'
 import { stayAttached } from './attached.ts'
 import { exitCodeOf, leftRunning, SignalProxy, startTask } from './foreground.ts'

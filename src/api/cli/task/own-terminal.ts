@@ -1,16 +1,16 @@
-// The terminal that we were started in, while it belongs to a program elsewhere.
+// The terminal that this process was started in, while a remote program uses it.
 import { ConflictError } from '../../../base/errors.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 
-/** It is loaded when there is a terminal to set, for it brings libc with it. */
+/** Loaded on demand, because it loads the libc bindings. */
 const loadTerminal = () => import('../../../kernel/process/terminal.ts')
 
-/** @throws ConflictError in Docker's words: keys cannot come from elsewhere */
+/** @throws ConflictError with Docker's message, if stdin is not a terminal */
 export function checkOwnTerminal(): void {
   if (process.stdin.isTTY !== true) throw new ConflictError('the input device is not a TTY')
 }
 
-/** null: neither stdout nor stdin is a terminal. */
+/** Returns null if neither stdout nor stdin is a terminal. */
 export async function ownWindow(): Promise<WindowSize | null> {
   if (!process.stdout.isTTY && !process.stdin.isTTY) return null
   const { windowOf } = await loadTerminal()
@@ -18,8 +18,8 @@ export async function ownWindow(): Promise<WindowSize | null> {
 }
 
 /**
- * Keys go to the program as they are, from now on.
- * @returns puts all back; the end of this process does so, too, unless it is killed by SIGKILL
+ * Puts the terminal into raw mode, so that keys reach the program unchanged.
+ * @returns a function that restores it; so does the exit of this process, except by SIGKILL
  */
 export async function giveTerminal(): Promise<() => void> {
   const { makeRaw } = await loadTerminal()
@@ -31,7 +31,7 @@ export async function giveTerminal(): Promise<() => void> {
   }
 }
 
-/** @returns stops telling */
+/** @returns a function that stops the notifications */
 export function onWindowChange(tell: (window: WindowSize) => void): () => void {
   const look = (): void => void ownWindow().then(window => {
     if (window !== null) tell(window)

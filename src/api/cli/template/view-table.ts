@@ -1,10 +1,13 @@
-// "table TEMPLATE" for what has no columns of its own: the fields that the template names head them.
+// "table TEMPLATE" for objects without predefined columns: the template's field names become the headings.
 import { tableText } from '../table.ts'
 import { compileTemplate } from './template.ts'
 
 const TABLE = 'table '
 
-/** @returns null when `format` asks for no table; @throws UsageError when it is not well formed */
+/**
+ * @returns null if `format` is not a table format
+ * @throws UsageError if it is malformed
+ */
 export function viewTable(format: string): ((views: readonly unknown[]) => string) | null {
   if (!format.startsWith(TABLE)) return null
   const source = format.slice(TABLE.length)

@@ -1,4 +1,4 @@
-// Rates out of two readings of traffic: of links, services and tasks, a second each.
+// Computes per-second rates of links, services and tasks from two traffic readings.
 import type { NodeTrafficView, TrafficView } from '../../client.ts'
 
 export type Rates = Readonly<{ inFrames: number; inOctets: number; outFrames: number; outOctets: number }>
@@ -8,7 +8,7 @@ export type ServiceRate = Rates & Readonly<{ service: string; tasks: number }>
 
 type Pair = Readonly<{ before: NodeTrafficView; after: NodeTrafficView; seconds: number }>
 
-/** A pair of nodes that were both asked has one row: that of the first by name. */
+/** If both nodes of a pair were queried, the pair gets one row: that of the node whose name sorts first. */
 export function linkRates(before: TrafficView, after: TrafficView): LinkRate[] {
   const asked = new Set(after.nodes.map(({ node }) => node))
   return pairsOf(before, after).flatMap(pair => ratesOf(pair, ({ links }) => links,
@@ -23,7 +23,7 @@ export function taskRates(before: TrafficView, after: TrafficView): TaskRate[] {
     ({ task, node: pair.after.node, service, network, ...rates })))
 }
 
-/** Tasks of all nodes together. */
+/** Sums each service's tasks over all nodes. */
 export function serviceRates(before: TrafficView, after: TrafficView): ServiceRate[] {
   const tasks = taskRates(before, after).filter(({ service }) => service !== null)
   return [...Map.groupBy(tasks, ({ service }) => service!)].map(([service, own]) => ({
@@ -32,7 +32,7 @@ export function serviceRates(before: TrafficView, after: TrafficView): ServiceRa
   }))
 }
 
-/** Dropped frames by reason, of all nodes together, where any were dropped meanwhile. */
+/** The rates of dropped frames by reason, summed over all nodes. Reasons without new drops are omitted. */
 export function dropRates(before: TrafficView, after: TrafficView): Map<string, number> {
   const sums = new Map<string, number>()
   for (const { before: old, after: { drops }, seconds } of pairsOf(before, after)) {
@@ -49,18 +49,18 @@ function plus(a: Rates, b: Rates): Rates {
     outFrames: a.outFrames + b.outFrames, outOctets: a.outOctets + b.outOctets }
 }
 
-/** Nodes that were read twice. */
+/** The nodes that appear in both readings. */
 function pairsOf(before: TrafficView, after: TrafficView): Pair[] {
   const old = new Map(before.nodes.map(node => [node.node, node]))
   return after.nodes.flatMap(now => {
     const then = old.get(now.node)
     const seconds = then === undefined ? 0 : (now.monotonicMs - then.monotonicMs) / 1000
-    // After a restart of the machine the clock is an earlier one.
+    // The monotonic clock goes back when the machine reboots.
     return then === undefined || seconds <= 0 ? [] : [{ before: then, after: now, seconds }]
   })
 }
 
-/** A row that was not there had counted nothing. */
+/** A row that the earlier reading lacks counts from zero. */
 function ratesOf<T extends Rates>({ after, before, seconds }: Pair, rowsOf: (node: NodeTrafficView) => readonly T[],
   keyOf: (row: T) => string): T[] {
   const old = new Map(rowsOf(before).map(row => [keyOf(row), row]))
@@ -72,7 +72,7 @@ function ratesOf<T extends Rates>({ after, before, seconds }: Pair, rowsOf: (nod
   })
 }
 
-/** What counts less than before has begun anew. */
+/** A counter that has decreased was reset. */
 function growth(before: number, after: number): number {
   return after < before ? after : after - before
 }

@@ -1,9 +1,9 @@
-// The whole terminal, for as long as it is ours: lines that change in place, and keys.
+// Full-screen mode: lines that are redrawn in place, and key presses.
 import { constants } from 'node:os'
 import { EXIT_SIGNAL_BASE } from '../failure.ts'
 import { giveTerminal } from '../task/own-terminal.ts'
 
-/** Another screen, without a cursor, so that what stood there comes back; and all of that undone. */
+/** Switches to the alternate screen and hides the cursor; and the reverse, which restores the previous content. */
 const TAKE = '\u001b[?1049h\u001b[?25l'
 const GIVE_BACK = '\u001b[?25h\u001b[?1049l'
 const HOME = '\u001b[H'
@@ -11,14 +11,14 @@ const REST_OF_LINE = '\u001b[K'
 const REST_OF_SCREEN = '\u001b[J'
 const CTRL_C = '\u0003'
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
-/** Of a terminal that does not know its size. */
+/** Defaults for a terminal that does not report its size. */
 const COLUMNS = 80
 const ROWS = 24
 
 export type Size = Readonly<{ columns: number; rows: number }>
 
 export class Screen {
-  /** Fires when somebody has ended it; the reason is the exit code. */
+  /** Aborts when a key or a signal ends the program; the reason is the exit code. */
   readonly left: AbortSignal
   readonly #undo: (() => void)[] = []
 
@@ -26,7 +26,7 @@ export class Screen {
     this.left = left
   }
 
-  /** @param onChange a key was typed, or "": the size is another one */
+  /** @param onChange called with the key that was typed, or with "" after a resize */
   static async take(onChange: (key: string) => void): Promise<Screen> {
     const leaving = new AbortController()
     const screen = new Screen(leaving.signal)
@@ -57,8 +57,8 @@ export class Screen {
   }
 
   /**
-   * What lines may fill. In the last column the cursor would stand upon the last letter, which is then
-   * wiped with the rest of the line.
+   * The usable size. It excludes the last column, where the cursor would stay on the last character, and erasing the
+   * remainder of the line would erase it too.
    */
   get size(): Size {
     const { columns, rows } = process.stdout
@@ -72,7 +72,7 @@ export class Screen {
     process.stdout.write(HOME + shown.join('\r\n') + REST_OF_SCREEN)
   }
 
-  /** All is as it was. */
+  /** Restores the terminal. */
   giveBack(): void {
     for (const step of this.#undo.splice(0).reverse()) step()
   }

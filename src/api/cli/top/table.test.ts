@@ -17,7 +17,7 @@ function node(name: string, seconds: number, links: Record<string, Sums>, more: 
 
 const traffic = (...nodes: NodeTrafficView[]): TrafficView => ({ nodes, notes: [] })
 
-test('links: each pair once, and that of a VTEP that is no node', t => {
+test('links: one row for each pair, and one for a VTEP that is not a node', t => {
   const before = traffic(node('a', 10, { b: [0, 0, 10, 1000] }), node('b', 500, { a: [10, 1000, 0, 0] }))
   const after = traffic(node('a', 12, { b: [2, 250, 30, 251_000], '192.0.2.1': [0, 0, 4, 500] }),
     node('b', 502, { a: [30, 251_000, 2, 250] }))
@@ -28,12 +28,12 @@ test('links: each pair once, and that of a VTEP that is no node', t => {
   ])
 })
 
-test('a node that was not asked shows by the one that was', t => {
+test('a node that was not queried appears in the row of one that was', t => {
   const of = (octets: number) => traffic(node('b', octets, { a: [octets, octets, 0, 0] }))
   t.regex(tableOf(of(1), of(2), BY_RATE, WIDE)[1]!, /^b +a +mynet +0 +8 bit\/s/)
 })
 
-test('what began anew counts from zero, and who was not there before has no rate yet', t => {
+test('a counter that was reset counts from zero, and a new node has no rate yet', t => {
   const before = traffic(node('a', 10, { b: [500, 500, 500, 500] }))
   const after = traffic(node('a', 11, { b: [5, 100, 5, 100] }), node('c', 11, { d: [9, 9, 9, 9] }))
   t.is(tableOf(before, after, BY_RATE, WIDE).length, 2)
@@ -63,12 +63,12 @@ for (const [order, names] of orders) {
   })
 }
 
-test('only as many lines as there is room, and columns that matter most', t => {
+test('a small terminal gets the lines that fit and the most important columns', t => {
   const lines = tableOf(tasks(1), tasks(2), { subject: 'tasks', order: 'rate' }, { columns: 30, lines: 3 })
   t.deepEqual(lines, ['TASK    NODE   OUT   IN', 'own-a   a      0     72 bit/s', 'own-b   b      0     72 bit/s'])
 })
 
-test('a task of a service has its id only where there is room for all', t => {
+test("a service task's ID is shown only if the width is unlimited", t => {
   const look = (octets: number) => traffic(node('a', octets, {}, { tasks: [
     { task: 'web.1.aemd47wvf5ycjrijl518pzmdn', service: 'web', network: 'mynet', ...sums([1, octets, 1, 1]) }] }))
   const nameAt = (columns: number) => tableOf(look(1), look(2), { subject: 'tasks', order: 'rate' }, { columns, lines: 9 })[1]!
@@ -77,7 +77,7 @@ test('a task of a service has its id only where there is room for all', t => {
   t.is(nameAt(Infinity), 'web.1.aemd47wvf5ycjrijl518pzmdn')
 })
 
-test('drops of all nodes, those that grow', t => {
+test('drops are summed over all nodes, and only growing ones are shown', t => {
   t.is(dropsText(tasks(1), tasks(2)), 'dropped: 40/s no_vtep')
   t.is(dropsText(tasks(2), tasks(2)), '')
 })
@@ -86,4 +86,4 @@ const rates: [octets: number, text: string][] = [
   [0, '0'], [0.01, '1 bit/s'], [124, '992 bit/s'], [125, '1.0 kbit/s'], [124_999, '1.0 Mbit/s'],
   [2.5875e9, '20.7 Gbit/s'], [1e18, '8000000.0 Tbit/s'],
 ]
-for (const [octets, text] of rates) test(`${octets} octets a second`, t => t.is(bitRateText(octets), text))
+for (const [octets, text] of rates) test(`${octets} bytes a second`, t => t.is(bitRateText(octets), text))

@@ -1,4 +1,4 @@
-// The tables of `tapmesh top`: links, services or tasks, in the order that was asked for.
+// The tables of `tapmesh top`: links, services or tasks, in the requested order.
 import type { TrafficView } from '../../client.ts'
 import { type Listing, listText } from '../listing.ts'
 import { dropRates, linkRates, type LinkRate, type Rates, serviceRates, type ServiceRate, taskRates, type TaskRate } from './rates.ts'
@@ -8,7 +8,7 @@ export type Subject = typeof SUBJECTS[number]
 export const ORDERS = ['rate', 'in', 'out', 'name'] as const
 export type Order = typeof ORDERS[number]
 
-/** node2 stands before node10. */
+/** node2 sorts before node10. */
 const NAMES = new Intl.Collator('en', { numeric: true })
 const BITS = 8
 const UNITS = ['bit/s', 'kbit/s', 'Mbit/s', 'Gbit/s', 'Tbit/s']
@@ -31,7 +31,7 @@ const RATES = {
   FramesIn: { heading: 'FRAMES/S IN', of: ({ inFrames }: Rates) => frameText(inFrames) },
 }
 const RATE_NAMES = Object.keys(RATES)
-/** What goes first where a terminal has no room. */
+/** The columns that a narrow terminal loses first. */
 const SPARE = ['FramesIn', 'FramesOut', 'Network']
 
 function listing<T extends Rates>(columns: Listing<T>['columns'], elastic: string, ...spare: string[]): Listing<T> {
@@ -49,7 +49,7 @@ const SERVICES = listing<ServiceRate>({
   Tasks: { heading: 'TASKS', of: ({ tasks }) => String(tasks) },
 }, 'Service')
 const TASKS = listing<TaskRate>({
-  // Where there is little room a task of a service goes without its id, as `service ps` has it.
+  // If the width is limited, a service task is shown without its ID, as in `service ps`.
   Task: { heading: 'TASK', of: ({ service, task }, { room }) =>
     service === null || room === Infinity ? task : task.replace(/\.[0-9a-z]{25}$/, '') },
   Node: { heading: 'NODE', of: ({ node }) => node },
@@ -57,7 +57,7 @@ const TASKS = listing<TaskRate>({
 }, 'Task', 'Node')
 
 export type Shown = Readonly<{ subject: Subject; order: Order }>
-/** Columns, and lines with the heading; Infinity for all that there are. */
+/** The available columns, and lines including the heading. Infinity means unlimited. */
 export type Room = Readonly<{ columns: number; lines: number }>
 
 /** The heading and a line for each row. */
@@ -85,7 +85,7 @@ export function dropsText(before: TrafficView, after: TrafficView): string {
   return drops.length === 0 ? '' : `dropped: ${drops.map(([reason, rate]) => `${frameText(rate)}/s ${reason}`).join(', ')}`
 }
 
-/** Less than one in a second is not none. */
+/** Small rates keep a decimal, so that they are not rounded to zero. */
 function frameText(rate: number): string {
   return rate > 0 && rate < 9.95 ? rate.toFixed(1) : String(Math.round(rate))
 }

@@ -1,5 +1,5 @@
-// tapmesh top: how much passes at this moment, by link, service or task. It changes in place on a
-// terminal, and is a plain table elsewhere.
+// tapmesh top: current traffic by link, service or task. It updates in place on a terminal, and prints a plain table
+// otherwise.
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { printableLine } from '../../../base/text.ts'
@@ -15,9 +15,9 @@ import { dropsText, type Order, ORDERS, type Shown, type Subject, SUBJECTS, tabl
 const DELAY_MS = 1000
 const DELAY_MS_MAX = 3_600_000
 const TABLES_MAX = 1_000_000
-/** The first rates are to be there soon. */
+/** Short, so that the first rates appear soon. */
 const FIRST_DELAY_MS = 300
-/** Notes of nodes that are missing, on a terminal. */
+/** How many notes about missing nodes a terminal shows. */
 const NOTES_MAX = 2
 const KEYS = 'q quit   l links  s services  t tasks   r rate  i in  o out  n name'
 
@@ -66,7 +66,7 @@ async function plain(client: Client, { iterations = 1, node }: Options, shown: S
 
 async function live(client: Client, node: string, first: Shown, delayMs: number): Promise<void> {
   let shown = first
-  let before: TrafficView = await client.traffic(node) // what is wrong is said where people were
+  let before: TrafficView = await client.traffic(node) // so that an error is printed on the normal screen
   let after: TrafficView | null = null
   const draw = (): void => {
     if (after !== null) screen.show(linesOf(before, after, shown, screen))

@@ -1,4 +1,4 @@
-// tapmesh volume inspect: a JSON array in Docker's words.
+// tapmesh volume inspect: a JSON array in Docker's format.
 import type { Command } from 'commander'
 import { defineInspect } from '../inspections.ts'
 import { addExample } from '../words.ts'

@@ -1,4 +1,4 @@
-// tapmesh volume prune: removes volumes that no task or service needs, after a question.
+// tapmesh volume prune: after confirmation, removes volumes that no task or service needs.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { confirm } from '../confirm.ts'

@@ -1,8 +1,8 @@
-// The commands for volumes, and what services and tasks are asked to mount.
+// The volume commands, and the mount options of services and tasks.
 import test from 'ava'
 import { clusterLab, lab } from '../cli.test-kit.ts'
 
-test('volumes are made, shown and removed in the words of Docker', async t => {
+test("volumes are created, shown and removed with Docker's commands", async t => {
   const { client, folder, run } = await lab(t)
   t.is((await run('volume', 'create', '--label', 'a=b', 'data')).stdout, 'data\n')
   t.is((await run('volume', 'ls')).stdout, 'DRIVER   VOLUME NAME\nlocal    data\n')
@@ -21,7 +21,7 @@ test('volumes are made, shown and removed in the words of Docker', async t => {
   t.like(await run('volume', 'prune', '-af', '--filter', 'label!=keep'), { stdout: 'Deleted Volumes:\nold\n' })
 })
 
-test('a service is asked to mount, and shows it', async t => {
+test('a service gets the requested mounts, and shows them', async t => {
   const { lastInput, run } = await clusterLab(t)
   await run('service', 'create', '-d', '--name', 'web', '--mount', 'source=data,target=/data', '--read-only',
     '--tmpfs', '/tmp:size=1m', 'app')
@@ -37,7 +37,7 @@ test('a service is asked to mount, and shows it', async t => {
     { mountsAdd: [{ type: 'bind', source: '/a', target: '/b' }], mountsRemove: ['/data'], readOnly: false })
 })
 
-test('a task is asked to mount, and goes with its own volumes', async t => {
+test('a task gets the requested mounts, and is removed with its anonymous volumes', async t => {
   const { client, folder, lastInput, run } = await lab(t)
   const words = ['run', '-d', '--name', 'one', '--network', 'mynet', '-v', `${folder}:/data:ro`, '-v', 'data:/more',
     '-v', '/own', 'app:1']

@@ -1,4 +1,4 @@
-// One volume in the words of Docker's `volume inspect`.
+// A volume in the format of Docker's `volume inspect`.
 import type { VolumeView } from '../../client.ts'
 
 export const DRIVER = 'local'
@@ -10,7 +10,7 @@ export const LOCAL_DRIVER_HINT = 'use the "local" driver, whose options type, de
 /** Scripts pass dangling volumes to `volume rm`, so one that a service needs is not dangling. */
 export const isDangling = ({ services = [], tasks }: VolumeView): boolean => tasks.length + services.length === 0
 
-/** And our own UsedBy: names of tasks of this node. */
+/** Docker's fields, plus UsedBy: the names of this node's tasks that use the volume. */
 export function volumeInspection(volume: VolumeView): Record<string, unknown> {
   const { createdAt, labels, mountpoint, name, options = null, tasks } = volume
   return { CreatedAt: createdAt, Driver: DRIVER, Labels: labels, Mountpoint: mountpoint, Name: name, Options: options,

@@ -1,4 +1,4 @@
-// A few nodes: a card for each with its tasks, and cables between them as thick as what flows.
+// The view for a few nodes: a card for each with its tasks, joined by cables whose width shows the traffic.
 import { useMemo, useState } from 'preact/hooks'
 import type { DropItem, NodeItem, TaskItem, View } from '../model.ts'
 import { addressesText, bitsText, byName, compareNames, floatingOn } from './format.ts'
@@ -9,12 +9,12 @@ import { cablesHeight, cablesOf } from './places.ts'
 import { useSize } from './size.ts'
 import { isNodeFault, type Words } from './words.ts'
 
-/** More tasks of a node are shown when that is asked for. */
+/** Further tasks of a node are shown on request. */
 const CHIPS_MAX = 12
 const CABLE_WIDTH = 1.5, CABLE_WIDTH_MORE = 5
-/** A cable is as thick as can be from here on, or where the most flows. */
+/** A cable has full width at this rate, or at the highest current rate if that is greater. */
 const MUCH_BITS = 1e5
-/** The largest flows are labelled: among many cables words would stand upon each other. */
+/** Only the largest flows are labelled, because labels would overlap among many cables. */
 const LABELS_MAX = 8
 
 type Parts = { view: View; words: Words; packet: PacketState }
@@ -69,7 +69,7 @@ function CardDrops({ drops, words }: { drops: DropItem[]; words: Words }) {
   return <ul class="bad">{drops.map(({ frames, reason }) => <li key={reason}>{words.drop(frames, reason)}</li>)}</ul>
 }
 
-/** What it shows stands as a list below, too: for narrow windows, and for those who do not see it. */
+/** The same data is also listed below, for narrow windows and screen readers. */
 function Cables({ links, names }: { names: string[]; links: View['links'] }) {
   const [box, { height, width }] = useSize<HTMLDivElement>()
   const most = Math.max(MUCH_BITS, ...[...links.values()].map(({ bits }) => bits))

@@ -1,4 +1,4 @@
-// What was sent to other nodes in the last two minutes, a line for each node.
+// A chart of the traffic sent to other nodes in the last two minutes, with a line for each node.
 import { ALL_NODES, type Sample, type View } from '../model.ts'
 import { bitsText, byName } from './format.ts'
 import { nodeColour } from './marks.tsx'

@@ -1,4 +1,4 @@
-// What was dropped lately, with its reason in words. It is there only when there is something to say.
+// Recent drops, each with an explanation of its reason. It is hidden if there are none.
 import type { View } from '../model.ts'
 import { compareNames } from './format.ts'
 import { Prose } from './marks.tsx'

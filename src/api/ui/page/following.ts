@@ -1,4 +1,4 @@
-// Runs traces for the page, and simulates the packet while no real one has been seen.
+// Runs traces for the web UI, and simulates the packet while no real one has been seen.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { TraceFollow, TraceView, TraceWhatIf } from '../../client.ts'
 import type { TraceLine } from '../trace.ts'
@@ -22,7 +22,7 @@ export type Probe = Readonly<{
 
 type Results = Readonly<{
   isWaiting: boolean
-  /** What for, in the daemon's words. */
+  /** What the trace is waiting for, as the daemon describes it. */
   waiting: string
   /** The newest first. */
   traced: readonly TraceView[]
@@ -42,7 +42,7 @@ export type TraceState = Results & Readonly<{ start(probe: Probe): void; stop():
 export type PacketState = TraceState & Readonly<{
   form: Form
   change(change: Partial<Form>): void
-  /** A task was clicked: the first one sends, the next one receives. */
+  /** Handles a click on a task: the first one becomes the source, and the next the destination. */
   pick(name: string): void
   follow(form?: Form): void
 }>
@@ -50,7 +50,7 @@ export type PacketState = TraceState & Readonly<{
 const EMPTY: Form = { from: '', to: '', protocol: 'any', port: '' }
 const NO_RESULTS: Results = { isWaiting: false, waiting: '', traced: [], shown: -1, isPinned: false, simulated: null,
   isSent: null, hints: [], error: '' }
-/** The newest packets that can be looked at again. */
+/** How many recent packets stay available. */
 const TRACED_MAX = 6
 const WAIT_MS = 60_000
 
@@ -148,9 +148,9 @@ export function probeOf({ protocol, ...form }: Form): Probe {
 }
 
 /**
- * What sends such a packet, to be typed on a node.
- * @param sender full name of the task; '' : anybody
- * @param address of the one that receives; '' : not known
+ * A command that sends such a packet, to run on a node.
+ * @param sender the task's full name; '' for any source
+ * @param address the destination's address; '' if unknown
  */
 export function commandOf({ port, protocol, to }: Form, sender: string, address: string): string {
   const beside = sender === '' ? '' : `tapmesh exec ${sender} -- `

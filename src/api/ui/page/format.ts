@@ -1,4 +1,4 @@
-// Numbers and names as the page writes them.
+// Formats numbers and names for the web UI.
 import type { View } from '../model.ts'
 
 const UNITS = ['bit/s', 'kbit/s', 'Mbit/s', 'Gbit/s', 'Tbit/s']
@@ -47,5 +47,5 @@ export function timeText(time: string | number): string {
   return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString('sv') : date.toLocaleString('sv')
 }
 
-/** Of a task or service in more networks, only the first address is shown at once. */
+/** For a task or service in more networks than this, only the first address is shown initially. */
 export const PLACES_SHOWN_MAX = 8

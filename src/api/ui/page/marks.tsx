@@ -1,4 +1,4 @@
-// Small things that several parts of the page show: tasks, colours, commands.
+// Small components that several views share: tasks, colours and commands.
 import { useState } from 'preact/hooks'
 import type { TaskItem, View } from '../model.ts'
 import { compareNames, PLACES_SHOWN_MAX } from './format.ts'
@@ -7,7 +7,7 @@ import type { Words } from './words.ts'
 
 const NODE_COLOURS = 6, SERVICE_COLOURS = 8
 
-/** Nodes and services have colours of their own, so that none means two things. */
+/** Nodes and services use separate palettes, so that no colour has two meanings. */
 export function nodeColour(nodes: View['nodes'], name: string): string {
   return `var(--n${[...nodes.keys()].sort(compareNames).indexOf(name) % NODE_COLOURS})`
 }
@@ -17,7 +17,7 @@ export function serviceColour(services: View['services'], name: string): string 
   return place < 0 ? 'var(--plain)' : `var(--s${place % SERVICE_COLOURS})`
 }
 
-/** A task that can be chosen as the one that sends, and then as the one that receives. */
+/** A task that can be selected as the source of a trace, and then as its destination. */
 export function Chip({ packet, task, view, words }: { task: TaskItem; view: View; packet: PacketState; words: Words }) {
   const { form } = packet
   const mark = form.from === task.label ? words.from : form.to === task.label ? words.to : ''

@@ -1,11 +1,11 @@
-// Who has which address, for sentences of the page's own about the steps of a packet.
+// Maps addresses to names, for the web UI's own descriptions of a packet's steps.
 import type { Place, View } from '../model.ts'
 import type { TraceStepView, TraceView } from '../../client.ts'
 import { compareNames } from './format.ts'
 
 export type Names = Readonly<{
   services: readonly string[]
-  /** Of a task or service, in a network that `beside` is in, too; '' : not known */
+  /** The address of a task or service, in a network that it shares with `beside`; '' if unknown. */
   addressOf(name: string, beside: string): string
   /** A task that `from` names or, without `from`, one in a network of `to`. Its `name` is '' if there is none. */
   senderOf(from: string, to: string): Readonly<{ name: string; label: string; node: string }>

@@ -1,4 +1,4 @@
-// "Where did my packet go?": three ways to begin with, a form, and the way of each packet that was followed.
+// The trace view: three example paths, a form, and the path of each traced packet.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { View } from '../model.ts'
 import type { TraceView } from '../../client.ts'
@@ -55,7 +55,7 @@ export function TraceResult({ children, trace, view, words }:
 
 const isBad = ({ verdict }: TraceView): boolean => verdict === 'dropped' || verdict === 'lost'
 
-/** Names that a list offers at most; others can be typed. */
+/** The most names that a list offers; others can be typed. */
 const OFFERED_MAX = 500
 
 function TraceForm({ names, packet, view, words }: Parts & { names: Names }) {
@@ -86,7 +86,7 @@ function TraceForm({ names, packet, view, words }: Parts & { names: Names }) {
 }
 
 const LANE = 62, LEFT = 84, RIGHT = 26, TOP = 30, DOT = 11, DOTS_APART = 30
-/** Times that would stand upon each other are left to the list. */
+/** Time labels closer than this would overlap, so they appear only in the list. */
 const TEXT_APART = 52
 
 /** A lane for each node, time to the right; the same as a list; and the headers at the selected hop. */

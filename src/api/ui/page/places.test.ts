@@ -1,8 +1,8 @@
-// Geometry: cables that enclose each other, steps that can be told apart, round numbers on the axis.
+// Geometry: nested cables, distinguishable steps, and round numbers on the axis.
 import test from 'ava'
 import { cablesHeight, cablesOf, stepPlaces, ticksOf } from './places.ts'
 
-/** "M195 0C…" -> where it begins and ends. */
+/** The start and end of a path such as "M195 0C…". */
 const endsOf = (path: string): [number, number] => {
   const numbers = path.match(/-?[\d.]+/g)!.map(Number)
   return [numbers[0]!, numbers.at(-2)!]
@@ -27,7 +27,7 @@ test('a cable that goes farther encloses those that end earlier', t => {
   t.true(ends.get('03')![1] > ends.get('13')![1] && ends.get('13')![1] > ends.get('23')![1])
 })
 
-test('steps are true to their times, and never closer than can be read', t => {
+test('steps are placed by their times, and never too close to read', t => {
   t.deepEqual(stepPlaces([0, 1, 2, 1000], 400, 30), [0, 30.31, 60.62, 400])
   t.deepEqual(stepPlaces([0, 0, 0], 10, 30), [0, 5, 10])
   t.deepEqual(stepPlaces([0], 400, 30), [0])

@@ -1,13 +1,13 @@
-// Where things are drawn. All of it follows from the order of nodes and steps: nothing moves by itself.
+// Layout geometry. Positions depend only on the order of nodes and steps, so nothing moves by itself.
 
-/** A cable between two cards, by which both send: two lanes, one below the other. */
+/** A cable between two cards, with one lane for each direction, one below the other. */
 export type Cable = Readonly<{
   from: number
   to: number
-  /** Path of the lane there, and of the one back. */
+  /** The SVG paths of the forward lane and of the return lane. */
   there: string
   back: string
-  /** Where the words stand: above the first lane, and below the second. */
+  /** The positions of the labels: above the first lane, and below the second. */
   middle: number
   above: number
   below: number
@@ -19,12 +19,12 @@ const LANES_APART = 9
 const WORDS_BELOW = LANES_APART + 22
 const STRETCH_MAX = 1.7
 const PORTS_APART = 16
-/** The lowest point of a curve whose inner points are at this depth. */
+/** The lowest point of a curve, as a fraction of the depth of its control points. */
 const LOWEST = 0.75
 
 /**
- * @param width of all cards together, which stand side by side and are equally wide
- * @param height cablesHeight() or more, which is made use of as far as that looks well
+ * @param width of all cards together, which are side by side and equally wide
+ * @param height at least cablesHeight(); the cables stretch into extra height up to a limit
  */
 export function cablesOf(count: number, width: number, height: number): Cable[] {
   const stretch = Math.min(STRETCH_MAX, Math.max(1, (height - WORDS_BELOW) / (cablesHeight(count) - WORDS_BELOW)))
@@ -45,7 +45,7 @@ export function cablesOf(count: number, width: number, height: number): Cable[] 
   return cables
 }
 
-/** Where a cable leaves its card: those that go far in the middle, so that they enclose the others. */
+/** Where a cable leaves its card. Longer cables leave nearer the middle, so that they enclose the others. */
 function portOf(card: number, other: number, count: number, column: number): number {
   const middle = (card + 0.5) * column
   const room = Math.min(PORTS_APART, column / 2 / count)
@@ -59,9 +59,8 @@ export function cablesHeight(count: number): number {
 }
 
 /**
- * Places from left to right for what happened at these times: true to them, but so far apart that each can
- * be seen.
- * @param times from 0 on, not falling
+ * Horizontal positions for events at these times: proportional to them, but with a minimum distance.
+ * @param times non-decreasing, starting at 0
  */
 export function stepPlaces(times: readonly number[], width: number, apart: number): number[] {
   const room = width - apart * Math.max(0, times.length - 1)

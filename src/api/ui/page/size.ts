@@ -1,4 +1,4 @@
-// How large a part of the page is, for pictures whose words are to stay as large as all others.
+// Measures an element, for drawings whose labels must keep the normal font size.
 import { useEffect, useRef, useState } from 'preact/hooks'
 
 /** 0 until it is known. */

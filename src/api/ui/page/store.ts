@@ -1,4 +1,4 @@
-// What the page has been told, kept up to date while it is open.
+// The browser's copy of the view, kept current while the web UI is open.
 import { useEffect, useState } from 'preact/hooks'
 import { type News, withChanges } from '../changes.ts'
 import { emptyView, type Sample, SAMPLES_MAX, type View } from '../model.ts'
@@ -7,7 +7,7 @@ import { ask, eventsOf, Refused } from './stream.ts'
 export type Told = Readonly<{
   view: View
   samples: readonly Sample[]
-  /** "asks": nothing has been heard yet; "token": one is needed, or it is wrong */
+  /** "asks": no response yet; "token": a token is required, or it is wrong. */
   state: 'asks' | 'live' | 'lost' | 'token'
   why: string
 }>
@@ -16,7 +16,7 @@ const NOTHING: Told = { view: emptyView(), samples: [], state: 'asks', why: '' }
 const AGAIN_MS = 1000
 const AGAIN_MS_MAX = 10_000
 
-/** @param token '' : none */
+/** @param token '' if there is none */
 export function useTold(token: string): Told {
   const [told, setTold] = useState(NOTHING)
   useEffect(() => {

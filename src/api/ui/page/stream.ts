@@ -1,5 +1,5 @@
-// What the server says as it comes: server-sent events, and JSON a line. By fetch() and not by EventSource,
-// which cannot send a token, and would keep it in an address.
+// Reads streamed responses: server-sent events, and JSON lines. It uses fetch() because EventSource cannot send a token
+// in a header, and would put it into the URL.
 
 export class Refused extends Error {
   readonly status: number
@@ -11,7 +11,7 @@ export class Refused extends Error {
 
 const TOKEN_HEADER = 'tapmesh-token'
 
-/** @throws Refused with the server's words */
+/** @throws Refused with the server's message */
 export async function ask(path: string, token: string, signal: AbortSignal, body?: unknown): Promise<Response> {
   const headers: Record<string, string> = token === '' ? {} : { [TOKEN_HEADER]: token }
   const answer = await fetch(path, body === undefined ? { headers, signal } : {
@@ -34,7 +34,7 @@ export async function* linesOf(answer: Response): AsyncGenerator<string> {
   }
 }
 
-/** The data of events that have one line, as all of ours have. */
+/** The data of single-line events, the only kind that the server sends. */
 export async function* eventsOf<T>(answer: Response): AsyncGenerator<T> {
   for await (const line of linesOf(answer)) {
     if (line.startsWith('data: ')) yield JSON.parse(line.slice(6)) as T

@@ -1,4 +1,4 @@
-// Many nodes: a tile for each, coloured by what it sends, and the card of the one that was clicked.
+// The view for many nodes: a tile for each, coloured by its outgoing traffic, and the card of the selected node.
 import { useMemo, useState } from 'preact/hooks'
 import type { View } from '../model.ts'
 import { Card, Flows } from './cards.tsx'
@@ -6,7 +6,7 @@ import { bitsText, byName } from './format.ts'
 import type { PacketState } from './following.ts'
 import { isNodeFault, type Words } from './words.ts'
 
-/** Of the colour of traffic in that of the card: more would leave the text too little contrast. */
+/** The largest share of the traffic colour in a tile's background. More would leave the text too little contrast. */
 const COLOUR_PERCENT_MAX = 42
 
 export function Tiles({ packet, view, words }: { view: View; words: Words; packet: PacketState }) {

@@ -1,4 +1,4 @@
-// A small cluster as the page knows it: two nodes, and tasks as those of TRACED.
+// A small cluster in the web UI's model: two nodes, and the tasks of TRACED.
 import { emptyView, type TaskItem, type View } from '../model.ts'
 
 export const node = (address: string) => ({ address, role: 'manager', isReady: true, availability: 'Active', version: '0.1.0' })

@@ -1,4 +1,4 @@
-// The three ways of a packet, told with the reader's own tasks, services and nodes. Each can be followed at once.
+// The three paths of a packet, illustrated with the user's own tasks, services and nodes. Each can be traced directly.
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { View } from '../model.ts'
@@ -41,7 +41,7 @@ function WayCard({ children, field, form, packet, text, title, words }:
       aria-label={`${words.follow}: ${title}`}>{words.follow}</button></article>
 }
 
-/** One line of headers, as they stand one in the other. */
+/** One row in a stack of nested headers. */
 function Header({ from, name, to }: { name: string; from: string; to: string }) {
   return <div><dt>{name}</dt><dd>{from} → {to}</dd></div>
 }

@@ -1,4 +1,4 @@
-// The three ways are told with what there is: tasks on two nodes, a service, a port of a node without a task.
+// The three example paths use what exists: tasks on two nodes, a service, and a port on a node without a task.
 import test from 'ava'
 import { commandOf, probeOf } from './following.ts'
 import { makeFlow } from '../map.test-kit.ts'
@@ -10,7 +10,7 @@ import { layoutView, task } from './view.test-kit.ts'
 import { waysOf } from './ways.ts'
 import { WORDS } from './words.ts'
 
-test('two tasks of one network, on two nodes, started by hand if there are such', t => {
+test('two tasks of one network, on two nodes, preferably standalone ones', t => {
   const { direct } = waysOf(layoutView())
   t.like(direct, { vni: 4097, from: { task: { label: 'service1.1' } }, to: { task: { label: 'service2.1' } } })
   const tasks = new Map([...layoutView().tasks, task('b', '10.0.1.3', 'node1'), task('a', '10.0.1.2', 'node1')])
@@ -27,7 +27,7 @@ test('a service that is known to listen is preferred, and the client is not one 
   t.is(waysOf(layoutView({ tasks: new Map() })).service, null)
 })
 
-test('a published port is asked of a node without a task', t => {
+test('a published port is shown on a node without a task', t => {
   t.like(waysOf(layoutView()).published,
     { name: 'service2', node: 'node1', address: '10.8.0.0', port: 8080, target: 80, isAway: true })
   t.is(waysOf(layoutView({ services: new Map() })).published, null)
@@ -53,7 +53,7 @@ test('a port on a floating address can be traced, searched for and seen on the m
   t.regex(probeOfFlow(flow, 'node1', 1, ports)!.whatIf!.packet, /> 10\.8\.0\.20:80$/)
 })
 
-test('what sends such a packet can be typed', t => {
+test('a command that sends such a packet is offered', t => {
   const names = namesOf(layoutView())
   const form = { from: 'service1.1', to: 'service2', protocol: 'tcp', port: '' } as const
   const { name, node } = names.senderOf(form.from, form.to)
@@ -66,7 +66,7 @@ test('what sends such a packet can be typed', t => {
   t.is(commandOf({ ...form, to: '10.8.0.0', port: '8080' }, '', ''), 'curl http://10.8.0.0:8080/')
 })
 
-test('the daemon is asked for what the form says, and for no more', t => {
+test('the trace request contains exactly what the form specifies', t => {
   t.like(probeOf({ from: ' ', to: 'b', protocol: 'icmp', port: '80' }).trace, { to: 'b', protocol: 'icmp', port: undefined, from: undefined })
   t.like(probeOf({ from: 'a', to: 'web', protocol: 'tcp', port: '80' }).trace, { from: 'a', port: 80 })
 })

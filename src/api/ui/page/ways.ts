@@ -1,17 +1,17 @@
-// The three ways that the tutorial teaches, found in what the reader has: names and addresses of his own.
+// Finds examples of the tutorial's three packet paths in the user's cluster, with its real names and addresses.
 import { type Place, type Port, SELF, type ServiceItem, type TaskItem, type View } from '../model.ts'
 import { byName, compareNames } from './format.ts'
 
 type End = Readonly<{ task: TaskItem; place: Place }>
 
 export type Ways = Readonly<{
-  /** Two tasks of one network, on two nodes if there are such. */
+  /** Two tasks of one network, on different nodes if possible. */
   direct: Readonly<{ from: End; to: End; vni: number }> | null
   /** A task, and a service in its network. `port` is null if the service is not known to listen. */
   service: Readonly<{ from: End; name: string; vip: string; port: number | null; backends: readonly End[] }> | null
   /**
-   * A node that answers on a published port, without a task of the service if there is such a node.
-   * `isBound`: the port has only this address.
+   * A node that serves a published port, preferably one without a task of the service. `isBound`: the port has only
+   * this address.
    */
   published: Readonly<{ name: string; node: string; address: string; port: number; isAway: boolean; backend: End | null
     target: number; isBound: boolean }> | null
@@ -23,8 +23,8 @@ export function waysOf(view: View): Ways {
 }
 
 /**
- * Of overlay networks, but for that of published ports. Tasks of the asked node come first, for those can be made to
- * send; then those that somebody started by hand.
+ * The endpoints in overlay networks other than ingress. This node's tasks come first, because the server can send from
+ * them; then standalone tasks.
  */
 function endsOf({ about, networks, tasks }: View): End[] {
   const self = about.get(SELF)?.node
@@ -51,7 +51,7 @@ function directWay(ends: readonly End[], { networks }: View): Ways['direct'] {
   return near
 }
 
-/** A TCP port on which the tasks of a service are meant to listen. */
+/** A TCP port on which a service's tasks are expected to listen. */
 export function tcpPortOf({ ports }: ServiceItem): number | null {
   return ports.find(({ protocol }) => protocol === 'tcp')?.target ?? null
 }

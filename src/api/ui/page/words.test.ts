@@ -1,4 +1,4 @@
-// Both languages say everything, and the reader gets his own.
+// Both languages are complete, and the browser's language selects one.
 import test from 'ava'
 import { DROP_REASONS } from '../../../daemon/diagnostics/counters/drops.ts'
 import { DROP_NAMES } from '../../../path/counters.ts'
@@ -8,7 +8,7 @@ import { bitsText, microsText } from './format.ts'
 import { namesOf } from './names.ts'
 import { isCommonDrop, isNodeFault, languageOf, WORDS } from './words.ts'
 
-test('each reason of a drop is told in words', t => {
+test('each drop reason has a description', t => {
   for (const { drop } of Object.values(WORDS)) {
     for (const reason of DROP_NAMES) t.not(drop(2, reason), drop(2, '') + reason)
     t.regex(drop(2, 'of_a_newer_release'), /of_a_newer_release/)
@@ -29,9 +29,9 @@ test('each drop reason has a remedy with the same commands in both languages', t
 const languages: [asked: string[], answered: string][] = [
   [['de-DE', 'zh-CN', 'en'], 'zh'], [['en-GB', 'zh'], 'en'], [['fr'], 'en'], [['', 'zh-Hant-TW'], 'zh'], [[], 'en'],
 ]
-for (const [asked, answered] of languages) test(`a reader of ${asked}`, t => t.is(languageOf(asked), answered))
+for (const [asked, answered] of languages) test(`the language for ${asked}`, t => t.is(languageOf(asked), answered))
 
-test('the way of a packet in Chinese, with names for addresses', t => {
+test('the path of a packet in Chinese, with names for addresses', t => {
   const names = namesOf(layoutView())
   const told = TRACED.steps.map((_, n) => WORDS.zh.step(names.factsOf(TRACED, n)))
   t.deepEqual(told, [
@@ -47,11 +47,11 @@ test('numbers', t => {
   t.deepEqual([0, 559, 1920, 2_300_000].map(microsText), ['0 µs', '559 µs', '1.92 ms', '2.30 s'])
 })
 
-test('a crashing service is no fault of the nodes that drop its packets', t => {
+test('a crashing service is not blamed on the nodes that drop its packets', t => {
   t.deepEqual(['vip_no_backend', 'unknown_source', 'tap_full'].map(reason => isNodeFault({ reason })), [false, false, true])
 })
 
-test('a few frames of tasks that begin are no fault, many are', t => {
+test('a few drops from starting tasks raise no alarm, but many do', t => {
   t.true(isCommonDrop({ reason: 'unknown_source', frames: 3 }))
   t.false(isCommonDrop({ reason: 'unknown_source', frames: 300 }))
   t.true(isCommonDrop({ reason: 'no_vtep', frames: 300 }))

@@ -1,4 +1,4 @@
-// All that the page says, in two languages. What people and programs have named stands in it as it is.
+// All texts of the web UI, in two languages. Names chosen by users and programs are not translated.
 import { DROP_REASONS } from '../../../daemon/diagnostics/counters/drops.ts'
 import type { DropName } from '../../../path/counters.ts'
 import type { DropItem, Port } from '../model.ts'
@@ -13,9 +13,11 @@ export type Words = typeof en
 
 const many = (count: number, one: string, more = `${one}s`): string => `${count} ${count === 1 ? one : more}`
 
-/** These grow on a healthy cluster, too: mostly questions of IPv6 for neighbours that are not there. */
+/** These also grow in a healthy cluster, mostly from IPv6 neighbor solicitations for absent addresses. */
 const COMMON: ReadonlySet<string> = new Set(['no_vtep', 'ingress_apart'])
-/** A task that begins or ends may speak before all nodes know of it, or after that: a few frames are no fault. */
+/**
+ * A task may send before all nodes know of its start, or after they know of its end, so a few such drops are normal.
+ */
 const COMMON_IF_FEW: ReadonlySet<string> = new Set(
   ['bad_vni', 'unknown_vtep', 'unknown_mac', 'unknown_source', 'wrong_vtep', 'vip_protocol'])
 const FEW_FRAMES = 10
@@ -47,7 +49,7 @@ function dropIn(texts: DropTexts, reason: string): DropTexts[DropName] {
   return Object.hasOwn(texts, reason) ? texts[reason as DropName] : { description: reason, remedy: '' }
 }
 
-/** Texts of a trace are the daemon's own; another language has sentences of its own for them. */
+/** English uses the daemon's own texts for a trace; another language builds its sentences from these facts. */
 type StepFacts = Readonly<{ step: TraceStepView; from: string; to: string; peer: string; isTranslated: boolean }>
 
 type Check = NonNullable<TraceStepView['checks']>[number]
@@ -443,7 +445,7 @@ const zh: Words = {
 
 export const WORDS: Readonly<Record<Language, Words>> = { en, zh }
 
-/** The first language of the reader that the page speaks. */
+/** The first of the browser's languages that the web UI supports. */
 export function languageOf(languages: readonly string[]): Language {
   for (const language of languages) {
     if (/^zh\b/i.test(language)) return 'zh'

@@ -1,4 +1,4 @@
-// Several files of a stack as one, each over those before it, by the rules of `docker stack deploy`.
+// Merges the files of a stack, with later files overriding earlier ones, by the rules of `docker stack deploy`.
 import { isObject, type JsonObject } from '../../../values/paths.ts'
 import { POLICY_KEY } from './policy-shape.ts'
 import type { Stack } from './shape.ts'
@@ -11,7 +11,7 @@ const KEY_OF: Readonly<Record<string, (entry: JsonObject) => string>> = {
   secrets: ({ source }) => String(source),
   configs: ({ source }) => String(source),
 }
-/** Lists that are taken whole. */
+/** Lists that a later file replaces entirely. */
 const WHOLE = ['command', 'entrypoint', 'test']
 
 export function mergeStacks([first = {}, ...rest]: readonly Stack[]): Stack {
@@ -28,7 +28,7 @@ function mergeValues(before: JsonObject, next: JsonObject): JsonObject {
 }
 
 function mergeOne(key: string, before: unknown, value: unknown): unknown {
-  // The lists of a policy are taken whole, so that a later file can remove a permission.
+  // The lists of a policy are replaced entirely, so that a later file can remove a permission.
   if (key === POLICY_KEY && isObject(before) && isObject(value)) {
     return { ...before, ...Object.fromEntries(Object.entries(value).map(([name, policy]) => {
       const old = Object.hasOwn(before, name) ? before[name] : undefined

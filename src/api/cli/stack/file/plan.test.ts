@@ -1,4 +1,4 @@
-// What options of the driver mean for the networks of a stack.
+// How driver options apply to the networks of a stack.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,7 +27,7 @@ test("Docker's MTU option sets the MTU", t => {
   t.throws(() => networkWith(t, 'com.docker.network.driver.mtu: large'), { message: /driver.mtu.*must be a whole number/ })
 })
 
-test('a value that says neither is refused', t => {
+test('a value that is neither true nor false is refused', t => {
   t.throws(() => networkWith(t, 'encrypted: maybe'),
     { message: /networks.back.driver_opts.encrypted.*must be "", "true" or "false"/ })
 })

@@ -1,5 +1,5 @@
-// What a stack file asks of the daemon: networks, secrets, configs, policies and services, all with the name of
-// the stack in front and as its label.
+// Turns a stack file into requests to the daemon: networks, secrets, configs, policies and services, each prefixed and
+// labeled with the stack's name.
 import { isDeepStrictEqual } from 'node:util'
 import { MTU_OPTION, mtuOptionOf } from '../../../../cluster/networks/mtu-option.ts'
 import { DOCKER_API_LABEL, isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
@@ -50,9 +50,9 @@ export type StackPlan = Readonly<{
   policies: Planned<PolicySpec>[]
   /** `replicas` is null where the file has none. */
   services: Planned<NamedService>[]
-  /** What has to exist already. */
+  /** Resources that must already exist. */
   external: Readonly<{ kind: 'network' | ContentKind; name: string; place: string }>[]
-  /** A task creates one that its node lacks, as in Swarm. */
+  /** A task creates such a volume if its node lacks it, as in Swarm. */
   externalVolumes: Readonly<{ name: string; place: string }>[]
   ignored: Ignored[]
   warnings: string[]
@@ -111,7 +111,7 @@ function socketNotice(services: readonly [string, StackService][], locate: Locat
     + `is read-only; for full access, add ${DOCKER_API_LABEL}=full to deploy.labels`]
 }
 
-/** Refuses two definitions that have one name and differ. */
+/** Refuses two different definitions with the same name. */
 function checkDistinct(all: readonly Planned<{ name: string }>[], refuse: Refuse): void {
   for (const [name, [first, ...others]] of Map.groupBy(all, ({ body }) => body.name)) {
     const other = others.find(({ body }) => !isDeepStrictEqual(body, first!.body))
@@ -119,7 +119,7 @@ function checkDistinct(all: readonly Planned<{ name: string }>[], refuse: Refuse
   }
 }
 
-/** How things of a stack are called outside of its file, and where they are in it. */
+/** The full names of a stack's objects, and their locations in its file. */
 class Names {
   readonly stack: string
   readonly locate: Locate
@@ -134,7 +134,7 @@ class Names {
     this.#file = file
   }
 
-  /** It returns in a dry run. */
+  /** Throws, except in a dry run. */
   reject(path: Path, why: string): void {
     this.refuse(mistake(this.locate(path), why))
   }

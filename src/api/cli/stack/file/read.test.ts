@@ -8,7 +8,7 @@ import { readStack } from './read.ts'
 const root = mkdtempSync(join(tmpdir(), 'tapmesh-stack-'))
 test.after.always(() => rmSync(root, { recursive: true }))
 
-/** Files of these texts in a folder of their own. */
+/** Writes the texts to files in a new directory, and reads them as a stack. */
 function read(texts: (string | Buffer)[], variables = {}) {
   const folder = mkdtempSync(join(root, 'files-'))
   const paths = texts.map((text, n) => join(folder, `${n}.yml`))
@@ -68,7 +68,7 @@ configs: {site: {file: ./site.conf}}
   })
 })
 
-test('"x-" begins keys for other programs, and names like any other letters', t => {
+test('"x-" marks an extension key, but is ordinary in a name', t => {
   const { stack } = read([`
 version: "3"
 services:
@@ -81,14 +81,14 @@ networks: {x-net: {x-note: 2}}
   })
 })
 
-test('a file is the same with other ends of lines, a byte order mark, and in UTF-16', t => {
+test("line endings, a byte order mark and UTF-16 do not change a file's meaning", t => {
   const text = '# ours\nservices:\n  web: {image: a}\n'
   for (const saved of [text.replaceAll('\n', '\r'), text.replaceAll('\n', '\r\n'), `\uFEFF${text}`, Buffer.from(`\uFEFF${text}`, 'utf16le')]) {
     t.deepEqual(read([saved]).stack.services, { web: { image: 'a' } })
   }
 })
 
-test('a later file counts more: ports by number, volumes by target, all else joined', t => {
+test('a later file overrides: ports by number, volumes by target, and other lists are joined', t => {
   const { stack } = read([`
 services:
   web: {image: a, command: a b, ports: ["80:1", "90:9"], volumes: ["a:/a", "b:/b"], environment: {A: 1, B: 2}, cap_add: [X]}
@@ -123,7 +123,7 @@ for (const [what, text, line, why] of [
   })
 }
 
-test('a variable that is not set counts as empty, and it is said where', t => {
+test('an unset variable counts as empty, and its location is reported', t => {
   const { stack, warnings } = read(['services:\n  web:\n    image: a$TAG'])
   t.is(stack.services?.['web']?.image, 'a')
   t.regex(warnings.join(), /0\.yml:3: the variable TAG is not set/)

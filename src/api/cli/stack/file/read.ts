@@ -1,4 +1,4 @@
-// Stack files as people write them -> one normal form. Every mistake is reported with file and line.
+// Reads stack files into one normal form. Every mistake is reported with file and line.
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { z } from 'zod'
@@ -26,11 +26,11 @@ export type Source = Readonly<{ path: string; bytes: Uint8Array }>
 export const FAULTS_MAX = 8
 /** Finding the line of each fault in a huge file would take long. */
 const FAULTS_SORTED_MAX = 256
-/** What no version means, and "3". */
+/** The version assumed when a file has none, or has "3". */
 const NEWEST_VERSION = '3.13'
-/** In a dry run, it stands for a value whose variables were refused. Most keys accept it. */
+/** In a dry run, this replaces a value whose variables were refused. Most keys accept it. */
 const UNKNOWN_VALUE = '1'
-/** More than the levels of the file format. */
+/** More than the nesting depth of the file format. */
 const REMOVAL_ROUNDS_MAX = 10
 export const STACK_FILE_BYTES_MAX = 4 << 20
 
@@ -46,7 +46,7 @@ export function readStack(paths: readonly string[], variables: Variables, refuse
   return parseStack(sources, dirname(resolve(paths.find(path => path !== '-') ?? 'stdin')), variables, refuse)
 }
 
-/** @param folder from which relative paths go */
+/** @param folder the base directory of relative paths */
 export function parseStack(sources: readonly Source[], folder: string, variables: Variables, refuse = stop): ReadStack {
   const files = sources.map(source => parseFile(source, folder, variables, refuse))
   const { version = '3', ...stack } = mergeStacks(files.map(file => file.stack))
@@ -54,7 +54,7 @@ export function parseStack(sources: readonly Source[], folder: string, variables
     locate: locator(files.map(file => file.values)), warnings: files.flatMap(file => file.warnings) }
 }
 
-/** Names the last of the files that have most of a path. */
+/** Locates a key path in the last of the files that contain its longest prefix. */
 function locator(files: readonly Values[]): Locate {
   return path => {
     const { place } = files.map(file => file.find(path)).reduce((best, one) => one.length >= best.length ? one : best)
@@ -88,7 +88,7 @@ function parseFile({ bytes, path }: Source, folder: string, variables: Variables
   }
 }
 
-/** Docker's normal form has those of the file and of its services. */
+/** Docker's normal form keeps the extension keys at the top level and in services. */
 function withExtensions(stack: Stack, written: Stack): Stack {
   const extensionsOf = (part: object = {}): object => Object.fromEntries(Object.entries(part).filter(([key]) => isExtension(key)))
   const services = stack.services && Object.fromEntries(Object.entries(stack.services)
@@ -129,7 +129,7 @@ function remove(value: unknown, [key, ...rest]: Path): boolean {
 
 type Issue = z.core.$ZodIssue
 
-/** Where a value may have several forms, the one that it comes nearest to says what is wrong. */
+/** If a value may have several forms, reports the error of the form that it matches best. */
 function deepest(issue: Issue): Readonly<{ message: string; path: Path; isSpecific?: boolean }> {
   const { code, message, path } = issue
   if (code === 'unrecognized_keys') return { message, path: [...path, issue.keys[0]!] }
@@ -139,7 +139,7 @@ function deepest(issue: Issue): Readonly<{ message: string; path: Path; isSpecif
   return best === undefined ? { message, path } : { ...best, path: [...path, ...best.path] }
 }
 
-/** Of env_file first, then of environment; a name without a value has that of the caller. */
+/** Variables come from env_file first, then from environment. A name without a value takes the caller's value. */
 function withEnvironment(stack: Stack, folder: string, variables: Variables,
   { locate, refuse }: Readonly<{ locate: Locate; refuse: Refuse }>): Stack {
   if (stack.services === undefined) return stack

@@ -1,4 +1,4 @@
-// What a stack file may say, in the words of the Compose file format 3, and its normal form.
+// The schema of a stack file, which follows the Compose file format 3, and its normal form.
 import { z } from 'zod'
 import type { ServiceMode } from '../../../../cluster/services/spec/modes.ts'
 import { BUILD_GUIDE } from '../../../values/build-hint.ts'
@@ -54,7 +54,7 @@ export const IGNORED: Readonly<Record<string, string>> = {
   userns_mode: 'tasks do not use user namespaces',
 }
 
-/** @param folder from which relative paths go */
+/** @param folder the base directory of relative paths */
 function service(folder: string) {
   const shapes: JsonObject = {}
   for (const key of Object.keys(IGNORED)) setAt(shapes, key, z.unknown())
@@ -73,7 +73,7 @@ function section(shapes: JsonObject, prefix: string): z.ZodType {
 
 const external = z.union([flag, object({ name: text.optional() })])
 
-/** {external: {name: x}} is {external: true, name: x}; of one that is external the name is its own. */
+/** Normalizes {external: {name: x}} to {external: true, name: x}. An external object's name defaults to its key. */
 function named<T extends { name?: string | undefined; external?: boolean | { name?: string | undefined } | undefined }>(
   all: Record<string, T | null>) {
   return Object.fromEntries(Object.entries(all).map(([key, value]) => {
@@ -91,7 +91,7 @@ const network = object({ ...common, driver: text.optional(), driver_opts: mappin
     config: z.array(object({ subnet: text.optional(), gateway: text.optional(), ip_range: text.optional() })).optional() }).optional() })
 const volume = object({ ...common, driver: text.optional(), driver_opts: mapping.optional() })
 
-/** @param folder from which relative paths go */
+/** @param folder the base directory of relative paths */
 export function stackFile(folder: string) {
   const content = object({ ...common, file: text.transform(path => pathIn(folder, path)).optional(), driver: text.optional(),
     driver_opts: mapping.optional(), template_driver: text.optional() })

@@ -11,7 +11,7 @@ for (const [text, value] of [
   test(`"${text}" is "${value}"`, t => t.is(interpolate(text, VARIABLES, name => t.fail(name)), value))
 }
 
-test('one that is not set is empty, and told', t => {
+test('an unset variable is empty, with a warning', t => {
   const missed: string[] = []
   t.is(interpolate('x$B${C}', VARIABLES, name => void missed.push(name)), 'x')
   t.deepEqual(missed, ['B', 'C'].map(name => `the variable ${name} is not set; defaulting to a blank string`))

@@ -1,9 +1,9 @@
-// Variables in the texts of a stack file: ${NAME}, ${NAME:-else}, ${NAME:?why}, and $$ for a dollar.
+// Variable substitution in stack files: ${NAME}, ${NAME:-else}, ${NAME:?why}, and $$ for a dollar sign.
 import { UsageError } from '../../../../base/errors.ts'
 import { variableOf, type Variables } from '../../../values/env-file.ts'
 
 const NAME = /^[a-zA-Z_]\w*/
-/** ":" in front: an empty variable counts as one that is not set. */
+/** With a leading ":", an empty variable counts as unset. */
 const RULE = /^(:?)([-?+])/
 export const VARIABLE_DEPTH_MAX = 32
 export const FILLED_LENGTH_MAX = 4 << 20
@@ -11,7 +11,7 @@ export const FILLED_LENGTH_MAX = 4 << 20
 type Scope = Readonly<{ variables: Variables; warn: (message: string) => void; depth: number }>
 
 /**
- * The text with the values of its variables; one that is not set is empty, as in Docker.
+ * Substitutes the variables in `text`. An unset one is empty, as in Docker.
  * @throws UsageError without file and line. It does not quote the text, which may be a password.
  */
 export function interpolate(text: string, variables: Variables, warn: (message: string) => void): string {
@@ -79,7 +79,7 @@ function valueOf(name: string, rule: string, scope: Scope): string {
     + 'set it in the environment')
 }
 
-/** Variables stand in others. */
+/** Variables can be nested. */
 function closingBrace(text: string, from: number): number {
   let depth = 1
   for (let at = from; at < text.length; at += 1) {
