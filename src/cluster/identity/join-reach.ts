@@ -1,5 +1,5 @@
-// Before a machine joins it lets the manager call back: a node that the others cannot reach would be a
-// member that is alone.
+// Before a machine joins, it has the manager call it back, because a member that the others cannot reach would be
+// isolated.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatHostPort } from '../../base/ip.ts'
@@ -26,15 +26,15 @@ export type ReachOptions = Readonly<{
   data?: Readonly<{ advertised: string; local: string }>
   /** UDP port of the tunnels. */
   tunnelPort: number
-  /** Whether something has come to that port by now. */
+  /** Whether a datagram has arrived on that port yet. */
   isTunnelHeard: () => boolean
-  /** What to do about a way that is shut. */
+  /** Advice for a blocked path. */
   hint: string
-  /** Says what it means that the address of this machine cannot be had. */
+  /** Explains a failure to bind this machine's address. */
   explain: (error: NodeJS.ErrnoException) => Error
 }>
 
-/** `behindNat` has the manager, if it is. */
+/** `behindNat` lists the manager if it is behind NAT. */
 export type ReachResult = Readonly<{ behindNat: readonly NatAddress[]; notices: readonly string[] }>
 export const NOTHING_FOUND: ReachResult = { behindNat: [], notices: [] }
 
@@ -45,14 +45,13 @@ type Findings = Response<'reach'> & Readonly<{
   localAddress: string
   port: number
   isHeard: boolean
-  /** Of the manager's datagrams. */
+  /** The source addresses of the manager's datagrams. */
   sources: readonly MeshAddress[]
 }>
 
 /**
- * Settles when `line` has reached this machine at its address; also when the other side is older and
- * does not understand the question.
- * @throws RpcError which way is shut; what the system says when the address cannot be had
+ * Resolves when the manager on `line` has reached this machine at its address, or is too old to support the request.
+ * @throws RpcError that names the blocked path; the system's error if the address cannot be bound
  */
 export async function beReached({ address, port, target }: Newcomer, reach: ReachOptions, secret: string,
   line: Line): Promise<ReachResult> {

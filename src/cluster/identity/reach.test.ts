@@ -1,4 +1,4 @@
-// A manager calls a newcomer back, on the loopback: what it finds there, and what the newcomer is told.
+// A manager calls a joining node back over loopback: what the manager finds, and what it reports to that node.
 import { createSocket, type Socket } from 'node:dgram'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
@@ -25,7 +25,7 @@ async function datagrams(t: ExecutionContext): Promise<Socket> {
   return socket
 }
 
-/** With a socket of its own in place of that of the mesh. */
+/** Uses its own socket instead of the gossip socket. */
 async function callerFor(t: ExecutionContext): Promise<ReachCaller> {
   const socket = await datagrams(t)
   const caller = new ReachCaller((to, octets) => socket.send(octets, to.port, to.host), () => OWN_HOST)
@@ -33,7 +33,7 @@ async function callerFor(t: ExecutionContext): Promise<ReachCaller> {
   return caller
 }
 
-test.serial('who listens there with the word is reached both ways, and at the port of its tunnels', async t => {
+test.serial('a listener with the right nonce is reached by TCP and UDP, and on its VXLAN port', async t => {
   stopTime(t)
   // Without its idle timeout, a connection that is left open makes close() hang.
   const onConnection = (message: unknown) => (message as { socket: Stream }).socket.setTimeout(0)
@@ -53,7 +53,7 @@ test.serial('who listens there with the word is reached both ways, and at the po
     (await ReachListener.open({ host: OWN_HOST, port }, WORD)).close(), 'the port is free again')
 })
 
-test.serial('nobody there, and somebody else', async t => {
+test.serial("no listener, and another host's listener", async t => {
   const clock = stopTime(t)
   const caller = await callerFor(t)
   const streams: Stream[] = []
@@ -76,7 +76,7 @@ test.serial('nobody there, and somebody else', async t => {
   await other.close()
 })
 
-test('datagrams of the mesh are not taken for answers', async t => {
+test('gossip datagrams are not mistaken for replies', async t => {
   const caller = await callerFor(t)
   for (const text of ['', 'tapmesh-reach ', `tapmesh-reach ${'x'.repeat(32)}`, `\u00f4${WORD}`]) {
     t.false(caller.hear(Buffer.from(text, 'latin1')), text)
@@ -113,7 +113,7 @@ const ways: [name: string, reached: Reached, isTunnelHeard: boolean, says: RegEx
     /^node-1 reaches a different host at 127[.\d]+:\d+; /],
 ]
 for (const [name, reached, isTunnelHeard, says] of ways) {
-  test(`who joins is let in, or told which way is shut: ${name}`, async t => {
+  test(`a joining node is admitted, or learns which path is blocked: ${name}`, async t => {
     const member = await startedFor(t, manager, { reach: async () => reached })
     const joining = joinCluster({
       target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4',
@@ -163,7 +163,7 @@ for (const [name, response, says] of natWays) {
   })
 }
 
-test('a manager of an older version, which calls nobody back, lets in as it did', async t => {
+test('an older manager, which does not call back, admits nodes as before', async t => {
   const member = await startedFor(t, manager)
   member.handlers.register('reach', () => refuse('bad-request', 'malformed request'))
   const { through } = await joinCluster({

@@ -1,20 +1,20 @@
 // Checks that a joining node is reachable at the address that it advertises. Before a manager admits it, the manager
 // calls back: by TCP and UDP to its gossip port, and by UDP to its VXLAN port. The joining node listens there
-// meanwhile. A word that both know distinguishes it from other hosts at the same address.
+// meanwhile. A shared nonce (`word`) distinguishes it from other hosts at the same address.
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createConnection, createServer, type Server } from 'node:net'
 import { type Family, familyOf } from '../../base/ip.ts'
 import type { MeshAddress, Target } from '../mesh/address.ts'
 
-/** From the first packet to the last answer. */
+/** From the first packet to the last reply. */
 export const REACH_TIMEOUT_MS = 3000
-/** Datagrams get lost. */
+/** Datagrams may be lost, so they are repeated. */
 const RESEND_MS = 200
 const TUNNEL_DATAGRAMS = 5
 /**
- * No message of memberlist, and no label, begins like these. `reach` goes to the advertised address and `local` to the
- * local one, and both are echoed. `first` starts a flow, because NAT never changes the port of a reply.
+ * No memberlist message or label starts like these. `reach` goes to the advertised address and `local` to the local
+ * one, and both are echoed. `first` starts a flow, because NAT never changes the port of a reply.
  */
 const DATAGRAM = /^tapmesh-(reach|local|first) ([0-9a-f]{32})$/
 const DATAGRAM_BYTES = 46
@@ -33,11 +33,11 @@ export type ReachRequest = CallBack & Readonly<{
   sparePort?: number | undefined
 }>
 
-/** What came of a stream: `taken`: something else listens there. */
+/** The result of the TCP connection. `taken` means that something else listens there. */
 export const STREAM_RESULTS = ['reached', 'refused', 'silent', 'taken'] as const
 export type Reached = Readonly<{
   stream: (typeof STREAM_RESULTS)[number]
-  /** The joining node got a datagram, and its answer came back. */
+  /** The joining node got a datagram, and its reply arrived. */
   datagram: boolean
   /** Both TCP and UDP work at `localAddress`. Absent without NAT. */
   isLocal?: boolean | undefined
@@ -49,7 +49,7 @@ export function isReached({ datagram, stream }: Reached): boolean {
   return datagram && stream === 'reached'
 }
 
-/** The side of the cluster. */
+/** The manager's side of the check. */
 export class ReachCaller {
   readonly #send: (to: MeshAddress, octets: Uint8Array) => void
   readonly #own: (family: Family) => string
@@ -57,7 +57,7 @@ export class ReachCaller {
   readonly #waiting = new Map<string, (from: MeshAddress | undefined) => void>()
 
   /**
-   * @param send from the socket of the mesh, for what firewalls let through depends on both ports
+   * @param send sends from the gossip socket, because what firewalls allow depends on both ports
    * @param own the local data path address of this node
    */
   constructor(send: (to: MeshAddress, octets: Uint8Array) => void, own: (family: Family) => string) {
@@ -78,7 +78,7 @@ export class ReachCaller {
       if (sparePort !== undefined) this.#send({ host: address, port: sparePort }, Buffer.from(textOf('first', word)))
       const reached = await this.callBack(request)
       const host = reached.isLocal === true && localDataAddress === localAddress ? localAddress : dataAddress
-      // Nothing answers these, so there are several; and all have left before the socket closes.
+      // These get no reply, so several are sent. All must have left before the socket closes.
       await Promise.all(Array.from({ length: TUNNEL_DATAGRAMS }, () => new Promise<void>(resolve => {
         tunnel.send(VXLAN_NOTHING, tunnelPort, host, () => resolve())
       })))
@@ -99,7 +99,10 @@ export class ReachCaller {
     return { ...reached, isLocal: isReached(local), datagramSource }
   }
 
-  /** A datagram has come to the mesh. @returns whether it was for here */
+  /**
+   * Handles a datagram that arrived on the gossip socket.
+   * @returns whether it belongs to this check
+   */
   hear(octets: Uint8Array, from?: MeshAddress): boolean {
     const found = parse(octets)
     if (found !== null) this.#waiting.get(found[0])?.(from)
@@ -112,7 +115,7 @@ export class ReachCaller {
     const knock = (): void => this.#send(to, Buffer.from(text))
     const resend = setInterval(knock, RESEND_MS)
     const late = setTimeout(() => answered.resolve(false), REACH_TIMEOUT_MS)
-    // An answer that passed NAT does not show a shared private network.
+    // A reply that passed NAT does not show a shared private network.
     this.#waiting.set(text, from => { if (kind === 'reach' || from?.host === to.host) answered.resolve(true) })
     try {
       knock()
@@ -126,7 +129,7 @@ export class ReachCaller {
   }
 }
 
-/** The side of the joining node: it answers whoever knows the word. */
+/** The joining node's side of the check. It echoes datagrams that carry the nonce. */
 export class ReachListener {
   /** Where datagrams for the advertised address came from: the first at the gossip port, and one at the spare port. */
   readonly sources = new Map<Kind, MeshAddress>()
@@ -143,12 +146,12 @@ export class ReachListener {
     this.#tcp = createServer(socket => {
       socket.on('error', () => {})
       socket.setTimeout(REACH_TIMEOUT_MS, () => socket.destroy())
-      // Who does not read does not hear that the other side has hung up either.
+      // A socket that is not read would never notice that the peer has closed.
       socket.resume().end(word)
     })
   }
 
-  /** @throws what the system says when the address cannot be had */
+  /** @throws the system's error if the address cannot be bound */
   static async open(address: MeshAddress, word: string): Promise<ReachListener> {
     const listener = new ReachListener(word, familyOf(address.host))
     const { host, port } = address
@@ -164,7 +167,7 @@ export class ReachListener {
     return listener
   }
 
-  /** A datagram with the word has come to the advertised gossip address. */
+  /** Whether a datagram with the nonce has arrived at the advertised gossip address. */
   get isHeard(): boolean {
     return this.sources.has('reach')
   }
@@ -173,7 +176,7 @@ export class ReachListener {
     return this.#spare.address().port
   }
 
-  /** Starts a flow to the manager before it calls back, and repeats that datagram before each answer. */
+  /** Starts a flow to the manager before it calls back, and repeats that datagram before each reply. */
   async sendFirst(manager: Target): Promise<void> {
     this.#manager = manager
     await new Promise(resolve => this.#udp.send(textOf('first', this.#word), manager.port, manager.host, resolve))
@@ -201,7 +204,7 @@ export class ReachListener {
   }
 }
 
-/** Whoever is there says the word, and nothing else. */
+/** Connects by TCP, and expects the listener to send the nonce and nothing else. */
 async function connectBack(to: MeshAddress, word: string): Promise<Reached['stream']> {
   const socket = createConnection(to)
   const timer = setTimeout(() => socket.destroy(new Error('late')), REACH_TIMEOUT_MS)

@@ -1,5 +1,5 @@
-// The key by which a manager seals what it keeps of secrets and configs. It stands beside its identity
-// and nowhere else, apart from what it opens, and goes with the identity when the node leaves.
+// The key with which a manager encrypts its stored secrets and configs. It is stored only beside the node's identity,
+// separately from the data that it protects, and is removed with the identity when the node leaves.
 import { randomBytes } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { saveFile } from '../../base/durable-files.ts'
@@ -13,7 +13,7 @@ const MODE = 0o600
 
 /**
  * The key of this node, or null if it has none.
- * @throws ConfigError that names the file when it is damaged, or open to others
+ * @throws ConfigError that names the file if it is damaged, or accessible to other users
  */
 export function sealingKey(stateDirectory: string): Uint8Array | null {
   const path = `${identityDirectory(stateDirectory)}/${FILE}`
@@ -25,7 +25,10 @@ export function sealingKey(stateDirectory: string): Uint8Array | null {
     + 'or delete it so that this manager fetches its secrets and configs from the other managers', { path })
 }
 
-/** Null: there is none. @throws ConfigError it is open to others, or cannot be read */
+/**
+ * Returns null if the file does not exist.
+ * @throws ConfigError if it is accessible to other users, or cannot be read
+ */
 export function readKeyFile(path: string): string | null {
   try {
     if ((statSync(path).mode & 0o077) !== 0) {

@@ -1,19 +1,18 @@
-// The cables between this node and others, as far as somebody has spoilt them on purpose. There is one
-// network for the whole process, and so there is one of these: whoever speaks to another node, by
-// gossip or by a call, asks here.
+// Injected faults on the links ("cables") between this node and others. A process has one network, so this state is
+// global: all gossip and all calls to other nodes consult it.
 import type { LookupFunction } from 'node:net'
 import { familyOf } from '../../base/ip.ts'
 
 export interface Cables {
-  /** Nothing comes from that host, and nothing gets there. */
+  /** Whether all traffic to and from that host is blocked. */
   isCut(host: string): boolean
-  /** Send one datagram to that host: at once, later, twice or never. */
+  /** Sends one datagram to that host: at once, later, twice or never. */
   carry(host: string, send: () => void): void
 }
 
 let laid: Cables | null = null
 
-/** null: all are as they were. */
+/** Installs the faults. null removes them. */
 export function layCables(cables: Cables | null): void {
   laid = cables
 }
@@ -27,18 +26,20 @@ export function carry(host: string, send: () => void): void {
   else laid.carry(host, send)
 }
 
-/** TCP sends anew after so long at first: RFC 6298 has a second, Linux a fifth of it. */
+/** TCP's first retransmission timeout: one second in RFC 6298, and at least 200 ms in Linux. */
 const AGAIN_MS = 200
 /** No connection between nodes waits for longer. */
 const PATIENCE_MS = 60_000
 
-/** Calls `then` at once, or as soon as the cable to that host is whole again, as TCP would get through. */
+/**
+ * Calls `then` at once, or as soon as the link to that host is restored, as TCP's retransmissions would get through.
+ */
 export function whenWhole(host: string, then: () => void, patienceMs = PATIENCE_MS): void {
   if (!isCut(host)) return then()
   if (patienceMs > 0) setTimeout(whenWhole, AGAIN_MS, host, then, patienceMs - AGAIN_MS).unref()
 }
 
-/** What net.connect() is told of `host`. Behind a cut it waits, as long as whoever connects does. */
+/** The options of net.connect() for `host`. During a partition the connection waits, until the caller gives up. */
 export function placeOf(host: string): { host: string; lookup?: LookupFunction } {
   if (!isCut(host)) return { host }
   return { host: 'cut.invalid', lookup: (_, { all }, done) => whenWhole(host, () => {

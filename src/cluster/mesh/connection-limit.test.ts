@@ -1,8 +1,8 @@
-// Who gets a place when all are taken, and who gives one up.
+// Which connection gets a slot when all are taken, and which loses one.
 import test from 'ava'
 import { ConnectionLimit } from './connection-limit.ts'
 
-/** Callers are "SOURCE NUMBER"; "!" has said what it wants. */
+/** Callers are "SOURCE NUMBER"; "!" marks one that has sent its request. */
 const rows: [name: string, held: string, comes: string, loser: string | null, isTaken: boolean][] = [
   ['there is room', 'a1 a2 a3', 'a4', null, true],
   ['a source has all, another comes', 'a1 a2 a3 a4', 'b1', 'a1', true],
@@ -15,7 +15,7 @@ const rows: [name: string, held: string, comes: string, loser: string | null, is
   ['everybody has one', 'a1 b1 c1 d1', 'e1', null, false],
 ]
 for (const [name, held, comes, loser, isTaken] of rows) {
-  test(`places: ${name}`, t => {
+  test(`connection slots: ${name}`, t => {
     const limit = new ConnectionLimit<string>(4)
     for (const word of held.split(' ')) {
       const caller = word.replace('!', '')

@@ -1,16 +1,16 @@
-// Places for connections of callers who are not known yet. One address may have all of them while
-// nobody else comes, for there may be many machines behind it. When all are taken, the address that
-// has most gives one up: so nobody keeps the others out. An IPv6 /64 counts as one address.
+// Limits the connections of callers that are not authenticated yet. One address may use all slots while no other needs
+// one, because many machines may share it. When all are taken, the address with the most gives one up, so no caller can
+// lock the others out. An IPv6 /64 counts as one address.
 import { familyOf, Prefix } from '../../base/ip.ts'
 
 type Seat = { readonly source: string; isSettled: boolean }
 
 type Offer<T> = Readonly<{
-  /** Whether the caller has a place. */
+  /** Whether the caller got a slot. */
   isTaken: boolean
-  /** Its connection has to be closed: it lost its place. */
+  /** The caller that lost its slot, and whose connection must be closed. */
   loser: T | null
-  /** The address that has most places, when all were taken. */
+  /** The address with the most slots, if all were taken. */
   crowd: string | null
 }>
 
@@ -39,7 +39,8 @@ export class ConnectionLimit<T> {
     }
     const own = counts.get(source) ?? 0
     const [crowd, most] = [...counts].reduce((a, b) => b[1] > a[1] ? b : a)
-    // It would only be the other way round then; but who is silent gives way to who may speak.
+    // Between addresses with about equal shares, taking a slot would only swap their roles. Then the new caller can
+    // only replace a silent connection from its own address.
     const isEven = crowd === source || most <= own + 1
     const loser = this.#oldest(isEven ? source : crowd, false)
       ?? (isEven ? null : this.#oldest(crowd, true))
@@ -49,7 +50,7 @@ export class ConnectionLimit<T> {
     return { isTaken: true, loser, crowd }
   }
 
-  /** The caller has said what it wants. */
+  /** Records that the caller has sent its request. */
   settle(caller: T): void {
     const seat = this.#seats.get(caller)
     if (seat !== undefined) seat.isSettled = true

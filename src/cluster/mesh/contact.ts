@@ -1,17 +1,17 @@
-// How well this node hears another one, by its own ears and clock: whoever decides something for
-// the cluster has to know with whom it is in contact, and not only who was not called dead yet.
+// How well this node hears from another, by its own observations and clock. A node that decides something for the
+// cluster must know which nodes it is in contact with, and not only which have not been declared dead yet.
 import type { Mesh } from './mesh.ts'
 
 export type Contact = Readonly<{
-  /** When something last came from it itself; -Infinity for never. */
+  /** When something last arrived directly from that node; -Infinity for never. */
   heardMs: number
-  /** Since when it has been there without a pause; -Infinity when there was none. */
+  /** Since when it has been reachable without a gap; -Infinity if there never was one. */
   steadySinceMs: number
-  /** It sends us keep-alives, so that a pause is noticed within seconds. */
+  /** It sends this node keep-alives, so that a gap is noticed within seconds. */
   isNear: boolean
   /** Suspected, or silent for a moment. */
   isDoubtful: boolean
-  /** It said goodbye. */
+  /** It announced that it is leaving. */
   hasLeft: boolean
 }>
 

@@ -1,9 +1,9 @@
-// What can be asked of the packets of a node, by people and by other nodes.
+// The schema of a request for a node's packet records, from a client or from another node.
 import { z } from 'zod'
 import { IpAddress } from '../../base/ip.ts'
 import { BPF_PROGRAM_MAX } from '../../wire/bpf.ts'
 
-/** Filters of one question; a packet has to fit one of them. */
+/** The most filters in one request. A packet must match one of them. */
 export const FILTERS_ASKED_MAX = 8
 /** Where a packet is seen: see path/trace/memory.ts. */
 const HOPS = ['from-task', 'from-tunnel', 'to-task', 'to-tunnel', 'dropped', 'answered'] as const
@@ -22,7 +22,7 @@ const packetFilter = z.strictObject({
 })
 const octet = z.int().min(0).max(255)
 
-/** Which packets, and what of them. */
+/** Selects the packets, and what is reported about them. */
 export const packetRequest = {
   filters: z.array(packetFilter).max(FILTERS_ASKED_MAX),
   hops: z.array(z.enum(HOPS)).min(1).optional().describe('Capture points; all if omitted'),

@@ -1,35 +1,34 @@
-// One other node, as the probing of tunnels sees it: what of its probes has come here, and what it
-// says of ours.
+// The tunnel probing state for one peer: which of its probes have arrived here, and what it reports about this node's.
 import { HEARD_BITS, type TunnelWay, type TunnelWord } from './tunnel-message.ts'
 
-/** Probes that were heard: the newest number of the newest boot, and those shortly before it. */
+/** The received probes: the highest number of the newest boot epoch, and a bitmap of those just before it. */
 export type Heard = { epoch: number; number: number; bits: number; from: string }
 
 export type ProbedTunnel = {
   readonly name: string
-  /** It has spoken: a node of an older release never does. */
+  /** The peer has shown that it supports probes. A node of an older release never does. */
   isKnown: boolean
-  /** Our way to it, and its way to us. */
+  /** The state of the path to the peer, and of the path from it. */
   out: TunnelWay
   in: TunnelWay
-  /** When the next look at our way begins. */
+  /** When the next round of probes to the peer starts. */
   dueMs: number
-  /** When the one that goes on began, -1 for none; how often it has tried, and when last. */
+  /** When the current round started (-1 for none), its number of attempts, and the time of the last one. */
   beganMs: number
   tries: number
   triedMs: number
-  /** Our newest probe to it, and the first one of this look. */
+  /** The number of the newest probe to the peer, and that of the first probe of this round. */
   number: number
   first: number
-  /** What was sent up to this one had other addresses: where it came from says nothing. */
+  /** Probes up to this number were sent before an address changed, so their source address is obsolete. */
   moved: number
-  /** The newest probe of ours that it was asked about, and has answered. */
+  /** The newest probe that the peer was asked about and has reported on. */
   answered: number
-  /** When a probe of it came last, and when a look at it has ended. */
+  /** When a probe from the peer last arrived, and when a round of probes to it last ended. */
   heardMs: number
   foundMs: number
   heard: Heard
-  /** What it has heard of us. */
+  /** The probes of this node that the peer reports to have received. */
   told: Heard
 }
 
@@ -42,13 +41,16 @@ export function makeProbedTunnel(name: string, nowMs: number, number: number): P
   }
 }
 
-/** Notes a probe. @returns false for one that came before, or is too old to tell */
+/**
+ * Records a probe.
+ * @returns false for a duplicate, or for one that is too old to be checked
+ */
 export function hearProbe(heard: Heard, epoch: number, number: number, from: string): boolean {
   if (epoch < heard.epoch || number === 0) return false
   if (epoch > heard.epoch) Object.assign(heard, { epoch, number: 0, bits: 0 })
   const newer = number - heard.number
   if (newer > 0) {
-    // Bit 0 is the newest itself.
+    // Bit 0 is the newest probe itself.
     heard.bits = newer >= HEARD_BITS ? 1 : (heard.bits << newer | 1) >>> 0
     heard.number = number
   } else {
@@ -64,7 +66,7 @@ export function toldOf(word: TunnelWord): Heard {
   return { epoch: word.heardEpoch, number: word.heardNumber, bits: word.heardBits, from: word.heardFrom }
 }
 
-/** Whether the probe of this number, of this boot, is among them. */
+/** Whether the probe with this boot epoch and number is among those received. */
 export function isAmong({ bits, epoch: of, number: newest }: Heard, epoch: number, number: number): boolean {
   const older = newest - number
   return of === epoch && older >= 0 && older < HEARD_BITS && (bits & 2 ** older) !== 0

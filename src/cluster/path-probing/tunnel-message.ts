@@ -1,12 +1,11 @@
-// What nodes say to each other about the port of their tunnels, as octets. A probe goes through the
-// tunnel, a word by the mesh. Both are memberlist's user messages, and sealed as all that the mesh
-// sends; the first octet says that they are these.
+// The wire format of tunnel probing. A probe travels through the tunnel, and a report (`TunnelWord`) by gossip. Both
+// are memberlist user messages, encrypted like all gossip, and are identified by their first byte.
 import { IpAddress } from '../../base/ip.ts'
 import { OctetReader, OctetWriter } from '../tables/octets.ts'
 
-/** First octet of user messages about tunnels. */
+/** The first byte of user messages about tunnels. */
 export const TUNNEL_MESSAGE = 0x56
-/** Probes back from the newest that a word tells apart. */
+/** How many probes, counting back from the newest, a report covers. */
 export const HEARD_BITS = 32
 const NAME_LETTERS_MAX = 63
 const WORD_SHIFTS = [96n, 64n, 32n, 0n]
@@ -19,10 +18,13 @@ export type TunnelWay = typeof WAYS[number]
 
 export type TunnelSign = Readonly<{
   kind: 'probe'
-  /** Names of both ends: its source address may have been translated, and it counts at one place only. */
+  /**
+   * The names of both ends, because the source address may have been translated, and a probe is valid for one receiver
+   * only.
+   */
   from: string
   to: string
-  /** The sender's boot, and one more for each probe to this receiver. */
+  /** The sender's boot epoch, and a number that increases with each probe to this receiver. */
   epoch: number
   number: number
 }>
@@ -30,20 +32,20 @@ export type TunnelSign = Readonly<{
 export type TunnelWord = Readonly<{
   kind: 'word'
   /**
-   * news: a probe was heard, or a way has changed. question: what was heard of the sender? answer to
-   * that. call: the sender wants to hear a probe.
+   * `news`: a probe has arrived, or a path has changed. `question`: which of the sender's probes have arrived?
+   * `answer`: the response to that. `call`: the sender requests a probe.
    */
   purpose: typeof PURPOSES[number]
-  /** Of a question: the newest probe that has left before it. Its answer says the same number. */
+  /** In a question, the newest probe that was sent before it. The response repeats this number. */
   about: number
-  /** The sender's way to the receiver. */
+  /** The state of the path from the sender to the receiver. */
   way: TunnelWay
-  /** The newest probe of the receiver that was heard; 0 and 0 for none. */
+  /** The receiver's newest probe that has arrived; 0 and 0 for none. */
   heardEpoch: number
   heardNumber: number
-  /** Bit n: the one that is n numbers older was heard, too. */
+  /** Bit n is set if the probe that is n numbers older has also arrived. */
   heardBits: number
-  /** The address that it came from; empty: none was heard. */
+  /** That probe's source address; empty if none has arrived. */
   heardFrom: string
 }>
 
@@ -71,7 +73,7 @@ export function encodeTunnel(message: TunnelSign | TunnelWord): Uint8Array {
   return writer.done()
 }
 
-/** Null for what is no message of these. What a later release adds behind it is not read. */
+/** Returns null for any other kind of message. Trailing fields from a later release are ignored. */
 export function decodeTunnel(octets: Uint8Array): TunnelSign | TunnelWord | null {
   const reader = new OctetReader(octets)
   if (reader.u8() !== TUNNEL_MESSAGE) return null

@@ -1,11 +1,11 @@
-// Nodes that probe each other's tunnels over a wire of memory, with ports that can be shut one way, and
-// a clock that jumps from event to event. The same seed gives the same run.
+// Simulates nodes that probe each other's tunnels over an in-memory network, with ports that can be blocked in one
+// direction, and a clock that jumps from event to event. The same seed gives the same run.
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import { decodeTunnel, type TunnelSign, type TunnelWay } from './tunnel-message.ts'
 import { TUNNEL_TIMINGS, TunnelProbe, type TunnelEffect, type TunnelTimings } from './tunnel-probe.ts'
 
 const DELAY_MS = 2
-/** Ways that are open are looked at as often as others, so that nobody has to ask in a test. */
+/** Open paths are probed as often as others, so that a test need not request probes. */
 const ATTENTIVE: TunnelTimings = { ...TUNNEL_TIMINGS, openEveryMs: TUNNEL_TIMINGS.peerEveryMs }
 const STEPS_MAX = 5_000_000
 
@@ -17,12 +17,12 @@ export class TunnelWorld {
   readonly nodes = new Map<string, TunnelProbe>()
   readonly epochs = new Map<string, number>()
   readonly changes: Change[] = []
-  /** "a b": datagrams of a do not get to b, by the port of the tunnels or by that of the mesh. */
+  /** "a b": datagrams from a do not reach b, on the tunnel port or on the gossip port. */
   readonly shutTunnels = new Set<string>()
   readonly shutMesh = new Set<string>()
-  /** Nodes of a release that knows no probes: probes that came to them all the same. */
+  /** Nodes of a release without probes, each with the number of probes that it received anyway. */
   readonly old = new Map<string, number>()
-  /** Their packet workers have no turn for so long. */
+  /** For how long each node's packet workers are stalled. */
   readonly busyMs = new Map<string, number>()
   lossPercent = 0
   probes = 0
@@ -46,7 +46,7 @@ export class TunnelWorld {
       new TunnelProbe({ name, epoch: () => this.epochs.get(name)!, random: this.#random, timings: this.#timings }))
   }
 
-  /** It sees all others. */
+  /** Makes all other nodes its peers. */
   meet(name: string): void {
     const others = [...this.nodes.keys(), ...this.old.keys()].filter(other => other !== name)
     this.do(name, this.nodes.get(name)!.setPeers(this.nowMs, others))
@@ -90,7 +90,7 @@ export class TunnelWorld {
     throw new Error('the machines turn in a circle')
   }
 
-  /** "open closed": of `from` to `to` as both see it. */
+  /** The state of the path from `from` to `to` as each end sees it, such as "open closed". */
   way(from: string, to: string): string {
     return `${this.nodes.get(from)?.view(to)?.out} ${this.nodes.get(to)?.view(from)?.in}`
   }

@@ -1,10 +1,10 @@
-// Which ways between nodes are open, found out over a wire of memory.
+// Tunnel probing finds which paths between nodes are open, over an in-memory network.
 import test from 'ava'
 import { decodeTunnel, encodeTunnel, type TunnelSign, type TunnelWord } from './tunnel-message.ts'
 import { TunnelWorld } from './tunnel-probe.test-kit.ts'
 import { TUNNEL_TIMINGS } from './tunnel-probe.ts'
 
-/** "A few seconds": a look each three, and six tries. */
+/** "A few seconds": a round every three seconds, and six attempts. */
 const FOUND_MS = 6000
 
 test('all open: known at once, and nothing closes for an hour', t => {
@@ -19,7 +19,7 @@ test('all open: known at once, and nothing closes for an hour', t => {
   t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
 })
 
-test('closed one way, then both, then open again: both ends know it within seconds', t => {
+test('closed in one direction, then both, then open again: both ends know it within seconds', t => {
   const world = new TunnelWorld(['a', 'b', 'c'])
   world.run(10_000)
   world.shutTunnels.add('a b')
@@ -36,7 +36,7 @@ test('closed one way, then both, then open again: both ends know it within secon
   t.deepEqual([world.way('a', 'b'), world.way('b', 'a')], ['open open', 'open open'])
 })
 
-test('of who is silent by the mesh, too, nothing is known', t => {
+test('the path to a node that does not gossip either is unknown', t => {
   const world = new TunnelWorld(['a', 'b'])
   world.run(10_000)
   for (const shut of [world.shutTunnels, world.shutMesh]) shut.add('a b').add('b a')
@@ -60,7 +60,7 @@ test('a node of an older release: unknown, and it gets no probe', t => {
   t.is(world.way('a', 'old'), 'open open', 'it was updated')
 })
 
-test('a node with another address: what was known of the old one is forgotten at once', t => {
+test("when a node's address changes, what was known of the old one is forgotten at once", t => {
   const world = new TunnelWorld(['a', 'b'])
   world.run(100)
   world.do('a', world.nodes.get('a')!.moved(world.nowMs, 'b'))
@@ -69,7 +69,7 @@ test('a node with another address: what was known of the old one is forgotten at
   t.like(world.nodes.get('a')!.view('b'), { out: 'open', seenFrom: '10.0.0.7' })
 })
 
-test('a node that was started anew goes on where it is, though its numbers begin again', t => {
+test("a restarted node's probes are accepted, although its numbers start again", t => {
   const world = new TunnelWorld(['a', 'b'])
   world.run(60_000)
   world.start('b', 2)
@@ -79,7 +79,7 @@ test('a node that was started anew goes on where it is, though its numbers begin
   t.is(world.nodes.get('a')!.counts.refused, 0)
 })
 
-test('packet workers that have no turn for seconds are no closed port', t => {
+test('packet workers that stall for seconds are not mistaken for a closed port', t => {
   const world = new TunnelWorld(['a', 'b'])
   world.run(10_000)
   for (const name of ['a', 'b']) {
@@ -91,14 +91,14 @@ test('packet workers that have no turn for seconds are no closed port', t => {
   t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
 })
 
-test('a wire that loses a fifth closes nothing', t => {
+test('a loss of 20% closes nothing', t => {
   const world = new TunnelWorld(['a', 'b', 'c'])
   world.lossPercent = 20
   world.run(600_000)
   t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
 })
 
-test('while all is open, port 4789 belongs to the tasks: four looks an hour, and who asks knows soon', t => {
+test('while all is open there are four rounds an hour, and a requested check ends soon', t => {
   const world = new TunnelWorld(['a', 'b'], [], TUNNEL_TIMINGS)
   world.run(10_000)
   const { probes } = world
@@ -113,7 +113,7 @@ test('while all is open, port 4789 belongs to the tasks: four looks an hour, and
   t.is(world.way('a', 'b'), 'open open', 'what is closed is looked at until it is open')
 })
 
-test('a hundred nodes, each looking as often as it may: two hundred datagrams a second', t => {
+test('a hundred nodes, each probing at the highest rate: two hundred datagrams a second', t => {
   const world = new TunnelWorld(Array.from({ length: 100 }, (_, n) => `node${n}`))
   world.run(120_000)
   const [probes, words] = [world.probes, world.words]
@@ -140,7 +140,7 @@ test('the probes of a node that restarts with a lower epoch count once it has ra
   t.is(world.way('a', 'b'), 'open open')
 })
 
-test('a probe that was recorded and comes again is answered with nothing', t => {
+test('a replayed probe gets no response', t => {
   const world = new TunnelWorld(['a', 'b', 'c'])
   world.run(100)
   const sign: TunnelSign = { kind: 'probe', from: 'a', to: 'b', epoch: 1, number: 1 }
@@ -161,7 +161,7 @@ const messages: (TunnelSign | TunnelWord)[] = [
     heardBits: 0xffff_ffff, heardFrom: '192.168.56.12' },
 ]
 for (const message of messages) {
-  test(`as octets and back: ${message.kind}`, t => {
+  test(`encoded and decoded: ${message.kind}`, t => {
     const octets = encodeTunnel(message)
     t.deepEqual(decodeTunnel(octets), message)
     t.deepEqual(decodeTunnel(Buffer.concat([octets, Buffer.of(1)])), message, 'a later release adds')

@@ -1,9 +1,11 @@
-// Whether VXLAN datagrams get through between this node and each other one, each way. A pure machine:
-// it says what to send and is told what has come. A probe goes by the tunnel, to the port of VXLAN; who
-// hears it says so by the mesh. Who does not say so is asked by the mesh, and only when it answers there
-// that it has heard nothing the way is closed: of who is silent everywhere nothing is known.
+// Finds out whether VXLAN datagrams get through between this node and each peer, in each direction. It is a pure state
+// machine: it takes received messages, and returns what to send.
 //
-// A way that is open is seldom looked at unless somebody asks: who watches port 4789 is to see frames of tasks.
+// A probe travels through the tunnel, to the VXLAN port, and its receiver acknowledges it by gossip. Without an
+// acknowledgment, the peer is asked by gossip. The path counts as closed only if the peer responds there that nothing
+// has arrived; the path to a completely silent peer is unknown.
+//
+// An open path is rarely probed except on request, so that a capture of port 4789 shows the frames of tasks.
 import { pick, type Random32 } from '../../base/prng.ts'
 import { zeroCounters } from '../swim/context.ts'
 import {
@@ -11,23 +13,25 @@ import {
 } from './tunnel-message.ts'
 import { hearProbe, isAmong, makeProbedTunnel, type ProbedTunnel, toldOf } from './probed-tunnel.ts'
 
-/** Tunnels that are probed; further ones stay unknown. */
+/** The most tunnels that are probed; further ones stay unknown. */
 export const TUNNELS_MAX = 4096
 
-/** `refused`: probes that had come before, were for another node, or of none that is here. */
+/** `refused` counts probes that were duplicates, were for another node, or came from an unknown node. */
 export const TUNNEL_COUNTERS = ['probesOut', 'probesIn', 'refused'] as const
 
 export type TunnelTimings = Readonly<{
-  /** A node that frames get through to is looked at so often. */
+  /** How often a peer with an open path is probed. */
   openEveryMs: number
-  /** Any other one so often at most. */
+  /** The minimum interval for any other peer. */
   peerEveryMs: number
-  /** And one after the other so often at most. */
+  /** The minimum interval between the rounds of two different peers. */
   everyMs: number
-  /** When a way has opened or closed, all nodes are looked at, one after the other so soon; again after `hurryMs`. */
+  /**
+   * When a path opens or closes, all peers are probed at this spacing. That repeats after `hurryMs` at the earliest.
+   */
   hurryEveryMs: number
   hurryMs: number
-  /** A probe without an answer is followed by the next one after this, so many times. */
+  /** An unacknowledged probe is repeated after `tryMs`, up to `tries` times. */
   tryMs: number
   tries: number
 }>
@@ -36,11 +40,11 @@ export const TUNNEL_TIMINGS: TunnelTimings = Object.freeze({
   openEveryMs: 900_000, peerEveryMs: 3000, everyMs: 1000, hurryEveryMs: 100, hurryMs: 10_000, tryMs: 300, tries: 6,
 })
 
-/** Nodes that are new are looked at one after the other. */
+/** The spacing of the first probes to new peers. */
 const NEW_EVERY_MS = 20
-/** Who is called looks no more often. */
+/** The minimum interval between rounds that a peer requests. */
 const CALLED_EVERY_MS = 500
-/** Times vary by a tenth, so that nodes do not fall into step. */
+/** Intervals vary by a tenth, so that nodes do not synchronize. */
 const SPREAD = 0.1
 
 export type TunnelView = Readonly<{
@@ -48,7 +52,7 @@ export type TunnelView = Readonly<{
   /** From this node to that one, and back. */
   out: TunnelWay
   in: TunnelWay
-  /** Source address that our datagrams have there, and theirs here; empty: not known. */
+  /** The source address that the peer sees on this node's datagrams, and the reverse; empty if unknown. */
   seenFrom: string
   heardFrom: string
 }>
@@ -56,14 +60,14 @@ export type TunnelView = Readonly<{
 export type TunnelEffect =
   /** Through the tunnel. */
   | Readonly<{ type: 'probe'; to: string; octets: Uint8Array; number: number }>
-  /** By the mesh. */
+  /** By gossip. */
   | Readonly<{ type: 'word'; to: string; octets: Uint8Array }>
   /**
-   * Call say() as soon as the packet workers have sent and read what there is by now: a machine that is
-   * busy must not look like a port that is closed.
+   * Call `say()` once the packet workers have sent and read everything that is pending now, so that a busy machine is
+   * not mistaken for a closed port.
    */
   | Readonly<{ type: 'turn'; to: string; purpose: 'question' | 'answer'; about: number }>
-  /** A way has opened or closed, or datagrams come from another address. */
+  /** A path has opened or closed, or datagrams come from another address. */
   | Readonly<{ type: 'change'; name: string; direction: 'out' | 'in'; way: TunnelWay }>
 
 type TunnelProbeOptions = Readonly<{
@@ -80,7 +84,7 @@ export class TunnelProbe {
   readonly #timings: TunnelTimings
   readonly #peers = new Map<string, ProbedTunnel>()
   #hurryUntilMs = -Infinity
-  /** When the last ones in line have their turn. */
+  /** When the last scheduled round is due, for open and for closed paths. */
   readonly #lastMs = { open: -Infinity, closed: -Infinity }
   #effects: TunnelEffect[] = []
 
@@ -89,7 +93,7 @@ export class TunnelProbe {
     this.#timings = options.timings ?? TUNNEL_TIMINGS
   }
 
-  /** @param names other nodes that are here; what is known of others is forgotten */
+  /** @param names the current peers; the state of any others is forgotten */
   setPeers(nowMs: number, names: readonly string[]): TunnelEffect[] {
     return this.#do(nowMs, () => {
       const known = new Set(names.slice(0, TUNNELS_MAX))
@@ -119,7 +123,7 @@ export class TunnelProbe {
     return this.#do(nowMs, () => {})
   }
 
-  /** Look now at what was not looked at since `sinceMs`, both ways: at `name`, or at all. */
+  /** Probes now, in both directions, the paths that were not checked since `sinceMs`: those of `name`, or all. */
   look(nowMs: number, sinceMs: number, name?: string): TunnelEffect[] {
     return this.#do(nowMs, () => {
       for (const peer of this.#peers.values()) {
@@ -130,13 +134,13 @@ export class TunnelProbe {
     })
   }
 
-  /** Whether of all that answer at all is known how it was since then. */
+  /** Whether every peer that supports probes has a result from after `sinceMs`. */
   isFound(sinceMs: number, name?: string): boolean {
     return [...this.#peers.values()].every(peer => (name ?? peer.name) !== peer.name || !peer.isKnown
       || (peer.foundMs >= sinceMs && (peer.heardMs >= sinceMs || peer.in === 'closed')))
   }
 
-  /** Probes that have come through the tunnel, opened, and the addresses that they came from. */
+  /** Handles decrypted probes that arrived through the tunnel, each with its source address. */
   arrived(nowMs: number, probes: readonly Readonly<{ sign: TunnelSign; source: string }>[],
   ): TunnelEffect[] {
     return this.#do(nowMs, () => {
@@ -159,7 +163,7 @@ export class TunnelProbe {
     })
   }
 
-  /** @param from who said it, by the mesh */
+  /** @param from the peer that sent this report by gossip */
   spoken(nowMs: number, from: string, word: TunnelWord): TunnelEffect[] {
     return this.#do(nowMs, () => {
       const peer = this.#peers.get(from)
@@ -171,7 +175,7 @@ export class TunnelProbe {
         peer.beganMs = -1
         peer.dueMs = nowMs
       }
-      // It may have said so before it was told that a probe of it has just been heard here.
+      // The peer may have sent this before it learned that one of its probes has just arrived here.
       const isLate = word.way !== 'open' && nowMs - peer.heardMs < this.#timings.tryMs
       if (!isLate) this.#became(nowMs, peer, 'in', word.way)
       if (word.purpose === 'question') {
@@ -183,7 +187,7 @@ export class TunnelProbe {
     })
   }
 
-  /** What was heard of that node is told to it, and with a question it is to tell the same. */
+  /** Reports to a peer which of its probes have arrived. A question also requests the peer's own report. */
   say(nowMs: number, to: string, purpose: 'question' | 'answer', about: number): TunnelEffect[] {
     return this.#do(nowMs, () => {
       const peer = this.#peers.get(to)
@@ -191,19 +195,19 @@ export class TunnelProbe {
     })
   }
 
-  /** A probe besides those of a look; null: nobody there would understand it. */
+  /** Creates an extra probe, outside any round. Returns null if the peer does not support probes. */
   sign(to: string): Readonly<{ octets: Uint8Array; number: number }> | null {
     const peer = this.#peers.get(to)
     return peer?.isKnown === true ? { octets: this.#sign(peer), number: peer.number } : null
   }
 
-  /** Whether that node has said that it heard the probe of this number. */
+  /** Whether the peer has acknowledged the probe with this number. */
   hasHeard(name: string, number: number): boolean {
     const peer = this.#peers.get(name)
     return peer !== undefined && isAmong(peer.told, this.#options.epoch(), number)
   }
 
-  /** The newest probe about which that node has answered. */
+  /** The newest probe that the peer has reported on. */
   answered(name: string): number {
     return this.#peers.get(name)?.answered ?? 0
   }
@@ -245,7 +249,7 @@ export class TunnelProbe {
   #try(nowMs: number, peer: ProbedTunnel): void {
     peer.tries += 1
     peer.triedMs = nowMs
-    // Who does not know probes would count them as faults: it is asked first whether it does.
+    // A node without probe support would count probes as errors, so it is first asked by gossip.
     if (peer.isKnown) {
       this.#effects.push({ type: 'probe', to: peer.name, octets: this.#sign(peer), number: peer.number })
     }
@@ -253,13 +257,13 @@ export class TunnelProbe {
     this.#effects.push({ type: 'turn', to: peer.name, purpose: 'question', about: peer.number })
   }
 
-  /** Nothing was heard of the last try. */
+  /** Continues a round whose last attempt was not acknowledged. */
   #goOn(nowMs: number, peer: ProbedTunnel): void {
     if (!peer.isKnown) return this.#end(nowMs, peer, 'unknown')
     const isDenied = peer.answered >= peer.first
     const isOver = peer.tries >= this.#timings.tries || (isDenied && peer.out === 'closed')
     if (!isOver) return this.#try(nowMs, peer)
-    // Who says nothing at all any more may be of an older release now.
+    // A peer that no longer responds at all may have been downgraded to an older release.
     peer.isKnown = isDenied
     this.#end(nowMs, peer, isDenied ? 'closed' : 'unknown')
   }
@@ -269,7 +273,7 @@ export class TunnelProbe {
     peer.beganMs = -1
     peer.foundMs = nowMs
     this.#became(nowMs, peer, 'out', way)
-    // What it sent before says nothing of one that may be of an older release now.
+    // Earlier probes prove nothing about a peer that may now run an older release.
     if (way === 'unknown') this.#became(nowMs, peer, 'in', way)
     peer.dueMs = this.#nextTurnMs(nowMs, way)
     if (isNew && peer.isKnown) this.#say(peer, 'news')
@@ -287,7 +291,7 @@ export class TunnelProbe {
     this.#effects.push({ type: 'change', name: peer.name, direction, way: peer[direction] })
   }
 
-  /** What opens or closes one way often does so with others: look at them soon. */
+  /** Whatever opens or closes one path often affects others too, so probe them soon. */
   #hurry(nowMs: number): void {
     const { hurryEveryMs, hurryMs } = this.#timings
     if (nowMs < this.#hurryUntilMs) return
@@ -300,7 +304,7 @@ export class TunnelProbe {
     this.#lastMs.open = soonMs
   }
 
-  /** Behind all others of its kind, and not too soon. */
+  /** Schedules a peer after all others in the same state, and no sooner than its minimum interval. */
   #nextTurnMs(nowMs: number, way: TunnelWay): number {
     const { everyMs, hurryEveryMs, openEveryMs, peerEveryMs } = this.#timings
     const kind = way === 'closed' ? 'closed' : 'open'
@@ -309,7 +313,7 @@ export class TunnelProbe {
     const stepMs = kind === 'open' && nowMs < this.#hurryUntilMs ? hurryEveryMs : everyMs
     const part = pick(this.#options.random, 2001) / 1000 - 1
     const soonestMs = nowMs + (way === 'open' ? openEveryMs : peerEveryMs) * (1 + SPREAD * part)
-    // Who was looked at out of turn has left a gap: the line is no longer than it needs to be.
+    // A peer that was probed out of turn leaves a gap, so keep the queue no longer than it needs to be.
     const lastMs = Math.min(this.#lastMs[kind] + stepMs, nowMs + count * stepMs)
     this.#lastMs[kind] = Math.max(soonestMs, lastMs)
     return this.#lastMs[kind]

@@ -1,5 +1,5 @@
-// Keys of sealed networks in a seeded cluster: rows and packet workers are late, the ring rotates on both sides of
-// splits, tasks come and go, daemons start anew. SEED repeats one history.
+// Keys of encrypted networks in a seeded simulation: rows and packet workers lag, the key ring rotates on both sides of
+// partitions, tasks come and go, and daemons restart. SEED repeats one run.
 import { createPrivateKey } from 'node:crypto'
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
@@ -32,7 +32,7 @@ class History {
   any = list => list[pick(this.random, list.length)]
   keysOf = (node, id) => node.holder.keysOf({ id, createdAt: '' })
 
-  /** The greedy one has no task anywhere, and asks for all keys all the time. */
+  /** The greedy node has no task anywhere, and constantly requests all keys. */
   facts(node) {
     return NETWORKS.map(id => ({
       id, createdAt: '', use: node.serves.has(id) ? 'served' : node.id === 'greedy' ? 'awaited' : 'none',
@@ -70,7 +70,7 @@ class History {
     }
   }
 
-  /** Within eight seconds. */
+  /** A row arrives within eight seconds. */
   hear(node, other) {
     if (this.nowMs - (node.heard.get(other)?.atMs ?? 0) < 4 * STEP_MS && !this.chance(3)) return
     if (other.role === 'manager' && other.ring.current !== node.ring.current) node.ring = adopt(node.ring, other.ring)
@@ -91,7 +91,7 @@ class History {
     for (let ms = 0; ms < 3 * RETIRE_MS; ms += STEP_MS) this.step()
   }
 
-  /** Ways on which a frame would be lost now. */
+  /** The paths on which a frame would be lost now. */
   closedWays() {
     return NETWORKS.flatMap(id => {
       const serving = this.nodes.filter(node => node.serves.has(id))
@@ -107,7 +107,7 @@ class History {
   }
 }
 
-test('over splits, rotations and restarts keys reach who serves a network, and nobody else', t => {
+test('through partitions, rotations and restarts, keys reach exactly the nodes that serve a network', t => {
   for (const seed of SEEDS) {
     const history = new History(seed)
     for (let n = 0; n < 150; n++) {

@@ -1,10 +1,13 @@
-// Which keys of sealed networks a node has, wants and lets go, and by which it seals for whom. No clock, no
-// sockets, no chance of its own.
+// Decides which keys of encrypted networks a node holds, requests and discards, and which key it uses for each peer. It
+// has no clock, sockets or randomness of its own.
 import { compareNotices, type RingNotice } from '../identity/keyring.ts'
 import type { NetworkKey } from './keys.ts'
 import { NETWORK_KEYS_MAX, type SealingRow } from './rows.ts'
 
-/** A key that no peer needs any more still opens for so long: they may not have heard of our new one yet. */
+/**
+ * A key that no peer needs any more still decrypts for this long, because peers may not have learned of the new one
+ * yet.
+ */
 export const RETIRE_MS = 20_000
 
 export type SealingPeer = SealingRow & Readonly<{ node: string; isHere: boolean }>
@@ -19,7 +22,7 @@ export type SealedFact = Readonly<{
 }>
 
 export class KeyHolder {
-  /** Newest first; another list whenever one comes or goes. */
+  /** Newest first. The array is replaced whenever a key is added or removed. */
   #keys: readonly NetworkKey[]
   readonly #drawSalt: () => string
   readonly #salts = new Map<string, string>()
@@ -39,34 +42,37 @@ export class KeyHolder {
     return this.#keys.filter(key => key.network === id && key.createdAt === createdAt)
   }
 
-  /** Peers seal by a key as soon as they hear of it, so one that replaces another must be in the packet workers first. */
+  /**
+   * Peers encrypt with a key as soon as they learn of it, so one that replaces another must be in the packet workers
+   * first.
+   */
   announced(network: Pick<SealedFact, 'id' | 'createdAt'>): NetworkKey[] {
     const keys = this.keysOf(network)
     const installed = keys.filter(key => this.#installed.has(key))
     return installed.length > 0 ? installed : keys
   }
 
-  /** All packet workers have these. */
+  /** Records that all packet workers have these keys. */
   markInstalled(keys: readonly NetworkKey[]): void {
     for (const key of keys) this.#installed.add(key)
   }
 
-  /** Undefined: this node does not serve it. */
+  /** Undefined if this node does not serve the network. */
   saltOf(network: string): string | undefined {
     return this.#salts.get(network)
   }
 
-  /** Whether a manager is to be asked. */
+  /** Whether a key must be requested from a manager. */
   lacks(network: SealedFact, ring: RingNotice): boolean {
     return network.use !== 'none' && isOlder(this.keysOf(network)[0], ring)
   }
 
-  /** A key that was let go never comes back beside a newer one: its windows against replays are gone. */
+  /** A discarded key never returns beside a newer one, because its replay windows are gone. */
   take(key: NetworkKey): void {
     if (isOlder(this.keysOf({ id: key.network, createdAt: key.createdAt })[0], key.ring)) this.#keys = [key, ...this.#keys]
   }
 
-  /** The packet workers are new ones, which count from zero. */
+  /** Call when the packet workers were replaced: their sequence numbers restart at zero, so the salts must change. */
   restart(): void {
     this.#salts.clear()
   }
@@ -81,7 +87,7 @@ export class KeyHolder {
     this.#salts.set(network, this.#drawSalt())
   }
 
-  /** @param networks all that are sealed */
+  /** @param networks all encrypted networks */
   step(nowMs: number, networks: readonly SealedFact[], ring: RingNotice): void {
     const served = new Set(networks.filter(({ use }) => use === 'served').map(({ id }) => id))
     for (const id of this.#salts.keys()) if (!served.has(id)) this.#salts.delete(id)
@@ -92,7 +98,8 @@ export class KeyHolder {
 
   #keep(nowMs: number, network: SealedFact, ring: RingNotice): NetworkKey[] {
     const keys = this.keysOf(network).slice(0, NETWORK_KEYS_MAX)
-    // Until the next rotation it has known it anyway, and a task that is started again needs no manager.
+    // An unused key is kept until the next rotation: the node has known it anyway, and a restarted task then needs no
+    // manager.
     if (network.use === 'none') return keys.filter(key => !isOlder(key, ring))
     const needed = new Set([keys[0], ...network.peers.filter(({ isHere }) => isHere).map(peer => commonKey(keys, peer))])
     for (const key of keys) {
@@ -103,7 +110,7 @@ export class KeyHolder {
   }
 }
 
-/** The one that seals for a peer: the newest of which it has said that it has it. */
+/** The key that encrypts for a peer: the newest one that the peer has announced. */
 export function commonKey(own: readonly NetworkKey[], peer: Pick<SealingRow, 'keys'>): NetworkKey | undefined {
   return own.find(({ id }) => peer.keys.includes(id))
 }

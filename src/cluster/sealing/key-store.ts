@@ -1,5 +1,5 @@
-// Keys of sealed networks on disk, so that a worker goes on after a restart also while no manager answers. They
-// stand beside its identity, and go with it.
+// Stores the keys of encrypted networks on disk, so that a worker can restart while no manager is reachable. They are
+// stored beside its identity, and removed with it.
 import { z } from 'zod'
 import { saveFile } from '../../base/durable-files.ts'
 import { ConfigError } from '../../base/errors.ts'
@@ -14,19 +14,19 @@ const file = z.strictObject({ format: z.literal(FORMAT), keys: z.array(networkKe
 
 export const keyStorePath = (stateDirectory: string): string => `${identityDirectory(stateDirectory)}/${FILE}`
 
-/** @throws ConfigError that names the file when it is damaged, open to others, or closed to us */
+/** @throws ConfigError that names the file if it is damaged, accessible to other users, or unreadable */
 export function loadNetworkKeys(path: string): NetworkKey[] {
   const text = readKeyFile(path)
   try {
     return text === null ? [] : file.parse(JSON.parse(text.trim())).keys
   } catch {
-    // Without its cause: JSON's errors quote the text.
+    // The cause is omitted, because JSON errors quote the text.
     throw new ConfigError(`${path} is corrupt; `
       + 'delete it so that this node fetches the keys of its encrypted networks from a manager', { path })
   }
 }
 
-/** @throws StorageError the disk refuses */
+/** @throws StorageError */
 export async function saveNetworkKeys(stateDirectory: string, keys: readonly NetworkKey[]): Promise<void> {
   try {
     await saveFile(identityDirectory(stateDirectory), { name: FILE, text: JSON.stringify({ format: FORMAT, keys }), mode: 0o600 })

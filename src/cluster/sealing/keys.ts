@@ -1,4 +1,4 @@
-// From the mesh's key ring to the key of a network, and from that to the key of one way between two nodes:
+// Derives a network's key from the gossip key ring, and from that the key for one direction between two nodes:
 // docs/explanation/security.md.
 import { createHash, hkdfSync, type KeyObject } from 'node:crypto'
 import { z } from 'zod'
@@ -8,12 +8,12 @@ import { type KeyRing, noticeOf, ringNotice } from '../identity/keyring.ts'
 const SECRET_OCTETS = 32
 const SPI_OCTETS = 4
 
-/** As managers hand it over, and as it is on disk. */
+/** The format in which managers send a key, and in which it is stored. */
 export const networkKey = z.strictObject({
-  /** Its id, and when it was created: one that is made again under its name has other keys. */
+  /** The network's ID and creation time: a network that is recreated under the same name has other keys. */
   network: z.string().max(25),
   createdAt: z.string().max(32),
-  /** What it comes from, and when that was made. */
+  /** The key ring that it is derived from, and when that ring was created. */
   ring: ringNotice,
   madeAtMs: z.number().min(0).max(8e15),
   id: z.string(),
@@ -24,7 +24,7 @@ export type NetworkKey = z.output<typeof networkKey>
 /** A node in a network, for as long as it remembers which sequence numbers it has used and accepted there. */
 export type TunnelEnd = Readonly<{ node: string; salt: string }>
 
-/** Every manager finds the same. Workers have the ring, too, but not the key of the authority. */
+/** Every manager derives the same key. Workers cannot: they have the ring, but not the certificate authority's key. */
 export function deriveNetworkKey(authorityKey: KeyObject, ring: KeyRing, network: string, createdAt: string): NetworkKey {
   const material = Buffer.concat([Buffer.from(authorityKey.export({ format: 'jwk' }).d!, 'base64url'),
     ...ring.current.map(({ octets }) => octets)])
@@ -33,7 +33,7 @@ export function deriveNetworkKey(authorityKey: KeyObject, ring: KeyRing, network
   return { network, createdAt, ring: noticeOf(ring), madeAtMs: ring.rotatedAtMs, id: idOf(secret), secret }
 }
 
-/** The sender's salt keeps nonces from coming twice, the receiver's ends what was recorded before its start. */
+/** The sender's salt prevents nonce reuse, and the receiver's salt invalidates datagrams recorded before it started. */
 export function deriveTunnelKey({ secret }: Pick<NetworkKey, 'secret'>, from: TunnelEnd, to: TunnelEnd,
 ): { key: Uint8Array; spi: number } {
   const derived = hkdfSync('sha256', Buffer.from(secret, 'hex'), Buffer.from(from.salt + to.salt, 'hex'),

@@ -1,4 +1,4 @@
-// Who is handed the key of a sealed network: who has something in it, and may.
+// Decides which nodes get the key of an encrypted network: those that have a task in it, and are allowed to.
 import { VNI_INGRESS } from '../networks/subnets.ts'
 import { type Asker, type RightsFacts, runsService } from '../secrets/rights.ts'
 
@@ -6,12 +6,12 @@ export type KeyedNetwork = Readonly<{
   id: string
   vni: number
   attachable: boolean
-  /** Nodes that have asked for an address in it, for tasks of their own. */
+  /** Nodes that have requested an address in it for a standalone task. */
   requesters: readonly string[]
 }>
 
 export function mayHaveKey(asker: Asker, { attachable, id, requesters, vni }: KeyedNetwork, facts: RightsFacts): boolean {
-  // Every node answers on published ports.
+  // Every node serves published ports, so every node gets the key of the ingress network.
   if (asker.role === 'manager' || vni === VNI_INGRESS) return true
   return (attachable && requesters.includes(asker.nodeId))
     || runsService(asker, facts, ({ task }) => task.networks.some(one => one.id === id))

@@ -1,9 +1,9 @@
-// What a node tells the others of each sealed network in which it has endpoints. Nothing of it is secret.
+// The row that a node publishes for each encrypted network in which it has endpoints. Nothing in it is secret.
 import { z } from 'zod'
 
 export const TABLE_SEALING = 'sealing'
 export const SALT_OCTETS = 16
-/** Of one network on one node: the newest, and those that slower nodes still need. */
+/** Keys of one network on one node: the newest, and those that slower nodes still need. */
 export const NETWORK_KEYS_MAX = 4
 export const FAULT_LETTERS_MAX = 300
 /** Sixteen workers with sixteen source ports. */
@@ -11,12 +11,12 @@ const LANES_MAX = 256
 
 /** Key "NODE/NETWORK", written by that node, signed. */
 export const sealingRow = z.object({
-  /** New whenever the node begins to serve the network, except when it resumes after a restart. */
+  /** New whenever the node starts to serve the network, except when it resumes after a restart. */
   salt: z.hex().length(2 * SALT_OCTETS),
   lanes: z.int().min(1).max(LANES_MAX),
   /** Ids of the keys that it has, newest first. */
   keys: z.array(z.hex().length(16)).max(NETWORK_KEYS_MAX),
-  /** Why it does not get the newest. */
+  /** Why it cannot get the newest key. */
   fault: z.string().max(FAULT_LETTERS_MAX).regex(/^[ -~]*$/).nullable(),
 })
 export type SealingRow = z.output<typeof sealingRow>

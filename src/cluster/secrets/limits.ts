@@ -1,15 +1,15 @@
-// How much secrets and configs may be. It is apart from their shapes: the command line says it, too, and
-// does not wait for those to be loaded.
+// The limits of secrets and configs. They are separate from the schemas, so that the CLI can check them without loading
+// those.
 
 export const CONTENT_KINDS = ['secret', 'config'] as const
 export type ContentKind = typeof CONTENT_KINDS[number]
 
-/** As Docker has them. */
+/** The same as in Docker. */
 export const CONTENT_OCTETS_MAX: Readonly<Record<ContentKind, number>> = {
   secret: 500 * 1024, config: 1000 * 1024,
 }
-/** Of each kind, in a cluster. */
+/** The most of each kind in a cluster. */
 export const CONTENTS_MAX = 500
-/** Of both kinds, for one task. */
+/** The most of both kinds together for one task. */
 export const CONTENTS_PER_TASK_MAX = 32
 export const CONTENT_NAME_MAX = 64

@@ -1,4 +1,4 @@
-// Who is handed a secret, by what the rows say.
+// Which nodes get a secret, according to the replicated rows.
 import test from 'ava'
 import { requirementOf } from '../legacy/capabilities.ts'
 import { OWN_LABELS } from '../features/node-labels.ts'
@@ -77,4 +77,4 @@ test('managers have all of them', t => {
   t.true(mayHave({ ...worker, role: 'manager' }, 'secret', 'key', facts({ tasks: [] })))
 })
 
-test('a config of the same name is another thing', t => t.false(mayHave(worker, 'config', 'key', facts())))
+test('a config of the same name is a different object', t => t.false(mayHave(worker, 'config', 'key', facts())))

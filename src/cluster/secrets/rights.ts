@@ -1,6 +1,6 @@
-// Who is handed a secret or config: managers, and nodes that have, or are just starting, a task of a
-// service that uses it. A node writes its tasks itself, so that alone would let it take what it likes:
-// it must also be one where the service may run, by what managers say of it.
+// Decides which nodes get a secret or config: managers, and nodes that run or are starting a task of a service that
+// uses it. A node writes its own task rows, so those alone would let it take anything. It must also be a node on which
+// the service may run, according to the rows that managers write.
 import { ownLabelsOf } from '../features/node-labels.ts'
 import { fits } from '../services/spec/constraints.ts'
 import type { TaskFact } from '../services/facts.ts'
@@ -11,7 +11,7 @@ import {
 import { isWantedSlot } from '../services/slots.ts'
 import type { ContentKind } from './limits.ts'
 
-/** What its certificate says. */
+/** The requesting node, as its certificate identifies it. */
 export type Asker = Readonly<{ nodeId: string; nodeName: string; role: 'manager' | 'worker' }>
 
 export type RightsFacts = Readonly<{
@@ -19,11 +19,11 @@ export type RightsFacts = Readonly<{
   services: ReadonlyMap<string, Pick<ServiceRow, 'createdAt' | 'generation' | 'slots' | 'spec'>>
   /** By service id. */
   rollouts: ReadonlyMap<string, RolloutRow>
-  /** Of all nodes. */
+  /** The tasks of all nodes. */
   tasks: readonly Pick<TaskFact, 'node' | 'service' | 'slot' | 'state'>[]
-  /** What managers say of the node. */
+  /** The node's row that managers write. */
   nodeSpec: NodeSpecRow | undefined
-  /** What it says of itself. */
+  /** What the node reports about itself. */
   nodeLabels: Readonly<Record<string, string>>
   nodeLevel?: number | undefined
   nodeAddress?: string | undefined
@@ -37,7 +37,7 @@ export function mayHave(asker: Asker, kind: ContentKind, name: string, facts: Ri
   return asker.role === 'manager' || runsService(asker, facts, spec => uses(spec, kind, name))
 }
 
-/** Whether it has a task of such a service, and may. */
+/** Whether the node has a task of a matching service, and is allowed to run it. */
 export function runsService(asker: Asker, facts: RightsFacts, isSuch: (spec: ServiceSpec) => boolean): boolean {
   const own = facts.tasks.filter(({ node, state }) =>
     node === asker.nodeId && !ENDED_STATES.includes(state))

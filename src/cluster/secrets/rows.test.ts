@@ -22,7 +22,7 @@ test('names are those of Docker', t => {
   for (const name of ['', '-a', 'a.', 'a b', 'a/b', 'ä', 'x'.repeat(65), 'a\n']) t.notRegex(name, CONTENT_NAME)
 })
 
-test('a file whose target could break a line is none', t => {
+test('a file whose target could break a line is refused', t => {
   t.true(contentFile.safeParse({ name: 'key', target: '/a b' }).success)
   for (const target of ['', 'a\nb', 'a\0', 'x'.repeat(256)]) t.false(contentFile.safeParse({ name: 'key', target }).success)
 })

@@ -1,5 +1,5 @@
-// What the shared tables say of secrets and configs: everything but their content, which managers keep
-// and hand to nodes that need it. And how a service says as which files its tasks see them.
+// The replicated rows of secrets and configs: everything but the content, which managers keep and send to the nodes
+// that need it. Also the files through which a service's tasks see them.
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX, type ContentKind } from './limits.ts'
@@ -14,7 +14,7 @@ export const templateDriver = z.literal('golang', 'the only template driver is "
 /** Key: contentId(). */
 export const contentRow = z.object({
   name,
-  /** Keyed, for a short secret could be guessed from a plain one: see seal.ts. */
+  /** A keyed digest, because a short secret could be guessed from a plain one: see seal.ts. */
   digest: z.string().regex(/^[0-9a-f]{64}$/),
   octets: z.int().min(1).max(CONTENT_OCTETS_MAX.config),
   labels: z.record(z.string(), z.string()),
@@ -47,16 +47,16 @@ export const contentFile = z.object({
 })
 export type ContentFile = z.output<typeof contentFile>
 
-/** Both of a service or task. */
+/** The secrets and configs of a service or task. */
 export type ContentFiles = Readonly<{
   secrets?: readonly ContentFile[] | undefined
   configs?: readonly ContentFile[] | undefined
 }>
 
-/** Where secrets are whose target is no absolute path. */
+/** The directory of secrets whose target is not an absolute path. */
 export const SECRETS_FOLDER = '/run/secrets'
 
-/** A file with nothing left open. */
+/** A file with all defaults filled in. */
 export const placedFile = z.object({
   kind: z.enum(CONTENT_KINDS),
   name: z.string(),
@@ -67,7 +67,7 @@ export const placedFile = z.object({
   mode: z.int(),
 })
 export type PlacedFile = z.output<typeof placedFile>
-/** The same with what is in it: never written down, nor told. */
+/** The same with its content, which must never be stored or logged. */
 export type FilledFile = PlacedFile & Readonly<{
   content: Uint8Array
   /** The content has still to be rendered: templating.ts. */

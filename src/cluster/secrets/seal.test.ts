@@ -5,7 +5,7 @@ import { digestOf, seal, SEALING_KEY_OCTETS, unseal } from './seal.ts'
 const key = Buffer.alloc(SEALING_KEY_OCTETS, 7)
 const content = Buffer.from('correct horse')
 
-test('what is sealed opens by its key and name alone', t => {
+test('content decrypts only with its key and its name', t => {
   const sealed = seal(key, content, 'a')
   t.false(sealed.includes(content))
   t.deepEqual(unseal(key, sealed, 'a'), content)
@@ -14,7 +14,7 @@ test('what is sealed opens by its key and name alone', t => {
   t.notDeepEqual(seal(key, content, 'a'), sealed, 'never twice the same')
 })
 
-test('whatever octet is changed, it does not open', t => {
+test('a change to any byte makes decryption fail', t => {
   const sealed = seal(key, content, 'a')
   for (let at = 0; at < sealed.length; at += 1) {
     const changed = Buffer.from(sealed)
@@ -24,7 +24,7 @@ test('whatever octet is changed, it does not open', t => {
   for (const length of [0, 27, 28, sealed.length - 1]) t.is(unseal(key, sealed.subarray(0, length), 'a'), null)
 })
 
-test('a digest is that of the content, of what it is called, and of the authority', t => {
+test("a digest depends on the content, its ID and the authority's key", t => {
   const authority = makeKeyPair().privateKey
   const digest = digestOf(authority, 'id', content)
   t.regex(digest, /^[0-9a-f]{64}$/)

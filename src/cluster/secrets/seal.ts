@@ -1,5 +1,5 @@
-// How managers keep the content of secrets and configs: sealed by AES-256-GCM on their disks, and told
-// apart by a digest that says nothing to those who do not have the key of the authority.
+// How managers store the content of secrets and configs: encrypted with AES-256-GCM on disk, and identified by a digest
+// that reveals nothing without the certificate authority's key.
 import {
   createCipheriv, createDecipheriv, createHmac, hkdfSync, type KeyObject, randomBytes,
 } from 'node:crypto'
@@ -11,8 +11,8 @@ const TAG_OCTETS = 16
 const DIGEST_KEY_OCTETS = 32
 
 /**
- * Nonce, tag, and what nobody reads without the key.
- * @param of what it is the content of: under another name it does not open
+ * Returns the nonce, the tag and the ciphertext.
+ * @param of names the content's owner; it is authenticated, so decryption under another name fails
  */
 export function seal(key: Uint8Array, content: Uint8Array, of: string): Buffer {
   const nonce = randomBytes(NONCE_OCTETS)
@@ -21,7 +21,7 @@ export function seal(key: Uint8Array, content: Uint8Array, of: string): Buffer {
   return Buffer.concat([nonce, cipher.getAuthTag(), sealed])
 }
 
-/** Null when it was changed, or sealed by another key or for something else. */
+/** Returns null if the data was modified, or encrypted with another key or under another name. */
 export function unseal(key: Uint8Array, sealed: Uint8Array, of: string): Buffer | null {
   if (sealed.length < NONCE_OCTETS + TAG_OCTETS) return null
   const tag = sealed.subarray(NONCE_OCTETS, NONCE_OCTETS + TAG_OCTETS)
@@ -35,8 +35,8 @@ export function unseal(key: Uint8Array, sealed: Uint8Array, of: string): Buffer 
 }
 
 /**
- * 64 hex digits that every manager finds alike, and nobody else.
- * @param id of the secret or config: two with one content do not show it
+ * 64 hex digits that every manager, and only a manager, can compute.
+ * @param id of the secret or config, so that two with the same content get different digests
  */
 export function digestOf(authorityKey: KeyObject, id: string, content: Uint8Array): string {
   const octets = authorityKey.export({ type: 'pkcs8', format: 'der' })

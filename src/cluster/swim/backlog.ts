@@ -1,31 +1,31 @@
-// Has this node read what came for it? On a busy machine answers wait in the socket while the time for
-// them runs out, and the silence is our own. So whoever has the socket is asked to say when all is read
-// that has come until now: who has not been heard then has not spoken.
+// Distinguishes a silent peer from this node's own backlog. On a busy machine, replies wait in the socket while their
+// deadline passes. So the socket's owner is asked to report when everything that has arrived so far has been read. Only
+// a peer that has not been heard from by then was really silent.
 import type { SwimContext } from './context.ts'
 
-/** So long it is waited for at most. */
+/** The longest wait for the backlog to be read. */
 export const BACKLOG_MAX_MS = 10_000
-/** Longer than that, and this node is slow: Lifeguard's local health gets worse. */
+/** A longer wait means that this node is slow, which worsens Lifeguard's local health. */
 const PROMPT_MS = 250
 
 export class Backlog {
   readonly #context: SwimContext
   readonly #waiting = new Map<number, () => void>()
   #id = 0
-  /** Somebody has answered once; else nobody has a socket. */
+  /** Whether the socket's owner has ever responded. If not, there is no socket to wait for. */
   #works = false
 
   constructor(context: SwimContext) {
     this.#context = context
   }
 
-  /** See whether anybody answers. */
+  /** Tests whether the socket's owner responds. */
   start(): void {
     const { nowMs, timers } = this.#context
     timers.set('backlog', nowMs, () => this.#ask(() => {}))
   }
 
-  /** All is read that had come when this was asked. */
+  /** Reports that everything that had arrived at the time of request `id` has been read. */
   read(id: number): void {
     this.#works = true
     const then = this.#waiting.get(id)
@@ -34,9 +34,8 @@ export class Backlog {
   }
 
   /**
-   * Calls `then` when all is read that has come until now; with false when that is not so after
-   * BACKLOG_MAX_MS.
-   * @param what for which it waits: one at a time
+   * Calls `then` when everything that has arrived so far has been read, or with false after BACKLOG_MAX_MS.
+   * @param what identifies the wait; there is one at a time for each value
    */
   whenRead(what: string, then: (isRead: boolean) => void): void {
     if (!this.#works) return then(true)

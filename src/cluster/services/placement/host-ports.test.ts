@@ -11,7 +11,7 @@ const taskOf = (id, on) => ({ id: `${id}-task`, node: on, service: id, slot: '1'
   desired: 'running', state: 'running', isHidden: false, template: '' })
 const placementOf = (nodes, tasks, services) => deciderOf({ nodes, tasks, services, rollouts: new Map() }).placement
 
-test('a host port keeps the tasks of another service away, and those of its own not', t => {
+test('a host port excludes the tasks of another service, but not those of its own', t => {
   const [edge1, edge2] = [service('edge1'), service('edge2')]
   const placement = placementOf(['n1', 'n2'].map(node), [taskOf('edge1', 'n1')], [edge1, edge2])
   t.deepEqual(placement.choose(edge2, '1'), { node: 'n2', reason: '' })
@@ -19,7 +19,7 @@ test('a host port keeps the tasks of another service away, and those of its own 
   t.deepEqual(placement.choose(edge1, '2'), { node: 'n1', reason: '' })
 })
 
-test('where each node has the port in use, the task waits and says why', t => {
+test('if every node has the port in use, the task waits and reports why', t => {
   const [edge1, edge2] = [service('edge1'), service('edge2')]
   const tasks = ['n1', 'n2'].map(on => taskOf('edge1', on))
   const placement = placementOf(['n1', 'n2'].map(node), tasks, [edge1, edge2])
@@ -28,7 +28,7 @@ test('where each node has the port in use, the task waits and says why', t => {
   t.is(placement.stay(edge2, 'n1'), null)
 })
 
-test('ports of mode "ingress" keep nobody away', t => {
+test('ports of mode "ingress" exclude no task', t => {
   const edge1 = service('edge1', [{ ...PORT, mode: 'ingress' }])
   const edge2 = service('edge2')
   const placement = placementOf([node('n1')], [taskOf('edge1', 'n1')], [edge1, edge2])

@@ -1,4 +1,4 @@
-// Who may decide: the one to whom most of the cluster has spoken.
+// A node may decide only if it has heard from most of the cluster.
 import test from 'ava'
 import type { Contact } from '../../mesh/contact.ts'
 import type { NodeFact } from '../facts.ts'

@@ -1,13 +1,13 @@
-// Whether most of the cluster is with this node. Only then may it take a slot for good from a node
-// that is not here: on both sides of a split somebody believes that the others are gone, and they
-// are called dead one after the other, so that a lonely node believes in a majority for a while.
-// Hence what counts is who was heard, not who has not been given up yet.
+// Whether this node is in contact with most of the cluster. Only then may it permanently take a slot from an absent
+// node. In a partition each side believes that the other is gone, and nodes are declared dead one at a time, so an
+// isolated node sees an apparent majority for a while. What counts is therefore which nodes were heard from, and not
+// which have not been declared dead yet.
 import { isRunning, type NodeFact } from '../facts.ts'
 
-/** After a split it takes less until a node sees again everybody who is there. */
+/** Longer than a node needs to see all live nodes again after a partition. */
 export const STEADY_MS = 5000
 
-/** How this node is with the others, at one moment. */
+/** This node's contact with the others at one moment. */
 export class Majority {
   readonly #self: string
   readonly #source: Iterable<NodeFact>
@@ -15,35 +15,35 @@ export class Majority {
   #read: readonly NodeFact[] | undefined
   #isMostSteady: boolean | undefined
 
-  /** @param nodes read once, at the first question */
+  /** @param nodes read once, on first use */
   constructor(nodes: Iterable<NodeFact>, self: string, nowMs: number) {
     this.#self = self
     this.#source = nodes
     this.#nowMs = nowMs
   }
 
-  /** Without those who said goodbye. */
+  /** Excludes the nodes that announced that they are leaving. */
   get #nodes(): readonly NodeFact[] {
     return this.#read ??= [...this.#source].filter(node => node.contact?.hasLeft !== true)
   }
 
-  /** Somebody is not here, or perhaps not: a suspect counts as lost. */
+  /** Whether any node is absent. A suspected node counts as absent. */
   get isAnyMissing(): boolean {
     return !this.#nodes.every(node => this.#isHere(node))
   }
 
-  /** Ids of those who are not here, if this node hears anybody at all. */
+  /** The IDs of the absent nodes; empty if this node has no contact with any other. */
   get away(): string[] {
     if (this.#nodes.every(node => node.contact === undefined)) return []
     return this.#nodes.filter(node => !node.isAlive).map(({ id }) => id)
   }
 
-  /** As it seems. Two nodes have none when one is missing. */
+  /** Whether a majority appears to be present. A cluster of two has none if one node is missing. */
   get isSeen(): boolean {
     return this.#isMost(this.#nodes, node => this.#isHere(node))
   }
 
-  /** A majority is seen, or there never is one when a node is missing: of two. */
+  /** Whether a majority is seen, or the cluster has at most two nodes and so can have none while one is missing. */
   get isAllThereCanBe(): boolean {
     return this.#nodes.length <= 2 || this.isSeen
   }
@@ -58,7 +58,7 @@ export class Majority {
       && this.#isMost(this.#nodes.filter(node => node.id === this.#self || node.contact?.isNear === true), isSteady)
   }
 
-  /** A steady majority has been heard since then. */
+  /** Whether a steady majority has been heard from since `sinceMs`. */
   isHeardSince(sinceMs: number): boolean {
     const hasSpoken = (node: NodeFact): boolean =>
       node.id === this.#self || node.contact === undefined || node.contact.heardMs > sinceMs

@@ -1,5 +1,5 @@
-// Where the named volumes of a slot are. Their files stay on the node on which its tasks have run, so the
-// slot waits for that node when it takes no tasks, and does not begin empty elsewhere.
+// Finds the node that has a slot's named volumes. Their files stay on the node where its tasks ran, so if that node
+// accepts no tasks, the slot waits for it instead of starting with empty volumes elsewhere.
 import { compareAge, lastOf, type SlotState } from './claims.ts'
 import { namedVolumesOf } from '../spec/mounts.ts'
 import type { ServiceFact, TaskFact } from '../facts.ts'
@@ -7,7 +7,7 @@ import { isLive } from '../slots.ts'
 
 type Slot = Pick<SlotState, 'ended' | 'holder' | 'leaving' | 'lost' | 'slot'>
 
-/** The task that had the volumes of a slot last; null: it has none, or no task has begun yet. */
+/** The task that last had a slot's volumes; null if the slot has none, or no task has started yet. */
 export function volumeTaskOf({ spec }: Pick<ServiceFact, 'spec'>, { ended, holder, leaving, lost }: Slot,
 ): TaskFact | null {
   if (volumeOf(spec, '') === null) return null
@@ -16,7 +16,7 @@ export function volumeTaskOf({ spec }: Pick<ServiceFact, 'spec'>, { ended, holde
 }
 
 /**
- * The name of a volume that may tie a slot to its node, as people know it; null: there is none.
+ * The user-visible name of a volume that may tie a slot to its node; null if there is none.
  * @param isChosen gets an index into namedVolumesOf()
  */
 export function volumeOf({ mode, task: { mounts } }: ServiceFact['spec'], slot: string,
@@ -25,7 +25,7 @@ export function volumeOf({ mode, task: { mounts } }: ServiceFact['spec'], slot: 
   return name?.replaceAll(/\{\{\s*\.Task\.Slot\s*\}\}/g, slot) ?? null
 }
 
-/** One that was refused, or withdrawn before it came so far, has written nothing. */
+/** A task that was rejected, or withdrawn before it started, has written nothing. */
 export function hasBegun(task: TaskFact): boolean {
   return isLive(task) ? !['assigned', 'preparing'].includes(task.state)
     : task.container !== null || task.exitCode !== null

@@ -1,6 +1,6 @@
-// Clusters that lose a minority of their nodes for a while, again and again, at any moment of the
-// detection of failures. Whatever those nodes believe meanwhile: a task that runs among the majority
-// is not stopped for one that a minority has started.
+// Simulates clusters that repeatedly lose a minority of their nodes for a while, at any stage of failure detection.
+// Whatever those nodes believe meanwhile, a task in the majority is never stopped in favor of one that a minority
+// started.
 import { pick } from '../../../base/prng.ts'
 import type { Change } from '../../tables/events.ts'
 import type { SimNode } from '../../tables/simulation.test-kit.ts'
@@ -20,25 +20,25 @@ const TASKS_PER_NODE = 2
 const CUT_MIN_MS = 5000
 const CUT_SPREAD_MS = 55_000
 const CUTS_MAX = 3
-/** Between two cuts: at once again, or when all has settled. */
+/** The time between two partitions: from almost none to enough for everything to settle. */
 const WHOLE_MAX_MS = [200, 3000, 20_000]
-/** Until a failure is noticed, its tasks have been given away, and the new ones run. */
+/** The time for a failure to be noticed, and for the replacement tasks to run. */
 const MOVED_MS = 25_000
 const SETTLE_MS = 40_000
-/** A task may just have ended. */
+/** Allows for a task that has just exited to restart. */
 const RESTART_MS = 5000
 const LOOK_MS = 500
-/** One cluster of so many has nodes of an older version. */
+/** One in this many clusters has nodes of an older release. */
 const OLD_ONE_IN = 4
 const DOWN_MS = 1000
-/** A daemon that has just started claims its slots anew, and needs so long to find a majority. */
+/** A daemon that has just started claims its slots again, and needs this long to find a majority. */
 const BOOT_MS = 2000
 
 type Cut = { readonly fromMs: number; toMs: number; readonly minority: ReadonlySet<string> }
 
 type CutResult = Readonly<{ fault: string | null; nodes: number; story: string[] }>
 
-/** @param shape may be one of two halves: then there is no majority, and only the end is looked at */
+/** @param shape may cut the cluster in half; then there is no majority, and only the final state is checked */
 export function runCutHistory(seed: number, shape = SHAPES[seed % SHAPES.length]!): CutResult {
   const history = new CutHistory(seed, shape)
   try {
@@ -132,7 +132,7 @@ class CutHistory {
     cut.toMs = this.#world.nowMs
   }
 
-  /** What happens among the majority meanwhile makes no younger claims of it. */
+  /** Restarts within the majority must not make its claims count as newer. */
   #disturb(majority: readonly ServiceHost[], afterMs: number): void {
     this.#runFor(afterMs)
     const host = majority[this.#chance(majority.length)]!
@@ -148,7 +148,10 @@ class CutHistory {
     host.end(task, 1)
   }
 
-  /** Every slot has a task among these. @param isOnce and no slot has two */
+  /**
+   * Waits until every slot has a task on these hosts.
+   * @param isOnce also require that no slot has two
+   */
   #untilAllRun(hosts: readonly ServiceHost[], withinMs: number, isOnce = false): void {
     const endMs = this.#world.nowMs + withinMs
     const wanted = this.nodes * TASKS_PER_NODE
@@ -169,7 +172,7 @@ class CutHistory {
       .filter(task => task.state === 'running')
   }
 
-  /** A node lets one of its tasks go: for whom? */
+  /** When a node gives up one of its tasks, checks which task it yields to. */
   #check(node: SimNode, changes: readonly Change[]): void {
     for (const { table, key, new: row, old } of changes) {
       const isOwn = table === TABLE_TASK && key.startsWith(`${node.id}/`)

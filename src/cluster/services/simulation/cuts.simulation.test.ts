@@ -1,5 +1,5 @@
-// A minority of the nodes is cut off and comes back, over real failure detection: some seeds of what
-// `scripts/simulate --cuts` runs in any number. A seed that fails is printed.
+// A minority of the nodes is partitioned and returns, with real failure detection. These are a few of the seeds that
+// `scripts/simulate --cuts` runs in any number. A failing seed is printed.
 import test from 'ava'
 import { sized } from '../../../base/sizes.test-kit.ts'
 import { checkSeeds } from '../../simulation/seeds.test-kit.ts'
@@ -7,7 +7,7 @@ import { CUT_HISTORIES, runCutHistory } from './cut-history.test-kit.ts'
 
 const SEEDS = sized(1, 3)
 
-test.serial('cuts: both halves of an even split run everything, and then all runs once', t => {
+test.serial('cuts: both halves of an even partition run everything, and afterwards each task runs once', t => {
   t.is(runCutHistory(1, [2, 1]).fault, null)
   t.is(runCutHistory(1, [4, 2]).fault, null)
 })

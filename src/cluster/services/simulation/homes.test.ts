@@ -1,4 +1,4 @@
-// Data of a task lie on its node: whatever is done to the service, its slots stay where they are.
+// A task's data is on its node, so a service's slots stay where they are, whatever is done to the service.
 import test from 'ava'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
 import { previousKey, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_SERVICE } from '../rows.ts'
@@ -24,7 +24,7 @@ class Cluster {
     this.#world.runFor(3000)
     this.#row = firstVersion(specOf('db', replicas, task), this.#wallMs)
     this.#hosts[0]!.write(rowWrite(TABLE_SERVICE, 'db', this.#row))
-    // What others run changes what is the emptiest node.
+    // Another service's tasks change which node is the emptiest.
     const other = firstVersion(specOf('web', 2), this.#wallMs)
     this.#world.runFor(2000)
     this.#hosts[0]!.write(rowWrite(TABLE_SERVICE, 'web', other))
@@ -62,7 +62,7 @@ class Cluster {
     this.#world.runFor(SETTLE_MS)
   }
 
-  /** Its power is gone until boot(). */
+  /** Powers the node off until boot(). */
   kill(node: number): void {
     this.#hosts[node]!.kill(true)
     this.#world.runFor(SETTLE_MS)

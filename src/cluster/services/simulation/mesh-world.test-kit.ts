@@ -1,5 +1,5 @@
-// A world of nodes with tables (../tables/simulation.test-kit.ts) whose membership is the real one:
-// each node finds out by itself, and not at the same moment, who is there.
+// Simulated nodes with tables (../tables/simulation.test-kit.ts) and the real membership protocol: each node finds out
+// by itself, and at its own time, which nodes are alive.
 import { sameOctets } from '../../mesh/address.ts'
 import { type Contact, contactOf } from '../../mesh/contact.ts'
 import { SimulatedCluster, type SimulatedNode } from '../../simulation/mesh.test-kit.ts'
@@ -14,7 +14,7 @@ const metaOf = ({ epoch, id }: SimNode): Uint8Array => new TextEncoder().encode(
 
 export class MeshWorld extends World {
   readonly mesh: SimulatedCluster
-  /** The member that each node is in its present life. */
+  /** Each node's gossip member since its last boot. */
   readonly #members = new Map<SimNode, SimulatedNode>()
 
   constructor(seed: number, count: number, tables: readonly TableSpec[], lossPerMille: number) {
@@ -76,7 +76,7 @@ export class MeshWorld extends World {
     this.#members.get(node)?.handle({ type: 'call' })
   }
 
-  /** Who is there is found out by the mesh alone. It only has to announce an epoch that the tables have raised. */
+  /** Gossip finds out reachability by itself. It only has to announce an epoch that the tables have raised. */
   protected override reachabilityChanged(): void {
     for (const [node, member] of this.#members) {
       const meta = metaOf(node)

@@ -4,5 +4,5 @@ import { checkMoves, checkMovesWithOlderNodes } from './moves.test-kit.ts'
 
 test('moves: a drained node leaves no slot without a task in service, 5 seeds', t => checkMoves(t, 5))
 
-test('moves: nodes of an older release start nothing first, and the drained node is empty all the same, 5 seeds',
+test('moves: older nodes start no replacement first, but the drained node still empties, 5 seeds',
   t => checkMovesWithOlderNodes(t, 5))

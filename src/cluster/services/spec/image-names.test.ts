@@ -1,4 +1,4 @@
-// Which words are names of images, and their parts.
+// Valid and invalid image names, and their parts.
 import test from 'ava'
 import { digestOf, isImageName, isSurelyImage, repositoryOf, withDigest, withTag } from './image-names.ts'
 
@@ -14,7 +14,7 @@ const names: [name: string, isSure: boolean, repository: string, tagged: string]
   [`nginx@${DIGEST}`, true, 'nginx', `nginx@${DIGEST}`],
 ]
 for (const [name, isSure, repository, tagged] of names) {
-  test(`name of an image: ${name}`, t => {
+  test(`valid image name: ${name}`, t => {
     t.true(isImageName(name))
     t.is(isSurelyImage(name), isSure)
     t.is(repositoryOf(name), repository)
@@ -23,10 +23,10 @@ for (const [name, isSure, repository, tagged] of names) {
 }
 
 for (const word of ['', '-q', '--all', '/bin/sh', './app', 'a b', 'a:b:c', 'app@sha256:12', 'a//b', 'a'.repeat(600), 'a\nb']) {
-  test(`no name of an image: ${JSON.stringify(word.slice(0, 20))}`, t => t.false(isImageName(word)))
+  test(`invalid image name: ${JSON.stringify(word.slice(0, 20))}`, t => t.false(isImageName(word)))
 }
 
-test('the digest is shown behind the name that people say', t => {
+test('the digest is shown after the familiar name', t => {
   t.is(withDigest('app:1', { reference: `registry:5000/app@${DIGEST}` }), `app:1@${DIGEST}`)
   t.is(withDigest('app:1', { reference: 'localhost/app:1' }), 'app:1')
   t.is(digestOf('app:1'), '')

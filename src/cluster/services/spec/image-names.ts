@@ -1,7 +1,7 @@
-// Names of container images, as people say them: "nginx", "someone/app:2", "registry:5000/app@sha256:…".
+// Container image names, as users write them: "nginx", "someone/app:2", "registry:5000/app@sha256:…".
 import { UsageError } from '../../../base/errors.ts'
 
-/** What a name may have at most; its repository has 255 by the distribution specification. */
+/** The maximum length of a name. The distribution specification allows 255 characters for its repository. */
 export const IMAGE_NAME_MAX = 512
 
 const PART = String.raw`[a-zA-Z0-9][\w.-]*`
@@ -18,13 +18,13 @@ export function checkImageName(name: string): void {
     + 'registry.example:5000/app:2')
 }
 
-/** Whether it names a tag, a digest or a registry, which no program does. */
+/** Whether it has a tag, a digest or a registry, which a program's name never does. */
 export function isSurelyImage(word: string): boolean {
   const [first = '', ...rest] = word.split('/')
   return isImageName(word) && (/[:@]/.test(word) || (rest.length > 0 && (first === 'localhost' || first.includes('.'))))
 }
 
-/** "nginx" -> "nginx:latest", which it means */
+/** Adds the default tag: "nginx" -> "nginx:latest". */
 export function withTag(name: string): string {
   return /@|:[^/]*$/.test(name) ? name : `${name}:latest`
 }
@@ -39,7 +39,7 @@ export function digestOf(name: string): string {
   return name.split('@')[1] ?? ''
 }
 
-/** As Docker shows what a service runs: "nginx:latest@sha256:…" */
+/** The form in which Docker shows a service's image: "nginx:latest@sha256:…". */
 export function withDigest(name: string, { reference }: Readonly<{ reference: string }>): string {
   const digest = digestOf(reference)
   return digest === '' || name.includes('@') ? name : `${name}@${digest}`

@@ -1,12 +1,11 @@
-// What a task sees in places of its file system besides what is there: files of its node, volumes,
-// memory.
+// The mounts of a task: bind mounts from its node, volumes, and tmpfs.
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { oneOf, text } from '../../../base/schemas.ts'
 import { requestedVolumeOptions, volumeOptions } from './volume-options.ts'
 import { storageOf, storageProblem } from './volume-storage.ts'
 
-/** Of one task. */
+/** The most mounts of one task. */
 export const MOUNTS_MAX = 64
 export const VOLUME_NAME_MAX = 128
 export const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$/
@@ -18,7 +17,7 @@ const OF_TYPE = {
 /** {{.Task.Slot}} and the like are filled in where the task starts. */
 const TEMPLATE = /\{\{.*?\}\}/g
 
-/** What is absent is as in Docker. */
+/** Absent fields have Docker's defaults. */
 export const taskMount = z.object({
   type: oneOf('bind', 'volume', 'tmpfs'),
   source: text.optional().describe('Host path of a bind mount, or a volume name; omit for an anonymous volume'),
@@ -41,7 +40,7 @@ export type TaskMount = z.output<typeof taskMount>
 const path = z.string().max(text.maxLength!, { abort: true })
   .refine(value => !value.includes('\0'), 'NUL is not allowed')
 
-/** As far as it can be checked without the node that runs the task. */
+/** Validates as much as is possible without the node that runs the task. */
 const mount = taskMount.strict().extend({
   type: taskMount.shape.type.default('volume'),
   source: path.optional().describe(taskMount.shape.source.description!),

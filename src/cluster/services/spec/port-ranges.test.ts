@@ -18,7 +18,7 @@ const rows = [
   ['none', [], []],
 ]
 for (const [name, some, counts] of rows) {
-  test(`ranges of ports: ${name}`, t => t.deepEqual(portRanges(some).map(one => one.count), counts))
+  test(`port ranges: ${name}`, t => t.deepEqual(portRanges(some).map(one => one.count), counts))
 }
 
 const POLICY = { parallelism: 1, delayMs: 0, order: 'stop-first', failureAction: 'pause', monitorMs: 0 }
@@ -32,13 +32,13 @@ const SPEC = {
 const ROW = { version: 1, generation: 1, createdAt: 0, updatedAt: 0 }
 const stored = some => JSON.parse(JSON.stringify(legacySpecOf({ ...SPEC, ports: some })))
 
-test('a thousand ports fit into a row, and come out of it one by one', t => {
+test('a thousand ports fit into a row, and expand to single ports again', t => {
   const all = ports(1000, 30_000, 10_000)
   t.true(JSON.stringify(stored(all)).length < 1000)
   t.deepEqual(serviceRow.parse({ ...ROW, spec: stored(all) }).spec.ports, all)
 })
 
-test('few ports stand in the row as older nodes read them', t => {
+test('a few ports are stored in the form that older nodes read', t => {
   t.deepEqual(stored(ports(32)).ports, ports(32))
 })
 

@@ -1,7 +1,7 @@
-// Published ports that follow one another, as one range: a thousand of them fit into the row of a
-// service so, and need one rule of the kernel.
+// Represents consecutive published ports as one range, so that a thousand of them fit into a service's row and need
+// only one kernel rule.
 
-/** Ports that one service publishes. */
+/** The most ports that one service publishes. */
 export const PUBLISHED_PORTS_MAX = 1024
 
 type Published = Readonly<{
@@ -10,7 +10,7 @@ type Published = Readonly<{
 }>
 type PortRange<T> = Readonly<{ first: T; count: number }>
 
-/** Neighbours in `ports` that are alike, but that published port and target are one higher. */
+/** Groups neighbours in `ports` that differ only in that the published and target ports are one higher. */
 export function portRanges<T extends Published>(ports: readonly T[]): PortRange<T>[] {
   const ranges: { first: T; count: number }[] = []
   for (const port of ports) {
@@ -21,12 +21,12 @@ export function portRanges<T extends Published>(ports: readonly T[]): PortRange<
   return ranges
 }
 
-/** As a row stores them: an entry with `count` stands for that many consecutive ports. */
+/** The form stored in a row: an entry with `count` represents that many consecutive ports. */
 export function storedRanges<T extends Published>(ports: readonly T[]): (T & { count?: number })[] {
   return portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
 }
 
-/** The range as single ports again. */
+/** Expands a range into single ports. */
 export function portsOfRange<T extends Readonly<{ published: number; target: number }>>(
   first: T, count: number): T[] {
   return Array.from({ length: count }, (_, n) =>

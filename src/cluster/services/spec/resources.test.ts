@@ -26,12 +26,12 @@ const refused: [change: ResourcesChange, line: RegExp][] = [
   [{ ulimits: [files(-1, 2)] }, /less than or equal to hard limit/],
 ]
 for (const [change, line] of refused) {
-  test(`limits that cannot be: ${JSON.stringify(change)}`, t => {
+  test(`invalid limits: ${JSON.stringify(change)}`, t => {
     t.throws(() => changeResources(undefined, change), { instanceOf: UsageError, message: line })
   })
 }
 
-test('memory that ran out is named with its limit', t => {
+test('an out-of-memory kill is reported with the limit', t => {
   t.is(outOfMemoryText({ limitMemoryOctets: MEMORY }), 'out of memory (limit 512 MiB)')
   t.is(outOfMemoryText({ limitMemoryOctets: 1.5 * 2 ** 30 }), 'out of memory (limit 1.5 GiB)')
 })

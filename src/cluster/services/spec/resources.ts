@@ -1,4 +1,4 @@
-// What a task may use, and what is kept free for it where it is placed.
+// The resource limits of a task, and the reservations that placement honors.
 import { z } from 'zod'
 import { UsageError } from '../../../base/errors.ts'
 import { text, whole } from '../../../base/schemas.ts'
@@ -8,12 +8,12 @@ import { PIDS_UNLIMITED } from './limits.ts'
 const ULIMITS = ['core', 'cpu', 'data', 'fsize', 'locks', 'memlock', 'msgqueue', 'nice', 'nofile', 'nproc', 'rss', 'rtprio',
   'rttime', 'sigpending', 'stack'] as const
 const ULIMITS_MAX = 16
-/** Less than that no process begins in; Docker's number. */
+/** Docker's minimum; no process starts with less. */
 const MEMORY_MIN_OCTETS = 6 * 2 ** 20
-/** What the scheduler of Linux can keep: a millisecond in 100. */
+/** The smallest quota that the Linux scheduler enforces: 1 ms in 100 ms. */
 const NANO_CPUS_MIN = 1e7
 
-/** Of the kernel, in its own units: getrlimit(2). -1: none. */
+/** A kernel resource limit, in the units of getrlimit(2). -1 means unlimited. */
 const ulimit = z.object({
   name: z.enum(ULIMITS, { error: `invalid ulimit type; must be one of ${ULIMITS.join(', ')}` }),
   soft: z.int().min(-1),
@@ -23,10 +23,10 @@ export type Ulimit = z.output<typeof ulimit>
 
 const amount = z.int().min(1).optional()
 
-/** What is absent has no limit, and nothing is kept for it. */
+/** An absent field means no limit, or no reservation. */
 export const taskResources = z.object({
   limitMemoryOctets: amount,
-  /** 1e9: one processor. */
+  /** 1e9 is one CPU. */
   limitNanoCpus: amount,
   /** Processes and threads. */
   limitPids: amount,
@@ -36,12 +36,12 @@ export const taskResources = z.object({
 })
 export type TaskResources = z.output<typeof taskResources>
 
-/** What a node has, or has left, for tasks. */
+/** A node's total or remaining capacity for tasks. */
 export type HostResources = { memoryOctets: number; nanoCpus: number }
 
 const requested = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional().describe(what)
 
-/** What is absent is not limited, and in an update stays as it is. */
+/** An absent field means no limit, or in an update, no change. */
 export const requestedResources = z.strictObject({
   limitMemoryOctets: requested('Memory limit in bytes; 0: unlimited'),
   limitNanoCpus: requested('CPU limit in billionths of a CPU; 0: unlimited'),
@@ -56,9 +56,9 @@ export const resourcesChange = requestedResources.extend({
 export type ResourcesChange = z.output<typeof resourcesChange>
 
 /**
- * What holds after a change.
- * @returns undefined when nothing is limited or reserved
- * @throws UsageError for limits that cannot be
+ * Applies a change.
+ * @returns undefined if nothing is limited or reserved
+ * @throws UsageError for invalid limits
  */
 export function changeResources(before: TaskResources | undefined, change: ResourcesChange): TaskResources | undefined {
   const { ulimits = [], ulimitsRemove = [], ...amounts } = change

@@ -12,7 +12,7 @@ import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { CheckedOrchestrator } from '../snapshots.test-kit.ts'
 import { templateOf } from '../templates.ts'
 
-test('a task says that it lacks an address 5 s after the last one that was claimed with it has got its own', t => {
+test('a task reports a missing address 5 s after the last task claimed with it got one', t => {
   const service = serviceOf('web', 3, { networks: [{ id: 'net', aliases: [] }] })
   let ids = 0
   const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => String(ids += 1), restored: [],

@@ -1,4 +1,4 @@
-// What a node keeps of its tasks of services while its daemon is started anew.
+// Which service tasks a node keeps across a restart of its daemon.
 import test from 'ava'
 import { makeDrainCounters } from './drains.ts'
 import type { TaskFact } from '../facts.ts'
@@ -8,7 +8,7 @@ import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { CheckedOrchestrator } from '../snapshots.test-kit.ts'
 import { templateOf } from '../templates.ts'
 
-/** Ended tasks of "web" that are not kept by a daemon that finds them. */
+/** The ended tasks of "web" that a starting daemon discards. */
 function forgottenOf(replicas: number, state: ServiceTaskState, container: string | null) {
   const task = taskOf('web.1@n1', state, { desired: 'shutdown', container })
   const { id, node: _, isHidden: __, ...row } = task
@@ -33,7 +33,7 @@ for (const [name, replicas, state, container, forgotten] of rows) {
     t.deepEqual(forgottenOf(replicas, state, container), forgotten))
 }
 
-/** One node that has the service "web" of one task; its clock moves with each step. */
+/** One node with the single-replica service "web". Its clock advances with each step. */
 function nodeWith(restored: RestoredTask[] = []) {
   let nowMs = 0
   let ids = 0
@@ -43,7 +43,7 @@ function nodeWith(restored: RestoredTask[] = []) {
   let tasks: TaskFact[] = []
   return {
     scale(to: number) { replicas = to },
-    /** @returns the row of each task, and what is to be done */
+    /** @returns the row of each task, and the orders */
     step(afterMs: number, ...events: LocalEvent[]) {
       nowMs += afterMs
       const orders = machine.step({ nowMs, wallMs: nowMs }, { nodes: [nodeOf('n1')], tasks,
@@ -79,7 +79,7 @@ test('a task that gets unhealthy is drained, stopped, and counts as failed', t =
   t.deepEqual(node.step(10).starts, ['task2'], 'after the restart delay')
 })
 
-test('a task tells on how many ports it listens, and the next one is to do so, too', t => {
+test('a task reports how many ports it listens on, and its successor is expected to do the same', t => {
   const node = nodeWith()
   t.is(node.step(1).orders[0]!.listens, null, 'nothing is known')
   node.step(1, { type: 'started', task: 'task1', container })
@@ -89,7 +89,7 @@ test('a task tells on how many ports it listens, and the next one is to do so, t
   t.like(node.step(5000).orders[0], { task: 'task2', listens: 2 })
 })
 
-test('why a process has ended is told, also by a daemon that was not there', t => {
+test('why a process exited is reported, even if the daemon was down at the time', t => {
   const error = 'out of memory (limit 512 MiB)'
   const node = nodeWith()
   node.step(1)
@@ -101,7 +101,7 @@ test('why a process has ended is told, also by a daemon that was not there', t =
   t.like(after.step(1).row('task1'), failed)
 })
 
-test('one that never gets healthy is stopped at once, for nobody was led to it', t => {
+test('a task that never gets healthy is stopped at once, because it got no traffic', t => {
   const node = nodeWith()
   node.step(1)
   node.step(1, { type: 'started', task: 'task1', container })
@@ -110,7 +110,7 @@ test('one that never gets healthy is stopped at once, for nobody was led to it',
     { state: 'failed', error: 'unhealthy', container }, 'its output can be found')
 })
 
-test('one that is not wanted any more need not get healthy first', t => {
+test('a task that is no longer needed is stopped without waiting for its health', t => {
   const node = nodeWith()
   node.step(1)
   node.step(1, { type: 'started', task: 'task1', container })
@@ -119,7 +119,7 @@ test('one that is not wanted any more need not get healthy first', t => {
   t.like(node.step(1, { type: 'ended', task: 'task1', exitCode: 143 }).row('task1'), { state: 'shutdown' })
 })
 
-test('it is stopped as soon as it has begun, when it was given up before', t => {
+test('a task that was given up while starting is stopped as soon as it has started', t => {
   const node = nodeWith()
   node.step(1)
   node.scale(0)
@@ -134,7 +134,7 @@ const rests: [name: string, others: string[], order: 'start-first' | 'stop-first
   ['after a while when none does so, as one of an older release', ['n2'], 'start-first', 15_000],
 ]
 for (const [name, others, order, atMs] of rests) {
-  test(`a drained node lets a task go: ${name}`, t => {
+  test(`a drained node gives up a task: ${name}`, t => {
     const service = serviceOf('web', 1, {}, { update: { ...START_FIRST, order } })
     const { id, node: _, isHidden: __, ...row } = taskOf('web.1@n1', 'running', { template: templateOf(service) })
     const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => 'x', drainCounters: makeDrainCounters(),

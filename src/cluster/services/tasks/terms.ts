@@ -1,40 +1,40 @@
-// The term of a claim says how often a majority has given the slot away; the higher has it when the
-// network is whole again. This node raises the term of an own task while others who may run one in
-// the same slot are missing, and only when most of the cluster has spoken to it since. What a
-// minority starts keeps the old term, and yields to the task that was there all the time.
+// The term of a claim counts how often a majority has reassigned the slot. When a partition heals, the higher term
+// keeps the slot. This node raises the term of its own task while nodes that may run a task in the same slot are
+// missing, and only after it has heard from most of the cluster since. A task that a minority starts keeps the old
+// term, and yields to the task that ran all along.
 import { compareAge } from '../placement/claims.ts'
 import type { TaskFact } from '../facts.ts'
 import type { Majority } from '../placement/majority.ts'
 import type { OwnTask } from './own-task.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 
-/** A task that is to replace one out of sight waits so long for a majority, and starts then. */
+/** How long the replacement for an unreachable task waits for a majority before it starts anyway. */
 const PROOF_WAIT_MS = 7000
-/** How often it looks whether one has been heard. */
+/** How often it checks whether a majority has been heard from. */
 const PROOF_LOOK_MS = 100
-/** How often a minority looks whether it is one still: that others are heard changes no row. */
+/** How often a minority checks whether it still is one, because hearing from other nodes changes no row. */
 export const APART_LOOK_MS = 1000
-/** How often those are called who do not speak by themselves. */
+/** How often nodes that send no keep-alives are pinged. */
 const CALL_EVERY_MS = 500
-/** Who is back for longer has no claims any more that were made while it was away. */
+/** A node that has been back for longer has no claims left from the time of its absence. */
 const RETURN_MS = 10_000
 
 /** What this node knows about the term of one of its claims. The number itself is in the task's row. */
 type Term = {
   /** Claimed or adopted while a node was missing, which may have done the same. */
   isApart: boolean
-  /** Since when it has waited for a majority to raise it; null: it does not wait. */
+  /** Since when it has waited for a majority to raise the term; null if it is not waiting. */
   trialMs: number | null
   /** The task must not start before that wait is over. */
   isHeldBack: boolean
-  /** Ids of the tasks that it has outbid, so that two nodes do not outbid each other for ever. */
+  /** The IDs of the tasks that it has outbid, so that two nodes do not outbid each other indefinitely. */
   readonly outbid: Set<string>
 }
 
 export class Terms {
   readonly #terms = new WeakMap<OwnTask, Term>()
   #calledMs = -Infinity
-  /** Nodes that were away while this one had a majority: when they came back, Infinity before. */
+  /** Nodes that were absent while this one had a majority, each with the time of its return, or Infinity until then. */
   readonly #away = new Map<string, number>()
   /** Ids of own tasks that wait to hear from a majority, and of those that wait until one is even seen. */
   readonly #onTrial = new Set<string>()
@@ -52,9 +52,9 @@ export class Terms {
   }
 
   /**
-   * An own task that runs has lost its slot to another claim. Was that made while its node was away,
-   * and most of the cluster was here? Then it counts for nothing, though its node (one of an older
-   * version) believed otherwise: the own term is raised above it.
+   * Called when a running task of this node has lost its slot to another claim. If that claim was made while its node
+   * was absent and this node had a majority, it is void, even though its node (of an older release) believed otherwise.
+   * This task's term is then raised above it.
    */
   outbids(task: OwnTask, { holder }: SlotPlan, majority: Majority, nowMs: number): boolean {
     if (holder === null || task.row.state !== 'running' || holder.term < task.row.term) return false
@@ -72,7 +72,9 @@ export class Terms {
     return this.#onTrial.size > 0 ? PROOF_LOOK_MS : this.#inMinority.size > 0 ? APART_LOOK_MS : Infinity
   }
 
-  /** Begins a step. Returns the ids of own tasks that must be given to step() even if their slots are unchanged. */
+  /**
+   * Starts a step. Returns the IDs of this node's tasks that must be given to step() even if their slots are unchanged.
+   */
   begin(majority: Majority, isAnyAway: boolean, nowMs: number): string[] {
     this.isCalling = false
     if (isAnyAway || this.#away.size > 0) this.#follow(majority, nowMs)
@@ -88,7 +90,7 @@ export class Terms {
     inherit(task, plan)
     const term = this.#terms.get(task)!
     const rivals = rivalsOf(task, plan)
-    // Taken up after a restart, and all are here.
+    // The task was adopted after a restart, and no node is missing.
     if (term.isApart && term.trialMs === null && !majority.isAnyMissing) term.isApart = false
     const isOpen = rivals.length > 0 || term.isApart
     if (isOpen && majority.isSeen) this.#try(task, rivals, majority, nowMs)
@@ -124,15 +126,15 @@ export class Terms {
   }
 }
 
-/** Tasks of nodes that are not here, and that would have the slot if they were. */
+/** The tasks of absent nodes that would win the slot if those nodes were present. */
 function rivalsOf(task: OwnTask, plan: SlotPlan | undefined): readonly TaskFact[] {
   return plan?.lost.filter(other => other.desired === 'running'
     && (other.term - task.row.term || -compareAge(other, task.fact)) > 0) ?? []
 }
 
 /**
- * Who has the slot has at least the term of those that have given it up: others may have heard of
- * these alone, and go on from their term.
+ * A slot's holder has at least the term of the tasks that gave it up, because other nodes may know only of those, and
+ * continue from their term.
  */
 function inherit(task: OwnTask, plan: SlotPlan | undefined): void {
   if (plan?.holder?.id !== task.id) return
