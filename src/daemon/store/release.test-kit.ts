@@ -1,11 +1,11 @@
-// What a daemon of the release has left, for tests of those who read it: vectors/README.md.
+// The state that a daemon of the first release left, for tests of the code that reads it: vectors/README.md.
 import { chmodSync, cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const RELEASE = join(import.meta.dirname, 'vectors', 'release')
 
-/** A copy of its state folder that a test may write to, as private as it was. */
+/** A writable copy of its state directory, with the original restrictive permissions. */
 export function releaseFolder(t: { teardown: (run: () => void) => void }): string {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-release-'))
   t.teardown(() => rmSync(folder, { recursive: true }))

@@ -1,11 +1,11 @@
-// What must outlive the daemon while the disk refuses: people are told, the rest waits for it.
+// Saving state while the disk fails: requests get the error, and other changes wait for the disk.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { SAVE_AGAIN_MS, Saver, type UnsavedFiles } from './saver.ts'
 
-/** A disk that refuses on demand, and a clock that rings when it is told to. */
+/** A disk that fails on demand, and a clock that the test advances. */
 function world() {
   const disk = { isFull: false, value: 0, saved: 0, tries: 0 }
   const unsaved: UnsavedFiles = new Map()
@@ -21,7 +21,7 @@ function world() {
   return { disk, saver, unsaved, ring: () => clock.advance(SAVE_AGAIN_MS) }
 }
 
-test('what is asked for is refused while the disk is full, and not after it', t => {
+test('a request is refused while the disk is full, and accepted afterwards', t => {
   const { disk, saver, unsaved } = world()
   disk.isFull = true
   t.throws(() => saver.save(), { message: 'disk full' })
@@ -33,7 +33,7 @@ test('what is asked for is refused while the disk is full, and not after it', t 
   t.is(unsaved.size, 0)
 })
 
-test('what has happened waits for the disk, and comes there as it is then', t => {
+test('a background change waits for the disk, and the latest state is saved', t => {
   const { disk, ring, saver, unsaved } = world()
   disk.isFull = true
   for (disk.value = 1; disk.value < 5; disk.value += 1) saver.saveSurely()
@@ -48,7 +48,7 @@ test('what has happened waits for the disk, and comes there as it is then', t =>
   t.is(disk.tries, 3, 'and then it is left alone')
 })
 
-test('who ends tries once more, and then never again', t => {
+test('closing tries once more, and then never again', t => {
   const { disk, ring, saver, unsaved } = world()
   disk.isFull = true
   saver.saveSurely()

@@ -1,22 +1,22 @@
-// Keeps one thing on disk that must outlive the daemon. What people ask for is refused while the disk
-// does not take it; what has happened by itself is kept in memory and saved as soon as it does.
+// Keeps one piece of state on disk, so that it outlives the daemon. Requested changes are refused while the disk fails.
+// Changes that have already happened are kept in memory, and saved as soon as the disk recovers.
 import { type Alarm, makeAlarm } from '../../base/alarm.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 
-/** How often the disk is asked again. */
+/** How often a failed save is retried. */
 export const SAVE_AGAIN_MS = 1000
 
-/** What is not on disk, and why. */
+/** A file that could not be saved, and why. */
 type Unsaved = Readonly<{ path: string; error: string; sinceMs: number }>
 
-/** Of all savers of a daemon: by path. */
+/** Shared by all savers of a daemon, by path. */
 export type UnsavedFiles = Map<string, Unsaved>
 
 export type SaverParts = Readonly<{
-  /** The file that it is about. */
+  /** The file that holds the state. */
   path: string
-  /** Bring all of it to disk, or throw and leave there what was there. A rejection is retried too. */
+  /** Writes everything, or throws and leaves the file unchanged. A rejection is retried too. */
   write: () => Promise<void> | void
   unsaved: UnsavedFiles
   clock: Clock
@@ -39,7 +39,10 @@ export class Saver {
     return this.#parts.unsaved.has(this.#parts.path)
   }
 
-  /** Save, for somebody who is told when that cannot be. @throws whatever `write` does */
+  /**
+   * Saves for a caller that reports a failure.
+   * @throws whatever `write` does
+   */
   save(): void {
     try {
       const writing = this.#parts.write()
@@ -69,7 +72,7 @@ export class Saver {
     this.#parts.log.info({ path }, 'state saved after earlier failure')
   }
 
-  /** Save what has happened already: now, or when the disk takes it. */
+  /** Saves a change that has already happened: now, or when the disk recovers. */
   saveSurely(): void {
     if (!this.isWaiting || this.#writesInProgress > 0) this.saveNow()
   }
@@ -91,7 +94,7 @@ export class Saver {
     try {
       this.save()
     } catch {
-      // It is told, and tried again.
+      // The failure is logged, and the save is retried.
     }
   }
 

@@ -1,4 +1,4 @@
-// Rows that wait for the disk: of each the last, and all of them together.
+// Rows that wait for the disk: the last version of each, in one transaction.
 import { tmpdir } from 'node:os'
 import test from 'ava'
 import { pino } from 'pino'
@@ -21,7 +21,7 @@ function change(rows: StoredRow[], removed: string[], hlcMs: number): Persist {
   return { rows, removed: removed.map(key => ({ table: 'specs', key })), meta: { ...meta, hlcMs } }
 }
 
-test('what the disk did not take comes there in one piece, the last of each row', t => {
+test('rows that the disk refused are later written together, with the last version of each', t => {
   const saved: Persist[] = []
   let isFull = true
   const save = (one: Persist) => {

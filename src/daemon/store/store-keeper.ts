@@ -1,5 +1,5 @@
-// Rows of the cluster's tables on their way to disk. The tables go on when the disk does not take
-// them: then they wait here, each row once, and other members have them, too.
+// Writes the rows of the cluster's tables to disk. The tables keep working while the disk fails: the rows then wait
+// here, each only once, and other members have them too.
 import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ConflictError } from '../../base/errors.ts'
@@ -11,7 +11,7 @@ import { Saver, type SaverParts } from './saver.ts'
 import type { Store } from './store.ts'
 import { WalSync } from './wal-sync.ts'
 
-/** Commands that change the cluster leave this much to what must be written without being asked. */
+/** Commands that change the cluster leave this much free space for background writes. */
 export const ROOM_MIN_OCTETS = 262_144
 
 type Saved = Pick<Store, 'checkpoint' | 'epoch' | 'restored' | 'save' | 'syncFailure'>
@@ -19,7 +19,7 @@ type Removed = Persist['removed'][number]
 
 /** The changes of one transaction. */
 class Batch {
-  /** Both by table and key: one key is in one of them. */
+  /** Both are by table and key, and a key is in only one of them. */
   readonly #rows = new Map<string, StoredRow>()
   readonly #removed = new Map<string, Removed>()
   #meta: Persist['meta'] | null = null
@@ -75,8 +75,8 @@ export class StoreKeeper {
   }
 
   /**
-   * Resolves when the transactions so far would survive a power failure. Nobody waits for rows of other nodes, which the
-   * kernel writes in its own time.
+   * Resolves when the transactions so far would survive a power failure. Nothing waits for rows of other nodes, which
+   * the kernel writes in its own time.
    * @throws StorageError, ConflictError
    */
   async sync(): Promise<void> {
@@ -114,11 +114,11 @@ export class StoreKeeper {
     }
   }
 
-  /** @throws StorageError when a row that is written now would not come to disk */
+  /** @throws StorageError if a row written now would not reach the disk */
   check(): void {
     if (this.#saver.isWaiting) this.#saver.save()
     const { bfree, blocks, bsize } = statfsSync(dirname(this.#path))
-    if (blocks === 0 || bfree * bsize >= ROOM_MIN_OCTETS) return // some file systems do not count
+    if (blocks === 0 || bfree * bsize >= ROOM_MIN_OCTETS) return // some file systems report no size
     throw unwritable(this.#path, undefined, 'ENOSPC')
   }
 

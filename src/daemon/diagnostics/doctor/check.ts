@@ -1,5 +1,5 @@
-// What a check of the doctor is: it looks at one thing of this node, changes nothing, and says what
-// is wrong in plain words, with the command or setting that mends it.
+// The interface of a doctor check: it inspects one aspect of this node, changes nothing, and describes each problem in
+// plain words, with the command or setting that fixes it.
 import type { FloatingAddresses } from '../../network/floating/addresses.ts'
 import type { HostReconciler } from '../../network/host/reconciler.ts'
 import type { Ingress } from '../../network/ingress/ingress.ts'
@@ -16,7 +16,7 @@ import type { Finding } from './views.ts'
 export type { Finding } from './views.ts'
 
 export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host'> & Readonly<{
-  /** As `tapmesh status` has it, so that both say the same. Asked once for all checks. */
+  /** The same view as `tapmesh status`, so that both agree. It is read once for all checks. */
   status: StatusView
   cluster: Cluster
   services: Services
@@ -24,9 +24,9 @@ export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
   floating: Pick<FloatingAddresses, 'problems'>
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   reconciler: Pick<HostReconciler, 'failures'>
-  /** What grows, and what lasts. */
+  /** Recent counter increases, and how long conditions have lasted. */
   history: History
-  /** Of this release. */
+  /** The version of this release. */
   version: string
 }>
 
@@ -36,30 +36,30 @@ export type Problem = Readonly<{ text: string; mend: string; node?: string; seve
 export type CheckResult = readonly Finding[] | Readonly<{ notTested: string }>
 
 export type Check = Readonly<{
-  /** Short, and the same for ever: "forwarding" */
+  /** A short name that never changes: "forwarding". */
   name: string
-  /** What it looks at, to be read after its name: "IP forwarding is enabled" */
+  /** What it checks, shown after its name: "IP forwarding is enabled". */
   about: string
-  /** Of the whole cluster, not of one node: only the node that a person has asked runs it. */
+  /** It checks the whole cluster, so only the node that received the user's request runs it. */
   isOfCluster?: boolean
-  /** Of this node. After CHECK_MS_MAX `signal` fires, and nobody waits any more. */
+  /** Checks this node. After CHECK_MS_MAX, `signal` aborts and the result is ignored. */
   run(parts: DoctorParts, signal: AbortSignal): Promise<CheckResult>
 }>
 
-/** Under which managers ask other nodes for what they find, and for their part of a report. */
+/** The RPC subjects with which managers request other nodes' findings, and their part of a report. */
 export const SUBJECTS = { findings: 'doctor', report: 'report' } as const
 
-/** Another node has 10 seconds to answer, with its connection. */
+/** Below the 10 seconds that another node has to connect and respond. */
 export const CHECK_MS_MAX = 8000
 
-/** What a check needs that looks at growth. */
+/** The result of a check that needs more counter history than the daemon has. */
 export const TOO_YOUNG = { notTested: 'the daemon has just started; try again in a few seconds' } as const
-/** What a check needs that looks at other nodes. */
+/** The result of a check that needs other nodes, outside a cluster. */
 export const IN_NO_CLUSTER = { notTested: 'this node is not part of a cluster' } as const
 /** The check of the certificate reports that. */
 export const NAME_IN_USE = { notTested: "another host is using this node's name" } as const
 
-/** A setting, as people are told to change it. */
+/** The instruction to change a setting. */
 export function settingText(setting: string): string {
   return `set ${setting} in the configuration file, then run: systemctl restart tapmesh`
 }

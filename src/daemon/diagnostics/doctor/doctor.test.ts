@@ -1,4 +1,4 @@
-// Checks of the doctor run side by side, and none of them keeps the others from being told.
+// Doctor checks run concurrently, and none keeps the others from being reported.
 import test from 'ava'
 import { pino } from 'pino'
 import type { Check, CheckResult, DoctorParts } from './check.ts'
@@ -10,7 +10,7 @@ function check(name: string, run: (signal: AbortSignal) => Promise<CheckResult>)
   return { name, about: name, run: (_, signal) => run(signal) }
 }
 
-test('what hangs, fails or has nothing to look at was not tested, and says why', async t => {
+test('a check that hangs, fails or does not apply is reported as not tested, with the reason', async t => {
   const finding = { check: 'b', node: 'node1', text: 'it is broken', mend: 'fix it', severity: 'error' } as const
   let isTold = false
   const checks = await runChecks([

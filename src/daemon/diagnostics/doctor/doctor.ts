@@ -1,5 +1,4 @@
-// Looks for what is wrong: runs all checks side by side, each with its time limit, on this node and,
-// asked on a manager, on all others.
+// Runs all doctor checks concurrently, each with a time limit: on this node and, if it is a manager, on all others.
 import { messageOf, TapmeshError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
@@ -41,14 +40,14 @@ export function makeDoctor(parts: Parts): DoctorControl {
   }
 }
 
-/** @param isAsked by a person, and not by another node */
+/** @param isAsked the request came from a user, not from another node */
 async function examine(parts: Parts, isAsked: boolean, signal: AbortSignal): Promise<Checked[]> {
   const { CHECKS } = await import('./checks.ts')
   return runChecks(CHECKS.filter(({ isOfCluster = false }) => isAsked || !isOfCluster),
     { ...parts, status: await parts.statusOf() }, signal)
 }
 
-/** Nodes that can be asked. */
+/** The other nodes that can be queried. */
 function others({ cluster, state }: Parts): NodeView[] {
   return state.link?.isManager === true ? cluster.nodes().filter(({ self, status }) => !self && status === 'Ready') : []
 }
@@ -70,7 +69,7 @@ async function examineOther({ state }: Parts, { id, name }: NodeView, signal: Ab
   }
 }
 
-/** All of them, side by side. One that fails or is late was not tested. */
+/** Runs the checks concurrently. One that fails or times out counts as not tested. */
 export function runChecks(checks: readonly Check[], parts: DoctorParts, signal: AbortSignal,
   limitMs = CHECK_MS_MAX): Promise<Checked[]> {
   const node = parts.config.node.name
@@ -98,7 +97,7 @@ async function resultOf(check: Check, parts: DoctorParts, signal: AbortSignal, l
     }
   }
   await settlesWithin(run(), limitMs)
-  const told = result // what one finds that does not look at its signal is not told
+  const told = result // the late result of a check that ignores its signal is discarded
   late.abort()
   return told
 }

@@ -1,5 +1,5 @@
-// What was so a moment ago: the doctor tells of what grows and of what lasts, never of totals. A daemon
-// remembers the last seconds, so that whoever asks need not wait for them.
+// Recent history for the doctor, which reports counter increases and lasting conditions, never totals. The daemon keeps
+// samples of the last seconds, so that a request need not wait to collect them.
 import type { Cancel } from '../../../base/clock.ts'
 import { listOrEmpty, readOrEmpty } from '../../../base/read-file.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -8,19 +8,19 @@ import type { Cluster } from '../../orchestrator/membership/cluster.ts'
 type Parts = Needs<'clock' | 'state' | 'plane'>
 
 const LOOK_MS = 5000
-/** What grows is looked at over so long, at least. */
+/** The minimum period over which increases are measured. */
 export const GROWTH_MS = 10_000
 const SAMPLES_MAX = GROWTH_MS / LOOK_MS + 1
-/** proc(5): of utime and stime; USER_HZ is 100 wherever Linux runs today. */
+/** The unit of utime and stime in proc(5); USER_HZ is 100 wherever Linux runs today. */
 const TICK_MS = 10
 
 export type Sample = Readonly<{
   atMs: number
   drops: Readonly<Record<string, number>>
   counters: Readonly<Record<string, number>>
-  /** TcpExt IPReversePathFilter: packets that came by another device than their answers would take. */
+  /** TcpExt IPReversePathFilter: packets that arrived on another device than their replies would use. */
   strayed: number
-  /** Processor time of each packet worker, by its thread. */
+  /** The CPU time of each packet worker, by thread. */
   workersMs: ReadonlyMap<string, number>
 }>
 
@@ -30,7 +30,7 @@ export type Growth = Readonly<{
   drops: (name: string) => number
   counter: (name: string) => number
   strayed: number
-  /** Of the busiest packet worker: 0 to 1, the part of a processor that it has used. */
+  /** The share of a CPU that the busiest packet worker has used, from 0 to 1. */
   load: number
 }>
 
@@ -38,7 +38,7 @@ export class History {
   readonly #parts: Parts
   readonly #cluster: Pick<Cluster, 'peers'>
   readonly #samples: Sample[] = []
-  /** By name, since when the tables of a peer were never found equal with ours. */
+  /** By peer name: since when its tables have continuously differed from this node's. */
   readonly #apart = new Map<string, number>()
   readonly #helpers = new Set<string>()
   #staleSinceMs: number | null = null
@@ -64,7 +64,7 @@ export class History {
     this.#note()
   }
 
-  /** What lasts. */
+  /** Updates the start times of lasting conditions. */
   #note(): void {
     const nowMs = this.#parts.clock.nowMs()
     const differing = this.#parts.state.link === null ? []
@@ -76,20 +76,20 @@ export class History {
     this.#staleSinceMs = isCurrent || isHeld ? null : this.#staleSinceMs ?? nowMs
   }
 
-  /** null: this daemon is too young to tell. */
+  /** Returns null if the daemon has not run long enough. */
   growth(): Growth | null {
     const now = this.#sample()
     const before = this.#samples.findLast(({ atMs }) => now.atMs - atMs >= GROWTH_MS)
     return before === undefined ? null : growthOf(before, now)
   }
 
-  /** Peers whose tables differ from ours for so long. */
+  /** The peers whose tables have differed from this node's for at least `forMs`. */
   apartFor(forMs: number): string[] {
     this.#note()
     return [...this.#apart].filter(([, sinceMs]) => this.#parts.clock.nowMs() - sinceMs >= forMs).map(([name]) => name)
   }
 
-  /** How long the packet workers have not had the tables of now. */
+  /** How long the packet workers have had outdated tables. */
   staleMs(): number {
     this.#note()
     return this.#staleSinceMs === null ? 0 : this.#parts.clock.nowMs() - this.#staleSinceMs
@@ -116,7 +116,7 @@ export function growthOf(before: Sample, now: Sample): Growth {
   }
 }
 
-/** @param netstat what /proc/net/netstat says: a line of names, then one of numbers */
+/** @param netstat the content of /proc/net/netstat: a line of names, then a line of numbers */
 export function strayedOf(netstat: string): number {
   const [names = [], numbers = []] = netstat.split('\n').filter(line => line.startsWith('TcpExt:'))
     .map(line => line.split(' '))

@@ -1,5 +1,6 @@
-// What is left of tasks that no row names any more, as after a state file that was lost: namespaces with our
-// devices in them, and folders. Only what is certainly ours counts, and only what nobody uses is removed.
+// Finds the leftovers of tasks that no longer have a row, for example after the state file was lost: namespaces with
+// tapmesh's devices, and directories. Only what certainly belongs to tapmesh counts, and only what is unused is
+// removed.
 import { readdirSync, rmSync } from 'node:fs'
 import { basename } from 'node:path'
 import { macOf } from '../../../base/ip.ts'
@@ -17,19 +18,21 @@ import { pidsByTask } from '../../runtime/tasks/remnants.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
-/** Of each kind; the rest is found when these are gone. */
+/** The limit for each kind. Further ones are found once these are removed. */
 const LEFTOVERS_MAX = 1000
 const TASK_ID = /^[0-9a-f]{64}$/
 
 export type Leftover = Readonly<{
   kind: 'namespace' | 'folder'
-  /** "tm-web1", or the path of the folder. */
+  /** "tm-web1", or the path of the directory. */
   name: string
-  /** Processes that live in it: it stays as long as they do. */
+  /** The processes that use it. It is not removed while they run. */
   pids: readonly number[]
 }>
 
-/** A task's row is there before all else of it, and goes last: what has none is left over. */
+/**
+ * A task's row is created before its other resources and removed after them, so anything without a row is left over.
+ */
 export async function findLeftovers(parts: Parts): Promise<Leftover[]> {
   const names = new Set(parts.state.tasks.list().map(netnsOf))
   const found: Leftover[] = []
@@ -39,12 +42,15 @@ export async function findLeftovers(parts: Parts): Promise<Leftover[]> {
     found.push({ kind: 'namespace', name, pids: pidsInNetns(`${NETNS_DIRECTORY}/${name}`) })
   }
   const listed = new Set(found.flatMap(({ pids }) => pids))
-  // A process in one of the namespaces may write into any folder that seems unused.
+  // A process in one of the namespaces may write into any directory that seems unused.
   const folders = foldersOf(parts).filter(({ pids }) => listed.size === 0 || pids.some(pid => !listed.has(pid)))
   return [...found, ...folders]
 }
 
-/** A change. @returns what is gone */
+/**
+ * Must run as a change.
+ * @returns what was removed
+ */
 export async function removeLeftovers(parts: Parts): Promise<string[]> {
   const removable = (await findLeftovers(parts)).filter(({ pids }) => pids.length === 0)
   for (const { kind, name } of removable) {
@@ -59,8 +65,8 @@ export async function removeLeftovers(parts: Parts): Promise<string[]> {
 }
 
 /**
- * Only tapmesh makes a TAP with a MAC that follows from its address; and nobody reads this one any more. A routed task
- * has a veth instead, whose host end the daemon has set down.
+ * Whether it is an abandoned namespace of tapmesh: only tapmesh creates a TAP whose MAC is derived from its address,
+ * and no process reads this one any more. A routed task has a veth instead, whose host end the daemon has set down.
  */
 async function isOurs(netns: string): Promise<boolean> {
   try {
@@ -72,7 +78,7 @@ async function isOurs(netns: string): Promise<boolean> {
         one.index === index && !one.address.includes(':') && macOf(one.address) === mac))
     })
   } catch {
-    return false // it has gone this moment, or is no namespace
+    return false // it has just been removed, or is not a namespace
   }
 }
 

@@ -1,8 +1,8 @@
-// Findings of several nodes are told as one.
+// The findings of several nodes are merged into one diagnosis.
 import test from 'ava'
 import { merge, readExamined, readUntestable } from './merge.ts'
 
-test('same checks of all nodes are one, the same finding is told once, and who is missing is named', t => {
+test('checks are merged across nodes, equal findings appear once, and missing nodes are named', t => {
   const finding = { check: 'gossip', node: 'node1 → node2', text: 'closed', mend: 'open it',
     severity: 'error' } as const
   const check = (name: string, findings = [finding]) => ({ name, about: name, findings, notTested: [] })
@@ -31,7 +31,7 @@ test('a finding without a known severity takes the default of its check', t => {
   t.deepEqual(read!.findings.map(({ severity }) => severity), ['error', 'warning', 'warning', 'warning', 'error'])
 })
 
-test('what another node answers is looked at', t => {
+test("another node's response is validated", t => {
   t.deepEqual(readExamined({ checks: [], later: 1 }), [])
   t.throws(() => readExamined({ checks: [{ name: 1 }] }))
   t.throws(() => readExamined(null))

@@ -1,4 +1,4 @@
-// What several nodes have found, as one. Nodes of another release may know other checks. Pure.
+// Merges the findings of several nodes. Nodes of another release may have other checks. Pure.
 import { z } from 'zod'
 import { SEVERITIES } from './definitions.ts'
 import { withSeverities } from './findings.ts'
@@ -16,11 +16,11 @@ const examined = z.object({ checks: z.array(z.object({
 /** Older releases send none. */
 const untested = z.object({ untestable: z.array(text).max(100).default([]) })
 
-/** Of one node, or why it could not be asked. `untestable`: see addons.ts. */
+/** One node's results, or why it could not be queried. `untestable`: see addons.ts. */
 export type Examined = Readonly<
   { node: string; checks: readonly Checked[]; untestable?: readonly string[] } | { node: string; fault: string }>
 
-/** @throws ZodError it is nothing that a doctor says */
+/** @throws ZodError if it is not a valid doctor response */
 export function readExamined(answer: unknown): Checked[] {
   return withSeverities(examined.parse(answer).checks)
 }
@@ -30,7 +30,7 @@ export function readUntestable(answer: unknown): string[] {
   return untested.parse(answer).untestable
 }
 
-/** The first is of the node that was asked: by its order the checks are told. */
+/** The first entry is from the node that got the request, and determines the order of the checks. */
 export function merge(all: readonly Examined[], notes: readonly string[]): Diagnosis {
   const looked = all.flatMap(one => 'checks' in one ? [one] : [])
   const checks = Map.groupBy(looked.flatMap(one => one.checks), ({ name }) => name)
@@ -52,7 +52,7 @@ function untestableNotes(all: readonly Readonly<{ node: string; untestable?: rea
     .map(([reason, same]) => `not tested on ${same.map(({ node }) => node).sort().join(', ')}: ${reason}`)
 }
 
-/** Both ends of a way may have found the same. */
+/** Removes duplicates, because both ends of a path may report the same finding. */
 function once(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map(one => [JSON.stringify([one.node, one.text, one.mend]), one])).values()]
 }

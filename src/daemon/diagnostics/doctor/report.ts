@@ -1,4 +1,4 @@
-// What a report of a fault needs, as one archive: of this node and, asked on a manager, of all others.
+// Builds the archive of `tapmesh report`: for this node and, if it is a manager, for all others.
 import { z } from 'zod'
 import { messageOf } from '../../../base/errors.ts'
 import { redact } from '../../../base/redact.ts'
@@ -12,7 +12,7 @@ import { findingText, summaryText } from './findings.ts'
 import { nodeFiles, tableFiles } from './report-files.ts'
 import type { Diagnosis, DoctorControl } from './views.ts'
 
-/** Nodes that are asked at one time, for each answer may have megabytes. */
+/** How many nodes are queried at once, because each response may have megabytes. */
 const ASKED_AT_ONCE = 8
 const filesShape = z.record(z.string().regex(/^[a-z]+\.(?:txt|json)$/), z.string())
 
@@ -34,13 +34,13 @@ export async function makeReport(parts: ReportParts, diagnose: DoctorControl['di
   })
 }
 
-/** What other nodes are told, too. */
+/** This node's files, which it also sends to managers. */
 export async function ownFiles({ config, statusOf, tasks }: Pick<ReportParts, 'config' | 'statusOf' | 'tasks'>,
 ): Promise<ReportFiles> {
   return nodeFiles({ config, status: await statusOf(), tasks: tasks.list() })
 }
 
-/** By "NODE/FILE"; of a node that cannot be asked there is the reason. */
+/** The files by "NODE/FILE". For a node that cannot be queried, one file has the reason. */
 async function allFiles(parts: ReportParts, signal: AbortSignal): Promise<ReportFiles> {
   const { cluster, config, state } = parts
   const { link } = state

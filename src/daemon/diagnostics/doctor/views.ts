@@ -1,4 +1,4 @@
-// What the doctor answers: which checks found something, on which nodes, and what mends it.
+// The doctor's results: which checks found something, on which nodes, and the fixes.
 import { z } from 'zod'
 import { SEVERITIES } from './definitions.ts'
 
@@ -29,10 +29,10 @@ export const diagnosisShape = z.strictObject({
 export interface Diagnosis extends z.output<typeof diagnosisShape> {}
 
 export interface DoctorControl {
-  /** All checks, side by side; takes some 10 seconds. On a manager of all nodes. */
+  /** Runs all checks concurrently, which takes about 10 seconds. A manager checks all nodes. */
   diagnose(signal: AbortSignal): Promise<Diagnosis>
-  /** Removes what is left on this node of tasks that are gone, and answers what that was. */
+  /** Removes this node's leftovers of tasks that are gone, and returns what it removed. */
   clean(): Promise<string[]>
-  /** An archive with what a report of a fault needs, without secrets: tar and gzip. */
+  /** A gzipped tar archive with what a bug report needs, without secrets. */
   report(signal: AbortSignal): Promise<Uint8Array>
 }

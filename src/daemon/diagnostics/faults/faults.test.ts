@@ -1,4 +1,4 @@
-// The list of faults: who is told what, how they end, and what they do to gossip.
+// The list of injected faults: the rules that workers get, how faults end, and their effect on gossip.
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import type { Log } from '../../../base/log.ts'
@@ -10,7 +10,7 @@ import { Faults } from './faults.ts'
 
 type Parts = ConstructorParameters<typeof Faults>[0]
 
-/** A node in a cluster with node2 and node3, which knows one VTEP by hand. */
+/** A node in a cluster with node2 and node3, and with one static VTEP. */
 function faultsOf(t: ExecutionContext) {
   const clock = new FakeClock(1000)
   const told: FaultRule[][] = []
@@ -30,7 +30,7 @@ function faultsOf(t: ExecutionContext) {
   return { addresses, clock, faults, makeDatapath, nodes, plane, told }
 }
 
-test.serial('workers are told where those are that were named, also when they move', t => {
+test.serial('workers get the addresses of the named nodes, also when those move', t => {
   const { addresses, clock, faults, makeDatapath, nodes, plane, told } = faultsOf(t)
   faults.add({ to: ['node2', '192.168.56.13', '192.168.56.20'], lossPercent: 5, network: 'mynet' })
   faults.add({ delayMs: 5 })
@@ -47,7 +47,7 @@ test.serial('workers are told where those are that were named, also when they mo
   t.is(told.length, before + 2, 'new workers are told, too')
 })
 
-test.serial('who is not there cannot be named, nor this node itself, and there is a limit', t => {
+test.serial('an unknown node and this node itself cannot be named, and the number of faults is limited', t => {
   const { faults } = faultsOf(t)
   t.throws(() => faults.add({ to: ['node9'], lossPercent: 5 }), { message: /node "node9" not found/ })
   t.throws(() => faults.add({ to: ['10.1.1.1'], lossPercent: 5 }), { message: /"10\.1\.1\.1"/ })
@@ -58,7 +58,7 @@ test.serial('who is not there cannot be named, nor this node itself, and there i
   t.throws(() => faults.add({ delayMs: 1 }), { message: /too many injected faults \(limit 16\)/ })
 })
 
-test.serial('they end in time, by id, or all together', t => {
+test.serial('faults end by timeout, by ID, or all together', t => {
   const { clock, faults, told } = faultsOf(t)
   faults.add({ lossPercent: 5, forMs: 2500 })
   faults.add({ lossPercent: 5 })
@@ -73,7 +73,7 @@ test.serial('they end in time, by id, or all together', t => {
   t.deepEqual(told.at(-1), [])
 })
 
-test.serial('a partition cuts gossip, others do not unless it is said', t => {
+test.serial('a partition cuts gossip, and other faults affect it only on request', t => {
   const { faults } = faultsOf(t)
   const arrived = (host: string): number => {
     let count = 0

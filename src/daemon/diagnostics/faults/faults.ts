@@ -1,5 +1,5 @@
-// Faults that somebody has made on purpose, to see what they do: the list of them, and who is told.
-// They live in memory alone, so a daemon that starts anew has none.
+// The list of injected faults, which it passes on to the packet workers and to gossip. Faults exist only in memory, so
+// a restarted daemon has none.
 import { randomInt } from 'node:crypto'
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import { sharedClockOffsetMicros } from '../../../base/clock.ts'
@@ -17,18 +17,18 @@ import type { NetworkRecord } from '../../store/state.ts'
 import { GossipFaults } from './gossip-faults.ts'
 import type { FaultSpec, FaultView } from './views.ts'
 
-/** How soon a fault follows a node that has moved, and workers that were started anew. */
+/** How soon a fault follows a node that has moved, and reaches restarted workers. */
 const LOOK_MS = 1000
 
 type Held = Readonly<{
   id: string
   spec: FaultSpec
   seed: number
-  /** Ids of nodes, and addresses of VTEPs that were named by hand; null: all. */
+  /** The IDs of nodes and the addresses of static VTEPs; null for all. */
   to: readonly string[] | null
   network: Pick<NetworkRecord, 'name' | 'vni'> | null
   createdMs: number
-  /** By the monotonic clock; Infinity: nobody has said. */
+  /** By the monotonic clock; Infinity if the fault has no duration. */
   endMs: number
   memory: SharedArrayBuffer
 }>
@@ -42,7 +42,7 @@ export class Faults {
   readonly #offsetMicros = sharedClockOffsetMicros()
   #held: readonly Held[] = []
   #lastId = 0
-  /** Whom the packet workers were told last, and which workers. */
+  /** The targets that were last sent to the packet workers, and the workers that got them. */
   #told = ''
   #toldTo: Datapath | null = null
 
@@ -60,7 +60,7 @@ export class Faults {
     return this.#held.map(held => this.#view(held))
   }
 
-  /** @throws NotFoundError who is named is not there; LimitError there are too many */
+  /** @throws NotFoundError for an unknown target; LimitError if there are too many faults */
   add(spec: FaultSpec): FaultView {
     const { clock, log, plane, state } = this.#parts
     if (this.#held.length >= FAULTS_MAX) {
@@ -85,7 +85,7 @@ export class Faults {
     this.#end([held])
   }
 
-  /** Answers their ids. */
+  /** Returns their IDs. */
   removeAll(): string[] {
     const all = this.#held
     this.#end(all)
@@ -111,7 +111,7 @@ export class Faults {
     this.#look()
   }
 
-  /** Ends what is over, and tells the others where those that they are for are now. */
+  /** Ends expired faults, and updates the target addresses of the others. */
   #look(): void {
     const { clock, plane } = this.#parts
     const nowMs = clock.nowMs()
@@ -138,7 +138,7 @@ export class Faults {
     this.#alarm.set(Math.min(LOOK_MS, endMs - nowMs), () => this.#look())
   }
 
-  /** A node by name or id, or a VTEP that was named by hand by its address. */
+  /** Resolves a node by name or ID, or a static VTEP by address. */
   #find(which: string): string {
     const { state } = this.#parts
     const { link } = state

@@ -1,17 +1,17 @@
-// What faults do to gossip and calls between nodes: a partition cuts them, and a fault that is for the
-// mesh as well loses, doubles and delays its datagrams.
+// Applies injected faults to gossip and to calls between nodes. A partition cuts them, and a fault with `mesh` set also
+// loses, duplicates and delays gossip datagrams.
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import type { Cables } from '../../../cluster/mesh/cables.ts'
 import {
   countMet, DELAYED, DOUBLED, type Fault, FULL, isDoubled, isLost, LOST, PASSED, waitMicros,
 } from '../../../path/faults/fault.ts'
 
-/** Datagrams of gossip that may be held back. */
+/** How many gossip datagrams may be delayed at once. */
 export const GOSSIP_WAITING_MAX = 4096
 
 export type GossipFault = Readonly<{
   fault: Fault
-  /** IPv4 of the nodes that it is for; null: all. */
+  /** The addresses of the nodes that it applies to; null for all. */
   hosts: ReadonlySet<string> | null
   isPartition: boolean
 }>
@@ -42,7 +42,7 @@ export class GossipFaults implements Cables {
       const met = countMet(fault)
       if (isLost(fault, met)) return void (fault.counts[LOST]! += 1)
       const isTwice = isDoubled(fault, met)
-      // The rate is that of the tunnel.
+      // The rate limit applies only to the tunnel.
       const more = waitMicros(fault, met, 0, 0)
       if (more > 0 && this.#waiting.size + copies >= GOSSIP_WAITING_MAX) {
         return void (fault.counts[FULL]! += 1)
@@ -59,7 +59,7 @@ export class GossipFaults implements Cables {
     }
   }
 
-  /** What waits is let go without being sent. */
+  /** Discards the delayed datagrams. */
   close(): void {
     for (const cancel of this.#waiting) cancel()
     this.#waiting.clear()

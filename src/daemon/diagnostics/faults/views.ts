@@ -1,5 +1,4 @@
-// What the daemon shows of faults that somebody has made on purpose, and what it can be asked to do
-// with them.
+// The views of injected faults, and the operations on them.
 import { z } from 'zod'
 import { count, time } from '../../common/view-parts.ts'
 
@@ -29,7 +28,7 @@ export const faultShape = z.strictObject({
 }).meta({ id: 'Fault' })
 export interface FaultView extends z.output<typeof faultShape> {}
 
-/** What is absent is not done. */
+/** An absent field means that the effect is not applied. */
 export type FaultSpec = Readonly<{
   to?: readonly string[] | undefined
   network?: string | undefined
@@ -42,6 +41,6 @@ export type FaultSpec = Readonly<{
   reorderPercent?: number | undefined
   rateBits?: number | undefined
   seed?: number | undefined
-  /** It ends by itself after so long. */
+  /** The fault ends by itself after this time. */
   forMs?: number | undefined
 }>

@@ -11,7 +11,7 @@ import { FIREWALLD_TABLE } from './fixes-firewalld.ts'
 import type { Allowance, Need } from './needs.ts'
 import type { ObstacleView } from './views.ts'
 
-/** Those of tapmesh, and the one with which firewalld blocks new connections while it reloads. */
+/** tapmesh's own tables, and the one with which firewalld blocks new connections while it reloads. */
 const IGNORED_TABLES = /^(tapmesh(_.+)?|firewalld_policy_drop)$/
 const IPTABLES = { 4: 'iptables', 6: 'ip6tables' } as const
 
@@ -30,7 +30,7 @@ export async function nftFilters(): Promise<HostFilter[]> {
   return filters
 }
 
-/** Those of iptables-legacy, which nftables does not show. */
+/** The filters of iptables-legacy, which nftables does not show. */
 export async function legacyFilters(): Promise<HostFilter[]> {
   const families = ([4, 6] as const).filter(family => hasLegacyFilter(family))
   return (await Promise.all(families.map(family => iptablesFilters(family, 'legacy')))).flat()

@@ -1,5 +1,5 @@
-// The table "filter" of iptables as iptables-save(8) prints it, for firewall.ts: that of nftables
-// and the old one look alike there. What is not understood is something that nobody knows. Pure.
+// Parses the "filter" table as iptables-save(8) prints it, for firewall.ts. The nft and legacy backends print the same
+// format. Anything that is not understood evaluates to unknown. Pure.
 import {
   any, type Answer, type BaseChain, type Condition, type FilterTable, not, type Packet, packetFamily,
   type Rule, type Verdict,
@@ -7,7 +7,7 @@ import {
 import { isDevice, isInRange, isInSubnet } from './firewall-values.ts'
 
 const HOOKS = { FORWARD: 'forward', INPUT: 'input', OUTPUT: 'output' } as const
-/** Targets after which the next rule is asked. */
+/** Non-terminating targets, after which the next rule is evaluated. */
 const PASSING = ['LOG', 'NFLOG', 'ULOG', 'MARK', 'CONNMARK', 'CONNSECMARK', 'SECMARK', 'SET',
   'TCPMSS', 'TOS', 'DSCP', 'TTL', 'HL', 'CLASSIFY', 'TRACE', 'AUDIT', 'NOTRACK', 'CT', 'ECN', 'TEE']
 /** kube-proxy sets it only on connections to Kubernetes Services, which no packet here belongs to. */
@@ -15,7 +15,7 @@ const KUBE_PROXY_MARK = '0x4000/0x4000'
 
 type Option = Readonly<{ name: string; isNot: boolean; words: readonly string[] }>
 
-/** @param text of `iptables-save -t filter` */
+/** @param text the output of `iptables-save -t filter` */
 export function iptablesTable(text: string): FilterTable {
   const chains = new Map<string, Rule[]>()
   const bases: BaseChain[] = []
@@ -37,7 +37,7 @@ export function iptablesTable(text: string): FilterTable {
 
 function ruleOf(options: readonly Option[], chains: ReadonlyMap<string, unknown>): Rule {
   const target = options.findIndex(({ name }) => ['-j', '-g'].includes(name))
-  // What follows a target is how it does its work.
+  // The options after a target configure that target, and are not conditions.
   const asked = target < 0 ? options : options.slice(0, target)
   return {
     conditions: asked.flatMap(option => {
@@ -91,7 +91,7 @@ function isPort(port: number | null, value: string): Answer {
   }))
 }
 
-/** An option with the words that follow it; one that follows "!" is turned around. */
+/** Groups each option with its arguments. An option after "!" is negated. */
 function optionsOf(words: readonly string[]): Option[] {
   const options: { name: string; isNot: boolean; words: string[] }[] = []
   let isNot = false
@@ -105,7 +105,7 @@ function optionsOf(words: readonly string[]): Option[] {
   return options
 }
 
-/** Words as a shell parts them: some stand in double quotes, with a backslash before such ones. */
+/** Splits words as a shell does: a word may be in double quotes, with a backslash before a quote inside it. */
 function wordsOf(line: string): string[] {
   return Array.from(line.matchAll(/"((?:[^"\\]|\\.)*)"|(\S+)/g), ([, quoted, plain]) =>
     plain ?? `"${quoted!}`)

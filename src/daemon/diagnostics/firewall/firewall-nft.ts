@@ -1,5 +1,5 @@
-// Rules of nftables as `nft -j list table` prints them (libnftables-json(5)), for firewall.ts. What
-// is not understood is something that nobody knows, never a reason to drop or to accept. Pure.
+// Parses nftables rules as `nft -j list table` prints them (libnftables-json(5)), for firewall.ts. Anything that is not
+// understood evaluates to unknown, and never to drop or accept. Pure.
 import {
   all, any, type Answer, type BaseChain, type Condition, type FilterTable, type Hook, HOOKS, not, type Packet,
   packetFamily, type Rule, type Verdict,
@@ -9,12 +9,12 @@ import { isDevice, isInRange, isInSubnet } from './firewall-values.ts'
 /** One entry of the list "nftables". */
 export type NftEntry = Readonly<Record<string, unknown>>
 type Fields = Readonly<Record<string, unknown>>
-/** Whether what a packet has in some place is this value of a rule. */
+/** Whether a field of a packet equals a rule's value. */
 type Comparison = (packet: Packet, value: unknown) => Answer
 
 export type NftBase = BaseChain & Readonly<{ family: string; table: string }>
 
-/** Statements that change nothing about who gets through. */
+/** Statements that do not affect the verdict. */
 const SILENT = ['counter', 'log', 'comment', 'notrack', 'mangle', 'flow', 'ct helper']
 const PROTOCOL_NUMBERS: Readonly<Record<number, string>> = { 6: 'tcp', 17: 'udp' }
 const FAMILIES = ['ip', 'ip6', 'inet']
@@ -32,7 +32,7 @@ export function nftBases(entries: readonly NftEntry[]): NftBase[] {
   })
 }
 
-/** What `nft -j list table` says. */
+/** Parses the output of `nft -j list table`. */
 export function nftTable(entries: readonly NftEntry[]): FilterTable {
   const sets = new Map<string, unknown>()
   for (const entry of entries) {
@@ -51,7 +51,7 @@ export function nftTable(entries: readonly NftEntry[]): FilterTable {
   return { chains, bases: nftBases(entries) }
 }
 
-/** One rule; a map of verdicts becomes one for each of its keys. */
+/** Converts one rule. A verdict map becomes one rule for each of its keys. */
 function rulesOf(statements: readonly Fields[], sets: ReadonlyMap<string, unknown>): Rule[] {
   const conditions: Condition[] = []
   for (const statement of statements) {
@@ -74,7 +74,7 @@ function rulesOf(statements: readonly Fields[], sets: ReadonlyMap<string, unknow
     } else {
       const verdict = verdictOf(statement)
       if (verdict !== null) return [{ conditions, verdict }]
-      conditions.push(unknown) // a limit, an extension of iptables, or what is new
+      conditions.push(unknown) // a limit, an iptables extension, or a newer kind of statement
     }
   }
   return [{ conditions, verdict: 'next' }]
@@ -101,7 +101,7 @@ function conditionOf(left: unknown, op: string, right: unknown,
   const { protocol } = fieldsOf(fieldsOf(left)['payload'])
   return packet => {
     const isOne = compare === null || !isPlain ? null : compareAny(packet, right, compare, sets)
-    // What another protocol has in this place is not asked at all.
+    // A header field never matches a packet of another protocol, even if negated.
     return all([hasHeader(packet, protocol), op === '!=' ? not(isOne) : isOne])
   }
 }
@@ -122,7 +122,7 @@ function compareAny(packet: Packet, value: unknown, compare: Comparison,
   return compare(packet, one)
 }
 
-/** What a name such as "@hosts" stands for; undefined when it is not there. */
+/** The set that a name such as "@hosts" refers to; undefined if it does not exist. */
 function resolved(value: unknown, sets: ReadonlyMap<string, unknown>): unknown {
   return typeof value === 'string' && value.startsWith('@') ? sets.get(value) : value
 }

@@ -1,5 +1,4 @@
-// What firewalls as people have them do with a packet: rules of nftables and of iptables, as the
-// commands print them.
+// The verdicts of typical firewalls for a packet, from nftables and iptables rules as those commands print them.
 import test from 'ava'
 import { isDropped, type FilterTable, type Packet } from './firewall.ts'
 import { iptablesTable } from './firewall-iptables.ts'

@@ -1,22 +1,22 @@
-// What a firewall of the host does with a packet, as far as its rules tell. A rule may ask what
-// nobody here knows, so an answer is "yes", "no" or "who knows", and a packet counts as dropped
-// only when there is no way through. Pure; firewall-nft.ts and firewall-iptables.ts read the rules.
+// Evaluates a host firewall's rules for a packet. A rule may depend on something unknown, so the logic has three values
+// (true, false and unknown), and a packet counts as dropped only if no path through the rules accepts it. Pure;
+// firewall-nft.ts and firewall-iptables.ts parse the rules.
 import type { Family } from '../../../base/ip.ts'
 
-/** What is known of a packet; null: it may be anything. */
+/** What is known of a packet. A null field may have any value. */
 export type Packet = Readonly<{
   /** Absent: that of its addresses, or else IPv4. */
   family?: Family
-  /** Device by which it comes in; '' when the host itself sends it. */
+  /** The input device; '' if the host itself sends the packet. */
   input: string
-  /** Device by which it leaves; '' when it is for the host itself. */
+  /** The output device; '' if the packet is for the host itself. */
   output: string
   protocol: 'tcp' | 'udp' | null
   port: number | null
   sourcePort: number | null
   source: string | null
   destination: string | null
-  /** Of its connection, as connection tracking names it. */
+  /** The conntrack state of its connection. */
   state: 'new' | 'established' | 'untracked'
   /** It comes in with an address of this host as its source, so it fails every reverse path filter. */
   hasHostSource?: true
@@ -34,7 +34,7 @@ export type Verdict = 'accept' | 'drop' | 'return' | 'next' | 'unknown'
 export type Rule = Readonly<{
   conditions: readonly Condition[]
   verdict: Verdict
-  /** As its command prints it, or where that is to be asked: chain and handle of nftables. */
+  /** The rule as its command prints it, or for nftables, the chain and handle with which to fetch that text. */
   text?: string
   place?: Readonly<{ chain: string; handle: number }>
 }>
@@ -42,7 +42,7 @@ export type Rule = Readonly<{
 export const HOOKS = ['prerouting', 'input', 'forward', 'output'] as const
 export type Hook = typeof HOOKS[number]
 
-/** A chain that the kernel asks by itself. */
+/** A chain that is attached to a netfilter hook. */
 export type BaseChain = Readonly<{ name: string; hook: Hook; policy: 'accept' | 'drop'; priority: number }>
 
 /** One table of a packet filter. */
@@ -65,10 +65,10 @@ export type HostFilter = Readonly<{
 /** The chains that a packet enters, in order, and what drops it. */
 export type Trace = Readonly<{ chains: readonly string[]; droppedBy: Rule | 'policy' | null }>
 
-/** What may become of a packet. */
+/** The possible outcomes for a packet. */
 type Fate = { accepted: boolean; dropped: boolean; returned: boolean; passed: boolean }
 
-/** Whether the chain lets no such packet through, whatever else it is like. */
+/** Whether the chain drops every such packet, whatever its unknown fields are. */
 export function isDropped(table: FilterTable, base: BaseChain, packet: Packet): boolean {
   const { accepted, dropped, returned } = fateIn(table, base.name, packet, new Map())
   if (accepted || (returned && base.policy === 'accept')) return false
@@ -115,7 +115,7 @@ export function any(answers: readonly Answer[]): Answer {
   return answers.includes(true) ? true : answers.includes(null) ? null : false
 }
 
-/** @param known of chains that were looked at; the kernel allows no circle among them */
+/** @param known the results of chains that were already evaluated; the kernel allows no cycle among chains */
 function fateIn(table: FilterTable, chain: string, packet: Packet, known: Map<string, Fate>): Fate {
   const before = known.get(chain)
   if (before !== undefined) return before

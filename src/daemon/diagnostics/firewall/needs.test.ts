@@ -1,4 +1,4 @@
-// What is said of a firewall in the way: which chain, what it drops, and the rule that helps.
+// How a blocking firewall is reported: the chain, what it drops, and the rule that fixes it.
 import test from 'ava'
 import { filteredOut } from './filters.ts'
 import type { HostFilter } from './firewall.ts'
@@ -15,7 +15,7 @@ function filters(...rules: string[]): HostFilter[] {
 
 const web = (published: number, protocol: 'tcp' | 'udp' = 'tcp') => ({ protocol, published })
 
-test('who needs nothing is hindered by nothing', t => {
+test('a node that needs no traffic has no obstacles', t => {
   t.deepEqual(filteredOut(filters(), needsOf(NOTHING)), [])
 })
 
@@ -39,7 +39,7 @@ test('more ports than a rule can name are let through together', t => {
   t.true(first!.reason.length < 1000)
 })
 
-test('one device that is open is enough, as where only the inner network may ask', t => {
+test('one open device is enough, as when only the internal network may connect', t => {
   const needs = needsOf({ ...NOTHING, wayOut: '172.18.0.3' })
   t.deepEqual(filteredOut(filters('-A FORWARD -i eth1 -j ACCEPT', '-A FORWARD -o eth1 -j ACCEPT'),
     needs), [])

@@ -6,7 +6,7 @@ import type { BoundPort } from '../../store/container-record.ts'
 import type { Hook, Packet } from './firewall.ts'
 import type { ObstacleView } from './views.ts'
 
-/** Only so many published ports, and so many other nodes, are checked. */
+/** At most this many published ports, and this many other nodes, are checked. */
 export const CHECKED_MAX = 32
 /** The limit of a multiport rule of iptables. A fix for more ports allows all published ports. */
 const NAMED_PORTS_MAX = 15
@@ -188,7 +188,7 @@ function toPublished(protocol: Steered['protocol'], ports: readonly number[]): A
   }
 }
 
-/** It admits only nodes, because whoever reaches the tunnel port with a forged source can inject frames. */
+/** It admits only nodes, because any host that reaches the tunnel port with a forged source can inject frames. */
 export function fromNodes(device: string, protocol: 'udp' | 'tcp', port: number,
   addresses: readonly string[]): Allowance {
   return {

@@ -26,11 +26,11 @@ import type { ObstacleView } from './views.ts'
 const FRESH_MS = 1000
 /** If a check takes longer, the client gets the previous result. */
 const WAIT_MS = 3000
-/** Of a subnet, as the first task has it. */
+/** The offset of the first task's address in a subnet. */
 const TASK_ADDRESS = 3
 
 export type ObstaclesParts = Needs<'config' | 'log' | 'state' | 'plane' | 'host'> & Readonly<{
-  /** Ports that are led to tasks now. */
+  /** The ports that are currently steered to tasks. */
   published: () => readonly Steered[]
 }>
 
@@ -38,7 +38,7 @@ export class Obstacles {
   readonly #parts: ObstaclesParts
   #nftables: Rtnetlink | null = null
   #filters: readonly HostFilter[] = []
-  /** Of nftables, when its rules were read. */
+  /** The nftables generation at which the rules were read. */
   #generation = -1
   #looking: Promise<void> | null = null
   #lookedMs = -Infinity
@@ -60,7 +60,7 @@ export class Obstacles {
     await this.#looking
   }
 
-  /** As of now; on a host that is slow to tell, as of the last look. */
+  /** The current obstacles or, if the check is slow on this host, those of the previous check. */
   async view(): Promise<ObstacleView[]> {
     if (performance.now() - this.#lookedMs > FRESH_MS) await settlesWithin(this.look(), WAIT_MS)
     return this.#found.map(one => ({ ...one, help: [...one.help] }))
@@ -70,7 +70,7 @@ export class Obstacles {
   async expectPods(networkId: string): Promise<void> {
     const exposure = this.#parts.state.exposures.get(networkId)
     if (exposure !== undefined) this.#forPods.add(exposure)
-    await this.#looking // it began without them
+    await this.#looking // that check started without the pods
     await this.look()
   }
 
@@ -89,7 +89,7 @@ export class Obstacles {
     await this.#readNft().catch(error => {
       this.#filters = []
       this.#generation = -1
-      // Without the command there is no way out, which is told already.
+      // Without the nft command there is no egress, which is already reported.
       if (!(error instanceof AbsentError)) complaint = String(error)
     })
     const filters = [...this.#filters, ...await legacyFilters()]
@@ -134,7 +134,7 @@ export class Obstacles {
     return deviceOfAddress(await addressedDevices(host), wanted)?.device
   }
 
-  /** Only when somebody has changed something. */
+  /** Reads the rules only if the nftables generation has changed. */
   async #readNft(): Promise<void> {
     this.#nftables ??= openNftables()
     const generation = await nftGeneration(this.#nftables)
@@ -157,7 +157,7 @@ export class Obstacles {
     this.#found = found
   }
 
-  /** @param complaint once in the log; '': all is well */
+  /** @param complaint logged once; '' if there is no problem */
   #complain(complaint: string): void {
     if (complaint === '') this.#once.forget('complaint')
     else if (this.#once.isNew('complaint', complaint)) {

@@ -1,13 +1,13 @@
-// Settings of the kernel that are the host's own, and keep packets of tasks from passing.
+// Kernel settings that belong to the host, and that block the packets of tasks.
 import { readConntrack, readSysctl } from '../../../kernel/device/sysctl.ts'
 import type { ObstacleView } from './views.ts'
 
-/** Above this part of it the table of connections overflows with the next burst. */
+/** Above this fill level, the conntrack table overflows with the next burst. */
 const CONNTRACK_FULL_PART = 0.95
 
 type Used = Readonly<{ wayOut: boolean; published: boolean }>
 
-/** @param uplinks devices by which packets of tasks come and go */
+/** @param uplinks the devices through which the packets of tasks enter and leave */
 export function settingObstacles(uplinks: readonly string[], used: Used): ObstacleView[] {
   const hindered: ObstacleView['hinders'][] = [...used.wayOut ? ['way out' as const] : [],
     ...used.published ? ['published ports' as const] : []]
@@ -15,7 +15,7 @@ export function settingObstacles(uplinks: readonly string[], used: Used): Obstac
   return hindered.flatMap(hinders => settings.map(one => ({ ...one, hinders })))
 }
 
-/** On a host that passes packets on, a single device may have been told not to. */
+/** A host that forwards packets may still have forwarding disabled on a single device. */
 function closedDevices(uplinks: readonly string[]): Omit<ObstacleView, 'hinders'>[] {
   if (forwardingOf('all') !== 1) return []
   return uplinks.filter(device => forwardingOf(device) === 0).map(device => {
@@ -33,7 +33,7 @@ function fullConntrack(): Omit<ObstacleView, 'hinders'>[] {
     help: [`sysctl -w ${name}=${table.max * 2}`] }]
 }
 
-/** null: there is no such device */
+/** Returns null if there is no such device. */
 function forwardingOf(device: string): number | null {
   try {
     return readSysctl(['ipv4', 'conf', device, 'forwarding'])

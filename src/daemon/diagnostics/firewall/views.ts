@@ -1,4 +1,4 @@
-// What the daemon shows of settings of its host that stand in its way.
+// The views of host settings that block tapmesh.
 import { z } from 'zod'
 
 export const obstacleShape = z.strictObject({
@@ -7,5 +7,5 @@ export const obstacleShape = z.strictObject({
   reason: z.string().describe('The host setting and its effect'),
   help: z.array(z.string()).describe('Commands that fix the problem, to be run as root'),
 }).meta({ id: 'Obstacle' })
-/** `hinders`: what of tapmesh does not work, or not for everybody. */
+/** `hinders` names the feature that does not work, or works only in part. */
 export interface ObstacleView extends z.output<typeof obstacleShape> {}

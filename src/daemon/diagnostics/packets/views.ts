@@ -1,4 +1,4 @@
-// What the daemon shows of single packets, as its workers have noted them. As in views.ts, nothing here is live.
+// The views of single packets, as the workers recorded them. They are snapshots.
 import { z } from 'zod'
 import { HOPS } from '../../../path/trace/reader.ts'
 import { count } from '../../common/view-parts.ts'
@@ -26,7 +26,7 @@ const recordShape = z.strictObject({
   worker: z.int(),
   head: z.string().describe('The first 80 bytes of the frame, base64-encoded'),
 }).meta({ id: 'PacketRecord' })
-/** A packet at one place of its way. */
+/** A packet at one hop of its path. */
 export interface PacketRecordView extends z.output<typeof recordShape> {}
 
 export const packetsShape = z.strictObject({
@@ -42,5 +42,5 @@ export const packetsShape = z.strictObject({
     reachesMs: z.number().nullable().describe('Age of the oldest recorded packet in milliseconds; null if none'),
   })).optional().describe('Flight recorder state of each node'),
 }).meta({ id: 'Packets' })
-/** What is new since the last one. */
+/** The records since the previous batch. */
 export interface PacketsView extends z.output<typeof packetsShape> {}

@@ -1,5 +1,5 @@
-// Echoes to tasks and services, through the overlay as a task of this node sends them: out of its
-// network namespace, by its own device.
+// Pings tasks and services through the overlay as a task of this node would: from its network namespace, through its
+// own device.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { familyOf, IpAddress, parseIp, parsePrefix, Prefix } from '../../../base/ip.ts'
@@ -21,7 +21,7 @@ import type { EchoSpec, EchoView } from './views.ts'
 /** As `ping` sends it: the IP header, 8 bytes of ICMP and 56 of data. */
 const ECHO_BYTES = { 4: 84, 6: 104 } as const
 const INTERVAL_MS = 300
-/** What has not come back by then is lost. */
+/** A request without a reply after this time counts as lost. */
 const WAIT_MS = 1000
 
 type Parts = Needs<'clock' | 'config' | 'state' | 'plane'> & Readonly<{
@@ -53,7 +53,7 @@ function remoteNodeOf({ state: { link, networks } }: Parts, target: Target): str
   return row === undefined || ownerOf(row.key) === link.nodeId ? undefined : link.records.nodes.get(ownerOf(row.key))?.name
 }
 
-/** All that `to` may mean. */
+/** Everything that `to` may refer to. */
 function targetsOf(parts: Parts, { from, ipv6, to }: EchoSpec): Target[] {
   const { plane, state } = parts
   const address = familyOf(to) === 6 ? parseIp(to) : IpAddress.tryParse(to)
@@ -94,7 +94,7 @@ function targetsOf(parts: Parts, { from, ipv6, to }: EchoSpec): Target[] {
   throw new NotFoundError(`"${to}" has no IPv6 address; connect it to a network created with --ipv6`, { to })
 }
 
-/** A task of this node that is where the target is. */
+/** Finds a task of this node that shares a network with a target. */
 function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
 ): { target: Target; task: TaskRecord } {
   const names = new Map(parts.state.networks.list().map(({ id, name }) => [id, name]))
@@ -103,7 +103,7 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   const addresses = new Set<string | null>(targets.map(({ address }) => address))
   const isTarget = ({ endpoints }: TaskRecord): boolean => endpoints.some(({ address, network }) =>
     addresses.has(address) || addresses.has(ipv6Of(parts.state.networks.get(network)!, address)))
-  // A task that asks itself shows little.
+  // Prefer another task than the target, because a task that pings itself proves little.
   const living = parts.state.tasks.list()
     .filter(task => isAttached(task) && task.handedOver === undefined && task.networkContainer === undefined)
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))

@@ -1,4 +1,4 @@
-// What the daemon shows of echoes through the overlay. As in views.ts, nothing here is live.
+// The views of pings through the overlay. They are snapshots.
 import { z } from 'zod'
 import { pingLineShape } from '../../orchestrator/membership/views.ts'
 
@@ -14,11 +14,11 @@ export const echoShape = pingLineShape.extend({
 export interface EchoView extends z.output<typeof echoShape> {}
 
 export type EchoSpec = Readonly<{
-  /** A name that tasks can ask for, or an IP address. */
+  /** A name that tasks can resolve, or an IP address. */
   to: string
   /** Ping the IPv6 address of a name. */
   ipv6?: boolean | undefined
-  /** A task of this node; absent: one that is in the network. */
+  /** A task of this node. The default is any task in the target's network. */
   from?: string | undefined
   count: number
 }>

@@ -155,7 +155,7 @@ test('the next step is also a command that runs as it is, with its node', t => {
     [String.raw`tapmesh policy inspect 'it'\''s; $x'`, undefined])
 })
 
-test('a service that prefers the nearest task says among which tasks the scheduler chose', t => {
+test('a service that prefers the nearest task reports among which tasks the scheduler chose', t => {
   const choice = (records: readonly TraceRecord[], nearest: string, ...zones: string[]): string | undefined => {
     const resolver = new NameResolver({ ...NAMES, services: NAMES.services.map(one => ({ ...one, nearest })),
       labels: new Map(zones.map((zone, n) => [`node${n + 1}`, { zone }])) })

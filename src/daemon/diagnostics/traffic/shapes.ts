@@ -1,5 +1,5 @@
-// What a node tells of its traffic: the API answers it, and managers read it from other nodes, whose
-// release may be a later one and know more fields.
+// The schemas of a node's traffic. The API returns it, and managers read it from other nodes, which may run a later
+// release with more fields.
 import { z } from 'zod'
 
 const count = z.int().min(0)

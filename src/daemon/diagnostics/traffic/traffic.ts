@@ -1,5 +1,5 @@
-// Traffic of this node: what its packet workers count by network and peer, and what the devices of its
-// tasks have counted. Only rows where anything has passed, so that a large cluster fits into one look.
+// This node's traffic: the packet workers' counters by network and peer, and the counters of its tasks' devices. Rows
+// without any traffic are omitted, so that a large cluster fits into one response.
 import { compareText } from '../../../base/text.ts'
 import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../../../path/counters.ts'
@@ -19,7 +19,7 @@ export function nodeTraffic(parts: Parts): NodeTrafficView {
   }
 }
 
-/** @param parts its tasks have been looked at */
+/** @param parts the queue drops of its tasks must have been read */
 function dropsOf({ plane: { datapath, queueDrops } }: Parts): Record<string, number> {
   return { ...datapath.drops(), [DROP_NAMES[DROP_TAP_QUEUE_FULL]]: queueDrops.total }
 }
@@ -30,7 +30,7 @@ function nonZero(counts: Record<string, number>): Record<string, number> {
 
 function linkTraffic(parts: Parts): LinkView[] {
   const networks = new Map(parts.state.networks.list().map(({ name, vni }) => [vni, name]))
-  // Of two nodes that had an address it belongs to the one that is here.
+  // If two nodes have had the same address, it belongs to the one that is not hidden.
   const nodes = new Map([...parts.state.link?.records.nodes.values() ?? []]
     .toSorted((a, b) => Number(b.hidden) - Number(a.hidden))
     .flatMap(({ address, address6 = address, name }) => [[address, name], [address6, name]] as const))

@@ -1,5 +1,4 @@
-// What the daemon shows of traffic: sums since the beginning, of which two readings make a rate. As in
-// views.ts, nothing here is live.
+// The views of traffic: cumulative counters, of which two readings give a rate. They are snapshots.
 import { z } from 'zod'
 import { type linkShape, nodeTrafficShape, type taskTrafficShape } from './shapes.ts'
 
@@ -17,8 +16,9 @@ export interface TrafficView extends z.output<typeof trafficShape> {}
 
 export interface TrafficControl {
   /**
-   * @param which "self", "all", or a node by name, id or id prefix
-   * @throws NotFoundError no such node; ConflictError another node, asked on a worker; why it does not answer
+   * @param which "self", "all", or a node by name, ID or ID prefix
+   * @throws NotFoundError for an unknown node; ConflictError if a worker is asked for another node; the error of a node
+   * that does not respond
    */
   read(which: string): Promise<TrafficView>
 }

@@ -1,12 +1,11 @@
-// The network namespace of a task under its name in /run/netns.
+// The network namespace of a task, and its name in /run/netns.
 //
-// The name is only a mount: anybody with root can take it away while the namespace lives on, in the
-// task's process and in the TAPs that we hold. So it is looked for there, and a new one is made only
-// when there is none.
+// The name is only a mount: root can remove it while the namespace lives on, held by the task's process and by the TAPs
+// that the daemon has open. So the namespace is recovered from those, and a new one is created only if none exists.
 //
-// A task can also live in a namespace that somebody else has made, such as a container engine. Our name
-// keeps that one, too. Its inode tells it from all others while we do: what is the host's, or anything else,
-// is never touched for such a task.
+// A task can also use an externally created ("given") namespace, such as a container engine's. The task's name keeps
+// that one alive too, and meanwhile its inode identifies it. For such a task, neither the host's namespace nor any
+// other is ever touched.
 import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { AbsentError, ConflictError, KernelError, UsageError } from '../../../base/errors.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
@@ -23,10 +22,13 @@ type Parts = Needs<'log' | 'state'>
 
 type GivenNetns = NonNullable<TaskRecord['givenNetns']>
 
-/** If the task still has a namespace, its name leads there afterwards. @returns whether it has one */
+/**
+ * Restores the name of the task's namespace, if that still exists.
+ * @returns whether it exists
+ */
 type Restore = (parts: Parts, task: TaskRecord) => boolean
 
-/** Namespaces of the host: our own, and that of its first process, where these are two. */
+/** The host's namespaces: the daemon's own, and that of PID 1, which may differ. */
 const HOST_NETNS = ['/proc/self/ns/net', '/proc/1/ns/net']
 
 /** Creates a namespace for the task unless it has one. @returns whether it is a new one */
@@ -78,9 +80,9 @@ export function restoreFromTaps(parts: Parts, task: TaskRecord): boolean {
 }
 
 /**
- * The namespace that a new task is to live in.
- * @param path where whoever made it has it
- * @throws UsageError or ConflictError when it is none, the host's, or that of another task
+ * Validates the given namespace of a new task.
+ * @param path where its creator has mounted it
+ * @throws UsageError or ConflictError if it is not a network namespace, or is the host's or another task's
  */
 export function findGivenNetns(parts: Parts, path: string): GivenNetns {
   const inode = inodeAt(path)
@@ -95,16 +97,16 @@ export function findGivenNetns(parts: Parts, path: string): GivenNetns {
 }
 
 /**
- * The namespace into which a container engine has moved the device of this task is the task's from now on.
- * @param fd   of the namespace
- * @param path where the engine shows it
- * @throws ConflictError when it is the host's, or that cannot be known
+ * Adopts, as the task's namespace, the one into which a container engine has moved the task's device.
+ * @param fd of the namespace
+ * @param path the engine's path for it
+ * @throws ConflictError if it is the host's, or that cannot be determined
  */
 export function adoptNetns(task: TaskRecord, fd: number, path: string): GivenNetns {
   const { ino: inode } = fstatSync(fd)
   checkNotHost(path, inode)
   const netns = netnsOf(task)
-  // The name first: a daemon that is killed before it has written this down finds the device again.
+  // Create the name first: a daemon that is killed before it has stored the result can then find the device again.
   if (netnsInode(pathOf(netns)) !== inode) {
     deleteNetns(netns)
     nameNetns(netns, `/proc/thread-self/fd/${fd}`)
@@ -112,12 +114,12 @@ export function adoptNetns(task: TaskRecord, fd: number, path: string): GivenNet
   return { path, inode }
 }
 
-/** Nothing in it is ever a task's. */
+/** Nothing in the host's namespace ever belongs to a task. */
 export function isHostNetns(inode: number): boolean {
   return HOST_NETNS.some(path => inodeAt(path) === inode)
 }
 
-/** Whether nobody but us keeps the namespace that the task was given: then the task has ended. */
+/** Whether only tapmesh still holds the task's given namespace, which means that the task has ended. */
 export function isAbandoned(parts: Parts, task: TaskRecord, restore: Restore): boolean {
   const { complete, givenNetns: given } = task
   if (given === null || !complete) return false
@@ -126,7 +128,10 @@ export function isAbandoned(parts: Parts, task: TaskRecord, restore: Restore): b
   return inodeAt(given.path) !== given.inode && pidsInNetns(path).length === 0
 }
 
-/** Removes the resolver's rules from a namespace that outlives the task. @returns false: the task has none any more */
+/**
+ * Removes the resolver's rules from a namespace that outlives the task.
+ * @returns false if the task no longer has one
+ */
 export function leaveGiven(parts: Parts, task: TaskRecord, restore: Restore): boolean {
   if (task.complete) restore(parts, task)
   if (!isNamed(task)) return false
@@ -144,7 +149,7 @@ export async function ensureGiven(parts: Parts, task: TaskRecord, restore: Resto
   const fd = openSync(given.path, constants.O_RDONLY | constants.O_NONBLOCK)
   try {
     if (fstatSync(fd).ino !== given.inode) throw goneError(given)
-    // What is there is not ours. From its name on, a TAP that is called so is.
+    // Existing devices do not belong to tapmesh. Once the namespace has its name, a TAP with such a name does.
     await checkNoDevice(fd, [...task.endpoints, ...task.wayOut === null ? [] : [task.wayOut]]
       .map(one => one.interface))
     nameNetns(netnsOf(task), `/proc/thread-self/fd/${fd}`)
@@ -157,7 +162,7 @@ function isNamed(task: TaskRecord): boolean {
   return netnsInode(pathOf(netnsOf(task))) === task.givenNetns?.inode
 }
 
-/** @throws ConflictError also where it cannot be known */
+/** @throws ConflictError if it is the host's namespace, or that cannot be determined */
 function checkNotHost(path: string, inode: number): void {
   const hosts = HOST_NETNS.map(inodeAt)
   if (hosts.every(host => host !== null && host !== inode)) return
@@ -167,7 +172,7 @@ function checkNotHost(path: string, inode: number): void {
     { path })
 }
 
-/** null: there is none, or it cannot be seen. */
+/** Returns null if there is no namespace at the path, or it is not accessible. */
 function inodeAt(path: string): number | null {
   try {
     return netnsInode(path)
@@ -183,8 +188,8 @@ const goneError = ({ path }: GivenNetns): AbsentError =>
 function nameAgain(parts: Parts, task: TaskRecord, living: string): boolean {
   const netns = netnsOf(task)
   const inode = netnsInode(living)
-  if (inode === null) return false // it has ended this moment
-  // Whoever made the namespace may have moved our device elsewhere, even to the host.
+  if (inode === null) return false // the process has just exited
+  // The namespace's creator may have moved the task's device elsewhere, even to the host.
   if (task.givenNetns !== null && inode !== task.givenNetns.inode) return false
   if (isHostNetns(inode)) return false
   if (inode === netnsInode(pathOf(netns))) return true

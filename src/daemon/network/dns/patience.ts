@@ -1,49 +1,51 @@
-// How long a name server of the host is waited for before the next one is asked as well. One that
-// says nothing costs its time once, and little from then on, until it is heard again.
+// How long to wait for one of the host's name servers before also querying the next. A silent server costs the full
+// timeout once, and only a short one from then on, until it responds again.
 import type { Asked, NameServer } from './upstream.ts'
 
-/** For a server that answers; the host's resolv.conf may say something else (timeout). */
+/** The timeout for a responsive server, unless the host's resolv.conf sets another. */
 export const SILENCE_MS = 1000
-/** For one that was silent last: enough for an answer from another site. */
+/** The timeout for a server that was last silent: long enough for a response from another site. */
 export const SUSPECT_SILENCE_MS = 200
 
 type Standing = {
-  /** How many answers of it have come. */
+  /** How many responses it has sent. */
   heard: number
   isSilent: boolean
-  /** A question to it that nobody waits for any more, but for us: does it answer? */
+  /** A query that no client waits for any more, kept open to find out whether the server responds. */
   witness: Asked | null
 }
 
 export class Patience {
   readonly #standings = new Map<string, Standing>()
 
-  /** @param usualMs for a server that answers */
+  /** @param usualMs the timeout for a responsive server */
   of(server: NameServer, usualMs: number): number {
     return this.#of(server).isSilent ? Math.min(usualMs, SUSPECT_SILENCE_MS) : usualMs
   }
 
-  /** To be handed to `silent` later. */
+  /** The server's response count, to pass to `silent` later. */
   heardOf(server: NameServer): number {
     return this.#of(server).heard
   }
 
-  /** Any answer, also one that helps nobody. */
+  /** Records any response, even an error. */
   hear(server: NameServer): void {
     const standing = this.#of(server)
     standing.heard += 1
     standing.isSilent = false
   }
 
-  /** It let the time go by. It may only have had to look for long, if it answered others since. */
+  /**
+   * Records a timeout. If the server has responded to other queries since, this one may only have been slow to resolve.
+   */
   silent(server: NameServer, heardBefore: number): void {
     const standing = this.#of(server)
     if (standing.heard === heardBefore) standing.isSilent = true
   }
 
   /**
-   * The question is answered, but not by this server.
-   * @returns whether it is still listened to, so that it is known when the server is back
+   * Called when another server has responded to the query first.
+   * @returns whether to keep this server's query open, in order to notice when it recovers
    */
   listens(server: NameServer, asked: Asked): boolean {
     const standing = this.#of(server)
@@ -54,7 +56,7 @@ export class Patience {
     return true
   }
 
-  /** Others are asked now. */
+  /** Call when the list of name servers has changed. */
   clear(): void {
     this.#standings.clear()
   }

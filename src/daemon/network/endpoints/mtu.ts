@@ -1,21 +1,21 @@
-// The MTU that tasks can use: what their network was given, no more than the underlay's device
-// carries, and no more than fits the narrowest path to another member.
+// The MTU that tasks can use: their network's configured MTU, limited by the underlay device and by the smallest path
+// MTU to another member.
 import { UsageError } from '../../../base/errors.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
 
 /** What every IPv4 host must be able to receive: RFC 791 section 3.1. */
 export const MTU_MIN_OCTETS = 576
-/** Of a veth pair. */
+/** The limit of a veth pair. */
 export const EGRESS_MTU_MAX = 65_535
 
 /**
- * MTU of a network's tasks, octets. Never below MTU_MIN_OCTETS: on a path that is narrower still,
- * frames that do not fit are lost, but IPv4 itself would not work with less.
- * @param givenMtu     what the network was created with
- * @param underlayMtu  of the underlay's device
- * @param pathMtu      smallest path MTU of all members; null: not known
- * @param isIpv6       some of its VTEPs are reached over IPv6
+ * The MTU of a network's tasks, in bytes. It is never below MTU_MIN_OCTETS: on an even narrower path, frames that do
+ * not fit are lost, but IPv4 itself would not work with less.
+ * @param givenMtu the MTU that the network was created with
+ * @param underlayMtu the MTU of the underlay device
+ * @param pathMtu the smallest path MTU of all members; null if unknown
+ * @param isIpv6 some of its VTEPs are reached over IPv6
  */
 export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: number | null, isSealed = false,
   isIpv6 = false): number {

@@ -6,12 +6,12 @@ const ports = (first, length, protocol = 'udp') =>
 const shown = some => steeredRanges(some).map(({ first, last, protocol }) =>
   `${first === last ? first : `${first}-${last}`}/${protocol}`)
 
-test('a thousand neighbours are one range, in whatever order they come', t => {
+test('a thousand consecutive ports are one range, in any order', t => {
   t.deepEqual(shown(ports(30_000, 1000).reverse()), ['30000-30999/udp'])
   t.is(widePorts(ports(30_000, 1000)).size, 1000)
 })
 
-test('up to 32 neighbours stay single ports', t => {
+test('up to 32 consecutive ports stay single', t => {
   t.deepEqual(shown(ports(80, 2, 'tcp')), ['80/tcp', '81/tcp'])
   t.is(shown(ports(80, 32)).length, 32)
   t.is(shown(ports(80, 33)).length, 1)

@@ -1,14 +1,14 @@
-// Published ports as the host's kernel has to know them: many neighbours are one range, so that a
-// thousand ports of a media server need one rule and no socket.
+// Groups published ports for the host's kernel: a long run of consecutive ports becomes one range, so that a media
+// server's thousand ports need one rule and no socket.
 import { compareText } from '../../../base/text.ts'
 import { type Binding, hostLabel, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 
 export type Steered = Binding & Readonly<{ protocol: 'tcp' | 'udp'; published: number }>
 
-/** From `first` to `last`, both in it. */
+/** From `first` to `last`, inclusive. */
 export type SteeredRange = Binding & Readonly<{ protocol: 'tcp' | 'udp'; first: number; last: number }>
 
-/** Neighbours up to this number are steered, and held by a socket, one by one. */
+/** Runs of up to this many ports are steered, and each held by a socket, one by one. */
 export const SINGLE_PORTS_MAX = 32
 
 /** "8080/tcp" */
@@ -20,7 +20,7 @@ export function isLoopback({ hostIp }: Binding): boolean {
   return hostIp === '::1' || hostIp?.startsWith('127.') === true
 }
 
-/** Ports, in any order, as ranges of more than SINGLE_PORTS_MAX, and others one by one. */
+/** Groups ports, given in any order, into ranges of more than SINGLE_PORTS_MAX and single ports. */
 export function steeredRanges(ports: readonly Steered[]): SteeredRange[] {
   return [...Map.groupBy(ports, hostLabel).values()].flatMap(own => rangesAt(own[0]!, own))
 }
@@ -43,7 +43,7 @@ function rangesAt({ family, hostIp }: Binding, ports: readonly Steered[]): Steer
       ({ ...run, first: run.first + n, last: run.first + n })))
 }
 
-/** Those that are part of a range, by portLabel(). */
+/** The portLabel() of each port that is part of a range. */
 export function widePorts(ports: readonly Steered[]): ReadonlySet<string> {
   return new Set(portsIn(steeredRanges(ports).filter(isWide)).map(portLabel))
 }

@@ -1,4 +1,4 @@
-// A sealed network on this node, when its row becomes that of a plain one.
+// An encrypted network on this node, when its row is replaced by that of an unencrypted one.
 import test from 'ava'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
@@ -9,7 +9,7 @@ import { directWrites } from '../../store/records/link.test-kit.ts'
 
 const ROW = { name: 'private', subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' }
 
-test('tasks that began sealed never speak in clear, and keep their default deny', t => {
+test('tasks that started encrypted never send cleartext, and keep their default deny', t => {
   const parts = { state: memoryState(), plane: { underlay: { mtu: 1500 } } }
   const shared = new SharedNetworks(parts, new Networks(parts))
   const records = new ClusterRecords()
@@ -25,7 +25,7 @@ test('tasks that began sealed never speak in clear, and keep their default deny'
   t.like(after(ROW), { encrypted: false, defaultDeny: false, mtu: 1450 })
 })
 
-test('none is made while a manager could not serve it', async t => {
+test('no encrypted network is created while a manager could not serve it', async t => {
   const nodes = new Map([['id', { name: 'fips', role: 'manager', level: 4, labels: { 'tapmesh.sealing': '0' } }]])
   const records = { nodes, facts: { nodes }, settings: new Map() }
   const parts = { state: memoryState({ link: { ...directWrites(() => {}), identity: { cluster: { insecure: false } }, records } }) }

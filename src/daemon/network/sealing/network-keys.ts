@@ -1,5 +1,6 @@
-// Keys of sealed networks on this node: made if it is a manager, else fetched from one; kept on disk; told of to the
-// other nodes; and handed to the packet workers. cluster/sealing/key-holder.ts decides which.
+// The keys of encrypted networks on this node. A manager derives them, and a worker fetches them from a manager. They
+// are stored on disk, announced to the other nodes, and passed to the packet workers. cluster/sealing/key-holder.ts
+// decides which keys to hold.
 import { randomBytes } from 'node:crypto'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
@@ -28,18 +29,18 @@ import type { SealingStore } from '../../../overlay/workers/sealing-store.ts'
 import { compileTunnels, keepSalts, needsNewSalt, type ServedNetwork } from './tunnels.ts'
 import type { SealingView } from '../../store/records/views.ts'
 
-/** How often a new ring is looked for, and keys that may go, while this node has or wants any. */
+/** How often to check for a new key ring and for keys to discard, while this node has or needs any. */
 const LOOK_MS = 1000
-/** Between two calls for one key. The first may have overtaken the row that entitles to it. */
+/** The delay between two requests for one key. The first may have overtaken the row that entitles this node to it. */
 const AGAIN_MS = { first: 100, max: 5000 }
 const CALL_MS = 3000
 const CALLS_AT_ONCE = 4
-/** A task waits so long for the key of its network. */
+/** How long a task waits for the key of its network. */
 const KEY_WAIT_MS = 8000
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 type Link = Pick<ClusterLink, 'identity' | 'nodeId' | 'records' | 'rpc'>
-/** `atMs`: when it is asked for next; Infinity while it is. */
+/** `atMs` is the time of the next request; Infinity while one is pending. */
 type Lack = { atMs: number; gapMs: number; fault: string | null }
 
 export class NetworkKeys implements SealingLink {
@@ -56,10 +57,13 @@ export class NetworkKeys implements SealingLink {
   readonly #lacks = new Map<string, Lack>()
   readonly #waiting = new Set<Readonly<{ network: string; resolve: () => void }>>()
   #saved: readonly NetworkKey[]
-  /** The keys that the packet workers were given last, with the first image that had them; Infinity: they have it. */
+  /**
+   * The keys last passed to the packet workers, and the first table generation that had them; Infinity once the workers
+   * have it.
+   */
   #handed: { keys: readonly NetworkKey[]; generation: number } | null = null
   #served: ReadonlySet<string> = new Set()
-  /** Whose salts the holder has. */
+  /** The store whose salts the holder has. */
   #store: SealingStore | null = null
   /** The first generation of tables that had the current tunnels. */
   #tunnelsGeneration = 0
@@ -81,7 +85,7 @@ export class NetworkKeys implements SealingLink {
     })
   }
 
-  /** This node has endpoints in these networks now. Answers its rows, by key. */
+  /** Sets the networks in which this node has endpoints. Returns this node's rows, by key. */
   serve(networks: ReadonlySet<string>): Map<string, SealingRow> {
     const { datapath, publisher, tunnel: { sockets } } = this.#parts.plane
     const store = this.#followStore()
@@ -121,7 +125,7 @@ export class NetworkKeys implements SealingLink {
       keys: network === undefined ? [] : this.#holder.keysOf(network) }, records)
   }
 
-  /** For another member. */
+  /** Handles another member's request for a key. */
   readonly give: Handler<'network-key'> = ({ network: id }, { member }) => {
     const { identity: { authorityKey, ring }, records } = this.#link
     const network = records.networks.get(id)
@@ -200,7 +204,7 @@ export class NetworkKeys implements SealingLink {
     })
   }
 
-  /** Answers whether the packet workers have taken keys since the last look. */
+  /** Returns whether the packet workers have installed keys since the last call. */
   #noteInstalled(): boolean {
     if (this.#handed === null || this.#parts.plane.datapath.generation < this.#handed.generation) return false
     this.#holder.markInstalled(this.#handed.keys)
@@ -208,7 +212,7 @@ export class NetworkKeys implements SealingLink {
     return true
   }
 
-  /** Answers whether keys have come or gone. */
+  /** Returns whether keys were added or removed. */
   #step(): boolean {
     this.#followStore()
     const holder = this.#holder

@@ -1,4 +1,4 @@
-// State of a sealed network, and who cannot take part in it, for people.
+// The user-visible state of an encrypted network, and the nodes that cannot take part in it.
 import { commonKey, type SealedFact } from '../../../cluster/sealing/key-holder.ts'
 import type { NetworkKey } from '../../../cluster/sealing/keys.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
@@ -7,7 +7,7 @@ import type { PeerSealingView, SealingView } from '../../store/records/views.ts'
 
 type Own = Readonly<{ name: string; keys: readonly NetworkKey[]; file: string; fault: string | null }>
 
-/** @param network undefined: the tables have no sealed one of its id any more */
+/** @param network undefined if the tables no longer have an encrypted network with its ID */
 export function sealingView(network: SealedFact | undefined, own: Own, { nodes }: ClusterRecords): SealingView {
   if (network === undefined) {
     return { state: 'no-key', key: null, peers: [], faults: [{ node: own.name,
@@ -33,7 +33,7 @@ export function sealingView(network: SealedFact | undefined, own: Own, { nodes }
   }
 }
 
-/** What the views of all networks say of one peer. */
+/** Collects one peer's encryption state from the views of all networks. */
 export function peerSealing(peer: string, networks: readonly Readonly<{ name: string; sealing: SealingView }>[],
 ): PeerSealingView[] {
   return networks.map(({ name, sealing: { faults, peers } }) => ({

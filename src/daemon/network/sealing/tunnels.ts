@@ -10,7 +10,7 @@ export type ServedNetwork = Readonly<{
   own: TunnelEnd
   /** Newest first. */
   keys: readonly NetworkKey[]
-  /** `address`: of its VTEP. `stamp`: of its row. */
+  /** `address` is that of the peer's VTEP, and `stamp` that of its row. */
   peers: readonly (SealingPeer & Readonly<{ address: number; stamp: bigint }>)[]
 }>
 
@@ -54,7 +54,7 @@ export function compileTunnels(store: SealingStore, served: readonly ServedNetwo
 function compileNetwork(store: SealingStore, { id, keys, own, peers, vni }: ServedNetwork, before?: StoredNetwork,
 ): { stored: StoredNetwork; tunnels: SealedTunnel[] } {
   const keyIds = keys.map(key => key.id)
-  // A pair stays for as long as its key is held: what a peer has sent is remembered while it is away.
+  // A pair stays for as long as its key is held, so that a peer's replay window survives its absence.
   const kept = before?.salt === own.salt ? before.pairs.filter(({ keyId }) => keyIds.includes(keyId)) : []
   const pairs = new Map(kept.map(pair => [`${pair.keyId} ${pair.node}`, pair]))
   const pairOf = (key: NetworkKey, peer: ServedNetwork['peers'][number]): Pair => {
@@ -70,7 +70,7 @@ function compileNetwork(store: SealingStore, { id, keys, own, peers, vni }: Serv
   }
   const tunnels = peers.filter(({ isHere }) => isHere).map(peer => {
     const common = commonKey(keys, peer)
-    // It may use a key before we have heard that it has it.
+    // Accept every key, because a peer may use one before this node learns that it has it.
     const inbound = keys.map(key => pairOf(key, peer).inbound)
     return { vni, address: peer.address, outbound: common === undefined ? null : pairOf(common, peer).outbound, inbound,
       ledger: store.ledger }

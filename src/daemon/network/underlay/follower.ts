@@ -1,5 +1,5 @@
-// Keeps the tunnels and the mesh at the address that the underlay has now: DHCP may give another one
-// while the daemon runs, or the first one long after it has started. Also follows the MTU of its interface.
+// Keeps the tunnels and gossip on the underlay's current address: DHCP may assign another one while the daemon runs, or
+// the first one long after it has started. Also follows the MTU of the underlay's interface.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, ConfigError } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
@@ -15,19 +15,19 @@ import { NO_UNDERLAY, type UnderlayAddress } from '../../../overlay/workers/unde
 import { type Attacher, moveTunnels } from './advertise.ts'
 import { applyMtus } from './task-mtus.ts'
 
-/** A change of address is often two: the old one goes, the new one comes. */
+/** An address change is often two events: the old address is removed, then the new one is added. */
 const GATHER_MS = 100
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   tasks: Attacher
-  /** The tunnels have moved: what else is bound to the address has to follow. */
+  /** Called after the tunnels have moved, so that everything else that is bound to the address can follow. */
   onMoved: () => Promise<void>
 }>
 
 /**
- * Where the tunnels begin when the daemon starts, and what is wrong with it; null: nothing. While
- * there is no address the daemon does without, so that its tasks run and people can ask it.
- * @throws ConfigError when the configuration contradicts itself
+ * The local address of the tunnels when the daemon starts, and the problem with it, if any. Without an address the
+ * daemon still starts, so that its tasks run and its API responds.
+ * @throws ConfigError if the configuration contradicts itself
  */
 export async function firstUnderlay(host: Rtnetlink, config: Parts['config'], state: Settings, log: Log,
 ): Promise<{ underlay: UnderlayAddress; fault: string | null }> {
@@ -94,7 +94,7 @@ export class UnderlayFollower {
     }
   }
 
-  /** Where the tunnels are to begin now; null: there is no address, and the fault says why. */
+  /** The local address that the tunnels should use now; null if there is none, and then the fault has the reason. */
   async #find(): Promise<UnderlayAddress | null> {
     const { config, host, log, plane: { underlay }, state } = this.#parts
     const current = underlay === NO_UNDERLAY ? null : underlay
@@ -135,7 +135,7 @@ export class UnderlayFollower {
       || [...link?.records.dataAddresses.values() ?? []].some(({ advertised }) => familyOf(advertised) === 6)
   }
 
-  /** In the queue of changes: `init` and `join` move the tunnels, too. */
+  /** Runs in the queue of changes, because `init` and `join` move the tunnels too. */
   async #follow(found: UnderlayAddress | null): Promise<void> {
     const { log, plane, state, tasks } = this.#parts
     if (found === null || this.#isFollowed(found)) return

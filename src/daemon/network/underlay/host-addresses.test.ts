@@ -1,4 +1,4 @@
-// By which addresses of a machine others may reach it.
+// The addresses at which other hosts may reach a machine.
 import test from 'ava'
 import { addressesText, hostAddresses } from './host-addresses.ts'
 

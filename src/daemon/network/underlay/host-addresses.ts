@@ -6,7 +6,7 @@ import { GATEWAY_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOverlayDevice } from
 
 export type HostAddress = Readonly<{ device: string; address: string }>
 
-/** The host's ends of containers, and the bridges and tunnels between them. */
+/** The host-side interfaces of containers, and the bridges and tunnels between them. */
 const OF_CONTAINERS = new RegExp(`^(?:${[
   'docker\\d+$', 'docker_gwbridge$', 'br-[0-9a-f]{12}$', 'podman\\d+$', 'cni-podman', 'nerdctl',
   'veth', 'lxc', 'lxdbr', 'incusbr', 'virbr', 'vnet\\d', 'cni\\d', 'cali', 'vxlan\\.calico$',

@@ -1,5 +1,5 @@
-// Chooses the addresses with which a node begins or joins a cluster: from the options and the configuration, or else
-// from the host, where that leaves no doubt.
+// Chooses the addresses with which a node creates or joins a cluster: from the options and the configuration, or else
+// from the host's addresses if the choice is unambiguous.
 import { createSocket } from 'node:dgram'
 import { ConflictError, messageOf, UsageError } from '../../../base/errors.ts'
 import { familyOf, formatHostPort, IpAddress, isAddress, Prefix } from '../../../base/ip.ts'
@@ -19,7 +19,7 @@ export type Chosen = Readonly<{ own: OwnAddresses; notices: readonly string[]; g
 /**
  * Moves the tunnels to the local data path address, and stores the other addresses.
  * @param targets the nodes to join; null for `init`
- * @throws UsageError, ConflictError: nothing was changed
+ * @throws UsageError or ConflictError, before anything is changed
  */
 export async function chooseAddresses(host: ClusterHost, spec: AddressSpec, targets: readonly Target[] | null,
 ): Promise<Chosen> {
@@ -73,7 +73,7 @@ export async function chooseAddresses(host: ClusterHost, spec: AddressSpec, targ
   return { own, goBack, notices: [...notices, ...own.faults, ...noticesOf(options, own, config, targets === null)] }
 }
 
-/** What to do when the others do not reach this node where it says that it is. */
+/** Advice for when other nodes cannot reach this node at its advertised address. */
 export function reachHint({ config }: Pick<ClusterHost, 'config'>, { address6, data, mesh }: OwnAddresses,
   found: readonly HostAddress[]): string {
   const others = found.filter(({ address }) => address !== mesh.local)
@@ -138,13 +138,13 @@ function noticesOf({ anyAddress }: AddressOptions, { data, mesh }: OwnAddresses,
   ]
 }
 
-/** The configuration leaves the choice. */
+/** Whether the configuration leaves the underlay unspecified. */
 function isOpen({ config }: Pick<ClusterHost, 'config'>): boolean {
   const { address, device } = config.underlay
   return address === undefined && device === undefined
 }
 
-/** The addresses from which this host reaches the targets. A stable address stands in for a temporary one. */
+/** The addresses from which this host reaches the targets. A stable address replaces a temporary one. */
 async function sourcesTowards(devices: readonly AddressedDevice[], targets: readonly Target[],
 ): Promise<AddressedDevice[]> {
   const sources = await Promise.all(targets.flatMap(target =>
@@ -154,7 +154,10 @@ async function sourcesTowards(devices: readonly AddressedDevice[], targets: read
       source.family === 6 && Prefix.tryParse(`${address}/${prefix}`)!.contains(source)) ?? [])
 }
 
-/** As the kernel chooses it; nothing is sent. Null: there is no way, or no such name. */
+/**
+ * The source address that the kernel would choose; nothing is sent. Null if there is no route, or the name does not
+ * resolve.
+ */
 async function sourceTowards({ host, port }: Target, type: 'udp4' | 'udp6'): Promise<string | null> {
   const socket = createSocket(type)
   try {

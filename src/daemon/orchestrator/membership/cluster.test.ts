@@ -1,4 +1,4 @@
-// What managers may say of nodes, over tables that are only memory.
+// Node updates by managers, over in-memory tables.
 import test from 'ava'
 import { ConflictError } from '../../../base/errors.ts'
 import { TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
@@ -9,7 +9,7 @@ import type { ClusterLife } from './life.ts'
 import { planNodeUpdate } from './node-decisions.ts'
 import { nodeViews } from './show.ts'
 
-/** Node 2 as it is shown, and a way to change what managers say of it. */
+/** Provides the view of node 2, and a function that updates it as a manager does. */
 function nodeBench() {
   const records = new ClusterRecords()
   for (const n of [1, 2]) {
@@ -31,7 +31,7 @@ function nodeBench() {
     life.write(planNodeUpdate(life, [view()], view(), change).writes) }
 }
 
-test('what managers say of a node stands beside what it says itself', t => {
+test('what managers set for a node is shown beside what it reports itself', t => {
   const { records, update, view } = nodeBench()
   t.like(view(), { availability: 'Active', labels: { own: 'x' } })
   update({ availability: 'drain', labelsAdd: { zone: 'a', own: 'y' } })

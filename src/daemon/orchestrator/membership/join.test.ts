@@ -1,4 +1,4 @@
-// Which places are asked for the nodes that somebody names.
+// Which addresses are contacted for the nodes that the user names.
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import test from 'ava'
@@ -20,7 +20,7 @@ for (const [seed, asked] of rows) {
   })
 }
 
-test('what is no place is refused', t => {
+test('an invalid address is refused', t => {
   for (const seed of ['a:0', 'a:65536', ':2377', 'a b:x']) {
     t.throws(() => targetsOf([seed]), { code: 'TM_USAGE' }, seed)
   }
@@ -32,7 +32,7 @@ test('an IPv6 address without brackets, or with a zone, is refused with the caus
   }
 })
 
-test('a node behind NAT whose join times out is told to try the private address', async t => {
+test('a node behind NAT whose join times out is advised to try the private address', async t => {
   const server = createServer(socket => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const setTimer = setTimeout

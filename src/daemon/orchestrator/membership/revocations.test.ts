@@ -1,4 +1,4 @@
-// Whose certificates count no more: what managers write, what others read of it, and when it goes.
+// Certificate revocations: what managers write, how other nodes read it, and when it expires.
 import test from 'ava'
 import { makeGossipKey } from '../../../cluster/identity/identity.ts'
 import {
@@ -17,7 +17,7 @@ function take(list: Revocations, writes: readonly Write[]): void {
   for (const { key, value } of writes) list.follow(key, value)
 }
 
-test('a node that is gone is found by id and name, until its last certificate has ended', t => {
+test('a removed node is found by ID and name until its last certificate expires', t => {
   const list = new Revocations()
   take(list, [list.write(gone('a'), NOW_MS, null), list.write(gone('b'), NOW_MS + 1, ring)])
   t.deepEqual([list.has('a'), list.has('b'), list.has('c')], [true, true, false])
@@ -30,21 +30,21 @@ test('a node that is gone is found by id and name, until its last certificate ha
   t.deepEqual([list.has('a'), list.has('b')], [true, false], 'an outdated manager could renew the removed one')
 })
 
-test('of two nodes that had one name the last is meant', t => {
+test('if two nodes had the same name, it refers to the later one', t => {
   const list = new Revocations()
   take(list, [list.write(gone('b', 'web'), NOW_MS + 5, null),
     list.write(gone('a', 'web'), NOW_MS, null)])
   t.is(list.find('web')?.id, 'b')
 })
 
-test('said again, it does not make good what the node wrote in between', t => {
+test('a repeated revocation does not validate what the node wrote in between', t => {
   const list = new Revocations()
   take(list, [list.write(gone('a'), NOW_MS, ring)])
   take(list, [list.write(gone('a'), NOW_MS + 1000, null)])
   t.is(list.atMs('a'), NOW_MS)
 })
 
-test('rows of the version before are understood, and go after their time, too', t => {
+test('rows of the previous version are understood, and also expire', t => {
   const list = new Revocations()
   const old = encodeRow({ id: 'a', name: 'node-a', at: NOW_MS })
   list.follow(removedKey('b'), old)
@@ -56,7 +56,7 @@ test('rows of the version before are understood, and go after their time, too', 
   t.false(list.has('a'))
 })
 
-test('keys are replaced for who was removed, also when earlier rows are gone', t => {
+test("keys are replaced after a node's removal, even if earlier rows are gone", t => {
   const list = new Revocations()
   take(list, [list.write(gone('a'), NOW_MS, null)])
   t.true(isReplacementDue(ring, list.removedMembers))
@@ -70,7 +70,7 @@ test('keys are replaced for who was removed, also when earlier rows are gone', t
   t.true(isReplacementDue(after, list.removedMembers))
 })
 
-test('for who has left they are rotated until it has none that opens anything', t => {
+test('after a node has left, keys are rotated until none of its keys is valid', t => {
   const list = new Revocations()
   let now = ring
   t.false(list.isOpenToAny(now))
@@ -83,7 +83,7 @@ test('for who has left they are rotated until it has none that opens anything', 
   t.is(rotations, CURRENT_KEYS + FORMER_KEYS_MAX)
 })
 
-test('there is an end to how many are remembered: those that end next go', t => {
+test('the number of revocations is limited: those that expire next are dropped', t => {
   const list = new Revocations()
   for (let i = 0; i < REVOCATIONS_MAX + 2; i += 1) {
     take(list, [list.write(gone(`n${i}`), NOW_MS + i, ring)])

@@ -1,6 +1,5 @@
-// Whose certificates count no more although they have not ended: those of nodes that managers took
-// out, and of nodes that have left. The signed rows of this list go to all nodes, and each row goes
-// when no certificate of its node can be valid any longer.
+// The revocation list: unexpired certificates of nodes that managers removed, and of nodes that left. Its signed rows
+// are replicated to all nodes, and each row is deleted when no certificate of its node can still be valid.
 import { AUTHORITY_LIFE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { isOpenTo, type KeyRing, noticeOf } from '../../../cluster/identity/keyring.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
@@ -11,8 +10,8 @@ import {
 } from '../../store/records/shapes.ts'
 
 /**
- * A manager that has not heard of it renews the certificate of a node that is gone. Splits may last
- * for so long without such a certificate outliving the row.
+ * A manager that has not learned of a revocation still renews that node's certificate. A partition may last this long
+ * without such a certificate outliving the row.
  */
 const UNHEARD_MS = 7 * 86_400_000
 /** How long the row of a node that has left, and so has erased its identity, is kept. */
@@ -22,18 +21,18 @@ export const REVOCATION_MS = MEMBER_LIFE_MS + UNHEARD_MS
  * life of the CA, so that a full list keeps the former managers.
  */
 export const REMOVAL_MS = AUTHORITY_LIFE_MS / 2
-/** Rows of nodes that are gone. Of more, those that would go next go at once. */
+/** The most revocation rows. Above it, those that would expire next are deleted at once. */
 export const REVOCATIONS_MAX = 16_384
 
 export type Gone = Readonly<{ id: string; name: string; role: Role | null }>
 
 export class Revocations {
-  /** Rows that went before their time, because there were too many. */
+  /** The number of rows that were deleted early because there were too many. */
   cut = 0
   readonly #rows = new Map<string, RemovedRow>()
   #forgotten = 0
 
-  /** When the certificates of a node ended, in milliseconds since 1970; null: they have not. */
+  /** When a node's certificates were revoked, in milliseconds since 1970; null if they were not. */
   atMs(nodeId: string): number | null {
     return this.#rows.get(nodeId)?.at ?? null
   }
@@ -48,7 +47,7 @@ export class Revocations {
     return this.#rows.has(nodeId)
   }
 
-  /** By id or name. Of several that had one name the last. */
+  /** By ID or name. If several nodes had the name, finds the last one. */
   find(which: string): Gone | null {
     const known = this.#rows.get(which)
       ?? [...this.#rows.values()].filter(({ name }) => name === which)
@@ -56,17 +55,17 @@ export class Revocations {
     return known === null ? null : { id: known.id, name: known.name, role: known.role }
   }
 
-  /** Of all times, but for those that have left by themselves: see isReplacementDue(). */
+  /** The number of nodes ever removed, excluding those that left by themselves: see isReplacementDue(). */
   get removedMembers(): number {
     return this.#forgotten + [...this.#rows.values()].filter(({ knows }) => knows === null).length
   }
 
-  /** Whether somebody who has left still has keys of this ring. */
+  /** Whether a node that has left still has keys of this ring. */
   isOpenToAny(ring: KeyRing): boolean {
     return [...this.#rows.values()].some(({ knows }) => knows !== null && isOpenTo(ring, knows))
   }
 
-  /** A row of TABLE_CLUSTER that was signed by a manager. */
+  /** Applies a row of TABLE_CLUSTER that a manager has signed. */
   follow(key: string, value: Uint8Array | null): void {
     if (key === KEY_FORGOTTEN) {
       this.#forgotten = value === null ? 0 : decodeRow(forgottenRow, value)?.count ?? 0
@@ -79,15 +78,14 @@ export class Revocations {
   }
 
   /**
-   * The row by which a node is out.
-   * @param knows the ring whose keys it may have, when they are to be rotated out; null: they are
-   *   replaced at once
+   * The row that revokes a node.
+   * @param knows the ring whose keys it may have, if they are to be rotated out; null if they are replaced at once
    * @param wasManager its disk or its backups have the CA key, with which it renews its own certificate
    * @param latestStampMs of the rows that this node has. They stay valid, although its clock may be behind.
    */
   write({ id, name, role }: Gone, atMs: number, knows: KeyRing | null, wasManager = false,
     latestStampMs?: number): Write {
-    // Said again it must not make good what the node has said in between.
+    // A repeated revocation must not validate what the node wrote in between.
     const at = Math.min(Math.max(atMs, (latestStampMs ?? -1) + 1), this.atMs(id) ?? Infinity)
     const coversRows = latestStampMs !== undefined && (!this.has(id) || this.voidFromMs(id) !== null)
     const lifeMs = wasManager ? AUTHORITY_LIFE_MS : knows === null ? REMOVAL_MS : REVOCATION_MS
@@ -99,7 +97,7 @@ export class Revocations {
     }) }
   }
 
-  /** What has to be written because rows have had their time. */
+  /** The writes that delete expired and surplus rows. */
   writeEnds(wallMs: number): Write[] {
     const byEnd = [...this.#rows.values()].sort((a, b) => untilMs(a) - untilMs(b))
     const over = byEnd.filter(row => untilMs(row) <= wallMs).length
@@ -116,7 +114,7 @@ export class Revocations {
   }
 }
 
-/** Rows of earlier versions do not say it. */
+/** Rows of earlier releases have no expiry time. */
 function untilMs({ at, until }: RemovedRow): number {
   return until ?? at + REVOCATION_MS
 }

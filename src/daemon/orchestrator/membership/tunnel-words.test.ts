@@ -1,4 +1,4 @@
-// What people are told of tunnels that are not open.
+// The messages about tunnels that are not open.
 import test from 'ava'
 import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
 import { tunnelFaults, tunnelSentence } from './tunnel-words.ts'
@@ -25,7 +25,7 @@ const rows: [name: string, view: Partial<TunnelView>, says: string[]][] = [
 for (const [name, view, says] of rows) {
   test(name, t => t.deepEqual(tunnelFaults(end(1), end(3, 4790), { ...OPEN, ...view }).map(tunnelSentence), says))
 }
-test('closed both ways', t =>
+test('closed in both directions', t =>
   t.is(tunnelFaults(end(1), end(3), { ...OPEN, out: 'closed', in: 'closed' }).length, 2))
 test('behind NAT, the local address is a valid source, and any other is blamed on the NAT', t => {
   const from = (source: string) => tunnelFaults(end(1), { ...end(3), local: '172.30.0.11' },

@@ -1,4 +1,4 @@
-// What is wrong with the tunnels between this node and another one, in sentences that say what to do. Pure.
+// Describes the problems of the tunnels between this node and another, with their fixes. Pure.
 import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
 
 /** One end of a tunnel. */
@@ -8,20 +8,20 @@ export type TunnelEnd = Readonly<{
   address: string
   /** The address that it binds, which is another one behind NAT. */
   local?: string
-  /** Where its frames arrive. */
+  /** The port on which it receives frames. */
   port: number
   meshPort: number
 }>
 
-/** What is wrong with the way from one node to another. */
+/** A problem with the path from one node to another. */
 export type TunnelFault = Readonly<{
   from: TunnelEnd
   to: TunnelEnd
-  /** Where datagrams seem to come from, which are dropped for that; null: none gets there. */
+  /** The unexpected source address for which datagrams are dropped; null if none arrive at all. */
   source: string | null
 }>
 
-/** What is wrong both ways; nothing: all is well, or nobody knows. */
+/** The problems in both directions; empty if the tunnel works, or its state is unknown. */
 export function tunnelFaults(own: TunnelEnd, other: TunnelEnd, view: TunnelView): TunnelFault[] {
   return [
     ...faultsOf(own, other, view.out, view.seenFrom), ...faultsOf(other, own, view.in, view.heardFrom),

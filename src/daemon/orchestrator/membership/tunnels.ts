@@ -1,5 +1,5 @@
-// Whether the tunnels to the other nodes are open, both ways: probes go through them as frames do, and
-// what becomes of them is told by the mesh. It is logged when one closes, and when it opens again.
+// Monitors whether the tunnels to the other nodes are open in both directions. Probes travel through them as frames do,
+// and their results are reported by gossip. It logs when a tunnel closes, and when it opens again.
 import { randomInt } from 'node:crypto'
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import type { Cancel } from '../../../base/clock.ts'
@@ -19,15 +19,15 @@ import { type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence } from '
 import { Unanswered } from './unanswered.ts'
 import type { PeerView, TriedDatagrams } from './views.ts'
 
-/** Who asks is told what was so at most this long ago. */
+/** The maximum age of the result that a request gets. */
 const FRESH_MS = 1000
-/** And waits no longer than this: longer than it takes to find a closed port. */
+/** How long a request waits at most: longer than it takes to detect a closed port. */
 const LOOK_MS_MAX = 2500
-/** So often it is looked at who does not answer frames. */
+/** How often to check for peers that receive frames but send none. */
 const TRAFFIC_MS = 5000
-/** After a flood of what looks like probes nobody can say what was not heard. */
+/** For this long after a flood of apparent probes, a missing probe proves nothing. */
 const FLOODED_MS = 5000
-/** Datagrams that are tried out have so long to arrive. */
+/** How long test datagrams have to arrive. */
 const ARRIVE_MS = 200
 
 type Waiting = Readonly<{ sinceMs: number; name: string | undefined; done: () => void }>
@@ -49,7 +49,7 @@ export class ClusterTunnels {
   readonly #told = new Map<string, string>()
   readonly #waiting = new Set<Waiting>()
   #floodedMs = -Infinity
-  /** Chooses the source port: all have their turn. */
+  /** Selects the source port, so that all are used in turn. */
   #flow = 0
   #isClosed = false
   readonly #unanswered = new Unanswered()
@@ -105,7 +105,7 @@ export class ClusterTunnels {
     return this.#paths.usedFor(name) ?? advertised
   }
 
-  /** A message has come by the mesh. */
+  /** Handles a message that arrived by gossip. */
   spoken(from: string | null, octets: Uint8Array): void {
     const message = decodeTunnel(octets)
     if (message?.kind !== 'word' || from === null) return
@@ -115,7 +115,7 @@ export class ClusterTunnels {
     this.#publishClosed(from) // after a move, a report with the same source address counts again
   }
 
-  /** null: that node is not here. */
+  /** Returns null if that node is not a current peer. */
   view(name: string): NonNullable<PeerView['tunnel']> | null {
     const view = this.#probe.view(name)
     return view === null ? null : { out: view.out, in: view.in, faults: this.faults(name).map(tunnelSentence) }
@@ -132,7 +132,7 @@ export class ClusterTunnels {
     return [...this.#ends.keys()].flatMap(name => this.faults(name))
   }
 
-  /** See now how it is, with one node or with all. It takes some milliseconds, where all is open. */
+  /** Probes one node or all nodes now. If all tunnels are open, it takes a few milliseconds. */
   async look(name?: string): Promise<void> {
     const sinceMs = this.#nowMs - FRESH_MS
     const found = Promise.withResolvers<void>()
@@ -144,8 +144,8 @@ export class ClusterTunnels {
   }
 
   /**
-   * How many datagrams of each kind get to that node, which are sent apart from the others; 30 at most.
-   * null: it does not answer.
+   * Sends each kind of datagram separately, at most 30, and returns how many of each arrive at that node. Returns null
+   * if the node does not respond.
    */
   async tryOut(name: string, kinds: readonly TriedDatagrams[]): Promise<number[] | null> {
     const numbers: number[][] = []
@@ -192,7 +192,7 @@ export class ClusterTunnels {
     return { name: this.#name, address, local, port: config.underlay.port, meshPort: config.mesh.port }
   }
 
-  /** What has come through the tunnel: strangers cannot seal, and get no answer. */
+  /** Handles probes from the tunnel. An unknown sender cannot encrypt them, and gets no response. */
   #arrived({ isFull, probes }: HeardProbes): void {
     if (isFull) this.#floodedMs = this.#nowMs
     const opened = probes.flatMap(({ content, source }): { sign: TunnelSign; source: string }[] => {
@@ -263,7 +263,7 @@ export class ClusterTunnels {
     try {
       await this.#host.plane.tunnel.datapath.alive()
     } catch {
-      return // of a worker that is that slow nothing can be said
+      return // nothing can be concluded if a worker is this slow
     }
     if (purpose === 'answer' && this.#nowMs - this.#floodedMs < FLOODED_MS) return
     this.#do(this.#probe.say(this.#nowMs, to, purpose, about))
@@ -273,9 +273,9 @@ export class ClusterTunnels {
     const { log } = this.#host
     const view = this.#probe.view(name)
     const before = this.#told.get(name) ?? ''
-    // An address that differs is so for a moment whenever a node gets another one.
+    // A wrong source address is not logged, because it occurs briefly whenever a node's address changes.
     const now = this.faults(name).filter(({ source }) => source === null).map(tunnelSentence).join(' ')
-    // Of what is not known nothing is said: it may be as it was.
+    // An unknown state is not logged, because nothing may have changed.
     if (now === before || (now === '' && [view?.in, view?.out].includes('unknown'))) return
     if (now === '') {
       this.#told.delete(name)

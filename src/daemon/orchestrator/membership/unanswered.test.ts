@@ -1,17 +1,17 @@
-// Which nodes are probed because they do not answer.
+// Which nodes are probed because they send no frames back.
 import test from 'ava'
 import { Unanswered } from './unanswered.ts'
 
 const row = (inFrames: number, outFrames: number, vni = 4097) =>
   ({ vni, address: '192.168.56.12', inFrames, outFrames, inOctets: 0, outOctets: 0 })
 
-test('who is sent frames twice and sends none is named, and then left alone for a minute', t => {
+test('a node that gets frames in two polls and sends none is reported, and then skipped for a minute', t => {
   const unanswered = new Unanswered()
   const named = Array.from({ length: 30 }, (_, n) => unanswered.look([row(7, n * 3), row(0, n * 3, 4098)]).length)
   t.deepEqual(named.flatMap((count, n) => count > 0 ? [n] : []), [2, 14, 26])
 })
 
-test('who answers, and who is told only what all are told, is not', t => {
+test('a node that replies, or that gets only a few broadcasts, is not reported', t => {
   const answering = new Unanswered()
   const idle = new Unanswered()
   for (let n = 0; n < 30; n++) {

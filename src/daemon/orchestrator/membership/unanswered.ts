@@ -1,11 +1,11 @@
-// Nodes to whom frames go and from whom none come: their tunnel may be closed, and is worth a probe.
+// Finds nodes that are sent frames but send none back. Their tunnel may be closed, and is worth a probe.
 import type { TrafficRow } from '../../../overlay/workers/traffic.ts'
 
-/** Between two looks. A task that begins says a few things to all, which nobody answers. */
+/** The minimum between two polls. A starting task sends a few broadcasts, which get no reply. */
 const FRAMES_MIN = 5
-/** Looks in a row. */
+/** The number of consecutive polls without a frame back. */
 const LOOKS = 2
-/** A stream may go one way for hours: after it was named, a node is left alone for so many looks. */
+/** A stream may be one-way for hours, so a reported node is skipped for this many polls. */
 const PAUSE_LOOKS = 12
 
 type Seen = { in: number; out: number; silent: number; pause: number }
@@ -14,7 +14,10 @@ export class Unanswered {
   /** By address of the VTEP. */
   #seen = new Map<string, Seen>()
 
-  /** Answers addresses, each once for a while. @param rows sums since the start, by network and VTEP */
+  /**
+   * Returns the addresses to probe, each only once in a while.
+   * @param rows cumulative counters, by network and VTEP
+   */
   look(rows: readonly TrafficRow[]): string[] {
     const now = new Map<string, Seen>()
     for (const { address, inFrames, outFrames } of rows) {

@@ -1,4 +1,4 @@
-// What is said of a service whose program no node has: here a cluster of this host alone.
+// The message for a service whose program no node has, in a cluster of only this host.
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NODE } from '../../store/records/shapes.ts'
 import { missingProgram } from './programs.ts'
 
-/** node2 cannot be asked: it is of no cluster. */
+/** node2 cannot be queried, because it is not really in a cluster. */
 function linkWith(...nodes: number[]): ClusterLink {
   const records = new ClusterRecords()
   for (const n of nodes) {

@@ -1,4 +1,4 @@
-// Whether a node has the program that a service is to run. Where none has, the word may be an image.
+// Finds out whether any node has the program that a service is to run. If none has, the argument may be an image.
 import { posix } from 'node:path'
 import type { Request } from '../../../cluster/rpc/calls.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
@@ -14,7 +14,7 @@ import { HOST_ROOT, IMAGE_HINT, isBelow, resolveProgram } from '../../runtime/ta
 
 /** A node that takes longer is not waited for. It includes the TLS handshake, on nodes that may be busy. */
 const ANSWER_TIMEOUT_MS = 8000
-/** Where more nodes would have to be asked, nobody is. */
+/** If more nodes would have to be queried, none is. */
 const NODES_ASKED_MAX = 32
 
 export function serveProgramLookups(handlers: RpcHandlers): void {
@@ -32,11 +32,11 @@ export function hasProgram({ path, program, rootfs, workdir }: Request<'program'
   }
 }
 
-/** Whether a node has its program on which the service may run; null: that is not known. */
+/** Whether a node on which the service may run has its program; null if that is unknown. */
 export async function isProgramThere({ task }: Pick<ServiceSpec, 'task'>, link: ClusterLink): Promise<boolean | null> {
   const { command: [program = ''], constraints, env, rootfs = null, workdir = null } = task
   const path = env.findLast(entry => entry.startsWith('PATH='))?.slice('PATH='.length) ?? null
-  if (path?.includes('{{') === true) return null // it is another one for each task
+  if (path?.includes('{{') === true) return null // the path differs for each task
   const question = { program, path, workdir, rootfs }
   const nodes = nodeFacts(link.records).filter(node => node.isAlive && node.availability === 'active'
     && meetsAll(constraints, node)).map(({ id }) => id)
@@ -45,7 +45,7 @@ export async function isProgramThere({ task }: Pick<ServiceSpec, 'task'>, link: 
   return askAll(nodes.filter(id => id !== link.nodeId), question, link)
 }
 
-/** What to say when no node has the program of a service; null: one has it, or that is not known. */
+/** The message for a service whose program no node has; null if one has it, or that is unknown. */
 export async function missingProgram(spec: Pick<ServiceSpec, 'task'>, link: ClusterLink): Promise<string | null> {
   // Only a task has the files of its mounts, secrets and configs.
   const path = posix.resolve(spec.task.workdir ?? '/', spec.task.command[0] ?? '')
@@ -57,7 +57,7 @@ export async function missingProgram(spec: Pick<ServiceSpec, 'task'>, link: Clus
     : quotingHint(program)}`
 }
 
-/** Whether any of them has it; null: some could not say. */
+/** Whether any of the nodes has it; null if some did not respond. */
 async function askAll(nodes: readonly string[], question: Request<'program'>,
   link: ClusterLink): Promise<boolean | null> {
   if (nodes.length === 0) return false

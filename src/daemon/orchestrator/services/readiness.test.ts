@@ -1,4 +1,4 @@
-// When a task without a health check is in service: by what it listens on.
+// When a task without a health check is ready, judged by the ports that it listens on.
 import test from 'ava'
 import { systemClock } from '../../../base/clock.ts'
 import { runFileInVirtualTime } from '../../../base/virtual-time.test-kit.ts'
@@ -43,25 +43,25 @@ for (const [open, awaited, text] of lacks) {
   test(`what a late task lacks: ${text}`, t => t.is(lackText(new Set(open), { ...NOTHING, ...awaited }), text))
 }
 
-test('what a service says of its tasks', t => {
+test('what a service expects of its tasks', t => {
   const ports = [{ protocol: 'udp', target: 53, published: 5353, mode: 'host', source: 'node' }] as const
   t.deepEqual(awaitedOf({ ports: [...ports] }, 1), { published: ['53/udp'], before: 1, startPeriodMs: null })
 })
 
-/** Ports that open with the third look. */
+/** Ports that open at the third poll. */
 function late(...ports: string[]) {
   let looks = 0
   return () => new Set((looks += 1) < 3 ? [] : ports)
 }
 
-test('it is in service as soon as it listens, at the end of its time, or never when it has ended', async t => {
+test('a task is ready when it listens or its wait ends, and never if it has exited', async t => {
   t.is(await untilReady(late('80/tcp'), WEB, systemClock), 1)
   t.is(await untilReady(() => new Set<string>(), { ...WEB, startPeriodMs: 120 }, systemClock), 0)
   t.is(await untilReady(() => new Set<string>(), NOTHING, systemClock), -1, 'nobody knows')
   t.is(await untilReady(() => null, WEB, systemClock), null)
 })
 
-test('on how many ports it listens is found out later, too', async t => {
+test('the number of listening ports is also learned after a task is ready', async t => {
   t.is(await listeningPorts(late('80/tcp', '53/udp'), systemClock), 2)
   t.is(await listeningPorts(() => null, systemClock), null)
 })

@@ -1,23 +1,25 @@
-// When a task without a health check takes connections: its process has begun long before it listens.
-// On what it is to listen say the ports that its service publishes, and what tasks before it did.
+// Decides when a task without a health check gets connections, because its process may start long before it listens.
+// The expected ports come from those that its service publishes, and from what earlier tasks listened on.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { plural } from '../../../base/text.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 
-/** Without a start period: one that does not listen as it is to is in service after this all the same. */
+/** Without a start period, a task that does not listen as expected is put into service after this time anyway. */
 export const READY_WAIT_MS = 60_000
-/** One that lacks published ports alone: a range of them may be opened one by one, when they are needed. */
+/**
+ * The shorter wait, for a task that lacks only published ports: a range of them may be opened one by one, on demand.
+ */
 export const READY_REST_MS = 10_000
-/** For so long it is found out on how many ports a task listens that is in service already. */
+/** For how long the listening ports of a task that is already in service are observed. */
 export const LEARN_MS = 600_000
 /** A program opens its ports one after the other. */
 const SETTLED_MS = 2000
 const LOOK_MIN_MS = 50
 const LOOK_MAX_MS = 15_000
-/** What took long until now is looked at less often. */
+/** The poll interval grows with the time waited so far. */
 const LOOKS_PER_AGE = 10
-/** For each other task whose ports are not known: before the first look, and between two. */
+/** The extra delay for each other task whose ports are unknown: before the first poll, and between polls. */
 const STAGGER_MS = 10
 const CROWD_MS = 200
 /** More tasks than this are not checked together, which would block the daemon. */
@@ -27,16 +29,16 @@ const PORTS_NAMED_MAX = 3
 export type Awaited = Readonly<{
   /** "80/tcp" */
   published: readonly string[]
-  /** On so many ports tasks of the service listened before; null: that is not known. */
+  /** On how many ports earlier tasks of the service listened; null if unknown. */
   before: number | null
-  /** null: nobody has said one */
+  /** null if none is configured. */
   startPeriodMs: number | null
 }>
 
-/** Ports at which the network reaches a task, "80/tcp"; null: it has ended. */
+/** The ports at which the network reaches a task, such as "80/tcp"; null if it has exited. */
 export type OpenPorts = () => ReadonlySet<string> | null
 
-/** So long after its start a task is in service that listens on `open`; 0: it is at once. */
+/** How long after its start a task that listens on `open` is put into service; 0 for at once. */
 export function patienceMs(open: ReadonlySet<string>, { published, before, startPeriodMs }: Awaited): number {
   const least = before ?? (published.length > 0 || startPeriodMs !== null ? 1 : 0)
   const isAsBefore = open.size >= least
@@ -44,10 +46,10 @@ export function patienceMs(open: ReadonlySet<string>, { published, before, start
   return startPeriodMs ?? (isAsBefore ? READY_REST_MS : READY_WAIT_MS)
 }
 
-/** Many publish a port for QUIC, too, or for what is seldom used: of UDP one is enough. */
+/** Many services also publish a UDP port for QUIC or for rare uses, so one open UDP port is enough. */
 const isSure = (port: string): boolean => port.endsWith('/tcp')
 
-/** What a task lacks that is waited for, for people. */
+/** Describes which ports a task is still expected to open. */
 export function lackText(open: ReadonlySet<string>, { published, before }: Awaited): string {
   const missing = published.filter(port => !open.has(port) && (open.size === 0 || isSure(port)))
   if (missing.length === 0 && open.size > 0) {
@@ -63,8 +65,9 @@ export function awaitedOf({ ports = [], task }: Partial<ServiceSpec>, before: nu
 }
 
 /**
- * Settles when a task is in service.
- * @returns on how many ports it listens, -1 when that is not known: it was not waited for; null: it has ended
+ * Resolves when a task is ready.
+ * @returns the number of ports that it listens on; -1 if that is unknown because it was not waited for; null if it has
+ * exited
  */
 export async function untilReady(openPorts: OpenPorts, awaited: Awaited, clock: Clock, signal?: AbortSignal,
 ): Promise<number | null> {
@@ -81,14 +84,14 @@ export async function untilReady(openPorts: OpenPorts, awaited: Awaited, clock: 
 }
 
 /**
- * For tasks that come after this one.
- * @param others how many tasks are looked at so besides: among many each waits longer, up to its age
- * @returns on how many ports it listens; null: on none, or it has ended
+ * Learns how many ports a task listens on, for its successors.
+ * @param others how many other tasks are polled like this; among many, each waits longer, up to its age
+ * @returns the number of ports; null if there are none, or the task has exited
  */
 export async function listeningPorts(openPorts: OpenPorts, clock: Clock, signal?: AbortSignal, others = () => 0,
 ): Promise<number | null> {
   const beganMs = clock.nowMs()
-  // After a restart all come at once.
+  // Stagger the polls, because after a restart all tasks arrive at once.
   if (others() > 0) await sleep(clock, others() * STAGGER_MS, signal)
   for (let ageMs = 0; ageMs < LEARN_MS; ageMs = clock.nowMs() - beganMs) {
     const open = openPorts()

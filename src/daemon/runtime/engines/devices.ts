@@ -1,6 +1,6 @@
-// The devices that a container engine is given. Each is a TAP of ours that is made in the host's own namespace and
-// waits there, without an address and switched off, until the engine moves it into that of a container. At the end
-// the engine brings it back.
+// The devices that are handed to a container engine. Each is a TAP that the daemon creates in the host's namespace,
+// where it waits, down and without an address, until the engine moves it into a container's. The engine moves it back
+// at the end.
 import { closeSync, fstatSync, openSync, readdirSync } from 'node:fs'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
@@ -12,7 +12,7 @@ import { withRtnetlink } from '../../network/endpoints/endpoints.ts'
 import type { EndpointRecord } from '../../store/state.ts'
 import { isHostNetns } from '../../network/attachment/netns.ts'
 
-/** With these digits of the engine's id the name is as long as may be. */
+/** With this many digits of the engine's ID, the name has the maximum length. */
 const PREFIX = 'tmd'
 const ID_DIGITS = 12
 const NAME = new RegExp(`^${PREFIX}[0-9a-f]{${ID_DIGITS}}$`)
@@ -21,12 +21,15 @@ type Wanted = Pick<EndpointRecord, 'mac'> & Readonly<{ mtu: number }>
 
 export const deviceOf = (engineId: string): string => `${PREFIX}${engineId.slice(0, ID_DIGITS)}`
 
-/** Those that stand in the host's namespace now. @param host a netlink socket there */
+/**
+ * Those that are in the host's namespace now.
+ * @param host a netlink socket in that namespace
+ */
 export async function waitingDevices(host: Rtnetlink): Promise<string[]> {
   return (await links(host)).filter(({ kind, name }) => kind === 'tun' && NAME.test(name)).map(({ name }) => name)
 }
 
-/** Make it, or take up the one that is there. */
+/** Creates the device, or opens the existing one. */
 export async function openWaiting(host: Rtnetlink, device: string, { mac, mtu }: Wanted, kind: TapKind): Promise<Tap> {
   const tap = makeTap({ ...kind, name: device, offload: tapOffload(kind.offload) })
   try {
@@ -40,8 +43,8 @@ export async function openWaiting(host: Rtnetlink, device: string, { mac, mtu }:
 }
 
 /**
- * Take it up if it still waits. The engine may move it at any moment, and then the kernel makes a new one of the same
- * name: that is told by its number, and goes.
+ * Opens the device if it is still waiting. The engine may move it at any moment, and then the kernel creates a new one
+ * of the same name, which is recognized by its index and removed.
  */
 export async function reopenWaiting(host: Rtnetlink, device: string, wanted: Wanted, kind: TapKind): Promise<Tap | null> {
   const before = await linkByName(host, device)
@@ -54,14 +57,17 @@ export async function reopenWaiting(host: Rtnetlink, device: string, wanted: Wan
   return null
 }
 
-/** The TAP with this MAC; null: there is none. @param fd of a network namespace */
+/**
+ * The TAP with this MAC, or null.
+ * @param fd of a network namespace
+ */
 export async function tapIn(fd: number, mac: string): Promise<Link | null> {
   return withRtnetlink(fd, async rt => (await links(rt)).find(link => link.kind === 'tun' && link.mac === mac) ?? null)
 }
 
 /**
- * Look for a TAP in the namespaces of all processes, for the engine's own names of them may not be seen from here.
- * @returns a descriptor of its namespace, which the caller closes; null: it is in none of them
+ * Searches the namespaces of all processes for a TAP, because the engine's own names for them may not be visible here.
+ * @returns a descriptor of its namespace, which the caller closes; null if it is in none of them
  */
 export async function findNetnsOf(mac: string): Promise<number | null> {
   const seen = new Set<string>()
@@ -79,7 +85,7 @@ export async function findNetnsOf(mac: string): Promise<number | null> {
 }
 
 /**
- * Id of the container that lives in a network namespace: engines call its control group so.
+ * The ID of the container in a network namespace, taken from its cgroup, which engines name after it.
  * @param fd of the namespace
  */
 export function containerIn(fd: number): string | undefined {
@@ -90,7 +96,7 @@ export function containerIn(fd: number): string | undefined {
   return undefined
 }
 
-/** null: it is the host's, or it has ended this moment. */
+/** Returns null if it is the host's namespace, or the process has just exited. */
 function openElsewhere(path: string): number | null {
   let fd: number
   try {

@@ -1,9 +1,11 @@
-// Endpoints of container engines that ask a driver for each step, as Docker's does: an address, a device, and the
-// end of both. The engine makes the container's namespace only after it was given the device, and says nobody where.
-// So the endpoint is "handed over" at first: a task without a namespace, whose device waits in the host's. When the
-// engine has moved and set up the device, the namespace around it is the task's, as one that was given with `netns`.
+// Endpoints for container engines that call a driver for each step, as Docker does: to get an address and a device, and
+// to release both. The engine creates the container's namespace only after it has the device, and does not report
+// where. So the endpoint is first "handed over": it is a task without a namespace, whose device waits in the host's.
+// When the engine has moved and configured the device, the namespace around it becomes the task's, like one given with
+// `netns`.
 //
-// Each step may come twice, or for what is gone; and what the engine has not said while no daemon ran is found out.
+// Each step may be repeated, or refer to something that is gone. Steps that were missed while the daemon was down are
+// detected afterwards.
 import { closeSync, fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
@@ -27,12 +29,15 @@ import type { Attachment } from '../../network/networks/views.ts'
 import type { TaskSpec } from '../tasks/views.ts'
 import { containerIn, deviceOf, findNetnsOf, openWaiting, reopenWaiting, tapIn, waitingDevices } from './devices.ts'
 
-/** Between two looks at devices that an engine is about to move: names are to be answered when the container begins. */
+/**
+ * The poll interval for devices that an engine is about to move. It is short, because DNS must work when the container
+ * starts.
+ */
 const WATCH_MS = 10
-/** An engine that has not gone on after this has died. */
+/** An engine that has not continued after this time is assumed to have died. */
 export const HANDOVER_MS_MAX = 300_000
 const NAME_DIGITS = 12
-/** Whose container a task is, as with other engines. */
+/** The label with the engine's ID of the container, as for other engines. */
 const CONTAINER_LABEL = 'tapmesh.container'
 
 type HandedOver = NonNullable<TaskRecord['handedOver']>
@@ -50,7 +55,7 @@ export type HandedDevice = Readonly<{ device: string; isInternal: boolean }>
 export class EngineEndpoints {
   readonly #parts: EngineEndpointsParts
   #stopWatching: Cancel | undefined
-  /** Ids of tasks whose device is looked at in its turn. */
+  /** The IDs of the tasks for which a check of the device is queued. */
   readonly #looking = new Set<string>()
 
   constructor(parts: EngineEndpointsParts) {
@@ -63,9 +68,9 @@ export class EngineEndpoints {
   }
 
   /**
-   * Keep an address of the network, the one asked for or the next.
-   * @param isReserved nobody is to have it
-   * @throws ConflictError with the reason when it is not given
+   * Holds the requested address of the network, or else the next free one.
+   * @param isReserved no container is to get it
+   * @throws ConflictError with the reason if it cannot be allocated
    */
   async hold(network: string, address: string | undefined, isReserved: boolean): Promise<string> {
     const { addresses, changes, networks, tasks } = this.#parts
@@ -77,7 +82,10 @@ export class EngineEndpoints {
     }))
   }
 
-  /** The engine has an endpoint by this id at an address from hold(). @returns its MAC */
+  /**
+   * Assigns the engine's endpoint ID to an address from hold().
+   * @returns its MAC
+   */
   async claim(engineId: string, address: string): Promise<string> {
     return this.#parts.changes.run(() => {
       const known = this.#find(engineId)
@@ -95,9 +103,9 @@ export class EngineEndpoints {
   }
 
   /**
-   * Make the device, for the engine to take.
-   * @param sandbox where the engine will show the container's namespace; one container, one path
-   * @param name    of the container
+   * Creates the device for the engine to take.
+   * @param sandbox the engine's future path of the container's namespace, which identifies the container
+   * @param name of the container
    */
   async handOver(engineId: string, sandbox: string, name: string | undefined): Promise<HandedDevice> {
     return this.#parts.changes.run(async () => {
@@ -121,7 +129,7 @@ export class EngineEndpoints {
     })
   }
 
-  /** The container leaves. The device stays until remove(), for the engine brings it back. */
+  /** Disconnects the container. The device stays until remove(), because the engine moves it back. */
   async leave(engineId: string): Promise<void> {
     await this.#parts.changes.run(async () => {
       const found = this.#find(engineId)
@@ -135,8 +143,8 @@ export class EngineEndpoints {
   }
 
   /**
-   * An address that no container has got is free again. That nobody has it is no error; and who has a device by now
-   * is another one than the engine speaks of, for that leaves first.
+   * Frees an address that no container has. An unallocated address is not an error. If it has a device by now, it
+   * belongs to another container than the engine means, because that one would have left first.
    */
   async release(network: string, address: string): Promise<void> {
     const { changes, networks, state } = this.#parts
@@ -148,8 +156,8 @@ export class EngineEndpoints {
   }
 
   /**
-   * A change: devices in the host's namespace that nobody waits for go. Their containers have left, and either the
-   * engine has not said so, or nobody heard it.
+   * Must run as a change. Removes devices in the host's namespace that no endpoint waits for: their containers have
+   * left, and the engine did not report it, or the daemon was down.
    */
   async sweep(): Promise<void> {
     const { host, log, state } = this.#parts
@@ -164,7 +172,7 @@ export class EngineEndpoints {
   }
 
   /**
-   * A change: see what has become of a task that was handed over.
+   * Must run as a change. Checks what has become of a task that was handed over.
    * @returns whether it still has no namespace, or is gone
    */
   async look(task: TaskRecord): Promise<boolean> {
@@ -192,7 +200,7 @@ export class EngineEndpoints {
     const { clock, egress, networks, state, tasks } = this.#parts
     const task = planTask(this.#parts, networks, egress, specOf(given), clock.wallMs())
     const [{ address }] = task.endpoints as [EndpointRecord]
-    const name = `address-${address}` // until the container's is known
+    const name = `address-${address}` // until the container's name is known
     tasks.add({ ...task, name: state.tasks.named(name) === undefined ? name : task.name, ...firstState('address'),
       handedOver: { device: null, sandbox: null, isReserved } })
     return address
@@ -202,13 +210,16 @@ export class EngineEndpoints {
     return [...this.#parts.state.endpoints.values()].find(({ endpoint }) => endpoint.engineId === engineId)
   }
 
-  /** As the task will have it: with the MTU that fits the paths. */
+  /** The network as the task will use it, with the MTU that fits the paths. */
   #networkOf({ network }: EndpointRecord): NetworkRecord {
     const { networks, plane } = this.#parts
     return plane.inUse(networks.find(network))
   }
 
-  /** The container's own as far as that is free and can name a task; the second network of a container joins the first. */
+  /**
+   * The container's own name, if it is free and valid for a task. A container's second network later joins the first
+   * task.
+   */
   #nameFor(task: TaskRecord, name: string | undefined, engineId: string): string {
     const isFree = (one: string) => (this.#parts.state.tasks.named(one) ?? task) === task
     const namespaces = new Set(listNetns())
@@ -217,7 +228,7 @@ export class EngineEndpoints {
       ?? task.name
   }
 
-  /** Look again and again until no device waits any more. What is late is left to the reconciler. */
+  /** Polls until no device is waiting any more. Overdue ones are left to the reconciler. */
   #watch(): void {
     this.#stopWatching ??= this.#parts.clock.every(WATCH_MS, () => {
       const waiting = this.#parts.state.tasks.list().filter(({ handedOver }) => typeof handedOver?.device === 'string')
@@ -259,7 +270,7 @@ export class EngineEndpoints {
       closeSync(held)
       return 'host'
     }
-    // Nobody has held it since the last daemon.
+    // No process has had the device open since the previous daemon.
     const { mtu } = this.#networkOf(endpoint)
     const tap = await reopenWaiting(host, device, { mac: endpoint.mac, mtu }, plane.tapKind)
     if (tap === null) return await findNetnsOf(endpoint.mac) ?? 'none'
@@ -269,8 +280,8 @@ export class EngineEndpoints {
   }
 
   /**
-   * The namespace is the task's from now on; or that of a task that the container has already, which gets the endpoint.
-   * @returns false: the engine is still at it, and would stumble over addresses that are not its own
+   * Gives the namespace to the task or, if the container already has a task, moves the endpoint to that one.
+   * @returns false if the engine is still configuring the device, and would fail on addresses that it did not set
    */
   async #arrive(task: TaskRecord, endpoint: EndpointRecord, { device, sandbox }: HandedOver, fd: number): Promise<boolean> {
     const { log, state, tasks } = this.#parts
@@ -295,7 +306,7 @@ export class EngineEndpoints {
     return true
   }
 
-  /** With its last endpoint the task ends. The device is the engine's to bring back. */
+  /** Removes the endpoint, and the task with its last one. The engine moves the device back itself. */
   async #letGo(task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
     const { log, networks, plane, state, tasks } = this.#parts
     plane.queueDrops.end(task, [endpoint])

@@ -1,4 +1,4 @@
-// What people ask of the images of this node.
+// The API operations on this node's images.
 import { z } from 'zod'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
@@ -13,7 +13,7 @@ import { pruneImages, removeImage } from './removal.ts'
 import { SharedQueries } from './shared-queries.ts'
 import type { ImageControl, ImageView } from './views.ts'
 
-/** Of `podman history`. */
+/** The output of `podman history`. */
 const steps = z.array(z.object({
   id: z.string(),
   created: z.string().nullish(),
@@ -39,7 +39,7 @@ export function makeImageControl(images: Images, release?: (tasks: string[]) => 
     if (found === undefined) throw new NotFoundError(`No such image: ${withTag(which)}`, { image: which })
     return found
   }
-  /** As in Docker, a repository stands for all of its tags, and an ID or digest for none. */
+  /** As in Docker, a repository selects all of its tags, and an ID or digest none. */
   const toSave = async (which: string): Promise<{ id: string; name: string }[]> => {
     const tagged = withTag(which) === which ? [] : (await list()).flatMap(({ id, names }) => names
       .filter(name => repositoryOf(familiarName(name)) === repositoryOf(familiarName(which))).map(name => ({ id, name })))
@@ -119,7 +119,7 @@ export function makeImageControl(images: Images, release?: (tasks: string[]) => 
     logout: registry => images.logins.logOut(registry),
     shareLogin: async image => {
       checkImageName(image)
-      // Only a pull tells which registry a short name belongs to.
+      // Only a pull reveals which registry a short name belongs to.
       const reference = hasRegistry(image) ? image : (await images.pin(image)).reference
       return { registry: await images.logins.shareFor(reference) }
     },

@@ -1,4 +1,4 @@
-// What podman says when there is no image, and what people are told.
+// podman's errors for a missing image, and the messages that users get.
 import test from 'ava'
 import { noSuchImage } from './failure.ts'
 

@@ -1,23 +1,26 @@
-// Why there is no image, in the words of Docker: podman's own are many.
+// Translates podman's many errors for a missing image into Docker's wording.
 import { NotFoundError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 import { familiarName } from '../../../cluster/services/spec/image-names.ts'
 
-/** A task cannot begin for want of its image; later it may. */
+/** A task cannot start because its image is missing. A later attempt may succeed. */
 export class ImageError extends NotFoundError {}
 
-/** @param name as people say it; @param output what podman wrote when it failed to pull it */
+/**
+ * @param name as the user wrote it
+ * @param output what podman printed when the pull failed
+ */
 export function noSuchImage(name: string, output: string): ImageError {
   const reason = pullFailure(name, output)
   return new ImageError(`No such image: ${name}${reason === '' ? '' : ` (${reason})`}`, { image: name })
 }
 
 const REASON_LENGTH_MAX = 300
-/** That of a token request has the user name of the login, and that of a layer may have a signature. */
+/** The query of a token request contains the login's user name, and that of a layer may contain a signature. */
 const URL_QUERY = /(https?:\/\/[^\s"?]{1,2048})\?[^\s"]*/g
 
 /**
- * "": a registry has answered that there is none.
+ * The reason for a failed pull; "" if the registry responded that the image does not exist.
  * @param isLoaded this node has the image, so advice on loading it would mislead
  */
 export function pullFailure(name: string, output: string, isLoaded = false): string {

@@ -1,4 +1,4 @@
-// What becomes of a task that names an image: who is right, the image or who runs it.
+// How an image's configuration combines with a task's own settings.
 import test from 'ava'
 import type { TaskSpec } from '../tasks/views.ts'
 import { type ImageFacts, inImage, platformFault, signalNumber, withRawConfig } from './image-config.ts'
@@ -22,7 +22,7 @@ for (const [what, change, command] of commands) {
   test(`the command: ${what}`, t => t.deepEqual(inImage(spec(change), APP, '/mnt').command, command))
 }
 
-test('all else is as the image says, unless somebody says otherwise', t => {
+test('all other settings come from the image, unless the task specifies them', t => {
   t.like(inImage(spec(), APP, '/mnt'), { rootfs: '/mnt', runtime: 'crun', env: ['A=image', 'PATH=/bin'], user: 'web',
     workdir: '/srv', unpacked: { id: 'ab', stopSignal: 3 },
     mounts: [{ type: 'volume', target: '/data' }, { type: 'volume', target: '/more' }] })
@@ -36,7 +36,7 @@ test('an image without a command needs one', t => {
     { message: /app:1 has no default command/ })
 })
 
-test('its health check counts, unless there is another one or none is wanted', t => {
+test('its health check applies, unless it is replaced or disabled', t => {
   const checked = facts({ Cmd: ['x'] }, { Healthcheck: { Test: ['CMD-SHELL', 'true'], Interval: 2e9, Retries: 0 } })
   t.deepEqual(inImage(spec(), checked, '/mnt').health, { command: ['/bin/sh', '-c', 'true'], tcpPort: null,
     intervalMs: 2000, timeoutMs: 30_000, startPeriodMs: 0, retries: 3 })
@@ -50,7 +50,7 @@ for (const [text, number] of signals) {
   test(`signal ${JSON.stringify(text)}`, t => t.is(signalNumber(text), number))
 }
 
-test('programs of another processor run where the kernel has an interpreter for them', t => {
+test('programs of another architecture run if the kernel has an interpreter for them', t => {
   const arm = facts(null, { Os: 'linux', Architecture: 'arm64' })
   t.regex(platformFault(arm, 'x64', () => false)!, /\(linux\/arm64\) does not match the detected host platform \(linux\/amd64\)$/)
   t.is(platformFault(arm, 'x64', path => path === '/proc/sys/fs/binfmt_misc/qemu-aarch64'), null)

@@ -1,5 +1,5 @@
-// What an image says of the tasks that run in it, and what becomes of a task that names one: entrypoint,
-// environment, user, folder, volumes, signal and health check, with Docker's rules for who is right.
+// Combines an image's configuration with a task's own settings, by Docker's rules of precedence: entrypoint,
+// environment, user, working directory, volumes, stop signal and health check.
 import { constants } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../../base/errors.ts'
@@ -12,7 +12,7 @@ const ns = z.number().nullish()
 const healthcheck = z.object({ Test: words, Interval: ns, Timeout: ns, StartPeriod: ns, Retries: z.number().nullish() })
 const rawConfig = z.object({ config: z.object({ Healthcheck: healthcheck }) })
 
-/** Of `podman image inspect`; times are nanoseconds. */
+/** The output of `podman image inspect`; times are in nanoseconds. */
 export const imageFacts = z.object({
   Id: z.string(),
   RepoDigests: words,
@@ -34,18 +34,18 @@ export function withRawConfig(facts: ImageFacts, config: unknown): ImageFacts {
 }
 
 const NS_PER_MS = 1_000_000
-/** Checks are not to keep a host busy. */
+/** Keeps health checks from overloading a host. */
 const INTERVAL_MIN_MS = 100
 /** Seven days, as in requests. A timer cannot wait longer than 24 days. */
 export const HEALTH_TIME_MS_MAX = 604_800_000
 export const IMAGE_VOLUMES_MAX = 256
-/** Of the image's labels, and of its exposed ports, in the record of a task, which is saved at each change. */
+/** The limit for the image's labels, and for its exposed ports, in a task's record, which is saved at each change. */
 export const IMAGE_SHOWN_BYTES_MAX = 16_384
 
 /**
- * The task with all that the image says and nobody has said otherwise.
- * @param rootfs where the image is to be read
- * @throws UsageError neither names a command, or the image declares too many volumes
+ * The task's spec, with the image's settings wherever the task specifies none.
+ * @param rootfs where the image is mounted
+ * @throws UsageError if neither names a command, or the image declares too many volumes
  */
 export function inImage(spec: TaskSpec, image: ImageFacts, rootfs: string): TaskSpec {
   const { Cmd, Entrypoint, Env, User, Volumes, WorkingDir } = image.Config ?? {}
@@ -129,18 +129,18 @@ export function hasHealthcheck(image: ImageFacts): boolean {
   return isChecked(healthOf(image) ?? HEALTH_DEFAULTS)
 }
 
-/** By which names the kernel may have an interpreter for programs of other processors: binfmt_misc. */
+/** The binfmt_misc names of the interpreters for other architectures. */
 const EMULATORS: Readonly<Record<string, string>> = {
   amd64: 'x86_64', arm64: 'aarch64', arm: 'arm', 386: 'i386', ppc64le: 'ppc64le', s390x: 's390x', riscv64: 'riscv64',
 }
-/** Names of Go by those of Node. */
+/** Go's architecture names, by Node's. */
 const HOSTS: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' }
 /** These need no emulator, but the daemon's unit must allow their system calls: docs/how-to/install.md. */
 const ALSO: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
 
 /**
- * Why this host cannot run programs of the image; null: it can.
- * @param isThere whether there is such a file
+ * Why this host cannot run the image's programs; null if it can.
+ * @param isThere whether a file exists
  */
 export function platformFault({ Architecture, Os }: ImageFacts, host: string, isThere: (path: string) => boolean,
 ): string | null {

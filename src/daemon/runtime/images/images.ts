@@ -1,5 +1,5 @@
-// The images of this node: podman pulls, keeps and mounts them, and tasks run upon them. All of it is
-// asynchronous, and is done before a task has its turn.
+// The images of this node: podman pulls, stores and mounts them, and tasks run on top of them. All of this is
+// asynchronous, and happens before a task's start enters the queue of changes.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
@@ -24,25 +24,25 @@ import type { ImageView, PullView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
-/** More wait for their turn. */
+/** Further pulls wait. */
 export const PULLS_AT_ONCE = 3
-/** Of a pull that has begun and breaks off, and what lies between. */
+/** The attempts for a pull that is interrupted after it has started, and the pause between them. */
 export const PULL_TRIES_MAX = 5
 const PULL_PAUSE_MS = 3000
 
-/** What a service says of an image. */
+/** How a service refers to an image. */
 export type PinnedImage = Readonly<{
-  /** As people say it, with its tag. */
+  /** As the user wrote it, with its tag. */
   name: string
   reference: string
-  /** Why it has no digest; null: it has one. */
+  /** Why it has no digest; null if it has one. */
   fault: string | null
   isStandIn?: true
 }>
 
 type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
 
-/** Of `podman images`. */
+/** The output of `podman images`. */
 const listed = z.array(z.object({
   Id: z.string(),
   ParentId: z.string().nullish(),
@@ -71,13 +71,13 @@ export class Images {
     listed.parse(await this.podman.ask(['images', '--all', '--format', 'json', '--no-trunc'])))
   readonly #turns = new Turns(PULLS_AT_ONCE)
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
-  /** By the reference, as long as the mount stands. */
+  /** By reference, for as long as the image is mounted. */
   readonly #unpacked = new Map<string, Promise<Unpacked>>()
-  /** By the ID of a stand-in: when to try again to pull the real image. */
+  /** By the ID of a substitute image: when to try again to pull the real one. */
   readonly #retryAtMs = new Map<string, number>()
-  /** Images of tasks that are about to begin. */
+  /** The images of tasks that are about to start. */
   readonly #awaited: string[] = []
-  /** Settles when all removals that have begun are over. Each removal replaces it. */
+  /** Settles when all removals that have started are over. Each removal replaces it. */
   #removals: Promise<unknown> = Promise.resolve()
 
   constructor(parts: Parts, clock: Clock) {
@@ -117,24 +117,24 @@ export class Images {
     checkKnowsServices(this.#parts, 'images')
   }
 
-  /** What is being pulled. */
+  /** The pulls in progress. */
   pulls(): PullView[] {
     return [...this.#pulls.values()].map(({ view }) => ({ ...view }))
   }
 
-  /** Names of the tasks that have it, ended ones too. */
+  /** The names of the tasks that use the image, including exited ones. */
   usersOf(id: string): string[] {
     return this.#parts.state.tasks.list().filter(({ image }) => image?.id === id).map(({ name }) => name)
   }
 
-  /** Whether a task has it, or is about to. */
+  /** Whether a task uses the image, or is about to. */
   isUsed(id: string): boolean {
     return this.#awaited.includes(id) || this.usersOf(id).length > 0
   }
 
   /**
-   * Make the change that starts a task, with its image there and mounted. It may take as long as a pull.
-   * @throws ImageError in Docker's words
+   * Runs the change that starts a task, once its image is present and mounted. It may take as long as a pull.
+   * @throws ImageError in Docker's wording
    */
   async withImage<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
     if (spec.image === undefined) return change(spec)
@@ -154,9 +154,9 @@ export class Images {
   }
 
   /**
-   * The newest image of this name, as all nodes are to have it.
+   * Resolves a name to its newest image, so that all nodes run the same one.
    * @param auths for this pull only, instead of the shared logins
-   * @throws AbsentError without podman; UsageError for what is no name
+   * @throws AbsentError without podman; UsageError for an invalid name
    */
   async pin(said: string, auths?: Auths): Promise<PinnedImage> {
     checkImageName(said)
@@ -182,7 +182,7 @@ export class Images {
   }
 
   /**
-   * Ask the registry, and take what is missing. One pull of an image is under way at a time.
+   * Queries the registry, and downloads what is missing. Concurrent pulls of one image are shared.
    * @returns its name with the registry
    * @throws PodmanError
    */
@@ -207,7 +207,8 @@ export class Images {
           await this.logins.pull(name, onLine, auths)
           break
         } catch (error) {
-          // What has begun was there, and may be again soon. Layers that are whole are not pulled anew.
+          // If layers had started to arrive, the registry was reachable and may be again soon. Complete layers are
+          // kept.
           if (view.layers === 0 || tries === PULL_TRIES_MAX || !isBrokenOff(error)) throw error
           log.warn({ image: name, reason: pullFailure(name, error.message) }, 'image pull interrupted; retrying')
           await sleep(this.#clock, PULL_PAUSE_MS)
@@ -230,7 +231,7 @@ export class Images {
     return done
   }
 
-  /** @throws PodmanError it is not here */
+  /** @throws PodmanError if the image is not on this node */
   async inspect(name: string): Promise<ImageFacts> {
     const [found] = await this.podman.ask(['image', 'inspect', '--', name]) as unknown[]
     const facts = imageFacts.parse(found)
@@ -250,7 +251,7 @@ export class Images {
     return this.inspect(name).then(facts => !hasHealthcheck(facts), () => false)
   }
 
-  /** A tag may belong to another image than before. */
+  /** Call when a tag may refer to another image than before. */
   forgetTags(): void {
     for (const reference of this.#unpacked.keys()) {
       if (digestOf(reference) === '') this.#unpacked.delete(reference)
@@ -323,8 +324,8 @@ export class Images {
   }
 
   /**
-   * podman removes an image that is only mounted, and tasks lose their files. One that a container has it
-   * leaves alone, so there is one that never runs.
+   * podman removes an image that is only mounted, and tasks would lose their files. It spares an image that a container
+   * uses, so this creates a container that never runs.
    */
   async guard(id: string): Promise<void> {
     try {
@@ -336,10 +337,10 @@ export class Images {
   }
 }
 
-/** The container that keeps an image. */
+/** The name of the container that protects an image. */
 export const guardOf = (id: string): string => `tapmesh-${id.slice(0, 12)}`
 
-/** Not where there is no room, or nobody knows us. */
+/** A full disk, a denied login and an unknown manifest are not worth a retry. */
 function isBrokenOff(error: unknown): error is PodmanError {
   return error instanceof PodmanError && !/no space left|unauthorized|denied|manifest unknown/i.test(error.message)
 }

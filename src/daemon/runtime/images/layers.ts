@@ -1,5 +1,5 @@
-// What a task writes upon its image: a folder for each, the upper one of an overlay that its shim mounts in
-// the mount namespace of the task (files.ts). So nothing is mounted on the host, and it goes with the task.
+// A task's writable layer: one directory per task, the upper layer of an overlay that its shim mounts in the task's
+// mount namespace (files.ts). So nothing is mounted on the host, and the mount ends with the task.
 import {
   chmodSync, chownSync, existsSync, lstatSync, readdirSync, renameSync, type Stats, symlinkSync, writeFileSync,
 } from 'node:fs'
@@ -8,22 +8,25 @@ import { errnoName } from '../../../base/storage-error.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import { removeTree } from '../../../kernel/process/remove-tree.ts'
 
-/** No id of a task begins so. */
+/** No task ID starts with this. */
 const GONE = '.gone-'
-/** As in Docker, whatever the image says. In podman's store, the root of an image has the mode 555. */
+/** As in Docker, regardless of the image. In podman's store, the root of an image has the mode 555. */
 const ROOT_DIRECTORY = { uid: 0, gid: 0, mode: 0o755 }
 
 const layersFolder = (state: string): string => `${state}/images/layers`
 
-/** The folder of a task's layer. @param state the state folder of the daemon */
+/**
+ * The directory of a task's layer.
+ * @param state the daemon's state directory
+ */
 export function layerOf(state: string, task: string): string {
   return `${layersFolder(state)}/${task}`
 }
 
-/** Where the task's whole file system is mounted, as it sees it. */
+/** Where the task's merged file system is mounted, in its own mount namespace. */
 export const rootIn = (layer: string): string => `${layer}/root`
 
-/** @returns the line of fstab(5) that mounts it upon `image`. */
+/** @returns the fstab(5) line that mounts the layer on top of `image` */
 export function prepareLayer(layer: string, image: string): string {
   const upper = `${layer}/upper`
   for (const part of ['work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)
@@ -56,7 +59,7 @@ function makeLike(directory: string, { gid, mode, uid }: Pick<Stats, 'gid' | 'mo
   chmodSync(directory, mode & 0o7777)
 }
 
-/** Its name is gone when this returns; its files go then, as many as there may be. */
+/** Renames the layer synchronously, and then deletes its files, which may be many. */
 export async function removeLayer(state: string, task: string): Promise<void> {
   const gone = `${layersFolder(state)}/${GONE}${task}`
   try {
@@ -68,7 +71,10 @@ export async function removeLayer(state: string, task: string): Promise<void> {
   await removeTree(gone)
 }
 
-/** Take away what a daemon that was killed has left. @param tasks ids of those that there are */
+/**
+ * Removes the layers that a killed daemon left behind.
+ * @param tasks the IDs of the existing tasks
+ */
 export async function sweepLayers(state: string, tasks: ReadonlySet<string>): Promise<void> {
   const names = unlessMissing(() => readdirSync(layersFolder(state))) ?? []
   await Promise.all(names.map(async name => {

@@ -1,5 +1,5 @@
-// Runs podman(1) upon a store of our own: what people do with theirs does not touch it, nor the other way
-// round. Always by both --root and --runroot, else podman finds that its database does not fit.
+// Runs podman(1) on a separate store, so that it and the user's own store do not affect each other. Both --root and
+// --runroot are always passed, or podman reports a database mismatch.
 import { existsSync } from 'node:fs'
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import { AbsentError, TapmeshError } from '../../../base/errors.ts'
@@ -9,21 +9,21 @@ import { octetsMovedBy, signalProcess } from '../../../kernel/process/processes.
 import { runProgram } from '../../../kernel/process/spawn.ts'
 import { hostProgram } from '../tasks/rootfs.ts'
 
-/** A question is quick, but another podman may hold the store while it unpacks a layer. */
+/** A query is quick, but another podman may hold the store's lock while it unpacks a layer. */
 const QUERY_MS_MAX = 300_000
 /** A pull takes this long at most. */
 export const PULL_MS_MAX = 3_600_000
-/** For so long a pull may neither read nor write anything; where others work, it may wait for them. */
+/** How long a pull may go without any I/O. The limit is higher while other pulls work, because it may wait for them. */
 export const SILENT_MS_MAX = 30_000
 export const SILENT_BESIDE_MS_MAX = 300_000
 const LOOK_MS = 1000
-/** Its own threads always say some octets to each other. */
+/** The least I/O that counts as progress, because podman's threads always exchange a few bytes. */
 const SIGN_OCTETS = 4096
 const OUTPUT_OCTETS_MAX = 16 << 20
-/** By which podman finds proxies, certificates, and what people have logged in to. */
+/** The variables through which podman finds proxies, certificates and the user's logins. */
 const PASSED_ON = /^(?:HOME|PATH|TMPDIR|SSL_CERT_\w+|(?:https?|all|no)_proxy)$/i
 
-/** podman has said why it does not do what it was asked for. */
+/** podman has failed, with its own message. */
 export class PodmanError extends TapmeshError {
   constructor(output: string, words: readonly string[]) {
     super('TM_PODMAN', output, { command: words[0] })
@@ -31,13 +31,13 @@ export class PodmanError extends TapmeshError {
 }
 
 type Options = Readonly<{
-  /** Something that is read or written while it works: its silence ends it. */
+  /** A pull, which is stopped if it does no I/O for too long. */
   isPull?: boolean
   /** It copies whole images, and may take as long as a pull. */
   isLong?: boolean
   /** Goes to its stdin. */
   input?: string
-  /** Each whole line that it writes. */
+  /** Called for each complete line of its output. */
   onLine?: (line: string) => void
 }>
 
@@ -47,14 +47,14 @@ export class Podman {
   readonly #clock: Clock
   readonly #working = new Map<number, number>()
 
-  /** @param state and `run`: the folders of the daemon */
+  /** @param state and `run` are the daemon's directories */
   constructor(state: string, run: string, clock: Clock) {
     this.#clock = clock
     this.#folder = `${state}/images`
     this.#runroot = `${run}/images`
   }
 
-  /** Where `login` keeps what registries are told. */
+  /** Where `login` stores the credentials for registries. */
   get authFile(): string {
     return `${this.#folder}/auth.json`
   }
@@ -64,7 +64,7 @@ export class Podman {
     return `${this.#runroot}-login`
   }
 
-  /** For commands that speak to registries: without the file podman looks in its usual places. */
+  /** For commands that contact registries. Without this file, podman uses its default locations. */
   authWords(): string[] {
     return existsSync(this.authFile) ? ['--authfile', this.authFile] : []
   }
@@ -80,8 +80,8 @@ export class Podman {
   }
 
   /**
-   * @returns what it wrote
-   * @throws AbsentError podman is not installed; PodmanError it fails, or takes too long
+   * @returns its output
+   * @throws AbsentError if podman is not installed; PodmanError if it fails or times out
    */
   async run(words: readonly string[], options: Options = {}): Promise<string> {
     const { input, isLong = false, isPull = false, onLine } = options
@@ -92,7 +92,7 @@ export class Podman {
     let rest = ''
     try {
       const { exitCode, output } = await runProgram({
-        // Without a daemon nobody would end a pull that hangs.
+        // It must die with the daemon, or nothing would stop a pull that hangs.
         argv: [hostProgram('setpriv'), '--pdeathsig', 'KILL', '--', podman, '--root', this.store,
           '--runroot', this.#runroot, '--storage-driver', 'overlay', '--log-level', 'error', ...words],
         cwd: '/', env: Object.fromEntries(Object.entries(process.env)
@@ -118,16 +118,16 @@ export class Podman {
     }
   }
 
-  /** The JSON that a command prints. Complaints may stand before it. */
+  /** The JSON that a command prints. Warnings may precede it. */
   async ask(words: readonly string[]): Promise<unknown> {
     const output = await this.run(words)
     return JSON.parse(output.slice(Math.max(0, output.search(/^[[{]/m)))) as unknown
   }
 }
 
-/** Ends a pull that does nothing any more: a registry may take a connection and never answer. */
+/** Stops a pull that makes no progress, because a registry may accept a connection and never respond. */
 class Watch {
-  /** Those that work, and when each has last read or written something. */
+  /** The running podman processes, each with the time of its last I/O. */
   readonly #working: Map<number, number>
   readonly #isPull: boolean
   readonly #clock: Clock
@@ -165,12 +165,12 @@ class Watch {
     this.#working.delete(this.#pid)
   }
 
-  /** What it waits for after that, a registry has to say. */
+  /** After "Trying to pull", podman is waiting for a registry. */
   hear(line: string): void {
     this.#isAsking = line.startsWith('Trying to pull')
   }
 
-  /** Else it may wait for another one that holds the store. */
+  /** Unless it waits for a registry, it may be waiting for another podman that holds the store's lock. */
   #isSilent(): boolean {
     const nowMs = this.#clock.nowMs()
     const silentMs = (pid: number): number => nowMs - (this.#working.get(pid) ?? nowMs)
@@ -179,7 +179,7 @@ class Watch {
   }
 }
 
-/** @throws AbsentError that says what to install */
+/** @throws AbsentError that names what to install */
 function podmanPath(): string {
   try {
     return hostProgram('podman')

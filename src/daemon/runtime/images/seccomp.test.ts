@@ -1,4 +1,4 @@
-// The conditions of a profile of system calls, settled for one host.
+// The conditions of a seccomp profile, resolved for one host.
 import test from 'ava'
 import { filterOf, type Profile } from './seccomp.ts'
 
@@ -19,7 +19,7 @@ const profile: Profile = {
   ],
 }
 
-test('only rules stay that hold for this processor, kernel and these capabilities', t => {
+test('only the rules for this architecture, kernel and set of capabilities remain', t => {
   t.deepEqual(filterOf(profile, { architecture: 'x64', kernel: '6.1.0-18-amd64', capabilities: ['CAP_SYS_CHROOT'] }), {
     defaultAction: 'SCMP_ACT_ERRNO', defaultErrnoRet: 38, architectures: ['SCMP_ARCH_X86_64', 'SCMP_ARCH_X86'],
     syscalls: [

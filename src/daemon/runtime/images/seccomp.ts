@@ -1,9 +1,11 @@
-// Which system calls tasks in images may make: podman's default profile, as an OCI runtime takes it. The
-// profile has conditions, which are settled here.
+// The system calls that tasks in images may make: podman's default seccomp profile, in the format of an OCI runtime.
+// The profile's conditions are resolved here.
 import { readFileSync } from 'node:fs'
 import { release } from 'node:os'
 
-/** Of the package golang-github-containers-common, which podman needs; who has changed it means it. */
+/**
+ * From the package golang-github-containers-common, which podman needs. An administrator's copy in /etc comes first.
+ */
 const PROFILES = ['/etc/containers/seccomp.json', '/usr/share/containers/seccomp.json']
 
 type Condition = Readonly<{ caps?: string[]; arches?: string[]; minKernel?: string }>
@@ -24,12 +26,12 @@ export type Profile = Readonly<{
 
 type Host = Readonly<{ architecture: string; kernel: string; capabilities: readonly string[] }>
 
-/** Names of the profile by those of Node. */
+/** The profile's architecture names, by Node's. */
 const ARCHITECTURES: Readonly<Record<string, readonly [arch: string, name: string]>> = {
   x64: ['amd64', 'SCMP_ARCH_X86_64'], arm64: ['arm64', 'SCMP_ARCH_AARCH64'],
 }
 
-/** The filter of this host, null where there is no profile: then tasks run without one, as with --rootfs. */
+/** This host's filter, or null if it has no profile; then tasks run without one, as with --rootfs. */
 export function hostFilter(capabilities: readonly string[]): Record<string, unknown> | null {
   for (const path of PROFILES) {
     try {

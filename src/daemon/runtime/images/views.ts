@@ -1,4 +1,4 @@
-// What the daemon shows of images, and what it can be asked to do with them.
+// The views of images, and the operations on them.
 import { z } from 'zod'
 import type { Pinned } from '../../../cluster/services/spec/requests.ts'
 import { count, labels, time } from '../../common/view-parts.ts'
@@ -10,7 +10,7 @@ export const pullShape = z.strictObject({
   layers: count.describe('Number of layers whose download has started'),
   since: time,
 }).meta({ id: 'Pull' })
-/** An image that is on its way to this node. */
+/** An image that this node is pulling. */
 export interface PullView extends z.output<typeof pullShape> {}
 
 export const imageShape = z.strictObject({
@@ -57,7 +57,7 @@ export interface SharedLoginView extends z.output<typeof sharedLoginShape> {}
 /** `local`: a manager does not share it with the cluster. */
 export type Login = { registry: string; username: string; password: string; local?: boolean | undefined }
 
-/** Everything that can be asked about the images of this node. They go by name, id, or id prefix. */
+/** All operations on this node's images, which are identified by name, ID or ID prefix. */
 export interface ImageControl {
   list(): Promise<ImageView[]>
   get(which: string): Promise<ImageView>
@@ -68,7 +68,10 @@ export interface ImageControl {
   pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
   /** Pulls it to learn its digest. @param auths for this pull only */
   pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned>
-  /** Take in an archive of `docker save`. @returns names */
+  /**
+   * Loads an archive from `docker save`.
+   * @returns the names of its images
+   */
   load(path: string): Promise<string[]>
   /** Short names get no "localhost/", as in Docker. */
   loadStream(archive: AsyncIterable<Buffer>): Promise<string[]>
@@ -79,12 +82,12 @@ export interface ImageControl {
   tag(which: string, name: string): Promise<void>
   /** Newest first. */
   history(which: string): Promise<ImageStep[]>
-  /** @throws ConflictError that names who uses it */
+  /** @throws ConflictError that names what uses the image */
   remove(which: string, force: boolean): Promise<ImagesRemoved>
-  /** Those that no task or service needs; `all`: also those with a name. */
+  /** Removes the images that no task or service needs; with `all`, also named ones. */
   prune(all: boolean, spec?: ImagePruneSpec): Promise<ImagesRemoved>
   login(login: Login): Promise<void>
-  /** Asks the registry, and keeps nothing. */
+  /** Checks the login with the registry, and stores nothing. */
   checkLogin(login: Login): Promise<void>
   logout(registry: string): Promise<void>
   /** Share this manager's login for an image with the nodes that run it. */

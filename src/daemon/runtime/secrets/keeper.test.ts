@@ -1,5 +1,5 @@
-// Managers that get copies from one another, and a worker that asks them, over real connections on
-// loopback. The rows are memory.
+// Managers that copy content from one another, and a worker that requests it, over real connections on loopback. The
+// rows are in memory.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -33,7 +33,7 @@ const first = await makeCluster()
 const second = await makeMember(first, { nodeId: 'm'.repeat(25), nodeName: 'node-3', role: 'manager' })
 const worker = await makeMember(first)
 
-/** A node with its keeper. All of a test share `records`, and know where `managers` are. */
+/** A node with its keeper. All nodes of a test share `records`, and the addresses in `managers`. */
 async function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterRecords, managers: { id: string; address: Target }[]) {
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-keeper-'))
   await createIdentity(state, identity)
@@ -53,7 +53,7 @@ async function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterR
   return { handlers, keeper, link, state }
 }
 
-/** A manager that has the secret "key", of which there is a row, and answers others. */
+/** A manager that has the secret "key" with its row, and serves other nodes. */
 async function bench(t: ExecutionContext) {
   const records = new ClusterRecords()
   const managers: { id: string; address: Target }[] = []
@@ -126,7 +126,7 @@ for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(
   })
 }
 
-test('what cannot be had is named', async t => {
+test('content that cannot be fetched is named in the error', async t => {
   const { managers, records } = await bench(t)
   const node = await nodeOf(t, worker, records, managers)
   await t.throwsAsync(node.keeper.content(node.link, 'config', 'key'), { message: 'config "key" no longer exists' })

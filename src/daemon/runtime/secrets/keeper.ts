@@ -1,5 +1,5 @@
-// The content of secrets and configs, where it is needed: managers keep all of it and get from one
-// another what they lack; a node whose tasks need some asks a manager for it, and keeps nothing.
+// Brings the content of secrets and configs to where it is needed. Managers store all of it, and fetch what they lack
+// from one another. A node whose tasks need some requests it from a manager, and stores nothing.
 import type { KeyObject } from 'node:crypto'
 import { sleep } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
@@ -23,20 +23,20 @@ import { keptContents, rightsFacts } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { entryOf, Vault } from './vault.ts'
 
-/** From a change of rows to the look at what is lacking. */
+/** The delay from a change of rows to the check for missing content. */
 const GATHER_MS = 50
-/** What no manager gave is asked for again after this. */
+/** The delay before content that no manager supplied is requested again. */
 const AGAIN_MS = 5000
 /**
- * A content without a row is kept for so long: a node that was away for long drops its rows, and has
- * them again a moment later.
+ * How long content without a row is kept: a node that was absent for long drops its rows, and has them again a moment
+ * later.
  */
 export const SURPLUS_MS = 30_000
-/** Connections to managers at one time: they have few, and somebody else wants some, too. */
+/** Concurrent connections to managers, which accept only a few and have other callers too. */
 const CALLS_AT_ONCE = 4
 /** A TLS handshake costs more than a copy, but a connection has a time limit. */
 const COPIES_PER_CONNECTION = 32
-/** The row of a task may come to a manager after the node that asks for it. */
+/** A task's row may reach a manager later than its node's request. */
 const ROW_WAIT_MS = 4000
 const ROW_LOOK_MS = 50
 /** The removal of a secret may arrive before that of its service. */
@@ -50,13 +50,13 @@ export class SecretKeeper {
   readonly #parts: KeeperParts
   readonly #looks: Throttle
   readonly #calls = new Turns(CALLS_AT_ONCE)
-  /** What is being asked for, so that many tasks that begin at once ask once. */
+  /** The pending requests, so that many tasks that start together share one. */
   readonly #asked = new Map<string, Promise<Uint8Array>>()
-  /** Since when an entry has no row. */
+  /** Since when each entry has had no row. */
   readonly #surplus = new Map<string, number>()
   /** Since when each service has kept a content that has no row, by its name and the entry. */
   #keptSince = new Map<string, number>()
-  /** Who waits until another manager has taken an entry. */
+  /** The callbacks that wait until another manager has copied an entry. */
   readonly #copied = new Map<string, () => void>()
   readonly #once = new LogOnce()
   /** Each join and each promotion brings a new object, and starts with an empty directory. */
@@ -70,7 +70,7 @@ export class SecretKeeper {
     parts.handlers.register('content', this.#give)
   }
 
-  /** Rows have changed. */
+  /** Call when rows have changed. */
   follow(link: ClusterLink): void {
     if (link.isManager) this.#looks.callIn(GATHER_MS)
   }
@@ -79,12 +79,15 @@ export class SecretKeeper {
     this.#looks.close()
   }
 
-  /** What tells a content apart from others of this name. */
+  /** The digest that distinguishes a content from others of the same name. */
   digestOf(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): string {
     return digestOf(link.identity.authorityKey!, contentId(kind, name), content)
   }
 
-  /** Keep a content for which there is no row yet. @returns the digest for the row */
+  /**
+   * Stores a content that has no row yet.
+   * @returns the digest for the row
+   */
   async put(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): Promise<string> {
     const digest = this.digestOf(link, kind, name, content)
     const entry = entryOf(contentId(kind, name), digest)
@@ -100,7 +103,7 @@ export class SecretKeeper {
     return this.#vaultOf(link).read(entry) !== null
   }
 
-  /** Whether another manager has taken it within the time. */
+  /** Whether another manager has copied it within the timeout. */
   isCopied(kind: ContentKind, name: string, digest: string, timeoutMs: number): Promise<boolean> {
     const entry = entryOf(contentId(kind, name), digest)
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -108,7 +111,7 @@ export class SecretKeeper {
     return settlesWithin(promise, timeoutMs, this.#parts.clock).finally(() => this.#copied.delete(entry))
   }
 
-  /** Its row is gone, and so is what this manager has. */
+  /** Removes this manager's copy after its row was deleted. */
   drop(link: ClusterLink, kind: ContentKind, name: string): void {
     // The deletion may be queued, and a crash would then bring the row back. The sweep removes the content later.
     if (this.#parts.state.disk.lastJob !== null) return
@@ -117,7 +120,7 @@ export class SecretKeeper {
     for (const entry of vault.entries) if (entry.startsWith(`${id}-`)) vault.remove(entry)
   }
 
-  /** @throws NotFoundError there is no such one any more; ConflictError no manager that answers has it */
+  /** @throws NotFoundError if it no longer exists; ConflictError if no reachable manager has it */
   async content(link: ClusterLink, kind: ContentKind, name: string, pin?: ContentPin): Promise<Uint8Array> {
     const row = pin ?? link.records.contents[kind].get(contentId(kind, name))
     if (row === undefined) throw new NotFoundError(`${kind} "${name}" no longer exists`, { name })
@@ -134,7 +137,11 @@ export class SecretKeeper {
     }
   }
 
-  /** What a task is to have, all of it. @param service the id of the task's service @throws as content() */
+  /**
+   * All the files of a task, with their content.
+   * @param service the ID of the task's service
+   * @throws as content()
+   */
   filled(link: ClusterLink, files: readonly PlacedFile[], service = ''): Promise<FilledFile[]> {
     return Promise.all(files.map(async file => {
       const id = contentId(file.kind, file.name)
@@ -311,7 +318,7 @@ function hasVault({ identity }: ClusterLink): boolean {
   return identity.authorityKey !== null
 }
 
-/** A manager makes sure that it is the right content; a worker cannot, and believes managers. */
+/** A manager verifies the content by its digest. A worker cannot, and trusts managers. */
 async function askFor(line: Line, { identity: { authorityKey }, records }: ClusterLink,
   { digest, isPinned, kind, name }: Wanted): Promise<Uint8Array> {
   const id = contentId(kind, name)

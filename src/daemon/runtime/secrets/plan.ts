@@ -1,14 +1,17 @@
-// Which secrets and configs the tasks of a service are to have, from what was asked.
+// Determines from a request which secrets and configs the tasks of a service get.
 import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { type ContentKind, CONTENTS_PER_TASK_MAX } from '../../../cluster/secrets/limits.ts'
 import { type ContentFile, type ContentFiles, filesOf } from '../../../cluster/secrets/rows.ts'
 
 type KnownContent = Readonly<{ id: string; name: string; templateDriver?: string | undefined }>
-/** All that there are. */
+/** All existing secrets and configs. */
 export type KnownContents = Readonly<Record<ContentKind, readonly KnownContent[]>>
 
-/** By their names, also where an id was said; undefined for none. @throws NotFoundError */
+/**
+ * The files with IDs resolved to names; undefined if there are none.
+ * @throws NotFoundError
+ */
 export function plannedFiles(kind: ContentKind, files: readonly ContentFile[], known: KnownContents,
 ): ContentFile[] | undefined {
   if (files.length === 0) return undefined
@@ -28,7 +31,10 @@ type FilesChange = Readonly<{
   remove: readonly string[] | undefined
 }>
 
-/** What goes makes room for what comes. @throws ConflictError that one is not there */
+/**
+ * Removals apply before additions.
+ * @throws ConflictError if the service lacks a file that is to be removed
+ */
 export function changedFiles(service: string, kind: ContentKind, { add = [], before = [], remove = [] }: FilesChange,
   known: KnownContents): ContentFile[] | undefined {
   const gone = remove.map(which => {

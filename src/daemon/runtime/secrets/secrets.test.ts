@@ -1,4 +1,4 @@
-// Secrets and configs asked for on one manager, before tables and a keeper that are only memory.
+// Requests for secrets and configs on one manager, with in-memory tables and an in-memory keeper.
 import test from 'ava'
 import { pino } from 'pino'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
@@ -53,7 +53,7 @@ function bench(isManager = true, managers = [{ id: 'n1' }]) {
 
 const input = (name = 'key', content: Uint8Array = Buffer.from('horse'), labels = {}) => ({ name, content, labels })
 
-test('the row of a secret says all but its content', async t => {
+test('the row of a secret has everything but its content', async t => {
   const { kept, records, secrets } = bench()
   const view = await secrets.create('secret', input('key', Buffer.from('horse'), { app: 'db' }))
   t.deepEqual(view, { id: contentId('secret', 'key'), name: 'key', labels: { app: 'db' }, octets: 5,
@@ -88,7 +88,7 @@ for (const [name, one, instanceOf, message] of refused) {
   })
 }
 
-test('the largest is taken, and no more than there may be', async t => {
+test('the maximum size is accepted, and the number is limited', async t => {
   const { secrets } = bench()
   await secrets.create('secret', input('key', Buffer.alloc(CONTENT_OCTETS_MAX.secret)))
   for (let n = 1; n < CONTENTS_MAX; n += 1) await secrets.create('secret', input(`s${n}`))
@@ -96,7 +96,7 @@ test('the largest is taken, and no more than there may be', async t => {
   await secrets.create('config', input('more'))
 })
 
-test('what a service uses, or may go back to, stays', async t => {
+test('a secret that a service uses, or may roll back to, cannot be removed', async t => {
   const { secrets, use } = bench()
   await secrets.create('secret', input('old'))
   await secrets.create('secret', input('new'))

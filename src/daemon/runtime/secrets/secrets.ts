@@ -1,5 +1,5 @@
-// Secrets and configs as people and programs of this node ask for them: rows that all nodes read, and
-// content that the keeper has.
+// The API operations on secrets and configs, which consist of rows that all nodes read, and content that the keeper
+// has.
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
@@ -21,7 +21,7 @@ import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
 import type { SecretKeeper } from './keeper.ts'
 import type { ConfigView, SecretInput, SecretUpdate, SecretView } from './views.ts'
 
-/** For so long `create` waits until a second manager has a copy. */
+/** How long `create` waits for a second manager to have a copy. */
 export const COPY_WAIT_MS = 3000
 
 type Parts = Needs<'log' | 'clock' | 'state'> & Readonly<{
@@ -47,7 +47,7 @@ export class Secrets {
     return viewOf(link, kind, findNamed(kind, namedOf(link, kind), which))
   }
 
-  /** With its content; of a secret nobody is shown that. */
+  /** A config with its content. A secret's content is never shown. */
   async config(which: string): Promise<ConfigView> {
     const link = this.#managing('read config data')
     const view = this.get('config', which)
@@ -55,7 +55,7 @@ export class Secrets {
     return { ...view, data: Buffer.from(content).toString('base64') }
   }
 
-  /** @throws ConflictError the name is taken, on a worker, or outside a cluster; LimitError */
+  /** @throws ConflictError if the name is taken, on a worker, or outside a cluster; LimitError */
   async create(kind: ContentKind, input: SecretInput): Promise<SecretView> {
     const { content, keep = false, labels, name, replace = false, templateDriver } = input
     const link = this.#managing(`create ${kind}s`)
@@ -182,7 +182,7 @@ function viewOf(link: ClusterLink, kind: ContentKind, row: Named): SecretView {
     services: usersOf(link, kind, name) }
 }
 
-/** While an update is under way, its service may go back to what it used before. */
+/** While an update is in progress, the service may roll back, so its previous spec counts too. */
 function usersOf({ records }: ClusterLink, kind: ContentKind, name: string): string[] {
   return [...records.services].filter(([key]) => !key.includes('/')).filter(([id, { spec }]) => {
     const state = records.rollouts.get(id)?.state ?? 'completed'
@@ -204,7 +204,7 @@ function checkInput(kind: ContentKind, name: string, content: Uint8Array): void 
   }
 }
 
-/** @throws LimitError its labels are too long */
+/** @throws LimitError if its labels are too long */
 function checkRow(kind: ContentKind, row: Omit<ContentRow, 'digest'>): void {
   const { length } = encodeRow({ ...row, digest: '0'.repeat(64) })
   if (length <= VALUE_OCTETS_MAX) return

@@ -1,4 +1,4 @@
-// What a manager keeps on its disk, and what of it can be read there.
+// What a manager stores on disk, and what can be read from those files.
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ async function stateOf(t: ExecutionContext): Promise<string> {
   return state
 }
 
-test('what was kept is there after a restart, and no file tells it', async t => {
+test('stored content survives a restart, and no file reveals it', async t => {
   const state = await stateOf(t)
   await new Vault(state).save(ENTRY, CONTENT)
   const again = new Vault(state)
@@ -41,7 +41,7 @@ test('a content that cannot be read back is an error', async t => {
   await t.throwsAsync(vault.save(ENTRY, CONTENT), { message: /^cannot read .* after writing it/ })
 })
 
-test('a damaged file is none, so that it is had from another manager', async t => {
+test('a damaged file counts as missing, so that it is fetched from another manager', async t => {
   const state = await stateOf(t)
   const vault = new Vault(state)
   await vault.save(ENTRY, CONTENT)
@@ -51,7 +51,7 @@ test('a damaged file is none, so that it is had from another manager', async t =
   t.deepEqual([...vault.entries], [])
 })
 
-test('a key that is damaged, or open to others, is named', async t => {
+test('a key that is damaged, or accessible to others, is reported', async t => {
   const state = await stateOf(t)
   await new Vault(state).save(ENTRY, CONTENT)
   chmodSync(`${state}/identity/sealing.key`, 0o644)
@@ -61,7 +61,7 @@ test('a key that is damaged, or open to others, is named', async t => {
   t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key is corrupt/ })
 })
 
-test('who leaves has none of it', async t => {
+test('a node that leaves keeps none of it', async t => {
   const state = await stateOf(t)
   await new Vault(state).save(ENTRY, CONTENT)
   await removeVault(state)

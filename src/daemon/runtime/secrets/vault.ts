@@ -1,5 +1,5 @@
-// The content of secrets and configs on the disk of a manager: a sealed file for each, below
-// <paths.state>/secrets. The name of a file says what is in it: ID-DIGEST, as in the row.
+// The content of secrets and configs on a manager's disk: one encrypted file each, below <paths.state>/secrets. A file
+// is named ID-DIGEST, as in its row.
 import { readdirSync, rmSync } from 'node:fs'
 import { removeDirectory, saveFile } from '../../../base/durable-files.ts'
 import { readOrEmpty, unlessMissing } from '../../../base/read-file.ts'
@@ -20,19 +20,22 @@ export class Vault {
   readonly #entries: Set<string>
   #key: Uint8Array | null = null
 
-  /** @throws StorageError the folder cannot be read */
+  /** @throws StorageError if the directory cannot be read */
   constructor(stateDirectory: string) {
     this.#state = stateDirectory
     this.#directory = vaultDirectory(stateDirectory)
     this.#entries = new Set(namesIn(this.#directory))
   }
 
-  /** What is there, as entryOf() names it. */
+  /** The stored entries, as entryOf() names them. */
   get entries(): ReadonlySet<string> {
     return this.#entries
   }
 
-  /** Calls must not overlap. @throws StorageError the disk refuses; ConfigError its key is damaged */
+  /**
+   * Calls must not overlap.
+   * @throws StorageError; ConfigError if the key is damaged
+   */
   async save(entry: string, content: Uint8Array): Promise<void> {
     const key = this.#sealingKey() ?? await createSealingKey(this.#state)
     const text = `${FORMAT} ${seal(key, content, entry).toString('base64')}\n`
@@ -44,15 +47,15 @@ export class Vault {
     }
     this.#entries.add(entry)
     if (this.read(entry) !== null) return
-    // Callers save a content until it is there.
+    // Callers would otherwise repeat the save endlessly.
     const path = `${this.#directory}/${entry}`
     throw new StorageError(`cannot read ${path} after writing it; check the kernel log: dmesg`, path, null)
   }
 
   /**
-   * The content, or null when it is not there. A file that does not open counts as none from then on, so
-   * that another manager is asked for it.
-   * @throws ConfigError its key is damaged
+   * The content, or null if it is missing. A file that cannot be decrypted counts as missing from then on, so that it
+   * is fetched from another manager.
+   * @throws ConfigError if the key is damaged
    */
   read(entry: string): Uint8Array | null {
     if (!this.#entries.has(entry)) return null
@@ -74,7 +77,7 @@ export class Vault {
 
 const vaultDirectory = (stateDirectory: string): string => `${stateDirectory}/secrets`
 
-/** This node is no manager of its cluster any more. */
+/** Call when this node is no longer a manager. */
 export function removeVault(stateDirectory: string): Promise<void> {
   return removeDirectory(vaultDirectory(stateDirectory))
 }

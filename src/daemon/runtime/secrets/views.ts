@@ -1,5 +1,4 @@
-// What the daemon shows of secrets and configs, and what it can be asked to do with them. As in
-// views.ts, nothing here is a live object.
+// The views of secrets and configs, and the operations on them. The views are snapshots.
 import { z } from 'zod'
 import { templateDriver } from '../../../cluster/secrets/rows.ts'
 import { count, labels, time } from '../../common/view-parts.ts'
@@ -29,7 +28,7 @@ export type SecretInput = {
   labels: Record<string, string>
   content: Uint8Array
   templateDriver?: 'golang' | undefined
-  /** One that holds the same already will do. */
+  /** Accept an existing object with the same content. */
   keep?: boolean
   /** Replace one that has another content. Only for registry logins, which no task has as a file. */
   replace?: boolean

@@ -1,4 +1,4 @@
-// What is said of commands that put themselves into the background.
+// The messages for commands that daemonize.
 import { spawn } from 'node:child_process'
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -37,7 +37,7 @@ const AT = '2026-01-02T03:04:00.000Z'
 const task = { command: ['sh', '-c', 'start'], exitCode: 0, state: 'running', runtime: 'process',
   startedAt: AT, finishedAt: '2026-01-02T03:04:02.000Z' } as const
 
-test.serial('who lives on in the control group is seen, and who ends with the command is not', async t => {
+test.serial('a process that stays in the cgroup is detected, and one that exits with the command is not', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-background-'))
   copyFileSync('/bin/sleep', join(folder, 'nginx'))
   const child = spawn(join(folder, 'nginx'), ['60'])
@@ -62,7 +62,7 @@ test.serial('who lives on in the control group is seen, and who ends with the co
   t.is(await backgroundReason(task, null, systemClock), null)
 })
 
-test('of a container nobody is left to be seen: a known daemon without options has gone', async t => {
+test('a container leaves no process to detect, so a known daemon without options is reported', async t => {
   const inside = { ...task, runtime: 'crun' } as const
   t.regex(await backgroundReason({ ...inside, command: ['nginx'] }, null, systemClock) ?? '', /^nginx daemonized/)
   t.is(await backgroundReason({ ...inside, command: ['nginx', '-t'] }, null, systemClock), null)

@@ -1,12 +1,12 @@
-// A command that puts itself into the background: its process ends at once, and what it has begun lives
-// on. A task ends with its process, and all the rest with it, so people are told how the command stays.
+// Detects a command that daemonizes: its process exits at once, and its children keep running. A task ends with its
+// process, which kills the others, so the user gets advice on keeping the command in the foreground.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { programsIn } from '../../../kernel/process/cgroup.ts'
 import type { TaskRecord } from '../../store/state.ts'
 
-/** Who ends later has done some work, and may leave a helper behind. */
+/** A command that runs for longer has done some work, and may leave a helper process behind. */
 const AT_ONCE_MS = 10_000
-/** What ends by itself together with the command is gone by then. */
+/** Processes that exit together with the command are gone by then. */
 const SETTLED_MS = 200
 const LOOK_MS = 20
 const COMMAND_LENGTH_MAX = 200
@@ -14,16 +14,16 @@ const COMMAND_LENGTH_MAX = 200
 type Ended = Pick<TaskRecord, 'command' | 'exitCode' | 'finishedAt' | 'runtime' | 'startedAt' | 'state'>
 
 /**
- * Why a task that has ended was of no use, or null. It is to be asked before the rest of the task is
- * killed, and waits for SETTLED_MS at most.
- * @param state  of the task before its end: one that was stopped has not gone anywhere
- * @param cgroup path of its control group; null: it has none, and nothing is known
+ * Explains that an exited task daemonized, or returns null. Call it before the task's remaining processes are killed.
+ * It waits for SETTLED_MS at most.
+ * @param task as it was before its end; one that was being stopped has not daemonized
+ * @param cgroup the path of its cgroup; null if it has none, and then nothing is known
  */
 export async function backgroundReason(task: Ended, cgroup: string | null, clock: Clock): Promise<string | null> {
   const { command, exitCode, finishedAt, runtime, startedAt, state } = task
   const livedMs = Date.parse(finishedAt ?? '') - Date.parse(startedAt ?? '')
   if (exitCode !== 0 || state !== 'running' || !(livedMs < AT_ONCE_MS)) return null
-  // The kernel ends all of a container with its first process: nobody is left to be seen.
+  // The kernel kills all processes of a container with its first one, so none is left to detect.
   if (runtime === 'crun') return command.length === 1 ? backgroundText(command, []) : null
   const untilMs = clock.nowMs() + SETTLED_MS
   for (;;) {
@@ -34,7 +34,7 @@ export async function backgroundReason(task: Ended, cgroup: string | null, clock
   }
 }
 
-/** How a program is kept in the foreground: what is said besides, and what is left out. */
+/** How to keep a program in the foreground: the arguments to add, and those to remove. */
 type Way = Readonly<{ program?: string; add?: readonly string[]; drop?: readonly (readonly string[])[] }>
 
 const APACHE: Way = { program: 'apache2ctl', add: ['-D', 'FOREGROUND'], drop: [['-k', 'start'], ['start']] }
@@ -61,8 +61,8 @@ const WAYS: Readonly<Record<string, Way>> = {
 }
 
 /**
- * @param left names of the processes that live on, as the kernel has them: 15 letters
- * @returns "nginx daemonized; run it in the foreground with: nginx -g 'daemon off;'"; null: nobody has
+ * @param left the names of the remaining processes, which the kernel cuts to 15 characters
+ * @returns "nginx daemonized; run it in the foreground with: nginx -g 'daemon off;'", or null if nothing daemonized
  */
 export function backgroundText(command: readonly string[], left: readonly string[]): string | null {
   const typed = command[0]?.split('/').at(-1) ?? ''
@@ -71,7 +71,7 @@ export function backgroundText(command: readonly string[], left: readonly string
     return left.length === 0 ? null : 'the process daemonized; run it in the foreground'
   }
   const { program = known, add = [], drop = [] } = WAYS[known]!
-  // Options of a shell, or of who began it, are none of the program.
+  // The options of a shell, or of another launcher, do not belong to the program.
   const isTyped = typed === known && program.split('/').at(-1) === known
   const own = isTyped ? drop.reduce(without, command) : [program]
   const whole = shellText([...own, ...add])
@@ -79,13 +79,13 @@ export function backgroundText(command: readonly string[], left: readonly string
   return `${known} daemonized; run it in the foreground with: ${way}`
 }
 
-/** Without the words of `gone`, where they follow one another. */
+/** Removes the consecutive words `gone`. */
 function without(words: readonly string[], gone: readonly string[]): readonly string[] {
   const at = words.findIndex((_, n) => gone.every((word, m) => words[n + m] === word))
   return at < 0 ? words : words.toSpliced(at, gone.length)
 }
 
-/** As it is typed. */
+/** Quotes the words for a shell. */
 function shellText(words: readonly string[]): string {
   return words.map(word => /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`)
     .join(' ')

@@ -1,5 +1,5 @@
-// The control groups of tasks: one for each, below a slice that systemd knows. Limits of a task are those of
-// its group; where controllers are in hierarchies of version 1 it has a group of the same path in each.
+// The cgroups of tasks: one for each, below a slice that systemd knows. A task's limits are those of its cgroup. If
+// controllers are in version 1 hierarchies, it has a cgroup of the same path in each.
 import { dirname } from 'node:path'
 import { AbsentError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -20,9 +20,9 @@ import type { TaskRecord } from '../../store/state.ts'
 import { mayCreateDevices } from './capabilities.ts'
 import type { TaskGroup } from './cgroup-view.ts'
 
-/** What holds for all tasks of this host together is said of this slice. */
+/** Limits for all tasks of this host together are set on this slice. */
 const TASKS_SLICE = 'tapmesh.slice'
-/** A unit that systemd knows holds their groups, so that it ends them in time when the host stops. */
+/** A systemd unit holds their cgroups, so that systemd stops them in time when the host shuts down. */
 const TASKS_UNIT = 'tapmesh-tasks.service'
 const TASKS_PATH = `${TASKS_SLICE}/${TASKS_UNIT}`
 
@@ -35,9 +35,9 @@ export class TaskCgroups {
   readonly #log: Log
   readonly #threadsPercent: number
   readonly #once = new LogOnce()
-  /** null where the kernel or the host has none for us. */
+  /** null if the kernel or the host provides no usable cgroup. */
   readonly #root = openCgroupRoot(TASKS_PATH)
-  /** Found when the first limit asks for it. */
+  /** Discovered when the first limit needs them. */
   #hierarchies: Hierarchies | null = null
   #devicesHierarchy: string[] | undefined
   #accountingHierarchies: string[] | undefined
@@ -56,7 +56,7 @@ export class TaskCgroups {
     }
   }
 
-  /** Path of the task's control group. Ids are in no two hosts the same, names may be. */
+  /** The path of the task's cgroup. It uses the ID, which unlike the name is unique across hosts. */
   pathOf(task: Pick<TaskRecord, 'id'>): string | null {
     return this.#root === null ? null : `${this.#root}/${task.id}`
   }
@@ -92,7 +92,7 @@ export class TaskCgroups {
     }
   }
 
-  /** Make the groups of a task whose limits have passed check(), and write those down, before anybody is in them. */
+  /** Creates the cgroups of a task whose limits have passed check(), and writes the limits before any process joins. */
   limit(task: Task): void {
     const { id, resources } = task
     this.#enableAccounting()
@@ -117,14 +117,14 @@ export class TaskCgroups {
     return readThreadUsage(`${found.mount}/${TASKS_PATH}/${task?.id ?? ''}`)
   }
 
-  /** Whether the kernel has ended a process of the task because its memory was full. */
+  /** Whether the kernel's OOM killer has killed a process of the task because of its memory limit. */
   wasOutOfMemory({ id, resources }: Task): boolean {
     if (resources?.limitMemoryOctets === undefined) return false
     const found = this.#found().memory
     return typeof found !== 'string' && oomKillsIn(`${found.mount}/${TASKS_PATH}/${id}`, found.version) > 0
   }
 
-  /** They are empty. */
+  /** The cgroups must be empty. */
   remove(task: Task): void {
     for (const { path } of this.groupsOf(task)) removeCgroup(path)
   }
@@ -203,7 +203,7 @@ function groupLimitsOf(resources: TaskResources | null): GroupLimits {
   }
 }
 
-/** Those that have something to keep. */
+/** The controllers that have a limit to enforce. */
 function controllersFor(resources: TaskResources | null): Controller[] {
   const limits = groupLimitsOf(resources)
   return CONTROLLERS.filter(name => settingsOf(name, 2, limits).length > 0)

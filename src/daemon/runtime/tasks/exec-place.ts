@@ -1,5 +1,5 @@
-// What a command beside a task begins with: the task's user, folder and environment, as far as nothing
-// else is said.
+// The initial state of an `exec` command: the task's user, working directory and environment, unless others are
+// specified.
 import type { TaskRecord } from '../../store/state.ts'
 import type { ExecPlaceView } from './views.ts'
 import { hostCapabilities } from './capabilities.ts'
@@ -7,8 +7,8 @@ import { environmentOf, searchPathOf } from './processes.ts'
 import { userOf } from './user.ts'
 
 /**
- * @param user "NAME[:GROUP]" or numbers, as the task's file system knows them; null: root
- * @throws UsageError there is no such user or group
+ * @param user "NAME[:GROUP]" or numbers, resolved in the task's file system; null for root
+ * @throws UsageError if there is no such user or group
  */
 export function execPlaceOf(task: TaskRecord, user = task.user): ExecPlaceView {
   const who = userOf({ ...task, user })

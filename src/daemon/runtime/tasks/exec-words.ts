@@ -1,5 +1,4 @@
-// The words that run a command beside a task: nsenter(1) and unshare(1), or crun(1) for one that has a
-// root file system of its own.
+// Builds the command line of `exec`: nsenter(1) and unshare(1), or crun(1) for a task with its own root file system.
 import { readFileSync } from 'node:fs'
 import { parseKeepingNumbers } from '../../../base/exact-json.ts'
 import { isExecutable } from '../../../base/read-file.ts'
@@ -10,29 +9,29 @@ import type { ExecPlaceView, TaskView } from './views.ts'
 
 const NETNS_FOLDER = '/run/netns'
 /**
- * A namespace without a process has a name but no host name and no mounts to enter: they are made
- * anew, by what the daemon has written for the task.
+ * A task without a process has a named network namespace, but no host name or mounts to enter. They are recreated from
+ * the files that the daemon has written for the task.
  */
 const MAKE_HOST = 'echo "$1" >/proc/sys/kernel/hostname && mount -a -T "$2/fstab" '
   + '&& shift 2 && exec "$@"'
 
 export const netnsPathOf = ({ netns }: Pick<TaskView, 'netns'>): string => `${NETNS_FOLDER}/${netns}`
 
-/** A program with its words, and all of its environment: that stands on no command line. */
+/** A program with its arguments, and its whole environment, which appears on no command line. */
 export type ExecWords = Readonly<{ argv: string[]; env: Readonly<Record<string, string>> }>
 
 export type ExecHow = Readonly<{
   place: ExecPlaceView
-  /** "KEY=VALUE", besides those of the task. */
+  /** "KEY=VALUE" entries, in addition to the task's. */
   env: readonly string[]
   isTerminal: boolean
-  /** Of that terminal. */
+  /** The size of that terminal. */
   window: WindowSize | null
   /** Where crun also writes its errors: exec-log.ts. */
   logPath?: string | undefined
 }>
 
-/** @param path in which programs are looked for that the task's own PATH does not have */
+/** @param path the search path for programs that are not in the task's own PATH */
 export function execWords(task: TaskView, command: readonly string[], how: ExecHow, path: string): ExecWords {
   if (task.pid !== null && task.runtime === 'crun') {
     const text = JSON.stringify(processOf(ownProcess(task.directory), command, how))
@@ -47,11 +46,14 @@ export function execWords(task: TaskView, command: readonly string[], how: ExecH
   return { argv: inGroups(task, enter(task, launch.argv)), env: launch.env }
 }
 
-/** Where the host lets it, it counts to what the task may use, and ends with it. It drops the daemon's OOM protection. */
+/**
+ * If the host allows it, the command joins the task's cgroups, so it counts toward its limits and ends with it. It
+ * drops the daemon's OOM protection.
+ */
 const JOIN = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; '
   + 'while [ -n "$1" ]; do { echo $$ >"$1/cgroup.procs"; } 2>/dev/null; shift; done; shift; exec "$@"'
 
-/** The words that run `argv` in the control groups of `task`, which a daemon of before does not tell. */
+/** The command line that runs `argv` in the cgroups of `task`. An older daemon does not report them. */
 export function inGroups({ cgroups = [] }: Partial<Pick<TaskView, 'cgroups'>>, argv: string[]): string[] {
   return cgroups.length === 0 ? argv : ['/bin/sh', '-c', JOIN, 'sh', ...cgroups, '', ...argv]
 }
@@ -66,8 +68,8 @@ export function enter({ pid, netns, hostname, directory }: TaskView, words: read
 }
 
 /**
- * crun must see the control groups as it did when it began, so it is called where that was. What it is to
- * run stands in a variable of ours, and not on its command line, which everybody can read.
+ * crun must see the cgroups as it did when it started, so it runs in that mount namespace. The process spec is passed
+ * in an environment variable, and not on the command line, which every user can read.
  */
 function enterRootfs({ directory, id, pid }: TaskView, logPath: string | undefined): string[] {
   return [
@@ -87,7 +89,7 @@ type TaskProcess = Process & {
   user: { uid: number; gid: number; additionalGids?: number[] }
 }
 
-/** The command as the runtime specification describes one: with the limits of the task, and what its user may. */
+/** The command as an OCI process spec, with the task's limits and its user's capabilities. */
 export function processOf(own: Process, command: readonly string[], how: ExecHow): Record<string, unknown> {
   const { env, isTerminal, place, window } = how
   const { uid, gid, groups } = place.user
@@ -109,7 +111,7 @@ function ownProcess(directory: string): TaskProcess {
   return (parseKeepingNumbers(readFileSync(`${directory}/config.json`, 'utf8')) as { process: TaskProcess }).process
 }
 
-/** With a daemon that does not tell: as it was with the commands of its release. */
+/** For an older daemon that does not report these settings: the behavior of the CLI of its release. */
 export function earlierPlaceOf({ directory, pid, runtime }: TaskView): ExecPlaceView {
   if (pid === null || runtime !== 'crun') {
     const env = Object.entries(process.env).map(([name, value]) => `${name}=${value}`)
@@ -127,7 +129,7 @@ function environmentIn(entries: readonly string[]): Record<string, string> {
   }))
 }
 
-/** As it is where the task finds it; else the one that we would run. */
+/** Keeps the name if the task's PATH has the program; otherwise resolves it in the caller's PATH. */
 function programOf(program: string, taskPath: string, ownPath: string): string {
   if (program.includes('/') || absolute(program, taskPath) !== null) return program
   return absolute(program, ownPath) ?? program

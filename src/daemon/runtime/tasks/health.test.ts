@@ -1,4 +1,4 @@
-// When a task counts as healthy, and when not any more. Time is virtual, checks answer at once.
+// When a task counts as healthy or unhealthy. Time is virtual, and checks return at once.
 import test from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
@@ -14,7 +14,7 @@ function bench() {
   const monitor = new HealthMonitor(clock)
   return {
     clock, monitor,
-    /** Time passes; what a check has answered is taken in before more of it does. */
+    /** Advances time in steps, so that each check's result is handled before more time passes. */
     async pass(ms: number) {
       for (let at = 0; at < ms; at += 50) {
         clock.advance(50)
@@ -24,7 +24,7 @@ function bench() {
   }
 }
 
-test('who is well at once is healthy within a moment, whatever the interval', async t => {
+test('a task that passes at once is healthy within a moment, whatever the interval', async t => {
   const { monitor, pass } = bench()
   monitor.watch('a', { ...CHECK, intervalMs: 3_600_000 }, async () => WELL)
   t.deepEqual(monitor.of('a'), { status: 'starting', failures: 0, output: '' })
@@ -42,7 +42,7 @@ test('a task that was healthy before a restart stays so, and gets no new start p
   t.is(monitor.of('a')?.status, 'unhealthy')
 })
 
-test('who begins slowly has as many intervals as there are retries', async t => {
+test('a slow starter has as many intervals as there are retries', async t => {
   const { clock, monitor, pass } = bench()
   const beganMs = clock.nowMs()
   monitor.watch('a', CHECK, async () => ILL)
@@ -79,7 +79,7 @@ test('a healthy one is unhealthy after its retries, and may recover', async t =>
   t.like(monitor.of('a'), { status: 'healthy', failures: 0 })
 })
 
-test('who waits for a task that ends hears of it, and it is looked at no more', async t => {
+test('when a task ends, its waiters are notified and its checks stop', async t => {
   const { monitor, pass } = bench()
   let checks = 0
   monitor.watch('a', CHECK, async () => {
@@ -95,7 +95,7 @@ test('who waits for a task that ends hears of it, and it is looked at no more', 
   t.is(await monitor.reaches('a', 'healthy'), null)
 })
 
-test('of a thousand tasks a few are looked at at one time, and all get their turn', async t => {
+test('of a thousand tasks only a few are checked at once, and all get their turn', async t => {
   const { monitor, pass } = bench()
   let now = 0
   let most = 0

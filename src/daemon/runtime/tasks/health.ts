@@ -1,5 +1,5 @@
-// Whether tasks are well: a command beside each, or a port on which it is to listen, is looked at
-// again and again. Who gives out connections, updates services or shows tasks asks here.
+// Health checks of tasks: a command in each task, or a port that it must listen on, is checked repeatedly. Load
+// balancing, service updates and task views read the result from here.
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { settlesWithin } from '../../../base/promises.ts'
@@ -8,7 +8,7 @@ import type { HealthCheck } from '../../../cluster/services/rows.ts'
 
 export type HealthStatus = 'starting' | 'healthy' | 'unhealthy'
 
-/** `output`: what the check has said, or why it did not come to that. */
+/** `output` is the check's output, or why it could not run. */
 export type Verdict = Readonly<{ isWell: boolean; output: string; exitCode?: number }>
 
 /** A check that has ended, with wall-clock times. As in Docker, the exit code is -1 if its command has none. */
@@ -18,16 +18,16 @@ const RESULTS_MAX = 5
 
 export type TaskHealth = Readonly<{
   status: HealthStatus
-  /** Checks that have failed since the last good one, and count. */
+  /** The failures that count, since the last successful check. */
   failures: number
-  /** Of the last check. */
+  /** The output of the last check. */
   output: string
 }>
 
-/** Until a task is healthy it is looked at more often than later: it is waited for. */
+/** Until a task is healthy it is checked more often than later, because others are waiting for it. */
 const STARTING_GAP_MS = 250
 const STARTING_GAP_MAX_MS = 2000
-/** Checks that run at one time; others wait, so that a thousand tasks do not stop the host. */
+/** Concurrent checks. Further ones wait, so that a thousand tasks do not overload the host. */
 export const CHECKS_AT_ONCE = 16
 /** A check that takes longer is taken to be waiting for something, and no longer counts as running. */
 export const SLOW_CHECK_MS = 1000
@@ -43,7 +43,7 @@ type Watched = {
   gapMs: number
   /** Its last check took longer than SLOW_CHECK_MS. */
   isSlow: boolean
-  /** Those who wait for one of the states. */
+  /** The callers that wait for one of these states. */
   awaited: { statuses: readonly HealthStatus[]; tell: (status: HealthStatus | null) => void }[]
 }
 
@@ -53,7 +53,7 @@ export class HealthMonitor {
   readonly #clock: Clock
   readonly #watched = new Map<string, Watched>()
   readonly #turns = new Turns(CHECKS_AT_ONCE)
-  /** Slow checks queue apart, so that any number of them delays no other. */
+  /** Slow checks have their own queue, so that any number of them delays no other. */
   readonly #slowTurns = new Turns(CHECKS_AT_ONCE)
 
   constructor(clock: Clock) {
@@ -75,7 +75,7 @@ export class HealthMonitor {
     this.#next(id, one)
   }
 
-  /** The task is watched no more; who waits for it hears that. */
+  /** Stops checking the task, and notifies its waiters. */
   end(id: string): void {
     const one = this.#watched.get(id)
     this.#watched.delete(id)
@@ -87,7 +87,7 @@ export class HealthMonitor {
     for (const id of this.#watched.keys()) this.end(id)
   }
 
-  /** null: nothing is looked at. */
+  /** Returns null if the task is not being checked. */
   of(id: string): TaskHealth | null {
     return this.#watched.get(id)?.health ?? null
   }
@@ -97,7 +97,7 @@ export class HealthMonitor {
     return this.#watched.get(id)?.results ?? []
   }
 
-  /** The first of these states that it is in, now or later; null when it is watched no more. */
+  /** The first of these states that the task is in, now or later; null if its checks stop. */
   async reaches(id: string, ...statuses: HealthStatus[]): Promise<HealthStatus | null> {
     const one = this.#watched.get(id)
     if (one === undefined) return null
@@ -112,7 +112,7 @@ export class HealthMonitor {
     if (isStarting) one.gapMs = Math.min(STARTING_GAP_MAX_MS, one.gapMs * 2)
   }
 
-  /** An alarm rings early when it is set for more than a minute. */
+  /** An alarm fires early if it is set for more than a minute. */
   #lookAt(dueMs: number, id: string, one: Watched): void {
     one.alarm.set(dueMs - this.#clock.nowMs(), () => {
       if (this.#clock.nowMs() < dueMs) this.#lookAt(dueMs, id, one)

@@ -1,4 +1,4 @@
-// A log that is cut: its end is beside it, and who writes it goes on.
+// Log truncation: the end is kept in a second file, and the writer continues.
 import {
   appendFileSync, closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync,
   writeFileSync, writeSync,
@@ -14,7 +14,7 @@ function logOf(t: { teardown: (run: () => void) => void }): string {
   return `${folder}/output.log`
 }
 
-test('a log that is short enough, or not there, is left alone', async t => {
+test('a log that is short enough, or missing, is left alone', async t => {
   const path = logOf(t)
   t.is(await cutLog(path, 4), 0)
   writeFileSync(path, 'four')
@@ -22,7 +22,7 @@ test('a log that is short enough, or not there, is left alone', async t => {
   t.is(readFileSync(path, 'utf8'), 'four')
 })
 
-test('of a longer one the end is kept, and the writer goes on at the beginning', async t => {
+test('a longer log keeps its end, and the writer continues at the start', async t => {
   const path = logOf(t)
   writeFileSync(`${path}.1`, 'from the last time')
   const writer = openSync(path, 'a')

@@ -13,9 +13,9 @@ import { isPlain } from './streams.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
-/** How often the length of logs is looked at: a task may write some hundred MB in a second. */
+/** How often the size of logs is checked. A task may write hundreds of MB in a second. */
 const LOG_LOOK_MS = 1000
-/** Of a log for whose copy the disk has no room, so much of its end is kept. */
+/** How much of a log's end is kept if the disk has no space for the full copy. */
 const LOG_REST_OCTETS = 1 << 20
 const CHUNK_OCTETS = 1 << 20
 
@@ -50,7 +50,7 @@ export class LogCutter {
           config.tasks.logOctetsMax)
         if (octets > 0) log.info({ task: task.name, bytes: octets, octets }, 'task log rotated')
       } catch (error) {
-        const isGone = errnoName(error) === 'ENOENT' // with its task, this moment
+        const isGone = errnoName(error) === 'ENOENT' // just removed with its task
         if (!isGone && this.#once.isNew(task.id, String(error))) {
           log.warn({ task: task.name, err: error }, 'failed to rotate task log')
         }
@@ -61,9 +61,9 @@ export class LogCutter {
 }
 
 /**
- * Cut the log `path` if it is longer than `octetsMax`: so much of its end is then in `path`.1, or
- * LOG_REST_OCTETS where the disk has no room for more.
- * @returns how long it was, octets; 0: it is as it was
+ * Truncates the log `path` if it is longer than `octetsMax`. That much of its end is then in `path`.1, or only
+ * LOG_REST_OCTETS if the disk has no space for more.
+ * @returns its previous length in bytes, or 0 if it is unchanged
  */
 export async function cutLog(path: string, octetsMax: number): Promise<number> {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0
@@ -83,7 +83,7 @@ export async function cutLog(path: string, octetsMax: number): Promise<number> {
   return size
 }
 
-/** Copy what there is from `from` on, also what is written meanwhile, but not for ever. */
+/** Copies from offset `from` to the end, including a bounded amount of what is written meanwhile. */
 async function copyEnd(log: FileHandle, from: number, target: string): Promise<void> {
   const copy = await open(target, 'w', 0o600)
   try {
@@ -100,7 +100,7 @@ async function copyEnd(log: FileHandle, from: number, target: string): Promise<v
   }
 }
 
-/** The end waits in memory until the log itself has made room for it. */
+/** Holds the end in memory until truncating the log has freed space for it. */
 async function cutWithoutRoom(path: string, log: FileHandle): Promise<void> {
   await rm(`${path}.1`, { force: true })
   const { size } = await log.stat()
@@ -111,7 +111,7 @@ async function cutWithoutRoom(path: string, log: FileHandle): Promise<void> {
   try {
     await copy.writeFile(rest.subarray(0, bytesRead))
   } catch (error) {
-    // Others were quicker to fill the disk. The log is cut, which is what counts.
+    // Another writer has filled the disk first. The log is truncated, which is what matters.
     if (errnoName(error) !== 'ENOSPC') throw error
   } finally {
     await copy.close()

@@ -1,4 +1,4 @@
-// What the shim of a plain command is told to mount, and in which order.
+// What the shim of a plain command mounts, and in which order.
 import test from 'ava'
 import { renderMountList } from './mount-list.ts'
 import { inOrder, ownMount } from './own-mounts.ts'
@@ -6,7 +6,7 @@ import { withRootfs } from './rootfs.test-kit.ts'
 
 const dataOf = (name: string) => `/tmp/${name}`
 
-test('outer ones first, and what is read-only is sealed when all is there', t => withRootfs({
+test('outer mounts come first, and read-only ones are remounted when all are in place', t => withRootfs({
   "it's here/file": 'text', 'target/file': '', 'target/own/file': '', 'link': { link: 'target' },
 }, root => {
   const mounts = inOrder('/', [

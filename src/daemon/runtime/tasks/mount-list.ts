@@ -1,18 +1,18 @@
-// The file "mounts" in the folder of a plain command: calls of the functions of task-mounts.sh, which
-// its shim has made before the command begins.
+// The file "mounts" in the directory of a plain command: calls of the functions of task-mounts.sh, which its shim runs
+// before the command starts.
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DOCKER_SOCKET_NAME } from './docker-socket.ts'
 import { isBelow } from './rootfs.ts'
 import { hidesEngineSocket, isFile, mirroredFor, mountAbove, type OwnMount } from './own-mounts.ts'
 
-/** Devices, and what tells of the kernel: they stay as they are where all else can only be read. */
+/** Devices and kernel information stay as they are, even if everything else is read-only. */
 const LEFT_OPEN = ['/proc', '/dev']
 
 /**
- * @param mounts     in their order; what they are made of is there
- * @param isReadonly of the host's files the task may only read, too
- * @param ownSysfs   see renderFstab()
+ * @param mounts in mount order; their sources exist
+ * @param isReadonly the host's files are read-only for the task too
+ * @param ownSysfs see renderFstab()
  */
 export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean, ownSysfs = true): string {
   const open = mounts.filter(mount => !mount.isReadonly).map(({ target }) => target)
@@ -45,7 +45,7 @@ function makeCalls(mount: OwnMount, mounts: readonly OwnMount[]): string[][] {
   return [[isFile(mount) ? 'make_file' : 'make_folder', target]]
 }
 
-/** One word of a shell. */
+/** Quotes one word for a shell. */
 function quoted(word: string): string {
   return /^[\w/.,=-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`
 }

@@ -1,4 +1,4 @@
-// What a task is to mount is looked for before it begins, and new volumes are filled.
+// A task's mount sources are checked before it starts, and new volumes are populated.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { Volumes } from '../volumes/volumes.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { withMounts } from './mount-sources.ts'
 
-/** A host of some files, whose tasks begin as soon as their mounts are there. */
+/** A host with a few files, whose tasks start as soon as their mounts are ready. */
 function hostOf(t: ExecutionContext) {
   const at = mkdtempSync(join(tmpdir(), 'tapmesh-mounts-'))
   t.teardown(() => rmSync(at, { recursive: true, force: true }))
@@ -31,7 +31,7 @@ function hostOf(t: ExecutionContext) {
   return { at, start, tasks, volumes }
 }
 
-test('what is not there, or of another kind, is named with its node', async t => {
+test('a missing path, or one of the wrong type, is reported with its node', async t => {
   const { at, start } = hostOf(t)
   const refused = (mounts: TaskMount[], message: RegExp, rootfs?: string) =>
     t.throwsAsync(start(mounts, rootfs), { code: 'TM_USAGE', message })
@@ -51,7 +51,7 @@ test('what is not there, or of another kind, is named with its node', async t =>
   t.false(existsSync(`${at}/none`))
 })
 
-test('below what is its own, and in a root file system, there need be nothing', async t => {
+test("a target need not exist below the task's own mounts, or in a root file system", async t => {
   const { at, start } = hostOf(t)
   await t.notThrowsAsync(start([{ type: 'tmpfs', target: `${at}/target` }, { type: 'tmpfs', target: `${at}/target/a/b` }]))
   await t.notThrowsAsync(start([{ type: 'tmpfs', target: '/a/b' }], `${at}/box`))
@@ -59,7 +59,7 @@ test('below what is its own, and in a root file system, there need be nothing', 
   t.true(existsSync(`${at}/made/here`))
 })
 
-test('a new volume takes in what a root file system has, but not while somebody uses it', async t => {
+test('a new volume is populated from the root file system, but not while it is in use', async t => {
   const { at, start, tasks, volumes } = hostOf(t)
   const files = (name: string) => readdirSync(volumes.dataOf(name))
   const data: TaskMount = { type: 'volume', source: 'data', target: '/data' }
@@ -75,7 +75,7 @@ test('a new volume takes in what a root file system has, but not while somebody 
   t.deepEqual(files('bare'), ['first'])
 })
 
-test('one without a name is made for the task, and goes with it', async t => {
+test('an anonymous volume is created for the task, and removed with it', async t => {
   const { at, start, tasks, volumes } = hostOf(t)
   const task = await start([{ type: 'volume', target: `${at}/target` }])
   t.like(task.mounts[0], { isOwn: true })

@@ -1,5 +1,5 @@
-// Before a task begins: is everything there that it is to see, and a place to see it in? New volumes
-// take in what the task's file system has there; that may take long, so it is done beforehand.
+// Checks, before a task starts, that its mount sources and mount points exist. New volumes are populated with the files
+// that the task's file system has at their target; that may take long, so it is done beforehand.
 import { statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
@@ -17,17 +17,18 @@ import { dockerAccessOf, engineSocketAt } from './docker-socket.ts'
 import { hidesEngineSocket, inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
 import { HOST_ROOT, inRoot, isBelow, withoutLinks } from './rootfs.ts'
 
-/** Of a plain command; the second is a place to work in while its mounts are made (task-mounts.sh). */
+/** A plain command cannot mount below these. task-mounts.sh uses the second as scratch space while it mounts. */
 const KERNEL_FOLDERS = ['/proc', '/sys']
 /** Each entry of a mirrored directory is one mount: task-mounts.sh. */
 export const MIRRORED_ENTRIES_MAX = 1024
-/** As Docker makes a source that is missing. */
+/** The mode with which Docker creates a missing source. */
 const SOURCE_MODE = 0o755
-/** In the checks, it stands for the Docker API socket, which is created with the task. */
+/** In the checks, this replaces the Docker API socket, which is created with the task. */
 const ANY_FILE = '/dev/null'
 
 /**
- * Have all that a task mounts, and make the change that starts it. It copies files, so not in a turn.
+ * Prepares everything that a task mounts, and runs the change that starts it. It copies files, so it must not itself
+ * run as a change.
  * @param node its name, for errors
  * @throws UsageError that names what is missing on this node
  */
@@ -74,7 +75,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
   }
 }
 
-/** A volume without a name is the task's own, and gets one that nobody else has. */
+/** An anonymous volume belongs to the task, and gets a unique name. */
 function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
   return mount.type === 'volume' && mount.source === undefined ? { ...mount, source: makeTaskId(), isOwn: true }
     : { ...mount }
@@ -95,7 +96,7 @@ function checkSource(mount: TaskMount, node: string): void {
   makeDirectory(source, SOURCE_MODE)
 }
 
-/** Whether there is something to mount upon, of the same kind. The runtime of a root file system makes it. */
+/** Checks that the mount point exists and has the source's type. In a root file system, the runtime creates it. */
 function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string, node: string): void {
   const { source, target } = mount
   if (root === HOST_ROOT && KERNEL_FOLDERS.some(folder => isBelow(target, folder))) {
@@ -158,9 +159,9 @@ async function populate(volume: MountedVolume, { noCopy = false, source = '', ta
 }
 
 /**
- * Of a root file system a new volume takes in all that is at its target, of the host only owner and
- * permissions: those files are in use.
- * @returns the folder of VolumeStore; null: there is nothing to begin with
+ * Prepares a new volume's content. From a root file system it copies everything at the target; from the host only the
+ * owner and permissions, because those files are in use.
+ * @returns the directory from VolumeStore, or null if there is no initial content
  */
 async function firstFiles(volumes: Volumes, { noCopy = false, source = '', target }: TaskMount, root: string,
 ): Promise<string | null> {

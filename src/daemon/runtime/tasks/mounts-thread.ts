@@ -1,5 +1,5 @@
-// A thread that looks what tasks see where files of their own were mounted, mounts again what is
-// lost, and ends. Why a thread: kernel/namespace/mount.ts.
+// A thread that checks whether tasks still see their own mounted files, restores lost mounts, and exits.
+// kernel/namespace/mount.ts explains why it is a thread.
 import { readdirSync, readFileSync } from 'node:fs'
 import { parentPort, workerData } from 'node:worker_threads'
 import { messageOf } from '../../../base/errors.ts'
@@ -19,8 +19,8 @@ const taskIdOf = makeTaskFinder()
 const healed: MountsHealed = { tasks: [], faults: [] }
 const visited = new Set([ours])
 
-// Not only the first process of a task: `exec` into a bare one, and programs that shut themselves
-// in, have mount namespaces of their own, with copies of the mounts.
+// Check all processes, not only a task's first: `exec` into a task without a process, and programs that sandbox
+// themselves, have their own mount namespaces, with copies of the mounts.
 for (const name of readdirSync('/proc')) {
   const pid = Number(name)
   const task = Number.isInteger(pid) ? taskOf(pid) : undefined
@@ -31,7 +31,7 @@ for (const name of readdirSync('/proc')) {
     visited.add(namespace)
     if (coverIn(home, pid, coversOf(task)) > 0) healed.tasks.push(task.name)
   } catch (error) {
-    if (namespaceOf(pid, 'mnt') === null) continue // it has ended meanwhile
+    if (namespaceOf(pid, 'mnt') === null) continue // it has exited meanwhile
     healed.faults.push(`${task.name}: ${messageOf(error)}`)
   }
 }
@@ -41,7 +41,7 @@ function taskOf(pid: number): MountedTask | undefined {
   return byNetns.get(namespaceOf(pid, 'net') ?? '') ?? (byId.size === 0 ? undefined : byId.get(taskIdOf(pid) ?? ''))
 }
 
-/** What is seen in place of the task's file is the very file of its file system. */
+/** A mount is lost if the task sees the underlying file of its file system instead of its own. */
 function coversOf({ files, root }: MountedTask): Cover[] {
   return files.flatMap(({ source, target }) => {
     const covered = inRoot(root, target)
@@ -51,8 +51,8 @@ function coversOf({ files, root }: MountedTask): Cover[] {
 }
 
 /**
- * Somebody of the host who only looks into the task's network (nsenter, ip netns exec) has the
- * host's files, and so has the shim around a task that has a root of its own.
+ * A host process that only enters the task's network namespace (nsenter, ip netns exec) has the host's files, and so
+ * does the shim of a task with its own root.
  */
 function hasTaskFiles({ pid: first, root }: MountedTask, pid: number, namespace: string): boolean {
   if (root !== HOST_ROOT) return fileIdentity(`/proc/${pid}/root/`) === fileIdentity(root)

@@ -1,7 +1,6 @@
-// Keeps the files of tasks in their places. They are mounted upon those of the host, and when
-// somebody replaces such a file, as NetworkManager, systemd-resolved and `sed -i` do, the kernel
-// takes the mounts upon the old one away in all namespaces: mount_namespaces(7). So the host's files
-// are watched, and the mounts are made again.
+// Keeps the files that tasks have mounted over the host's in place. When a program replaces such a file, as
+// NetworkManager, systemd-resolved and `sed -i` do, the kernel removes the mounts on the old one in all namespaces:
+// mount_namespaces(7). So the host's files are watched, and the mounts are restored.
 import { type FSWatcher, lstatSync, readlinkSync, statSync, watch } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
@@ -22,23 +21,23 @@ type Parts = Needs<'config' | 'log' | 'state'>
 
 export type MountedTask = Readonly<{
   name: string
-  /** Of its first process, if it has one. */
+  /** That of its first process, if it has one. */
   pid: number | null
   id: string
   /** null: it shares its network namespace, with the host or with other tasks. */
   netnsInode: number | null
   /** Its file system, as a path of the host. */
   root: string
-  /** `source` of the host is to be seen as `target` by the task. */
+  /** The task must see the host's `source` at `target`. */
   files: readonly Readonly<{ source: string; target: string }>[]
 }>
 
-/** What the thread has done: tasks that have their files again, and what went wrong. */
+/** The thread's result: the tasks whose files were restored, and any errors. */
 export type MountsHealed = { tasks: string[]; faults: string[] }
 
 export class TaskMounts {
   readonly #parts: Parts
-  /** What the files that are mounted upon looked like when all mounts were there, by root. */
+  /** By root: the identity of the mount points when all mounts were last in place. */
   readonly #marks = new Map<string, string>()
   readonly #watchers = new Map<string, FSWatcher>()
   readonly #clock: Clock
@@ -58,12 +57,12 @@ export class TaskMounts {
     this.look()
   }
 
-  /** Heal what is lost, if a file of the host or of a task's root is another one now. */
+  /** Restores lost mounts if a file of the host, or of a task's root, has been replaced. */
   look(): void {
     try {
       this.#look()
     } catch (error) {
-      // A link became something else while it was read, for one; the next look sees what it is.
+      // For example, a link was replaced while it was being read. The next check sees the result.
       this.#tell({ tasks: [], faults: [messageOf(error)] })
     }
   }
@@ -75,7 +74,7 @@ export class TaskMounts {
       return
     }
     this.#watch()
-    // The files of a task in an image lie upon its own layer, which nobody else changes.
+    // A task in an image has its files mounted on its own layer, which nothing else changes.
     const running = this.#parts.state.tasks.list()
       .filter(task => isAttached(task) && task.image === null)
     const marks = new Map([...new Set([HOST_ROOT, ...running.map(rootOf)])].map(root => [root, markOf(root)]))
@@ -89,7 +88,7 @@ export class TaskMounts {
       .catch((error: Error) => ({ tasks: [], faults: [error.message] }))
       .then(healed => {
         this.#tell(healed)
-        if (healed.faults.length === 0) done() // else the next look tries again
+        if (healed.faults.length === 0) done() // otherwise the next check tries again
         this.#healing = null
         if (this.#isAsked) this.look()
       })
@@ -124,7 +123,7 @@ export class TaskMounts {
     }
   }
 
-  /** Folders of the host in which a file may be replaced. */
+  /** Watches the host directories in which a file may be replaced. */
   #watch(): void {
     const wanted = new Map(mountedFiles(HOST_ROOT, '').flatMap(({ target }) => foldersOf(target))
       .map(folder => [`${folder} ${statSync(folder, { throwIfNoEntry: false })?.ino}`, folder]))
@@ -140,7 +139,7 @@ export class TaskMounts {
         watcher.on('error', () => watcher.close())
         this.#watchers.set(key, watcher)
       } catch {
-        // No such folder, or no watches left: it is looked at from time to time.
+        // The directory is missing, or no inotify watches are left. The periodic check covers it.
       }
     }
   }
@@ -157,7 +156,7 @@ function mountedTask(parts: Parts, task: TaskRecord): MountedTask[] {
     files: mountedFiles(root, taskDirectory(parts, task)) }]
 }
 
-/** Changes when one of the files below is another one. Numbers of inodes are used again. */
+/** Changes when one of the files is replaced. Inode numbers alone are not enough, because they are reused. */
 function markOf(root: string): string {
   return mountedFiles(root, '').map(({ target }) => {
     const path = inRoot(root, target)
@@ -167,7 +166,7 @@ function markOf(root: string): string {
   }).join(' ')
 }
 
-/** The folder of a file, and of each file that it is a link to. */
+/** The directory of a file, and of each file that it links to. */
 function foldersOf(path: string): string[] {
   const folders: string[] = []
   for (let links = 0; links < LINKS_MAX; links += 1) {

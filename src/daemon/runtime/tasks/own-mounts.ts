@@ -1,6 +1,5 @@
-// What is mounted in the mount namespace of a task besides its files in /etc (files.ts). Whoever has
-// something for a task to see adds it in ownMounts(); plain commands get it by mount-list.ts, those
-// with a root file system by oci-config.ts.
+// The mounts in a task's mount namespace, other than its files in /etc (files.ts). Add any new kind in ownMounts().
+// Plain commands get them through mount-list.ts, and tasks with a root file system through oci-config.ts.
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { pathExists } from '../../../base/read-file.ts'
@@ -16,14 +15,14 @@ import { type Covering, HOST_ROOT, isBelow, withoutLinks } from './rootfs.ts'
 import { secretMounts } from './secret-files.ts'
 
 export type OwnMount = Covering & Readonly<{
-  /** A file or folder of this node; null: memory. */
+  /** A file or directory of this node; null for a tmpfs. */
   source: string | null
-  /** As the task sees it, without links. */
+  /** The path in the task, with links resolved. */
   target: string
   isReadonly: boolean
-  /** Folders to mount upon may be made in it: it is nobody else's. */
+  /** Mount points may be created in it, because it belongs to the task. */
   takesFolders: boolean
-  /** As mount(8) has them: "size=1024", "nodev". */
+  /** In the syntax of mount(8): "size=1024", "nodev". */
   options: readonly string[]
   propagation: NonNullable<TaskMount['propagation']>
   /** The source is the task's own Docker API socket. */
@@ -33,8 +32,8 @@ export type OwnMount = Covering & Readonly<{
 type MountedTask = Pick<TaskRecord, 'contents' | 'dockerApi' | 'mounts' | 'readOnly' | 'rootfs'>
 
 /**
- * All of a task, in the order in which they are mounted: none hides one before it.
- * @param directory the folder of the task
+ * All mounts of a task, ordered so that none hides an earlier one.
+ * @param directory the task's directory
  */
 export function ownMounts({ config }: Readonly<{ config: Config }>, task: MountedTask,
   directory: string): OwnMount[] {
@@ -49,7 +48,7 @@ export function ownMounts({ config }: Readonly<{ config: Config }>, task: Mounte
   ])
 }
 
-/** Those with the shortest way first. */
+/** Sorts the mounts with the shortest target first. */
 export function inOrder(root: string, mounts: readonly OwnMount[]): OwnMount[] {
   const targetOf = ({ isDockerSocket, target }: OwnMount): string =>
     isDockerSocket && root === HOST_ROOT && engineSocketAt(target) || withoutLinks(root, target) || target
@@ -58,7 +57,7 @@ export function inOrder(root: string, mounts: readonly OwnMount[]): OwnMount[] {
 
 export const depthOf = (path: string): number => path.split('/').length
 
-/** What `path` lies in, of mounts in their order: itself excluded. */
+/** The last of the ordered mounts that contains `path`, excluding a mount at `path` itself. */
 export function mountAbove<T extends Covering>(path: string, mounts: readonly T[]): T | undefined {
   return mounts.findLast(({ target }) => target !== path && isBelow(path, target))
 }
@@ -83,7 +82,7 @@ export function hidesEngineSocket({ isDockerSocket, target }: OwnMount): boolean
   return isDockerSocket === true && engineSocketAt(target) !== null
 }
 
-/** A file is mounted upon a file, all else upon a folder. */
+/** A file is mounted on a file, and everything else on a directory. */
 export function isFile({ isOpaque, source }: Covering): boolean {
   return source !== null && !isOpaque && statSync(source, { throwIfNoEntry: false })?.isDirectory() === false
 }
@@ -111,7 +110,7 @@ export function ownMount(mount: TaskMount & { mountPoint?: string | undefined },
 
 const MEMORY_MODE = 0o1777
 
-/** As Docker has them. */
+/** The same tmpfs options as in Docker. */
 function memoryOptions({ sizeOctets = 0, mode = MEMORY_MODE, exec = false, readOnly = false }: TaskMount): string[] {
   return ['nosuid', 'nodev', exec ? 'exec' : 'noexec', `mode=${mode.toString(8)}`,
     ...sizeOctets === 0 ? [] : [`size=${sizeOctets}`], ...readOnly ? ['ro'] : []]

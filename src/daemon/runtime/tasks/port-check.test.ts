@@ -1,4 +1,4 @@
-// A check of a port finds who listens, and whether that process runs.
+// A port check finds the listening process, and whether it is running.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { checkPort } from './port-check.ts'
 const SERVER = "const s = require('net').createServer().listen(0, () => console.log(s.address().port))"
 const DEADLINE_MS = 60_000
 
-test('a port is served while somebody listens there who is not stopped', async t => {
+test('a port is served while a process that is not stopped listens on it', async t => {
   const child = spawn(process.execPath, ['-e', SERVER])
   const cgroup = mkdtempSync(join(tmpdir(), 'tapmesh-group-'))
   t.teardown(() => {

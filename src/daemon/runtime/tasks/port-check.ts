@@ -1,5 +1,5 @@
-// The ports that a task serves, for its health check and its readiness. Nothing connects to it: the kernel knows who
-// listens, and would take connections also for a process that is stopped.
+// The ports that a task serves, for its health check and its readiness. No connection is made: the kernel knows which
+// processes listen, and would accept connections even for a stopped one.
 import { pidsInCgroup } from '../../../kernel/process/cgroup.ts'
 import { isProcess, isStopped } from '../../../kernel/process/processes.ts'
 import { hasSocket, listeners, openPorts, socketCount } from '../../../kernel/socket/port-holders.ts'
@@ -28,8 +28,8 @@ function ownersOf(task: TaskRecord, cgroup: string | null): number[] | undefined
 }
 
 /**
- * @param pid    a process in the network namespace of the task
- * @param cgroup of its processes; null: it has none, and those that are stopped are not found
+ * @param pid a process in the task's network namespace
+ * @param cgroup that of its processes; null if it has none, and then stopped processes are not detected
  * @param owners on the host network: the task's processes
  */
 export function checkPort(pid: number, cgroup: string | null, port: number, owners?: readonly number[]): Verdict {

@@ -1,4 +1,4 @@
-// Where secrets and configs lie in the memory of a task, and what stands on the host for them.
+// Where secrets and configs are in a task's tmpfs, and which mount points the host has for them.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -17,7 +17,7 @@ function folderOf(t: ExecutionContext): string {
 
 const configAt = (target: string): PlacedFile => filesOf({ configs: [{ name: 'site.conf', target }] })[0]!
 
-test('all secrets in their folder are one mount, and each other file another', t => {
+test('all secrets in their directory are one mount, and each other file is its own', t => {
   const files = filesOf({ secrets: [{ name: 'a' }, { name: 'b', target: 'x/b' }, { name: 'c', target: '/etc/c' }],
     configs: [{ name: 'd' }] })
   t.deepEqual(secretMounts('/t', files).map(({ source, target }) => [source, target]), [
@@ -25,7 +25,7 @@ test('all secrets in their folder are one mount, and each other file another', t
   ])
 })
 
-test('the archive has each file where its mount begins, and on the disk there is nothing of it', t => {
+test("the archive has each file at its mount's source, and no content is on disk", t => {
   const folder = folderOf(t)
   const files = filesOf({ secrets: [{ name: 'b', target: 'x/b', uid: 33, mode: 0o400 }], configs: [{ name: 'd' }] })
     .map(file => ({ ...file, content: Buffer.from('horse') }))
@@ -38,7 +38,7 @@ test('the archive has each file where its mount begins, and on the disk there is
   t.is(statSync(`${folder}/secrets/1`).size, 0)
 })
 
-test('what was made on the host goes with the last task that needs it', t => {
+test('mount points created on the host are removed with the last task that needs them', t => {
   const folder = folderOf(t)
   const contents = [configAt(`${folder}/etc/app/site.conf`)]
   const one = { contents, places: missingPlaces(contents) }
@@ -54,7 +54,7 @@ test('what was made on the host goes with the last task that needs it', t => {
   t.false(existsSync(`${folder}/etc`))
 })
 
-test('what is there already, or has become something, stays', t => {
+test('a mount point that already existed, or is no longer empty, stays', t => {
   const folder = folderOf(t)
   writeFileSync(`${folder}/there`, 'a')
   t.deepEqual(missingPlaces([configAt(`${folder}/there`)]), [])

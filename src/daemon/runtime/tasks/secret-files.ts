@@ -1,7 +1,7 @@
-// Secrets and configs as a task sees them: read-only files that stand in memory. The daemon hands the
-// shim an archive by a descriptor, and the shim unpacks it into a tmpfs of the task's own mount
-// namespace. So they are on no disk, no other task and nobody on the host sees them by a path, and they
-// go with the last process of the task, whatever becomes of the daemon.
+// Secrets and configs as a task sees them: read-only files in memory. The daemon passes the shim an archive through a
+// descriptor, and the shim unpacks it into a tmpfs in the task's own mount namespace. So they are on no disk, neither
+// other tasks nor the host can reach them by a path, and they disappear with the task's last process, whatever happens
+// to the daemon.
 //
 // As in Docker, a task may add files to /run/secrets. That directory is a writable part of the same tmpfs, whose size
 // bounds it, and the shim mounts each secret in it read-only on itself.
@@ -16,16 +16,19 @@ import type { TaskRecord } from '../../store/state.ts'
 import { bindLine } from './fstab.ts'
 import { isExecutableMode } from './rootfs.ts'
 
-/** In the folder of a task, what the tmpfs is mounted upon. */
+/** The mount point of the tmpfs, in the task's directory. */
 const FOLDER = 'secrets'
-/** In the tmpfs, the folder that a task sees as SECRETS_FOLDER. */
+/** The directory in the tmpfs that a task sees as SECRETS_FOLDER. */
 const RUN = 'run'
 const FOLDER_MODE = 0o755
 
 /** The tmpfs is mounted noexec; `isExecutable` lifts that for a mount that holds a program. */
 type Mount = Readonly<{ source: string; target: string; isExecutable: boolean }>
 
-/** What lies where; all that is in SECRETS_FOLDER comes as one. @param directory folder of the task */
+/**
+ * The mounts for the files. All files in SECRETS_FOLDER share one.
+ * @param directory the task's directory
+ */
 export function secretMounts(directory: string, files: readonly PlacedFile[]): Mount[] {
   const hasProgram = files.some(file => isInFolder(file) && isExecutableMode(file.mode))
   const mounts = files.map((file, n) => isInFolder(file)
@@ -35,9 +38,9 @@ export function secretMounts(directory: string, files: readonly PlacedFile[]): M
 }
 
 /**
- * Make what the tmpfs is mounted upon, with an empty file or folder for each that will be mounted from it,
- * and list the shim's read-only mounts.
- * @returns what the tmpfs is filled with, for tar(1)
+ * Creates the mount point of the tmpfs, with an empty file or directory for each mount source in it, and lists the
+ * shim's read-only mounts.
+ * @returns the content of the tmpfs, as an archive for tar(1)
  */
 export function layOut(directory: string, files: readonly FilledFile[]): Buffer {
   makeDirectory(`${directory}/${FOLDER}`, 0o700)
@@ -67,11 +70,14 @@ function foldersAbove(path: string, top: string): string[] {
   return above === top ? [] : [above, ...foldersAbove(above, top)]
 }
 
-// ---- places to mount upon, for plain commands ----
-// They have the files of the host, where /run/secrets and /site.conf are seldom there. Nothing can be
-// mounted upon nothing, so an empty folder or file stands there while a task needs it.
+// ---- mount points for plain commands ----
+// Plain commands see the host's files, where /run/secrets and /site.conf rarely exist. A mount needs a mount point, so
+// an empty directory or file is created while a task needs it.
 
-/** What has to be made on the host, in this order. @throws UsageError something else is in the way */
+/**
+ * The mount points to create on the host, in order.
+ * @throws UsageError if a path exists with the wrong type
+ */
 export function missingPlaces(files: readonly PlacedFile[]): string[] {
   const missing = new Set<string>()
   for (const { source, target } of secretMounts('', files)) {
@@ -93,8 +99,8 @@ export function missingPlaces(files: readonly PlacedFile[]): string[] {
 type Places = Pick<TaskRecord, 'contents' | 'places'>
 
 /**
- * That one is there already is no error: a daemon that was killed has made it.
- * @throws StorageError the file system refuses
+ * An existing mount point is not an error, because a killed daemon may have created it.
+ * @throws StorageError
  */
 export function makePlaces({ contents, places }: Places): void {
   const folders = new Set([SECRETS_FOLDER, ...contents.flatMap(({ target }) => foldersAbove(target, '/'))])
@@ -109,9 +115,9 @@ export function makePlaces({ contents, places }: Places): void {
 }
 
 /**
- * The task needs its places no more. One that another task has a mount upon, or below, is left to that:
- * with the place the kernel would take the mount away. What is not empty is not ours any more.
- * @param others tasks that live
+ * Removes a task's mount points. One that another task has a mount on or below passes to that task, because the kernel
+ * would remove the mount with it. One that is not empty no longer belongs to tapmesh.
+ * @param others the running tasks
  */
 export function leavePlaces<T extends Places>(task: T, others: readonly T[],
   setPlaces: (task: T, places: string[]) => void): void {
@@ -130,6 +136,6 @@ function removeEmpty(place: string): void {
     if (found.isDirectory()) rmdirSync(place)
     else if (found.size === 0) rmSync(place)
   } catch {
-    // It is gone, or somebody else uses it.
+    // It is already gone, or something else uses it.
   }
 }

@@ -1,6 +1,6 @@
-// What a task with a terminal or with an open stdin is started with, and the daemon's ends of that.
-// Copies of these ends are kept by processes that do nothing else: so nothing of the task ends with the
-// daemon, and the next one takes them from there.
+// The descriptors that a task with a terminal or an open stdin starts with, and the daemon's ends of them. Keeper
+// processes, which do nothing else, hold copies of these ends. So the task's streams survive the daemon, and the next
+// daemon takes them from the keepers.
 import { chownSync, closeSync, fchmodSync, openSync, statSync } from 'node:fs'
 import { closeDescriptor, copyDescriptorOf, openPipe } from '../../../kernel/descriptor.ts'
 import { joinWords, makeCgroup } from '../../../kernel/process/cgroup.ts'
@@ -13,7 +13,7 @@ import type { Home } from './processes.ts'
 import { DEFAULT_PATH, HOST_ROOT, hostProgram } from './rootfs.ts'
 import { resolveUser } from './user.ts'
 
-/** Descriptors of ours; null where the task has none. */
+/** The daemon's descriptors; null where the task has none. */
 export type StreamEnds = {
   terminal: number | null
   input: number | null
@@ -26,7 +26,7 @@ export type OpenedStreams = Readonly<{
   given: Streams
   ours: StreamEnds
   keepers: KeeperRecord[]
-  /** To be called once the task has them. */
+  /** Call once the task has inherited them. */
   closeGiven(): void
 }>
 
@@ -36,7 +36,7 @@ const NONE: Readonly<StreamEnds> = { terminal: null, input: null, output: null, 
 export const hasStreams = ({ container, logDriver, stdin, tty }: TaskRecord): boolean =>
   tty || stdin !== 'none' || (container !== undefined && logDriver === 'none')
 
-/** @throws KernelError the kernel has no terminal, pipe or process left */
+/** @throws KernelError if the kernel has no terminal, pipe or process left */
 export function openStreams(task: TaskRecord, home: Home, window: WindowSize | null): OpenedStreams {
   const ours = { ...NONE }
   const given: number[] = []
@@ -74,8 +74,8 @@ export function closeEnds(ends: StreamEnds): void {
 }
 
 /**
- * Copies of what keepers hold.
- * @throws KernelError CAP_SYS_PTRACE is missing, or Linux is older than 5.6
+ * Copies the descriptors that the keepers hold.
+ * @throws KernelError if CAP_SYS_PTRACE is missing, or Linux is older than 5.6
  */
 export function takeUpEnds(keepers: readonly KeeperRecord[]): StreamEnds {
   const ends = { ...NONE }
@@ -96,7 +96,7 @@ export function endKeeper({ pid, start }: KeeperRecord): void {
   if (isProcess(pid, start)) signalProcess(pid, 'SIGKILL')
 }
 
-/** In the task's group and network, where all that is left of a task is found. */
+/** Starts a keeper in the task's cgroup and network namespace, where the cleanup finds all processes of a task. */
 function keep(holds: KeeperRecord['holds'], { cgroup, netns }: Home, first: number, second?: number): KeeperRecord {
   if (cgroup !== null) makeCgroup(cgroup)
   const nowhere = openSync('/dev/null', 'r+')
@@ -111,7 +111,7 @@ function keep(holds: KeeperRecord['holds'], { cgroup, netns }: Home, first: numb
   }
 }
 
-/** Programs open their terminal by its name, too. */
+/** Sets the terminal's owner, because programs also open it by name. */
 function giveTerminal(path: string, user: string): void {
   chownSync(path, resolveUser(user, HOST_ROOT).uid, statSync(path).gid)
 }

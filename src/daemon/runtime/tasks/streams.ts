@@ -47,7 +47,7 @@ export class StreamsOfTasks {
     }) })
   }
 
-  /** Start a task with what it is to have. */
+  /** Starts a task with the terminal, pipes or log that it needs. */
   around(task: TaskRecord, home: Home, { awaitsClient, window }: Pick<TaskSpec, 'awaitsClient' | 'window'>,
     start: (given: Streams) => Started): Started {
     if (!hasStreams(task)) {
@@ -81,7 +81,9 @@ export class StreamsOfTasks {
     }
   }
 
-  /** Of a task from before a restart, also of one that has ended since: it may have written more. */
+  /**
+   * Adopts the streams of a task from before a restart, even if it has exited since, because it may have written more.
+   */
   takeUp(task: TaskRecord, home: Home): void {
     void this.#copier.takeOver()
     if (!hasStreams(task)) return
@@ -117,7 +119,7 @@ export class StreamsOfTasks {
     this.#copier.applyLimit()
   }
 
-  /** @throws ConflictError it has ended, or has neither terminal nor stdin */
+  /** @throws ConflictError if it has exited, or has neither a terminal nor stdin */
   attach(task: TaskRecord, client: AttachedClient): TaskStdio {
     const streams = this.#tasks.get(task.id)
     if (streams === undefined) {
@@ -138,27 +140,29 @@ export class StreamsOfTasks {
 
   resize(task: TaskRecord, window: WindowSize): void {
     this.#tasks.get(task.id)?.resize(window)
-    // crun copies between our terminal and one of its own, which it does not resize before version 1.8.7.
+    // crun copies between the daemon's terminal and one of its own, which it does not resize before version 1.8.7.
     if (task.rootfs !== null && task.pid !== null) resizeBelow(task.pid, window)
   }
 
-  /** Settles when the end of the task may be told: who started it to be attached has come, or will not. */
+  /** Resolves when the task's exit may be reported: the client that started it has attached, or never will. */
   async met({ id }: Pick<TaskRecord, 'id'>): Promise<void> {
     await this.#tasks.get(id)?.met
   }
 
-  /** Its process has ended: what it has written last is ours to read, and nobody else need hold it. */
+  /** Call when its process has exited. The daemon reads the remaining output, so the keepers are no longer needed. */
   release(task: TaskRecord): void {
     task.keepers.forEach(endKeeper)
     this.#records.update(task, { keepers: [] })
   }
 
-  /** Its process has ended. Settles when what that wrote is in the log, unless the daemon reads it: see end(). */
+  /**
+   * Call when its process has exited. Resolves when its output is in the log, unless the daemon reads it: see end().
+   */
   async flush(task: TaskRecord, home: Home): Promise<void> {
     if (!this.#tasks.has(task.id)) await this.#copier.end(logPath(home.directory))
   }
 
-  /** No process of the task is left. */
+  /** Call when no process of the task is left. */
   async end(task: TaskRecord, home: Home): Promise<void> {
     const streams = this.#tasks.get(task.id)
     this.#tasks.delete(task.id)
@@ -168,7 +172,7 @@ export class StreamsOfTasks {
     await this.#copier.end(logPath(home.directory))
   }
 
-  /** Tasks live on. Those with a terminal or stdin wait when they have written more than it holds. */
+  /** Tasks keep running. One with a terminal or stdin blocks once its output fills the buffer. */
   async close(): Promise<void> {
     const all = [...this.#tasks.values()]
     this.#tasks.clear()

@@ -1,4 +1,4 @@
-// What a task writes and reads through pipes, with clients that are quick, slow, or too many.
+// A task's input and output through pipes, with clients that are quick, slow, or too many.
 import { closeSync, mkdtempSync, readFileSync, readSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -32,7 +32,7 @@ function streamsOf(t: ExecutionContext, clientAfter: Promise<unknown> | null = n
   return { kept, streams, stdout: output.to, stderr: errors.to, over, written: () => readFileSync(logPath, 'utf8') }
 }
 
-/** Takes what it gets at once, or when `room` says so. */
+/** A client that accepts output at once, or when `room` resolves. */
 function clientOf(room: Promise<void> = Promise.resolve()) {
   const got: string[] = []
   const client: AttachedClient = {
@@ -52,7 +52,7 @@ async function until(holds: () => boolean): Promise<void> {
   }
 }
 
-test('all who are attached get all, and so does the log', async t => {
+test('every attached client gets all output, and so does the log', async t => {
   const { over, stderr, stdout, streams, written } = streamsOf(t)
   const [one, two] = [clientOf(), clientOf()]
   streams.attach(one.client)
@@ -94,7 +94,7 @@ test('the wait for the first client begins when the task is set up', async t => 
   await streams.close()
 })
 
-test('a client that takes nothing makes the task wait, but not its end', async t => {
+test("a client that reads nothing blocks the task's output, but not its end", async t => {
   const { over, stdout, streams, written } = streamsOf(t)
   const slow = clientOf(new Promise(() => {}))
   streams.attach(slow.client)
@@ -108,7 +108,7 @@ test('a client that takes nothing makes the task wait, but not its end', async t
   t.is(written(), 'onetwo')
 })
 
-test('who lets go of a task loses nothing of what it has read', async t => {
+test("closing a task's streams loses nothing that was already read", async t => {
   const { kept, over, stdout, streams, written } = streamsOf(t)
   const slow = clientOf(new Promise(() => {}))
   streams.attach(slow.client)
@@ -127,7 +127,7 @@ test('who lets go of a task loses nothing of what it has read', async t => {
   t.is(written() + rest.toString('utf8', 0, octets), sent, 'what was not read is still in the pipe')
 })
 
-test('no more than so many', async t => {
+test('the number of attached clients is limited', async t => {
   const { over, streams } = streamsOf(t)
   for (let n = 0; n < ATTACHED_MAX; n += 1) streams.attach(clientOf().client)
   t.throws(() => streams.attach(clientOf().client), { code: 'TM_LIMIT', message: /^limit of 16 clients/ })

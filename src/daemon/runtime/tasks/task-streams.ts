@@ -1,5 +1,5 @@
-// The terminal of a task, or its stdin, stdout and stderr as pipes: what it writes goes to its log and to
-// all who are attached, and what they type to it. The slowest of them sets the pace, the task waits then.
+// The terminal of a task, or its stdin, stdout and stderr as pipes. Its output goes to its log and to all attached
+// clients, and their input goes to the task. The slowest reader sets the pace, and the task blocks meanwhile.
 import { Socket } from 'node:net'
 import { ReadStream } from 'node:tty'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -15,13 +15,13 @@ import type { AttachedClient, OutputName, TaskStdio, WaitView } from './views.ts
 import type { LogSink } from './log-sink.ts'
 import { closeEnds, type StreamEnds } from './stream-ends.ts'
 
-/** Of one task at one time. */
+/** The most clients attached to one task. */
 export const ATTACHED_MAX = 16
-/** Who starts a task to be attached to it is not waited for any longer. */
+/** How long to wait for the client that started a task in order to attach to it. */
 export const FIRST_CLIENT_MS = 10_000
 /** The remaining output is in the log by then, unless its copier hangs or a process outside the task holds a pipe. */
 const DRAIN_MS_MAX = 10_000
-/** A terminal does not say when there is room for more input. */
+/** A terminal does not signal when it can take more input, so it is polled. */
 const FULL_TERMINAL_LOOK_MS = 5
 
 type Parts = Needs<'log' | 'clock'> & Readonly<{
@@ -66,7 +66,7 @@ export class TaskStreams {
     this.#isRead.catch(error => this.#complain(error))
   }
 
-  /** Settles when nobody is waited for any more who is to see all from the beginning. */
+  /** Resolves when the wait for the first client, which must see all output, is over. */
   get met(): Promise<void> {
     return this.#met.promise
   }
@@ -91,7 +91,7 @@ export class TaskStreams {
     if (this.#ends.terminal !== null) setWindow(this.#ends.terminal, window)
   }
 
-  /** No process of the task is left: pass on what it wrote last, and tell who is attached. */
+  /** Call when no process of the task is left. Passes on its last output, and notifies the attached clients. */
   async end(how: WaitView): Promise<void> {
     this.#met.resolve()
     this.#ending.abort()
@@ -100,7 +100,9 @@ export class TaskStreams {
     await this.close()
   }
 
-  /** Let go of it; the task lives on. What was read and not passed on yet is still in its log. */
+  /**
+   * Closes the streams, and leaves the task running. Output that was read but not yet passed on still reaches its log.
+   */
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -123,7 +125,7 @@ export class TaskStreams {
     if (!await settlesWithin(work, DRAIN_MS_MAX, this.#clock)) this.#log.warn(`timed out ${what}`)
   }
 
-  /** Settles when nobody writes there any more. */
+  /** Resolves when no process has the descriptor open for writing any more. */
   async #read(from: OutputName, fd: number | null): Promise<void> {
     if (fd === null) return
     const isTerminal = this.#ends.terminal !== null
@@ -146,7 +148,9 @@ export class TaskStreams {
     if (crun !== null) await this.#pass(from, crun.rest)
   }
 
-  /** Settles when all have taken it; once the task has ended only the log is waited for. */
+  /**
+   * Resolves when the log and all clients have accepted the output. After the task's end, it waits only for the log.
+   */
   async #pass(from: OutputName, octets: Buffer): Promise<void> {
     if (octets.length === 0) return
     const taken = Promise.all([...this.#clients].map(client => client.output(from, octets)))
@@ -157,7 +161,7 @@ export class TaskStreams {
     })
   }
 
-  /** In the log, in the order in which it came. */
+  /** Writes to the log, in arrival order. */
   #keep(from: OutputName, octets: Buffer): Promise<void> {
     this.#kept = this.#kept.then(() => this.#sink.write(from, octets)).catch(error => this.#complain(error))
     return this.#kept
@@ -176,7 +180,7 @@ export class TaskStreams {
     }
   }
 
-  /** Who is attached sees all, also when the disk takes nothing. */
+  /** Attached clients still see all output if the disk is full. */
   #complain(error: unknown): void {
     if (!this.#isClosed && this.#once.isNew('log', String(error))) {
       this.#log.warn({ err: error }, 'failed to write task output to log')

@@ -1,4 +1,4 @@
-// Volumes on disk: whole ones have a name, and those that have files keep them.
+// Volumes on disk: only complete ones have a name, and those that have files keep them.
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,7 +14,7 @@ function storeIn(t: ExecutionContext) {
   return { state, store: new VolumeStore(state), work: () => readdirSync(`${state}/volumes/.work`) }
 }
 
-test('what is prepared is no volume until it has a name', async t => {
+test('a prepared directory is not a volume until it has a name', async t => {
   const { state, store, work } = storeIn(t)
   t.deepEqual(store.names(), [])
   const prepared = store.prepare(OWNER)
@@ -32,7 +32,7 @@ test('what is prepared is no volume until it has a name', async t => {
   t.deepEqual([work(), store.names()], [[], ['data']])
 })
 
-test('an empty one takes in files, and one that has some keeps them', async t => {
+test('an empty volume is populated, and one with files keeps them', async t => {
   const { state, store } = storeIn(t)
   await store.settle('data', ABOUT, store.prepare(OWNER))
   t.true(store.isEmpty('data'))
@@ -50,7 +50,7 @@ test('an empty one takes in files, and one that has some keeps them', async t =>
   await t.throwsAsync(store.copy(`${state}/none`), { message: /none.*No such file/ })
 })
 
-test('one that is removed is gone at once, and its files are', async t => {
+test('a removed volume is gone at once, and its files are deleted', async t => {
   const { store, work } = storeIn(t)
   await store.settle('data', ABOUT, store.prepare(OWNER))
   const [directory] = await store.remove('data')
@@ -69,7 +69,7 @@ test('several are removed together, and none of them counts as lost', async t =>
   t.deepEqual([store.names(), store.lostNames(), work()], [['kept'], [], []])
 })
 
-test('a folder that somebody has put there is a volume, and other names are none', t => {
+test('a directory created by hand is a volume, if its name is valid', t => {
   const { state, store } = storeIn(t)
   mkdirSync(`${state}/volumes/by-hand/_data`, { recursive: true })
   t.like(store.find('by-hand'), { labels: {}, isOwn: false })

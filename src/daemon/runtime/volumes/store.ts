@@ -1,5 +1,5 @@
-// Volumes on disk: VOLUMES/NAME/_data has the files, volume.json beside it what is known of them. One
-// is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
+// Volumes on disk: VOLUMES/NAME/_data has the files, and volume.json beside it the metadata. A volume is built
+// elsewhere and then renamed, so everything with a name is complete; removal takes the name away first.
 import { chmodSync, chownSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync, type Stats, statSync } from 'node:fs'
 import { z } from 'zod'
 import { makeDirectoryWith, saveFile, syncPath } from '../../../base/durable-files.ts'
@@ -17,7 +17,7 @@ import { removeTree } from '../../../kernel/process/remove-tree.ts'
 import { runTreeCommand } from '../../../kernel/process/tree-command.ts'
 import { Disk } from '../../store/disk.ts'
 
-/** Of one node. */
+/** The most volumes on one node. */
 export const VOLUMES_MAX = 4096
 /** How long files may be copied into a new volume. */
 export const COPY_MS_MAX = 600_000
@@ -28,13 +28,13 @@ const FACTS = 'volume.json'
 const USES = 'uses.json'
 /** Beside the volumes: a copy of the uses of each, by which its loss is noticed. */
 const USED = 'used-volumes'
-/** No name of a volume begins so: here they are made and taken apart. */
+/** Volumes are built and deleted here. No volume name starts with a dot. */
 const WORKSHOP = '.work'
 
 const facts = z.object({
   createdAt: z.string(),
   labels: z.record(z.string(), z.string()).default({}),
-  /** Nobody has named it: it goes with its task. */
+  /** An anonymous volume, which is removed with its task. */
   isOwn: z.boolean().default(false),
   /** With these, its data is not here: mounted.ts. */
   options: volumeOptions.optional(),
@@ -43,12 +43,15 @@ export type VolumeFacts = z.output<typeof facts>
 
 const volumesFolder = (state: string): string => `${state}/volumes`
 
-/** The folder that tasks see. @param state the state folder of the daemon */
+/**
+ * The directory that tasks see.
+ * @param state the daemon's state directory
+ */
 export function volumeData(state: string, name: string): string {
   return dataIn(`${volumesFolder(state)}/${name}`)
 }
 
-/** @param folder of a volume, or one that is prepared for one */
+/** @param folder the directory of a volume, or one that is prepared for a volume */
 export const dataIn = (folder: string): string => `${folder}/${DATA}`
 
 export class VolumeStore {
@@ -85,11 +88,11 @@ export class VolumeStore {
     return volumeData(this.#state, name)
   }
 
-  /** null: there is no such volume. */
+  /** Returns null if there is no such volume. */
   find(name: string): VolumeFacts | null {
     const found = VOLUME_NAME.test(name) ? statSync(`${this.#folder}/${name}`, { throwIfNoEntry: false }) : undefined
     if (found === undefined) return null
-    // Without valid facts, somebody has put it there by hand.
+    // A directory without valid metadata was created by hand.
     return parseJson(readOrEmpty(`${this.#folder}/${name}/${FACTS}`), facts)
       ?? { createdAt: found.birthtime.toISOString(), labels: {}, isOwn: false }
   }
@@ -117,7 +120,7 @@ export class VolumeStore {
     await this.#disk.lastJob
   }
 
-  /** A service has used it, and its directory is gone although nobody removed the volume. */
+  /** Whether a service has used the volume, and its directory is gone although the volume was never removed. */
   isLost(name: string): boolean {
     return VOLUME_NAME.test(name) && this.find(name) === null
       && (this.#expected.has(name) || isThere(`${this.#used}/${name}`))
@@ -142,7 +145,7 @@ export class VolumeStore {
     this.#expected.clear()
   }
 
-  /** Their absence is no loss from now on. */
+  /** From now on, their absence does not count as a loss. */
   forget(...names: string[]): Promise<void> {
     return this.#change(names, () => this.#forget(names))
   }
@@ -177,7 +180,10 @@ export class VolumeStore {
     return !unlessMissing(() => firstNames(this.dataOf(name), 1))?.length
   }
 
-  /** A folder of the same owner and permissions, as long as it has no name. @returns its path */
+  /**
+   * Prepares an unnamed, empty volume directory with this owner and mode.
+   * @returns its path
+   */
   prepare({ gid, mode, uid }: Pick<Stats, 'gid' | 'mode' | 'uid'>): string {
     const at = this.#makeWorkFolder()
     mkdirSync(dataIn(at))
@@ -186,7 +192,10 @@ export class VolumeStore {
     return at
   }
 
-  /** The same with all files of `source`. @throws Error by cp(1), or when it takes too long */
+  /**
+   * Prepares one with all files of `source`.
+   * @throws Error if cp(1) fails or times out
+   */
   async copy(source: string): Promise<string> {
     const at = this.#makeWorkFolder()
     for (const command of ['cp -aT -- "$1" "$2"', 'sync -f -- "$2"']) {
@@ -199,9 +208,9 @@ export class VolumeStore {
   }
 
   /**
-   * Make a volume, or fill an empty one; what has files stays as it is.
-   * @param prepared of prepare() or copy()
-   * @throws LimitError there are VOLUMES_MAX
+   * Creates a volume, or fills an empty one. One that has files is unchanged.
+   * @param prepared from prepare() or copy()
+   * @throws LimitError if there are already VOLUMES_MAX
    */
   settle(name: string, about: VolumeFacts, prepared: string): Promise<void> {
     return this.#change([name], () => this.#settle(name, about, prepared))
@@ -255,7 +264,7 @@ export class VolumeStore {
     return gone
   }
 
-  /** Take away what has no name. */
+  /** Deletes an unnamed directory. */
   drop(prepared: string): Promise<void> {
     return removeTree(prepared)
   }
@@ -265,7 +274,7 @@ export class VolumeStore {
     this.drop(at).catch(() => {})
   }
 
-  /** What a daemon before left half-made. */
+  /** Deletes the unfinished directories of an earlier daemon. */
   async sweep(): Promise<void> {
     const workshop = `${this.#folder}/${WORKSHOP}`
     await Promise.all((unlessMissing(() => readdirSync(workshop)) ?? []).map(name => this.drop(`${workshop}/${name}`)))

@@ -1,4 +1,4 @@
-// What the daemon shows of volumes, and what it can be asked to do with them.
+// The views of volumes, and the operations on them.
 import { z } from 'zod'
 import { type VolumeOptions, volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { STORAGE_KINDS } from '../../../cluster/services/spec/volume-storage.ts'
@@ -16,7 +16,7 @@ export const volumeShape = z.strictObject({
   services: z.array(z.string()).optional()
     .describe('Names of the services whose current or previous spec mounts the volume; absent if there are none'),
 }).meta({ id: 'Volume' })
-/** A folder that outlives tasks, on this node. */
+/** A directory on this node that outlives tasks. */
 export interface VolumeView extends z.output<typeof volumeShape> {}
 
 export const clusterVolumeShape = z.strictObject({
@@ -35,20 +35,23 @@ export type VolumeSpec = {
 }
 
 export type VolumePruneSpec = {
-  /** Also those with a name. */
+  /** Also prune named volumes. */
   all: boolean
-  /** "KEY" or "KEY=VALUE": only those with all of these, and none of the others. */
+  /** "KEY" or "KEY=VALUE": only volumes with all of `labels` and none of `labelsNot`. */
   labels: string[]
   labelsNot: string[]
 }
 
-/** Everything that can be asked about the volumes of this node. */
+/** All operations on this node's volumes. */
 export interface VolumeControl {
   list(): VolumeView[]
   get(name: string): VolumeView
-  /** One that is there already stays as it is. @throws ConflictError if it has other options */
+  /**
+   * An existing volume is unchanged.
+   * @throws ConflictError if it has other options
+   */
   create(spec: VolumeSpec): Promise<VolumeView>
-  /** @throws ConflictError that names who uses it */
+  /** @throws ConflictError that names what uses the volume */
   remove(name: string): Promise<void>
   /** Removes volumes that no task or service needs. */
   prune(spec: VolumePruneSpec): Promise<{ names: string[]; bytes: number }>

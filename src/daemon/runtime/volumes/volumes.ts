@@ -1,4 +1,4 @@
-// The volumes of this node: who uses them, and what people ask of them.
+// The volumes of this node: which tasks use them, and the API operations on them.
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { hasLabel } from '../../../base/labels.ts'
@@ -23,7 +23,7 @@ type Parts = Needs<'config' | 'log' | 'state'>
 
 type Transfer = 'exported' | 'imported' | 'removed'
 
-/** Of a volume that nobody has prepared: Docker's. */
+/** Docker's owner and mode for a volume without initial content. */
 export const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
 
 export class Volumes {
@@ -77,12 +77,12 @@ export class Volumes {
     return nodes.length === 0 ? '' : `; it is on ${shortList(nodes.map(node => node.name).sort())}`
   }
 
-  /** Where its files are; while it has no name, in the folder that was prepared for it. */
+  /** Where a volume's files are. Until it has its name, they are in the prepared directory. */
   dataOf(name: string, prepared?: string): string {
     return prepared === undefined ? this.store.dataOf(name) : dataIn(prepared)
   }
 
-  /** It has no files, and no task that could be about to write some. */
+  /** Whether it has no files, and no task that could be about to write some. */
   isNew(name: string): boolean {
     return this.store.find(name) === null || !this.#users.has(name) && this.store.isEmpty(name)
   }
@@ -106,9 +106,8 @@ export class Volumes {
   }
 
   /**
-   * Make the volumes of a task that is about to begin, or let them be. In its turn, when the task is
-   * written down.
-   * @param prepared folders by volume
+   * Creates the volumes of a task that is about to start, unless they exist. Runs in the change that records the task.
+   * @param prepared directories by volume
    */
   async settleFor(task: TaskRecord, prepared: ReadonlyMap<string, string>): Promise<void> {
     for (const { driverOptions: options, isOwn = false, labels = {}, source = '', type } of task.mounts) {
@@ -175,7 +174,7 @@ export class Volumes {
     return [...this.#reserved].some(names => names.includes(name))
   }
 
-  /** Names of the tasks that have it, ended ones too. */
+  /** The names of the tasks that use the volume, including exited ones. */
   usersOf(name: string): string[] {
     return [...this.#users.get(name) ?? []]
   }
@@ -196,7 +195,7 @@ export class Volumes {
     return this.get(name)
   }
 
-  /** @param prepared null: it is to be empty */
+  /** @param prepared null for an empty volume */
   async settle(name: string, about: VolumeFacts, prepared: string | null): Promise<void> {
     const folder = prepared ?? this.store.prepare(EMPTY_FOLDER)
     try {
@@ -234,7 +233,7 @@ export class Volumes {
     }
   }
 
-  /** What was made for this task alone goes with it. */
+  /** Removes the task's anonymous volumes. */
   async removeOwn(task: Pick<TaskRecord, 'mounts'>): Promise<void> {
     const own = task.mounts.filter(({ isOwn, type }) => type === 'volume' && isOwn === true)
     for (const { source = '' } of own) {
@@ -261,7 +260,7 @@ export class Volumes {
     return names
   }
 
-  /** Of those that store their data here. */
+  /** The sizes of the volumes that store their data here. */
   sizesOf(volumes: readonly VolumeView[]): Promise<Sizes> {
     return directorySizes(volumes.filter(({ options }) => options === undefined).map(({ name }) => name),
       name => this.store.dataOf(name))
@@ -281,12 +280,12 @@ export class Volumes {
         options: present({ ...options, o: options.o && withoutPasswords(options.o) }) } }
   }
 
-  /** Take away what was prepared, if no volume has it. */
+  /** Deletes a prepared directory, unless it has become a volume. */
   drop(prepared: string): void {
     this.#clear(this.store.drop(prepared))
   }
 
-  /** Files that have no name any more: the next daemon tries again. */
+  /** If deleting unnamed files fails, the next daemon tries again. */
   #clear(going: Promise<void>): void {
     going.catch(error => this.#parts.log.warn({ err: error }, 'failed to delete data of removed volume'))
   }

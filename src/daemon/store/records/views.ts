@@ -1,4 +1,4 @@
-// What the daemon shows of sealed networks.
+// The views of encrypted networks.
 import { z } from 'zod'
 import { time } from '../../common/view-parts.ts'
 

@@ -1,5 +1,5 @@
-// Where frames of other nodes are lost that do not get in here: libpcap sees what a device receives before
-// any filter does.
+// Finds where frames from other nodes are lost when they do not reach the daemon. libpcap sees what a device receives
+// before any firewall does.
 import { type Clock, sleep } from '../../../../base/clock.ts'
 import { familyOf } from '../../../../base/ip.ts'
 import { ipOfOctets } from '../../../../kernel/ip-octets.ts'
@@ -13,12 +13,12 @@ import type { TunnelFault } from '../../../orchestrator/membership/tunnel-words.
 import { type Check, currentAddress, described, type DoctorParts, findingsOf } from '../check.ts'
 
 const NAME = 'arrival'
-/** A closed tunnel is probed each three seconds. */
+/** A closed tunnel is probed every three seconds. */
 const WITNESS_MS = 4000
 const LOOK_MS = 50
 /** Time for the daemon to handle a probe that has arrived; the whole check stays within CHECK_MS_MAX. */
 const RECHECK_MS = 500
-/** Where the source address begins and ends in a frame. */
+/** The start and end of the source address in a frame. */
 const IPV4_SOURCE = [26, 30] as const
 const IPV6_SOURCE = [22, 38] as const
 
@@ -32,7 +32,7 @@ export const arrival: Check = {
       .filter(({ from, source, to }) => source === null && from !== to
         && [state.link?.dataAddress.advertised, plane.underlay.address6].includes(to.address))
     const closed = closedNow()
-    // Where nobody has probed it the rules tell, as far as they can be understood.
+    // Without a probe result, the firewall rules decide, as far as they can be interpreted.
     const byRules = status.obstacles.filter(({ hinders }) => hinders === 'tunnels').map(({ help, reason }) =>
       ({ text: `tasks on other nodes cannot reach tasks on this node: ${reason}`, mend: help.join('\n') }))
     if (closed.length === 0) return findingsOf(NAME, parts, byRules)
@@ -75,7 +75,10 @@ export async function remainingFaults(before: readonly TunnelFault[], current: (
   }
 }
 
-/** Of which of these addresses datagrams for the tunnel arrive at the device. @throws AbsentError it cannot be looked at */
+/**
+ * Those of the addresses from which tunnel datagrams arrive at the device.
+ * @throws AbsentError if capturing is not possible
+ */
 async function sourcesSeen(parts: DoctorParts, addresses: readonly string[], signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const { clock, config, plane } = parts

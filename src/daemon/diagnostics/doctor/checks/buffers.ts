@@ -1,13 +1,13 @@
-// Datagrams of tunnels and frames of tasks that the kernel drops, for nobody reads them in time.
+// Tunnel datagrams and task frames that the kernel drops because they are not read in time.
 import type { Config } from '../../../common/config.ts'
 import { WORKERS_MAX } from '../../../../path/steering.ts'
 import { type Check, described, findingsOf, type Problem, settingText, TOO_YOUNG } from '../check.ts'
 import type { Growth } from '../history.ts'
 
 const NAME = 'buffers'
-/** Part that hurts: TCP finds its rate by losing a little. */
+/** The loss ratio that does harm. TCP needs a little loss to find its rate. */
 const LOST_PART = 0.001
-/** Part of a processor; the rest goes to the kernel between two looks. */
+/** The share of a CPU that counts as saturated; the kernel uses the remainder between two polls. */
 const FULL_LOAD = 0.9
 
 export const buffers: Check = {

@@ -1,4 +1,4 @@
-// The certificate of this node. It is renewed long before its end, unless no manager answers.
+// This node's certificate. It is renewed long before it expires, unless no manager responds.
 import { plural } from '../../../../base/text.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 import { duplicateProblems } from './membership.ts'

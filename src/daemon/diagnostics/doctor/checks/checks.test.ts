@@ -1,4 +1,4 @@
-// What checks say of facts that are handed in: nothing of what is well, and the words that mend the rest.
+// The findings of checks for given facts: none for a healthy state, and a fix for each problem.
 import test from 'ava'
 import type { ServiceTaskView, ServiceView } from '../../../orchestrator/services/views.ts'
 import type { StatusView } from '../../status/views.ts'
@@ -40,7 +40,7 @@ for (const [what, aheadMs, told] of clockRows) {
 const sample = (atMs: number, drops: Record<string, number>, frames: number, workerMs: number): Sample => ({ atMs, drops,
   counters: { 'frames.underlay_in': frames, 'frames.tap_in': frames }, strayed: 3, workersMs: new Map([['48', workerMs]]) })
 
-test('losses count when they grow, and hurt', t => {
+test('losses count when they grow and are large enough to do harm', t => {
   const before = sample(0, { underlay_receive_full: 5000 }, 0, 100)
   const plane = { workers: 1 }
   t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 5000 }, 9, 200)), plane), [])
@@ -52,7 +52,7 @@ test('losses count when they grow, and hurt', t => {
   t.regex(busy!.mend, /reduce the load/, 'one more worker would have no processor either')
 })
 
-test('what netstat says of rp_filter', t => {
+test('rp_filter drops are read from netstat', t => {
   t.is(strayedOf('TcpExt: A IPReversePathFilter B\nTcpExt: 1 12 3\nIpExt: X\nIpExt: 4\n'), 12)
   t.is(strayedOf(''), 0)
 })
@@ -68,7 +68,7 @@ test('certificates, releases', t => {
   t.deepEqual(olderNodes([node('a', '0.2.0-dev'), node('b', '0.2.0')]).map(one => one.node), ['a'])
 })
 
-test('what is down, what has a port, which rule is gone, what is left', t => {
+test('down nodes, port holders, missing rules and leftovers', t => {
   const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
   t.regex(downWords('daemon', place, '').mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
   t.regex(downWords('refused', place, '').mend, /^systemctl start tapmesh/)
@@ -161,7 +161,7 @@ test('milder cases lower the severity to a warning', t => {
   ]) t.deepEqual(pair, ['warning', undefined])
 })
 
-test('what status complains of is found, and once', t => {
+test('each problem in the status is found once', t => {
   const status = { obstacles: [], lastCluster: null, unsaved: [], underlay: { device: 'eth1', fault: null },
     wayOut: { state: 'open', reason: null } } as unknown as StatusView
   t.deepEqual(complaints(status), [])

@@ -1,9 +1,9 @@
-// Clocks that differ: certificates and rows have a time in them. Each message between nodes tells the
-// time of its sender; where several agree, the others are wrong.
+// Clock skew, which matters because certificates and rows contain times. Each message between nodes carries its
+// sender's time; if several clocks agree, the others are wrong.
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'clocks'
-/** Messages take a moment, and more on a busy machine. */
+/** Allows for message delays, which are longer on a busy machine. */
 const APART_MS = 10_000
 
 type Clock = Readonly<{ node: string; aheadMs: number }>
@@ -20,10 +20,10 @@ export const clocks: Check = {
   },
 }
 
-/** @param all of them, the first being our own, by which the others are told */
+/** @param all the clocks; the first is this node's, and the others are relative to it */
 export function wrongClocks(all: readonly Clock[]): Problem[] {
   const sorted = all.map(({ aheadMs }) => aheadMs).sort((a, b) => a - b)
-  // Of two nobody knows which one is wrong: then ours is taken for right.
+  // With two clocks it is unknown which is wrong, so this node's is taken as right.
   const middleMs = all.length < 3 ? 0 : sorted[(sorted.length - 1) >> 1]!
   const than = all.length < 3 ? all[0]!.node : 'most other nodes'
   return all.filter(({ aheadMs }) => Math.abs(aheadMs - middleMs) > APART_MS).map(({ aheadMs, node }) => {

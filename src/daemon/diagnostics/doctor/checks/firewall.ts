@@ -1,4 +1,4 @@
-// What firewalls and settings of this host keep from working, as `tapmesh status` says it.
+// Features that this host's firewalls and settings block, as `tapmesh status` reports them.
 import type { ObstacleView } from '../../firewall/views.ts'
 import { type Check, described, findingsOf } from '../check.ts'
 

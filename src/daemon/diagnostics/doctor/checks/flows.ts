@@ -11,9 +11,9 @@ const NAME = 'flows'
 
 type Table = Readonly<{
   title: string
-  /** The use from which it gets a warning without any loss. */
+  /** The fill level from which it gets a warning, even without any loss. */
   warnFrom?: number
-  /** Its drop reason. If that has other causes too, it counts only from the use `dropsFrom`. */
+  /** Its drop reason. If that has other causes too, it counts only from the fill level `dropsFrom`. */
   drop?: string
   dropsFrom?: number
   evictions?: readonly [counter: string, noun: string]

@@ -21,7 +21,7 @@ export const forwarding: Check = {
   },
 }
 
-/** Another program cannot tell this setting from one that forwards everything. */
+/** Another program cannot distinguish this setting from one that forwards everything. */
 function maskedRouter(dropped: number): Problem {
   return {
     severity: 'warning',

@@ -1,4 +1,4 @@
-// Packet workers that go on with tables of before.
+// Packet workers that still use outdated forwarding tables.
 import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'generation'

@@ -5,7 +5,7 @@ import type { PeerView } from '../../../orchestrator/membership/views.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'gossip'
-/** A machine that is busy is not heard for a moment. */
+/** A busy machine can be silent for a moment. */
 const LASTING_MS = 3000
 const LOOK_MS = 300
 
@@ -29,7 +29,7 @@ export const gossip: Check = {
       if (reason === 'translated') return sourceProblem(peers.get(peer), self) ?? []
       const [from, to] = reason === 'silent' ? [peer, self] : [self, peer]
       const port = config.mesh.port
-      // Both ends say the same, so that it is told once.
+      // Both ends produce the same finding, so that it is reported once.
       return { node: `${from} → ${to}`, text: `gossip to UDP port ${port} does not arrive`,
         mend: `allow UDP port ${port} from ${from} on ${to}` }
     }))

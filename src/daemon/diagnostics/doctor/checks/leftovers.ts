@@ -1,4 +1,4 @@
-// What is left of tasks that no row names any more.
+// Leftovers of tasks that no longer have a row.
 import { plural } from '../../../../base/text.ts'
 import { undeletedTrees } from '../../../../kernel/process/remove-tree.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'

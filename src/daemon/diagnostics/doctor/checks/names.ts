@@ -1,4 +1,4 @@
-// Name servers of the host that do not answer, where tasks have asked for names of the outside in vain.
+// The host's name servers that do not respond, if tasks have failed to resolve external names.
 import { randomInt } from 'node:crypto'
 import { settlesWithin } from '../../../../base/promises.ts'
 import { CLASS_IN, type Query, TYPE_NS, writeQuery } from '../../../../cluster/dns/message.ts'
@@ -10,7 +10,7 @@ const NAME = 'names'
 const FIX = 'list a working name server in /etc/resolv.conf'
 const ANSWER_MS = 2000
 const DATAGRAM_OCTETS = 1232
-/** Who serves the root: every name server that helps anybody knows it. */
+/** A query for the root's NS records, which every working resolver can serve. */
 const QUESTION: Query = {
   id: 0, name: '', type: TYPE_NS, class: CLASS_IN, question: Buffer.from([0, 0, TYPE_NS, 0, CLASS_IN]),
   edns: null, isRecursionDesired: true, isAuthenticWanted: false, isCheckingDisabled: false,
@@ -20,7 +20,7 @@ export const names: Check = {
   ...described(NAME),
   run: async parts => {
     const { counters, dns: { upstreams } } = parts.status
-    // Who never asks needs no name server: a closed network may have none.
+    // If no query has failed, no name server is needed: an isolated network may have none.
     if ((counters['dns.servfail'] ?? 0) === 0) return []
     if (upstreams.length === 0) {
       return findingsOf(NAME, parts, [{ text: '/etc/resolv.conf lists no usable name server', mend: FIX }])

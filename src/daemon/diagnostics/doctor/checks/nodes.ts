@@ -10,7 +10,7 @@ import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Pro
 import { exclusionProblem } from './membership.ts'
 
 const NAME = 'nodes'
-/** For a machine that says nothing at all. */
+/** The timeout for a host that does not respond at all. */
 const ANSWER_MS = 2000
 const WITHOUT_MAJORITY = 'that needs a majority of the managers; if they are gone for good, first run on a manager: '
   + 'tapmesh init --force-new-cluster'
@@ -24,7 +24,7 @@ export const nodes: Check = {
     if (parts.state.link === null) return IN_NO_CLUSTER
     const { records } = parts.state.link
     if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
-    // One that has fallen silent this moment is not called dead yet.
+    // Include nodes that have just fallen silent, and have not been declared dead yet.
     const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
     const all = cluster.nodes()
     const asked = all.filter(({ id, status }) => status !== 'Ready' || silent.has(id))
@@ -98,7 +98,7 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place, 
   }
 }
 
-/** @param place "192.168.56.12:7946", where its gossip arrives, by UDP and TCP */
+/** @param place the node's gossip address for UDP and TCP, such as "192.168.56.12:7946" */
 async function call(place: string, signal: AbortSignal): Promise<Answer> {
   const { promise, resolve } = Promise.withResolvers<Answer>()
   const socket = connect({ host: hostOf(place), port: Number(place.split(':').at(-1)) })

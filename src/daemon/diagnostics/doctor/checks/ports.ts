@@ -1,4 +1,4 @@
-// Published ports that a program of the host has, or another service.
+// Published ports that a host program or another service already uses.
 import { type PortConflict, portLabel } from '../../../../cluster/services/spec/port-claims.ts'
 import { isInUserNamespace } from '../../../../kernel/namespace/user-namespace.ts'
 import { heldPorts } from '../../../../kernel/socket/port-holders.ts'
@@ -11,7 +11,7 @@ export const ports: Check = {
   ...described(NAME),
   run: async parts => {
     const { refused } = parts.ingress.ports
-    // They are looked at every 10 seconds: a program may have ended since.
+    // The ports are retried only every 10 seconds, so the program may have exited since.
     const held = new Set(refused.size === 0 ? [] : heldPorts().map(({ port, protocol }) => `${port}/${protocol}`))
     const inUse = [...refused].filter(([label]) => held.has(label.slice(label.lastIndexOf(':') + 1)))
       .map(([label, holder]) => ({

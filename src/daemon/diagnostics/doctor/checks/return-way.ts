@@ -1,5 +1,5 @@
-// Where the kernel asks whence packets come (rp_filter) it drops those whose answers would leave by
-// another device: tunnels of some nodes, or clients of published ports.
+// Reverse path filtering (rp_filter) drops packets whose replies would leave through another device: tunnel traffic
+// from some nodes, or clients of published ports.
 import { familyOf } from '../../../../base/ip.ts'
 import { readSysctl } from '../../../../kernel/device/sysctl.ts'
 import { links } from '../../../../kernel/netlink/link.ts'
@@ -9,7 +9,7 @@ import { type Check, currentAddress, described, type DoctorParts, findingsOf, ty
 
 const NAME = 'return-way'
 const STRICT = 1
-/** Now and then a packet strays on any network. */
+/** An occasional stray packet is normal on any network. */
 const STRAYED_MIN = 10
 
 export const returnWay: Check = {
@@ -17,7 +17,7 @@ export const returnWay: Check = {
   run: async parts => findingsOf(NAME, parts, [...await lostNodes(parts), ...await strayed(parts)]),
 }
 
-/** Nodes whose tunnels come by the device of the underlay, and have their way back by another one. */
+/** Nodes whose tunnel traffic arrives on the underlay device, but whose return route uses another one. */
 async function lostNodes({ cluster, host, plane, state }: DoctorParts): Promise<Problem[]> {
   const { device } = plane.underlay
   // rp_filter applies only to IPv4.
@@ -36,7 +36,7 @@ async function lostNodes({ cluster, host, plane, state }: DoctorParts): Promise<
   return found
 }
 
-/** Without published ports it is the host's own matter what it drops. */
+/** Without published ports, these drops do not concern tapmesh. */
 async function strayed({ history, host, ingress }: DoctorParts): Promise<Problem[]> {
   const growth = history.growth()
   if (growth === null || growth.strayed < STRAYED_MIN || ingress.published.length === 0) return []
@@ -49,11 +49,11 @@ async function strayed({ history, host, ingress }: DoctorParts): Promise<Problem
 
 const mendOf = (device: string): string => `sysctl -w net.ipv4.conf.${device.replaceAll('.', '/')}.rp_filter=2`
 
-/** ip-sysctl.rst: the higher of both counts. */
+/** The higher of the two values applies: ip-sysctl.rst. */
 function isStrict(device: string): boolean {
   try {
     return Math.max(...['all', device].map(name => readSysctl(['ipv4', 'conf', name, 'rp_filter']))) === STRICT
   } catch {
-    return false // it has gone this moment
+    return false // the device has just been removed
   }
 }

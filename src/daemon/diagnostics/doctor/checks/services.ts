@@ -1,13 +1,13 @@
-// Services that do not run as they are wanted, with what their tasks say.
+// Services that do not run as specified, with the errors of their tasks.
 import { plural } from '../../../../base/text.ts'
 import { CRASH_LOOP_WINDOW_MS } from '../../../../cluster/services/crashes.ts'
 import type { ServiceTaskView, ServiceView } from '../../../orchestrator/services/views.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
 
 const NAME = 'services'
-/** What begins has so long before it counts as missing. */
+/** How long a starting task has before it counts as missing. */
 const BEGINNING_MS = 30_000
-/** Reasons that are told; the command has all of them. */
+/** How many reasons are reported; the suggested command shows all. */
 const FAULTS_MAX = 3
 
 export const services: Check = {
@@ -70,7 +70,7 @@ function missingTasks(service: ServiceView, tasks: readonly ServiceTaskView[], w
     // Why a slot waits now matters more than a failure that may have been repaired.
     const told = all.find(({ error, state }) => state === 'pending' && error !== '') ?? failed
       ?? all.find(({ error }) => error !== '')
-    // What has not failed may only have begun.
+    // A task that has not failed may still be starting.
     if (failed === undefined && !(isOld(all[0]!.stateAt) && isOld(service.updatedAt))) return []
     return [{ name: all[0]!.name, isCrash: told !== undefined && hasCrashed(told),
       why: told?.error || (failed === undefined ? all[0]!.state : `exit code ${failed.exitCode ?? 'unknown'}`) }]

@@ -1,5 +1,5 @@
-// Frames that are lost for their length, or because they travel in trains, while short ones get through: what
-// pings well and then hangs.
+// Frames that are lost because of their length, or because they travel in UDP GSO batches, while short ones get
+// through: ping works, but transfers hang.
 import { type Family, familyOf } from '../../../../base/ip.ts'
 import { SEALED_OVERHEAD_OCTETS, tunnelOverheadOctets } from '../../../../wire/sealed.ts'
 import {
@@ -7,16 +7,16 @@ import {
 } from '../check.ts'
 
 const NAME = 'sizes'
-/** Of a large cluster each node tries the ways to some others: together they look at many. */
+/** In a large cluster each node tests the paths to only a few others; together they cover many. */
 const NODES_TRIED_MAX = 8
-/** Datagrams of each kind; single ones may get lost. */
+/** How many datagrams of each kind are sent, and how many must arrive, because single ones may be lost. */
 const SENT = 8
 const ARRIVED_LEAST = 6
-/** Sizes that are tried at once to find the longest one that passes, each twice. */
+/** How many sizes are tried at once, each twice, to find the longest that passes. */
 const STEPS = 12
 /** The IP and UDP headers. */
 const HEADER_BYTES = { 4: 28, 6: 48 } as const
-/** Shorter paths than this carry no IPv4 that works. */
+/** No working IPv4 path has a smaller MTU. */
 const PATH_LEAST_OCTETS = 600
 
 export const sizes: Check = {
@@ -26,7 +26,7 @@ export const sizes: Check = {
     if (state.link === null) return IN_NO_CLUSTER
     await cluster.lookAtTunnels()
     const open = cluster.peers().filter(({ tunnel }) => tunnel?.out === 'open')
-    // Which ones differs from node to node, and from time to time.
+    // The selection differs between nodes and between runs.
     const tried = open.map(({ id, name }) => ({ id, name, order: Math.random() })).sort((a, b) => a.order - b.order)
       .slice(0, NODES_TRIED_MAX)
     const found = await Promise.all(tried.map(({ id, name }) =>
@@ -51,7 +51,7 @@ async function faultOf({ cluster, config, plane, state, status }: DoctorParts, n
   ]) ?? []
   const self = config.node.name
   const node = `${self} → ${name}`
-  if (short < ARRIVED_LEAST) return null // it loses whatever comes, or does not answer
+  if (short < ARRIVED_LEAST) return null // the peer loses everything, or does not respond
   if (long === 0) {
     const isMeasured = (cluster.peers().find(one => one.name === name)?.pathMtuOctets ?? null) !== null
     const path = await longest(cluster, name, sizeOctets + headerBytes, headerBytes)
@@ -69,7 +69,7 @@ async function faultOf({ cluster, config, plane, state, status }: DoctorParts, n
       + `or disable the offload: ethtool -K ${plane.underlay.device} tx-udp-segmentation off` }
 }
 
-/** The longest packet that gets there, found step by step; `beyond` does not. */
+/** Searches for the longest packet that arrives. One of length `beyond` does not. */
 async function longest(cluster: DoctorParts['cluster'], name: string, beyond: number, headerBytes: number,
 ): Promise<number> {
   let [least, most] = [PATH_LEAST_OCTETS, beyond]

@@ -1,4 +1,4 @@
-// What the daemon itself complains of, as `tapmesh status` has it.
+// The problems that the daemon itself reports in `tapmesh status`.
 import { plural } from '../../../../base/text.ts'
 import { damagedStates } from '../../../store/damaged-states.ts'
 import type { StatusView } from '../../status/views.ts'

@@ -1,5 +1,5 @@
-// Who sends frames of a network here and is no node of it: `unknown_vtep`. Of totals nothing is said, for
-// some are dropped while a node joins.
+// Hosts that send a network's frames here without being members of it: `unknown_vtep`. Totals are not reported, because
+// some such drops are normal while a node joins.
 import { sleep } from '../../../../base/clock.ts'
 import { UNKNOWN_VTEP } from '../../../../path/vtep-numbers.ts'
 import { type Check, described, findingsOf } from '../check.ts'
@@ -14,7 +14,7 @@ export const strangers: Check = {
     const counts = new Map<string, number>()
     let sender = ''
     const stop = plane.tunnel.watches.watch([{ kind: 'dropped' }], records => {
-      // Each drop stands behind the record of how the frame came.
+      // Each drop record follows the record of the frame's arrival.
       for (const { hop, reason, vtep } of records) {
         if (hop !== 'dropped') sender = vtep
         else if (reason === 'unknown_vtep') counts.set(sender, (counts.get(sender) ?? 0) + 1)

@@ -1,4 +1,4 @@
-// Addresses of networks that mean something else on this host.
+// Network subnets that overlap with other uses on this host.
 import { familyOf } from '../../../../base/ip.ts'
 import { INGRESS_NETWORK } from '../../../../cluster/networks/subnets.ts'
 import { hostSubnets, overlapsWith, subnetsOf } from '../../../network/networks/host-subnets.ts'

@@ -1,10 +1,10 @@
-// Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
+// Nodes whose tables have differed for a long time. Small changes travel by UDP, and missed ones by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { WAITS_FOR } from '../../../store/replica/state.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE } from '../check.ts'
 
 const NAME = 'tables'
-/** While many things are made, tables differ for a moment all the time. */
+/** While many objects are being created, tables differ briefly all the time. */
 const APART_MS = 30_000
 
 export const tables: Check = {
@@ -24,7 +24,7 @@ export const tables: Check = {
     }
     const self = config.node.name
     return findingsOf(NAME, parts, history.apartFor(APART_MS).map(peer => {
-      // Both ends say the same, so that it is told once.
+      // Both ends produce the same finding, so that it is reported once.
       const pair = [self, peer].sort()
       const differs = `cluster state has differed for more than ${APART_MS / 1000} s`
       if (Math.abs(cluster.peers().find(({ name }) => name === peer)?.clockAheadMs ?? 0) > FUTURE_MAX_MS) {

@@ -1,4 +1,4 @@
-// Ways between nodes by which no frame gets through, as the probes of the tunnels find them.
+// Paths between nodes that no frame gets through, as tunnel probing finds them.
 import { isBehindNat, type TunnelEnd } from '../../../orchestrator/membership/tunnel-words.ts'
 import { meshAddressOf } from '../../../store/records/addresses.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
@@ -14,7 +14,7 @@ export const tunnels: Check = {
     const hasSeparateDataPath = ({ address, name }: TunnelEnd): boolean => [...nodes.values()]
       .some(row => row.name === name && row.address === address && meshAddressOf(row).host !== address)
     await cluster.lookAtTunnels()
-    // Both ends say the same, so that it is told once.
+    // Both ends produce the same finding, so that it is reported once.
     return findingsOf(NAME, parts, cluster.tunnelFaults().map(({ from, source, to }) => ({
       node: `${from.name} → ${to.name}`,
       ...source === null ? {

@@ -1,4 +1,4 @@
-// Nodes of another release: they work together, but what is new works only where all have it.
+// Nodes of another release. They work together, but a new feature works only once all nodes have it.
 import { compareVersions } from '../../../../base/version.ts'
 import { levelOf } from '../../../../cluster/features/level.ts'
 import type { NodeView } from '../../../orchestrator/membership/views.ts'

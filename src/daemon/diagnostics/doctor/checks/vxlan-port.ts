@@ -1,5 +1,5 @@
-// Who else wants the UDP port of the tunnels: VXLAN devices of the kernel, such as Docker's. Only one of both
-// can have it, so the device cannot come up, or tapmesh does not start next time.
+// Kernel VXLAN devices, such as Docker's, that use the UDP port of the tunnels. Only one can bind it, so either the
+// device cannot come up, or tapmesh fails at its next start.
 import { vxlanDevices } from '../../../../kernel/netlink/vxlan.ts'
 import { type Check, described, findingsOf } from '../check.ts'
 
