@@ -1,15 +1,15 @@
-// One timer for what is to happen later.
+// A single timer that can be rescheduled.
 import type { Cancel, Clock } from './clock.ts'
 
-/** Setting it again moves it. */
+/** Setting it again replaces the earlier time. */
 export interface Alarm {
   set(inMs: number, ring: () => void): void
   clear(): void
 }
 
 /**
- * setTimeout cannot wait longer than 2^31 - 1 ms, and the wall clock may jump meanwhile: whoever
- * waits for longer is woken after this, and finds out what is due.
+ * setTimeout cannot wait longer than 2^31 - 1 ms, and the wall clock may jump meanwhile. So a longer wait ends after
+ * this time, and the caller checks what is due.
  */
 const ALARM_MAX_MS = 60_000
 

@@ -1,4 +1,4 @@
-// Files that are replaced or changed: whole, with the mode that was asked for, and nothing beside.
+// Files are replaced or changed completely, with the requested mode, and leave no temporary file.
 import test from 'ava'
 import {
   closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync,
@@ -14,7 +14,7 @@ function folderOf(t: { teardown: (run: () => void) => void }): string {
   return folder
 }
 
-test('a file is replaced by another one, whatever an attempt before left', t => {
+test('a file is replaced, whatever an earlier attempt left behind', t => {
   const folder = folderOf(t)
   writeFileSync(`${folder}/one`, 'before')
   writeFileSync(`${folder}/one.new`, 'half of an attempt'.repeat(9), { mode: 0o644 })
@@ -27,7 +27,7 @@ test('a file is replaced by another one, whatever an attempt before left', t => 
   closeSync(held)
 })
 
-test('what cannot take its place leaves nothing beside', t => {
+test('a failed rename leaves no temporary file', t => {
   const folder = folderOf(t)
   mkdirSync(`${folder}/one/two`, { recursive: true })
   t.throws(() => replaceFile(folder, { name: 'one', text: 'after', mode: 0o600 }),
@@ -35,7 +35,7 @@ test('what cannot take its place leaves nothing beside', t => {
   t.deepEqual(readdirSync(folder), ['one'])
 })
 
-test('a file that somebody else cannot finish leaves nothing beside', t => {
+test('a failed write leaves no temporary file', t => {
   const folder = folderOf(t)
   writeFileSync(`${folder}/one`, 'before')
   t.throws(() => replaceWith(`${folder}/one`, fresh => {
@@ -54,7 +54,7 @@ const changes: [name: string, before: string | null, after: string][] = [
   ['more octets than letters', 'aa', 'éé'],
 ]
 for (const [name, before, after] of changes) {
-  test(`a file that others hold is changed in its place: ${name}`, t => {
+  test(`a file that others hold open is changed in place: ${name}`, t => {
     const path = `${folderOf(t)}/hosts`
     if (before !== null) writeFileSync(path, before)
     const inode = before === null ? null : statSync(path).ino

@@ -1,4 +1,4 @@
-// Labels as filters ask for them.
+// Matches labels against filters.
 
 /** @param wanted "KEY" or "KEY=VALUE" */
 export function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boolean {

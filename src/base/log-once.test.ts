@@ -1,8 +1,8 @@
-// The same of the same thing is said once, until it is over.
+// A message about a subject is logged once, until the condition ends.
 import test from 'ava'
 import { LOG_ONCE_MAX, LogOnce } from './log-once.ts'
 
-test('what was said last of a thing is not said again', t => {
+test('the last message about a subject is not repeated', t => {
   const once = new LogOnce()
   const said = [['disk', 'full'], ['disk', 'full'], ['net', 'full'], ['disk', 'gone'], ['disk', 'full']]
     .filter(([about, text]) => once.isNew(about!, text))
@@ -13,7 +13,7 @@ test('what was said last of a thing is not said again', t => {
   t.false(once.isNew('net', 'full'))
 })
 
-test('of too many things the one that was said longest ago is forgotten', t => {
+test('with too many subjects, the least recently logged one is forgotten', t => {
   const once = new LogOnce()
   for (let n = 0; n <= LOG_ONCE_MAX; n += 1) once.isNew(String(n))
   t.false(once.isNew('1'))

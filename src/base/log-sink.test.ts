@@ -1,10 +1,10 @@
-// Lines of the log, to a place that takes some octets, none for a while, or none at all.
+// Log lines written to a descriptor that accepts some bytes, blocks for a while, or fails.
 import test from 'ava'
 import { LogSink } from './log-sink.ts'
 
 const refused = (code: string) => Object.assign(new Error(code), { code })
 
-/** Writes `lines` to a place that answers call after call: how many octets it takes, or why none. */
+/** Writes `lines` to a scripted descriptor: for each call, the number of bytes that it accepts, or an error code. */
 function written(answers: (number | string)[], lines: string[]): { text: string; lost: number } {
   let text = ''
   const sink = new LogSink(octets => {
@@ -28,6 +28,6 @@ const rows: [name: string, answers: (number | string)[], text: string, lost: num
   ['a reader who stays away', Array.from({ length: 99 }, () => 'EAGAIN'), '', 2],
 ]
 for (const [name, answers, text, lost] of rows) {
-  test(`a place for the log: ${name}`, t =>
+  test(`log destination: ${name}`, t =>
     t.deepEqual(written(answers, ['one\n', 'two\n']), { text, lost }))
 }

@@ -1,22 +1,22 @@
-// Where lines of the log go: a descriptor that may be full, closed or slow. Whoever logs goes on; a
-// line that cannot be written is counted.
+// Writes log lines to a descriptor that may be full, closed or slow. The caller always continues, and a line that
+// cannot be written is counted.
 import { writeSync } from 'node:fs'
 
-/** How long a line waits for a reader who does not read, where the descriptor does not wait itself. */
+/** How long a line waits for a stalled reader, if the descriptor is non-blocking. */
 const WAIT_MS = 50
 const NAP_MS = 5
 
 type WriteOctets = (octets: Uint8Array) => number
 
 export class LogSink {
-  /** Lines that were lost, or cut. */
+  /** The number of lines that were lost or truncated. */
   lost = 0
   readonly #write: WriteOctets
   #isLosing = false
-  /** The last line has no end. */
+  /** The last line was written without its newline. */
   #isCut = false
 
-  /** @param write answers how many octets were taken, or throws */
+  /** @param write returns how many bytes were written, or throws */
   constructor(write: WriteOctets = octets => writeSync(1, octets)) {
     this.#write = write
   }
@@ -24,7 +24,7 @@ export class LogSink {
   write(line: string): void {
     const octets = Buffer.from(this.#isCut ? `\n${line}` : line)
     let at = 0
-    // Who has lost a line has waited once; it does not wait for each.
+    // After a lost line, do not wait again for each following one.
     let waitMs = this.#isLosing ? 0 : WAIT_MS
     while (at < octets.length) {
       try {

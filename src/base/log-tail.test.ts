@@ -1,4 +1,4 @@
-// What is kept of the log are its last lines, and never more than the limit.
+// Only the last lines of the log are kept, and never more than the limit.
 import test from 'ava'
 import { LogTail } from './log-tail.ts'
 

@@ -1,4 +1,4 @@
-// The last lines of the log, kept in memory: a report of a fault needs them, wherever they went.
+// Keeps the last lines of the log in memory, because `tapmesh report` needs them wherever the log is written.
 
 export class LogTail {
   readonly #lines: string[] = []
@@ -9,7 +9,7 @@ export class LogTail {
     this.#octetsMax = octetsMax
   }
 
-  /** @param line with its newline; a single one that is longer than all is not kept */
+  /** @param line with its newline; one that alone exceeds the limit is not kept */
   add(line: string): void {
     this.#lines.push(line)
     this.#octets += line.length

@@ -1,8 +1,8 @@
-// Maps with an end: who was not used for longest goes first.
+// Bounded maps: the least recently used entry is evicted first.
 import test from 'ava'
 import { forgetOldest, putLast } from './lru.ts'
 
-test('of too many entries the one that was not used for longest goes', t => {
+test('with too many entries, the least recently used one is evicted', t => {
   const map = new Map<string, number>()
   t.false(putLast(map, 'a', 1, 2))
   t.false(putLast(map, 'b', 2, 2))
@@ -11,7 +11,7 @@ test('of too many entries the one that was not used for longest goes', t => {
   t.deepEqual([...map], [['a', 3], ['c', 4]])
 })
 
-test('room for one more is made only where there is none', t => {
+test('an entry is evicted only if the map is full', t => {
   const map = new Map([['a', 1], ['b', 2]])
   t.false(forgetOldest(map, 3))
   t.true(forgetOldest(map, 2))

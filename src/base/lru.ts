@@ -1,7 +1,6 @@
-// Keeps maps that are filled from outside from growing without end. A Map has its entries in the
-// order in which they were put in.
+// Bounds maps that are filled from external input. It relies on a Map keeping its entries in insertion order.
 
-/** Make room for one more: of `max` entries the first one goes. Answers whether one had to. */
+/** Makes space for one entry: evicts the oldest if the map has `max`. Returns whether it evicted one. */
 export function forgetOldest<K>(map: Map<K, unknown>, max: number): boolean {
   if (map.size < max) return false
   for (const oldest of map.keys()) {
@@ -12,8 +11,8 @@ export function forgetOldest<K>(map: Map<K, unknown>, max: number): boolean {
 }
 
 /**
- * Put an entry in, or put it last again because it was used: then the one that was not used for
- * longest goes first (LRU). Answers whether another one had to go, because there were `max`.
+ * Inserts an entry, or moves it to the end on use, so that the least recently used one is evicted first. Returns
+ * whether another entry was evicted because the map had `max`.
  */
 export function putLast<K, V>(map: Map<K, V>, key: K, value: V, max: number): boolean {
   map.delete(key)

@@ -1,4 +1,4 @@
-// Whoever waits with a limit learns whether it came in time, and why it failed.
+// A bounded wait reports whether the promise settled in time, and passes on its rejection.
 import { getEventListeners } from 'node:events'
 import test from 'ava'
 import { settlesWithin, untilAborted } from './promises.ts'

@@ -1,7 +1,7 @@
-// Waiting for a promise, but not for ever.
+// Waits for a promise, with a timeout or an abort signal.
 import { type Clock, systemClock } from './clock.ts'
 
-/** Whether `settles` does so within the time. */
+/** Whether the promise settles within the timeout. */
 export async function settlesWithin(settles: Promise<unknown>, timeoutMs: number, clock: Clock = systemClock,
 ): Promise<boolean> {
   const late = Promise.withResolvers<boolean>()
@@ -15,7 +15,7 @@ export async function settlesWithin(settles: Promise<unknown>, timeoutMs: number
 
 type Waiter = () => void
 
-/** Of each pending promise that untilAborted() has seen. */
+/** The waiters of each pending promise that untilAborted() has seen. */
 const waitersOf = new WeakMap<Promise<unknown>, Set<Waiter>>()
 
 /**

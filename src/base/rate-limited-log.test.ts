@@ -1,4 +1,4 @@
-// What others can cause at will is said once a minute for each source, with how many there were.
+// Messages that peers can trigger at will are logged once a minute for each source, with a count.
 import test from 'ava'
 import { FakeClock } from './fake-clock.test-kit.ts'
 import type { Log } from './log.ts'
@@ -6,7 +6,7 @@ import {
   MANY_SOURCES, RateLimit, RateLimitedLog, SAY_EVERY_MS, SOURCES_MAX,
 } from './rate-limited-log.ts'
 
-test('the first is said at once, the others when the minute is over, also if no more come', t => {
+test('the first is logged at once, and the others after a minute, even if no more arrive', t => {
   const limit = new RateLimit<string>()
   t.is(limit.nextMs(), Infinity)
   t.deepEqual(limit.add(0, 'a', 'why'), { source: 'a', latest: 'why', count: 1 })
@@ -19,7 +19,7 @@ test('the first is said at once, the others when the minute is over, also if no 
   t.is(limit.nextMs(), Infinity, 'who is silent is forgotten')
 })
 
-test('sources are bounded: of too many all together are one', t => {
+test('sources are bounded: those above the limit share one entry', t => {
   const limit = new RateLimit<string>()
   const said = Array.from({ length: 10_000 }, (_, i) => limit.add(i, `source ${i}`, 'why'))
     .filter(one => one !== null)

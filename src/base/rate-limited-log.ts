@@ -1,23 +1,23 @@
-// Log lines that others can cause at will: said at once, then at most once a minute for each source,
-// with how many there were. What is not said is counted elsewhere, so nothing is hidden by it.
+// Rate-limits log lines that peers can trigger at will: the first is logged at once, then at most one a minute for each
+// source, with a count. Suppressed events are also counted elsewhere, so nothing is hidden.
 import type { Clock } from './clock.ts'
 import type { Log } from './log.ts'
 
 export const SAY_EVERY_MS = 60_000
-/** Sources that are told apart. Of more, all together are one. */
+/** How many sources are tracked separately. Further ones share one entry. */
 export const SOURCES_MAX = 64
-/** Stands for those. */
+/** The name of that shared entry. */
 export const MANY_SOURCES = 'many others'
 
-/** `latest` is that of the newest of `count` occurrences since the last time. */
+/** `latest` belongs to the newest of the `count` occurrences since the last log line. */
 export type Said<T> = Readonly<{ source: string; latest: T; count: number }>
 
-/** What is to be said when; without a clock of its own. */
+/** Decides what to log and when. The caller supplies the time. */
 export class RateLimit<T> {
-  /** The one that was said longest ago stands first. */
+  /** The least recently logged source comes first. */
   readonly #sources = new Map<string, { saidMs: number; latest: T; count: number }>()
 
-  /** @returns what has to be said now, or null */
+  /** @returns what to log now, or null */
   add(nowMs: number, source: string, latest: T): Said<T> | null {
     const isFull = this.#sources.size >= SOURCES_MAX && !this.#sources.has(source)
     const name = isFull ? MANY_SOURCES : source
@@ -31,7 +31,7 @@ export class RateLimit<T> {
     return nowMs >= known.saidMs + SAY_EVERY_MS ? this.#say(nowMs, name) : null
   }
 
-  /** What is to be said although nothing more has come; who was silent for long is forgotten. */
+  /** The suppressed occurrences that are now due. A source without any for a whole interval is forgotten. */
   due(nowMs: number): Said<T>[] {
     const said: Said<T>[] = []
     for (const [source, { count, saidMs }] of this.#sources) {
@@ -56,7 +56,7 @@ export class RateLimit<T> {
   }
 }
 
-/** One for each thing that is said. */
+/** One instance for each log message. */
 export class RateLimitedLog {
   readonly #log: Log
   readonly #clock: Clock
@@ -76,7 +76,7 @@ export class RateLimitedLog {
     this.#wait()
   }
 
-  /** What was not said yet is. */
+  /** Logs the occurrences that are still suppressed. */
   close(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

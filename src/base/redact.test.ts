@@ -1,4 +1,4 @@
-// What a report must not tell is taken out wherever it stands.
+// Sensitive values are removed from a report wherever they appear.
 import test from 'ava'
 import { redact, redactLines } from './redact.ts'
 

@@ -1,5 +1,5 @@
-// Takes out of views, rows and log lines what a report must not tell: values of environments and labels, words
-// of commands, and what tasks have said. Names stay, for they explain much. Pure.
+// Removes from views, rows and log lines what a report must not reveal: the values of environment variables and labels,
+// command arguments, and task output. Names stay, because they help a diagnosis. Pure.
 
 const HIDDEN = '…'
 export const HIDDEN_PASSWORD = '********'
@@ -7,9 +7,9 @@ export const HIDDEN_PASSWORD = '********'
 const ENVIRONMENTS = ['env', 'envAdd']
 /** The keys stay. `submitted` may repeat any part of a service. */
 const MAPPINGS = ['labels', 'containerLabels', 'submitted']
-/** The program stays. */
+/** The program's name stays, and its arguments are hidden. */
 const COMMANDS = ['command', 'entrypoint']
-/** `output`, `said`: of health checks. */
+/** `output` and `said` hold the output of health checks. */
 const SECRETS = ['output', 'said', 'data', 'content', 'token', 'secret', 'password', 'auth', 'key_ring']
 /**
  * In the error of a task, these words precede the output of a health check (services/agent.ts), or a reason that may
@@ -17,7 +17,10 @@ const SECRETS = ['output', 'said', 'data', 'content', 'token', 'secret', 'passwo
  */
 const SAID = /\b(unhealthy|not healthy yet|invalid template(?: at line \d+)?): [^]*/g
 
-/** Of mount options, in which a doubled comma belongs to the value: mount.cifs(8). `secret` is Ceph's key. */
+/**
+ * Matches passwords in mount options, where a doubled comma belongs to the value: mount.cifs(8). `secret` is Ceph's
+ * key.
+ */
 const PASSWORD = /\b(pass|password2?|secret)=(?:[^,]|,,)*/g
 
 /** "user=a,password=b" -> "user=a,password=********" */
@@ -44,7 +47,7 @@ export function redact(value: unknown, key = ''): unknown {
     [name, MAPPINGS.includes(key) ? HIDDEN : redact(one, name)]))
 }
 
-/** Lines of the log; what is no JSON object, such as the last words of a crash, stays as it is. */
+/** Redacts log lines. A line that is not a JSON object, such as the output of a crash, is left unchanged. */
 export function redactLines(text: string): string {
   return text.split('\n').map(line => {
     const at = line.indexOf('{"') // journald puts time and unit before it

@@ -1,8 +1,8 @@
-// On whom work falls.
+// Which node rendezvous hashing assigns work to.
 import test from 'ava'
 import { rendezvousFirst } from './rendezvous.ts'
 
-test('work falls on one node, and on another only when that one goes', t => {
+test('work is assigned to one node, and moves only when that node leaves', t => {
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5']
   t.is(rendezvousFirst('x', []), null)
   const counts = new Map<string, number>()

@@ -1,9 +1,9 @@
-// What nodes that know the same decide alike, without a word.
+// Deterministic choices, which nodes with the same data make identically without communicating.
 import { hash } from 'node:crypto'
 
 /**
- * Rendezvous hashing (highest random weight): the one of `candidates` on which a piece of work named
- * `what` falls. When a candidate goes, only what fell on it falls on others.
+ * Rendezvous hashing (highest random weight): the candidate that is assigned the work named `what`. When a candidate
+ * leaves, only its own work moves to others.
  */
 export function rendezvousFirst(what: string, candidates: readonly string[]): string | null {
   let best: string | null = null

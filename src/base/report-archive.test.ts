@@ -1,4 +1,4 @@
-// A report is an archive that tar(1) unpacks, and none of its files is endless.
+// A report is an archive that tar(1) unpacks, and the size of each file is bounded.
 import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import { cut, reportArchive } from './report-archive.ts'
@@ -11,7 +11,7 @@ test('what tar unpacks', async t => {
   t.is(tar('xzO', 'tapmesh-report/node1/log.txt'), 'one\n')
 })
 
-test('the beginning, or the end', t => {
+test('a long text keeps its start, or its end', t => {
   t.is(cut('abc', 3), 'abc')
   t.is(cut('abcd', 3), 'abc\n[1 characters truncated]\n')
   t.is(cut('abcd', 3, true), '[1 characters truncated]\nbcd')

@@ -1,4 +1,4 @@
-// The file that a report of a fault is: text files in one folder, as tar and gzip.
+// The archive of `tapmesh report`: text files in one directory, as a gzipped tar.
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { type TarEntry, tarOf } from './tar.ts'
@@ -16,7 +16,7 @@ Review it before you share it. It contains the names of hosts, networks, service
 It contains no keys, tokens, secrets, configs, environment variable values, label values or task output.
 `
 
-/** Text by path, such as "node1/log.txt": one folder deep. */
+/** Text by path, such as "node1/log.txt", at most one directory deep. */
 export type ReportFiles = Readonly<Record<string, string>>
 
 export function reportArchive(files: ReportFiles): Promise<Buffer> {
@@ -30,8 +30,8 @@ export function reportArchive(files: ReportFiles): Promise<Buffer> {
 }
 
 /**
- * No file of a report is endless.
- * @param isTail its end is what counts
+ * Truncates a file of a report.
+ * @param isTail keep the end instead of the start
  */
 export function cut(text: string, lettersMax: number, isTail = false): string {
   if (text.length <= lettersMax) return text

@@ -1,4 +1,4 @@
-// What a disk that refuses is called, and what is said to help.
+// The messages for storage errors, and their remedies.
 import test from 'ava'
 import { KernelError } from './errors.ts'
 import { errnoName, isThere, unwritable } from './storage-error.ts'
@@ -15,7 +15,7 @@ const rows: [error: unknown, message: RegExp, errno: string | null][] = [
   [refused('ERR_INVALID_ARG_TYPE'), /^cannot write \/a\/b\/c$/, null],
 ]
 for (const [error, message, errno] of rows) {
-  test(`a disk that refuses: ${errno ?? 'no errno'} of ${(error as Error).name}`, t => {
+  test(`storage error: ${errno ?? 'no errno'} of ${(error as Error).name}`, t => {
     t.is(errnoName(error), errno)
     const said = unwritable('/a/b/c', error)
     t.regex(said.message, message)
@@ -23,7 +23,7 @@ for (const [error, message, errno] of rows) {
   })
 }
 
-test('what cannot be looked at is not taken for absent', t => {
+test('a path that cannot be checked is not treated as absent', t => {
   t.true(isThere('/proc/self/stat'))
   t.false(isThere('/proc/self/no-such'))
   t.throws(() => isThere(`/${'x'.repeat(300)}`), { code: 'TM_STORE', message: /ENAMETOOLONG/ })

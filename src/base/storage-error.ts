@@ -1,10 +1,10 @@
-// What a disk that refuses means, and what to do about it: each errno in words, so that a full disk
-// is never taken for a damaged file.
+// Explains each errno of a storage error and gives its remedy, so that a full disk is never mistaken for a damaged
+// file.
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { KernelError, TapmeshError } from './errors.ts'
 
-/** What has happened, and what helps; `PLACE` is the directory. */
+/** The cause and the remedy; `PLACE` is replaced by the directory. */
 const FAULTS: Readonly<Record<string, readonly [what: string, remedy: string]>> = {
   ENOSPC: ['disk full', 'free up space in PLACE (check with: df -h PLACE, df -i PLACE)'],
   EDQUOT: ['disk quota exceeded', 'free up space in PLACE, or raise the quota'],
@@ -17,7 +17,7 @@ const FAULTS: Readonly<Record<string, readonly [what: string, remedy: string]>> 
   ENOMEM: ['out of memory', 'check memory usage: free -m'],
 }
 
-/** The disk refuses what this program has to remember: 500 in the API. */
+/** The state could not be stored. The API reports it as status 500. */
 export class StorageError extends TapmeshError {
   constructor(message: string, path: string, errno: string | null, cause?: unknown) {
     super('TM_STORE', message, { path, errno }, cause)
@@ -25,14 +25,17 @@ export class StorageError extends TapmeshError {
 }
 
 /**
- * For what a call on the file or directory `path` threw while it was to be written.
- * @param errno for example "ENOSPC", where `error` does not say it
+ * Wraps an error from writing the file or directory `path`.
+ * @param errno for example "ENOSPC", if `error` does not carry it
  */
 export function unwritable(path: string, error: unknown, errno = errnoName(error)): StorageError {
   return new StorageError(storageText('cannot write', path, errno), path, errno, error)
 }
 
-/** Whether something is at `path`. @throws StorageError where that cannot be known: it may be */
+/**
+ * Whether `path` exists.
+ * @throws StorageError if that cannot be determined, because it may exist
+ */
 export function isThere(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) !== undefined
@@ -43,9 +46,9 @@ export function isThere(path: string): boolean {
 }
 
 /**
- * "disk full: cannot write /a/b; make room in /a …".
- * @param doing  for example "cannot read"
- * @param errno  for example "ENOSPC"; null: the system gave none
+ * "disk full: cannot write /a/b; free up space in /a …".
+ * @param doing for example "cannot read"
+ * @param errno for example "ENOSPC"; null if the system gave none
  */
 export function storageText(doing: string, path: string, errno: string | null): string {
   const fault = errno === null ? undefined : FAULTS[errno]
@@ -54,7 +57,7 @@ export function storageText(doing: string, path: string, errno: string | null): 
   return `${what}: ${doing} ${path}; ${remedy.replaceAll('PLACE', dirname(path))}`
 }
 
-/** "ENOSPC" of what the system threw; null for anything else. */
+/** The errno name of a system error, such as "ENOSPC"; null for any other error. */
 export function errnoName(error: unknown): string | null {
   if (error instanceof KernelError) return error.errnoName
   if (!(error instanceof Error) || !('code' in error)) return null

@@ -1,4 +1,4 @@
-// What tar(1) makes of an archive: it is the reader.
+// Checks archives by reading them with tar(1).
 import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import { tarOf, type TarEntry } from './tar.ts'
@@ -12,7 +12,7 @@ function listed(entries: TarEntry[]): string[] {
     .trimEnd().split('\n').map(line => line.replace(/ +(\d+) \S+ \S+ /, ' $1 '))
 }
 
-test('owner, mode, length and name of each come through', t => {
+test('the owner, mode, length and name of each entry are preserved', t => {
   const at = { uid: 0, gid: 0, mode: 0o755, content: null }
   const file = { uid: 33, gid: 4_000_000_000, mode: 0o440, content: Buffer.alloc(513, 'x') }
   t.deepEqual(listed([{ ...at, path: 'run' }, { ...file, path: 'run/ä b' }, { ...file, path: LONG, content: Buffer.from('y') }]), [
@@ -20,7 +20,7 @@ test('owner, mode, length and name of each come through', t => {
   ])
 })
 
-test('what is in a file comes through, whatever its length', t => {
+test("a file's content is preserved, whatever its length", t => {
   for (const octets of [0, 1, 511, 512, 513, 100_000]) {
     const content = Buffer.alloc(octets, 'abc')
     const archive = tarOf([{ path: 'a', uid: 0, gid: 0, mode: 0o400, content }])

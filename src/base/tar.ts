@@ -1,19 +1,19 @@
-// Files as an archive that tar(1) unpacks: POSIX.1-2001, pax Interchange Format.
+// Writes archives that tar(1) unpacks, in the pax Interchange Format of POSIX.1-2001.
 
 const BLOCK_OCTETS = 512
-/** What a header of old has room for; the pax records before it say it whole. */
+/** The limits of a ustar header. The pax records before it carry the full values. */
 const NAME_OCTETS = 100
 const OLD_ID_MAX = 0o7777777
 
 export type TarEntry = Readonly<{
-  /** Without a "/" at its beginning. */
+  /** Without a leading "/". */
   path: string
   uid: number
   gid: number
   mode: number
   /** Default: 1970. */
   modifiedMs?: number
-  /** null: a folder */
+  /** null for a directory. */
   content: Uint8Array | null
 }>
 
@@ -59,7 +59,7 @@ function header(type: string, { gid, mode, modifiedMs = 0, path, uid }: TarEntry
   number(gid > OLD_ID_MAX ? 0 : gid, 116, 8)
   number(octets, 124, 12)
   number(Math.floor(modifiedMs / 1000), 136, 12)
-  block.write('        ', 148) // the checksum counts itself as blanks
+  block.write('        ', 148) // the checksum is computed with its own field as blanks
   block.write(type, 156)
   block.write('ustar\x0000', 257)
   number(block.reduce((sum, octet) => sum + octet, 0), 148, 7)

@@ -10,11 +10,11 @@ function timesOf(ask: (work: Throttle) => void): number[] {
   return times
 }
 
-test('work runs once, at the earliest time that was asked for', t => {
+test('work runs once, at the earliest requested time', t => {
   t.deepEqual(timesOf(work => [30, 10, Infinity, 20].forEach(inMs => work.callIn(inMs))), [10])
 })
 
-test('work that was canceled can be asked for again, but not after close()', t => {
+test('canceled work can be requested again, but not after close()', t => {
   for (const [end, times] of [['cancel', [20]], ['close', []]] as const) {
     t.deepEqual(timesOf(work => {
       work.callIn(10)

@@ -1,4 +1,4 @@
-// Work that many callers ask for, each for some time: it runs once, at the earliest of them.
+// Coalesces requests for the same work, each with its own deadline: it runs once, at the earliest.
 import { type Alarm, makeAlarm } from './alarm.ts'
 import type { Clock } from './clock.ts'
 
@@ -6,7 +6,7 @@ export class Throttle {
   readonly #clock: Clock
   readonly #work: () => void
   readonly #alarm: Alarm
-  /** When it is done next; Infinity: nobody has asked since it was begun last. */
+  /** When the work runs next; Infinity if it has not been requested since it last started. */
   #atMs = Infinity
   #isClosed = false
 
@@ -17,8 +17,8 @@ export class Throttle {
   }
 
   /**
-   * Do it in so many milliseconds, or earlier when that is asked for; never within this call, and
-   * after ALARM_MAX_MS at the latest.
+   * Schedules the work in `inMs`, unless it is already due earlier. It never runs within this call, and runs after
+   * ALARM_MAX_MS at the latest.
    */
   callIn(inMs: number): void {
     const atMs = this.#clock.nowMs() + inMs
@@ -30,13 +30,13 @@ export class Throttle {
     })
   }
 
-  /** What was asked for is not done. */
+  /** Cancels the pending run. */
   cancel(): void {
     this.#atMs = Infinity
     this.#alarm.clear()
   }
 
-  /** Nothing is done any more. */
+  /** Cancels the pending run, and ignores further requests. */
   close(): void {
     this.#isClosed = true
     this.cancel()

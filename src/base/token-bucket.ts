@@ -1,6 +1,6 @@
-// So much in so long, and what was not used is saved up for a while.
+// A token bucket: a steady rate, with unused tokens saved up for a bounded burst.
 
-/** Less than what is lost when tokens are added up in parts. */
+/** The tolerance for rounding errors when fractions of tokens are added up. */
 const ROUNDING = 1e-6
 
 export class TokenBucket {
@@ -9,14 +9,14 @@ export class TokenBucket {
   #tokens: number
   #atMs = -Infinity
 
-  /** @param size how many may be taken at once, after a quiet time */
+  /** @param size the burst: how many tokens may be taken at once after an idle period */
   constructor(perSecond: number, size: number) {
     this.#perMs = perSecond / 1000
     this.#size = size
     this.#tokens = size
   }
 
-  /** True when so many are there now; then they are taken. Time never runs back. */
+  /** Takes `count` tokens if they are available, and returns whether it did. `nowMs` must never decrease. */
   take(nowMs: number, count = 1): boolean {
     this.#tokens = Math.min(this.#size, this.#tokens + (nowMs - this.#atMs) * this.#perMs)
     this.#atMs = nowMs
@@ -25,7 +25,7 @@ export class TokenBucket {
     return true
   }
 
-  /** When the next one is there; a time that is past when it is there already. */
+  /** When the next token is available; a time in the past if one already is. */
   nextMs(): number {
     return this.#atMs + Math.max(0, 1 - this.#tokens) / this.#perMs
   }

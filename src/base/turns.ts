@@ -1,4 +1,4 @@
-// Work of which only so much is under way at a time. The rest waits, in the order in which it came.
+// Limits how much work runs concurrently. Further work waits in arrival order.
 
 export class Turns {
   readonly #atOnce: number

@@ -1,4 +1,4 @@
-// hot: the one door to the OpenSSL that Node carries: AES-128-OCB over octets of the ring. node:crypto makes a
+// hot: the only binding to Node's built-in OpenSSL: AES-128-OCB on bytes in the ring. node:crypto would allocate a
 // context and several buffers for each message.
 import koffi from 'koffi'
 import { assert } from '../base/assert.ts'
@@ -13,7 +13,7 @@ const ENCRYPT = 1
 const DECRYPT = 0
 const BLOCK_OCTETS = 16
 
-/** Behind a header: the tag, what of a text fills no block, and a number that OpenSSL insists on telling. */
+/** Offsets after the header: the tag, the final partial block of the text, and a length that OpenSSL always writes. */
 const TAG = 32
 const TAIL = 48
 const WRITTEN = 64
@@ -37,7 +37,7 @@ export class AesOcb implements Cipher {
   readonly #ring: Ring
   readonly #calls = makeCalls()
   readonly #room: number
-  /** Addresses. A bigint is handed over as it is; a number would be boxed anew for each call. */
+  /** Addresses. A bigint is passed as it is; a number would be boxed again for each call. */
   readonly #header: bigint
   readonly #nonce: bigint
   readonly #tag: bigint
@@ -92,7 +92,10 @@ export class AesOcb implements Cipher {
         octets) === 1
   }
 
-  /** OpenSSL keeps the tail back until now, and the ring has no address at hand for its place. */
+  /**
+   * OpenSSL holds the partial block back until now. The ring has no precomputed address for its position, so it is
+   * copied there.
+   */
   #finish(key: CipherKey, textAt: number, textOctets: number): boolean {
     if (this.#calls.finish(key, this.#tail, this.#written) !== 1) return false
     const { octets } = this.#ring

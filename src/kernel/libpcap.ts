@@ -1,9 +1,9 @@
-// The one door to libpcap, through koffi, synchronous only: loaded by commands that capture, never by the
-// daemon. One function per call, as pcap(3PCAP) describes them; no policy here.
+// The only binding to libpcap, through koffi, and synchronous only. Commands that capture load it, and the daemon never
+// does. There is one function for each call of pcap(3PCAP), and no policy.
 import koffi, { type LibraryHandle } from 'koffi'
 import { AbsentError } from '../base/errors.ts'
 
-/** As Debian names it, and as others do. */
+/** Debian's name for the library, and that of other distributions. */
 const LIBRARIES = ['libpcap.so.0.8', 'libpcap.so.1']
 /** PCAP_ERRBUF_SIZE */
 export const ERROR_OCTETS = 256
@@ -27,9 +27,9 @@ function loadPcap() {
   // It comes with libc, on which libpcap depends.
   const memcpy = library.func('void *memcpy(void *, uintptr_t, size_t)')
   return {
-    /** Answers a handle; 0: not enough memory. */
+    /** Returns a handle, or 0 if memory is short. */
     openDead: library.func('uintptr_t pcap_open_dead(int, int)') as (link: number, snapOctets: number) => number,
-    /** 0, and the record `program` is filled, or -1: getError() says why. */
+    /** Returns 0 and fills the struct `program`, or returns -1, and getError() has the reason. */
     compile: (handle: number, program: Uint8Array, filter: string): number => compile(handle, program, filter, 1, NO_NETMASK),
     getError: library.func('const char *pcap_geterr(uintptr_t)') as (handle: number) => string,
     freeCode: library.func('void pcap_freecode(void *)') as (program: Uint8Array) => void,
@@ -40,7 +40,7 @@ function loadPcap() {
     setPromiscuous: library.func('int pcap_set_promisc(uintptr_t, int)') as (handle: number, yes: number) => number,
     setTimeoutMs: library.func('int pcap_set_timeout(uintptr_t, int)') as (handle: number, ms: number) => number,
     setBufferOctets: library.func('int pcap_set_buffer_size(uintptr_t, int)') as (handle: number, octets: number) => number,
-    /** 0, a warning above it, or an error below it. */
+    /** Returns 0, a positive warning, or a negative error. */
     activate: library.func('int pcap_activate(uintptr_t)') as (handle: number) => number,
     statusText: library.func('const char *pcap_statustostr(int)') as (status: number) => string,
     linkType: library.func('int pcap_datalink(uintptr_t)') as (handle: number) => number,
@@ -48,13 +48,15 @@ function loadPcap() {
     setFilter: library.func('int pcap_setfilter(uintptr_t, void *)') as (handle: number, program: Uint8Array) => number,
     setNonBlocking: library.func('int pcap_setnonblock(uintptr_t, int, void *)') as
       (handle: number, yes: number, error: Uint8Array) => number,
-    /** 1, and `places` has the addresses of header and packet; 0: nothing is there; below 0: an error. */
+    /**
+     * Returns 1 and sets the addresses of the header and the packet; 0 if there is no packet; negative for an error.
+     */
     next: library.func('int pcap_next_ex(uintptr_t, void *, void *)') as
       (handle: number, header: BigUint64Array, packet: BigUint64Array) => number,
     close: library.func('void pcap_close(uintptr_t)') as (handle: number) => void,
-    /** Names of what can be captured on. */
+    /** The names of the devices that can be captured on. */
     devices: (): string[] => devicesOf(library, memcpy),
-    /** Fills `to` from an address that a call has answered. */
+    /** Fills `to` from an address that a call has returned. */
     copy: memcpy as (to: Uint8Array, from: bigint, octets: number) => void,
   }
 }

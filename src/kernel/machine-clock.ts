@@ -1,12 +1,12 @@
-// The clocks that all processes of this machine share, finer than a millisecond. Those of JavaScript begin
-// with their process, and two processes differ by milliseconds in when that was.
+// The clocks that all processes of this machine share, with sub-millisecond resolution. JavaScript's clocks start with
+// their process, and two processes disagree by milliseconds about when that was.
 import { CLOCK_MONOTONIC, CLOCK_REALTIME } from './constants.ts'
 import { addressOf, clockGettime } from './syscalls.ts'
 
 export interface MachineClock {
   /** CLOCK_MONOTONIC. */
   monotonicMs(): number
-  /** What is to be added to it for milliseconds since 1970-01-01 UTC. It changes where somebody sets the clock. */
+  /** What to add to it to get milliseconds since 1970-01-01 UTC. It changes when the clock is set. */
   wallOffsetMs(): number
 }
 
@@ -21,7 +21,7 @@ function read(clock: number): number {
 export const machineClock: MachineClock = {
   monotonicMs: () => read(CLOCK_MONOTONIC),
   wallOffsetMs: () => {
-    // Between two calls another thread may have had the processor: the quickest of some tells best.
+    // Another thread may run between two calls, so the quickest of several samples is the most accurate.
     let bestMs = Infinity
     let offsetMs = 0
     for (let n = 0; n < 5; n++) {

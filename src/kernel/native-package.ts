@@ -1,5 +1,4 @@
-// Native packages that are optional: loaded when they are needed, and if they cannot be, it is said
-// what leads to them here.
+// Loads optional native packages on demand. If one cannot be loaded, the error explains how to get it here.
 import { createRequire } from 'node:module'
 import { AbsentError } from '../base/errors.ts'
 
@@ -8,8 +7,8 @@ type NativePackage = 'cap' | 'raw-socket'
 const IS_TREE = import.meta.url.endsWith('.ts')
 
 /**
- * @param what it is for, to begin a sentence with
- * @throws AbsentError when it is not there, or does not fit this machine
+ * @param what the feature that needs it, as the subject of the error message
+ * @throws AbsentError if it is missing, or not built for this machine
  */
 export function loadNativePackage(name: NativePackage, what: string): unknown {
   try {
@@ -20,7 +19,7 @@ export function loadNativePackage(name: NativePackage, what: string): unknown {
   }
 }
 
-/** What is wrong, by the words of the loader, and what to do about it. */
+/** The cause and the fix, derived from the loader's message. */
 export function adviceFor(reason: string, isTree: boolean): string {
   if (reason.includes('libpcap.so')) {
     return 'which requires libpcap; run `apt install libpcap0.8`'

@@ -1,25 +1,25 @@
-// Where the packet worker keeps probes of tunnels that leave and that have come: see probes.ts.
+// The packet worker's buffers for outgoing and received tunnel probes: see probes.ts.
 import { makeRoom, type Ring } from '../kernel/io/ring.ts'
 
-/** Sealed octets of a probe. */
+/** The most encrypted bytes in a probe. */
 export const PROBE_CONTENT_MAX = 256
-/** In front of them: the headers of VXLAN and Ethernet, and their length. */
+/** What precedes them: the VXLAN and Ethernet headers, and their length. */
 export const PROBE_HEAD_OCTETS = 24
-/** Probes that may leave together, and come in one breath. */
+/** The most probes that are sent together, or received in one poll iteration. */
 export const PROBES_TOGETHER_MAX = 32
-/** A probe as long as a large frame is filled up with zeros; longer ones are cut to this. */
+/** A probe that tests a large frame size is padded with zeros, up to this length. */
 export const PROBE_PADDING_OCTETS = 9216
 
 export type Probes = {
-  /** Room for each that leaves, and zeros. */
+  /** The buffer for outgoing probes, and the zeros for padding. */
   readonly out: number
   readonly padding: number
-  /** PROBE_CONTENT_MAX for each that has come and was not taken yet; how long it is, and from where. */
+  /** PROBE_CONTENT_MAX bytes for each received probe that has not been taken yet, with its length and source. */
   readonly in: number
   readonly lengthOctets: Int32Array
   readonly source: Int32Array
   count: number
-  /** Some were dropped since the others were taken. */
+  /** Some probes were dropped since the last ones were taken. */
   isFull: boolean
   second: number
   left: number

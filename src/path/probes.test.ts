@@ -1,4 +1,4 @@
-// Probes of tunnels: they come through as they left, are no frames, and strangers' ones are counted.
+// Tunnel probes arrive unchanged, do not count as frames, and invalid ones are counted as drops.
 import test from 'ava'
 import { Lab } from './lab.test-kit.ts'
 import { fromNoNetwork, PROBES_PER_SECOND, sendProbes } from './probes.ts'
@@ -14,7 +14,7 @@ function heard({ plane: { probes, ring } }: ReturnType<Lab['host']>): Uint8Array
 }
 
 for (const [name, sizeOctets, isTrain] of [['short', 0, false], ['long', 1472, false], ['a train', 1472, true]] as const) {
-  test(`come through, and are no frames: ${name}`, t => {
+  test(`probes arrive, and do not count as frames: ${name}`, t => {
     const lab = new Lab()
     const [a, b] = [lab.host(0), lab.host(1)]
     sendProbes(a.plane, b.address, 4789, 3, [CONTENT, CONTENT.subarray(7)], sizeOctets, isTrain)
@@ -44,7 +44,7 @@ test('the frame counters do not include probes while they are being sent', t => 
   t.deepEqual([...seen], [0])
 })
 
-test('what does not get away is counted as what tasks send, and is no frame either', t => {
+test("a probe that cannot be sent counts as a drop like a task's frame, and not as a sent frame", t => {
   const host = new Lab().host(0)
   sendProbes(host.plane, 0x01020304, 4789, 3, [CONTENT], 0, false)
   t.deepEqual(host.drops(), { underlay_unreachable: 1 })
@@ -73,7 +73,7 @@ for (const [name, hex] of refused) {
   })
 }
 
-test('many: as many as are taken in one breath, and in one second', t => {
+test('probes are limited per poll iteration and per second', t => {
   const lab = new Lab()
   const { plane } = lab.host(0)
   plane.ring.octets.set(Buffer.from(`0800000000000000${MARK}0001ff`, 'hex'), 0)

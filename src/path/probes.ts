@@ -1,5 +1,5 @@
-// hot: datagrams by which nodes find out whether their tunnels are open. They are of no network, and
-// hold what the mesh has sealed: here nobody looks into it. No frame waits for them.
+// hot: datagrams with which nodes test whether their tunnels are open. They belong to no network, and carry content
+// that gossip has encrypted, which is opaque here. They delay no frame.
 import { DESTINATIONS_MAX } from '../kernel/io/port.ts'
 import { ETHER_HEADER_OCTETS, ETHER_TYPE, macLow, writeEtherHeader } from '../wire/ether.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../wire/vxlan.ts'
@@ -10,11 +10,11 @@ import {
   PROBE_CONTENT_MAX, PROBE_HEAD_OCTETS, PROBE_PADDING_OCTETS, PROBES_TOGETHER_MAX,
 } from './probes-state.ts'
 
-/** VNI of probes. No network has it: theirs begin at 1. */
+/** The VNI of probes. No network has it, because theirs start at 1. */
 export const PROBE_VNI = 0
 /**
- * The Ethernet header behind that of VXLAN, so that a probe looks like a frame on its way: a type for
- * experiments (IEEE 802-2014, 9.2.3), between addresses of nobody, 02:"tmPr".
+ * The Ethernet header after the VXLAN header, so that a probe resembles a frame in transit: an experimental EtherType
+ * (IEEE 802-2014, 9.2.3), between unassigned addresses, 02:"tmPr".
  */
 export const ETHERTYPE_PROBE = 0x88b5
 export const MAC_HIGH = 0x0274
@@ -24,19 +24,19 @@ export const GSO_PROBE_MAC_LOW = 0x6d477300
 const LENGTH_AT = ETHER_HEADER_OCTETS
 const CONTENT_AT = LENGTH_AT + 2
 const SLOT_OCTETS = PROBE_HEAD_OCTETS + PROBE_CONTENT_MAX
-/** Opening one costs the main thread microseconds: more are dropped. */
+/** Decrypting one costs the main thread microseconds, so further ones are dropped. */
 export const PROBES_PER_SECOND = 1000
-/** Of the underlay: the last one, which a member has only when there is no room for more. */
+/** The underlay's last destination, which a member uses only when all others are taken. */
 const DESTINATION = DESTINATIONS_MAX - 1
 
-/** Whether it looks like one; `lengthOctets` follow the VXLAN header, from `frameAt` on. */
+/** Whether a datagram has the form of a probe. `lengthOctets` bytes follow the VXLAN header, starting at `frameAt`. */
 export function isProbe(view: DataView, vni: number, frameAt: number, lengthOctets: number): boolean {
   return vni === PROBE_VNI && lengthOctets > CONTENT_AT && macLow(view, frameAt) === MAC_LOW
     && (view.getUint16(frameAt + ETHER_TYPE) === ETHERTYPE_PROBE
       || (macLow(view, frameAt + 6) & ~0xff) === GSO_PROBE_MAC_LOW)
 }
 
-/** A datagram whose VNI is that of no network here; `lengthOctets` of them follow its header. */
+/** Handles a datagram whose VNI belongs to no network here. `lengthOctets` bytes follow its header. */
 export function fromNoNetwork(plane: Plane, vni: number, at: number, lengthOctets: number): void {
   const { counters, probes } = plane
   const { octets, view } = plane.ring
@@ -66,10 +66,10 @@ export function fromNoNetwork(plane: Plane, vni: number, at: number, lengthOctet
 }
 
 /**
- * Send probes as frames are sent, by the same sockets.
- * @param contents   PROBES_TOGETHER_MAX at most, each PROBE_CONTENT_MAX octets at most
- * @param sizeOctets of each datagram with its VXLAN header, 0: as long as its content is
- * @param isTrain    all in one call of the kernel, where it takes trains
+ * Sends probes through the same sockets as frames.
+ * @param contents at most PROBES_TOGETHER_MAX, each of at most PROBE_CONTENT_MAX bytes
+ * @param sizeOctets of each datagram with its VXLAN header; 0 for no padding
+ * @param isTrain send them as one UDP GSO batch, if the kernel supports that
  */
 export function sendProbes(plane: Plane, address: number, port: number, flow: number,
   contents: readonly Uint8Array[], sizeOctets: number, isTrain: boolean): void {

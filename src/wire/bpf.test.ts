@@ -1,4 +1,4 @@
-// Programs of classic BPF by hand. What libpcap compiles is run beside libpcap in kernel/socket/pcap-filter.test.ts.
+// Small classic BPF programs, written out. kernel/socket/pcap-filter.test.ts compares compiled ones with libpcap.
 import test from 'ava'
 import { bpfFault, type BpfInstruction, runBpf } from './bpf.ts'
 import { octetsOf } from './vectors.test-kit.ts'

@@ -1,5 +1,5 @@
-// Classic BPF, the machine that runs compiled filters of pcap-filter(7): here over frames that were written
-// down, of which only the beginning is left. McCanne and Jacobson, "The BSD Packet Filter", 1993, section 3.
+// An interpreter for classic BPF, the machine that runs compiled pcap-filter(7) expressions. Here it runs on recorded
+// frames, of which only the start is kept. McCanne and Jacobson, "The BSD Packet Filter", 1993, section 3.
 
 /** One instruction, as "tcpdump -ddd" prints them. */
 export type BpfInstruction = readonly [code: number, ifTrue: number, ifFalse: number, value: number]
@@ -19,7 +19,7 @@ const JMP = 5
 const RET = 6
 const MISC = 7
 
-// Of loads: size and mode.
+// For loads: the size and the mode.
 const SIZE = 0x18
 const HALF = 0x08
 const OCTET = 0x10
@@ -30,7 +30,7 @@ const MEMORY = 0x60
 const LENGTH = 0x80
 const IP_HEADER = 0xa0
 
-// Of arithmetic and jumps: what is done, and whether with X or with the value.
+// For arithmetic and jumps: the operation, and whether its operand is X or the value.
 const OPERATION = 0xf0
 const WITH_X = 0x08
 const DIVIDE = 0x30
@@ -43,7 +43,7 @@ const X_TO_A = 0x80
 
 const memory = new Uint32Array(MEMORY_WORDS)
 
-/** Why `program` cannot be run, or null: each path through it ends, and it writes nowhere else. */
+/** Why `program` cannot be run, or null if every path through it ends and it stays within its memory. */
 export function bpfFault(program: readonly BpfInstruction[]): string | null {
   if (program.length === 0 || program.length > BPF_PROGRAM_MAX) return `must have 1 to ${BPF_PROGRAM_MAX} instructions`
   for (const [at, [code, ifTrue, ifFalse, value]] of program.entries()) {
@@ -66,10 +66,10 @@ export function bpfFault(program: readonly BpfInstruction[]): string | null {
 }
 
 /**
- * What `program` returns: how much of the packet is wanted, 0 for nothing. Where it reads behind the end of
- * `packet`, that is 0, as it is in libpcap.
- * @param program       one without a bpfFault()
- * @param lengthOctets  of the whole packet, of which `packet` may be the beginning
+ * Returns how many bytes of the packet the program accepts, or 0 for none. A read beyond the end of `packet` gives 0,
+ * as in libpcap.
+ * @param program one without a bpfFault()
+ * @param lengthOctets the length of the whole packet, of which `packet` may be only the start
  */
 export function runBpf(program: readonly BpfInstruction[], packet: DataView, lengthOctets: number): number {
   let a = 0
@@ -107,7 +107,7 @@ export function runBpf(program: readonly BpfInstruction[], packet: DataView, len
   return 0
 }
 
-/** -1: behind the end. */
+/** Returns -1 for a read beyond the end. */
 function load(code: number, value: number, x: number, packet: DataView, lengthOctets: number): number {
   const mode = code & MODE
   if (mode === MEMORY) return memory[value]!

@@ -1,12 +1,11 @@
-// Capture files, octet by octet as draft-ietf-opsawg-pcapng lays them out. That tshark reads them, a native
-// test shows.
+// Capture files, byte by byte as draft-ietf-opsawg-pcapng specifies them. A native test checks that tshark reads them.
 import test from 'ava'
 import { pcapngInterface, pcapngPacket, pcapngSection } from './pcapng.ts'
 import { hexOf } from './vectors.test-kit.ts'
 
 const hex = (text: string) => text.replaceAll(' ', '')
 
-test('a file begins with magic, version 1.0, an unknown length and who wrote it', t => {
+test('a file starts with the magic number, version 1.0, an unknown length and its application', t => {
   t.is(hexOf(pcapngSection('tapmesh')), hex('0a0d0d0a 2c000000 4d3c2b1a 0100 0000 ffffffffffffffff '
     + '0400 0700 7461706d65736800 00000000 2c000000'))
 })
@@ -16,7 +15,7 @@ test('an interface has its name in UTF-8, a snap length and nanoseconds', t => {
     + '0300 0100 61000000 0900 0100 09000000 00000000 34000000'))
 })
 
-test('a packet says where, when, how much is there and how much there was', t => {
+test('a packet has its interface, time, captured length and original length', t => {
   const octets = Uint8Array.of(1, 2, 3, 4, 5)
   const packet = { interface: 2, wallMs: 4295.000001, octets, originalOctets: 1500 }
   t.is(hexOf(pcapngPacket(packet)), hex('06000000 28000000 02000000 01000000 c1e90000 05000000 dc050000 '

@@ -1,11 +1,11 @@
-// Captures as pcapng files, which Wireshark and tshark read: several interfaces, nanoseconds, a comment for a
-// packet. draft-ietf-opsawg-pcapng. Numbers are little-endian; readers tell that from the magic number.
+// Writes captures as pcapng files (draft-ietf-opsawg-pcapng), which Wireshark and tshark read: several interfaces,
+// nanoseconds, and comments on packets. Numbers are little-endian; readers detect that from the magic number.
 
 // Types of blocks: sections 4.1, 4.2 and 4.3.
 const SECTION_HEADER = 0x0a0d0d0a
 const INTERFACE_DESCRIPTION = 1
 const ENHANCED_PACKET = 6
-/** Type and length in front, the length again behind. */
+/** The type and length at the start, and the length again at the end. */
 const BLOCK_OCTETS = 12
 const PACKET_OCTETS = 20
 
@@ -33,18 +33,21 @@ export type PcapngPacket = Readonly<{
   interface: number
   /** Since 1970-01-01 UTC, with fractions. */
   wallMs: number
-  /** As much of the frame as there is. */
+  /** The captured part of the frame. */
   octets: Uint8Array
   /** Length on the wire, at least that of `octets`. */
   originalOctets: number
   comment?: string
-  /** As the interface has it. */
+  /** Relative to the interface. */
   direction?: 'in' | 'out'
 }>
 
 const utf8 = new TextEncoder()
 
-/** How a file begins. @param application that writes it */
+/**
+ * The first block of a file.
+ * @param application the program that writes it
+ */
 export function pcapngSection(application: string): Uint8Array {
   const body = new DataView(new ArrayBuffer(16))
   body.setUint32(0, BYTE_ORDER_MAGIC, true)
@@ -53,7 +56,7 @@ export function pcapngSection(application: string): Uint8Array {
   return block(SECTION_HEADER, new Uint8Array(body.buffer), [[SECTION_APPLICATION, textOf(application)]])
 }
 
-/** Interfaces have numbers from 0 on, in the order in which they stand in the file; all before their packets. */
+/** Interfaces are numbered from 0 in file order, and each must precede its packets. */
 export function pcapngInterface(name: string, about: string, snapOctets: number): Uint8Array {
   const body = new DataView(new ArrayBuffer(8))
   body.setUint16(0, LINK_ETHERNET, true)
@@ -68,7 +71,7 @@ export function pcapngPacket(packet: PcapngPacket): Uint8Array {
   const { comment, direction, octets, originalOctets, wallMs } = packet
   const body = new Uint8Array(PACKET_OCTETS + octets.length)
   const view = new DataView(body.buffer)
-  // Whole and broken milliseconds apart, for together they need more digits than a number has.
+  // Convert whole and fractional milliseconds separately, because together they need more digits than a number has.
   const wholeMs = Math.floor(wallMs)
   const nanoseconds = BigInt(wholeMs) * 1_000_000n + BigInt(Math.floor((wallMs - wholeMs) * 1e6))
   view.setUint32(0, packet.interface, true)
@@ -83,13 +86,13 @@ export function pcapngPacket(packet: PcapngPacket): Uint8Array {
   return block(ENHANCED_PACKET, body, options)
 }
 
-/** UTF-8, as much as an option holds, and no half character. */
+/** UTF-8, cut at a character boundary to the maximum length of an option. */
 function textOf(text: string): Uint8Array {
   const octets = new Uint8Array(Math.min(OPTION_LENGTH_MAX, text.length * 3))
   return octets.subarray(0, utf8.encodeInto(text, octets).written)
 }
 
-/** Body and options begin and end at multiples of four octets. */
+/** The body and the options start and end at multiples of four bytes. */
 const padded = (octets: number): number => Math.ceil(octets / 4) * 4
 
 function block(type: number, body: Uint8Array, options: readonly Option[]): Uint8Array {

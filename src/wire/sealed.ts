@@ -1,20 +1,20 @@
-// hot: the header of a datagram of a sealed network: docs/reference/wire-formats.md
+// hot: the header of a datagram of an encrypted network: docs/reference/wire-formats.md
 //
-// A record is what is sealed at once: a frame in one datagram, or a super-frame in several pieces.
+// A record is the unit of encryption: a frame in one datagram, or a GSO packet in several pieces.
 import { IPV4_HEADER_OCTETS } from './ipv4.ts'
 import { IPV6_HEADER_OCTETS } from './ipv6.ts'
 import { VXLAN_HEADER_OCTETS, VXLAN_I_FLAG, VXLAN_OVERHEAD_OCTETS } from './vxlan.ts'
 
-/** The first octet on the wire. Without the I flag, so every other VTEP drops it. */
+/** The first byte on the wire. It lacks the I flag, so every other VTEP drops the datagram. */
 export const SEALED_FLAG = 0x40
-/** The first octet of a datagram that has been opened, and of no other. */
+/** The first byte of a decrypted datagram, and of no other. */
 export const OPENED_FLAGS = SEALED_FLAG | VXLAN_I_FLAG
 
 /** With the VXLAN header. */
 export const SEALED_HEADER_OCTETS = 26
 export const TAG_OCTETS = 16
 export const KEY_OCTETS = 16
-/** What sealing takes from the MTU. */
+/** What encryption takes from the MTU. */
 export const SEALED_OVERHEAD_OCTETS = SEALED_HEADER_OCTETS - VXLAN_HEADER_OCTETS + TAG_OCTETS
 export const RECORD_OCTETS_MAX = 0xffff
 export const RECORD_PIECES_MAX = 0xff
@@ -23,7 +23,7 @@ export const SEQUENCE_MAX = 2 ** 48 - 1
 /** SPI, lane and sequence number. */
 export const NONCE_AT = 8
 export const NONCE_OCTETS = 12
-/** All but the number of the piece, which only says where its octets belong. */
+/** Everything but the piece number, which only determines where the piece's bytes belong. */
 export const AUTHENTICATED_OCTETS = 25
 
 const VNI = 4
@@ -31,7 +31,10 @@ const SPI = 8
 const LANE = 12
 export const SEQUENCE_HIGH = 14
 export const SEQUENCE_LOW = 16
-/** Where tcpdump looks for one, so that it takes no noise for IP: IEEE 802-2014 9.2.3, for experiments. */
+/**
+ * An experimental EtherType (IEEE 802-2014 9.2.3) where tcpdump expects one, so that it does not decode ciphertext as
+ * IP.
+ */
 const TYPE = 20
 const ETHERTYPE_SEALED = 0x88b6
 const RECORD_OCTETS = 22
@@ -57,7 +60,7 @@ export function sealedLane(dv: DataView, at: number): number {
   return dv.getUint16(at + LANE)
 }
 
-/** Of all pieces together, with the tag. */
+/** The length of all pieces together, including the tag. */
 export function recordOctets(dv: DataView, at: number): number {
   return dv.getUint16(at + RECORD_OCTETS)
 }
@@ -71,12 +74,12 @@ export function pieceNumber(dv: DataView, at: number): number {
   return dv.getUint8(at + PIECE)
 }
 
-/** Where in its record this piece begins. */
+/** The offset of this piece in its record. */
 export function pieceOffset(dv: DataView, at: number): number {
   return pieceNumber(dv, at) * fullPieceOctets(dv, at)
 }
 
-/** Octets that follow this header, or -1 when it contradicts itself. */
+/** The number of bytes that follow this header, or -1 if it is inconsistent. */
 export function pieceOctets(dv: DataView, at: number): number {
   if (pieceNumber(dv, at) >= recordPieces(dv, at) || recordOctets(dv, at) <= TAG_OCTETS) return -1
   const rest = recordOctets(dv, at) - pieceOffset(dv, at)
@@ -88,7 +91,10 @@ function fullPieceOctets(dv: DataView, at: number): number {
   return (recordOctets(dv, at) + pieces - 1) / pieces | 0
 }
 
-/** The header of a first piece, but for its sequence number. @param vxlanAt the header that it would have in clear */
+/**
+ * Writes the header of a first piece, except for its sequence number.
+ * @param vxlanAt the header that it would have without encryption
+ */
 export function writeSealed(dv: DataView, at: number, vxlanAt: number, spi: number, lane: number, octets: number,
   pieces: number): void {
   copyVxlan(dv, at, vxlanAt, SEALED_FLAG)
@@ -100,14 +106,14 @@ export function writeSealed(dv: DataView, at: number, vxlanAt: number, spi: numb
   dv.setUint8(at + PIECE, 0)
 }
 
-/** The same VXLAN header with another first octet. */
+/** Copies a VXLAN header, with another first byte. */
 export function copyVxlan(dv: DataView, at: number, from: number, flags: number): void {
   dv.setInt32(at, dv.getInt32(from))
   dv.setInt32(at + VNI, dv.getInt32(from + VNI))
   dv.setUint8(at, flags)
 }
 
-/** The same header for another piece. */
+/** Copies a header for another piece. */
 export function copySealed(dv: DataView, at: number, from: number, piece: number): void {
   for (let i = 0; i < PIECES; i += 4) dv.setInt32(at + i, dv.getInt32(from + i, true), true)
   dv.setUint8(at + PIECES, recordPieces(dv, from))

@@ -1,5 +1,5 @@
-// Rules of iptables, only read. There are two kinds: one keeps its rules in nftables, in words that
-// only it understands in full; the older one has tables of its own, of which nftables knows nothing.
+// Reads iptables rules. There are two backends: iptables-nft keeps its rules in nftables, in a form that only it fully
+// understands; iptables-legacy has its own tables, which nftables does not see.
 import type { Family } from '../../base/ip.ts'
 import { isExecutable, readOrEmpty } from '../../base/read-file.ts'
 import { readProgram } from '../process/read-program.ts'
@@ -11,8 +11,8 @@ const LIMITS = { timeoutMs: 10_000, octetsMax: 32 << 20 }
 const NAMES = { 4: '/proc/thread-self/net/ip_tables_names', 6: '/proc/thread-self/net/ip6_tables_names' }
 
 /**
- * What iptables-save(8) prints of the table "filter", in the network namespace of the calling
- * thread; null when there is no such command, or it cannot tell.
+ * The output of iptables-save(8) for the "filter" table, in the calling thread's network namespace; null if the command
+ * is missing or cannot list it.
  */
 export async function savedFilter(kind: IptablesKind): Promise<string | null> {
   const program = FOLDERS.map(folder => `${folder}/${kind}-save`).find(isExecutable)
@@ -21,7 +21,7 @@ export async function savedFilter(kind: IptablesKind): Promise<string | null> {
   return text.includes('\nCOMMIT') ? text : null
 }
 
-/** Whether the older kind has a table "filter" here; asking for its rules would make one. */
+/** Whether iptables-legacy has a "filter" table here. Listing its rules would create one. */
 export function hasLegacyFilter(family: Family): boolean {
   return readOrEmpty(NAMES[family]).split('\n').includes('filter')
 }

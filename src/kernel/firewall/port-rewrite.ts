@@ -1,9 +1,10 @@
-// Another port for a server: packets to one port of an address arrive at another, and its answers
-// come from the first. So the first stays free for whoever binds it on all addresses. It is four
-// rules of nftables that only write the headers, in the network namespace of the calling thread:
-// connections are not tracked for it, as NAT would.
+// Moves a server to another port: packets to one port of an address arrive at another, and the replies appear to come
+// from the first. So the first port stays free for a program that binds it on all addresses. It takes four nftables
+// rules, in the calling thread's network namespace, that only rewrite headers; unlike NAT, they need no connection
+// tracking.
 //
-// This speaks to nf_tables itself: it is done for each task, and nft(8) would be a process each time.
+// This file uses the nf_tables netlink interface directly, because it runs for each task, and nft(8) would cost a
+// process each time.
 import { AF_INET, AF_NETLINK, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
@@ -13,13 +14,13 @@ import {
 } from './nft-messages.ts'
 
 type PortRewrite = Readonly<{
-  /** Name of the table: what was in it goes. */
+  /** The name of the table. Its previous content is removed. */
   table: string
-  /** Host order; an address of the machine. */
+  /** A local address, in host byte order. */
   address: number
-  /** What clients see. */
+  /** The port that clients see. */
   port: number
-  /** Where the server is. */
+  /** The port that the server listens on. */
   served: number
 }>
 
@@ -55,23 +56,23 @@ const NFT_META_L4PROTO = 16
 // linux/netfilter.h, linux/netfilter_ipv4.h
 const NF_INET_LOCAL_IN = 1
 const NF_INET_LOCAL_OUT = 3
-/** After every filter, and before connections are tracked: both see the port that clients see. */
+/** Input is rewritten after every filter, and output before conntrack, so both see the port that clients see. */
 const PRIORITY_IN = 300
 const PRIORITY_OUT = -450
 
-/** Where addresses, ports and checksums stand in their headers. */
+/** The offsets of addresses, ports and checksums in their headers. */
 const IPV4_SOURCE = 12
 const IPV4_DESTINATION = 16
 const SOURCE_PORT = 0
 const DESTINATION_PORT = 2
 const PROTOCOLS = [{ number: 17, checksum: 6 }, { number: 6, checksum: 16 }]
 
-/** NFT_REG_1: what an expression reads, the next one compares or writes. */
+/** NFT_REG_1: one expression loads it, and the next compares or writes it. */
 const REGISTER = Buffer.of(0, 0, 0, 1)
 
 /**
- * A socket to the packet filter of the network namespace of the calling thread. To close one right after a change
- * waits for a grace period of RCU, some ten milliseconds: who changes many namespaces keeps them.
+ * Opens a netfilter socket in the calling thread's network namespace. Closing one right after a change waits for an RCU
+ * grace period, tens of milliseconds, so a caller that changes many namespaces keeps them open.
  * @throws KernelError
  */
 export function openFilter(): number {
@@ -80,8 +81,8 @@ export function openFilter(): number {
 }
 
 /**
- * Make the rules, or make them anew; all at once.
- * @throws KernelError when the kernel has no nf_tables, or does not let us
+ * Creates or replaces the rules, in one transaction.
+ * @throws KernelError if the kernel has no nf_tables, or denies access
  */
 export function rewritePort(filter: number, { address, port, served, table }: PortRewrite): void {
   // Tables, chains and rules name their table by an attribute of the same number.
@@ -93,7 +94,7 @@ export function rewritePort(filter: number, { address, port, served, table }: Po
   ask(filter, [
     message(NFNL_MSG_BATCH_BEGIN, 0, 0, NFNL_SUBSYS_NFTABLES),
     tableMessage(NFT_MSG_NEWTABLE, NLM_F_CREATE, name),
-    tableMessage(NFT_MSG_DELTABLE, 0, name), // with what was in it; now it is there surely
+    tableMessage(NFT_MSG_DELTABLE, 0, name), // with its content; the previous message ensured that it exists
     tableMessage(NFT_MSG_NEWTABLE, NLM_F_CREATE, name),
     ...[incoming, outgoing].flatMap(way => [
       tableMessage(NFT_MSG_NEWCHAIN, NLM_F_CREATE, name,
@@ -109,7 +110,10 @@ export function rewritePort(filter: number, { address, port, served, table }: Po
   ])
 }
 
-/** Take the rules away; that there are none is no error. @throws KernelError as rewritePort */
+/**
+ * Removes the rules. A missing table is not an error.
+ * @throws KernelError as rewritePort
+ */
 export function removeTable(table: string): void {
   const name = attribute(NFTA_TABLE_NAME, text(table))
   const filter = openFilter()
@@ -125,7 +129,7 @@ export function removeTable(table: string): void {
   }
 }
 
-/** Another number after each change of anybody to the packet filter of this namespace. */
+/** The nftables generation, which changes with every change to this namespace's rules by any program. */
 export function filterGeneration(filter: number): number {
   const [reply] = ask(filter, [tableMessage(NFT_MSG_GETGEN, 0)])
   // One attribute after both headers.
@@ -153,7 +157,7 @@ function ruleOf({ address, addressAt, from, portAt, to }: Way,
   ]
 }
 
-/** The rule goes on only where `value` stands in the header. */
+/** The rule continues only if the header has `value` at this offset. */
 function match(base: number, offset: number, value: Buffer): Buffer[] {
   return [expression('payload', attribute(NFTA_PAYLOAD.to, REGISTER),
     ...place(base, offset, value.length)), equal(value)]

@@ -1,12 +1,12 @@
-// hot: the time without garbage. A number with fractions that a function returns is put on the heap, unless the
-// engine happens to draw the function into its caller.
+// hot: reads the time without allocating. A fractional number that a function returns is put on the heap, unless the
+// engine happens to inline the function.
 import { monotonicOffsetMs } from '../../base/clock.ts'
 import { CLOCK_MONOTONIC } from '../constants.ts'
 import { clockGettime } from '../syscalls.ts'
 import type { Stamp } from './port.ts'
 import { ADDRESS_STEP_OCTETS, makeAddressedRoom, type Ring } from './ring.ts'
 
-/** It tells the time of systemClock. */
+/** The stamp uses the same time base as systemClock. */
 export function makeStamp(ring: Ring): Stamp {
   const timespec = makeAddressedRoom(ring, 16)
   const originMs = monotonicOffsetMs()

@@ -1,5 +1,5 @@
-// Batches over a kernel that does all that io_uring allows: it begins some requests or none, and ends them late, in
-// any order, short or cancelled. It touches their memory only at their end.
+// Batches over a fake kernel that does everything that io_uring allows: it starts some requests or none, and completes
+// them late, in any order, short or cancelled. It touches their memory only on completion.
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
 import { EAGAIN, EBUSY, EINTR, EPERM } from '../constants.ts'
@@ -22,7 +22,7 @@ class MoodyKernel {
   completionHead = Int32Array.of(this.head)
   completionTail = Int32Array.of(this.head)
   underWay = []
-  /** Frames in the device, and what was written to it, in the order in which the writes were begun. */
+  /** The frames in the device, and those written to it, in the order in which the writes were started. */
   readable = []
   written = []
   isForbidden = false
@@ -97,7 +97,7 @@ test('reads: each frame comes once, in order, and stays until it is released', t
   }
 })
 
-/** Writes of a batch from one head, as the switch makes them. Answers them as text. */
+/** Writes a batch from one head, as the switch does. Returns the writes as text. */
 function writeBatch(random, kernel, writes, room, length) {
   const sent = Array.from({ length }, (_, n) => {
     const count = pick(random, 3) === 0 ? 1 + pick(random, 128) : 1
@@ -122,7 +122,7 @@ function writer(seed) {
   return { kernel, refused, write: length => writeBatch(random, kernel, writes, room, length) }
 }
 
-test('writes: each one arrives whole and in order, or is told as refused', t => {
+test('writes: each one arrives whole and in order, or is reported as refused', t => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { kernel, refused, write } = writer(seed)
     const sent = [3, 200, 1, 40].flatMap(write)
@@ -134,7 +134,7 @@ test('writes: each one arrives whole and in order, or is told as refused', t => 
   }
 })
 
-test('what the kernel will not begin is refused with its reason, and not begun later', t => {
+test('a request that the kernel will not start is refused with its reason, and not started later', t => {
   const { kernel, refused, write } = writer(1)
   kernel.isForbidden = true
   t.deepEqual(write(5).slice(0, 2), kernel.written, 'two go by plain calls')
@@ -142,7 +142,7 @@ test('what the kernel will not begin is refused with its reason, and not begun l
   t.is(kernel.submitTail[0], kernel.head)
 })
 
-test('a request that never ends is not waited for for ever', t => {
+test('the wait for a request that never completes is bounded', t => {
   const { kernel, write } = writer(1)
   kernel.wait = () => {}
   t.throws(() => write(5), { message: /did not complete; set plane.uringReads/ })

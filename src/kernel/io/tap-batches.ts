@@ -1,5 +1,5 @@
-// hot: reads and writes of TAPs that share a system call. For one or two frames io_uring is dearer than plain
-// calls, so the first frames of a batch do not use it.
+// hot: TAP reads and writes that share a system call. For one or two frames io_uring costs more than plain calls, so
+// the first frames of a batch do not use it.
 import { EIO } from '../constants.ts'
 import { IOVEC_OCTETS, writeGather, writePointer } from './message-header.ts'
 import type { PortWrites } from './port.ts'
@@ -8,15 +8,18 @@ import {
 } from './ring.ts'
 import { type Uring, URING_ENTRIES } from './uring.ts'
 
-/** Writes of a batch that go by plain calls. */
+/** How many writes of a batch use plain calls. */
 const PLAIN_FRAMES = 2
-/** A longer frame is a super-frame: beside its copy a call is cheap, and it is best used while it is in the cache. */
+/**
+ * A longer frame is a GSO packet: a call is cheap compared with copying it, and it is best handled while it is in the
+ * cache.
+ */
 export const BATCHED_OCTETS_MAX = 9216
-/** Reads of the first run; each next one has twice as many. */
+/** The number of reads in the first run; each further run has twice as many. */
 const FIRST_READS = 4
-/** Each read needs room for the largest frame, of which a small one touches a page. */
+/** Each read needs space for the largest frame, but a small frame touches only one page of it. */
 const READ_SLOTS = 64
-/** The virtio header and the longest headers of a bundle. */
+/** The virtio header and the longest headers of a GRO packet. */
 const HEAD_OCTETS_MAX = 192
 const VECTORS_MAX = 1024
 
@@ -37,12 +40,12 @@ export class BatchedReads {
     return this.#used < READ_SLOTS
   }
 
-  /** No frame that was read is needed any more. */
+  /** Call when no frame that was read is needed any more. */
   release(): void {
     this.#used = 0
   }
 
-  /** Go on with a batch that has `count` frames, as FramePort.receive() does. Answers how many it has now. */
+  /** Continues a batch that has `count` frames, as FramePort.receive() does. Returns how many it has now. */
   read(fd: number, count: number, countMax: number): number {
     const ring = this.#ring
     const uring = this.#uring
@@ -52,7 +55,7 @@ export class BatchedReads {
       for (let i = 0; i < reads; i++) uring.queueRead(fd, this.#slots + (first + i) * TAP_SLOT_OCTETS, TAP_SLOT_OCTETS)
       uring.run()
       let isLast = false
-      // Behind a read that found nothing a later one may have found a frame.
+      // A read may have found a frame even if an earlier one found nothing.
       for (let i = 0; i < reads; i++) {
         const octets = uring.results[i]!
         if (octets < 0 || octets > BATCHED_OCTETS_MAX) isLast = true
@@ -79,7 +82,7 @@ export class BatchedWrites implements PortWrites {
   readonly #low: number
   readonly #heads: number
   readonly #vectors: number
-  /** Of each write that waits: its pieces, and the octets of its head and of all pieces. */
+  /** For each queued write: its number of pieces, and the bytes of its head and of all pieces. */
   readonly #pieces = new Int32Array(URING_ENTRIES)
   readonly #headOctets = new Int32Array(URING_ENTRIES)
   readonly #bodyOctets = new Int32Array(URING_ENTRIES)
@@ -96,7 +99,10 @@ export class BatchedWrites implements PortWrites {
     for (let i = 0; i < VECTORS_MAX; i++) writePointer(ring, this.#vectors + i * IOVEC_OCTETS, 0)
   }
 
-  /** Let a write of FramePort.gather() wait. False: the caller is to do it now, and nothing waits in front of it. */
+  /**
+   * Queues a write of FramePort.gather(). If it returns false, the caller must write it now, and nothing is queued
+   * before it.
+   */
   queue(fd: number, headAt: number, headOctets: number, pieceAt: Int32Array, pieceOctets: Int32Array,
     first: number, count: number): boolean {
     if (this.#plainLeft > 0) {
@@ -128,7 +134,7 @@ export class BatchedWrites implements PortWrites {
     this.#plainLeft = PLAIN_FRAMES
   }
 
-  /** Write what waits; the batch goes on. */
+  /** Writes what is queued. The batch continues. */
   drain(): void {
     if (this.#waiting === 0) return
     this.#uring.run()

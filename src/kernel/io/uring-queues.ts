@@ -1,10 +1,10 @@
-// The two queues of an io_uring(7), as the kernel makes and maps them. Who fills them is uring.ts.
+// The two queues of an io_uring(7), as the kernel creates and maps them. uring.ts fills them.
 import { KernelError } from '../../base/errors.ts'
 import { EINVAL, ENOMEM, ENOSYS, EPERM } from '../constants.ts'
 import { addressOf, close, ioUringEnter, ioUringSetup, mapShared, unmap } from '../syscalls.ts'
 
-// linux/io_uring.h. With DEFER_TASKRUN the kernel touches the queues only inside our own calls, so plain loads
-// and stores do.
+// linux/io_uring.h. With DEFER_TASKRUN the kernel touches the queues only during this thread's own calls, so plain
+// loads and stores are enough.
 const SETUP_SUBMIT_ALL = 1 << 7
 const SETUP_SINGLE_ISSUER = 1 << 12
 const SETUP_DEFER_TASKRUN = 1 << 13
@@ -12,10 +12,10 @@ const ENTER_GETEVENTS = 1
 const ENTER_EXT_ARG = 8
 const OFFSET_RINGS = 0
 const OFFSET_REQUESTS = 0x1000_0000
-/** Words of struct io_uring_params. */
+/** Word offsets in struct io_uring_params. */
 const PARAMS = { words: 30, completionEntries: 1, flags: 2, submitTail: 11, indices: 16, completionHead: 20,
   completionTail: 21, completions: 25 } as const
-/** Of struct io_uring_sqe and struct io_uring_cqe. */
+/** The sizes of struct io_uring_sqe and struct io_uring_cqe. */
 export const REQUEST_WORDS = 16
 export const COMPLETION_WORDS = 4
 const GETEVENTS_ARG_OCTETS = 24
@@ -28,25 +28,25 @@ const HINTS: Readonly<Record<number, string>> = {
   [ENOMEM]: 'the locked memory limit is too low; raise LimitMEMLOCK= or ulimit -l',
 }
 
-/** Heads and tails are one word each, and count on for ever. Both lengths are powers of two. */
+/** Heads and tails are free-running counters of one word each. Both queue lengths are powers of two. */
 export type UringQueues = Readonly<{
   requests: Int32Array
   submitTail: Int32Array
   completions: Int32Array
   completionHead: Int32Array
   completionTail: Int32Array
-  /** Begin so many requests, and wait for none. Answers how many were begun, or minus errno. */
+  /** Submits this many requests without waiting. Returns how many were submitted, or minus errno. */
   submit(count: number): number
-  /** Wait a second at most for a completion. */
+  /** Waits at most a second for a completion. */
   wait(): void
-  /** No list may be touched afterwards. */
+  /** None of the arrays may be accessed afterwards. */
   close(): void
 }>
 
 /**
- * For the thread that calls this, and no other.
+ * Only the calling thread may use the queues.
  * @param entries a power of two
- * @throws KernelError that says why this host has none
+ * @throws KernelError with the reason why this host has no io_uring
  */
 export function openUringQueues(entries: number): UringQueues {
   const params = new Uint32Array(PARAMS.words)
@@ -75,7 +75,7 @@ export function openUringQueues(entries: number): UringQueues {
   const rings = map(params[PARAMS.indices]! + 4 * entries, OFFSET_RINGS)
   const part = (field: number, words = 1): Int32Array => new Int32Array(rings, params[field], words)
   part(PARAMS.indices, entries).set(Array.from({ length: entries }, (_, n) => n))
-  // struct io_uring_getevents_arg, and behind it the time that it points to.
+  // struct io_uring_getevents_arg, followed by the timeout that it points to.
   const limit = new BigInt64Array(new ArrayBuffer(GETEVENTS_ARG_OCTETS + 16))
   limit.set([BigInt(addressOf(limit.buffer) + GETEVENTS_ARG_OCTETS), WAIT_SECONDS], 2)
   return {

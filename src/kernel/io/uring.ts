@@ -1,14 +1,14 @@
-// hot: several reads or writes in one system call, by io_uring(7)
+// hot: several reads or writes in one system call, through io_uring(7)
 //
-// No request outlives run(). So the kernel never holds memory of the ring, or a device, behind our back, and a port
-// or a worker may end at any moment between two runs.
+// No request outlives run(). So between two runs the kernel holds neither ring memory nor a device, and a port or a
+// worker may end at any such moment.
 import { KernelError } from '../../base/errors.ts'
 import { EAGAIN, ETIMEDOUT, RWF_NOWAIT } from '../constants.ts'
 import { COMPLETION_WORDS, REQUEST_WORDS, type UringQueues } from './uring-queues.ts'
 
-/** Requests of one run. */
+/** The most requests in one run. */
 export const URING_ENTRIES = 64
-/** Calls in a row by which nothing begins or ends, before a run is given up. */
+/** How many consecutive calls may make no progress before a run is given up. */
 const STALLS_MAX = 8
 
 // linux/io_uring.h: operations, and words of a request and of a completion.
@@ -22,21 +22,21 @@ const REQUEST_TOKEN = 8
 const COMPLETION_RESULT = 2
 
 export class Uring {
-  /** Of the last run, in the order of its requests: octets, or minus errno. */
+  /** The results of the last run, in request order: bytes, or minus errno. */
   readonly results = new Int32Array(URING_ENTRIES)
   readonly #queues: UringQueues
   readonly #low: number
   readonly #high: number
   #queued = 0
 
-  /** @param base address of the memory that offsets are into; it crosses no 4 GiB line */
+  /** @param base the address that offsets are relative to; the memory must not cross a 4 GiB boundary */
   constructor(queues: UringQueues, base: number) {
     this.#queues = queues
     this.#low = (base % 2 ** 32) | 0
     this.#high = Math.floor(base / 2 ** 32)
   }
 
-  /** A read that does not wait: where there is nothing, its result is -EAGAIN. */
+  /** A non-blocking read: if there is no data, its result is -EAGAIN. */
   queueRead(fd: number, at: number, octets: number): void {
     this.#queue(OP_READ, fd, at, octets, RWF_NOWAIT)
   }
@@ -46,8 +46,8 @@ export class Uring {
   }
 
   /**
-   * Do all that is queued, in order. What the kernel will not begin has the reason as its result.
-   * @throws KernelError a request was begun and does not end: its memory can never be used again
+   * Runs all queued requests, in order. One that the kernel will not start gets the error as its result.
+   * @throws KernelError if a started request does not complete; its memory can then never be reused
    */
   run(): void {
     const queues = this.#queues
@@ -91,7 +91,7 @@ export class Uring {
     this.#queued += 1
   }
 
-  /** Answers how many have ended; they do so in any order. */
+  /** Returns how many requests have completed. They complete in any order. */
   #reap(): number {
     const { completionHead, completions, completionTail } = this.#queues
     const count = (completionTail[0]! - completionHead[0]!) | 0

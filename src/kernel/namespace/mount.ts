@@ -1,6 +1,6 @@
-// Mounts in the mount namespaces of other processes. Who enters one needs a current folder and a
-// root of its own, and the threads of a process share theirs. So all of this is for a thread that
-// does nothing else, and is synchronous; the rest of the process stays where it is.
+// Mounts in the mount namespaces of other processes. A thread that enters one needs its own working directory and root,
+// which the threads of a process normally share. So all of this is synchronous, and is for a thread that does nothing
+// else; the other threads stay where they are.
 import { statSync } from 'node:fs'
 import {
   CLONE_FS, CLONE_NEWNS, MOVE_MOUNT_F_EMPTY_PATH, MOVE_MOUNT_T_SYMLINKS, O_CLOEXEC, O_RDONLY,
@@ -12,21 +12,21 @@ import * as sys from '../syscalls.ts'
 export type Cover = Readonly<{
   /** File or directory, as the calling thread sees it. */
   source: string
-  /** What it is to lie upon, as the other process sees it; links are followed there. */
+  /** The mount point, as the other process sees it; links are resolved there. */
   target: string
-  /** fileIdentity() of what must be seen at `target` now: whatever else is there stays. */
+  /** The fileIdentity() that `target` must have now. Anything else there is left alone. */
   instead: string
 }>
 
-/** What tells one file from all others; null when there is none at `path`. */
+/** A string that identifies a file uniquely; null if there is none at `path`. */
 export function fileIdentity(path: string): string | null {
   const found = statSync(path, { bigint: true, throwIfNoEntry: false })
   return found === undefined ? null : `${found.dev}:${found.ino}`
 }
 
 /**
- * Take the calling thread out of the shared folder and root, for good.
- * @returns a descriptor of its mount namespace, by which coverIn() comes back
+ * Permanently gives the calling thread its own working directory and root.
+ * @returns a descriptor of its mount namespace, through which coverIn() returns
  */
 export function leaveSharedFolder(): number {
   checkResult('unshare', sys.unshare(CLONE_FS), {})
@@ -34,11 +34,11 @@ export function leaveSharedFolder(): number {
 }
 
 /**
- * In the mount namespace of a process, mount each `source` upon its `target`, where that is open to
- * view. Needs Linux 5.2.
- * @param home of leaveSharedFolder()
+ * In a process's mount namespace, mounts each `source` on its `target`, if the underlying file is exposed there. Needs
+ * Linux 5.2.
+ * @param home from leaveSharedFolder()
  * @returns how many were mounted
- * @throws KernelError ENOENT when the process is gone
+ * @throws KernelError ENOENT if the process is gone
  */
 export function coverIn(home: number, pid: number, covers: readonly Cover[]): number {
   const there = openNamespace(`/proc/${pid}/ns/mnt`)

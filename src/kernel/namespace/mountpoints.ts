@@ -1,13 +1,16 @@
 // What is mounted where, as this process sees it.
 import { readFileSync } from 'node:fs'
 
-/** Whether something is mounted in this folder, or deeper. @param path absolute, without links */
+/**
+ * Whether anything is mounted below this directory.
+ * @param path absolute, without links
+ */
 export function hasMountsBelow(path: string): boolean {
   return mountpointsIn(readFileSync('/proc/self/mountinfo', 'utf8'))
     .some(point => point.startsWith(`${path.replace(/\/$/, '')}/`) && point !== path)
 }
 
-/** @param mountinfo the lines of /proc/PID/mountinfo: proc(5). Blanks and the like are \040 there. */
+/** @param mountinfo the lines of /proc/PID/mountinfo, in which blanks and the like are escaped as \040: proc(5) */
 export function mountpointsIn(mountinfo: string): string[] {
   return mountinfo.split('\n').filter(line => line !== '').map(line =>
     Buffer.from(line.split(' ')[4] ?? '').toString('latin1')

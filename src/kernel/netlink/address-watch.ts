@@ -1,20 +1,19 @@
-// Hears from the kernel at once when a device gets or loses an address, by the multicast groups of
-// rtnetlink(7), and tells all who listen.
+// Notifies listeners at once when a device gains or loses an address, through the multicast groups of rtnetlink(7).
 import netlink from 'netlink'
 import type { MessageInfo, RawNetlinkSocket } from 'netlink'
 import { type Address, parseAddress } from './address.ts'
 import { openNetlinkSocket } from './netlink-socket.ts'
 
-/** `isThere` is false when the address has just been taken away. */
+/** `isThere` is false if the address has just been removed. */
 export type AddressChange = Address & Readonly<{ isThere: boolean }>
 
 const { NEWADDR, DELADDR } = netlink.rt.MessageType
 const { IPV4_IFADDR, IPV6_IFADDR } = netlink.rt.MulticastGroups
 
 /**
- * Open it by `watchAddresses`. An address that is there already is told again when its lifetime or
- * a flag changes, and what overflows the socket is lost without a word: who listens looks at what
- * is so now, and now and then without being called.
+ * Open it with `watchAddresses`. An existing address is reported again when its lifetime or a flag changes, and
+ * notifications that overflow the socket are lost silently. So a listener must read the current state, and also do so
+ * periodically without a notification.
  */
 export class AddressWatch {
   readonly #socket: Pick<RawNetlinkSocket, 'close' | 'on'>
@@ -24,11 +23,11 @@ export class AddressWatch {
   constructor(socket: Pick<RawNetlinkSocket, 'close' | 'on'>) {
     this.#socket = socket
     socket.on('message', (datagram, from) => this.#receive(datagram, from))
-    // Nobody may end the process by an error on this socket: what is lost is found by looking.
+    // An error on this socket must not end the process. Polling finds what was lost.
     socket.on('error', () => {})
   }
 
-  /** @returns ends it */
+  /** @returns a function that removes the listener */
   listen(onChange: (change: AddressChange) => void): () => void {
     this.#listeners.add(onChange)
     return () => this.#listeners.delete(onChange)
@@ -53,8 +52,8 @@ export class AddressWatch {
 }
 
 /**
- * Listen in the network namespace in which the calling thread is now. It keeps no process alive.
- * @throws KernelError as the kernel refuses
+ * Listens in the calling thread's current network namespace. It does not keep the process alive.
+ * @throws KernelError
  */
 export function watchAddresses(): AddressWatch {
   const socket = openNetlinkSocket()
@@ -72,7 +71,7 @@ function changesIn(datagram: Buffer): AddressChange[] {
       if (address !== null) changes.push(Object.freeze({ ...address, isThere: type === NEWADDR }))
     }
   } catch {
-    // What comes after an unreadable message is found by looking.
+    // Polling finds the changes after an unreadable message.
   }
   return changes
 }

@@ -1,4 +1,4 @@
-// VXLAN devices of the kernel: each takes its UDP port on all addresses of the machine.
+// Lists the kernel's VXLAN devices. Each binds its UDP port on all addresses of the machine.
 import netlink from 'netlink'
 import { formatBody, parseAttributes, textOf } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'

@@ -1,4 +1,4 @@
-// The end of a process of which no signal tells.
+// Detecting the exit of a process that sends no SIGCHLD here.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
@@ -22,7 +22,7 @@ async function stranger(t) {
 const descriptors = () => readdirSync('/proc/self/fd').length
 
 for (const [how, open] of [['by a pidfd', undefined], ['without a descriptor', () => -constants.errno.EMFILE]] as const) {
-  test.serial(`of two processes the one that ends is told, ${how}`, async t => {
+  test.serial(`of two processes, the one that exits is reported, ${how}`, async t => {
     const both = [await stranger(t), await stranger(t)]
     const [first, second] = both.map(({ pid, start }) => untilEnded(pid, start, open))
     process.kill(both[1].pid)
@@ -35,7 +35,7 @@ for (const [how, open] of [['by a pidfd', undefined], ['without a descriptor', (
   })
 }
 
-test.serial('a pid that is another process by now, or none, has ended', async t => {
+test.serial('a PID that was reused, or does not exist, counts as exited', async t => {
   t.true(await settlesWithin(untilEnded(process.pid, '1'), SOON_MS))
   t.true(await settlesWithin(untilEnded(2 ** 22 + 1, '1'), SOON_MS))
 })

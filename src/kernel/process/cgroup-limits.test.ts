@@ -1,5 +1,5 @@
-// What is written for limits, over a plain folder with the files that a kernel has; and where controllers are
-// found, as real machines describe it.
+// The files written for limits, in a plain directory with the files that a kernel has; and the discovery of
+// controllers, from the descriptions of real machines.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -10,7 +10,7 @@ import {
   writeSettings,
 } from './cgroup-limits.ts'
 
-/** A folder with these files, empty unless they say something. */
+/** A directory with these files and contents. */
 function folderOf(t: import('ava').ExecutionContext, files: Record<string, string>): string {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-cgroup-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
@@ -44,7 +44,7 @@ test('a kernel that does not count swap keeps the other limits; one without a li
   t.deepEqual(CONTROLLERS.flatMap(name => settingsOf(name, 2, {})), [])
 })
 
-test('processes that were ended for memory are counted in both versions', t => {
+test('OOM kills are counted in both versions', t => {
   const folder = folderOf(t, { 'memory.events': 'low 0\nhigh 0\nmax 31\noom 2\noom_kill 3\noom_group_kill 1\n',
     'memory.oom_control': 'oom_kill_disable 0\nunder_oom 0\noom_kill 2\n' })
   t.is(oomKillsIn(folder, 2), 3)

@@ -1,6 +1,6 @@
-// Limits that a control group keeps: which files say them, in version 2 and in version 1, and where on
-// this host they work. cgroup-v2.rst, cgroup-v1/memory.rst and cgroup-v1/pids.rst of the kernel's
-// Documentation/admin-guide, and scheduler/sched-bwc.rst.
+// The limits that a cgroup enforces: the files that set them in version 2 and version 1, and where on this host they
+// work. See cgroup-v2.rst, cgroup-v1/memory.rst and cgroup-v1/pids.rst in the kernel's Documentation/admin-guide, and
+// scheduler/sched-bwc.rst.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { AbsentError, messageOf } from '../../base/errors.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
@@ -12,26 +12,26 @@ export type Controller = typeof CONTROLLERS[number]
 
 export type GroupLimits = Readonly<{
   memoryOctets?: number | undefined
-  /** Taken from others before it is taken from this group. */
+  /** Up to this amount, memory is reclaimed from other cgroups before this one. */
   memoryReservedOctets?: number | undefined
-  /** 1e9: one processor. */
+  /** 1e9 is one CPU. */
   nanoCpus?: number | undefined
   pids?: number | undefined
 }>
 
 /** Where a controller works. Version 2 has one mount for all of them. */
 export type Hierarchy = Readonly<{ version: 1 | 2; mount: string }>
-/** A text says why it cannot be used. */
+/** A string is the reason why the controller cannot be used. */
 export type Hierarchies = Readonly<Record<Controller, Hierarchy | string>>
 
 /** Docker's period. */
 const PERIOD_US = 100_000
 const NANO_CPUS = 1e9
 
-/** "mayLack": a kernel without swap, or that does not count it, has no such file. */
+/** `mayLack`: a kernel without swap, or without swap accounting, has no such file. */
 type Setting = Readonly<{ file: string; value: string; mayLack?: true }>
 
-/** What is written for a controller, in this order. Memory and swap together are twice the memory, as Docker has it. */
+/** What is written for a controller, in order. As in Docker, memory and swap together are twice the memory limit. */
 export function settingsOf(controller: Controller, version: 1 | 2, limits: GroupLimits): Setting[] {
   const { memoryOctets, memoryReservedOctets, nanoCpus, pids } = limits
   const settings: Setting[] = []
@@ -49,7 +49,7 @@ export function settingsOf(controller: Controller, version: 1 | 2, limits: Group
   if (controller !== 'memory') return settings
   if (memoryOctets !== undefined) {
     if (version === 2) {
-      // A task without one of its processes is no task.
+      // An OOM kill ends the whole task, which would be broken without one of its processes.
       set('memory.oom.group', 1)
       set('memory.max', memoryOctets)
       set('memory.swap.max', memoryOctets, { mayLack: true })
@@ -66,7 +66,7 @@ export function settingsOf(controller: Controller, version: 1 | 2, limits: Group
   return settings
 }
 
-/** @throws KernelError the kernel does not take one of them */
+/** @throws KernelError if the kernel rejects a setting */
 export function writeSettings(group: string, settings: readonly Setting[]): void {
   for (const { file, value, mayLack } of settings) {
     try {
@@ -78,7 +78,7 @@ export function writeSettings(group: string, settings: readonly Setting[]): void
   }
 }
 
-/** How often the kernel has ended a process of the group because its memory was full. */
+/** How often the OOM killer has killed a process of the cgroup. */
 export function oomKillsIn(group: string, version: 1 | 2): number {
   const text = readOrEmpty(`${group}/${version === 2 ? 'memory.events' : 'memory.oom_control'}`)
   return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
@@ -118,8 +118,8 @@ export function hierarchiesOf(mountinfo: string, own: string, unified: string): 
 }
 
 /**
- * One of version 1. A group there that is not of our unit of systemd is somebody's who counts or holds us by
- * it: a task must not leave that.
+ * A version 1 hierarchy. If the daemon is in a cgroup there other than that of its systemd unit, another manager uses
+ * it to account for or limit the daemon, and tasks must not leave it.
  */
 function singleHierarchy(name: string, mountinfo: string, own: string): Hierarchy | string {
   const line = mountinfo.split('\n').findLast(one => {

@@ -4,7 +4,7 @@ import { CrunOutput } from './crun-output.ts'
 const HEAD = '\u001b[1;31m2026-01-02T03:04:05.500447Z: '
 const piece = (text: string) => `${HEAD}${text}\u001b[0m\n`
 
-test('pieces are output again, wherever a read ends behind the first time', t => {
+test('pieces are restored, wherever a read ends after the first timestamp', t => {
   const octets = Buffer.from(piece('eth0 ä\r\n  HWad') + piece('x'.repeat(255)) + piece('dr\r\n'))
   for (let cut = HEAD.length; cut <= octets.length; cut++) {
     const output = new CrunOutput()

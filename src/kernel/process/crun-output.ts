@@ -1,5 +1,5 @@
-// What is still in a command's terminal when it ends, crun(1) prints as errors of its own: in pieces, each in red
-// behind a time. This makes it the command's output again.
+// crun(1) prints the output that is still in a command's terminal at its exit as errors of its own: in pieces, each in
+// red after a timestamp. This turns them back into the command's output.
 
 // oxlint-disable no-control-regex
 /** crun 0.17 pads the microseconds to nine digits. */
@@ -14,7 +14,7 @@ export class CrunOutput {
   #held = ''
   #isEnding = false
 
-  /** What is to be shown of the next octets. A piece that has only begun is held back. */
+  /** The output to show for the next bytes. An incomplete piece is held back. */
   take(octets: Buffer): Buffer {
     const text = this.#held + octets.toString('latin1')
     let end = 0
@@ -30,7 +30,7 @@ export class CrunOutput {
     return Buffer.from(plain.slice(0, plain.length - this.#held.length), 'latin1')
   }
 
-  /** What was held back when no more comes. */
+  /** What is still held back when the output ends. */
   get rest(): Buffer {
     return Buffer.from(this.#held, 'latin1')
   }

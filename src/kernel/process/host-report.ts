@@ -1,5 +1,5 @@
-// What a report of a fault has of the machine, with a daemon or without one: versions, devices, routes, the
-// firewall, and what the daemon said before its last start.
+// The host's part of `tapmesh report`, which needs no daemon: versions, devices, routes, the firewall, and the daemon's
+// log from before its last start.
 import { arch, availableParallelism, freemem, release, totalmem, uptime } from 'node:os'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { redactLines } from '../../base/redact.ts'
@@ -7,11 +7,11 @@ import { cut, type ReportFiles } from '../../base/report-archive.ts'
 import { octetsText } from '../../base/text.ts'
 import { readProgram } from './read-program.ts'
 
-/** With all files of a node an answer to another one stays below what that takes. */
+/** With this limit, all files of a node fit into one response to another node. */
 export const FILE_LETTERS_MAX = 196_608
 const COMMAND_LIMITS = { timeoutMs: 3000, octetsMax: 16 << 20 } as const
 
-/** Only read; none of them prints keys or command lines of programs. */
+/** These commands only read, and none prints keys or the command lines of programs. */
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   'kernel.txt': ['uname', '-a'],
   'devices.txt': ['ip', '-s', 'link'],
@@ -23,7 +23,7 @@ const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   'sockets.txt': ['ss', '-lntu'],
   'firewall.txt': ['nft', 'list', 'ruleset'],
 }
-/** Its own stdout where systemd has it, and what systemd says of it: nothing of tasks. */
+/** The daemon's own stdout in the journal, and systemd's messages about it; nothing from tasks. */
 const JOURNAL = ['journalctl', '--no-pager', '-o', 'short-iso', '-n', '500', '_SYSTEMD_UNIT=tapmesh.service',
   '_TRANSPORT=stdout', 'SYSLOG_IDENTIFIER=tapmesh', '+', 'UNIT=tapmesh.service']
 const SETTINGS = ['net/ipv4/ip_forward', 'net/ipv4/conf/all/rp_filter', 'net/core/rmem_max', 'net/core/wmem_max',

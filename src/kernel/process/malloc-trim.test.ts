@@ -1,4 +1,4 @@
-// Memory that was freed between blocks in use leaves the process.
+// Memory that was freed between blocks in use is returned to the kernel.
 import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import koffi from 'koffi'

@@ -1,13 +1,16 @@
-// Gives freed memory back to the kernel. V8 needs ten megabytes and more to optimise one large function, on any of
-// its threads and at any time, and glibc would keep each thread's peak for good.
+// Returns freed memory to the kernel. V8 needs ten megabytes or more to optimise one large function, on any of its
+// threads and at any time, and glibc would keep each thread's peak permanently.
 import { M_TRIM_THRESHOLD } from '../constants.ts'
 import { mallocTrim, mallopt } from '../syscalls.ts'
 
 const TRIM_INTERVAL_MS = 10_000
-/** Of the top of a thread's arena, which malloc_trim(3) leaves alone. Unless it is set, it rises: mallopt(3). */
+/**
+ * The free space at the top of a thread's arena, which malloc_trim(3) leaves alone. Unless set, the threshold rises:
+ * mallopt(3).
+ */
 const FREE_TOP_OCTETS_MAX = 512 << 10
 
-/** @returns stops it */
+/** @returns a function that stops it */
 export function startMallocTrim(intervalMs = TRIM_INTERVAL_MS): () => void {
   mallopt(M_TRIM_THRESHOLD, FREE_TOP_OCTETS_MAX)
   const timer = setInterval(() => mallocTrim(0), intervalMs).unref()

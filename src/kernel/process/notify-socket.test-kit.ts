@@ -1,4 +1,4 @@
-// A service manager for tests: a socket of the kind that it has, and what comes to it.
+// A service manager for tests: a notification socket, and the messages that arrive on it.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import type { ExecutionContext } from 'ava'
 import { AF_UNIX, SOCK_DGRAM, SOCK_NONBLOCK } from '../constants.ts'
 import { addressOf, bind, close, read, socket } from '../syscalls.ts'
 
-/** @returns what comes to the socket at `path`, one datagram a call; "" when there is none */
+/** @returns a function that reads one datagram from the socket at `path`, or "" if there is none */
 export function listen(t: ExecutionContext, path: string): () => string {
   const fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0)
   const name = Buffer.from(`${path.replace(/^@/, '\0')}${path.startsWith('@') ? '' : '\0'}`)

@@ -1,4 +1,4 @@
-// Programs whose words are read: all of them, in time, and not too many.
+// Reading a program's output: complete, within a timeout, and bounded in size.
 import { readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,13 +10,13 @@ import { readProgram } from './read-program.ts'
 const LIMITS = { timeoutMs: 60_000, octetsMax: 1 << 20 }
 const shell = (script: string): string[] => ['/bin/sh', '-c', script]
 
-test('all that it prints, and none of its complaints', async t => {
+test('all of its stdout is read, and none of its stderr', async t => {
   t.is(await readProgram(shell('echo one; echo two >&2; echo three'), LIMITS), 'one\nthree\n')
   t.is((await readProgram(shell('head -c 300000 /dev/zero'), LIMITS)).length, 300_000)
   t.is(await readProgram(['/no/such/program'], LIMITS), '')
 })
 
-test('who says too much, or takes too long, is stopped', async t => {
+test('a program that prints too much, or takes too long, is stopped', async t => {
   const file = join(tmpdir(), `tapmesh-read-${process.pid}`)
   const stopped = async () => {
     const pid = Number(readFileSync(file, 'utf8'))

@@ -1,4 +1,4 @@
-// What a program prints, read without a copy of this process: see spawn.ts.
+// Reads a program's output without forking this process: see spawn.ts.
 import { Socket } from 'node:net'
 import { LimitError, TapmeshError } from '../../base/errors.ts'
 import { readAtMost } from '../../base/read-stream.ts'
@@ -9,15 +9,16 @@ import { spawnProgram } from './spawn.ts'
 
 type ReadingLimits = Readonly<{ timeoutMs: number; octetsMax: number }>
 
-/** Its complaints are nobody's, so that they do not stand among what is read. */
+/** Discards stderr, so that it does not mix with the output. */
 const QUIETLY = ['/bin/sh', '-c', 'exec "$@" 2>/dev/null', 'sh']
 
 /**
- * Run a program to its end. Whether it has said all that it had to say shows in what it said.
- * @param argv its absolute path, and its words
- * @throws LimitError   it prints more than `octetsMax`; it is stopped
- * @throws TapmeshError TM_TIMEOUT, when it takes longer; it is stopped
- * @throws KernelError  it cannot be started
+ * Runs a program to its end. The exit status is not checked, so the caller must judge from the output whether it is
+ * complete.
+ * @param argv its absolute path and its arguments
+ * @throws LimitError if it prints more than `octetsMax`; it is stopped
+ * @throws TapmeshError TM_TIMEOUT if it takes too long; it is stopped
+ * @throws KernelError if it cannot be started
  */
 export async function readProgram(argv: readonly string[], { octetsMax, timeoutMs }: ReadingLimits,
 ): Promise<string> {

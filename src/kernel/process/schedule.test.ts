@@ -1,8 +1,8 @@
-// What stands before a task's command, by what the daemon was given.
+// The prefix of a task's command, depending on the daemon's own scheduling settings.
 import test from 'ava'
 import { scheduleWords } from './schedule.ts'
 
-/** /proc/PID/stat with these values, of a program whose name has what stands behind names. */
+/** /proc/PID/stat with these values, for a program whose name imitates the fields that follow it. */
 function stat(nice: number, policy: number): string {
   const fields = Array.from({ length: 50 }, (_, n) => n + 3)
   fields[0] = 1

@@ -1,12 +1,12 @@
-// When and where a task runs is not for the daemon's own priority and processors to say: an
-// administrator may have given it both, to have packets carried soon. A process inherits them.
+// Keeps tasks from inheriting the daemon's priority and CPU affinity, which an administrator may have set for low
+// packet latency.
 import { readFileSync } from 'node:fs'
 
-/** Fields of /proc/PID/stat behind the name: proc_pid_stat(5). */
+/** The indices of fields of /proc/PID/stat after the name: proc_pid_stat(5). */
 const FIELD_NICE = 19 - 3
 const FIELD_POLICY = 41 - 3
 
-/** Words in front of a command that make it as ordinary as any; none where the daemon is. */
+/** The command prefix that restores default scheduling; empty if the daemon already has that. */
 export function ordinarySchedule(): string[] {
   const text = (path: string) => readFileSync(path, 'utf8')
   return scheduleWords(text('/proc/self/stat'), text('/proc/self/status'),
@@ -15,9 +15,9 @@ export function ordinarySchedule(): string[] {
 
 /**
  * nice(1), chrt(1), taskset(1) and prlimit(1), as far as they are needed.
- * @param stat   /proc/self/stat
+ * @param stat /proc/self/stat
  * @param status /proc/self/status
- * @param online processors of the machine, "0-3"
+ * @param online the machine's CPUs, such as "0-3"
  * @param limits /proc/self/limits
  */
 export function scheduleWords(stat: string, status: string, online: string, limits: string): string[] {

@@ -1,11 +1,11 @@
-// Programs at pseudo terminals: that it is theirs, its size, and keys as they are.
+// Programs on pseudo-terminals: the controlling terminal, its size, and raw mode.
 import { closeSync, openSync, readSync } from 'node:fs'
 import test from 'ava'
 import { closeDescriptor } from '../descriptor.ts'
 import { spawnProgram } from './spawn.ts'
 import { makeRaw, openTerminal, setWindow, windowOf, writeWhatFits } from './terminal.ts'
 
-/** Reads until `wanted` has come; the program writes at once or never. */
+/** Reads until `wanted` has arrived; the program writes at once or never. */
 async function seen(master: number, wanted: RegExp): Promise<string> {
   const buffer = Buffer.alloc(4096)
   let text = ''
@@ -23,7 +23,7 @@ async function seen(master: number, wanted: RegExp): Promise<string> {
 
 const PLACE = { env: { PATH: '/usr/bin:/bin' }, cwd: '/' }
 
-test('a program controls its terminal, is told of changes, and gets keys as signals', async t => {
+test('a program controls its terminal, is notified of resizes, and gets keys as signals', async t => {
   const { master, path } = openTerminal({ columns: 101, rows: 33 })
   const script = 'tty; stty size </dev/tty; trap "stty size" WINCH; trap "echo int; exit 7" INT; echo on; '
     + 'while :; do sleep 0.05; done'
@@ -40,7 +40,7 @@ test('a program controls its terminal, is told of changes, and gets keys as sign
   closeDescriptor(master)
 })
 
-test('raw: octets are what they are, until it is put back', async t => {
+test('raw mode passes bytes unchanged, until it is undone', async t => {
   const { master, path } = openTerminal(null)
   const terminal = openSync(path, 'r+')
   const restore = makeRaw(terminal)
@@ -54,7 +54,7 @@ test('raw: octets are what they are, until it is put back', async t => {
   closeDescriptor(master)
 })
 
-test('a terminal that nobody reads takes some, and does not make us wait', t => {
+test('a terminal without a reader accepts some input, and never blocks the writer', t => {
   const { master, path } = openTerminal(null)
   const terminal = openSync(path, 'r+')
   makeRaw(terminal)

@@ -1,5 +1,4 @@
-// Terminals: pseudo terminals for programs, pty(7), and the settings of one that we were given,
-// ioctl_tty(2).
+// Terminals: pseudo-terminals for programs, pty(7), and the settings of this process's own terminal, ioctl_tty(2).
 import { writeSync } from 'node:fs'
 import {
   F_SETFL, O_CLOEXEC, O_NOCTTY, O_NONBLOCK, O_RDWR, TCGETS, TCSETSW, TIOCGPTN, TIOCGWINSZ, TIOCSPTLCK, TIOCSWINSZ,
@@ -9,13 +8,13 @@ import { copyDescriptorOf } from '../descriptor.ts'
 import * as sys from '../syscalls.ts'
 import { childrenOf, filesOf } from './processes.ts'
 
-/** In characters. Zero: not known. */
+/** In characters; zero if unknown. */
 export type WindowSize = Readonly<{ columns: number; rows: number }>
 
 export type PseudoTerminal = Readonly<{
-  /** Descriptor of our end. Reads and writes of it never wait. */
+  /** The descriptor of the master side, which is non-blocking. */
   master: number
-  /** Where a program opens its end. */
+  /** The path of the side that a program opens. */
   path: string
 }>
 
@@ -37,17 +36,17 @@ export function openTerminal(window: WindowSize | null): PseudoTerminal {
   }
 }
 
-/** struct winsize: rows, columns, and two words that nobody uses. */
+/** struct winsize: rows, columns, and two unused words. */
 const WINDOW_WORDS = 4
 
-/** Programs in the foreground are told by SIGWINCH when it is another one. */
+/** If the size changes, the foreground programs get SIGWINCH. */
 export function setWindow(terminal: number, { columns, rows }: WindowSize): void {
   const size = new Uint16Array(WINDOW_WORDS)
   size.set([rows, columns])
   checkResult('ioctl TIOCSWINSZ', sys.ioctl(terminal, TIOCSWINSZ, new Uint8Array(size.buffer)), {})
 }
 
-/** null: `descriptor` is no terminal. */
+/** Returns null if `descriptor` is not a terminal. */
 export function windowOf(descriptor: number): WindowSize | null {
   const size = new Uint16Array(WINDOW_WORDS)
   if (sys.ioctl(descriptor, TIOCGWINSZ, new Uint8Array(size.buffer)) < 0) return null
@@ -56,7 +55,7 @@ export function windowOf(descriptor: number): WindowSize | null {
 }
 
 /**
- * Tell a terminal its size that a child of `pid` has made and holds the other end of.
+ * Resizes a terminal whose master side a child of `pid` holds.
  * @returns whether there is one
  */
 export function resizeBelow(pid: number, window: WindowSize): boolean {
@@ -72,7 +71,7 @@ export function resizeBelow(pid: number, window: WindowSize): boolean {
   return isFound
 }
 
-/** Whoever gets our end, and reads it as any other file, is to wait there. */
+/** Makes the master side blocking, for a process that inherits it and reads it like any other file. */
 export function setBlocking(master: number): void {
   checkResult('fcntl F_SETFL', sys.fcntl(master, F_SETFL, O_RDWR), {})
 }
@@ -83,7 +82,7 @@ const FLAGS_IN = 0
 const FLAGS_OUT = 1
 const FLAGS_CONTROL = 2
 const FLAGS_LOCAL = 3
-/** Octets of VTIME and VMIN: asm-generic/termbits.h. */
+/** The byte offsets of VTIME and VMIN: asm-generic/termbits.h. */
 const TIME_AT = 17 + 5
 const LEAST_AT = 17 + 6
 /**
@@ -97,9 +96,9 @@ const COOKED_LOCAL = 0o10 | 0o100 | 0o2 | 0o1 | 0o100000
 const EIGHT_BITS = 0o60
 
 /**
- * Have a terminal pass on each key and each octet as it is. Node's own raw mode still changes what is
- * written, which moves the cursor of programs that use the whole screen.
- * @returns puts it back as it was
+ * Makes a terminal pass every key and every byte unchanged. Node's own raw mode still translates output, which moves
+ * the cursor of full-screen programs.
+ * @returns a function that restores the previous settings
  */
 export function makeRaw(terminal: number): () => void {
   const before = new Uint8Array(SETTINGS_OCTETS)
@@ -116,7 +115,10 @@ export function makeRaw(terminal: number): () => void {
   return () => void sys.ioctl(terminal, TCSETSW, before)
 }
 
-/** Write what there is room for. @returns octets; 0: the program has not read what was there before */
+/**
+ * Writes as much as fits.
+ * @returns the bytes written; 0 if the program has not read the earlier input
+ */
 export function writeWhatFits(descriptor: number, octets: Uint8Array): number {
   try {
     return writeSync(descriptor, octets)

@@ -1,13 +1,13 @@
-// What reaches a device, before any filter of the host has a say: by libpcap, through the package `cap`. It is
-// compiled where a compiler and libpcap-dev are, and absent elsewhere. Who wants the kernel's time stamps,
-// which the package does not hand over, takes capture.ts. Main thread only: its callback runs on the default
-// event loop, and in a worker the first packet ends the process.
+// Captures what reaches a device before any host firewall sees it, with libpcap through the package `cap`. That package
+// is built only where a compiler and libpcap-dev are installed. It does not expose the kernel's timestamps; use
+// capture.ts for those. Main thread only: its callback runs on the default event loop, and in a worker the first packet
+// ends the process.
 import { isMainThread } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { AbsentError } from '../../base/errors.ts'
 import { loadNativePackage } from '../native-package.ts'
 
-/** Headers are enough, but the package asks libpcap for this much of a packet. */
+/** Headers would be enough, but the package requests this much of each packet from libpcap. */
 const PACKET_OCTETS = 65_535
 /** Packets wait here, in the kernel, while one is being handled. */
 const KERNEL_BUFFER_OCTETS = 1 << 20
@@ -21,18 +21,18 @@ type Cap = {
 }
 
 /**
- * No Cap may be collected, nor opened again: a handle inside it stays among those of the event loop for ever, which would
- * write to freed memory. And the end of one that could not be opened stops a poll that never began.
+ * A Cap must never be garbage-collected or reopened: a handle inside it stays registered with the event loop, which
+ * would write to freed memory. And destroying one that could not be opened stops a poll that was never started.
  */
 const kept: Cap[] = []
-/** Of all of them, so that those that are kept hold no buffer each. */
+/** Shared by all captures, so that the retained objects do not hold a buffer each. */
 const packet = Buffer.from(new ArrayBuffer(PACKET_OCTETS))
 const frame = new DataView(packet.buffer)
 
 /**
- * Call `onFrame` for each packet that fits `filter`, pcap-filter(7), until the answer is called. The frame is
- * overwritten by the next one.
- * @throws AbsentError no package `cap`, no right to capture, or no such device
+ * Calls `onFrame` for each packet that matches the pcap-filter(7) expression, until the returned function is called.
+ * Each frame is overwritten by the next.
+ * @throws AbsentError without the package `cap`, the right to capture, or the device
  */
 export function watchArrivals(device: string, filter: string,
   onFrame: (frame: DataView, lengthOctets: number) => void): () => void {

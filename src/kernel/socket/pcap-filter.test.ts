@@ -1,5 +1,4 @@
-// Filters as people write them: our way to run them answers what libpcap's own does, for whole frames and for
-// what is left of cut ones.
+// For typical filters, the BPF interpreter gives the same results as libpcap's own, for whole and truncated frames.
 import test from 'ava'
 import { AbsentError } from '../../base/errors.ts'
 import { bpfFault, runBpf } from '../../wire/bpf.ts'
@@ -25,7 +24,7 @@ const FILTERS = [
   'udp[8:4] * 2 + 1 != 7 or ip6', 'ether proto 0x86dd', 'len >= 98 and len <= 110', 'broadcast or multicast',
   'host 10.0.1.8 and (tcp port 80 or udp port 9 or icmp) and not host 10.9.0.1',
 ]
-/** Whole; as records keep it; cut in the middle of headers. */
+/** Whole, as long as a record keeps it, and truncated within the headers. */
 const LENGTHS = [65_535, 80, 40, 25, 13]
 
 for (const filter of FILTERS) {

@@ -9,8 +9,8 @@ const INSTRUCTION_OCTETS = 8
 const LINK_ETHERNET = 1
 
 /**
- * The program for Ethernet frames, or what libpcap has against the expression.
- * @throws AbsentError no libpcap
+ * The program for Ethernet frames, or libpcap's error message.
+ * @throws AbsentError without libpcap
  */
 export function compileFilter(expression: string, snapOctets: number): BpfInstruction[] | string {
   const pcap = pcapLibrary()
@@ -31,7 +31,7 @@ export function compileFilter(expression: string, snapOctets: number): BpfInstru
   }
 }
 
-/** What `use` answers of the compiled program, which is gone afterwards; or libpcap's words. */
+/** Passes the compiled program to `use`, and frees it afterwards. Returns the result, or libpcap's error message. */
 export function withProgram<T>(pcap: Pcap, handle: number, expression: string, use: (program: Uint8Array) => T): T | string {
   const program = new Uint8Array(PROGRAM_OCTETS)
   if (pcap.compile(handle, program, expression) !== 0) return pcap.getError(handle)

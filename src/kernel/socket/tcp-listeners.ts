@@ -3,7 +3,7 @@
 import { AF_INET, AF_INET6, AF_NETLINK, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK } from '../constants.ts'
 import { addressOf, close, read, send, socket } from '../syscalls.ts'
 
-/** `address`: 4 or 16 octets. */
+/** `address` has 4 or 16 bytes. */
 export type Listener = Readonly<{ address: Buffer; port: number; inode: number; isIpv6Only: boolean }>
 type TcpConnection = Readonly<{ address: Buffer; port: number; remoteAddress: Buffer; remotePort: number }>
 type TcpSockets = Readonly<{ listeners: readonly Listener[]; connections: readonly TcpConnection[] }>
@@ -26,7 +26,7 @@ const INET_DIAG_SKV6ONLY = 11
 
 const answers = Buffer.alloc(32_768)
 
-/** Of the network namespace in which the calling thread is. Null: this kernel does not tell so. */
+/** The listeners in the calling thread's network namespace. Null if this kernel does not support the query. */
 export function tcpListeners(): Listener[] | null {
   return list(STATE_LISTEN, Infinity, (at, addressBytes) => ({
     isIpv6Only: isIpv6Only(at), port: answers.readUInt16BE(at + ANSWER.port),
@@ -72,7 +72,7 @@ function isIpv6Only(message: number): boolean {
 }
 
 /**
- * The kernel makes each part of its answer within our calls, so none is waited for. Returns false on failure.
+ * The kernel produces each part of its response during the calls, so nothing is waited for. Returns false on failure.
  * @param visit returns whether to continue
  */
 function dump(fd: number, family: number, states: number, visit: (at: number) => boolean): boolean {

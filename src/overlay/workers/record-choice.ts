@@ -1,4 +1,4 @@
-// Which records are whose: all who look at packets share the rings, and each sees what it has asked for.
+// Selects the packet records for one watch. All watches share the rings, and each sees only what it requested.
 import { addressBytes } from '../../base/ip-bytes.ts'
 import { fitsProtocol } from '../../path/trace/choose.ts'
 import type { PacketFilter, PacketRecord } from '../../path/trace/reader.ts'
@@ -8,7 +8,7 @@ import {
 } from '../../wire/ipv4.ts'
 import { IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6NextHeader } from '../../wire/ipv6.ts'
 
-/** What is known of a worker's latest frame from its first record on. */
+/** What is known of a worker's latest frame, starting with its first record. */
 type Latest = { from: PacketRecord; isCaptured: boolean; isDropWanted: boolean }
 
 export class RecordChoice {
@@ -23,7 +23,7 @@ export class RecordChoice {
     this.#isTracing = this.#captures.length + this.#drops.length < filters.length || filters.length === 0
   }
 
-  /** @param records of one worker, in their order, none left out but those that were written over */
+  /** @param records those of one worker, in order, and complete except for overwritten ones */
   choose(records: readonly PacketRecord[]): PacketRecord[] {
     const chosen: PacketRecord[] = []
     for (const record of records) {
@@ -46,7 +46,7 @@ export class RecordChoice {
   }
 }
 
-/** Whether a frame, as it came from its sender, is what the filter asks for; its count apart. */
+/** Whether a frame, as its sender wrote it, matches the filter. The filter's count is ignored. */
 export function fitsFilter(filter: PacketFilter, { head, vni }: PacketRecord): boolean {
   const { from, port, protocol, to } = filter
   if (filter.vni !== undefined && filter.vni !== vni) return false

@@ -1,4 +1,4 @@
-// Traffic by network and VTEP: which row of the workers' tables is whose, and the sums of all workers.
+// Traffic by network and VTEP: assigns the rows of the workers' counter tables, and sums them over all workers.
 import {
   makeTraffic, type Traffic, TRAFFIC_IN_FRAMES, TRAFFIC_IN_OCTETS, TRAFFIC_OUT_FRAMES, TRAFFIC_OUT_OCTETS,
   TRAFFIC_ROWS, TRAFFIC_WORDS,

@@ -1,4 +1,4 @@
-// Several who look at packets at one time: each sees what it has asked for.
+// Several concurrent packet watches: each sees only what it requested.
 import test from 'ava'
 import { LimitError } from '../../base/errors.ts'
 import { payloadOf, station } from '../../path/frames.test-kit.ts'
@@ -14,17 +14,17 @@ const record = (hop: PacketRecord['hop'], traceId = 0, to = B): PacketRecord => 
   isAnswer: false, portId: 1, vtep: '', reason: '', lengthOctets: 60, vni: 4097, generation: 1, copies: 1, isNewFlow: false,
   isLearned: false, head: datagram(A, to, [5000, 53], payloadOf(18)) })
 
-test('a filter asks for the frame as its sender wrote it', t => {
+test('a filter matches the frame as its sender wrote it', t => {
   const fits = (filter: Omit<PacketFilter, 'kind'>) => fitsFilter({ kind: 'capture', ...filter }, record('from-task'))
   for (const filter of [{}, { vni: 4097 }, { from: A.address, to: B.address, protocol: 17, port: 53 }]) t.true(fits(filter))
   for (const filter of [{ vni: 1 }, { from: B.address }, { to: A.address }, { protocol: 6 }, { port: 5000 }]) t.false(fits(filter))
   t.false(fitsFilter({ kind: 'capture', port: 53 }, { ...record('from-task'), head: new Uint8Array(13) }))
 })
 
-test('captures, drops and traces of several people are told apart', t => {
+test('captures, drops and traces of several clients are kept separate', t => {
   const other = station('10.0.1.9')
   const records = [
-    record('from-task'), record('to-tunnel', 0, other), // translated on its way
+    record('from-task'), record('to-tunnel', 0, other), // translated in transit
     record('from-task', 0, other), record('dropped', 0, other),
     record('from-task', 7, other), record('to-tunnel', 7, other),
     record('from-task', 0, other), record('to-task', 0, other),
@@ -37,7 +37,7 @@ test('captures, drops and traces of several people are told apart', t => {
   t.deepEqual(seenBy({ kind: 'capture' }), [0, 1, 2, 3, 4, 5, 6, 7])
 })
 
-test('more filters than there are is a limit that is said, and none is kept', t => {
+test('too many filters are refused with the limit, and none of them is kept', t => {
   const watches = new Watches(2, 0)
   let begun = 0
   watches.onFirst = () => { begun += 1 }
@@ -49,11 +49,11 @@ test('more filters than there are is a limit that is said, and none is kept', t 
   t.is(begun, 2)
 })
 
-test('without a recorder there is no past', async t => {
+test('without a flight recorder there are no past packets', async t => {
   t.deepEqual(await new Watches(1, 0).recent(() => true, 10), { records: [], sinceMs: null })
 })
 
-test('the past of all workers comes in order, the last of it where there is more', async t => {
+test('past packets of all workers come in order, and only the newest if there are too many', async t => {
   const watches = new Watches(2, 4_000_000)
   const write = (worker: number, ...times: number[]) => {
     const ring = openTraceRing(watches.memories[worker]!.ring)

@@ -1,5 +1,5 @@
-// What somebody looks at of the packets of this node: filters and records of all packet workers, which outlive
-// the workers themselves.
+// The watches on this node's packets: the filters and records of all packet workers, which outlive the workers
+// themselves.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LimitError } from '../../base/errors.ts'
 import type { DetailContext } from '../../path/trace/details-reader.ts'
@@ -9,19 +9,19 @@ import {
 } from '../../path/trace/reader.ts'
 import { RecordChoice } from './record-choice.ts'
 
-/** How often the rings are read while somebody looks. */
+/** How often the rings are read while there is a watch. */
 const READ_MS = 20
 /**
- * Records of a ring without a recorder, 4 MiB, of which the kernel gives none before somebody looks: they last for
- * 300 ms of 100,000 frames a second, because on a busy machine the main thread may wait so long.
+ * The records in a ring without a flight recorder: 4 MiB, which the kernel allocates only once there is a watch. They
+ * hold 300 ms of 100,000 frames a second, because the main thread may wait that long on a busy machine.
  */
 const WATCHED_RECORDS = 32_768
-/** Records of the past that are read without a pause: some 10 ms. */
+/** How many recorded packets are read without yielding: about 10 ms of work. */
 const TURN_RECORDS = 8192
 
 export type TakeRecords = (records: readonly PacketRecord[], missed: number) => void
 
-/** @property sinceMs from when on all that was wanted is there; null: there is nothing */
+/** @property sinceMs the time from which the matching records are complete; null if there are no records */
 export type Recent = Readonly<{ records: readonly PacketRecord[]; sinceMs: number | null }>
 
 type Watch = Readonly<{ choice: RecordChoice; take: TakeRecords }>
@@ -34,13 +34,13 @@ export class Watches {
   readonly #watches = new Set<Watch>()
   #readers: readonly TraceReader[] = []
   #timer: NodeJS.Timeout | undefined
-  /** Called when the first one begins to look. */
+  /** Called when the first watch starts. */
   onFirst: () => void = () => {}
   /** Set before the first watch. The workers start before the policies are known. */
   policyNames: PolicyNames = () => undefined
   detailContext: DetailContext | undefined
 
-  /** @param recorderOctets for the headers of the last frames of all workers; 0: none are kept */
+  /** @param recorderOctets the memory for the headers of all workers' latest frames; 0 disables the flight recorder */
   constructor(workers: number, recorderOctets: number) {
     const control = makeTraceControl()
     const most = recorderOctets / workers / (RECORD_WORDS * 4)
@@ -53,9 +53,9 @@ export class Watches {
   }
 
   /**
-   * Look at packets from now on, until the answer is called. Without filters come those that other nodes follow.
-   * @param take called with what is new, in the order of each worker
-   * @throws LimitError too many filters are in use
+   * Watches packets until the returned function is called. Without filters, it gets the packets that other nodes trace.
+   * @param take called with new records, in order for each worker
+   * @throws LimitError if too many filters are in use
    */
   watch(filters: readonly PacketFilter[], take: TakeRecords): () => void {
     if (filters.length > this.#filters.free) {
@@ -75,8 +75,8 @@ export class Watches {
   }
 
   /**
-   * What the flight recorder has, oldest first: of all that `isWanted` the last `most`. It may have millions of
-   * records, so others get their turn meanwhile.
+   * The last `most` flight recorder records that match `isWanted`, oldest first. There may be millions, so it yields to
+   * the event loop while it reads.
    */
   async recent(isWanted: (record: PacketRecord) => boolean, most: number): Promise<Recent> {
     let wanted: PacketRecord[] = []
@@ -86,7 +86,7 @@ export class Watches {
       const reader = new TraceReader(ring, worker, true)
       for (;;) {
         const { missed, records } = reader.read(TURN_RECORDS)
-        // A ring that was never full begins with places that were never written.
+        // A ring that has never been full starts with unwritten entries.
         if (records.length + missed === 0) break
         sinceMs = Math.min(sinceMs, records[0]?.monotonicMs ?? Infinity)
         for (const record of records) if (isWanted(record)) wanted.push(record)

@@ -1,5 +1,5 @@
-// Copies of the flows that a packet may meet, for whoever thinks through what would happen to it: see
-// daemon/diagnostics/trace/rehearsal.ts. The workers go on changing theirs meanwhile.
+// Copies the flows that a packet may match, in order to simulate it: see daemon/diagnostics/trace/simulator.ts. The
+// workers keep changing their own flows meanwhile.
 import { makeCounters } from '../counters.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, makeFlowMemory,
@@ -8,15 +8,15 @@ import {
 import { copyRow, type RowCopy } from './rows.ts'
 import { enterCopy, type FlowShards, makeFlows } from './table.ts'
 
-/** Rows that are free for what the packet begins itself. */
+/** Free rows for the flows that the packet itself creates. */
 const SPARE = 64
 const ENDS = [FLOW_CLIENT, FLOW_VIRTUAL, FLOW_BACKEND, FLOW_SOURCE]
 
 /**
- * Flows of all workers that have one of these addresses at an end, with whose turn it is and what each
- * backend has to do.
- * @param seed      of the flows that are made of them
- * @param mine      the worker that has the packet
+ * Copies the flows of all workers that have one of these addresses at either end, with the round-robin positions and
+ * each backend's load.
+ * @param seed the hash seed of the copies
+ * @param mine the worker that handles the packet
  * @param addresses 32-bit numbers, as rows have them; see addresses.ts for IPv6
  */
 export function copyFlows(shards: readonly Shard[], seed: number, mine: number,

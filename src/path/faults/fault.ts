@@ -1,64 +1,64 @@
-// hot: what a fault does to one datagram. In the order, and for the most part by the rules, of
-// tc-netem(8): lost, doubled, then late. All chance hangs on how many datagrams the fault has met, so
-// the same seed does the same to the same traffic, whichever worker has it.
+// hot: what an injected fault does to one datagram. In the order of tc-netem(8), and mostly by its rules: loss,
+// duplication, then delay. All randomness depends on how many datagrams the fault has seen, so the same seed has the
+// same effect on the same traffic, whichever worker handles it.
 import { numberAt } from '../../base/prng.ts'
 
-/** As one writer applies it; makeFault() in rules.ts makes it. */
+/** A fault as one writer applies it; makeFault() in rules.ts creates it. */
 export type Fault = Readonly<{
   seed: number
-  /** A signed random number below it says so. */
+  /** Each effect applies if a signed random number is below its threshold. */
   lostBelow: number
   doubledBelow: number
   reorderedBelow: number
   delayMicros: number
   jitterMicros: number
-  /** 0: no rate. */
+  /** 0 for no rate limit. */
   microsPerOctet: number
   /** MET and FREE_AT, which all writers share. */
   shared: Int32Array
-  /** Of this writer, by the constants below. */
+  /** This writer's counters, indexed by the constants below. */
   counts: Float64Array
-  /** Part of a microsecond that the line is still to be busy. */
+  /** The fraction of a microsecond for which the link is still busy. */
   rest: Float64Array
 }>
 
-// What is counted of a fault: indices of FAULT_COUNTS.
+// The counters of a fault: indices into FAULT_COUNTS.
 export const PASSED = 0
 export const LOST = 1
 export const DELAYED = 2
 export const DOUBLED = 3
 export const REORDERED = 4
-/** There was no room to wait: the rate is exceeded for too long, or too much is held back. */
+/** Dropped because the queue was full: the rate was exceeded for too long, or too much is delayed. */
 export const FULL = 5
 
-/** Datagrams that were met, and when the line is free again, in microseconds. */
+/** The number of datagrams seen, and when the link is free again, in microseconds. */
 export const MET = 0
 export const FREE_AT = 1
 
 /** No signed number is below it. */
 export const NEVER = -(2 ** 31)
 
-/** Answer of waitMicros(): the datagram has no room to wait. */
+/** The result of waitMicros() if the queue has no space for the datagram. */
 export const NO_ROOM = -1
-/** Without a delay that they could leave out, those that change their place wait so long. */
+/** A reordered datagram skips the delay. If the fault has no delay, it waits this long instead. */
 export const REORDER_MICROS = 1000
-/** The line has a queue of so long, or of so many octets where that takes longer. */
+/** The link's queue holds this much time, or this many bytes if those take longer. */
 export const QUEUE_MICROS = 200_000
 const QUEUE_OCTETS_MIN = 16_384
 
-/** Numbers that one datagram may need. */
+/** How many random numbers one datagram may need. */
 const DRAWS = 4
 const DRAW_LOSS = 1
 const DRAW_DUPLICATE = 2
 const DRAW_REORDER = 3
 const DRAW_JITTER = 4
 
-/** Count one more datagram. Answers what the functions below want to know of it. */
+/** Counts one more datagram. Returns its position in the random sequence, which the functions below take. */
 export function countMet(fault: Fault): number {
   return Math.imul(Atomics.add(fault.shared, MET, 1), DRAWS)
 }
 
-/** Whether it may have datagrams wait. */
+/** Whether the fault may delay datagrams. */
 export function canHold(fault: Fault): boolean {
   return fault.delayMicros !== 0 || fault.microsPerOctet !== 0 || fault.reorderedBelow !== NEVER
 }
@@ -72,9 +72,9 @@ export function isDoubled(fault: Fault, met: number): boolean {
 }
 
 /**
- * How long the datagram is to wait, or NO_ROOM.
- * @param nowMicros of a clock that all writers share; only differences count
- * @param octets    as on the wire of the underlay
+ * How long the datagram must wait, or NO_ROOM.
+ * @param nowMicros from a clock that all writers share; only differences matter
+ * @param octets its size on the underlay's wire
  */
 export function waitMicros(fault: Fault, met: number, nowMicros: number, octets: number): number {
   const delay = fault.delayMicros
@@ -91,8 +91,8 @@ export function waitMicros(fault: Fault, met: number, nowMicros: number, octets:
 }
 
 /**
- * A line of that rate is busy with one datagram after the other: how long until it is through with
- * this one, or -1 when its queue is full.
+ * Models a link of the fault's rate that sends one datagram after another. Returns the time until it has sent this one,
+ * or -1 if its queue is full.
  */
 function lineMicros(fault: Fault, fromMicros: number, octets: number): number {
   const exact = octets * fault.microsPerOctet + fault.rest[0]!

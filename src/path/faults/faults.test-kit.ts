@@ -1,4 +1,4 @@
-// A fault that does nothing but what a test says.
+// A fault with only the effects that a test specifies.
 import { type FaultRule, makeFaultMemory } from './rules.ts'
 
 export function makeRule(over: Partial<FaultRule> = {}): FaultRule {

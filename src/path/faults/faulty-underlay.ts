@@ -1,6 +1,6 @@
-// hot: a stand-in for the underlay port, which is there only while there are faults: it loses,
-// doubles and holds back single datagrams on their way out, and hears nothing from where the cable is
-// pulled. Trains are put together behind it, and taken apart before it.
+// hot: a substitute for the underlay port, installed only while there are faults. It drops, duplicates and delays
+// single outgoing datagrams, and discards those from partitioned peers. It sees single datagrams, because the real port
+// builds and splits UDP GSO batches.
 import { DESTINATIONS_MAX, type Underlay } from '../../kernel/io/port.ts'
 import { makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import { VXLAN_HEADER_OCTETS } from '../../wire/vxlan.ts'
@@ -15,25 +15,25 @@ import {
   firstDueMicros, firstOctets, hasRoom, hold, isFirstCopy, letFirstGo, makeWaiting, renumber, type Waiting, waitingCount,
 } from './waiting.ts'
 
-/** Ethernet, IPv4 and UDP in front of a datagram: a rate counts what the device would. */
+/** The Ethernet, IPv4 and UDP headers of a datagram: a rate counts the same bytes as the device would. */
 const OUTER_OCTETS = 14 + 20 + 8
 const OUTER_BYTES_IPV6 = 14 + 40 + 8
-/** What is let go together lies here until it is sent; the largest datagram fits. */
+/** The buffer for datagrams that are released together, until they are sent. The largest datagram fits. */
 const STAGE_OCTETS = 256 << 10
-/** The kernel's timeout counts milliseconds: who is due within half of one is. */
+/** The kernel's timeout is in milliseconds, so a datagram that is due within half of one counts as due. */
 const EARLY_MICROS = 500
 
-/** Which faults are for whom. */
+/** Which faults apply to which peers. */
 export type Aims = Readonly<{
   faults: readonly Fault[]
   /** By destination: a bit for each of the faults. */
   masks: Int32Array
   /** By destination: 1 if it is an IPv6 VTEP. */
   isIpv6: Uint8Array
-  /** Addresses from which nothing arrives, and the fault that each belongs to. */
+  /** The addresses from which nothing is accepted, and the fault that each belongs to. */
   cut: Int32Array
   cutBy: Int32Array
-  /** The fault that cuts all others, or -1. */
+  /** The fault that partitions all peers, or -1. */
   cutsAll: number
 }>
 
@@ -41,7 +41,7 @@ type Parts = Readonly<{
   ring: Ring
   underlay: Underlay
   counters: Counters
-  /** Time of this breath, at index 0, and from there to a clock that all writers share. */
+  /** The time of this poll iteration, at index 0, and its offset to the clock that all writers share. */
   nowMicros: Int32Array
   offsetMicros: number
 }>
@@ -56,7 +56,7 @@ export class FaultyUnderlay implements Underlay {
   #waiting: Waiting | null = null
   #aims: Aims = { faults: [], masks: new Int32Array(DESTINATIONS_MAX), isIpv6: new Uint8Array(DESTINATIONS_MAX),
     cut: new Int32Array(0), cutBy: new Int32Array(0), cutsAll: -1 }
-  /** Datagrams and octets that were counted as sent, and were not. */
+  /** Datagrams and bytes that were counted as sent, but were not. */
   readonly #dropped = new Float64Array(2)
 
   constructor(parts: Parts) {
@@ -70,8 +70,8 @@ export class FaultyUnderlay implements Underlay {
   }
 
   /**
-   * Between two breaths: what is to be done from now on. What waits goes on to wait.
-   * @param moved where destinations have got other numbers: see renumber()
+   * Sets the faults, between two poll iterations. Delayed datagrams keep waiting.
+   * @param moved the new numbers of destinations, if they have changed: see renumber()
    */
   makeAimed(aims: Aims, moved: Int32Array | null): void {
     this.#aims = aims
@@ -79,12 +79,12 @@ export class FaultyUnderlay implements Underlay {
     if (this.#waiting === null && aims.faults.some(canHold)) this.#waiting = makeWaiting()
   }
 
-  /** Nobody needs it: there is no fault, and nothing waits. */
+  /** Whether it is no longer needed: there is no fault, and no datagram is delayed. */
   get isIdle(): boolean {
     return this.#aims.faults.length === 0 && this.#count() === 0
   }
 
-  /** Give the memory for what waits back. */
+  /** Frees the memory for delayed datagrams. */
   makeEmpty(): void {
     this.#waiting = null
   }
@@ -138,7 +138,7 @@ export class FaultyUnderlay implements Underlay {
           headAt, headOctets, bodyAt, bodyOctets, copy)
         continue
       }
-      // In one train they would be one packet to whoever looks at the device.
+      // In one UDP GSO batch, the copies would appear as one packet in a capture of the device.
       if (copy > 0) underlay.flush()
       underlay.queue(destination, flow, tos, headAt, headOctets, bodyAt, bodyOctets)
     }
@@ -153,7 +153,7 @@ export class FaultyUnderlay implements Underlay {
     this.#dropped[1] = 0
   }
 
-  /** Until the next datagram is due, in whole milliseconds, or `idleMs` when that is sooner. */
+  /** The time until the next datagram is due, in whole milliseconds, or `idleMs` if that is shorter. */
   waitMs(idleMs: number): number {
     if (this.#count() === 0) return idleMs
     const micros = firstDueMicros(this.#waiting!) - this.#nowMicros() | 0
@@ -162,7 +162,7 @@ export class FaultyUnderlay implements Underlay {
     return ms < idleMs ? ms : idleMs
   }
 
-  /** Queue all that are due. Answers how many; the caller flushes. */
+  /** Queues all datagrams that are due. Returns how many; the caller flushes. */
   letGo(): number {
     const count = this.#count()
     if (count === 0) return 0
@@ -195,7 +195,7 @@ export class FaultyUnderlay implements Underlay {
     this.#dropped[1]! += octets - VXLAN_HEADER_OCTETS
   }
 
-  /** Leave out of a batch what came from beyond a cut. Answers how many are left. */
+  /** Removes the datagrams of partitioned peers from a batch. Returns how many are left. */
   #sieve(count: number): number {
     const { cut, cutBy, cutsAll, faults } = this.#aims
     const { at, length, source, tos } = this.#parts.ring

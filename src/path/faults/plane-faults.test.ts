@@ -1,5 +1,4 @@
-// Faults in the whole switch: two or three hosts in memory, whose time moves only when the test
-// moves it.
+// Faults in the whole switch: two or three in-memory hosts, with a clock that only the test advances.
 import test from 'ava'
 import { makeRandom } from '../../base/prng.ts'
 import { FRAME_OCTETS_MAX } from '../../kernel/io/ring.ts'
@@ -25,7 +24,7 @@ function makeWire(rules: FaultRule[], hosts = 2): Wire {
   return { lab, from: ends[0]!, to: ends[1]!, faults }
 }
 
-/** Frames with their numbers, one each `gapMs`; answers the numbers as they arrive, and when. */
+/** Sends numbered frames, one every `gapMs`. Returns the numbers in arrival order, with their times. */
 function carry({ faults, from, lab, to }: Wire, count: number, gapMs: number, octets = 100,
 ): { number: number; afterMs: number }[] {
   const startMs = lab.clock.nowMs()
@@ -56,7 +55,7 @@ function carry({ faults, from, lab, to }: Wire, count: number, gapMs: number, oc
 
 const numbersOf = (arrived: readonly { number: number }[]): number[] => arrived.map(({ number }) => number)
 
-test('the same seed loses the same frames, and as many as it was told', t => {
+test('the same seed loses the same frames, and at the specified rate', t => {
   const rule = () => makeRule({ lossShare: 0.05, seed: SEED })
   const rules = [rule(), rule(), makeRule({ lossShare: 0.05, seed: SEED + 1 })]
   const wires = rules.map(one => makeWire([one]))
@@ -72,7 +71,7 @@ test('the same seed loses the same frames, and as many as it was told', t => {
   t.is(host.count('frames.underlay_out'), passed, 'what was lost was not sent')
 })
 
-test('a delay holds each frame back for so long, octet for octet, in its order', t => {
+test('a delay holds each frame for that long, unchanged and in order', t => {
   const rule = makeRule({ delayMs: 20 })
   const arrived = carry(makeWire([rule]), 200, 1, 1300)
   t.deepEqual(numbersOf(arrived), Array.from({ length: 200 }, (_, n) => n))
@@ -80,7 +79,7 @@ test('a delay holds each frame back for so long, octet for octet, in its order',
   t.like(faultCounts(rule.memory), { delayed: 200, passed: 200, lost: 0 })
 })
 
-test('jitter takes and adds evenly', t => {
+test('jitter shortens and lengthens delays evenly', t => {
   const arrived = carry(makeWire([makeRule({ delayMs: 20, jitterMs: 5, seed: SEED })]), FRAMES, 0.5)
   const waits = arrived.map(({ afterMs }) => afterMs)
   t.is(arrived.length, FRAMES)
@@ -90,7 +89,7 @@ test('jitter takes and adds evenly', t => {
   t.true(Math.abs(mean - 20) < 0.5, `${mean} ms`)
 })
 
-test('a doubled frame comes twice, one after the other', t => {
+test('a duplicated frame arrives twice, consecutively', t => {
   const rule = makeRule({ duplicateShare: 0.1, seed: SEED })
   const numbers = numbersOf(carry(makeWire([rule]), FRAMES, 0.1))
   const twice = numbers.filter((number, n) => numbers[n - 1] === number)
@@ -102,7 +101,7 @@ for (const [name, delayMs, soonest, latest] of [
   ['with a delay they leave it out', 20, 0, 1],
   ['without one they wait a moment', 0, REORDER_MICROS / 1000 - 1, REORDER_MICROS / 1000 + 1],
 ] as const) {
-  test(`frames that change their place: ${name}`, t => {
+  test(`reordered frames: ${name}`, t => {
     const rule = makeRule({ reorderShare: 0.05, delayMs, seed: SEED })
     const arrived = carry(makeWire([rule]), FRAMES, 0.1)
     const { reordered } = faultCounts(rule.memory)
@@ -117,9 +116,9 @@ for (const [name, delayMs, soonest, latest] of [
   })
 }
 
-test('a rate lets through what it says, in order, and drops what would wait too long', t => {
+test('a rate passes the specified traffic, in order, and drops what would wait too long', t => {
   const rule = makeRule({ bitsPerSecond: 10e6 })
-  // 1,308 octets of payload are 1,400 on the wire; offered are 100 Mbit/s for a second.
+  // 1,308 bytes of payload are 1,400 on the wire, so this offers 100 Mbit/s for a second.
   const wire = makeWire([rule])
   const arrived = carry(wire, 8929, 0.112, 1308)
   const numbers = numbersOf(arrived)
@@ -131,14 +130,14 @@ test('a rate lets through what it says, in order, and drops what would wait too 
   t.deepEqual(wire.lab.host(0).drops(), { fault_queue_full: 8929 - arrived.length })
 })
 
-test('two faults on one way add up', t => {
+test('two faults on one path add up', t => {
   const [one, two] = [makeRule({ delayMs: 10, lossShare: 0.5 }), makeRule({ delayMs: 5, seed: 2 })]
   const arrived = carry(makeWire([one, two]), 200, 1)
   for (const { afterMs } of arrived) t.true(Math.abs(afterMs - 15) <= 1, `${afterMs} ms`)
   t.is(faultCounts(two.memory).passed, faultCounts(one.memory).passed)
 })
 
-test('a partition lets nothing out and nothing in, and only where it was made', t => {
+test('a partition blocks both directions, and only for its peers', t => {
   const wire = makeWire([], 3)
   const { faults, from, lab, to } = wire
   const third = lab.host(2)
@@ -168,7 +167,7 @@ test('a fault for one network leaves the others alone', t => {
   t.is(carry(makeWire([makeRule({ lossShare: 1, vni: VNI + 1 })]), 5, 1).length, 5)
 })
 
-test('without faults the real port is back, once nothing waits any more', t => {
+test('without faults the real port returns, once no datagram is delayed', t => {
   const { faults, from, lab, to } = makeWire([makeRule({ delayMs: 20 })])
   const { plane, underlay } = lab.host(0)
   t.not(plane.underlay, underlay)
@@ -186,7 +185,7 @@ test('without faults the real port is back, once nothing waits any more', t => {
   t.is(faults.waitMs(1000), 1000)
 })
 
-test('what waits finds its way when the tables change, and is let go when that is gone', t => {
+test('delayed datagrams follow their destination through table changes, and are dropped if it is gone', t => {
   const { faults, from, lab, to } = makeWire([makeRule({ delayMs: 20 })], 3)
   const host = lab.host(0)
   const change = (act: () => void): void => {
@@ -213,7 +212,7 @@ test('what waits finds its way when the tables change, and is let go when that i
   t.is(lab.host(2).count('frames.underlay_in'), 0)
 })
 
-test('the memory for what waits has an end, and is all there again afterwards', t => {
+test('the memory for delayed datagrams is bounded, and is all free again afterwards', t => {
   const rule = makeRule({ delayMs: 1000 })
   const wire = makeWire([rule])
   const count = Math.ceil(WAITING_OCTETS_MAX / 1300)

@@ -1,5 +1,5 @@
-// Puts the stand-in for the underlay port into a plane while there are faults, and takes it out again
-// when there are none and nothing waits any more.
+// Installs the substitute underlay port in a plane while there are faults, and removes it when there are none and no
+// datagram is delayed.
 import { isHandle } from '../../kernel/io/port.ts'
 import { DESTINATIONS_MAX, type Underlay } from '../../kernel/io/port.ts'
 import {
@@ -20,12 +20,12 @@ export class PlaneFaults {
   #standIn: FaultyUnderlay | null = null
   #rules: readonly FaultRule[] = []
   #faults: readonly Fault[] = []
-  /** The address and port of each member when the faults were last aimed. */
+  /** The address and port of each member when the faults were last mapped to members. */
   #places: readonly number[] = []
 
   /**
-   * @param writer       which of those that count it is: see makeFaultMemory()
-   * @param offsetMicros from the plane's clock to one that all writers share
+   * @param writer this worker's index among those that count: see makeFaultMemory()
+   * @param offsetMicros from the plane's clock to the one that all writers share
    */
   constructor(plane: Plane, writer: number, offsetMicros: number) {
     this.#plane = plane
@@ -34,7 +34,7 @@ export class PlaneFaults {
     this.#port = plane.underlay
   }
 
-  /** Between two breaths: these are all from now on. */
+  /** Replaces all faults. Call it between two poll iterations. */
   set(rules: readonly FaultRule[]): void {
     const { counters, nowMicros, ring, tables } = this.#plane
     this.#faults = rules.map(rule => makeFault(rule, this.#writer))
@@ -47,7 +47,7 @@ export class PlaneFaults {
     this.#plane.underlay = this.#standIn
   }
 
-  /** The plane has adopted other tables or private peers. */
+  /** Call when the plane has adopted other tables or private peers. */
   follow(): void {
     const { tables, underlay } = this.#plane
     if (this.#standIn === null || underlay !== this.#standIn) return
@@ -56,12 +56,12 @@ export class PlaneFaults {
     this.#standIn.makeAimed(aimsOf(this.#rules, this.#faults, this.#plane), movedMembers(before, this.#places))
   }
 
-  /** How long the next breath may wait. */
+  /** How long the next poll iteration may wait. */
   waitMs(idleMs: number): number {
     return this.#plane.underlay === this.#port ? idleMs : this.#standIn!.waitMs(idleMs)
   }
 
-  /** Behind a breath: send what has waited long enough. */
+  /** After a poll iteration, sends the datagrams that are due. */
   letGo(): void {
     const standIn = this.#standIn
     if (standIn === null || this.#plane.underlay !== standIn) return
@@ -72,7 +72,7 @@ export class PlaneFaults {
   }
 }
 
-/** What the faults are for, in the numbers of these tables. */
+/** Maps the faults to the member numbers of these tables. */
 function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], { privatePeers, tables }: Plane): Aims {
   const masks = new Int32Array(DESTINATIONS_MAX)
   const isIpv6 = new Uint8Array(DESTINATIONS_MAX)
@@ -99,7 +99,7 @@ function placesOf(tables: Tables): number[] {
     memberWord(tables, m, MEMBER_ADDRESS) * 65_536 + memberWord(tables, m, MEMBER_PORT))
 }
 
-/** By number in the tables before: the number of the same VTEP now, or -1. */
+/** For each member number in the previous tables, the same VTEP's current number, or -1. */
 function movedMembers(before: readonly number[], after: readonly number[]): Int32Array {
   const members = new Map(after.map((place, m) => [place, m]))
   return Int32Array.from(before, place => members.get(place) ?? -1)

@@ -1,42 +1,42 @@
-// What a fault is to the packet path, and the memory that all who apply it share: how many datagrams
-// it has met, when its line is free again, and what it did to them.
+// An injected fault as the packet path sees it, and the memory that all its writers share: how many datagrams it has
+// seen, when its link is free again, and its counters.
 import { type Fault, FREE_AT } from './fault.ts'
 
-/** What is counted of a fault, by the indices of fault.ts. */
+/** The names of a fault's counters, by the indices of fault.ts. */
 export const FAULT_COUNTS = ['passed', 'lost', 'delayed', 'doubled', 'reordered', 'full'] as const
 
-/** Faults at a time; each is a bit of a word. */
+/** The most concurrent faults; each is one bit of a word. */
 export const FAULTS_MAX = 16
 
 export type FaultRule = Readonly<{
-  /** Numbers of the VTEPs that it is for (vtep-numbers.ts); null: all. */
+  /** The numbers of the VTEPs that it applies to (vtep-numbers.ts); null for all. */
   addresses: readonly number[] | null
-  /** Only frames of this network; null: of all. */
+  /** It applies only to frames of this network; null for all networks. */
   vni: number | null
-  /** Nothing comes or goes. */
+  /** Blocks all traffic in both directions. */
   isPartition: boolean
   seed: number
   /** 0 to 1. */
   lossShare: number
   duplicateShare: number
   reorderShare: number
-  /** 5,000 at most, of all faults together less than 35 minutes. */
+  /** At most 5,000, so that all faults together stay below 35 minutes. */
   delayMs: number
-  /** Each waits up to so much less or more. */
+  /** Each datagram's delay varies by up to this much in either direction. */
   jitterMs: number
-  /** 0: as much as there is; else 64,000 at least, for a full-sized datagram alone takes a fifth of a second then. */
+  /** 0 for no limit; otherwise at least 64,000, at which one full-sized datagram already takes a fifth of a second. */
   bitsPerSecond: number
-  /** Of makeFaultMemory(). */
+  /** From makeFaultMemory(). */
   memory: SharedArrayBuffer
 }>
 
 export type FaultCounts = Record<(typeof FAULT_COUNTS)[number], number>
 
 const SHARED_OCTETS = 8
-/** A line that was free for so long is freed anew, before a clock of 32 bits has gone round. */
+/** After a link has been idle for this long, its time is reset, before the 32-bit clock wraps around. */
 const IDLE_MICROS = 60_000_000
 
-/** @param writers who count apart: the packet workers, and the main thread for gossip */
+/** @param writers the threads with their own counters: the packet workers, and the main thread for gossip */
 export function makeFaultMemory(writers: number): SharedArrayBuffer {
   return new SharedArrayBuffer(SHARED_OCTETS + writers * FAULT_COUNTS.length * 8)
 }
@@ -58,7 +58,7 @@ export function makeFault(rule: FaultRule, writer: number): Fault {
   }
 }
 
-/** What all writers together have counted. */
+/** The counters, summed over all writers. */
 export function faultCounts(memory: SharedArrayBuffer): FaultCounts {
   const all = new Float64Array(memory, SHARED_OCTETS)
   return Object.fromEntries(FAULT_COUNTS.map((name, which) =>
@@ -66,7 +66,7 @@ export function faultCounts(memory: SharedArrayBuffer): FaultCounts {
   )) as FaultCounts
 }
 
-/** Now and then, at least each half hour: see IDLE_MICROS. */
+/** Call at least every half hour: see IDLE_MICROS. */
 export function keepTime(memory: SharedArrayBuffer, nowMicros: number): void {
   const shared = sharedWords(memory)
   const freeAt = Atomics.load(shared, FREE_AT)
@@ -79,7 +79,7 @@ function sharedWords(memory: SharedArrayBuffer): Int32Array {
   return new Int32Array(memory, 0, SHARED_OCTETS / 4)
 }
 
-/** So many of all signed 32-bit numbers are below it. */
+/** The threshold below which this share of all signed 32-bit numbers lies. */
 function thresholdOf(share: number): number {
   return Math.round(share * 2 ** 32) - 2 ** 31
 }

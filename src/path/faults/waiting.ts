@@ -1,32 +1,31 @@
-// hot: datagrams that are held back: copies in a memory of fixed size, as chains of blocks, and a
-// heap that knows whose time comes first.
+// hot: delayed datagrams: copies in a fixed-size memory, as chains of blocks, and a heap ordered by due time.
 import type { Underlay } from '../../kernel/io/port.ts'
 import type { Ring } from '../../kernel/io/ring.ts'
 
-/** Of all datagrams that wait in one worker, with what a block has left over. */
+/** The limit for all delayed datagrams of one worker, including the unused ends of blocks. */
 export const WAITING_OCTETS_MAX = 8 << 20
 
 const BLOCK_SHIFT = 7
 const BLOCK_WORDS = 1 << BLOCK_SHIFT
 const BLOCKS = WAITING_OCTETS_MAX / 4 / BLOCK_WORDS
 
-// A chain begins with these words; then come the head and the body, each with up to 3 octets before
-// and behind it, so that whole words can be copied.
+// A chain starts with these words. The head and the body follow, each with up to 3 bytes before and after it, so that
+// whole words can be copied.
 const DUE = 0
-/** Of two that are due together, the first that came goes first. */
+/** Of two datagrams that are due together, the earlier arrival goes first. */
 const ORDER = 1
 const DESTINATION = 2
 const FLOW = 3
 const TOS = 4
-/** Octets in front of the head in its first word; the same of the body. */
+/** The bytes before the head in its first word; likewise for the body. */
 const HEAD_LEAD = 5
 const HEAD_OCTETS = 6
 const BODY_LEAD = 7
 const BODY_OCTETS = 8
-/** 1: it is the copy of another one, and must not be in one train with it. */
+/** 1 if it duplicates another datagram, and so must not share a UDP GSO batch with it. */
 const IS_COPY = 9
 const ROW_WORDS = 10
-/** Words that head and body may need besides their octets, because of how they lie. */
+/** The extra words that the head and the body may need because of their alignment. */
 const SPARE_WORDS = 4
 
 const COUNT = 0
@@ -38,9 +37,9 @@ const CURSOR = 4
 
 export type Waiting = Readonly<{
   words: Int32Array
-  /** Of each block the next one of its chain, or of the free ones; -1: none. */
+  /** For each block, the next one in its chain or in the free list; -1 for none. */
   next: Int32Array
-  /** First blocks, by time. */
+  /** The first block of each chain, by due time. */
   heap: Int32Array
   state: Int32Array
 }>
@@ -56,13 +55,13 @@ export function waitingCount(waiting: Waiting): number {
   return waiting.state[COUNT]!
 }
 
-/** Whether so many copies of a datagram would fit. */
+/** Whether this many copies of a datagram would fit. */
 export function hasRoom(waiting: Waiting, octets: number, copies: number): boolean {
   const words = ROW_WORDS + (octets >> 2) + SPARE_WORDS
   return Math.ceil(words / BLOCK_WORDS) * copies <= waiting.state[FREE_COUNT]!
 }
 
-/** Keep a copy until `dueMicros`; hasRoom() has been asked. */
+/** Keeps a copy until `dueMicros`. The caller has checked hasRoom(). */
 export function hold(waiting: Waiting, ring: Ring, dueMicros: number, destination: number,
   flow: number, tos: number, headAt: number, headOctets: number, bodyAt: number,
   bodyOctets: number, isCopy: number): void {
@@ -94,17 +93,17 @@ export function hold(waiting: Waiting, ring: Ring, dueMicros: number, destinatio
   rise(waiting, state[COUNT]! - 1)
 }
 
-/** When the first of them is due; there must be one. */
+/** When the first datagram is due; there must be one. */
 export function firstDueMicros(waiting: Waiting): number {
   return waiting.words[waiting.heap[0]! * BLOCK_WORDS + DUE]!
 }
 
-/** Whether the first one is a copy: then what is queued has to be sent before it. */
+/** Whether the first datagram is a duplicate. If so, the underlay's queue must be sent before it. */
 export function isFirstCopy(waiting: Waiting): boolean {
   return waiting.words[waiting.heap[0]! * BLOCK_WORDS + IS_COPY] !== 0
 }
 
-/** Octets of the ring that the first one needs, to be let go. */
+/** How many bytes of the ring the first datagram needs in order to be released. */
 export function firstOctets(waiting: Waiting): number {
   const { words } = waiting
   const row = waiting.heap[0]! * BLOCK_WORDS
@@ -112,7 +111,7 @@ export function firstOctets(waiting: Waiting): number {
     + wordsOf(words[row + BODY_LEAD]!, words[row + BODY_OCTETS]!))
 }
 
-/** Lay the first one into the ring at `at`, a multiple of 4, and queue it. It waits no longer. */
+/** Releases the first datagram: copies it into the ring at `at`, a multiple of 4, and queues it. */
 export function letFirstGo(waiting: Waiting, ring: Ring, at: number, underlay: Underlay): void {
   const { next, state, words } = waiting
   const first = takeFirst(waiting)
@@ -136,8 +135,8 @@ export function letFirstGo(waiting: Waiting, ring: Ring, at: number, underlay: U
 }
 
 /**
- * Places have got other numbers: `moved` has the new one of each, or -1 when it is gone, and what is
- * for it will be let go without being sent.
+ * Renumbers the destinations. `moved` has the new number of each, or -1 if it is gone; its datagrams are then discarded
+ * when they are due.
  */
 export function renumber(waiting: Waiting, moved: Int32Array): void {
   for (let n = 0; n < waiting.state[COUNT]!; n++) {
@@ -147,12 +146,12 @@ export function renumber(waiting: Waiting, moved: Int32Array): void {
   }
 }
 
-/** Words that hold so many octets behind `lead` others. */
+/** The words that hold this many bytes after `lead` others. */
 function wordsOf(lead: number, octets: number): number {
   return (lead + octets + 3) >> 2
 }
 
-/** From `from` on into the chain, where the cursor stands. */
+/** Copies words from `from` into the chain, at the cursor. */
 function copyIn(waiting: Waiting, from: Int32Array, at: number, count: number): void {
   const { state, words } = waiting
   let cursor = state[CURSOR]!
@@ -175,7 +174,7 @@ function copyOut(waiting: Waiting, to: Int32Array, at: number, count: number): v
   state[CURSOR] = cursor
 }
 
-/** First word of the block that follows the one which ends before `cursor`. */
+/** The first word of the block that follows the one which ends before `cursor`. */
 function nextBlock(waiting: Waiting, cursor: number): number {
   return waiting.next[(cursor - 1) >> BLOCK_SHIFT]! << BLOCK_SHIFT
 }

@@ -1,4 +1,5 @@
-// The security associations of one packet worker: by which keys it seals for each VTEP, and opens what comes from it.
+// The security associations of one packet worker: the keys with which it encrypts for each VTEP, and decrypts what
+// comes from it.
 import type { Cipher, CipherKey, KeyUse } from '../../kernel/io/port.ts'
 import { makeAddressed, makeAddressedRoom, makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import { type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
@@ -10,17 +11,17 @@ import { counterAt, readLedger } from './ledger.ts'
 import { Reassembly } from './reassembly.ts'
 import type { ReplayWindows } from './replay-window.ts'
 
-/** Sealed records that wait to be sent. */
+/** The buffer for encrypted records that wait to be sent. */
 export const STAGE_OCTETS = 256 << 10
 
-/** One way between two nodes. `id` is another one whenever the key is. */
+/** One direction between two nodes. `id` changes whenever the key does. */
 export type Association = Readonly<{ id: string; spi: number; key: Uint8Array }>
 
-/** What the control plane says of one VTEP of one sealed network. */
+/** The control plane's description of one VTEP of one encrypted network. */
 export type SealedTunnel = Readonly<{
   vni: number
   address: number
-  /** null: the two have no key in common. */
+  /** null if the two nodes have no key in common. */
   outbound: Association | null
   inbound: readonly (Association & Readonly<{ windows: ReplayWindows }>)[]
   /** Absent: the keys end with this process. A worker only ever gets one ledger. */
@@ -36,18 +37,18 @@ type SealingParts = Readonly<{ ring: Ring; cipher: Cipher; counters: Counters; w
 export class Sealing {
   readonly cipher: Cipher
   readonly sourcePorts: number
-  /** Each worker has a lane for each source port: what goes by one lane keeps its order. */
+  /** Each worker has a lane for each source port. Datagrams within one lane keep their order. */
   readonly firstLane: number
   /**
-   * Records of all associations, at index 0. Numbers of a new one begin there, so none comes twice, also where a key
-   * is taken away and given again.
+   * The number of records of all associations, at index 0. A new association's sequence numbers start there, so none
+   * repeats, even if a key is removed and added again.
    */
   readonly sealedRecords = new Float64Array(1)
   /** The same number in the ledger, at index 0. */
   savedRecords: Float64Array = new Float64Array(1)
   readonly stage: number
   stageUsed = 0
-  /** Where a single frame is opened. */
+  /** The buffer in which a single frame is decrypted. */
   readonly scratch: number
   readonly reassembly: Reassembly
   /** By member. */

@@ -1,26 +1,27 @@
-// hot: pieces of sealed super-frames wait here until their record is whole. Nothing of it can be believed before.
+// hot: the pieces of encrypted GSO packets wait here until their record is complete. Nothing in it is authenticated
+// before that.
 import { makeAddressed, makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import {
   copySealed, isSameRecord, pieceNumber, pieceOffset, RECORD_PIECES_MAX, recordPieces, SEALED_HEADER_OCTETS,
 } from '../../wire/sealed.ts'
 import { type Counters, DROP_SEALED_INCOMPLETE, DROP_SEALED_REPLAYED } from '../counters.ts'
 
-/** Records that one worker puts together at a time; for one more the oldest goes. */
+/** How many records one worker reassembles at once. A further one evicts the oldest. */
 export const REASSEMBLED_MAX = 64
 const WAIT_SECONDS = 2
 const HEADER_OCTETS = 32
-/** The odd stride keeps them off the same cache sets. */
+/** The odd stride keeps the slots off the same cache sets. */
 const SLOT_OCTETS = 65_536 + 192
 const ECN_CONGESTION = 3
 
 export class Reassembly {
-  /** Outer TOS octet of each record: congestion, if any piece met it. */
+  /** The outer TOS byte of each record: marked as congested if any piece was. */
   readonly tos = new Uint8Array(REASSEMBLED_MAX)
   readonly #ring: Ring
   readonly #counters: Counters
   readonly #headers: number
   readonly #records: number
-  /** Pieces that are here; 0: the slot is free. */
+  /** The number of pieces received; 0 if the slot is free. */
   readonly #count = new Int32Array(REASSEMBLED_MAX)
   readonly #has = new Uint8Array(REASSEMBLED_MAX * RECORD_PIECES_MAX)
   readonly #source = new Int32Array(REASSEMBLED_MAX)
@@ -64,7 +65,7 @@ export class Reassembly {
     return -1
   }
 
-  /** A slot for its record: the first free one, which is in the cache. */
+  /** Takes a slot for the datagram's record: the first free one, which is likely to be in the cache. */
   begin(at: number, source: number, tos: number, nowSeconds: number): number {
     let slot = 0
     for (let other = 1; other < REASSEMBLED_MAX && this.#count[slot] !== 0; other++) {
@@ -80,7 +81,7 @@ export class Reassembly {
     return slot
   }
 
-  /** Answers whether its record is whole now; then it stays until the next begin(). */
+  /** Returns whether the record is now complete. If so, it stays valid until the next `begin()`. */
   add(slot: number, at: number, octets: number, tos: number): boolean {
     const { view } = this.#ring
     const piece = slot * RECORD_PIECES_MAX + pieceNumber(view, at)
@@ -99,7 +100,7 @@ export class Reassembly {
     return true
   }
 
-  /** Give up what has waited too long. */
+  /** Discards the records that have waited too long. */
   age(nowSeconds: number): void {
     for (let slot = 0; slot < REASSEMBLED_MAX; slot++) {
       if (nowSeconds - this.#sinceSeconds[slot]! >= WAIT_SECONDS) this.#giveUp(slot)

@@ -1,13 +1,13 @@
-// hot: which sequence numbers have been seen: RFC 6479, a window for each lane of a sender
+// hot: which sequence numbers have been seen: RFC 6479, with a window for each lane of a sender
 //
-// All workers share them, for who sends a datagram again chooses its source port, and so the worker. Otherwise a lane
-// normally reaches one worker, so its lock is not contended.
+// All workers share the windows, because an attacker who replays a datagram chooses its source port, and so the worker.
+// Otherwise a lane normally reaches one worker, so its lock is not contended.
 import { sealedLane, SEQUENCE_HIGH, SEQUENCE_LOW } from '../../wire/sealed.ts'
 import { LEDGER_FACTOR, LEDGER_OFFSET } from './ledger.ts'
 
 const BLOCKS = 128
 const BLOCK_BITS = 32
-/** Records by which one may be overtaken in its lane. */
+/** By how many records one may be overtaken in its lane. */
 export const REPLAY_WINDOW_RECORDS = (BLOCKS - 1) * BLOCK_BITS
 /** Words of a lane: the number of its newest block, as a double; its lock; its blocks. */
 const LOCK = 2
@@ -40,7 +40,7 @@ export function skipBelow(windows: ReplayWindows, lane: number, mark: number): v
   words[row + FIRST_BLOCK + block % BLOCKS] = ~(-1 << mark % BLOCK_BITS)
 }
 
-/** Whether the record with this header was seen, or is too old to tell. Its lane is one of `windows`. */
+/** Whether the record with this header was seen, or is too old to be checked. Its lane must be one of `windows`. */
 export function isReplayed(windows: ReplayWindows, view: DataView, headerAt: number): boolean {
   const { doubles, words } = windows
   const row = sealedLane(view, headerAt) * LANE_WORDS
@@ -49,7 +49,7 @@ export function isReplayed(windows: ReplayWindows, view: DataView, headerAt: num
   return behind >= BLOCKS || (behind >= 0 && (words[row + FIRST_BLOCK + (low >>> 5 & BLOCKS - 1)]! >> (low & 31) & 1) === 1)
 }
 
-/** Note a record whose tag was right. Answers false when it is replayed. */
+/** Records an authenticated record. Returns false if it is a replay. */
 export function admit(windows: ReplayWindows, view: DataView, headerAt: number): boolean {
   const { doubles, marks, words } = windows
   const lane = sealedLane(view, headerAt)

@@ -1,4 +1,4 @@
-// hot: frames for a VTEP of a sealed network. Without a key for it nothing is sent.
+// hot: encrypts frames for a VTEP of an encrypted network. Without a key for that VTEP, nothing is sent.
 import { ADDRESS_STEP_OCTETS } from '../../kernel/io/ring.ts'
 import {
   copySealed, pieceOctets, RECORD_OCTETS_MAX, RECORD_PIECES_MAX, SEALED_HEADER_OCTETS, SEQUENCE_HIGH, SEQUENCE_LOW,
@@ -17,13 +17,13 @@ import { type Sealing, STAGE_OCTETS } from './associations.ts'
 import { LEDGER_FACTOR, LEDGER_OFFSET } from './ledger.ts'
 
 /**
- * A super-frame of fewer datagrams is cut and sealed frame by frame. One lost piece loses a whole record, and TCP
- * makes large super-frames only while it loses little: docs/explanation/security.md.
+ * A GSO packet of fewer datagrams is segmented and encrypted frame by frame. One lost piece loses a whole record, and
+ * TCP builds large GSO packets only while loss is low: docs/explanation/security.md.
  */
 const WHOLE_PIECES_MIN = 16
 const HEADER_ROOM_OCTETS = 32
 
-/** As Underlay.queue(), for a frame whose head begins with its VXLAN header. */
+/** As Underlay.queue(), for a frame whose head starts with its VXLAN header. */
 export function sealFrame(plane: Plane, member: number, flow: number, tos: number, headAt: number, headOctets: number,
   bodyAt: number, bodyOctets: number): void {
   const { ring, sealing } = plane
@@ -36,7 +36,7 @@ export function sealFrame(plane: Plane, member: number, flow: number, tos: numbe
   sendRecord(plane, sealing, member, flow, tos, headAt, at, at, octets, 1)
 }
 
-/** Seal plane.frame, a super-frame as a port has read it, uncut. Answers false when it has to be cut. */
+/** Encrypts plane.frame, a GSO packet from a port, as one record. Returns false if it must be segmented instead. */
 export function sealSuperframe(plane: Plane, vxlanAt: number, member: number, flow: number, tos: number): boolean {
   const { frame, sealing, tables } = plane
   const octets = VIRTIO_HEADER_OCTETS + frame.lengthOctets
@@ -56,7 +56,7 @@ export function sealSuperframe(plane: Plane, vxlanAt: number, member: number, fl
   return true
 }
 
-/** Room for a record, and behind it for the headers of its pieces; what waits is sent if need be. */
+/** Reserves space for a record, followed by the headers of its pieces. Queued datagrams are sent first if necessary. */
 function reserve(plane: Plane, sealing: Sealing, octets: number, pieces: number): number {
   const needed = (octets + TAG_OCTETS + pieces * HEADER_ROOM_OCTETS + ADDRESS_STEP_OCTETS - 1) & -ADDRESS_STEP_OCTETS
   if (sealing.stageUsed + needed > STAGE_OCTETS) flush(plane)

@@ -1,4 +1,4 @@
-// Sealed networks through the whole switch in memory, with the real cipher.
+// Encrypted networks through the whole in-memory switch, with the real cipher.
 import { execFileSync } from 'node:child_process'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -58,13 +58,13 @@ function sealedLab(inbound = association(...ENDS)) {
       near.plane.ring.reserved[0] = roomAt
       startWorker(near, worker)
     },
-    /** What is on the wire of these frames. */
+    /** The datagrams that these frames produce on the wire. */
     wire(...frames) {
       for (const frame of frames) a.port.inbound.push({ octets: frame.octets, vnetHeader: frame.header, source: 0, tos: 0, flow: 0 })
       while (a.port.inbound.length > 0) breathe(near.plane, near.waiter, 0)
       return Array.from({ length: far.underlay.inbound.length }, () => far.underlay.inbound.shift().octets)
     },
-    /** What b gets of these datagrams. */
+    /** The frames that b receives from these datagrams. */
     arrive(datagrams, source = near.address) {
       for (const datagram of datagrams) far.receive(datagram, source)
       lab.run()
@@ -73,7 +73,7 @@ function sealedLab(inbound = association(...ENDS)) {
   }
 }
 
-test('datagrams are those that another implementation makes by docs/reference/wire-formats.md, and its open', t => {
+test('datagrams match another implementation of docs/reference/wire-formats.md, and its datagrams decrypt', t => {
   const { a, arrive, b, large, near, small, wire } = sealedLab()
   const eachTail = Array.from({ length: 16 }, (_, n) => [{ octets: udpFrame(a, b, payloadOf(100 + n)) }, n])
   const cases = [...eachTail, [small(7), 2 ** 32 - 1], [large(), 2 ** 32], [large(20, { last: 1 }), 2 ** 48 - 1]]
@@ -92,7 +92,7 @@ test('datagrams are those that another implementation makes by docs/reference/wi
   t.deepEqual(arrive(theirs.flat().map(text => Buffer.from(text, 'hex'))), cases.map(({ frame }) => hex(frame.octets)))
 })
 
-test('super-frames of any length fit the underlay, are not to be read there, and arrive', t => {
+test('GSO packets of any length fit the underlay, are unreadable there, and arrive', t => {
   const { arrive, far, large, near, wire } = sealedLab()
   for (let segments = 1; segments <= 48; segments++) {
     const frame = large(segments, { size: MTU - 52, seed: segments })
@@ -106,7 +106,7 @@ test('super-frames of any length fit the underlay, are not to be read there, and
   t.is(far.count('frames.underlay_in'), far.count('frames.tap_out') + far.count('records.pieces_joined'))
 })
 
-test('pieces come in any order, between those of others, and the task is told how to cut', t => {
+test('pieces arrive in any order, between those of other records, and the task gets the segment size', t => {
   const { b, far, lab, large, near, wire } = sealedLab()
   const frame = large()
   const random = makeRandom(1)
@@ -116,14 +116,14 @@ test('pieces come in any order, between those of others, and the task is told ho
   for (let n = 0; n < 3; n++) t.deepEqual(Object.values(b.take()).map(hex), [hex(frame.octets), hex(frame.header)])
 })
 
-test('congestion that one piece has met is told to the task', t => {
+test('a congestion mark on one piece reaches the task', t => {
   const { b, far, lab, large, near, wire } = sealedLab()
   wire(large(40, { tos: 2 })).forEach((datagram, n) => far.receive(datagram, near.address, n === 7 ? 3 : 2))
   lab.run()
   t.is(b.take().octets[15], 3)
 })
 
-test('any flipped bit, and any other length, is dropped and counted, and spoils nothing', t => {
+test('any flipped bit, and any other length, is dropped and counted, and corrupts nothing', t => {
   const { arrive, far, small, wire } = sealedLab()
   const [datagram] = wire(small())
   const flipped = Array.from({ length: datagram.length * 8 }, (_, bit) => datagram.with(bit >> 3, datagram[bit >> 3] ^ 1 << (bit & 7)))
@@ -146,7 +146,7 @@ test('a flipped bit in one piece loses its record, and each piece is counted', t
   t.is(arrive(datagrams).length, 1)
 })
 
-test('records that lack a piece make room for whole ones', t => {
+test('incomplete records are evicted for complete ones', t => {
   const { arrive, far, lab, large, wire } = sealedLab()
   const frame = large(20)
   for (let n = 0; n < REASSEMBLED_MAX + 5; n++) arrive(wire(frame).slice(0, 2))
@@ -156,7 +156,7 @@ test('records that lack a piece make room for whole ones', t => {
   t.deepEqual(far.drops(), { sealed_incomplete: 2 * (REASSEMBLED_MAX + 5) })
 })
 
-test('what is sent again is dropped, also by another worker', t => {
+test('a replayed datagram is dropped, also by another worker', t => {
   const inbound = association(...ENDS)
   const [one, other] = [sealedLab(inbound), sealedLab(inbound)]
   const datagrams = one.wire(one.small(), one.large())
@@ -173,7 +173,7 @@ const OTHER_KEYS = {
   'the way back': association(ENDS[1], ENDS[0]),
 }
 for (const [name, other] of Object.entries(OTHER_KEYS)) {
-  test(`the key of ${name} does not open, whatever the header calls it`, t => {
+  test(`the key of ${name} does not decrypt, whatever the header claims`, t => {
     const { arrive, far, sealBy, small, wire } = sealedLab()
     for (const outbound of [other, { ...other, id: 'renamed', spi: association(...ENDS).spi }]) {
       sealBy(outbound)
@@ -183,7 +183,7 @@ for (const [name, other] of Object.entries(OTHER_KEYS)) {
   })
 }
 
-test('a segment in clear does not join the bundle of sealed ones, whatever its flags', t => {
+test('a cleartext segment does not join a GRO packet of decrypted ones, whatever its flags', t => {
   const { arrive, far, large, wire } = sealedLab()
   for (const flags of [0x08, 0x48, 0xff]) {
     const next = large(1, { sequence: 5000 + 2 * 1300 }).octets
@@ -203,7 +203,7 @@ test('without a key nothing is sent', t => {
   t.deepEqual(near.drops(), { sealed_no_key: 4 + 41 })
 })
 
-test('no nonce meets a key twice: over workers, keys that come back, and starts from the same disk at the same time', t => {
+test('no nonce is used twice with a key: across workers, returning keys, and simultaneous starts from one disk', t => {
   const { restartNear, sealBy, small, wire } = sealedLab()
   const network = { id: KEY.network, createdAt: KEY.createdAt, use: 'served', peers: [] }
   const events = fc.array(fc.oneof(fc.integer({ min: 1, max: 99 }), fc.constantFrom('start', 'move', 'next worker', 'key back', 'peer')), { maxLength: 60, size: 'max' })
@@ -216,7 +216,7 @@ test('no nonce meets a key twice: over workers, keys that come back, and starts 
       if (event === 'start' || event === 'move') restartNear(worker = 0)
       if (event === 'next worker') restartNear(++worker)
       if (event === 'key back') sealBy(null)
-      // A peer may well tell an old salt again.
+      // A peer may announce an old salt again.
       if (event === 'peer') peer ^= 1
       holder.step(0, [network], KEY.ring)
       const outbound = association({ node: 'one', salt: holder.saltOf(network.id) }, { node: 'two', salt: ENDS[peer].salt })
@@ -228,7 +228,7 @@ test('no nonce meets a key twice: over workers, keys that come back, and starts 
   }), { numRuns: 100 })
 })
 
-test('the window takes each number once, and all that are not too late', t => {
+test('the window accepts each number once, and all that are not too old', t => {
   const header = new DataView(new ArrayBuffer(26))
   const step = fc.oneof(fc.integer({ min: -40, max: 40 }), fc.integer({ min: -4200, max: 4200 }), fc.constantFrom(4096, -4096, 2 ** 33))
   fc.assert(fc.property(fc.constantFrom(0, 2 ** 31 - 50, 2 ** 32 - 50), fc.array(step, { maxLength: 200, size: 'max' }), (first, steps) => {

@@ -1,4 +1,4 @@
-// hot: sealed datagrams become plain ones, with OPENED_FLAGS. What does not open is counted, and has no answer.
+// hot: decrypts datagrams into plain ones, with OPENED_FLAGS. One that fails is counted, and gets no response.
 import {
   copyVxlan, OPENED_FLAGS, pieceOctets, recordOctets, recordPieces, SEALED_HEADER_OCTETS, sealedLane, sealedSpi,
   sealedVni, TAG_OCTETS,
@@ -17,10 +17,13 @@ import { drop, type Plane } from '../plane.ts'
 import type { Inbound, Sealing } from './associations.ts'
 import { admit, isReplayed } from './replay-window.ts'
 
-/** Takes a datagram with `lengthOctets` behind its VXLAN header. */
+/** Handles a datagram with `lengthOctets` bytes after its VXLAN header. */
 type Way = (plane: Plane, at: number, lengthOctets: number, on: number) => void
 
-/** The datagram at `at`, from frame.vtep, has SEALED_FLAG. @param on is handed on */
+/**
+ * The datagram at `at`, from frame.vtep, has SEALED_FLAG.
+ * @param on passed on to `way`
+ */
 export function unseal(plane: Plane, at: number, datagramOctets: number, on: number, way: Way): void {
   const { ring, sealing } = plane
   const octets = datagramOctets - SEALED_HEADER_OCTETS
@@ -38,7 +41,7 @@ export function unseal(plane: Plane, at: number, datagramOctets: number, on: num
   }
 }
 
-/** Where it was sealed it lies in clear afterwards, for a bundle needs it until the batch ends. */
+/** The plaintext ends up where the ciphertext was, because a GRO packet needs it until the batch ends. */
 function openFrame(plane: Plane, sealing: Sealing, association: Inbound, at: number, on: number, way: Way): void {
   const { octets, view } = plane.ring
   const frameAt = at + SEALED_HEADER_OCTETS
@@ -54,7 +57,7 @@ function openSuperframe(plane: Plane, sealing: Sealing, slot: number, headerAt: 
   const { octets, view } = plane.ring
   const pieces = recordPieces(view, headerAt)
   const recordAt = sealing.reassembly.recordAt(slot)
-  // Keys may have changed since its first piece.
+  // Keys may have changed since the record's first piece.
   const association = requireAssociation(plane, headerAt, true, pieces)
   if (association === null || !openRecord(plane, sealing, association, headerAt, recordAt)) return
   plane.counters[COUNT_PIECES_JOINED]! += pieces - 1
@@ -81,7 +84,7 @@ function openRecord(plane: Plane, sealing: Sealing, association: Inbound, header
   return fault < 0
 }
 
-/** The one that the header names. Null when opening is of no use: then so many datagrams are dropped. */
+/** The association that the header names. Returns null if decryption cannot succeed, and counts `datagrams` drops. */
 function requireAssociation(plane: Plane, at: number, isSound: boolean, datagrams: number): Inbound | null {
   const { sealing, tables } = plane
   const { view } = plane.ring

@@ -1,4 +1,4 @@
-// hot: which frames are looked at: by the filters of the control block, or as the answer of a frame that was
+// hot: selects the frames to record: by the filters in the control block, or as the reply to a traced frame
 import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMPV6_ECHO_REPLY, ICMPV6_ECHO_REQUEST } from '../../wire/icmp.ts'
 import { PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
@@ -17,8 +17,8 @@ import {
 } from './memory.ts'
 
 /**
- * Frames that a worker follows in a second, by its own filters and by the marks of others: each of them
- * travels alone, and nobody is to make us slow by marking all that he sends.
+ * How many frames a worker traces per second, from its own filters and from other nodes' marks. Each traced frame is
+ * sent alone, so a peer must not be able to slow this node down by marking all its frames.
  */
 export const FOLLOWED_PER_SECOND = 1000
 
@@ -44,12 +44,15 @@ export function chooseFilter(plane: Plane, vni: number, mayTrace: boolean): numb
     chosen = kind
     chosenAt = at
   }
-  // Of several workers two may take the last one: one too many is followed then.
+  // Two workers may both take the last one, and then one frame too many is traced.
   if (chosen !== KIND_NONE && control[chosenAt + FILTER_LEFT]! > 0) Atomics.sub(control, chosenAt + FILTER_LEFT, 1)
   return chosen
 }
 
-/** ICMP stands for ICMPv6 too, except in a capture. @param wanted -1: any */
+/**
+ * ICMP also matches ICMPv6, except in a capture.
+ * @param wanted -1 for any protocol
+ */
 export function fitsProtocol(wanted: number, protocol: number, isCapture: boolean): boolean {
   return wanted === -1 || wanted === protocol || (!isCapture && wanted === PROTOCOL_ICMP && isIcmp(protocol))
 }
@@ -63,7 +66,9 @@ function hasType(view: DataView, frame: Frame, icmp: number, icmpv6: number): bo
   return frame.l4Octets >= 8 && view.getUint8(frame.l4At) === (frame.protocol === PROTOCOL_ICMP ? icmp : icmpv6)
 }
 
-/** Whether an answer can be told to be one: the first of a connection, an echo request, any datagram. */
+/**
+ * Whether a reply to the frame can be recognized: the first segment of a connection, an echo request, or any datagram.
+ */
 function beginsFlow(view: DataView, frame: Frame): boolean {
   if (isIcmp(frame.protocol)) return hasType(view, frame, ICMP_ECHO_REQUEST, ICMPV6_ECHO_REQUEST)
   if (frame.protocol !== PROTOCOL_TCP) return frame.protocol === PROTOCOL_UDP
@@ -74,7 +79,7 @@ function hasPorts(frame: Frame): boolean {
   return (frame.protocol === PROTOCOL_TCP || frame.protocol === PROTOCOL_UDP) && frame.l4Octets >= 4
 }
 
-/** Whether one more frame may be followed in this second. */
+/** Whether one more frame may be traced in this second. */
 export function mayFollow(plane: Plane): boolean {
   const { followed } = plane.trace
   if (followed[0] !== plane.nowSeconds) {
@@ -89,7 +94,7 @@ export function mayFollow(plane: Plane): boolean {
   return true
 }
 
-/** An id for a frame that is to be followed: drawn, so that two nodes seldom choose the same. */
+/** An ID for a frame that is to be traced. It is random, so that two nodes rarely choose the same. */
 export function drawTrace(plane: Plane): number {
   const { chance } = plane.trace
   let x = chance[0]!
@@ -100,7 +105,7 @@ export function drawTrace(plane: Plane): number {
   return 1 + (x >>> 8) % TRACE_MAX
 }
 
-/** plane.frame is handed to a task now: the first frame of the way back answers it. */
+/** Call when plane.frame is delivered to a task: the first frame in the reverse direction counts as its reply. */
 export function awaitAnswer(plane: Plane, trace: number): void {
   const { frame } = plane
   const { control } = plane.trace
@@ -122,7 +127,7 @@ export function awaitAnswer(plane: Plane, trace: number): void {
   Atomics.or(control, CONTROL_ON, ON_ANSWERS)
 }
 
-/** The trace that plane.frame answers, IS_ANSWER added, or 0. One frame answers, and no second one. */
+/** The trace that plane.frame replies to, with IS_ANSWER added, or 0. Only the first reply counts. */
 export function takeAnswer(plane: Plane): number {
   const { frame } = plane
   const { control } = plane.trace
@@ -140,12 +145,12 @@ export function takeAnswer(plane: Plane): number {
   return trace === 0 ? 0 : trace | IS_ANSWER
 }
 
-/** When no answer can come any more, frames need not be looked at. */
+/** Stops checking frames for replies once none can arrive any more. */
 export function endAnswers(plane: Plane): void {
   const { control } = plane.trace
   if (Atomics.load(control, CONTROL_ANSWERS_UNTIL) >= nowSeconds(plane)) return
   Atomics.and(control, CONTROL_ON, ~ON_ANSWERS)
-  // Another worker may have begun to wait meanwhile: it writes the time first, and then the bit.
+  // Another worker may have started to wait meanwhile: it writes the time first, and then the bit.
   if (Atomics.load(control, CONTROL_ANSWERS_UNTIL) >= nowSeconds(plane)) Atomics.or(control, CONTROL_ON, ON_ANSWERS)
 }
 
@@ -154,7 +159,7 @@ function nowSeconds(plane: Plane): number {
   return Math.floor(plane.trace.stampMs[STAMP_BATCH]! / 1000)
 }
 
-/** Both ports, or identifier and sequence number of an echo, which are alike on both ways. */
+/** Both ports, or the identifier and sequence number of an echo, which are the same in both directions. */
 function flowWord(view: DataView, frame: Frame, isReverse: boolean): number {
   if (isIcmp(frame.protocol)) return view.getInt32(frame.l4At + 4)
   const ports = view.getInt32(frame.l4At)

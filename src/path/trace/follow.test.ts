@@ -1,4 +1,4 @@
-// Frames that somebody looks at: what is written down of them at each hop, and that nothing else changes.
+// Traced and captured frames: what is recorded at each hop, and that nothing else changes.
 import test from 'ava'
 import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST } from '../../wire/icmp.ts'
 import { reversed } from '../../wire/translate.test-kit.ts'
@@ -64,7 +64,7 @@ test('the reply is expected before the task gets the packet, because another wor
   t.deepEqual(expected, [true])
 })
 
-test('on the wire stands a mark for nodes that know it, and nothing for any other VTEP', t => {
+test('the wire carries a mark for nodes that support it, and none for any other VTEP', t => {
   for (const takesMarks of [true, false]) {
     const { lab, one, two, a, b } = pair()
     for (const member of one.rows.members) member.takesMarks = takesMarks
@@ -80,7 +80,7 @@ test('on the wire stands a mark for nodes that know it, and nothing for any othe
   }
 })
 
-test('a frame for all, and one whose place nobody knows, are never marked', t => {
+test('broadcasts, and frames to an unknown destination, are never marked', t => {
   const { lab, one, two, a } = pair()
   filtersOf(one).add({ kind: 'trace' })
   two.waiter.makeUnwatched(TOKEN_UNDERLAY)
@@ -106,7 +106,7 @@ test('an earlier filter does not hide frames from one that needs more', t => {
   }
 })
 
-test('marks of strangers say nothing', t => {
+test('marks from other VTEPs are ignored', t => {
   const { lab, one, two, a, b, readers } = pair()
   for (const member of two.rows.members) member.takesMarks = false
   two.adopt()
@@ -117,7 +117,7 @@ test('marks of strangers say nothing', t => {
   t.deepEqual(readers[1].read().records, [])
 })
 
-test('a service: the header shows which backend had its turn, and the answer comes in its name', t => {
+test('a service: the header shows the chosen backend, and the reply comes from the VIP', t => {
   const { lab, client, there, one, two } = serviceLab()
   for (const host of lab.hosts) {
     for (const member of host.rows.members) member.takesMarks = true
@@ -136,7 +136,7 @@ test('a service: the header shows which backend had its turn, and the answer com
   t.is(away.read().records.length, 4)
 })
 
-test('what is dropped says why, and only that is written down', t => {
+test('a drop is recorded with its reason, and nothing else is', t => {
   const { lab, client, one } = serviceLab([])
   const here = readerOf(one)
   filtersOf(one).add({ kind: 'dropped' })
@@ -147,7 +147,7 @@ test('what is dropped says why, and only that is written down', t => {
   t.is(endsOf(records[0]!.head as Uint8Array), '10.0.1.2:5000 > 10.0.1.100:80')
 })
 
-test('who follows such a connection sees that its sender is told', t => {
+test('the trace of such a connection shows the error returned to its sender', t => {
   const { lab, client, one } = serviceLab([])
   const here = readerOf(one)
   filtersOf(one).add({ kind: 'trace' })
@@ -156,7 +156,7 @@ test('who follows such a connection sees that its sender is told', t => {
   t.deepEqual(hops(here.read().records), ['from-task', 'dropped vip_no_backend', 'answered vip.unreachable_sent'])
 })
 
-test('a capture has every frame at every hop, and nobody is told of it', t => {
+test('a capture has every frame at every hop, and marks none on the wire', t => {
   const { lab, one, two, a, b, readers } = pair()
   const filters = [filtersOf(one), filtersOf(two)]
   filters.forEach(filter => filter.add({ kind: 'capture' }))
@@ -169,7 +169,7 @@ test('a capture has every frame at every hop, and nobody is told of it', t => {
   t.is(b.takeAll().length, 3)
 })
 
-test('filters hold to all that they say, and to their number', t => {
+test('filters honor all their fields, and their count', t => {
   const { lab, one, a, b, readers } = pair()
   const filters = filtersOf(one)
   const misses = [{ vni: 5 }, { protocol: 6 }, { from: '10.0.1.9' }, { to: '10.0.1.9' }, { port: 54 }, { count: 0 }]
@@ -188,7 +188,7 @@ test('filters hold to all that they say, and to their number', t => {
   t.is(one.plane.trace.control[CONTROL_ON], 0, 'the packet path looks for nothing any more')
 })
 
-test('more than a worker follows in a second is counted, and passes', t => {
+test("frames above a worker's trace rate are counted, and forwarded", t => {
   const { lab, one, a, b, readers } = pair()
   filtersOf(one).add({ kind: 'trace' })
   for (let n = 0; n < FOLLOWED_PER_SECOND + 10; n++) {
@@ -201,7 +201,7 @@ test('more than a worker follows in a second is counted, and passes', t => {
   t.is(readers[0].read().records.length, 2 * FOLLOWED_PER_SECOND)
 })
 
-test('the flight recorder has the past, each frame once, and no octet behind a short one', t => {
+test('the flight recorder has each past frame once, and no byte after a short one', t => {
   const { lab, one, two, a, b } = pair()
   for (const { plane } of [one, two]) plane.trace.control[CONTROL_ON] = ON_RECORDER
   const frame = datagram(a, b, [5000, 53], payloadOf(3))
@@ -214,7 +214,7 @@ test('the flight recorder has the past, each frame once, and no octet behind a s
   t.deepEqual(b.takeAll().map(octets => Buffer.from(octets)), [Buffer.from(frame)])
 })
 
-test('a reader that is late counts what was written over', t => {
+test('a late reader counts the overwritten records', t => {
   const { lab, one, a, b, readers } = pair()
   one.plane.trace.control[CONTROL_ON] = ON_RECORDER
   for (let n = 0; n < 5000; n++) {
@@ -226,7 +226,7 @@ test('a reader that is late counts what was written over', t => {
   t.deepEqual([records.length, missed], [4096, 904])
 })
 
-test('answers are waited for 10 seconds, and then nothing is looked at', t => {
+test('replies are awaited for 10 seconds, and then no frame is checked', t => {
   const { lab, one, two, a, b, readers } = pair()
   filtersOf(one).add({ kind: 'trace', count: 1 })
   a.send(datagram(a, b, [5000, 53], payloadOf(3)))

@@ -1,8 +1,9 @@
-// hot: the way of a frame that somebody looks at: the same code as for all others, with a note before and after
+// hot: the path of a traced or captured frame: the same code as for all others, with a record before and after
 //
-// What happened is read from what has changed: the counter that grew is the reason of a drop, or the way out;
-// the frame's own header shows how it was translated. So the switch has no line for this, and cannot tell
-// another story than what it did. A followed frame travels alone: neither folded, nor in a train or bundle.
+// What happened is derived from what changed: the counter that grew gives the drop reason or the output, and the
+// frame's own header shows how it was translated. So the switch has no tracing code, and a trace cannot differ from
+// what the switch did. A traced frame travels alone: without ACK coalescing, and outside any UDP GSO batch or GRO
+// packet.
 import { VXLAN_HEADER_OCTETS, vxlanMark, vxlanVni } from '../../wire/vxlan.ts'
 import {
   COUNT_ARP_ANSWERED, COUNT_FLOWS_MADE, COUNT_FLOWS_RESET, COUNT_NDP_ANSWERED, COUNT_TAP_OUT,
@@ -34,7 +35,10 @@ import { publishRecord, setCheck, setOutcome, writeRecord } from './records.ts'
 type FromPort = (plane: Plane, slot: number, at: number, lengthOctets: number) => void
 type FromTunnel = (plane: Plane, at: number, lengthOctets: number) => void
 
-/** The time for all frames of a batch. @param on what is looked for, as CONTROL_ON says it */
+/**
+ * Sets the time for all frames of a batch.
+ * @param on the ON_ bits from CONTROL_ON
+ */
 export function beginBatch(plane: Plane, on: number): void {
   stamp(plane, STAMP_BATCH)
   if ((on & ON_ANSWERS) !== 0) endAnswers(plane)
@@ -45,7 +49,10 @@ function stamp(plane: Plane, which: number): void {
   plane.trace.stampMs[which]! += plane.trace.originMs
 }
 
-/** A frame of the port in `slot`, while something is looked for. @param way what is done with any frame */
+/**
+ * Handles a frame from the port in `slot` while a filter or the flight recorder is active.
+ * @param way the normal handler for frames
+ */
 export function followFromPort(plane: Plane, slot: number, at: number, lengthOctets: number, on: number,
   way: FromPort): void {
   const { frame, tables } = plane
@@ -60,18 +67,18 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   }
   if (kind === KIND_NONE && (on & ON_RECORDER) === 0) return way(plane, slot, at, lengthOctets)
   if (kind === KIND_TRACE && id === 0) id = drawTrace(plane)
-  // A batch has one time; what is followed may have waited for the frames in front of it.
+  // A batch has one timestamp, but a traced frame may have waited for the frames before it.
   if (kind === KIND_TRACE) stamp(plane, STAMP_FRAME)
   writeRecord(plane, HOP_FROM_TASK, kind === KIND_TRACE ? STAMP_FRAME : STAMP_BATCH, kind === KIND_TRACE ? id : 0, portWord(tables, slot, PORT_ID), vni, frame)
   if (kind !== KIND_DROPPED || (on & ON_RECORDER) !== 0) publishRecord(plane)
   if (kind === KIND_NONE) return way(plane, slot, at, lengthOctets)
-  if (kind === KIND_TRACE) flush(plane) // what waits is not to be taken for this one
+  if (kind === KIND_TRACE) flush(plane) // so that queued frames are not attributed to this one
   rememberCounters(plane)
   if (needsDetails(plane, kind)) startDetails(plane)
   frame.mark = kind === KIND_TRACE ? id : 0
   way(plane, slot, at, lengthOctets)
   plane.policy.isExplaining = false
-  // Before it is sent: the other node may be quicker than we.
+  // Take the time before sending, because the other node may record the arrival first.
   stamp(plane, STAMP_FRAME)
   if (kind === KIND_TRACE) flush(plane)
   if (kind === KIND_DROPPED) return noteDropped(plane, vni, at, lengthOctets, (on & ON_RECORDER) !== 0)
@@ -80,7 +87,7 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   if (id !== 0 && (id & IS_ANSWER) === 0 && growth(plane, COUNT_TAP_OUT) > 0) awaitAnswer(plane, id)
 }
 
-/** A datagram from the tunnel that another node follows, or any while something is looked for. */
+/** Handles a datagram from the tunnel that another node traces, or any datagram while a filter is active. */
 export function followFromTunnel(plane: Plane, at: number, lengthOctets: number, on: number, way: FromTunnel): void {
   const { frame, tables } = plane
   const source = frame.vtep
@@ -90,7 +97,7 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   if (vni < 0 || isProbe(view, vni, frameAt, lengthOctets) || !parseFrame(view, frameAt, lengthOctets, frame)) return way(plane, at, lengthOctets)
   const network = findNetwork(tables, vni)
   const member = network < 0 ? -1 : findMember(tables, network, source)
-  // Only nodes mark what they follow; what others write into reserved bits says nothing.
+  // Only tapmesh nodes set trace marks; the reserved bits of other VTEPs mean nothing.
   let id = member >= 0 && memberWord(tables, member, MEMBER_TAKES_MARKS) !== 0 ? vxlanMark(view, at) : 0
   let kind = id !== 0 ? KIND_TRACE : (on & ON_TUNNEL) === 0 ? KIND_NONE : chooseFilter(plane, vni, false)
   if (kind === KIND_TRACE && !mayFollow(plane)) {
@@ -124,7 +131,7 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   noteEnd(plane, id, network, vni, frameAt, lengthOctets)
 }
 
-/** A datagram from the tunnel that nobody looks at, for the flight recorder. */
+/** Writes a datagram from the tunnel that no filter selects to the flight recorder. */
 export function recordFromTunnel(plane: Plane, at: number, lengthOctets: number): void {
   const view = plane.ring.view
   const frameAt = at + VXLAN_HEADER_OCTETS
@@ -151,7 +158,10 @@ function growth(plane: Plane, counter: number): number {
   return plane.counters[counter]! - plane.trace.before[counter]!
 }
 
-/** What comes in is shown only with its end. @param isShown it was shown already */
+/**
+ * Records a frame's arrival only if it was dropped.
+ * @param isShown its arrival has already been published
+ */
 function noteDropped(plane: Plane, vni: number, at: number, lengthOctets: number,
   isShown: boolean): void {
   let reason = DROP_MALFORMED
@@ -185,7 +195,7 @@ function noteDrops(plane: Plane, id: number, vni: number): void {
   }
 }
 
-/** All that became of the frame at `at`, which lies there as it was sent on. */
+/** Records every outcome of the frame at `at`, which now has the form in which it was forwarded. */
 function noteEnd(plane: Plane, id: number, network: number, vni: number, at: number,
   lengthOctets: number): void {
   const { frame, tables } = plane
@@ -213,7 +223,7 @@ function noteEnd(plane: Plane, id: number, network: number, vni: number, at: num
     flags)
 }
 
-/** The counter of what the switch answered itself, or 0. */
+/** The counter of the reply that the switch generated itself, or 0. */
 function answeredBy(plane: Plane): number {
   if (growth(plane, COUNT_ARP_ANSWERED) > 0) return COUNT_ARP_ANSWERED
   if (growth(plane, COUNT_NDP_ANSWERED) > 0) return COUNT_NDP_ANSWERED
@@ -223,7 +233,7 @@ function answeredBy(plane: Plane): number {
   return growth(plane, COUNT_TOO_LARGE_SENT) > 0 ? COUNT_TOO_LARGE_SENT : 0
 }
 
-/** A record of plane.frame, shown at once. */
+/** Writes a record of plane.frame, and publishes it at once. */
 function note(plane: Plane, hop: number, id: number, place: number, vni: number, counter: number,
   copies: number, flags: number): void {
   writeRecord(plane, hop, STAMP_FRAME, id, place, vni, plane.frame)

@@ -1,30 +1,30 @@
-// What packet workers write down of frames, and what they are asked to look for: both in shared memory.
+// The shared memory of packet tracing: the records that packet workers write, and the filters that select frames.
 //
-// Each worker has a ring of records, which it alone writes. All workers share one control block: filters,
-// which the main thread writes, and the flows of answers that are waited for, which workers write.
+// Each worker has a ring of records, which only it writes. All workers share one control block, with the filters, which
+// the main thread writes, and the flows of awaited replies, which workers write.
 import { assert } from '../../base/assert.ts'
 import { COUNTERS } from '../counters.ts'
 import { PORTS_MAX } from '../fib/image.ts'
 
-/** A record: what happened, and the first octets of the frame. */
+/** A record: what happened, and the first bytes of the frame. */
 export const RECORD_WORDS = 32
-/** Octets of a frame that are kept; the rest of a record says what happened. */
+/** How many bytes of a frame are kept. The other words of a record describe what happened. */
 export const HEAD_OCTETS = 80
 
 // Words of a record.
-/** Its number, so that a reader sees whether it was written over meanwhile; ~number while it is written. */
+/** Its sequence number, so that a reader can detect that it was overwritten; ~number while it is being written. */
 export const RECORD_NUMBER = 0
 /** The number of the policy that was named in the check of an incoming packet; valid only with a verdict. */
 export const RECORD_POLICY_IN = 1
 /** CLOCK_MONOTONIC of the machine in milliseconds: a double. */
 export const RECORD_TIME = 2
-/** The trace that follows it, IS_ANSWER added for an answer; 0: none. */
+/** The ID of its trace, with IS_ANSWER added for a reply; 0 for none. */
 export const RECORD_TRACE = 4
 /** From this bit on, that word holds the row of the record's details plus one, or 0. */
 export const SHIFT_DETAILS = 16
-/** Id of a port, or the address of a VTEP: which one, says the hop. */
+/** The ID of a port, or the address of a VTEP, depending on the hop. */
 export const RECORD_PLACE = 5
-/** The same for an outgoing packet. */
+/** As RECORD_POLICY_IN, for an outgoing packet. */
 export const RECORD_POLICY_OUT = 6
 export const RECORD_LENGTH = 7
 export const RECORD_VNI = 8
@@ -35,7 +35,7 @@ export const RECORD_COPIES = 10
 export const RECORD_FLAGS = 11
 export const RECORD_HEAD = 12
 
-/** Flags of a record: a flow began with it; its place was learned and not given. */
+/** Flags of a record: the frame created a flow; its destination was learned, not configured. */
 export const FLAG_NEW_FLOW = 1
 export const FLAG_LEARNED = 2
 /** The sender is an IPv6 address without a handle. It replaces the bytes of the head from SENDER_AT on. */
@@ -51,7 +51,7 @@ export const SHIFT_HOP = 12
 /** Index of the counter that grew; it is the reason of a drop. */
 export const SHIFT_COUNTER = 16
 
-/** Of a trace: this frame answers the one that was followed. */
+/** Added to a trace ID: this frame is the reply to the traced one. */
 export const IS_ANSWER = 0x8000
 export const TRACE_MAX = 0x7fff
 
@@ -63,10 +63,10 @@ export const HOP_FROM_TUNNEL = 1
 export const HOP_TO_TASK = 2
 export const HOP_TO_TUNNEL = 3
 export const HOP_DROPPED = 4
-/** The switch answered in the name of another: an ARP request, an echo to a virtual address, an error. */
+/** The switch replied on behalf of another: to an ARP request, to a ping of a virtual address, or with an error. */
 export const HOP_ANSWERED = 5
 
-/** Records of a ring where nobody wants the past: 512 KiB. A power of two, as all sizes of rings. */
+/** The records in a ring without a flight recorder: 512 KiB. A power of two, like all ring sizes. */
 export const RECORDS_LEAST = 4096
 
 // The details of a record (details.ts). Only traces need them, so they have a small ring of their own, and take no
@@ -97,18 +97,18 @@ const DETAILS_AT = 32
 const RING_HEAD_WORDS = DETAILS_AT + DETAIL_ROWS * DETAIL_WORDS
 
 // The control block.
-/** What is looked for, as ON_ bits; 0: nothing. All that the packet path reads while nobody looks. */
+/** The active ON_ bits, or 0. While nothing is watched, the packet path reads only this word. */
 export const CONTROL_ON = 0
-/** No answer is waited for any more from this second on. */
+/** From this second on, no reply is awaited any more. */
 export const CONTROL_ANSWERS_UNTIL = 1
-/** A filter looks at what ports send. */
+/** A filter applies to frames from ports. */
 export const ON_PORTS = 1
 export const ON_ANSWERS = 2
-/** Every frame is written down as it comes in: the flight recorder. */
+/** Every frame is recorded on arrival: the flight recorder. */
 export const ON_RECORDER = 4
-/** A filter looks at what the tunnel brings. */
+/** A filter applies to frames from the tunnel. */
 export const ON_TUNNEL = 8
-/** A filter wants every frame as the task has sent it: segments are not folded. */
+/** A filter needs every frame as the task sent it, so ACK coalescing is off. */
 export const ON_EACH = 16
 
 export const FILTERS_MAX = 32
@@ -123,18 +123,18 @@ export const FILTER_PROTOCOL = 2
 export const FILTER_FROM = 3
 export const FILTER_TO = 4
 export const FILTER_PORT = 5
-/** Frames that it may still choose; -1: no end. */
+/** How many more frames it may select; -1 for no limit. */
 export const FILTER_LEFT = 6
 
 export const KIND_NONE = 0
-/** First packets of flows, which are followed over nodes by a mark. */
+/** The first packets of flows, which a mark traces across nodes. */
 export const KIND_TRACE = 1
 /** Every frame, at each hop of this node. */
 export const KIND_CAPTURE = 2
 /** Frames that are dropped. */
 export const KIND_DROPPED = 3
 
-/** Answers that are waited for, by flow; a power of two. Of two in one place the later one stays. */
+/** The table of awaited replies, by flow; a power of two. On a collision, the later entry wins. */
 export const ANSWERS = 64
 export const ANSWERS_AT = FILTERS_END
 export const ANSWER_WORDS = 8
@@ -157,28 +157,28 @@ export const SPOOFED_BYTES = 2
 export const SPOOFED_SOURCE = 3
 const CONTROL_WORDS = SPOOFED_AT + PORTS_MAX * SPOOFED_WORDS
 
-// Indices of stampMs. Numbers with fractions stay in it: handed over to a function, each would need the heap.
+// Indices into stampMs. Fractional numbers stay in that array, because passing one to a function would allocate.
 export const STAMP_BATCH = 0
 export const STAMP_FRAME = 1
 
-/** A worker's part in it. */
+/** One worker's tracing state. */
 export type Trace = Readonly<{
   control: Int32Array
   written: Int32Array
   records: Int32Array
   times: Float64Array
   view: DataView
-  /** Records of the ring, less one. */
+  /** The number of records in the ring, minus one. */
   mask: number
-  /** The machine's monotonic clock when the worker's own said 0. */
+  /** The machine's monotonic clock when the worker's own clock was 0. */
   originMs: number
-  /** By the machine's clock: when this batch was read, and when a followed frame was at its last hop. */
+  /** By the machine's clock: when this batch was read, and when a traced frame was at its last hop. */
   stampMs: Float64Array
   /** Counters as they were before the frame. */
   before: Float64Array
   /** State of the generator of trace ids. */
   chance: Int32Array
-  /** A second, and how many frames were followed in it. */
+  /** A second, and how many frames were traced in it. */
   followed: Int32Array
   /** Where the socket addresses of a batch of IPv6 datagrams are in the worker's buffer; 0: there is no IPv6 socket. */
   senderNames: Int32Array
@@ -202,7 +202,7 @@ export function makeTraceRing(records = RECORDS_LEAST): SharedArrayBuffer {
   return new SharedArrayBuffer((RING_HEAD_WORDS + records * RECORD_WORDS) * 4)
 }
 
-/** Words of a ring, as its writer and its readers have them. */
+/** The views of a ring that its writer and its readers use. */
 export function openTraceRing(ring: SharedArrayBuffer,
 ): Pick<Trace, 'written' | 'details' | 'records' | 'times' | 'view' | 'mask'> {
   const at = RING_HEAD_WORDS * 4

@@ -1,4 +1,4 @@
-// The main thread's side of tracing: writes filters into the control block, and reads what the workers wrote down.
+// The main thread's side of tracing: writes filters into the control block, and reads the workers' records.
 import { IpAddress } from '../../base/ip.ts'
 import { addressBytes } from '../../base/ip-bytes.ts'
 import { COUNT_NAMES, DROP_NAMES, DROPS } from '../counters.ts'
@@ -23,7 +23,7 @@ export { FILTERS_MAX, HOPS } from './memory.ts'
 
 /** What network policy decided about a frame at the port of a selected task. */
 export type PolicyCheck = Readonly<{
-  /** Of the connection. */
+  /** The direction of the connection. */
   direction: 'ingress' | 'egress'
   verdict: typeof VERDICT_NAMES[number]
   /** The policy that allows the connection, or else one that selects the task. */
@@ -35,35 +35,35 @@ export type PolicyCheck = Readonly<{
 /** The name of the policy with a number; undefined if it has been removed. */
 export type PolicyNames = (number: number) => string | undefined
 
-/** What a packet worker wrote down of a frame at one hop. */
+/** A packet worker's record of a frame at one hop. */
 export type PacketRecord = Readonly<{
   worker: number
   hop: typeof HOPS[number]
   /** CLOCK_MONOTONIC of its machine, with fractions; daemons of one machine share it. */
   monotonicMs: number
-  /** 1 to TRACE_MAX; 0: it is not followed over nodes. */
+  /** 1 to TRACE_MAX; 0 if it is not traced across nodes. */
   traceId: number
-  /** It answers the frame that was followed. */
+  /** It is the reply to the traced frame. */
   isAnswer: boolean
   /** Id of the port that it came from or went to; -1: none. */
   portId: number
   /** Address of the VTEP that it came from or went to; '': none, or several. */
   vtep: string
-  /** Of a drop, the name of its counter; of an answer, what answered; else ''. */
+  /** For a drop, the name of its counter; for a reply by the switch, the counter of that reply; otherwise ''. */
   reason: string
-  /** Of the inner frame, a super-frame perhaps. */
+  /** The length of the inner frame, which may be a GSO packet. */
   lengthOctets: number
   vni: number
-  /** Of the tables. */
+  /** The generation of the forwarding tables. */
   generation: number
   /** Frames or datagrams that went out. */
   copies: number
   isNewFlow: boolean
-  /** Its place was learned, not given. */
+  /** Its destination was learned, not configured. */
   isLearned: boolean
-  /** The sender's first. Absent if no policy applied. */
+  /** The sender's check comes first. Absent if no policy applied. */
   checks?: PolicyCheck[] | undefined
-  /** Only of a frame that is traced, simulated or reported as dropped. */
+  /** Only for a frame that is traced, simulated or reported as dropped. */
   details?: RecordDetails | undefined
   /** The first HEAD_OCTETS of the inner Ethernet frame, as it was at this hop. */
   head: Uint8Array
@@ -71,19 +71,19 @@ export type PacketRecord = Readonly<{
 
 const KINDS = { trace: KIND_TRACE, capture: KIND_CAPTURE, dropped: KIND_DROPPED } as const
 
-/** What is to be looked for. Frames must fit all that is said. */
+/** Selects frames. A frame must match all the fields that are set. */
 export type PacketFilter = Readonly<{
-  /** First packets of flows, followed by marks; every frame at each hop; or what is dropped. */
+  /** The first packets of flows, traced by marks; every frame at each hop; or dropped frames. */
   kind: keyof typeof KINDS
   vni?: number | undefined
-  /** That of IP. */
+  /** The IP protocol number. */
   protocol?: number | undefined
   /** IP addresses as the sender wrote them. */
   from?: string | undefined
   to?: string | undefined
   /** Destination port. */
   port?: number | undefined
-  /** Frames that it chooses, and then no more. */
+  /** The most frames that it selects. */
   count?: number | undefined
 }>
 
@@ -102,7 +102,7 @@ export class TraceFilters {
     return this.#rows.filter(row => row === null).length
   }
 
-  /** Answers the filter's row, or -1 when all are in use. */
+  /** Returns the filter's row, or -1 if all are in use. */
   add(filter: PacketFilter): number {
     const row = this.#rows.indexOf(null)
     if (row < 0) return -1
@@ -116,7 +116,7 @@ export class TraceFilters {
     control[at + FILTER_TO] = keyOf(to)
     control[at + FILTER_PORT] = port
     control[at + FILTER_LEFT] = count
-    Atomics.store(control, at + FILTER_KIND, KINDS[kind]) // from now on it is seen
+    Atomics.store(control, at + FILTER_KIND, KINDS[kind]) // this makes it visible to the workers
     this.#turn()
     return row
   }
@@ -157,7 +157,7 @@ export class TraceReader {
   readonly #context: DetailContext | undefined
   #next: number
 
-  /** @param past records from before are read, too, as far as the ring reaches */
+  /** @param past also read earlier records, as far back as the ring reaches */
   constructor(ring: SharedArrayBuffer, worker: number, past = false, policyNames: PolicyNames = String,
     context?: DetailContext) {
     this.#context = context
@@ -169,8 +169,8 @@ export class TraceReader {
   }
 
   /**
-   * @param most records to look at now; the next time goes on there
-   * @returns records since the last time, in order, and how many were written over before they were read
+   * @param most how many records to read now; the next call continues from there
+   * @returns the records since the last call, in order, and how many were overwritten before they were read
    */
   read(most = Infinity): { records: PacketRecord[]; missed: number } {
     const { mask, written } = this.#ring
@@ -227,7 +227,7 @@ export class TraceReader {
       ...checks.length > 0 && { checks },
       ...detailsRow >= 0 && this.#context !== undefined
         && { details: readDetails(this.#ring.details, detailsRow, { number, hop, vtep }, this.#context) },
-      // Behind a shorter frame stands what the ring held before: that of others.
+      // The bytes after a shorter frame are the ring's earlier content, which belongs to other frames.
       head: head.subarray(0, Math.min(lengthOctets, sender === null ? HEAD_OCTETS : SENDER_AT)),
     }
   }

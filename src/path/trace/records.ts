@@ -12,8 +12,8 @@ import {
 } from './memory.ts'
 
 /**
- * Write the next record, with the time of STAMP_BATCH or STAMP_FRAME; publishRecord() shows it to readers. One that is not shown is written over.
- * The last fields are 0 until setOutcome().
+ * Writes the next record, with the time of STAMP_BATCH or STAMP_FRAME. publishRecord() makes it visible to readers; an
+ * unpublished record is overwritten. The last fields are 0 until setOutcome().
  */
 export function writeRecord(plane: Plane, hop: number, stamp: number, trace: number, place: number, vni: number,
   frame: Frame): void {
@@ -33,7 +33,7 @@ export function writeRecord(plane: Plane, hop: number, stamp: number, trace: num
   records[row + RECORD_FLAGS] = hop << SHIFT_HOP
   const from = plane.ring.view
   const to = (row + RECORD_HEAD) * 4
-  // What stands behind a shorter frame is left out by who reads the record: see reader.ts.
+  // The reader discards the bytes after a shorter frame: see reader.ts.
   for (let at = 0; at < HEAD_OCTETS; at += 4) view.setInt32(to + at, from.getInt32(frame.at + at))
   if (hop !== HOP_FROM_TUNNEL || !isUnknownSender(place) || plane.trace.senderNames[0] === 0) return
   const sender = unknownSenderAt(plane.trace.senderNames[0]!, place)
@@ -41,7 +41,7 @@ export function writeRecord(plane: Plane, hop: number, stamp: number, trace: num
   records[row + RECORD_FLAGS]! |= FLAG_SENDER_IN_HEAD
 }
 
-/** How it ended, for the record that was written last and is not shown yet. */
+/** Sets the outcome of the last written record, which is not published yet. */
 export function setOutcome(plane: Plane, counter: number, copies: number, flags: number): void {
   const { records, mask, written } = plane.trace
   const row = (written[0]! & mask) * RECORD_WORDS

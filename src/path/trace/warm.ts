@@ -1,5 +1,5 @@
-// The first packets that are followed would meet code that never ran, and be shown with its milliseconds: so
-// some of our own go the same way first, which leads nowhere and is written down elsewhere.
+// Warms up the tracing code. The first traced packets would otherwise run cold code, and show its milliseconds as their
+// latency. So a few synthetic packets take the same path first; they go nowhere, and are recorded separately.
 import { ETHERTYPE_IPV4, writeEtherHeader } from '../../wire/ether.ts'
 import { ICMP_ECHO_REQUEST } from '../../wire/icmp.ts'
 import { IPV4_HEADER_OCTETS, PROTOCOL_ICMP, writeIpv4Header } from '../../wire/ipv4.ts'
