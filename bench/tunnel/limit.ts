@@ -1,8 +1,8 @@
-// The goal for one stream: limit.c, which only copies.
+// The upper bound for one stream: limit.c, which only copies.
 import { compile, programOf } from '../common/compile.ts'
 import { moveToEndpoint, onBoth, type Subject, TUNNEL_MTU } from './subjects.ts'
 
-/** So that a super-frame fits into one train. */
+/** Small enough for a GSO packet to fit into one UDP GSO batch. */
 const SUPERFRAME_OCTETS_MAX = 65_400
 
 export const limit: Subject = {

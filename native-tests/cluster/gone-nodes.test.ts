@@ -1,5 +1,5 @@
-// Nodes that left or were removed, and come back with what they had: they are told that they are
-// out, and go. One that comes back from a backup and never left is in again.
+// A node that left or was removed, and returns with its old state, learns that it is no longer a member and leaves. A
+// node that never left can rejoin from a backup.
 import type { Test } from 'tap'
 import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
@@ -21,7 +21,7 @@ const OTHERS = ['node1', 'node2']
 
 const idOf = async (node: string) => (await clusterOf(lab, node))!.nodeId
 
-/** A copy of all that node3 knows, as a backup has it. */
+/** Copies node3's state directory, as a backup would. */
 async function backUp(): Promise<void> {
   // `join` returns before the tables have arrived, and without them node3 would not know where the others are.
   await untilEqual(lab)
@@ -44,7 +44,7 @@ async function join(role: 'worker' | 'manager'): Promise<void> {
   await untilWhole(lab)
 }
 
-/** node3 comes back with its copy, is told that it is out, and says so. */
+/** Restores node3 from the copy, and checks that it leaves the cluster and reports why. */
 async function isSentAway(test: Test): Promise<void> {
   await restore()
   const status = await until('node3 is in no cluster', async () => {
@@ -72,7 +72,7 @@ lab.test('a node that has not left comes back from its backup', async t => {
   t.equal((await rowsOf(lab, 'node1', 'cluster')).filter(row => row.key.startsWith('removed/')).length, 0)
 })
 
-lab.test('one that was removed meanwhile leaves, and its tasks of services end', async t => {
+lab.test('a node that was removed meanwhile leaves, and its service tasks stop', async t => {
   await untilRunning(lab, 'node1', 'web', 3)
   await untilSteered(lab, 'node3', 8080)
   await lab.daemon('node3', 'stop')
@@ -90,7 +90,7 @@ lab.test('one that was removed meanwhile leaves, and its tasks of services end',
   t.equal((await lab.status('node3')).lastCluster, null)
 })
 
-lab.test('one that has left does not come back with a copy of its identity', async t => {
+lab.test('a node that has left cannot rejoin with a copy of its identity', async t => {
   await backUp()
   const id = await idOf('node3')
   const left = await lab.run('node3', 'tapmesh', 'leave')
@@ -104,7 +104,7 @@ lab.test('one that has left does not come back with a copy of its identity', asy
   }
 })
 
-lab.test('a leave that nobody hears is said, and a manager can make good for it', async t => {
+lab.test('an unacknowledged leave is reported, and a manager can complete it', async t => {
   await join('manager')
   await backUp()
   const id = await idOf('node3')
@@ -118,7 +118,7 @@ lab.test('a leave that nobody hears is said, and a manager can make good for it'
   await isSentAway(t)
 })
 
-lab.test('a manager ends the certificate of a node that is in no list', async t => {
+lab.test('a manager revokes the certificate of a node that is no longer listed', async t => {
   const id = 'n'.repeat(25)
   const refused = await lab.run('node1', 'tapmesh', 'node', 'rm', id)
   t.equal(refused.code, 1)

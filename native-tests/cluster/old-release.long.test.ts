@@ -1,6 +1,5 @@
-// What was promised with the release goes on working: its state and settings below a new daemon, its
-// daemons beside new ones in one cluster, its command line and its client library. It is upgraded
-// node by node, as people do it.
+// Compatibility with the first release: its state and settings under a new daemon, its daemons in one cluster with new
+// ones, its command line and its client library. The cluster is upgraded node by node, as users do it.
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import type { Test } from 'tap'
@@ -15,7 +14,7 @@ import { curl, ping, untilListens, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-/** No daemon, old or new, takes a node for dead while its daemon is replaced, however slow the machine is. */
+/** No daemon, old or new, declares a node dead while its daemon is replaced, however slow the machine is. */
 const failureDetectionMultiplier = 60
 const CLIENT = join(import.meta.dirname, 'release-client.ts')
 
@@ -29,7 +28,7 @@ const tree = useRelease(lab.lacks === false, failureDetectionMultiplier)
 /** The same hosts, with the daemon and the commands of the release. */
 const old = new Lab({ nodes: 3, tree })
 
-/** Nodes with the daemon that each has now. */
+/** For each node, the lab whose daemon currently runs there. */
 const running = new Map<string, Lab>()
 
 async function start(node: string, whose: Lab): Promise<void> {
@@ -40,25 +39,25 @@ async function start(node: string, whose: Lab): Promise<void> {
   running.set(node, whose)
 }
 
-/** Another daemon takes over what the one before has left. */
+/** Replaces a node's daemon; the new one takes over the state of the old one. */
 async function replace(node: string, whose: Lab): Promise<void> {
   await lab.daemon(node, 'stop')
   await start(node, whose)
 }
 
-/** A network of the cluster has a web server on each node, which is found by its name. */
+/** Starts a web server on the node, in a cluster network and reachable by name. */
 async function serveOn(node: string): Promise<void> {
   await running.get(node)!.tapmesh(node, 'run', '-d', '--name', `on-${node}`, '--network', 'mynet', '--',
     'tapmesh', 'whoami')
   await untilListens(lab, `${node}/on-${node}`, 80)
 }
 
-/** What users do with a cluster, from each node to each. */
+/** Checks ordinary use of the cluster, from every node to every other. */
 async function checkWhole(t: Test, replicas: number): Promise<void> {
   const nodes = [...running.keys()]
   await untilWhole(lab, nodes)
   await untilEqual(lab, nodes)
-  // The release leads to a task as soon as it runs, which is before it listens.
+  // The release routes to a task as soon as it runs, which is before it listens.
   for (const task of await untilRunning(lab, 'node1', 'web', replicas)) {
     await untilListens(lab, await placeOf(lab, task), 80)
   }
@@ -85,7 +84,7 @@ async function checkWhole(t: Test, replicas: number): Promise<void> {
   }))
 }
 
-/** How many hosts have answered. */
+/** The number of distinct hosts that responded. */
 const hostsOf = (pages: string): number =>
   new Set([...pages.matchAll(/^Hostname: (.+)$/gm)].map(([, name]) => name)).size
 
@@ -114,7 +113,7 @@ YAML`)
   await checkWhole(t, 2)
 })
 
-/** What stays as it is while a daemon is replaced. */
+/** The state that must not change when a daemon is replaced. */
 async function keptOn(node: string) {
   const { cluster, networks, endpoints, underlay, wayOut, vteps } = await lab.status(node)
   return {
@@ -128,7 +127,7 @@ async function keptOn(node: string) {
 
 async function checkKept(t: Test, node: string, before: Awaited<ReturnType<typeof keptOn>>,
 ): Promise<void> {
-  // It answers while it takes up its tasks. Which of them do not come, and why, the comparison says.
+  // The daemon responds while it is still adopting its tasks. The comparison below shows which are missing, and why.
   await until(`${node} has all endpoints again`, async () =>
     (await lab.status(node)).endpoints.length >= before.endpoints.length).catch(error => t.fail(error.message))
   await untilWhole(lab, [...running.keys()])
@@ -136,7 +135,7 @@ async function checkKept(t: Test, node: string, before: Awaited<ReturnType<typeo
   t.hasStrict(ordered(await keptOn(node)), ordered(before), `${node} has all that it had`)
 }
 
-/** Lists have no order that is fixed. What has an id is known by it, whatever else is said of it. */
+/** Lists have no fixed order, so they are sorted: by ID if the items have one, whatever their other fields. */
 function ordered(value: unknown): unknown {
   const keyOf = (one: unknown): string => (one as { id?: string } | null)?.id ?? JSON.stringify(one)
   if (Array.isArray(value)) return value.map(ordered).sort((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
@@ -147,7 +146,7 @@ function ordered(value: unknown): unknown {
 const lookBy = async (whose: string): Promise<Record<string, unknown>> =>
   JSON.parse(await lab.out('node2', process.execPath, CLIENT, whose, 'look'))
 
-lab.test('a new daemon takes up all that the old one had', async t => {
+lab.test('a new daemon adopts all the state of the old one', async t => {
   const before = await keptOn('node2')
   const answers = await lookBy(tree)
   await replace('node2', lab)
@@ -217,7 +216,7 @@ const READS = [
   ['inspect', '-f', '{{.id}} {{.name}} {{.state}} {{.pid}} {{json .labels}} {{json .endpoints}}', 'on-node2'],
 ] as const
 
-/** What a text of JSON holds, as one value or one in each line; null: it is none. */
+/** Parses one JSON value, or one per line. Returns null if the text is not JSON. */
 function valuesIn(text: string): unknown {
   if (!/^[[{]/.test(text)) return null
   return text.startsWith('[') ? JSON.parse(text) : text.trim().split('\n').map(line => JSON.parse(line))
@@ -230,12 +229,12 @@ const ENDS: [code: number, ...words: string[]][] = [
   [5, 'run', '--rm', '--network', 'mynet', '--', 'sh', '-c', 'exit 5'],
 ]
 
-/** Without times, which are others a moment later. */
+/** Removes times, which differ from one call to the next. */
 const timeless = (text: string): string => text
   .replaceAll(/(?:\d+(?:\.\d+)?|about an?|less than a) ?(?:ms|s|seconds?|minutes?)\b/gi, 'TIME')
   .replaceAll(/ +/g, ' ')
 
-lab.test('a new node joins by an old manager, and both manage one cluster', async t => {
+lab.test('a new node joins through an old manager, and both manage one cluster', async t => {
   await start('node3', lab)
   await lab.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', 'manager'), addressOf('node1'))
   await untilWhole(lab)
@@ -258,7 +257,7 @@ lab.test('networks and addresses come from managers of both kinds', async t => {
       t.equal((await ping(lab, `${node}/${name}-${node}`, address)).received, 1, `${name}: ${other}`)
     }
   }
-  // Which of the managers gives the addresses of a network follows from its id.
+  // The network's ID determines which manager allocates its addresses.
   await until('an old and a new manager have given addresses', async () => {
     const givers = (await rowsOf(lab, 'node1', 'lease')).map(({ node }) => node)
     if (givers.includes('node1') && givers.some(node => node !== 'node1')) return true
@@ -297,13 +296,13 @@ async function untilUpdated(state: string): Promise<void> {
   }
 }
 
-lab.test('the new command makes tasks and services with a daemon that was not restarted yet', async t => {
+lab.test('the new CLI creates tasks and services with a daemon that was not restarted yet', async t => {
   t.equal(await lab.tapmesh('node1', 'run', '--rm', '--network', 'by-node1', '--', 'echo', 'hello'), 'hello')
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'early', '--replicas', '0', '--', 'sleep', '1')
   t.equal(await lab.tapmesh('node1', 'service', 'rm', 'early'), 'early')
 })
 
-lab.test('an old node joins by a new manager', async t => {
+lab.test('an old node joins through a new manager', async t => {
   await old.tapmesh('node1', 'node', 'update', '--availability', 'drain', 'node3')
   const node3 = lab.client('node3')
   await until('nothing of the service is left on node3', async () =>
@@ -325,7 +324,7 @@ lab.test('an old node joins by a new manager', async t => {
   await checkWhole(t, 3)
 })
 
-lab.test('the others are upgraded one by one, and no task begins anew', async t => {
+lab.test('the other nodes are upgraded one by one, and no task restarts', async t => {
   const tasks = async () => (await untilRunning(lab, 'node1', 'web', 3))
     .map(({ id, stateAt }) => `${id} ${stateAt}`).sort()
   const before = await tasks()
@@ -338,20 +337,20 @@ lab.test('the others are upgraded one by one, and no task begins anew', async t 
   t.same(await tasks(), before)
 })
 
-lab.test('each word of the command line is still one', async t => {
+lab.test('every command and option of the release still exists', async t => {
   const { makeWholeProgram: makeOld } =
     await import(join(tree, 'src/api/cli/main.ts')) as { makeWholeProgram: typeof makeWholeProgram }
   const before = wordsOf(await makeOld())
   const now = new Set(wordsOf(await makeWholeProgram()))
   t.ok(before.length > 200, `${before.length} words`)
   t.same(before.filter(word => !now.has(word)), [])
-  // What shells were told by its `completion` asks so.
-  // It prints no names if the daemon takes more than a second to answer.
+  // The release's completion scripts make this call. It prints no names if the daemon takes more than a second to
+  // respond.
   await untilSame(t, 'a network name is completed', () =>
     lab.tapmesh('node1', '__complete', '--', 'network', 'inspect', 'my'), 'mynet')
 })
 
-/** "tapmesh network create --subnet <>" and so on, also each letter; without what people do not see. */
+/** Lists "tapmesh network create --subnet <>" and so on, including short options and excluding hidden ones. */
 function wordsOf(command: Command, parents = ''): string[] {
   const path = `${parents}${command.name()} `
   return [path, ...command.options.flatMap(({ flags }) => flags.split(', ').map(one => path + one.replace(/<.*>/, '<>'))),

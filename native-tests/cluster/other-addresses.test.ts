@@ -1,5 +1,5 @@
-// The underlay of a node gets another address, while its daemon runs and while it does not, or the
-// first one long after the daemon has started: the node is found there, and frames go there.
+// A node's underlay address changes while its daemon runs or is stopped, or first appears long after the daemon has
+// started. Gossip and tunnels must follow it to the new address.
 import { joinThrough, peersOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
@@ -9,14 +9,14 @@ const lab = useLab({ nodes: 3, daemons: false, needs: { tools: ['ping', 'ip', 'o
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const STATE = '/var/lib/tapmesh'
 
-/** As DHCP does it: the old one goes, another one comes. */
+/** As with DHCP: the old address is removed, then the new one is added. */
 const readdress = (node: string, address: string) => lab.sh(node,
   `ip -4 address flush dev eth1; ip address add ${address}/24 dev eth1`)
 
 const configure = (node: string, underlay: string) => lab.sh(node,
   `printf 'node:\\n  name: ${node}\\nunderlay:\\n  ${underlay}\\n' >${CONFIG}`)
 
-/** Everybody finds the node there, and frames reach its task from those of the others. */
+/** Waits until all other nodes know the new address, and their tasks reach this node's task. */
 async function untilAt(node: string, address: string): Promise<void> {
   for (const other of lab.nodes.filter(one => one !== node)) {
     await until(`${other} sees ${node} alive at ${address}`, async () =>
@@ -46,7 +46,7 @@ lab.test('a cluster whose nodes name a device, not an address', async t => {
   t.equal((await lab.status('node2')).underlay.fault, null)
 })
 
-lab.test('another address while the daemon runs: gossip and tunnels follow', async t => {
+lab.test('the address changes while the daemon runs: gossip and tunnels follow', async t => {
   const { pid } = await lab.status('node2')
   await readdress('node2', '192.168.56.22')
   await untilAt('node2', '192.168.56.22')
@@ -55,7 +55,7 @@ lab.test('another address while the daemon runs: gossip and tunnels follow', asy
     await lab.sh('node2', `openssl x509 -in ${STATE}/identity/node.crt -noout -text`)))
 })
 
-lab.test('another address while the daemon is away, of a manager', async t => {
+lab.test("a manager's address changes while its daemon is stopped", async t => {
   await lab.daemon('node1', 'stop')
   await readdress('node1', '192.168.56.21')
   await lab.daemon('node1', 'start')
@@ -63,7 +63,7 @@ lab.test('another address while the daemon is away, of a manager', async t => {
   t.match(await lab.tapmesh('node1', 'join-token', 'worker'), / 192\.168\.56\.21:7946/)
 })
 
-lab.test('no address yet: the daemon answers, says so, and goes on when it comes', async t => {
+lab.test('no address yet: the daemon responds, reports it, and continues when one appears', async t => {
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', 'ip -4 address flush dev eth1')
   await lab.daemon('node3', 'start')
@@ -75,7 +75,7 @@ lab.test('no address yet: the daemon answers, says so, and goes on when it comes
   t.notMatch(await lab.tapmesh('node3', 'status'), /waiting for/)
 })
 
-lab.test('an address that nobody has: the setting is named, and what there is', async t => {
+lab.test('an address that no device has: the error names the setting and the existing addresses', async t => {
   await configure('node3', 'address: 192.168.56.99')
   await lab.daemon('node3', 'restart')
   t.equal((await lab.status('node3')).underlay.fault,

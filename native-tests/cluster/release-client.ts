@@ -1,5 +1,5 @@
-// A program of somebody who uses the client library of another working tree: release-client.ts TREE WHAT
-// prints what the daemon of its host answered, as JSON.
+// A program that uses the client library of another working tree. `release-client.ts TREE WHAT` prints the responses of
+// the local daemon as JSON.
 import { join } from 'node:path'
 
 const [tree = '', what = ''] = process.argv.slice(2)
@@ -8,7 +8,7 @@ const library = await import(join(tree, 'src', 'api', 'client.ts')) as
 const client = library.makeClient()
 const codeOf = ({ code }: { code: string }): string => code
 
-/** All that can be asked without a change. */
+/** All read-only calls. */
 async function look() {
   const { name } = (await client.nodes()).find(({ self }) => self)!
   const [task] = await client.tasks()
@@ -29,7 +29,7 @@ async function look() {
   }
 }
 
-/** The life of a network, a task and a service, from the first to the last call. */
+/** The whole lifecycle of a network, a task and a service. */
 async function live() {
   const network = await client.createNetwork({ name: 'lived', labels: { by: 'program' } })
   const task = await client.runTask({ name: 'lived', networks: [{ network: 'lived' }],

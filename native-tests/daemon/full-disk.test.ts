@@ -1,5 +1,5 @@
-// The disk of the state folder is full, or cannot be written: packets go on, nothing that was known
-// is lost, and who asks for a change is told what to do.
+// The disk of the state directory is full or read-only: forwarding continues, no stored state is lost, and a request
+// for a change fails with advice.
 import { existsSync } from 'node:fs'
 import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
@@ -19,7 +19,7 @@ const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
 
 const fill = () => lab.sh(NODE, `dd if=/dev/zero of=${STATE}/fill bs=4096 2>/dev/null || true`)
 
-/** What a command says that must be refused. */
+/** Returns the error output of a command that must fail. */
 async function refusal(...words: string[]): Promise<string> {
   const { code, stderr } = await lab.run(NODE, 'tapmesh', ...words)
   if (code === 0) throw new Error(`not refused: ${words.join(' ')}`)
@@ -31,7 +31,7 @@ async function unsaved(): Promise<string[]> {
   return status.unsaved.map(({ path }) => path.slice(STATE.length + 1)).toSorted()
 }
 
-lab.test('a state folder on a disk of 8 MiB, and tasks', async t => {
+lab.test('a state directory on a disk of 8 MiB, and tasks', async t => {
   await lab.daemon(NODE, 'stop')
   await lab.sh(NODE, `mkdir /run/kept; cp -a ${STATE}/. /run/kept
     mount -t tmpfs -o size=8m,mode=700 state ${STATE}; cp -a /run/kept/. ${STATE}
@@ -47,7 +47,7 @@ lab.test('a state folder on a disk of 8 MiB, and tasks', async t => {
   t.same(await unsaved(), [])
 })
 
-lab.test('a full disk: changes are refused by name, packets and what happens anyway go on',
+lab.test('a full disk: changes are refused with the cause, while forwarding and background work continue',
   async t => {
     await fill()
     const said = /^tapmesh: disk full: cannot write \/var\/lib\/tapmesh\/\S+; free up space in \/var\/lib/
@@ -61,7 +61,7 @@ lab.test('a full disk: changes are refused by name, packets and what happens any
     await untilReached(lab, 'node2/user', '10.0.1.11')
   })
 
-lab.test('a daemon that is killed then starts on the full disk with all that was known', async t => {
+lab.test('a killed daemon restarts on the full disk with all its state', async t => {
   const { pid } = await lab.task(NODE, 'web')
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')
@@ -70,7 +70,7 @@ lab.test('a daemon that is killed then starts on the full disk with all that was
   await untilReached(lab, 'node2/user', '10.0.1.11')
 })
 
-lab.test('with room again, what was not saved is, and commands work', async t => {
+lab.test('once there is free space, unsaved state is saved and commands work', async t => {
   await lab.sh(NODE, `rm ${STATE}/fill`)
   await tapmesh('network', 'create', 'other')
   await until('all is saved', async () => (await unsaved()).length === 0)
@@ -81,8 +81,8 @@ lab.test('with room again, what was not saved is, and commands work', async t =>
   await tapmesh('rm', 'short')
 })
 
-lab.test('a task whose output has filled the disk is removed, and its room with it', async t => {
-  // Less than would be cut.
+lab.test('removing a task whose output has filled the disk frees the space', async t => {
+  // Just below the size at which the log is truncated.
   await lab.runTask(NODE, 'loud', 'mynet', 'sh', '-c',
     `head -c ${LOG_OCTETS_MAX - 1000} /dev/zero; exec sleep 1000`)
   await until('it has said it', async () =>
@@ -108,7 +108,7 @@ lab.test('a task that writes to a full disk neither waits nor ends, and its log 
   t.match((await lab.task(NODE, 'web')).state, 'running')
 })
 
-lab.test('a state folder that cannot be written is called that, and not damaged', async t => {
+lab.test('a read-only state directory is reported as read-only, not as damaged', async t => {
   await lab.daemon(NODE, 'stop')
   await lab.sh(NODE, `mount --bind ${STATE} ${STATE}; mount -o remount,bind,ro ${STATE}`)
   const { code, stderr } = await lab.run(NODE, 'sh', '-c', `${DAEMON} >/dev/null`)
@@ -124,7 +124,7 @@ for (const [name, command] of [
   ['a full disk', `exec ${DAEMON} >/dev/full 2>&1`],
   ['a reader who is gone', `exec > >(:) 2>&1; wait $!; exec ${DAEMON}`],
 ] as const) {
-  lab.test(`a log that goes to ${name}: the daemon goes on, and counts`, async t => {
+  lab.test(`a log that goes to ${name}: the daemon continues, and counts the loss`, async t => {
     await lab.daemon('node2', 'stop')
     const daemon = lab.start('node2', 'bash', '-c', command)
     await until('it answers', () => lab.status('node2').catch(() => false))

@@ -1,5 +1,5 @@
-// Encrypted networks between a manager and two workers: what the wire shows, who has the key, and what is dropped.
-// It leaves the nodes in a cluster, so it comes last in a shared lab.
+// Encrypted networks between a manager and two workers: what the wire shows, which nodes have the key, and what is
+// dropped. It leaves the nodes in a cluster, so it comes last in a shared lab.
 // job: forwarding 7
 import { rowsOf } from '../harness/cluster.ts'
 import { FAMILIES } from '../harness/families.ts'
@@ -17,7 +17,7 @@ const lab = useLab({ nodes: 3, timers: NO_RECONCILING, needs: {
   tools: ['ping', 'curl', 'tcpdump', 'nft', 'ethtool', 'perl'], links: ['vxlan'], rawSocket: true,
 } })
 
-lab.test('what cannot be sealed is refused, with what to do', async t => {
+lab.test('what cannot be encrypted is refused, with advice', async t => {
   await resetUnderlay(lab, [])
   const create = (option: string) => lab.run('node1', 'tapmesh', 'network', 'create', '--opt', option, 'x')
   t.match(await create('encrypted=maybe'),
@@ -38,10 +38,10 @@ for (const { name, host, inNetwork } of FAMILIES) {
     t.equal(await showsMarker(lab, 'node1/a', url), false)
   })
 
-  lab.test(`${name}: a stream crosses an encrypted network intact, both ways`, t => checkStreams(t, lab, 'node1/a', url))
+  lab.test(`${name}: an encrypted stream arrives intact in both directions`, t => checkStreams(t, lab, 'node1/a', url))
 }
 
-lab.test('state and age of the key are shown; only who serves the network has it, and nobody tells it', async t => {
+lab.test("a key's state and age are shown; only serving nodes have it, and none reveals it", async t => {
   await silenceTasks(lab)
   await until('node1 and node2 report the network as encrypted', async () => {
     const views = await Promise.all(['node1', 'node2'].map(node => lab.client(node).network('private')))
@@ -60,11 +60,11 @@ lab.test('state and age of the key are shown; only who serves the network has it
   t.match(await lab.tapmesh('node1', 'trace', '--what-if', `tcp ${A}:1234 > ${B}:8000`), /would reach b/)
 })
 
-lab.test('sent again, changed, from a stranger, of another network, in clear: dropped, counted, no answer', async t => {
+lab.test('replayed, modified, foreign, misdirected and cleartext datagrams are dropped silently', async t => {
   const { datagram, inner } = await recorded(lab)
   const foreign = (await recorded(lab, 'e', 'f')).datagram
   datagram.copy(foreign, 4, 4, 8)
-  // One that has not arrived, so that only its tag can tell.
+  // Use a datagram that never arrived, so that only its authentication tag can cause the drop.
   await lab.out('node2', 'nft', 'add table ip held; add chain ip held in { type filter hook input priority 0; }; add rule ip held in udp dport 4789 udp length 111 @th,64,8 0x40 drop')
   const fresh = (await recorded(lab)).datagram
   await lab.out('node2', 'nft', 'delete table ip held')
@@ -84,7 +84,7 @@ lab.test('sent again, changed, from a stranger, of another network, in clear: dr
   t.same([inside.frames().length, answers.frames().length], [1, 0], 'only the true one arrives')
 })
 
-lab.test('a VXLAN device of the kernel cannot be named, is sent nothing, and drops what is sealed', async t => {
+lab.test('a kernel VXLAN device cannot be added as a peer, is sent nothing, and drops encrypted datagrams', async t => {
   const [address] = /192\.168\.56\.\d+/.exec(await lab.out('client', 'ip', '-br', 'address'))
   t.match(await lab.run('node1', 'tapmesh', 'vtep', 'add', '--network', 'private', address),
     { code: 1, stderr: /is encrypted/ })

@@ -1,6 +1,6 @@
-// The examples of a page of docs/: commands behind a prompt, and what they print. They are run in a
-// lab, from the first to the last, and what is printed is compared with the page, without what is new
-// each time: ids, times, ports, and who of several is first.
+// Runs the examples in a page of docs/: commands after a prompt, followed by their output. They run in order in a lab,
+// and their output is compared with the document, ignoring what varies between runs: IDs, times, ports and the order of
+// lines.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -11,24 +11,24 @@ import { DEADLINE_MS, until } from './wait.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const COMMAND_MAX_MS = 900_000
-/** "$ " is the machine for scripts/lab, else the first node; "node2$ " is a host of the lab. */
+/** "$ " runs scripts/lab on the machine and anything else on the first node; "node2$ " runs on that lab host. */
 const PROMPT = /^([\w-]*)\$ (.*)$/
 const HERE_DOCUMENT = /(?<!<)<< ?['"]?([A-Z]+)\b/
 /** The working directory on every host. Each has its own /run, so files that an example writes go with the lab. */
 export const EXAMPLE_DIRECTORY = '/run/examples'
 
 export type Example = Readonly<{
-  /** Of the page, from 1. */
+  /** The line number in the document, from 1. */
   line: number
   host: string
   command: string
-  /** Index of its first line of output in the page, and behind the last one. */
+  /** The range of its output lines in the document; `to` is exclusive. */
   from: number
   to: number
   output: readonly string[]
 }>
 
-/** @param text of a page in Markdown */
+/** @param text a Markdown document */
 export function examplesOf(text: string): Example[] {
   const lines = text.split('\n')
   const examples: Example[] = []
@@ -78,7 +78,7 @@ const NEW_EACH_TIME: Placeholders = [
   [/\btmg[0-9a-f]{12}\b/g, 'DEVICE'],
   [/\b[0-9a-f]{64}\b/g, 'ID'],
   [/\b[0-9a-z]{25}\b/g, 'ID'],
-  // One short id in fifty has no digit; it is known by its place: the first column, or the name of a task.
+  // One short ID in fifty has no digit, and is recognized by its position: in the first column, or in a task's name.
   [/\b(?=[a-z]*\d)[0-9a-z]{12}\b|^[a-z]{12}(?= +\*? +\S)|(?<=\.)[a-z]{12}(?=@)/g, 'ID'],
   [/(?<=^| )(?!tapmesh_)[a-z]+_[a-z]+(?= |$)/g, 'WORDS'],
   [/\b(?:[Aa]bout an? \w+|[Ll]ess than a second|\d+ (?:second|minute)s?)\b/g, 'AGE'],
@@ -98,23 +98,23 @@ const NEW_EACH_TIME: Placeholders = [
   [/\b\d+(?= (?:ports?|learned|packets? captured|bytes(?! from)|tasks)\b)/g, 'NUMBER'],
 ]
 
-/** A line as it is each time, with one blank for many. */
+/** Replaces the varying parts of a line with placeholders, and collapses whitespace. */
 function lastingText(line: string, varying: Placeholders): string {
   return [...varying, ...NEW_EACH_TIME].reduce((text, [pattern, word]) => text.replaceAll(pattern, word), line)
     .replaceAll(/\s+/g, ' ').trim()
 }
 
-/** How far a service has come on the way differs, and pages leave out what tcpdump says of itself. */
+/** Progress lines vary between runs, and documents omit tcpdump's status messages. */
 const PASSED_OVER = /^(?:overall progress: |\d+\/\d+: |tcpdump: |listening on |\d+ packets? (?!transmitted))/
 
 function lasting(lines: readonly string[], varying: Placeholders): string[] {
-  // Counters are those of the traffic until then.
+  // Counters depend on the earlier traffic, so they are not compared.
   const end = lines.findIndex(line => /^(?:COUNTER|DROPPED)\b/.test(line))
   return lines.slice(0, end < 0 ? undefined : end).filter(line => !PASSED_OVER.test(line))
     .map(line => lastingText(line, varying)).filter(line => line !== '')
 }
 
-/** What the page has and was not printed ("-"), and the other way round ("+"); "…" stands for any. */
+/** Lines that are only in the document ("-") or only in the output ("+"). "…" matches any lines. */
 export function differences(page: readonly string[], printed: readonly string[], varying: Placeholders = []): string[] {
   const [wanted, seen] = [lasting(page, varying), lasting(printed, varying)]
   const isPart = wanted.includes('…')
@@ -124,7 +124,7 @@ export function differences(page: readonly string[], printed: readonly string[],
   ]
 }
 
-/** A command that only looks: people type it again until they see what they wait for. */
+/** Read-only commands, which a user would repeat until they show the expected result. */
 const LOOKS = new RegExp(String.raw`^(?:scripts/lab exec \w+ -- )?`
   + String.raw`(?:for|ip|nft|curl|drill|ask(?!.* -[dX] )|scripts/lab status`
   + String.raw`|tapmesh (?:info|status|ps|peers|ping|lb|dns|(?:node|network|service) (?:ls|ps|inspect|logs)`
@@ -133,13 +133,13 @@ const WATCHES = /(?:^|-- )(?:tcpdump|tapmesh (?:capture|trace --from)) /
 const LOOK_AGAIN_MS = 500
 /** One attempt ends well before the deadline, because curl waits minutes for a task that is gone. */
 const LOOK_MAX_MS = DEADLINE_MS
-/** DOCS=write: pages get the output that differs from theirs. */
+/** With DOCS=write, differing output is written into the documents. */
 export const IS_WRITING = process.env['DOCS'] === 'write'
 const ALL_LOOKS_MS = IS_WRITING ? 10_000 : 2 * DEADLINE_MS
 /** A command that needs a network, which another node may have created a moment ago. */
 const JOINS_NETWORK = /^(?:scripts\/lab exec (\w+) -- )?tapmesh run .*--network (\w+)/
 
-/** Where a page relies on a quick machine, and what is run instead. */
+/** Commands that rely on a fast machine, and what runs instead. */
 const WITHOUT_TIME_LIMITS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/(?<=fault add --partition --for )30s$/, '10m'],
   // A change, once the stream that reports it is open.
@@ -166,12 +166,12 @@ export class ExampleRunner {
   readonly #options: ExampleOptions
   /** Commands that end with "&", for each host. */
   readonly #jobs = new Map<string, (Running | null)[]>()
-  /** Assignments and aliases that were typed on a host, for all commands that follow there. */
+  /** Assignments and aliases typed on each host, which apply to all later commands there. */
   readonly #typed = new Map<string, string[]>()
-  /** Tokens of the page, and those of this lab. */
+  /** Maps the document's join tokens to those of this lab. */
   readonly #tokens = new Map<string, string>()
   #ping: readonly string[] = []
-  /** What the page calls a lab of its own. */
+  /** The document's name for its second lab. */
   #second = 'lab2'
 
   constructor(lab: Hosts, options: ExampleOptions = {}) {
@@ -179,12 +179,12 @@ export class ExampleRunner {
     this.#options = options
   }
 
-  /** Stops the commands that the page left in the background. */
+  /** Stops the commands that the examples left in the background. */
   async close(): Promise<void> {
     await Promise.all(this.#jobs.values().flatMap(jobs => jobs.map(job => job?.stop())))
   }
 
-  /** @returns the lines that it has printed, stderr among them: if it only looks, in the end */
+  /** @returns the lines of stdout and stderr; for a repeated command, those of the last attempt */
   async run(example: Example): Promise<string[]> {
     const job = /^kill %(\d)$/.exec(example.command)?.[1]
     if (job !== undefined) {
@@ -205,7 +205,7 @@ export class ExampleRunner {
     const untilMs = performance.now() + (isUnwritten ? 0 : this.#options.retryMs ?? ALL_LOOKS_MS)
     for (;;) {
       const running = exec(words, onlyLooks ? LOOK_MAX_MS : COMMAND_MAX_MS)
-      // Who looks at packets is shown some, for as long as he looks.
+      // Commands that watch packets need traffic for as long as they run.
       if (WATCHES.test(example.command)) await this.#pingUntil(running)
       const { stdout } = await running
       // With the quotes, because the name of a lab is short enough to be part of a word or an ID.
@@ -225,7 +225,7 @@ export class ExampleRunner {
       (await exec(this.#lab.words(node, ['tapmesh', 'network', 'inspect', network]), LOOK_MAX_MS)).code === 0)
   }
 
-  /** null: it is only remembered. */
+  /** Returns null for a command that is only recorded or runs in the background. */
   #wordsOf({ command: typed, host }: Example): string[] | null {
     let command = WITHOUT_TIME_LIMITS.reduce((text, [pattern, other]) => text.replace(pattern, other), typed)
     for (const [old, current] of this.#tokens) command = command.replaceAll(old, current)
@@ -249,7 +249,7 @@ export class ExampleRunner {
       // The job's process group ends with this shell: on a signal, or when ssh closes its input.
       const job = new Running(shell(`set -m; trap 'kill -- -$!' EXIT\n{ ${command.slice(0, -1)}\n} </dev/null & read`))
       this.#jobs.set(where, [...this.#jobs.get(where) ?? [], job])
-      // The page makes its own traffic.
+      // The example generates its own traffic.
       if (/\b(?:ping|curl) /.test(command)) this.#ping = []
       return null
     }
@@ -269,7 +269,7 @@ export class ExampleRunner {
   }
 }
 
-/** Puts what was printed into pages that have the same examples. */
+/** Writes the actual output into all documents that share these examples. */
 export function writeOutputs(pages: readonly string[], outputs: ReadonlyMap<number, string[]>): void {
   for (const page of pages) {
     const text = readFileSync(join(ROOT, page), 'utf8')

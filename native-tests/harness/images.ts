@@ -1,22 +1,22 @@
-// Images for tests, made in a host of the lab out of one busybox: nothing comes from outside.
+// Test images, built from busybox on a lab host. Nothing is downloaded.
 import type { Lab } from './lab.ts'
 
-/** podman as a person has it on that host: its store is not that of the daemon. */
+/** podman as a user runs it on that host, with a store separate from the daemon's. */
 const PODMAN = 'podman --root /run/made/store --runroot /run/made/run --storage-driver overlay --log-level error'
 
 type ImageOptions = Readonly<{
-  /** What stands behind "Hostname: " on its page, served by its own command. */
+  /** The text after "Hostname: " in the web page that the image's default command serves. */
   word?: string
   /** As in a Dockerfile: "ENV A=b". */
   changes?: readonly string[]
   /** Instructions that only `podman build` has: "HEALTHCHECK CMD true". */
   more?: readonly string[]
   architecture?: string
-  /** Octets that cannot be packed. */
+  /** The number of incompressible bytes to add. */
   ballast?: number
 }>
 
-/** Make an image in `host` and push it to the registry of the lab. */
+/** Builds an image on `host` and pushes it to the lab's registry. */
 export async function pushImage(lab: Lab, host: string, name: string,
   { architecture, ballast = 0, changes = [], more = [], word = name }: ImageOptions = {}): Promise<void> {
   const all = ['CMD ["httpd","-f","-h","/www"]', ...changes].map(change => `-c '${change}'`).join(' ')

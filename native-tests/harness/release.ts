@@ -1,5 +1,4 @@
-// The releases with which everything goes on working, as working trees beside this one, and what to
-// compare with them.
+// The releases that must stay compatible, unpacked as working trees, and functions to compare them with this tree.
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -45,7 +44,7 @@ function treesDirectory(): string {
 /**
  * The source tree of a release, with the packages of this one. It exists from the first test on. Jobs share it, so a
  * test must not change it.
- * @param isThere false: there is no such commit, and nothing is unpacked
+ * @param isThere false if the commit is missing; then nothing is unpacked
  * @param failureDetectionMultiplier has the effect of today's setting, by changing constants in the unpacked copy
  */
 export function useReleaseSource(isThere: boolean, failureDetectionMultiplier: number, commit: Release): string {
@@ -97,9 +96,8 @@ function scaleConstants(tree: string, names: Readonly<Record<string, readonly st
 }
 
 /**
- * Fields of `before` that `now` does not have, or with values of another type, by their paths. Of a
- * list its first element stands for all. What was null may have become something, and the other way;
- * and what the mesh has not counted yet is not there.
+ * The paths of the fields of `before` that `now` lacks, or has with another type. Only the first element of a list is
+ * compared. null is compatible with any type, and cluster counters may be missing until they are first incremented.
  */
 export function lostFields(before: unknown, now: unknown, path = ''): string[] {
   if (now === undefined) return path.includes('cluster.counters.') ? [] : [`${path}: is gone`]

@@ -1,5 +1,5 @@
-// Databases whose members are the tasks of one service: each keeps its files and its name, and an update
-// goes on when the member before is whole again, so that nothing that was acknowledged is lost.
+// Databases whose members are the tasks of one service. Each member keeps its files and its name, and an update
+// continues only when the previous member has recovered, so no acknowledged write is lost.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -12,13 +12,13 @@ import { underWrites, type Writes } from './write-load.ts'
 
 const UPDATES = 3
 const SETTLED_MS = 480_000
-/** By scripts/setup. */
+/** Installed by scripts/setup. */
 const DATABASES = join(ROOT, 'node_modules', '.databases')
 const PAGE = 'docs/how-to/databases.md'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['useradd', 'getent'], files: [DATABASES] } })
 
-/** `service`, which returns when the service is as it is to be. */
+/** Runs `tapmesh service …`, which returns when the service has converged. */
 async function settle(...words: string[]): Promise<void> {
   const running = lab.start('node1', 'tapmesh', 'service', ...words)
   const code = await within(`service ${words[0]}`, running.ended, SETTLED_MS)
@@ -52,9 +52,9 @@ lab.test('the hosts have the databases, as if they were installed there', async 
 const ENDED = new Set(['shutdown', 'failed', 'complete', 'rejected'])
 const SQL = ['mariadb', '--no-defaults', '-h', '127.0.0.1', '-u', 'root', '-N', '-e']
 
-lab.test('Galera: updated under writes by a published port', async t => {
+lab.test('Galera: updated during writes through a published port', async t => {
   for (const node of lab.nodes) await follow(t, 'cat > galera.sh', node)
-  // Who gives its data to another is well, too.
+  // A donor, which is sending its data to another member, also counts as healthy.
   const health = `${SQL.join(' ')} "SHOW STATUS WHERE Variable_name IN ('wsrep_local_state_comment',
     'wsrep_ready')" | tr '\\n\\t' '  ' | grep -E '(Synced|Donor/Desynced) wsrep_ready ON'`
   await settle('create', '--name', 'galera', '--network', 'storage', '--replicas', '3', '-p', '3306:3306',
@@ -81,7 +81,8 @@ lab.test('Galera: updated under writes by a published port', async t => {
   const stored = () => inMembers('galera', ...SQL,
     'SET wsrep_sync_wait = 1; SELECT COUNT(*), MAX(n), MIN(members) FROM test.numbers')
   t.same(await stored(), all, 'each has all that was acknowledged, and never were two away')
-  // One after the other: who stops last knows that it has all, and begins first. Of three at once none does.
+  // Stop them one at a time: the last member to stop knows that it has all data, and bootstraps the cluster later. If
+  // all three stop at once, none does.
   for (const left of [2, 1, 0]) {
     await settle('scale', `galera=${left}`)
     await until(`${left} are left`, async () => (await lab.api<ServiceTaskView[]>('node1', 'services/galera/tasks'))
@@ -92,7 +93,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
   await lab.client('node1').removeService('galera')
 })
 
-lab.test(`etcd, as ${PAGE} has it: updated under writes by its name`, async t => {
+lab.test(`etcd, as in ${PAGE}: updated during writes through its service name`, async t => {
   await follow(t, 'cat > etcd.yml')
   await follow(t, 'stack deploy -c etcd.yml')
   await lab.runTask('node1', 'writer', 'kv_default', 'sleep', '100000')

@@ -1,5 +1,5 @@
-// Containers of Docker's own engine in networks of tapmesh: names, virtual addresses, published ports, two nodes; and
-// what is left when the daemon or the engine is killed.
+// Docker Engine containers in tapmesh networks: names, virtual IPs, published ports, two nodes, and what remains when
+// the daemon or the engine is killed.
 // job: engines 2
 import { dirname } from 'node:path'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
@@ -43,11 +43,11 @@ ln -s '${PODMAN_5}/lib/podman/netavark' /run/usr/new/libexec/podman
 mount -t overlay -o lowerdir=/usr,upperdir=/run/usr/new,workdir=/run/usr/work overlay /usr`
 
 const tasks = (node = 'node1') => lab.api<TaskView[]>(node, 'tasks')
-/** Devices of ours and of containers that stand in the host. */
+/** The devices of tapmesh and of containers in the host's namespace. */
 const devices = async (node = 'node1') =>
   (await lab.out(node, 'ls', '/sys/class/net')).split('\n').filter(name => name.startsWith('tmd'))
 
-/** A page, asked for inside a container. */
+/** Fetches a URL from inside a container. */
 const page = (docker: Docker, container: string, url: string) =>
   docker.out('exec', container, '/usr/bin/curl', '-sS', '--fail', '--max-time', '60', `http://${url}/`)
 
@@ -56,7 +56,7 @@ async function untilReached(docker: Docker, container: string, target: string): 
     (await docker.run('exec', container, 'ping', '-c', '1', '-W', '5', target)).code === 0)
 }
 
-/** Nothing of containers is left in this host, but Docker's own bridge. */
+/** Waits until the host has no container resources left, except Docker's own bridge. */
 async function untilClean(node = 'node1'): Promise<void> {
   await until(`nothing of containers is left in ${node}`, async () =>
     (await tasks(node)).every(({ service }) => service !== null) && (await devices(node)).length === 0)
@@ -69,7 +69,7 @@ async function startDaemon(node: string, how: 'start' | 'restart'): Promise<void
     '--unix-socket', PLUGIN, '-d', '{}', 'http://plugin/Plugin.Activate')).code === 0)
 }
 
-lab.test('docker.plugin: the socket comes with the daemon', async t => {
+lab.test('docker.plugin: the daemon creates the socket', async t => {
   await Promise.all(lab.nodes.map(async node => {
     await lab.sh(node, `printf 'docker:\n  plugin: ${PLUGIN}\n  engine: ${ENGINE_SOCKET}\n' >>/etc/tapmesh/tapmesh.yaml`)
     await startDaemon(node, 'restart')
@@ -77,7 +77,7 @@ lab.test('docker.plugin: the socket comes with the daemon', async t => {
   }))
 })
 
-/** One call of the engine's protocol. */
+/** Makes one call of the engine's plugin protocol. */
 async function ask(name: string, body: object): Promise<Record<string, unknown>> {
   return JSON.parse(await lab.out('node1', 'curl', '-s', '--max-time', '60', '--unix-socket', PLUGIN,
     `http://plugin/${name}`, '-d', JSON.stringify(body))) as Record<string, unknown>
@@ -89,7 +89,7 @@ async function killAnd(then: () => Promise<unknown> = async () => {}): Promise<v
   await startDaemon('node1', 'start')
 }
 
-lab.test('a daemon that is killed between two steps of the engine goes on', async t => {
+lab.test('a daemon that is killed between two calls of the engine resumes', async t => {
   await createNetworks(lab)
   const pool = 'mynet/10.0.1.0/24'
   const both = { NetworkID: 'a1'.repeat(32), EndpointID: 'b2'.repeat(32) }
@@ -101,7 +101,7 @@ lab.test('a daemon that is killed between two steps of the engine goes on', asyn
   t.match(await ask('NetworkDriver.Join', join), { InterfaceName: { SrcName: 'tmdb2b2b2b2b2b2' } })
   t.same(await ask('NetworkDriver.Join', join), await ask('NetworkDriver.Join', join))
 
-  // As the engine does it, in a namespace that has no name.
+  // Like the engine, use an unnamed namespace.
   const living = lab.start('node1', 'unshare', '-n', 'sh', '-c', 'echo $$ >/run/box.pid; exec sleep 1000')
   await until('the namespace exists', async () => (await lab.run('node1', 'test', '-s', '/run/box.pid')).code === 0)
   await killAnd(() => lab.sh('node1', `pid=$(cat /run/box.pid); ip link set tmdb2b2b2b2b2b2 netns "$pid"
@@ -112,7 +112,7 @@ lab.test('a daemon that is killed between two steps of the engine goes on', asyn
   await untilPinged(lab, 'node2/peer', '10.0.1.50')
   await lab.client('node2').removeTask('peer')
 
-  // The engine takes the device back, and nobody hears of the end.
+  // The engine takes the device back without notifying the daemon.
   await killAnd(() => lab.sh('node1', `nsenter -t "$(cat /run/box.pid)" -n sh -ec 'ip link set eth0 down
     ip link set eth0 name tmdb2b2b2b2b2b2; ip link set tmdb2b2b2b2b2b2 netns 1'`))
   await untilClean()
@@ -122,7 +122,7 @@ lab.test('a daemon that is killed between two steps of the engine goes on', asyn
   await living.stop('SIGKILL')
 })
 
-lab.test('a network of Docker is one of tapmesh, or is refused with the reason', async t => {
+lab.test('a Docker network maps to a tapmesh network, or is refused with the reason', async t => {
   await Promise.all([one, two].map(async docker => {
     await docker.prepare()
     await docker.start('--live-restore')
@@ -185,7 +185,7 @@ lab.test('containers of two nodes, services and tasks find each other', async t 
   t.match(await lab.tapmesh('node1', 'network', 'inspect', 'mynet'), /"web"/)
 })
 
-lab.test('addresses that are used, and two networks for a container', async t => {
+lab.test('addresses that are in use, and two networks for a container', async t => {
   t.match(await one.refusal('run', '--pull', 'never', '--network', 'mynet', '--ip', '10.0.1.77', 'box', 'true'), /10\.0\.1\.77/)
   t.match(await one.refusal('run', '--pull', 'never', '--network', 'mynet', '--mac-address', '02:42:00:00:00:01', 'box', 'true'),
     /derives the MAC address from the IP address/)
@@ -204,7 +204,7 @@ lab.test('addresses that are used, and two networks for a container', async t =>
   await one.out('network', 'disconnect', 'second', 'web')
 })
 
-lab.test('containers go on when the daemon is killed, and when the engine is', async t => {
+lab.test('containers keep running when the daemon or the engine is killed', async t => {
   const { address } = (await lab.task('node1', 'web')).endpoints[0]!
   await killAnd()
   await untilReached(two, 'far', address)
@@ -221,7 +221,7 @@ lab.test('containers go on when the daemon is killed, and when the engine is', a
   t.equal((await tasks()).filter(({ name }) => name === 'web').length, 1)
 })
 
-lab.test('an engine that is killed ends its containers when it starts again, and nothing of them is left', async t => {
+lab.test('a killed engine stops its containers when it restarts, and nothing of them is left', async t => {
   await one.stop('KILL')
   await one.start()
   t.equal(await one.out('ps', '-q'), '')
@@ -230,7 +230,7 @@ lab.test('an engine that is killed ends its containers when it starts again, and
   await untilReached(one, 'web', 'far')
 })
 
-lab.test('all of it goes with the containers and networks', async t => {
+lab.test('removing the containers and networks leaves nothing behind', async t => {
   await lab.client('node1').removeService('hello')
   await one.out('rm', '-f', 'web')
   await two.out('rm', '-f', 'far')

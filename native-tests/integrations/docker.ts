@@ -1,4 +1,4 @@
-// Docker's engine in hosts of the lab, as scripts/setup has unpacked it. Nothing comes from a registry.
+// Runs Docker Engine, as unpacked by scripts/setup, on lab hosts. Nothing comes from a registry.
 import { join } from 'node:path'
 import type { ExecResult } from '../../src/base/exec.ts'
 import { type Lab, ROOT } from '../harness/lab.ts'
@@ -8,7 +8,7 @@ const UNPACKED = join(ROOT, 'node_modules', '.databases')
 const SCRIPT = join(import.meta.dirname, 'docker-engine.sh')
 const HOME = '/run/engine'
 const START_TIMEOUT_MS = 180_000
-/** What a test needs that uses this. */
+/** Tests that use this file require this program. */
 export const DOCKERD = join(UNPACKED, 'usr', 'sbin', 'dockerd')
 export const ENGINE_SOCKET = `${HOME}/docker.sock`
 const DOCKER = ['env', `DOCKER_HOST=unix://${ENGINE_SOCKET}`, join(UNPACKED, 'usr', 'bin', 'docker')]
@@ -26,14 +26,14 @@ export class Docker {
     this.#options = hasBridge ? [] : ['--iptables=false', '--bridge=none']
   }
 
-  /** Once, before the first start(). */
+  /** Call once, before the first start(). */
   async prepare(): Promise<void> {
     this.#lab.start(this.#node, 'unshare', '-m', '--propagation', 'unchanged', SCRIPT, 'hold', UNPACKED)
     await until('the engine has its mounts', async () =>
       (await this.#lab.run(this.#node, 'test', '-s', `${HOME}/mounts.pid`)).code === 0)
   }
 
-  /** @param options of dockerd */
+  /** @param options for dockerd */
   async start(...options: string[]): Promise<void> {
     const running = this.#lab.start(this.#node, SCRIPT, 'start', UNPACKED, ...this.#options, ...options)
     let hasEnded = false
@@ -55,7 +55,7 @@ export class Docker {
       timeout 60 tail --pid="$pid" -f /dev/null`)
   }
 
-  /** An image of one busybox, "box", with a page that says the host's name. */
+  /** Creates the busybox image "box", with a web page that contains the host's name. */
   async makeImage(): Promise<void> {
     await this.#lab.sh(this.#node, `cd ${HOME}; mkdir -p box/bin box/www; cp "$(command -v busybox)" box/bin
       chroot box /bin/busybox --install -s /bin; hostname >box/www/index.html
@@ -68,19 +68,19 @@ export class Docker {
     return this.#lab.run(this.#node, ...DOCKER, ...words)
   }
 
-  /** What a command prints that must not fail. */
+  /** Returns the output of a command that must succeed. */
   async out(...words: string[]): Promise<string> {
     return (await this.#lab.out(this.#node, ...DOCKER, ...words)).trim()
   }
 
-  /** What is said of a command that must fail. */
+  /** Returns the error output of a command that must fail. */
   async refusal(...words: string[]): Promise<string> {
     const { code, stderr, stdout } = await this.run(...words)
     if (code === 0) throw new Error(`docker ${words.join(' ')} did not fail: ${stdout}`)
     return stderr
   }
 
-  /** A container in the background that serves the page. */
+  /** Starts a background container that serves that web page. */
   async begin(name: string, network: string, ...options: string[]): Promise<void> {
     await this.out('run', '-d', '--name', name, '--pull', 'never', '--network', network, '--dns', '127.0.0.12',
       '-v', '/usr:/usr:ro', ...options, 'box')

@@ -1,5 +1,5 @@
-// Containers of other engines in networks of tapmesh: a namespace that somebody else has made, the plugins called by
-// hand as engines call them, and podman with CNI.
+// Containers of other engines in tapmesh networks: an externally created namespace, the plugins called directly as
+// engines call them, and podman with CNI.
 // job: engines 1
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
@@ -19,7 +19,7 @@ type Answer = { code: number; answer: Record<string, unknown> | null }
 
 let before: KernelState
 
-/** Numbers of namespaces come and go, for the kernel gives them when somebody looks. */
+/** Namespace IDs are ignored, because the kernel assigns them on demand when links are listed. */
 async function stateOf(node: string): Promise<KernelState> {
   const state = await kernelState(lab, node)
   return { ...state, namespaces: [...new Set(state.namespaces.map(line => line.split(' ')[0]!))].toSorted(),
@@ -41,7 +41,7 @@ async function run(body: object): Promise<{ status: string; view: TaskView & { e
   return { status: text.slice(at + 1), view: JSON.parse(text.slice(0, at)) }
 }
 
-/** The plugin with this environment, these words, and this on its stdin. */
+/** Runs the plugin with the given environment, stdin and arguments. */
 async function plugin(env: Record<string, string>, input: object, ...words: string[]): Promise<Answer> {
   const { code, stdout } = await lab.run(NODE, 'env', ...Object.entries(env).map(([key, value]) => `${key}=${value}`),
     'sh', '-c', 'input=$1; shift; echo "$input" | tapmesh-plugin "$@"', 'sh', JSON.stringify(input), ...words)
@@ -63,7 +63,7 @@ const untilResolved = (where: string, name: string, answer: RegExp): Promise<boo
 const devicesIn = async (netns: string): Promise<string[]> =>
   (JSON.parse(await lab.out(NODE, 'ip', '-n', netns, '-j', 'link')) as { ifname: string }[]).map(one => one.ifname)
 
-/** Nothing of ours is in the namespace any more, and who lives there is well. */
+/** Whether the namespace has no tapmesh devices left, and its process still runs. */
 async function isLeft(netns: string): Promise<boolean> {
   return (await devicesIn(netns)).join() === 'lo'
     && await lab.out(NODE, 'ip', 'netns', 'exec', netns, 'nft', 'list', 'tables') === ''
@@ -80,7 +80,7 @@ lab.test('a network with a service and a task on the other node', async t => {
   t.ok(before.namespaces.includes('hand'))
 })
 
-lab.test('a task gives its networks to a namespace that somebody else has made', async t => {
+lab.test('a task attaches its networks to an externally created namespace', async t => {
   const living = lab.start(NODE, 'ip', 'netns', 'exec', 'hand', 'sh', '-c', 'echo in; exec sleep 1000')
   await until('a process is in the namespace', () => living.stdout !== '')
   const { status, view } = await run({ name: 'guest', netns: '/run/netns/hand',
@@ -103,7 +103,7 @@ lab.test('a task gives its networks to a namespace that somebody else has made',
   await living.stop()
 })
 
-lab.test('what is no namespace for a task is refused, and nothing changes', async t => {
+lab.test('an unsuitable namespace is refused, and nothing changes', async t => {
   const rows: [what: string, body: object, status: string, message: RegExp][] = [
     ['of the host', { netns: '/proc/1/ns/net' }, '409', /is the host network namespace, /],
     ['none', { netns: '/run/netns/nobody' }, '400', /is not a network namespace/],
@@ -146,7 +146,7 @@ lab.test('a task ends with the namespace that it was given', async t => {
   await checkNothingIsLeft(t)
 })
 
-lab.test('CNI: each call may come twice, in any order, and for what is gone', async t => {
+lab.test('CNI: each call may be repeated, come in any order, or refer to something that is gone', async t => {
   t.same(await cni('DEL'), { code: 0, answer: null })
   t.match(await cni('CHECK'), { code: 1, answer: { code: 100, msg: /has no tapmesh interface eth0/ } })
   const first = await cni('ADD', { CNI_ARGS: 'IgnoreUnknown=1;K8S_POD_NAME=box;IP=10.0.1.99' })
@@ -157,7 +157,7 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   t.same(await cni('CHECK', {}, { prevResult: first.answer }), { code: 0, answer: null })
   await untilReached(lab, 'node2/far', '10.0.1.99')
   await untilResolved('node2/far', 'box', /10\.0\.1\.99/)
-  // The daemon restores the address periodically, possibly before CHECK looks.
+  // The daemon restores the address periodically, possibly before CHECK runs.
   await until('CHECK finds the address missing', async () => {
     await lab.sh(NODE, 'ip -n hand -4 address flush dev eth0')
     return /does not have the address 10\.0\.1\.99\/24/.test(String((await cni('CHECK')).answer?.['msg']))
@@ -173,7 +173,7 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   for (const _ of ['once', 'again']) t.same(await cni('DEL', { CNI_IFNAME: 'eth1' }), { code: 0, answer: null })
   t.equal((await ping(lab, 'node2/far', '10.0.1.99')).received, 1, 'the other interface stays')
 
-  // The container was started again, and nobody has said that it had ended.
+  // The container was restarted without a DEL call.
   t.match(await cni('ADD', { CNI_NETNS: '/run/netns/other' }), { code: 0 })
   t.ok(await isLeft('hand'))
   t.same(await cni('GC', {}, { 'cni.dev/valid-attachments': [{ containerID: BOX, ifname: 'eth0' }] }), { code: 0, answer: null })
@@ -236,7 +236,7 @@ lab.test('netavark: create, setup and teardown', async t => {
   await checkNothingIsLeft(t)
 })
 
-/** podman with a store of its own, and the plugin where it looks for plugins. */
+/** podman with its own store, and with the plugin in its search path. */
 const PODMAN = ['env', 'CONTAINERS_CONF=/run/pods/containers.conf', 'podman', '--log-level', 'error',
   '--root', '/var/lib/tapmesh/engine', '--runroot', '/run/pods/podman', '--cgroup-manager', 'cgroupfs']
 const SETUP = `mkdir -p /run/pods/plugins /run/pods/net.d /run/pods/box/bin

@@ -1,6 +1,6 @@
-// Writes numbers into a database, PER_SECOND a second, as a client that connects anew and tries again: it
-// ends when each number has been acknowledged. Where the machine cannot keep up, fewer are under way. Run as a program, its arguments are the kind of database and
-// the addresses to ask in turn, and what became of it is one line of JSON.
+// Writes PER_SECOND numbers a second into a database, as a client that reconnects and retries, and ends when every
+// number has been acknowledged. The rate drops if the machine cannot keep up. Run as a program, it takes the kind of
+// database and the addresses to use in turn, and prints the result as one line of JSON.
 import { request } from 'node:http'
 import { exec } from '../../src/base/exec.ts'
 import type { Lab } from '../harness/lab.ts'
@@ -11,13 +11,13 @@ const PER_CONNECTION = 10
 const CONNECTIONS_MAX = 8
 const TICK_MS = 100
 const TIMEOUT_MS = 10_000
-/** How long it may take until what has failed is acknowledged, too. */
+/** How long failed writes may take to be acknowledged at the end. */
 const LAST_MS = 180_000
 
 export type Writes = {
-  /** All numbers below this one. */
+  /** All numbers below this one were acknowledged. */
   acknowledged: number
-  /** Why connections ended before all that they had to write was acknowledged. */
+  /** Why connections ended before all their writes were acknowledged. */
   faults: string[]
   /** The faults of connections on which no write succeeded. Others may have outlasted the drain of a task. */
   refusals: string[]
@@ -29,8 +29,8 @@ const DATABASES = { galera: writeRows, etcd: writeKeys }
 type Database = keyof typeof DATABASES
 
 /**
- * Writes while `change` is made; answers how that went.
- * @param place a host, and there the words that run a command where it is to be run
+ * Writes while `change` runs, and returns the result.
+ * @param place a host, followed by the command prefix that enters the namespace to write from
  */
 export async function underWrites(lab: Lab, [host, ...words]: readonly [string, ...string[]], database: Database,
   addresses: readonly string[], change: () => Promise<void>): Promise<Writes> {
@@ -42,7 +42,7 @@ export async function underWrites(lab: Lab, [host, ...words]: readonly [string, 
   return JSON.parse(writing.stdout) as Writes
 }
 
-/** With each number, how many members the cluster has just then. */
+/** Each row also records the size of the cluster at that moment. */
 async function writeRows(address: string, numbers: readonly number[]): Promise<Written> {
   const statements = numbers.map(number => `INSERT IGNORE INTO test.numbers SELECT ${number}, VARIABLE_VALUE
     FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'WSREP_CLUSTER_SIZE'; SELECT ${number};`)

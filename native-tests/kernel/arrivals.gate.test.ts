@@ -1,4 +1,4 @@
-// Looks at what arrives, by the package `cap`, in a process of their own.
+// Captures arriving packets with the `cap` package, in a separate process.
 // job: kernel 7
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
@@ -24,12 +24,12 @@ for (let n = 0; n < 10; n += 1) {
   udp.close()
   process.report.getReport() // walks over all handles of the event loop
 }`
-/** glibc overwrites what is freed: who still uses it ends at once, and not now and then. */
+/** Makes glibc overwrite freed memory, so that a use after free crashes every time. */
 const SPOILING = ['MALLOC_PERTURB_=165', 'GLIBC_TUNABLES=glibc.malloc.tcache_count=0']
 /** Ethernet, IPv4, UDP. */
 const HEADERS_OCTETS = 42
 
-t.test('a look that has ended leaves nothing freed in the event loop', { skip: lacking({ cap: true }) }, async t => {
+t.test('a finished capture leaves no freed handle in the event loop', { skip: lacking({ cap: true }) }, async t => {
   const { code, stderr, stdout } = await exec(['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh',
     'env', '-u', 'NODE_OPTIONS', ...SPOILING, process.execPath, '--expose-gc', '--input-type=module', '--eval', LOOKS],
   DEADLINE_MS)

@@ -1,4 +1,4 @@
-// Ports that are published by the thousand, and addresses that a host gets while they are.
+// Thousands of published ports, and addresses that a host gains while ports are published.
 // job: host-access
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
@@ -8,7 +8,7 @@ import { until } from '../harness/wait.ts'
 const lab = useLab({ nodes: 2, peers: 'cluster', timers: { reconcileSeconds: 3 },
   needs: { tools: ['curl', 'python3', 'ip', 'ss'] } })
 
-/** The first line that a published port answers, or '' . */
+/** The first line of the response from a published port, or ''. */
 const ask = async (address, port) => (await lab.run('client', 'curl', '-s', '--max-time', '2',
   `http://${address}:${port}/`)).stdout.split('\n')[0]
 
@@ -33,7 +33,7 @@ lab.test('a thousand ports are published by one rule, without a socket for each'
   t.match(await lab.tapmesh('node2', 'service', 'ls'), /\*:30000-30999->30000-30999\/tcp/)
 })
 
-lab.test('a program that has one port of a range keeps it, and is named', async t => {
+lab.test('a program that holds one port of a range keeps it, and is named', async t => {
   const program = lab.start('node2', 'python3', '-c',
     'import socket, time; s = socket.create_server(("", 30700)); time.sleep(1000)')
   await until('it is seen', async () =>
@@ -47,7 +47,7 @@ lab.test('a program that has one port of a range keeps it, and is named', async 
   t.match(stderr, /port 30100\/tcp is already published by service "media"/)
 })
 
-lab.test('an address that a host gets answers on published ports', async t => {
+lab.test('published ports work on an address that the host gains later', async t => {
   await lab.out('node2', 'ip', 'address', 'add', '192.168.56.100/24', 'dev', 'eth1')
   await until('it answers', async () =>
     (await ask('192.168.56.100', 30_000)).startsWith('Hostname: '))

@@ -1,4 +1,4 @@
-// A browser in a host of the lab: pages there are asked for by the names and addresses of that host.
+// A browser on a lab host, which sees that host's names and addresses.
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import type { Lab } from '../harness/lab.ts'
 const LAUNCH_TIMEOUT_MS = 60_000
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 
-/** Closed by the caller; what it needs on the disk goes then. */
+/** The caller closes the browser, which also removes its temporary files. */
 export async function openBrowser(lab: Lab, host: string): Promise<Browser> {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-browser-'))
   const path = join(folder, 'chromium')
@@ -21,7 +21,7 @@ export async function openBrowser(lab: Lab, host: string): Promise<Browser> {
   return browser
 }
 
-/** What axe-core finds that keeps people out: a line for each. */
+/** The accessibility violations that axe-core finds, one per line. */
 export async function barriersOf(page: Page): Promise<string[]> {
   if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(AXE)
   return page.evaluate(async () => {

@@ -1,5 +1,5 @@
-// Packets at each hop of three nodes: what tshark reads of them is what was sent, in the order of their way.
-// It leaves the daemon of node2 down, so it is the last file of its lab.
+// Captures at each hop on three nodes: tshark must decode what was sent, in path order. It leaves the daemon of node2
+// down, so it is the last file of its lab.
 // job: traces 2
 import { nodesOf, untilWhole } from '../harness/cluster.ts'
 import { deployNetwork } from '../harness/deploy.ts'
@@ -19,10 +19,10 @@ const FIELDS = ['frame.interface_name', 'ip.src', 'ip.dst', 'icmp.type', 'frame.
 const HEADER_BYTES = 42
 const CAPTURED_BYTES = 80
 
-/** The pings of a series are told apart by their length. */
+/** Each ping of a series is identified by its length. */
 const dataBytes = (sequence: number): number => 199 + sequence
 
-/** The way of one ping and its answer. */
+/** The hops of one ping and its reply. */
 const way = (sequence: number): string[][] => [
   ...['node1 from-task', 'node1 to-tunnel', 'node2 from-tunnel', 'node2 to-task'].map(hop => [hop, '10.0.1.11', B, '8']),
   ...['node2 from-task', 'node2 to-tunnel', 'node1 from-tunnel', 'node1 to-task'].map(hop => [hop, B, '10.0.1.11', '0']),
@@ -35,12 +35,12 @@ async function pings(count: number): Promise<{ received: number }> {
   return { received }
 }
 
-/** What tshark reads of a file of node1. */
+/** The fields that tshark reads from a capture file on node1. */
 async function fieldsOf(path: string, fields: readonly string[]): Promise<string[][]> {
   return tsharkFields(Buffer.from(await lab.sh('node1', `base64 ${path}`), 'base64'), fields)
 }
 
-/** Begins `tapmesh capture` on a node, and waits until all nodes watch. */
+/** Starts `tapmesh capture` on a node, and waits until all nodes are capturing. */
 async function capture(node: string, ...words: string[]) {
   const running = lab.start(node, 'tapmesh', 'capture', ...words)
   await until('it captures', () => running.stderr.includes('capturing on'))
@@ -57,7 +57,7 @@ lab.test('two managers and a worker, and a task on each', async () => {
   await untilReached(lab, A, B)
 })
 
-lab.test('a file: each hop of each packet, in the order of its way, with its true length', async t => {
+lab.test('a file has each hop of each packet, in path order, with its original length', async t => {
   const running = await capture('node1', '--node', 'all', '--network', 'mynet', '-c', '24', '-w', FILE, 'icmp')
   t.match(running.stderr, 'capturing on node1, node2, node3, all hops, filter "icmp"')
   t.equal((await pings(3)).received, 3)
@@ -67,7 +67,7 @@ lab.test('a file: each hop of each packet, in the order of its way, with its tru
   t.match(await lab.out('node1', 'capinfos', FILE), /Strict time order: +True/)
 })
 
-lab.test('through a pipe into tshark, as it comes', async t => {
+lab.test('packets stream through a pipe into tshark', async t => {
   const running = lab.start('node1', 'bash', '-c',
     `tapmesh capture --node all -c 8 -w - icmp | tshark -n -r - -T fields ${FIELDS.map(field => `-e ${field}`).join(' ')}`)
   await until('it captures', () => running.stderr.includes('capturing on'))
@@ -76,7 +76,7 @@ lab.test('through a pipe into tshark, as it comes', async t => {
   t.same(running.stdout.trim().split('\n').map(line => line.split('\t')), way(1))
 })
 
-lab.test('lines, of some hops; drops say why', async t => {
+lab.test('text output for selected hops; drops include their reason', async t => {
   const running = await capture('node1', '--hop', 'to-tunnel,dropped', '--node', 'node2,self', '-c', '2', 'icmp or udp port 9')
   t.equal((await pings(1)).received, 1)
   t.equal(await running.exited(), 0)
@@ -99,7 +99,7 @@ lab.test('lines, of some hops; drops say why', async t => {
   await lab.out('node2/b', 'ip', 'address', 'del', '10.0.1.99/24', 'dev', 'eth0')
 })
 
-lab.test('what does not compile ends with the words of libpcap', async t => {
+lab.test("an invalid filter fails with libpcap's message", async t => {
   t.match(await lab.run('node1', 'tapmesh', 'capture', '--node', 'all', 'tcp prt 80'),
     { code: 1, stderr: /can't parse filter expression: syntax error/ })
 })
@@ -118,7 +118,7 @@ lab.test('a full disk: the file stays well formed, and is named', async t => {
   await untilReached(lab, A, B) // After this reply, no long ping is left for the next test to capture.
 })
 
-lab.test('of the underlay: times are those of tcpdump', async t => {
+lab.test('on the underlay, timestamps match those of tcpdump', async t => {
   // Each capture reads the clock itself, unless some socket has SO_TIMESTAMP, as that of ping has. The kernel applies
   // the option asynchronously, so the short pings below are not enough.
   const stamping = lab.start('node1', 'ping', '127.0.0.1')
@@ -136,7 +136,7 @@ lab.test('of the underlay: times are those of tcpdump', async t => {
   t.same(lines.stdout.match(/(?<=^\d\d:\d\d:\d\d\.)\d{6}/gm), times.map(([time]) => time!.split('.')[1]!.slice(0, 6)))
 })
 
-lab.test('a worker has its own packets, and says so', async t => {
+lab.test('a worker captures only its own packets, and reports that', async t => {
   const running = await capture('node3', '--node', 'all', '-c', '4', 'icmp')
   t.equal((await ping(lab, 'node3/c', B)).received, 1)
   t.equal(await running.exited(), 0)
@@ -147,7 +147,7 @@ lab.test('a worker has its own packets, and says so', async t => {
     { code: 1, stderr: /only managers can capture or trace packets/ })
 })
 
-lab.test('the past: how to have it, and then what has passed', async t => {
+lab.test('past packets: the error explains how to record them, and then they are shown', async t => {
   t.match(await lab.run('node1', 'tapmesh', 'capture', '--past'),
     { code: 1, stderr: /node1: the flight recorder is off; set plane\.recorderBytes/, stdout: '' })
   await lab.sh('node1', "printf 'plane:\\n  recorderOctets: 4194304\\n' >>/etc/tapmesh/tapmesh.yaml")
@@ -163,7 +163,7 @@ lab.test('the past: how to have it, and then what has passed', async t => {
   t.same(past.stdout.match(/node\d \S+/g), ['from-task', 'from-tunnel', 'from-task', 'from-tunnel'].map(hop => `node1 ${hop}`))
 })
 
-lab.test('a node that goes down is named, and the others are seen', async t => {
+lab.test('a node that goes down is named, and the capture continues on the others', async t => {
   const running = await capture('node1', '--node', 'all', 'icmp')
   await lab.daemon('node2', 'kill')
   await until('node2 is missed', () => /^note: .*node2/m.test(running.stderr))

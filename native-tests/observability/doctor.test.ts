@@ -1,5 +1,5 @@
-// tapmesh doctor finds nothing on a healthy lab, and each fault that is planted there; what it says mends it.
-// And a report has no secrets in it.
+// `tapmesh doctor` finds nothing in a healthy lab, finds each injected fault, and suggests fixes that work. A report
+// contains no secrets.
 import type { Diagnosis, Finding } from '../../src/daemon/diagnostics/doctor/views.ts'
 import { stateOf, tokenOf, untilWhole } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
@@ -32,7 +32,7 @@ const IN_MYNET = [{ network: 'mynet' }]
 const serve = (name: string, published: number, replicas = 1) => lab.client(NODE)
   .createService({ name, replicas, networks: IN_MYNET, ports: [{ published, target: 80 }], command: WHOAMI })
 
-lab.test('a young lab is healthy, and so is one whose tasks begin, and one that works', async t => {
+lab.test('a lab is healthy when new, while its tasks start, and under traffic', async t => {
   t.match(await lab.run(NODE, 'tapmesh', 'doctor'), { code: 0, stdout: /^\d+ checks found no problems\n$/ })
   await lab.createNetwork('mynet', [NODE])
   await serve('web', 8080, 3)
@@ -54,7 +54,7 @@ lab.test('a daemon that does not run', async t => {
     text: /^the daemon is not running, but host 192.168.56.13 is reachable$/, mend: /^systemctl start tapmesh / })
 })
 
-/** What is planted, where, by which script, and what the doctor says of it. It can be planted again. */
+/** Each fault: its name, node and script, and the expected finding and fix. The scripts can run repeatedly. */
 const FAULTS: readonly [what: string, node: string, script: string, text: RegExp, mend: RegExp][] = [
   ['a firewall that forwards nothing', 'node2', 'nft list table inet f >/dev/null 2>&1 '
     + "|| nft 'add table inet f; add chain inet f fw { type filter hook forward priority 0; policy drop; }'",
@@ -77,7 +77,7 @@ const FAULTS: readonly [what: string, node: string, script: string, text: RegExp
   ['what is left of a task', NODE, ':', /orphaned resources of removed tasks: tm-old, /, /^tapmesh doctor --clean /],
 ]
 
-lab.test('faults are found, each with its node and with what mends it', async t => {
+lab.test('faults are found, each with its node and its fix', async t => {
   // If node3 allocates addresses, no task gets one until another manager has taken over.
   for (const node of [NODE, 'node2']) {
     await until(`${node} sees node3 dead`, async () => await stateOf(lab, node, 'node3') === 'dead')
@@ -96,7 +96,7 @@ with sqlite3.connect('${STATE}') as state:
 END`)
   await Promise.all([lab.daemon(NODE, 'start'), lab.daemon('node3', 'start')])
   await untilWhole(lab)
-  // The daemon repairs some faults by itself, so they are planted again until the doctor has seen them all.
+  // The daemon repairs some faults by itself, so they are injected again until the doctor has seen them all.
   const { code, findings } = await until('all faults are found', async () => {
     await Promise.all(FAULTS.map(([, node, script]) => lab.sh(node, script)))
     const found = await diagnose(NODE)
@@ -119,7 +119,7 @@ END`)
   t.ok(namespaces.includes('tm-foreign') && !namespaces.includes('tm-old'), 'what is somebody else\'s stays')
 })
 
-/** Each of them stands where a secret may be, and must stand nowhere in a report. */
+/** Each marker is put where a secret may be, and must not appear in a report. */
 const markers = Object.fromEntries(['env', 'argument', 'label', 'said', 'health', 'secret', 'config', 'registry', 'serviceenv']
   .map((place, n) => [place, `marker${place}${(n + 7) * 7919}x`])) as Record<string, string>
 
@@ -131,7 +131,7 @@ lab.test('a report has all nodes, and no secrets', async t => {
   await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'ill', '--network', 'mynet', '--env', `KEY=${serviceenv}`,
     '--secret', 'key', '--config', 'site', '--health-cmd', `echo ${health}; exit 1`, '--health-interval', '200ms', '--health-retries', '2',
     '--', 'sh', '-c', `echo ${said}; exec sleep 600`)
-  // As `tapmesh login` leaves it.
+  // The file that `tapmesh login` writes.
   await lab.sh(NODE, `mkdir -p /var/lib/tapmesh/images && umask 077 && echo '{"auths":{"a.example":{"auth":"${registry}"}}}' >/var/lib/tapmesh/images/auth.json`)
   await until('the health check has spoken', async () =>
     (await lab.client(NODE).serviceTasks('ill')).some(({ error }) => error.includes(health!)))
@@ -154,7 +154,7 @@ lab.test('a report has all nodes, and no secrets', async t => {
   await lab.client(NODE).removeService('ill')
 })
 
-lab.test('a node alone is healthy, too, in a cluster and in none, and a worker looks at itself', async t => {
+lab.test('a single node is healthy with or without a cluster, and a worker checks itself', async t => {
   const token = await tokenOf(lab, NODE, 'worker')
   for (const node of ['node2', 'node3']) await lab.client(node).leaveCluster(true)
   t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [] } })

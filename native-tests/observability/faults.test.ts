@@ -20,7 +20,7 @@ async function sequenceNumbers(capture: Tcpdump, count: number): Promise<number[
   return capture.frames().map(frame => frame.readUInt16BE(SEQUENCE_AT))
 }
 
-lab.test('a task on each node, which say nothing by themselves', () => setUpQuietTasks(lab))
+lab.test('a task on each node, which sends nothing by itself', () => setUpQuietTasks(lab))
 
 lab.test('the same seed loses the same pings', async t => {
   const missing = async (seed: number): Promise<number[]> => {
@@ -41,8 +41,8 @@ lab.test('the same seed loses the same pings', async t => {
   t.notSame(await missing(2), first)
 })
 
-lab.test('tcpdump sees what was doubled, and what has passed others', async t => {
-  // On the underlay datagrams of one size travel as a train, which tcpdump shows as one.
+lab.test('tcpdump sees duplicated and reordered packets', async t => {
+  // On the underlay, datagrams of equal size travel in a UDP GSO batch, which tcpdump shows as one packet.
   const seen = await watch(B, 'icmp-echo')
   const { doubled, passed, reordered } = await withFault(lab,
     '--to node2 --network mynet --delay 100ms --duplicate 10% --reorder 10% --seed 1', async counts => {
@@ -104,7 +104,7 @@ const REFUSED: [words: string, code: number, says: RegExp][] = [
   ['--to node9 --loss 5%', 1, /node "node9" not found/],
   ['--to node1 --loss 5%', 1, /it is the local node/],
 ]
-lab.test('what cannot be is refused in one line, and nothing is made', async t => {
+lab.test('an invalid fault is refused in one line, and nothing is created', async t => {
   for (const [words, code, says] of REFUSED) {
     const answer = await lab.run('node1', 'tapmesh', 'fault', 'add', ...words.split(' ').filter(word => word !== ''))
     t.equal(answer.code, code, words)

@@ -1,6 +1,5 @@
-// Asks the daemon where a connection would go, begins it, and sees where it went: so many times. Run as a program
-// in a task, with the socket of its node, the task's name, the service, how many, and a seed. It prints one line
-// of JSON.
+// Repeatedly has the daemon predict a connection's backend, opens the connection, and compares. It runs as a program in
+// a task, and takes the node's socket, the task's name, the service, the count and a seed. It prints one line of JSON.
 import { connect, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { makeClient } from '../../src/api/client.ts'
@@ -21,7 +20,7 @@ export async function foretell(lab: Lab, where: string, service: string, count: 
   return JSON.parse(text) as Foretold
 }
 
-/** Says its address to whoever calls, and is silent until he ends: a command for tasks of a service. */
+/** A command for service tasks: sends its own address to each client, then waits until the client closes. */
 export const ADDRESS_SERVER = ['python3', '-c', `
 import socketserver
 class Handler(socketserver.BaseRequestHandler):
@@ -34,7 +33,7 @@ class Server(socketserver.ThreadingTCPServer):
     request_queue_size = 100
 Server(("", 80), Handler).serve_forever()`]
 
-/** Connects to port 80 from `localPort`, and answers the address of the task that is there. */
+/** Connects to port 80 from `localPort`, and returns the address of the backend. */
 function ask(host: string, localPort: number): Promise<{ socket: Socket; address: string }> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port: 80, localPort })
@@ -53,7 +52,7 @@ async function main([socketPath = '', task = '', service = '', count = '', seed 
   const vip = (await client.balanced()).find(one => one.service === service && one.network === 'mynet')!.vip
   const open: Socket[] = []
   const result: Foretold = { flows: 0, wrong: [], backends: {} }
-  /** The packet path has seen as much of them as we. */
+  /** Waits until the packet path counts as many open connections as this program has. */
   const settle = async (): Promise<void> => {
     const endMs = performance.now() + DEADLINE_MS
     for (;;) {

@@ -1,5 +1,5 @@
-// Figures of traffic, as people and Prometheus read them: they are what was sent.
-// It stops the daemon of node1, so it is the last file of its lab.
+// Traffic metrics, as users and Prometheus read them, match what was sent. It stops the daemon of node1, so it is the
+// last file of its lab.
 // job: host-access
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,7 @@ const lab = useLab({ nodes: 2, peers: 'cluster', timers: { reconcileSeconds: 3 }
   needs: { tools: ['ping', 'curl', 'python3', 'ip', 'sysctl'], files: [PROMTOOL], rawSocket: true } })
 const ON_SOCKET = `curl -s --fail --unix-socket ${SOCKET} http://tapmesh/v1/metrics`
 
-lab.test('Prometheus takes the metrics, and the links are those of the API', async t => {
+lab.test("Prometheus accepts the metrics, and their links match the API's", async t => {
   await setUpPair(lab)
   t.same(await lab.sh('node1', `${ON_SOCKET} | ${PROMTOOL} check metrics 2>&1`), '')
   const text = await lab.sh('node1', ON_SOCKET)
@@ -28,7 +28,7 @@ lab.test('Prometheus takes the metrics, and the links are those of the API', asy
   t.same(series.filter((one, n) => series.indexOf(one) !== n), [], 'each series is there once')
 })
 
-lab.test('a port for Prometheus, at an address that comes later: one route, for reading', async t => {
+lab.test('the metrics port binds to an address that appears later, and serves one read-only route', async t => {
   await lab.sh('node1', `printf 'metrics:\\n  listen: 192.168.56.77:9464\\n' >>/etc/tapmesh/tapmesh.yaml
     kill -HUP "$(cat /run/tapmesh/tapmesh.pid)"`)
   await until('the reason', async () => typeof (await lab.status('node1')).metrics?.fault === 'string')
@@ -46,7 +46,7 @@ lab.test('a port for Prometheus, at an address that comes later: one route, for 
 
 const skip = lab.lacks
 
-t.test('alerts are well formed, and do what their tests say; so are the questions of the dashboard', { skip }, async t => {
+t.test("alerts are valid and pass their tests, and the dashboard's queries are valid", { skip }, async t => {
   const rules = (...words: string[]) => exec([PROMTOOL, ...words], DEADLINE_MS)
   t.match(await rules('check', 'rules', join(ROOT, 'monitoring/alerts.yaml')), { code: 0 })
   t.match(await rules('test', 'rules', join(ROOT, 'monitoring/alerts.test.yaml')), { code: 0 })
@@ -72,7 +72,7 @@ async function atTerminal(steps: Step[], ...command: string[]) {
 
 const GIVEN_BACK = '\u001b[?1049l'
 
-lab.test('top: a table through a pipe; on a terminal keys, sizes, and all as it was in the end', async t => {
+lab.test('top prints a table to a pipe; on a terminal it handles keys and sizes, and cleans up', async t => {
   t.match(await lab.tapmesh('node1', 'top'), /^NODE +PEER +NETWORK +OUT .*\n(.*\n)*node1 +node2 +mynet /)
   const quit = await atTerminal([['see', 'node2 +mynet'], ['type', 't'], ['see', 'a +node1'], ['resize', 8, 30],
     ['see', 'TASK +(NODE +)?OUT +IN'], ['type', 'q'], ['end']], 'top')
@@ -108,7 +108,7 @@ lab.test('ping: nodes, tasks, services and addresses', async t => {
   t.equal(await lab.tapmesh('node1', 'ps', '-a', '--format', '{{.Names}}'), 'a')
 })
 
-lab.test('ping: Ctrl-C shows what has come until then', async t => {
+lab.test('ping: Ctrl-C prints the results so far', async t => {
   const sent = `${ON_SOCKET} | sed -n 's/^tapmesh_link_transmit_frames_total{network="mynet".* //p'`
   // The command reports a reply that takes more than a second as lost.
   const { exitCode, output } = await until('all replies arrive in time', async () => {

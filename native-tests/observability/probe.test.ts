@@ -1,5 +1,6 @@
-// UDP port 4789 between nodes: closed one way or both, narrow, without trains, wanted by the kernel, and a node
-// that knows no probes. Each is found and named, what is said mends it, and of a healthy lab nothing is said.
+// Probes of UDP port 4789 between nodes: blocked in one or both directions, a low path MTU, dropped UDP GSO batches, a
+// kernel device on the same port, and a node that does not support probes. Each problem is reported with a fix that
+// works, and a healthy lab reports nothing.
 import type { Test } from 'tap'
 import { ConflictError } from '../../src/api/client.ts'
 import type { Finding } from '../../src/daemon/diagnostics/doctor/views.ts'
@@ -20,7 +21,9 @@ const CLOSED = 'node1 -> node3: UDP 4789 is blocked, although port 7946 is open.
   + 'Tasks on these nodes cannot communicate. Open the port on node3 for node1.'
 const LOGGED = 'tunnel connectivity lost'
 
-/** The ways between `node` and `other`, as `node` sees them now: "open closed" is out and in. */
+/**
+ * The tunnel's state between `node` and `other`, as `node` sees it now: outbound, then inbound, as in "open closed".
+ */
 async function ways(node: string, other: string): Promise<string> {
   const tunnel = (await lab.client(node).peers(true)).find(({ name }) => name === other)?.tunnel
   return `${tunnel?.out} ${tunnel?.in}`
@@ -47,7 +50,7 @@ async function untilShown(look: () => Promise<string[]>, ...lines: (RegExp | str
 /** In a terminal so wide that no line wraps. */
 const peersAt = (node: string) => (): Promise<string[]> => typedAt(lab, node, 'tapmesh peers', 1000)
 
-/** What comes in at `node` by the underlay and fits this is dropped, in a table that is made anew. */
+/** Drops matching underlay traffic that arrives at `node`. Each call replaces the previous rule. */
 const drop = (node: string, rule: string): Promise<string> => lab.sh(node, `nft -f - <<'NFT'
 table inet site
 delete table inet site
@@ -66,7 +69,7 @@ async function findings(): Promise<readonly Finding[]> {
 const untilSilent = (): Promise<unknown> =>
   until('the doctor finds nothing', async () => (await findings()).length === 0)
 
-/** The doctor says all of these, each of its node; answers what mends them. */
+/** Waits until the doctor reports all of these, each for its node, and returns the suggested fixes. */
 async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]): Promise<string[]> {
   let all: readonly Finding[] = []
   const find = ([node, text]: typeof wanted[number]): Finding | undefined =>
@@ -78,7 +81,7 @@ async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]
   return wanted.map(one => find(one)?.mend ?? '')
 }
 
-lab.test('on a healthy lab all is open, and nothing is said', async t => {
+lab.test('in a healthy lab all tunnels are open, and nothing is reported', async t => {
   await deployNetwork(lab, 'mynet')
   await lab.bareTask(NEAR, 'a', 'mynet,ip=10.0.1.11')
   await lab.bareTask(FAR, 'b', 'mynet,ip=10.0.1.13')
@@ -94,9 +97,9 @@ lab.test('on a healthy lab all is open, and nothing is said', async t => {
     'a program reads what it has always read')
 })
 
-lab.test('closed one way: said by both ends, the log and the doctor, whose command opens it', async t => {
+lab.test('one direction blocked: both ends, the log and the doctor report it, and the fix works', async t => {
   await drop(FAR, 'ip saddr 192.168.56.11 udp dport 4789')
-  await untilWays(NEAR, FAR, 'closed open') // what was found within the last second is not looked at again
+  await untilWays(NEAR, FAR, 'closed open') // a result from the last second is reused
   await untilShown(peersAt(NEAR), /TUNNEL/, / open /, /^node3 .* closed out /, '', CLOSED)
   await untilShown(peersAt(FAR), /TUNNEL/, /^node1 .* closed in /, / open /, '', CLOSED)
   await untilShown(async () => [await lab.tapmesh(NEAR, 'ping', '-c1', FAR)], CLOSED)
@@ -119,7 +122,7 @@ lab.test('closed one way: said by both ends, the log and the doctor, whose comma
   }
 })
 
-lab.test('closed both ways, on the way: then it does not arrive', async t => {
+lab.test('both directions blocked in transit: the doctor reports that nothing arrives', async t => {
   await lab.sh(NEAR, `nft -f - <<'NFT'
 table inet between {
   chain output { type filter hook output priority 0; ip daddr 192.168.56.13 udp dport 4789 drop; }
@@ -135,7 +138,7 @@ NFT`)
   await untilWays(FAR, NEAR, 'open open')
 })
 
-/** Sends a frame of a network, and what looks like a probe, again and again; prints each answer. */
+/** Repeatedly sends a network's frame and a fake probe, and prints each response. */
 const STRANGER = `import socket, sys
 udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 udp.bind(('192.168.56.1', 7946))
@@ -145,7 +148,7 @@ while True:
     try: print('answer', udp.recv(2000), flush=True)
     except TimeoutError: pass`
 
-lab.test('a way that takes 1400 octets, and says so to nobody; a stranger, who gets no answer', async t => {
+lab.test('a path silently limited to 1400 bytes is found, and an unknown sender gets no response', async t => {
   const { vni } = (await lab.status(NEAR)).networks.find(({ name }) => name === 'mynet')!
   const stranger = lab.start('client', 'python3', '-c', STRANGER,
     '0800000000000000 02746d507200 02746d507200 88b5 0003 616263',
@@ -166,7 +169,7 @@ lab.test('a way that takes 1400 octets, and says so to nobody; a stranger, who g
   await untilSilent()
 })
 
-lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants the same port', async t => {
+lab.test('dropped UDP GSO batches, and a kernel VXLAN device that wants the same port', async t => {
   const add = 'ip link add vx0 type vxlan id 42 dstport 4789 dev eth1'
   await lab.sh(FAR, add)
   await drop(FAR, 'udp dport 4789 meta length > 1500')
@@ -192,14 +195,14 @@ async function droppedProbes(): Promise<number> {
   return lab.drops(FAR, 'bad_vni')
 }
 
-lab.test('a node of the release knows no probes: unknown, never closed, and it gets none', async t => {
+lab.test('a node of the first release has no probes: it is unknown, never closed, and is sent none', async t => {
   const old = new Lab({ nodes: 3, tree })
   await lab.tapmesh(FAR, 'daemon', '--export-state')
   await old.daemon(FAR, 'start')
   await untilWhole(lab)
   await untilWays(NEAR, FAR, 'unknown unknown')
   const probes = async (): Promise<number> => (await lab.status(NEAR)).cluster!.counters['tunnels.probesIn']!
-  // Until its silence was noticed, it was taken for the daemon before it.
+  // Until its silence was noticed, it was probed like the daemon that it replaced.
   await untilWays('node2', FAR, 'unknown unknown')
   const early = await droppedProbes()
   const before = await probes()

@@ -1,4 +1,4 @@
-// Where did my packet go, and why? Traces of real packets over three nodes, as a user asks for them.
+// Traces of real packets across three nodes, requested as a user would: where a packet went, and why.
 // job: balancing 4
 import { useLab } from '../harness/lab.ts'
 import { checkWays, setUpTasks, trace, vipOf, way } from './trace-lab.ts'
@@ -6,12 +6,12 @@ import { checkWays, setUpTasks, trace, vipOf, way } from './trace-lab.ts'
 const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true,
   needs: { tools: ['ping', 'curl', 'ip', 'ss', 'nft'], rawSocket: true } })
 
-lab.test('a ping, a request to a service, and one to a published port are told hop by hop', async t => {
+lab.test('a ping, a request to a service, and one to a published port are reported hop by hop', async t => {
   await setUpTasks(lab)
   await checkWays(t, lab)
 })
 
-lab.test('a drop is told with its reason, and where to look', async t => {
+lab.test('a drop is reported with its reason, and what to check', async t => {
   const vip = await vipOf(lab, 'db')
   const { views: [view] } = await trace(lab, 'node1', ['--from', 'a', '--to', 'db', '--proto', 'tcp'],
     () => lab.run('node1/a', 'curl', '--max-time', '60', `http://${vip}:5432/`))

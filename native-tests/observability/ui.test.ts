@@ -1,4 +1,4 @@
-// The page of `tapmesh ui` in a browser, before a cluster that lives.
+// The web UI of `tapmesh ui` in a browser, against a live cluster.
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import t from 'tap'
@@ -22,7 +22,7 @@ const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMulti
   needs: { tools: ['chromium', 'curl', 'ping', 'pgrep', 'script', 'ss'] } })
 let browser: Awaited<ReturnType<typeof openBrowser>>
 let page: Page
-/** What the browser complained of. */
+/** Errors and warnings from the browser. */
 const complaints: string[] = []
 
 t.teardown(() => browser?.close())
@@ -69,7 +69,7 @@ lab.test('it shows nodes and tasks, and a new service', async t => {
   await page.locator('.services', { hasText: '2/2 running' }).waitFor()
 })
 
-lab.test('what flows between the nodes moves', async () => {
+lab.test('traffic between the nodes is animated', async () => {
   await show('Nodes')
   const traffic = lab.start(`${NODE}/a`, 'ping', '-q', '-i', '0.01', '-s', '1000', await addressOf('b'))
   await page.locator('.cables path.flow').first().waitFor({ state: 'attached' })
@@ -77,7 +77,7 @@ lab.test('what flows between the nodes moves', async () => {
   await traffic.stop()
 })
 
-lab.test('a packet of each of the three ways is sent and drawn', async t => {
+lab.test('a packet is sent and drawn for each of the three paths', async t => {
   await untilServing(lab, 'web', 2, 80)
   await untilBalanced(lab, 'web', 'mynet', 2)
   await untilLed(lab, 'web', 2)
@@ -147,7 +147,7 @@ lab.test('a drop is explained in both languages and themes, accessibly, and does
   await page.emulateMedia({ colorScheme: 'light' })
 })
 
-lab.test('what others have written stays text', async t => {
+lab.test('user-supplied text is shown as text', async t => {
   await lab.client(NODE).createService({ name: 'odd', networks: IN_MYNET, command: [MARKUP] })
   await page.locator('header').getByRole('link', { name: 'odd: 0/1 running' }).click()
   await page.getByRole('row', { name: 'odd.1' }).getByText(MARKUP).first().waitFor()
@@ -159,7 +159,7 @@ lab.test('what others have written stays text', async t => {
   await untilHealthy()
 })
 
-lab.test('who is foreign is refused: another name, another page', async t => {
+lab.test('requests with a foreign host name or origin are refused', async t => {
   const statusOf = (...words: string[]): Promise<string> =>
     lab.out(NODE, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '--max-time', '60', ...words)
   t.equal(await statusOf('-H', 'Host: evil.example', URL), '403')
@@ -181,7 +181,7 @@ lab.test('the nodes view shows who holds a floating address', async t => {
   await box.waitFor({ state: 'detached' })
 })
 
-lab.test('beyond the host it wants a token; with it services are scaled', async t => {
+lab.test('remote access needs a token, with which services can be scaled', async t => {
   t.same(complaints, [], 'so far the browser had nothing to complain of')
   await lab.sh('node2', `echo ${TOKEN} >/run/token`)
   const ui = lab.start('node2', 'tapmesh', 'ui', '--listen', '192.168.56.12:4780', '--token-file', '/run/token')
@@ -263,7 +263,7 @@ lab.test('a rollout raises no alarm, but a rollback does', async t => {
   await lab.client(NODE).removeService('web')
 })
 
-lab.test('Ctrl-C ends it, also while its page is open', async t => {
+lab.test('Ctrl-C stops it, even while a browser has it open', async t => {
   const ui = lab.start(NODE, 'tapmesh', 'ui', '--listen', '127.0.0.1:0', '--token')
   const url = await answering(ui)
   t.match(url, /^http:\/\/127\.0\.0\.1:\d+\/#token=[\w-]{32}$/)

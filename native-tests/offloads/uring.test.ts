@@ -1,5 +1,5 @@
-// TAPs by io_uring: it spares system calls, counts what is refused, leaves nothing, and where a host forbids it the
-// daemon does without.
+// TAP I/O through io_uring: it saves system calls, counts refused writes and leaks nothing. Where a host forbids it,
+// the daemon falls back to plain calls.
 // job: packet-io
 import { join } from 'node:path'
 import { sized } from '../../src/base/sizes.test-kit.ts'
@@ -15,24 +15,24 @@ const B = '10.0.1.12'
 const BURST = 100
 const refusing = (call: string, errno: string) => ['python3', join(import.meta.dirname, 'refuse-call.py'), call, errno]
 
-/** Datagrams that wait for node1 together; each is longer than the one before, so none joins another. */
+/** Queues datagrams for node1 to read together. Each is longer than the previous one, so none are coalesced. */
 async function burst(from: string, to: string): Promise<void> {
   await whileStopped(lab, 'node1', () => lab.out(from, 'python3', '-c', `import socket
 s = socket.socket(type=socket.SOCK_DGRAM)
 for n in range(${BURST}): s.sendto(bytes(1 + n), ('${to}', 9))`))
 }
 
-/** Plain reads and writes of node1's packet worker, which is the thread that comes before others. */
+/** Counts the plain reads and writes of node1's packet worker, which is the thread with raised priority. */
 async function plainCalls(): Promise<number> {
   const { pid } = await lab.status('node1')
   return Number(await lab.sh('node1', `thread=$(awk '$19 < 0 { print $1 }' /proc/${pid}/task/*/stat)
     awk '/^sysc/ { sum += $2 } END { print sum }' /proc/${pid}/task/$thread/io`))
 }
 
-/** Datagrams that a task got for ports that nobody has. */
+/** The number of datagrams that a task received for closed ports. */
 const arrivedAt = async (task: string) => Number(await lab.sh(task, "awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp"))
 
-lab.test('frames that wait together share system calls, both ways', async t => {
+lab.test('queued frames share system calls, in both directions', async t => {
   await resetUnderlay(lab)
   await lab.createNetwork('mynet', lab.nodes)
   await lab.bareTask('node1', 'a', `mynet,ip=${A}`)
@@ -51,7 +51,7 @@ lab.test('frames that wait together share system calls, both ways', async t => {
   }
 })
 
-lab.test('what a device refuses is a drop, and was not sent', async t => {
+lab.test('a frame that a device refuses counts as dropped, not as sent', async t => {
   await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'down')
   const before = await lab.status('node1')
   await burst('node2/b', A)
@@ -64,7 +64,7 @@ lab.test('what a device refuses is a drop, and was not sent', async t => {
   await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'up')
 })
 
-lab.test('a worker that is stopped or killed amid batches holds no device, and the next one takes it', async t => {
+lab.test('a worker that is stopped or killed during batches releases its devices to the next one', async t => {
   t.teardown(() => lab.daemon('node1', 'stop'))
   for (const how of ['stop', 'kill'] as const) {
     const before = await lab.count('node1', 'frames.tap_in')
@@ -79,8 +79,8 @@ lab.test('a worker that is stopped or killed amid batches holds no device, and t
   }
 })
 
-// kernel.io_uring_disabled is one setting for the whole machine, an old kernel cannot be had, and not all count a ring
-// as locked memory: filters answer as those do.
+// kernel.io_uring_disabled applies to the whole machine, no old kernel is available, and not every kernel counts a ring
+// as locked memory. So seccomp filters return the errors of such hosts.
 const HOSTS: [name: string, words: string[], log: RegExp, writes: boolean][] = [
   ['io_uring is disabled', refusing('io_uring_setup', 'EPERM'), /kernel.io_uring_disabled or a seccomp filter/, false],
   ['a seccomp filter hides it', refusing('io_uring_setup', 'ENOSYS'), /a seccomp filter blocks it/, false],
@@ -90,7 +90,7 @@ const HOSTS: [name: string, words: string[], log: RegExp, writes: boolean][] = [
 ]
 
 for (const [name, words, log, writes] of sized([HOSTS[0]!, HOSTS[3]!], HOSTS)) {
-  lab.test(`${name}: the daemon does without, and says why`, async t => {
+  lab.test(`${name}: the daemon falls back, and logs why`, async t => {
     const daemon = lab.start('node1', ...words, 'tapmesh', 'daemon')
     t.teardown(() => daemon.stop())
     const { plane } = await until('the daemon answers', () => lab.status('node1').catch(() => false as const))

@@ -1,5 +1,5 @@
-// What npm installs from a git address: a branch of built files, in a project and for everybody; and
-// the types and errors that a program of that project sees.
+// Installation with npm from a git URL of a branch of built files, locally and globally, and the types and errors that
+// a dependent program sees.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ const lab = useLab({ nodes: 2, daemons: false, needs: { tools: ['npm', 'git', 'p
 
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
-lab.test('a branch of built files is made, and once only', async t => {
+lab.test('a branch of built files is created only once', async t => {
   const make = () => plain(join(ROOT, 'scripts', 'package'), 'git', '--out', repository)
   t.match(await make(), { code: 0, stdout: /npm install --global git\+URL#release\n$/ })
   t.match(await make(), { code: 0, stdout: /is up to date\n$/ })
@@ -26,7 +26,7 @@ lab.test('a branch of built files is made, and once only', async t => {
   t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+(?:-dev)? for npm\n$/)
 })
 
-lab.test('npm installs it in a project and for everybody, and the main job runs', async t => {
+lab.test('npm installs it locally and globally, and the main job runs', async t => {
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }\n')
   const { version } = JSON.parse(
@@ -45,7 +45,7 @@ lab.test('npm installs it in a project and for everybody, and the main job runs'
   await mainJob(t, first!, second!, '192.168.56.11')
 })
 
-lab.test('the example of docs/reference/api.md is sound for a strict compiler, and runs', async t => {
+lab.test('the example in docs/reference/api.md passes a strict type check, and runs', async t => {
   const [, example = ''] = /```ts\n(import .* from 'tapmesh\/client'\n[^]*?)```/.exec(
     readFileSync(join(ROOT, 'docs', 'reference', 'api.md'), 'utf8')) ?? []
   writeFileSync(join(project, 'example.ts'), example)
@@ -65,7 +65,7 @@ lab.test('the example of docs/reference/api.md is sound for a strict compiler, a
   t.match(await run(), /network with name "api" already exists\n$/)
 })
 
-lab.test('a branch that was not built says what to install', async t => {
+lab.test('a branch that was not built reports what to install', async t => {
   const other = join(folder, 'source')
   mkdirSync(join(other, 'bin'), { recursive: true })
   await plain('cp', join(ROOT, 'bin', 'tapmesh'), join(other, 'bin'))

@@ -1,14 +1,14 @@
-// What tapmesh is for, between two hosts on which it has been installed: a cluster, a network, and
-// tasks that ping each other and ask each other for a page.
+// The main use of tapmesh, on two hosts where it is installed: a cluster, a network, and tasks that ping each other and
+// exchange HTTP requests.
 import type { Test } from 'tap'
 import { until } from '../harness/wait.ts'
 
 const NETWORK = 'shared'
 
 export type InstalledHost = Readonly<{
-  /** Run a command of this host that must not fail; answers its stdout. */
+  /** Runs a command on this host that must succeed, and returns its stdout. */
   out: (...command: string[]) => Promise<string>
-  /** What starts tapmesh there; its daemon answers. */
+  /** The tapmesh executable on this host, whose daemon is running. */
   command: string
 }>
 

@@ -1,4 +1,4 @@
-// tapmesh as npm has installed it somewhere, with daemons of it on the hosts of a lab.
+// An npm installation of tapmesh, with its daemons on the hosts of a lab.
 import { join } from 'node:path'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
 import type { Lab } from '../harness/lab.ts'
@@ -9,12 +9,12 @@ export const ROOT = join(import.meta.dirname, '..', '..')
 /** npm fetches 60 MB, of which nearly all is Node. */
 const TIMEOUT_MS = 600_000
 
-/** A command as it runs without what tap adds to every Node that a test starts. */
+/** Runs a command without the NODE_OPTIONS that tap passes to every child process. */
 export function plain(...command: string[]): Promise<ExecResult> {
   return exec(['env', '-u', 'NODE_OPTIONS', ...command], TIMEOUT_MS)
 }
 
-/** Start the daemon of an installation on a node of a lab that has none. */
+/** Starts the daemon of an installation on a lab node that has none. */
 export async function startInstalled(lab: Lab, node: string, command: string):
   Promise<InstalledHost> {
   const running = lab.start(node, command, 'daemon', '--config', '/etc/tapmesh/tapmesh.yaml')

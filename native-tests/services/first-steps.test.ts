@@ -1,5 +1,5 @@
-// What people who know Docker Swarm type first, in their order and in their words, and what they then
-// see: on a terminal where they have one.
+// The first commands that a Docker Swarm user types, in the usual order and wording, and their output, on a terminal
+// where the user would have one.
 import type { Test } from 'tap'
 import type { ServiceView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
@@ -16,13 +16,13 @@ const ADDRESSES = ['192.168.56.11', '192.168.56.12', '192.168.56.13'] as const
 
 const typed = (node: string, line: string, columns?: number) => typedAt(lab, node, line, columns)
 
-/** The headings of a table, of which no line is wider than the terminal. */
+/** Returns a table's headings, and checks that no line is wider than the terminal. */
 function headingsOf(t: Test, lines: readonly string[], columns: number): string[] {
   t.ok(lines.every(line => line.length <= columns), `in ${columns} columns:\n${lines.join('\n')}`)
   return lines[0]!.trimEnd().split(/ {3,}/)
 }
 
-/** A command that is refused: exit code and the one line that says why. */
+/** Checks that a command fails with this exit code and a one-line reason. */
 async function refused(t: Test, code: number, line: RegExp, ...words: string[]): Promise<void> {
   const answer = await lab.run('node1', 'tapmesh', ...words)
   t.same([answer.code, answer.stdout], [code, ''], words.join(' '))
@@ -30,7 +30,7 @@ async function refused(t: Test, code: number, line: RegExp, ...words: string[]):
   t.match(answer.stderr, /^[^\n]+\n$/, 'one line')
 }
 
-lab.test('a swarm is begun, and two nodes join at the port that they know', async t => {
+lab.test('a swarm is initialized, and two nodes join on the usual Swarm port', async t => {
   t.match(await lab.tapmesh('node1', 'info'), /^ Swarm: inactive$/m)
   const said = await lab.tapmesh('node1', 'swarm', 'init', '--advertise-addr', ADDRESSES[0])
   t.match(said, /is now a manager\./)
@@ -49,7 +49,7 @@ lab.test('a swarm is begun, and two nodes join at the port that they know', asyn
   t.equal(nodes.length, 4)
 })
 
-lab.test('a service in a network, and one on each node that looks for it', async t => {
+lab.test('a service in a network, and a global service that queries it', async t => {
   t.match(await lab.tapmesh('node1', 'network', 'create', '--driver', 'overlay', 'shop'), /^[0-9a-z]{25}$/)
   await untilEqual(lab)
   await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'store', '--network', 'shop', 'sleep', '1000000')
@@ -88,7 +88,7 @@ lab.test('in a task: names, addresses and routes', async t => {
     (await lab.run('node2', 'tapmesh', 'exec', id, 'nslookup', 'store')).stdout))
 })
 
-lab.test('a published port: who asks three nodes once sees that there is balancing', async t => {
+lab.test('a published port: one request to each of three nodes shows load balancing', async t => {
   await lab.tapmesh('node1', 'service', 'create', '--name', 'front', '-p', '8000:8000', '--network', 'shop', '-d',
     'tapmesh', 'whoami', '--port', '8000')
   await untilRunning(lab, 'node1', 'front', 1)
@@ -106,7 +106,7 @@ lab.test('a published port: who asks three nodes once sees that there is balanci
   t.equal(new Set([...again.matchAll(/^Hostname: (.+)$/gm)].map(([, name]) => name)).size, 3)
 })
 
-lab.test('the containers of a node, as wide as the terminal is', async t => {
+lab.test("the list of a node's containers fits the terminal's width", async t => {
   const [task] = await liveTasksOf(lab, 'node1', 'front')
   const node = task!.node!.name
   for (const [columns, headings] of [
@@ -120,14 +120,14 @@ lab.test('the containers of a node, as wide as the terminal is', async t => {
   }
   await lab.runTask(node, 'alone', 'shop', 'sleep', '1000000')
   const narrow = await typed(node, 'tapmesh ps --filter name=alone', 80)
-  // Where it says "1 second ago" there is room for the age.
+  // The CREATED column fits only when the age is as short as "1 second ago".
   t.same(headingsOf(t, narrow, 80).filter(one => one !== 'CREATED'), ['ID', 'NAME', 'COMMAND', 'STATUS', 'ADDRESSES'])
   t.match((await typed(node, 'tapmesh container exec -it alone sh -c "hostname; ip -br a"')).join('\n'), /eth0/)
   t.equal(await lab.tapmesh(node, 'ps', '--format', '{{.Image}} {{.Ports}}', '--filter', 'name=front.'),
     'tapmesh 8000->8000/tcp')
 })
 
-lab.test('behind the ports: marks with their names, and the gateway network by its old name', async t => {
+lab.test('published ports: marks with their names, and the gateway network under its old name', async t => {
   const rules = (await typed('node1', 'tapmesh lb rules')).join('\n')
   const [, mark] = /^published +ingress +\* +tcp +8000 +(0x[\da-f]+) +front$/m.exec(rules)!
   const list = (await typed('node1', 'tapmesh lb ls')).join('\n')
@@ -148,7 +148,7 @@ lab.test('a container that is removed by hand is replaced', async () => {
   })
 })
 
-lab.test('an image that nobody has is told, and what names a program is one', async t => {
+lab.test('an unknown image is reported, and the name of a program runs that program', async t => {
   for (const image of ['nginx:latest', 'someone/whoami', 'no-such-mongo']) {
     t.match(await lab.run('node1', 'tapmesh', 'run', '--network', 'shop', image),
       { code: 125, stderr: new RegExp(`^tapmesh: No such image: ${image.replace(/:latest$/, '')}:latest \\(.*\\)\n$`) })
@@ -157,14 +157,14 @@ lab.test('an image that nobody has is told, and what names a program is one', as
   await refused(t, 1, /executable "nginx:2" not found on any node; to run an image, omit the "--"/,
     'service', 'update', '--args', 'nginx:2', 'front')
   await lab.tapmesh('node1', ...create, ...QUICK, 'sleep', '1000')
-  // A program that one node has is one, wherever it is asked for.
+  // A name counts as a program if any node has it, whichever node gets the request.
   await lab.sh('node3', 'mkdir -p /run/own; ln -s /bin/sleep /run/own/only-here')
   await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'there', '--constraint', 'node.hostname==node3',
     '/run/own/only-here', '1000')
   await lab.tapmesh('node1', 'service', 'rm', 'named', 'there')
 })
 
-lab.test('a daemon that goes to the background says how it stays', async t => {
+lab.test('a daemon that goes to the background explains how to keep it running', async t => {
   for (const node of lab.nodes) {
     await lab.sh(node, `printf 'defaults\\n timeout client 9s\\n timeout server 9s\\n timeout connect 9s\\n`
       + `listen a\\n mode http\\n bind :8099\\n' >/run/own.cfg`)
@@ -177,20 +177,20 @@ lab.test('a daemon that goes to the background says how it stays', async t => {
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'service', 'create', '--name', 'proxy', '--network', 'shop',
     '--restart-delay', '100ms', '--', 'haproxy', '-D', '-f', '/run/own.cfg')
   t.equal(code, 1)
-  // Another one may fail between two looks of the command.
+  // Another task may fail between two polls of the command.
   t.match(stderr, new RegExp(`proxy\\.1 failed (?:[3-9]|\\d\\d+) times: ${hint}`))
   t.match(await lab.tapmesh('node1', 'service', 'ps', '--no-trunc', 'proxy'), new RegExp(`Complete .* ago +"${hint}"`))
   await lab.tapmesh('node1', 'service', 'update', '-q', '--args', 'haproxy -f /run/own.cfg -db', 'proxy')
   t.equal((await liveTasksOf(lab, 'node1', 'proxy')).length, 1)
 })
 
-lab.test('options that stand elsewhere are named', async t => {
+lab.test('options that belong to another command point to it', async t => {
   await refused(t, 2, /use --env-add/, 'service', 'update', '--env', 'A=1', 'front')
   await refused(t, 2, /use --publish-add/, 'service', 'update', '-p', '8001:8000', 'front')
   await refused(t, 2, /only services can publish ports/, 'run', '-p', '8001:8000', 'sleep', '9')
 })
 
-lab.test('services go, and the last node leaves', async t => {
+lab.test('services are removed, and the last node leaves', async t => {
   await lab.tapmesh('node1', 'service', 'rm', 'front', 'probe', 'proxy', 'store')
   t.equal((await lab.tapmesh('node1', 'service', 'ls', '-q')), '')
   for (const node of ['node3', 'node2', 'node1']) await lab.tapmesh(node, 'swarm', 'leave', '--force')

@@ -13,10 +13,10 @@ const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['curl'] } })
 const NODE = 'node1'
 const LOAD = { ...ADAPTIVE, perSecond: sized(15, 50) }
 const urls = ['192.168.56.11', '192.168.56.12'].map(address => `http://${address}:8080/`)
-/** It says that it is there long before it listens. */
+/** Its process starts long before it listens. */
 const slow = (word: string) => `sleep ${sized(2, 4)}; exec env WORD=${word} tapmesh whoami`
 
-lab.test('who listens late gets no connection before: scaled and updated under load', async t => {
+lab.test('a task gets no connection before it listens: scaled and updated under load', async t => {
   await lab.createNetwork('mynet', [NODE])
   const create = ['service', 'create', '--name', 'web', '--network', 'mynet', '--replicas', '2', '-p', '8080:80',
     '--update-monitor', '500ms', '--stop-grace-period', '5s', '--health-interval', '500ms', '--health-retries', '2',
@@ -52,7 +52,7 @@ lab.test('a task that is stopped by SIGSTOP is replaced, and gets nothing meanwh
     .find(({ id, state }) => id === victim!.id && state === 'failed')), { error: /^unhealthy/ })
 })
 
-lab.test('a daemon that starts anew goes on looking, and starts no task twice', async t => {
+lab.test('a restarted daemon resumes health checks, and starts no task twice', async t => {
   const before = (await untilRunning(lab, NODE, 'web', 4)).map(({ id }) => id).sort()
   await lab.daemon(NODE, 'restart')
   await untilWhole(lab)
@@ -63,7 +63,7 @@ lab.test('a daemon that starts anew goes on looking, and starts no task twice', 
     (await lab.task(NODE, own!.container!)).health?.status === 'healthy')
 })
 
-lab.test('one that never gets well is told, and the update is paused with the old tasks in service', async t => {
+lab.test('a task that never gets healthy is reported, and the update pauses with the old tasks in service', async t => {
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'service', 'update', '--health-cmd', 'echo bad; false',
     '--health-start-period', '0s', '--update-order', 'start-first', '--update-failure-action', 'pause', 'web')
   t.equal(code, 1)

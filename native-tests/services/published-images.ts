@@ -1,5 +1,5 @@
-// Small images with the names of those that people run, made in a host of the lab: one busybox, with
-// programs that behave like those of the image (stacks/programs).
+// Small substitutes for popular images, under the same names, built on a lab host: busybox plus programs that imitate
+// those of each image (stacks/programs).
 import { podmanWords } from '../harness/images.ts'
 import type { Lab } from '../harness/lab.ts'
 
@@ -11,7 +11,7 @@ const redis = { Cmd: ['redis-server'], Volumes: { '/data': {} }, WorkingDir: '/d
 const postgres = { Cmd: ['postgres'], Volumes: { '/var/lib/postgresql/data': {} }, StopSignal: 'SIGINT' }
 const prometheus = { Entrypoint: serve(9090, 'prometheus'), Volumes: { '/prometheus': {} }, WorkingDir: '/prometheus', User: 'nobody' }
 
-/** What each of them says in its configuration. */
+/** The configuration of each image. */
 const IMAGES = {
   'alpine': { Cmd: ['/bin/sh'] },
   'busybox:1.28.3': { Cmd: ['sh'] },
@@ -35,7 +35,7 @@ const IMAGES = {
   'voting/worker': { Cmd: ['worker'] },
 }
 
-/** Makes all of them in `host`, and pushes them to the registry of the lab. */
+/** Builds all the images on `host`, and pushes them to the lab's registry. */
 export async function pushPublishedImages(lab: Lab, host: string): Promise<void> {
   await lab.sh(host, `
     mkdir /run/base; cd /run/base; mkdir -p bin etc tmp data/db usr/bin usr/local/bin usr/share/nginx/html usr/share/packages

@@ -1,5 +1,5 @@
-// Servers that listen long after their process has begun: scaled, updated and moved to another node, and
-// each request is answered.
+// Servers that listen long after their process starts are scaled, updated and moved to another node, and every request
+// succeeds.
 // job: service-health
 import { sized } from '../../src/base/sizes.test-kit.ts'
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
@@ -12,13 +12,13 @@ import { until } from '../harness/wait.ts'
 
 /** Longer than READY_REST_MS, the shorter of the daemon's two waits. */
 const LATE_SECONDS = sized(12, 25)
-/** Of each service, by each way. */
+/** For each service and each path. */
 const PER_SECOND = sized(4, 20)
 const NODE = 'node1'
 const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ip'] } })
 
 const late = (word: string): string => `sleep ${LATE_SECONDS}; exec env WORD=${word} tapmesh whoami`
-/** How long a task may need says a check, a start period, or what tasks before it did. */
+/** The time that a task may need comes from a health check, a start period, or the start time of earlier tasks. */
 const SERVICES: Readonly<Record<string, string[]>> = {
   checked: ['-p', '8080:80', '--health-tcp', '80', '--update-order', 'start-first', '--update-parallelism', '4'],
   patient: ['-p', '8081:80', '--health-start-period', '5m', '--update-parallelism', '2'],
@@ -26,7 +26,7 @@ const SERVICES: Readonly<Record<string, string[]>> = {
 }
 const NAMES = Object.keys(SERVICES)
 
-/** A command that waits until the service has converged, which takes longer than others may. */
+/** Runs a command that waits for the service to converge, with a longer deadline than usual. */
 async function converge(node: string, ...words: string[]): Promise<string> {
   await untilEqual(lab)
   const running = lab.start(node, 'tapmesh', 'service', ...words)
@@ -58,7 +58,7 @@ async function bothWays(ports: readonly number[], names: readonly string[],
   return [outer, ...inner]
 }
 
-/** They need LATE_SECONDS, in which the first test has something else to look at. */
+/** They need LATE_SECONDS to start, during which the first test checks something else. */
 let created: Promise<string[]>
 
 lab.test('a task that SIGSTOP has stopped gets no connection after its check has failed', async t => {

@@ -1,5 +1,5 @@
-// Stack files of the kinds that people publish, and the first steps of tutorials as they are printed: both with
-// images under their usual names, small ones that the test makes.
+// Typical published stack files, and the first steps of tutorials as printed. Both use small images that the test
+// builds under the usual names.
 // job: service-images
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -32,12 +32,12 @@ async function untilPorts(...ports: number[]): Promise<void> {
   for (const port of ports) await untilSteered(lab, 'node2', port)
 }
 
-/** `edit` is a script for sed: who changes a stack changes its file. */
+/** `edit` is a sed script, because users change a stack by editing its file. */
 const deploy = (stack: string, { edit = '', words = '', variables = '' } = {}) =>
   lab.sh(NODE, `cd ${join(ROOT, 'native-tests', 'services', 'stacks', stack)}
     sed -E '${edit}' stack.yml | ${variables} tapmesh stack deploy ${words} -c - ${stack}`)
 
-/** All of a stack goes, but for its volumes; those go by hand. */
+/** Removing a stack removes everything except its volumes, which are removed separately. */
 async function remove(t: Test, stack: string, ...volumes: string[]): Promise<void> {
   await lab.tapmesh(NODE, 'stack', 'rm', stack)
   await until(`nothing of ${stack} is left`, async () => {
@@ -60,7 +60,7 @@ async function untilImage(name: string, image: string, count: number): Promise<v
   await untilConverged(lab, name, count, DEPLOYED_MS)
 }
 
-lab.test('images of the names that people use', async () => {
+lab.test('images with popular names', async () => {
   for (const node of lab.nodes) before.set(node, await kernelState(lab, node))
   await pushPublishedImages(lab, 'client')
 })
@@ -76,7 +76,7 @@ lab.test('a web application with its database and cache', async t => {
   t.match(await lab.tapmesh(NODE, 'stack', 'services', 'shop'), /shop_web .* 2\/2 +shop\/web:1\.0 +\*:8080->80\/tcp/)
   const [db] = await liveTasksOf(lab, NODE, 'shop_db')
   t.equal(await lab.tapmesh(db!.node!.name, 'exec', db!.container!, 'stat', '-c', '%a', '/run/secrets/db_password'), '400')
-  // Nobody outside reaches what is not published, and the inner network has no way out.
+  // Unpublished ports are unreachable from outside, and the internal network has no egress.
   t.notMatch(await lab.tapmesh(db!.node!.name, 'exec', db!.container!, 'ip', 'route'), 'default')
 
   const said = await deploy('shop', { variables: 'WEB_TAG=1.1', words: '--prune',
@@ -133,10 +133,10 @@ lab.test('votes go by a queue and a worker to a database', async t => {
   await remove(t, 'voting', 'voting_db-data')
 })
 
-/** What is typed, and what is then on the terminal. $ID is the task on this node of the service that is named in front. */
+/** A command and its expected terminal output. $ID is this node's task of the service named in the third element. */
 type Step = readonly [line: string, shows: RegExp, service?: string]
 
-/** What stood before it in a line of the terminal is gone. */
+/** Erases the current line of the terminal. */
 const ERASED = '\u001b[2K'
 /** A task that lost its slot: while other services change, two nodes may claim a slot at once. */
 const LOST_CLAIM = / Shutdown +(?:Starting|Draining|Shutdown)/
@@ -144,7 +144,7 @@ const ID_LINE = /^[0-9a-z]{25}$/m
 const CONVERGED = /verify: Service converged/
 /** Commands that show the effect of an earlier one, which may take time to reach a task or a server to listen. */
 const AWAITS_CHANGE = /^curl |\$ID (?:drill|nslookup|ping) /
-/** Each by another reader, all at the same time. */
+/** The tutorials run concurrently, as if by different readers. */
 const TUTORIALS: readonly (readonly Step[])[] = [
   [
     ['tapmesh network create --driver overlay go-demo', ID_LINE],
@@ -190,7 +190,7 @@ const TUTORIALS: readonly (readonly Step[])[] = [
   ],
 ]
 
-lab.test('what tutorials have is typed, and shows what they print', async t => {
+lab.test('the commands of tutorials print what the tutorials show', async t => {
   await Promise.all(TUTORIALS.map(async steps => {
     for (const [line, shows, service] of steps) {
       await untilEqual(lab)

@@ -52,7 +52,7 @@ lab.test('a stack of two services with networks, a volume, a config and a secret
   t.match(await tapmeshInSync(lab, 'node2', 'stack', 'ls'), /^shop +2$/m)
 })
 
-lab.test('deployed again it changes what is different, and nothing else', async t => {
+lab.test('a redeploy changes only what differs', async t => {
   const versions = async (): Promise<Record<string, number>> => Object.fromEntries(
     (await lab.client('node1').services()).map(({ name, version }) => [name, version]))
   const before = await versions()
@@ -97,7 +97,7 @@ lab.test('changed config and secret files are rolled out, and replicas stay if t
   t.equal((await lab.client('node1').service('shop_web')).spec.replicas, 3)
 })
 
-lab.test('what cannot be deployed whole leaves nothing', async t => {
+lab.test('a stack that cannot be deployed completely leaves nothing', async t => {
   await write(`services:
   first: {command: sleep 1000}
   second: {command: sleep 1000, ports: ["8080:80"]}`)
@@ -107,7 +107,7 @@ lab.test('what cannot be deployed whole leaves nothing', async t => {
   t.notMatch(await objectNames(), /other_/)
 })
 
-lab.test('it goes with all that it made, but for its volumes', async t => {
+lab.test('removing a stack removes all that it created, except its volumes', async t => {
   t.match(await lab.run('node1', 'tapmesh', 'stack', 'rm', 'shop'), { code: 0, stderr: '' })
   t.notMatch(await objectNames(), /shop_/)
   const volumes = await Promise.all(lab.nodes.map(node => lab.client(node).volumes()))

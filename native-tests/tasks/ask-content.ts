@@ -1,5 +1,5 @@
-// Asks a manager for a secret in the name of the node on which this runs, as its daemon does for a task,
-// and prints why it gets none: ask-content.ts NAME ADDRESS.
+// `ask-content.ts NAME ADDRESS` requests a secret from a manager with this node's identity, as its daemon does for a
+// task, and prints why the request is refused.
 import { systemClock } from '../../src/base/clock.ts'
 import { loadIdentity } from '../../src/cluster/identity/files.ts'
 import { RpcClient } from '../../src/cluster/rpc/client.ts'

@@ -1,5 +1,5 @@
-// Images as tasks and services: pulled, pinned, run upon layers of their own, updated without a lost request,
-// kept from podman's own cleaning, and told about when there are none. All come from a registry in the lab.
+// Images in tasks and services: pulled, pinned, run with a writable layer, updated without a lost request, protected
+// from podman's cleanup, and reported when missing. All come from a registry in the lab.
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { podmanWords, pushImage } from '../harness/images.ts'
@@ -23,7 +23,7 @@ let silentCreated: Promise<unknown>
 
 /** bcrypt of "secret". */
 const SECRET_HASH = '$2b$05$xlyuBPIxkbYY5N.CXHfom.zZaiJE8R3HPWWWB9kx/ErbRx4vwaEua'
-/** A registry that wants a password, and one that takes connections and never answers. */
+/** A registry that requires a password, and one that accepts connections and never responds. */
 const REGISTRIES = `cat >/run/closed.yml <<'YAML'
 version: 0.1
 storage: {filesystem: {rootdirectory: /var/lib/tapmesh-registry}}
@@ -44,7 +44,7 @@ lab.test('a registry with two images', async t => {
   }
   await until('the registries listen', async () =>
     (await lab.sh('client', 'ss -Hltn')).match(/:500[12] /g)?.length === 2)
-  // It takes long until such a registry is given up.
+  // Started early, because a pull from this registry takes long to time out.
   silentCreated = lab.start(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'silent', 'registry:5002/web:1').ended
   await pushImage(lab, NODE, 'web:1', { word: 'one', changes: ['ENV A=b', 'VOLUME /data', 'WORKDIR /www'] })
   await pushImage(lab, NODE, 'web:2', { word: 'two' })
@@ -52,7 +52,7 @@ lab.test('a registry with two images', async t => {
   t.match(await tapmesh('images'), /^REPOSITORY +TAG +IMAGE ID +CREATED +SIZE\nregistry:5000\/web +1 +[0-9a-f]{12} .* ago +[\d.]+MiB$/)
 })
 
-lab.test('a task sees the files, environment, folder and volumes of its image, and is filtered', async t => {
+lab.test('a task sees the files, environment, working directory and volumes of its image, and is filtered', async t => {
   const { stdout } = await run('-e', 'C=d', 'web:1', 'sh', '-c',
     'echo "$A $C $PWD $(id -u)"; cat /data/file; grep Seccomp: /proc/self/status; : >/www/mine; ls /www')
   t.equal(stdout, 'b d /www 0\nfirst\nSeccomp:\t2\nindex.html\nmine\n')
@@ -61,13 +61,13 @@ lab.test('a task sees the files, environment, folder and volumes of its image, a
   t.equal((await run('--read-only', 'web:1', 'sh', '-c', '(: >/www/a) 2>/dev/null || (: >/data/a) && echo data')).stdout, 'data\n')
   t.equal((await run('-u', 'web', 'web:1', 'id', '-un')).stdout, 'web\n')
   t.equal(await tapmesh('volume', 'ls', '-q'), '')
-  // A word that names a program of the host is one, as it always was.
+  // The name of a host program still runs that program.
   t.equal((await run('hostname')).code, 0)
   t.match(await run('--', 'web:1'),
     { code: 125, stderr: /"web:1": executable file not found in \$PATH; to run an image, omit the "--"/ })
 })
 
-lab.test('ten tasks on two nodes answer by VIP and published port', async t => {
+lab.test('ten tasks on two nodes respond through the VIP and the published port', async t => {
   await tapmesh('service', 'create', '-q', '--name', 'app', '--network', 'mynet', '--replicas', '10', '-p', '8080:80',
     '--stop-grace-period', '3s', '--update-monitor', '1s', 'web:1')
   const tasks = await untilRunning(lab, NODE, 'app', 10)
@@ -92,12 +92,12 @@ lab.test('an update to another image loses no request', async t => {
   t.equal((await serviceOf(lab, NODE, 'app')).update!.state, 'completed')
 })
 
-lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', async t => {
+lab.test('tasks keep running when podman cleans up, and when crun and the daemon are killed', async t => {
   // An empty default store: podman cannot open the machine's own through the lab's overlay.
   await lab.out(NODE, 'unshare', '--mount', 'sh', '-ec',
     'mkdir -p /var/lib/containers; mount -t tmpfs containers /var/lib/containers; podman system prune -af')
   await lab.out(NODE, ...podmanWords, 'system', 'prune', '-af')
-  // Not even somebody who means the store of the daemon takes their files away.
+  // Even a cleanup aimed at the daemon's own store does not remove their files.
   await lab.run(NODE, 'podman', '--root', '/var/lib/tapmesh/images/store', '--runroot', '/run/tapmesh/images',
     '--storage-driver', 'overlay', 'image', 'prune', '-af')
   await until('the tasks of the old image have ended', async () => (await lab.client(NODE).tasks())
@@ -121,7 +121,7 @@ lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', as
   t.match(await lab.run('node2', 'tapmesh', 'rmi', 'web:2'), { code: 1, stderr: /No such image|in use by "app\./ })
 })
 
-lab.test('bad input: service ps says in the words of Docker why there is no image, and others go on', async t => {
+lab.test("bad input: service ps explains a missing image in Docker's words, and other services continue", async t => {
   await pushImage(lab, NODE, 'arm:1', { architecture: 'arm64' })
   const rows: [name: string, image: string, says: RegExp][] = [
     ['absent', 'no-such:1', /^No such image: no-such:1$/],
@@ -148,7 +148,7 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
   t.notMatch(await lab.log(NODE), 'secret')
 })
 
-lab.test('two nodes pull at once, a pull that breaks off is taken up, and a full disk is told', async t => {
+lab.test('two nodes pull at once, an interrupted pull is retried, and a full disk is reported', async t => {
   await pushImage(lab, NODE, 'big:1', { ballast: 40 << 20 })
   const full = await lab.sh('node2', `used=$(df -k --output=used /var/lib/tapmesh | tail -n 1)
     mount -o remount,size=$((used + 20000))k /var/lib/tapmesh; tapmesh run --network mynet big:1 2>&1 || true
@@ -166,14 +166,14 @@ lab.test('two nodes pull at once, a pull that breaks off is taken up, and a full
   t.same(await pulling, ['registry:5000/big:1', 'registry:5000/big:1'])
 })
 
-lab.test('without podman it is said what to install', async t => {
+lab.test('without podman, the error names what to install', async t => {
   await lab.sh(NODE, 'mount --bind /dev/null "$(command -v podman)"')
   const answer = await run('web:1')
   t.match(answer, { code: 125, stderr: /^tapmesh: images require podman, .*; run `apt install podman crun`\n$/ })
   await lab.sh(NODE, 'umount "$(command -v podman)"')
 })
 
-lab.test('an image says how its tasks end, and how they are', async t => {
+lab.test("an image defines its tasks' stop signal and health check", async t => {
   const script = 'trap "exit 7" QUIT; touch /tmp/ready; while :; do sleep 0.1; done'
   await pushImage(lab, NODE, 'well:1', {
     changes: ['STOPSIGNAL SIGQUIT', `ENTRYPOINT ${JSON.stringify(['sh', '-c', script])}`],

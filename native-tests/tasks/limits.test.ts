@@ -1,4 +1,5 @@
-// Limits of tasks: the kernel keeps them, and who goes beyond one is ended, named, and harms nobody else.
+// Resource limits of tasks: the kernel enforces them, and a task that exceeds one is stopped and reported without
+// harming others.
 // job: containers 4
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
@@ -37,7 +38,7 @@ lab.test('a network and a root file system for tasks with limits', async t => {
   t.same(await groupsOf(NODE), [])
 })
 
-lab.test('half a processor is half a processor, in a root file system, too', async t => {
+lab.test('a limit of half a CPU holds, also in a root file system', async t => {
   await run('plain', '--cpus', '0.5', ...BURN)
   await run('boxed', '--limit-cpu', '0.5', ...BOX, ...BURN)
   await Promise.all(['plain', 'boxed'].map(async name => {
@@ -51,7 +52,7 @@ lab.test('half a processor is half a processor, in a root file system, too', asy
   t.same(await groupsOf(NODE), [])
 }, LIMITED)
 
-lab.test('a task that forks without end fills its own limit, and its neighbour forks on', async t => {
+lab.test('a task that forks endlessly reaches its own limit, and its neighbour can still fork', async t => {
   await run('neighbour', '--', 'sleep', '1000')
   await run('forks', '--pids-limit', '10', '--', 'sh', '-c', '(for n in $(seq 30); do sleep 1000 & done); exec sleep 1000')
   await until('it was refused one', async () => /fork/i.test(await output('forks')))
@@ -74,7 +75,7 @@ lab.test('a task has the default PID limit, unless it asks for none', async t =>
   await remove('usual', 'free')
 }, LIMITED)
 
-lab.test('commands beside a task count to its limits', async t => {
+lab.test('exec commands count toward the limits of their task', async t => {
   await run('full', '--pids-limit', '4', ...THREE)
   await until('it has forked', async () => await output('full') === 'forked')
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'exec', 'full', 'sh', '-c', 'sleep 0 & sleep 0 & wait')
@@ -89,7 +90,7 @@ lab.test('commands beside a task count to its limits', async t => {
   await remove('full', 'sick')
 }, LIMITED)
 
-lab.test('ulimits are those of the command, also where it is somebody else, or in a root file system', async t => {
+lab.test('ulimits apply to the command, also as another user or in a root file system', async t => {
   const look = ['--', 'sh', '-c', 'ulimit -Sn; ulimit -Hn; ulimit -c']
   const ulimits = ['--ulimit', 'nofile=1024:2048', '--ulimit', 'core=0']
   for (const [name, ...words] of [['plain'], ['user', '-u', 'nobody'], ['boxed', ...BOX]] as const) {
@@ -103,7 +104,7 @@ lab.test('ulimits are those of the command, also where it is somebody else, or i
   t.match(stderr, /nofile.*fs\.nr_open/)
 })
 
-lab.test('an update changes a limit, and 0 takes it back', async t => {
+lab.test('an update changes a limit, and 0 removes it', async t => {
   await lab.tapmesh(NODE, 'service', 'create', '--name', 'web', '--network', 'mynet', '--limit-pids', '50', '--limit-cpu', '0.5',
     '--ulimit', 'nofile=100', '--update-monitor', '100ms', '--stop-grace-period', '0s', '--', 'sh', '-c', 'ulimit -n; sleep 1000')
   const look = async () => {
@@ -127,7 +128,7 @@ lab.test('an update changes a limit, and 0 takes it back', async t => {
   await lab.client(NODE).removeService('web')
 }, LIMITED)
 
-lab.test('what no node has is said at once, and the tasks wait', async t => {
+lab.test('a request that no node can meet is reported at once, and the tasks wait', async t => {
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'big', '--reserve-memory', '64t', '--', 'sleep', '1000')
   t.equal(code, 0)
   t.match(stderr, /no node has 64 TiB of memory available/)
@@ -140,12 +141,12 @@ lab.test('what no node has is said at once, and the tasks wait', async t => {
   t.ok(Resources.MemoryBytes > 2 ** 20 && Resources.NanoCPUs >= 1e9)
 })
 
-lab.test('a daemon that is killed leaves the limits, and no group for ever', async t => {
+lab.test('limits survive a killed daemon, and no cgroup is leaked', async t => {
   await until('no group is left', async () => (await groupsOf(NODE)).length === 0)
   await run('kept', '--cpus', '0.5', '--pids-limit', '10', '--', 'sleep', '1000')
   const { cgroups, pid } = await lab.task(NODE, 'kept')
   for (const delayMs of [50, 100, 200, 400]) {
-    // It may have come to any line of the start when its daemon is killed.
+    // The daemon may be killed at any point of the task's start.
     const starting = lab.start(NODE, ...'tapmesh run -d --network mynet --pids-limit 10 -- sleep 1000'.split(' '))
     await pause(delayMs)
     await lab.daemon(NODE, 'kill')
@@ -160,7 +161,7 @@ lab.test('a daemon that is killed leaves the limits, and no group for ever', asy
   t.same(await groupsOf(NODE), [])
 }, LIMITED)
 
-lab.test('a host that cannot keep a limit refuses the task, and has others', async t => {
+lab.test('a host that cannot enforce a limit refuses the task, and runs others', async t => {
   await until('node2 has no task', async () => (await lab.client('node2').tasks()).length === 0)
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', 'mkdir /run/none; mount --bind /run/none /sys/fs/cgroup')
@@ -185,7 +186,7 @@ lab.test('a host that cannot keep a limit refuses the task, and has others', asy
   await untilWhole(lab)
 })
 
-/** It takes more and more memory. */
+/** Allocates memory without bound. */
 const GROW = ['--', 'tail', '/dev/zero']
 
 lab.test('a task over its memory is ended and named, and its neighbour does not notice', async t => {

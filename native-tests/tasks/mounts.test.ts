@@ -1,5 +1,5 @@
-// Mounts of tasks: files of the host, volumes and memory, for plain commands and in root file systems;
-// volumes that outlive tasks, and slots of services that stay where theirs are.
+// Bind, volume and tmpfs mounts, for plain commands and in root file systems; volumes that outlive tasks, and service
+// slots that stay on the node of their volume.
 // job: containers 3
 import type { Test } from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
@@ -16,18 +16,18 @@ const BOX = '/var/lib/box'
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
 const client = () => lab.client(NODE)
 const run = (...words: string[]) => lab.run(NODE, 'tapmesh', 'run', '--rm', '--network', 'mynet', ...words)
-/** What a shell in a task says, with these options of `run`. */
+/** The output of a shell script in a task started with these options of `run`. */
 async function said(options: readonly string[], script: string): Promise<string> {
   const { code, stdout, stderr } = await run(...options, '--', 'sh', '-c', script)
   if (code !== 0) throw new Error(`${options.join(' ')}: exit ${code}: ${stdout}${stderr}`)
   return stdout.trim()
 }
-/** Both kinds of tasks: what holds for one holds for the other. */
+/** Both kinds of tasks must behave the same. */
 const kinds: [name: string, options: string[]][] = [['plain', []], ['in a root file system', ['--rootfs', BOX]]]
 
 let before: KernelState
 
-lab.test('a place to look at', async t => {
+lab.test('a network and files to mount', async t => {
   await lab.createNetwork('mynet', [NODE])
   for (const node of lab.nodes) {
     await lab.sh(node, `mkdir -p ${BOX}/bin ${BOX}/etc ${BOX}/tmp ${BOX}/var/lib/srv/here ${BOX}/var/lib/opt/full /var/lib/srv/here /var/lib/srv/away /var/lib/opt/full
@@ -41,7 +41,7 @@ lab.test('a place to look at', async t => {
 })
 
 for (const [kind, options] of kinds) {
-  lab.test(`files and folders of the host, ${kind}`, async t => {
+  lab.test(`files and directories of the host, ${kind}`, async t => {
     const odd = 'type=bind,"src=/var/lib/srv/a, ""b"" ü",dst=/var/lib/srv/here'
     t.equal(await said([...options, '--mount', odd], 'cat /var/lib/srv/here/file; echo new >/var/lib/srv/here/new'), 'odd')
     t.equal(await lab.out(NODE, 'cat', '/var/lib/srv/a, "b" ü/new'), 'new\n')
@@ -56,17 +56,17 @@ for (const [kind, options] of kinds) {
       { code: 2, stderr: /\/var\/lib\/srv\/a\.conf is a file, but \/var\/lib\/srv\/here is not/ })
   })
 
-  lab.test(`mounts upon mounts, and memory, ${kind}`, async t => {
+  lab.test(`nested mounts and tmpfs, ${kind}`, async t => {
     const nested = ['--mount', 'type=bind,src=/var/lib/srv/away,dst=/var/lib/srv/here/deep/er', '--tmpfs', '/var/lib/srv/here:size=1m,mode=700',
       '-v', '/var/lib/srv/a.conf:/var/lib/srv/here/conf', '-w', '/var/lib/srv/here/deep/er']
     t.match(await said([...options, ...nested], 'cat file ../../conf; stat -c %a ../..; df -k ../.. | tail -n 1; pwd'),
       /^outside\non .*\n700\n.* 1024 .*\n\/var\/lib\/srv\/here\/deep\/er$/)
-    // What the first hides is the source of the second.
+    // The first mount hides the source of the second.
     t.equal(await said([...options, '--tmpfs', '/var/lib/srv', '--mount', 'type=bind,src=/var/lib/srv/away,dst=/var/lib/srv/x'],
       'cat /var/lib/srv/x/file; ls /var/lib/srv'), 'outside\nx')
   })
 
-  lab.test(`read-only, but for what is mounted, ${kind}`, async t => {
+  lab.test(`read-only except for the mounts, ${kind}`, async t => {
     const options2 = [...options, '--read-only', '--tmpfs', '/var/lib/srv/here', '-v', 'scratch:/var/lib/opt/full']
     t.equal(await said(options2, `for at in / /tmp /etc /var/lib/srv /var/lib/srv/here /var/lib/opt/full /dev/shm; do
       (: >$at/.try) 2>/dev/null && { echo $at; rm $at/.try; }; done; echo >/dev/null; test -s /etc/hosts`),
@@ -90,7 +90,7 @@ for (const [kind, options] of kinds) {
     t.same(await client().volumes(), [])
   })
 
-  lab.test(`volumes without a name go with their task, if it does, ${kind}`, async t => {
+  lab.test(`anonymous volumes are removed with their task, ${kind}`, async t => {
     await said([...options, '-v', '/var/lib/srv/here'], ': >/var/lib/srv/here/a')
     t.same(await client().volumes(), [])
     await tapmesh('run', '-d', '--name', 'one', '--network', 'mynet', ...options, '--mount', 'dst=/var/lib/srv/here', '--', 'true')
@@ -101,19 +101,19 @@ for (const [kind, options] of kinds) {
   })
 }
 
-lab.test('links of a root file system lead nowhere else', async t => {
+lab.test('symbolic links cannot escape from a root file system', async t => {
   t.equal(await said(['--rootfs', BOX, '--tmpfs', '/var/lib/srv/link/new'], ': >/var/lib/srv/away/new/a; ls /var/lib/srv/away'), 'new')
   t.equal(await lab.out(NODE, 'ls', '/var/lib/srv/away'), 'file\n')
   await lab.sh(NODE, `rm -r ${BOX}/var/lib/srv/away`)
 })
 
-lab.test('on the host nothing is made to mount upon', async t => {
+lab.test('no mount point is created on the host', async t => {
   t.equal(await said(['--tmpfs', '/var/lib/srv/none'], 'ls /var/lib/srv/away; ls -d /var/lib/srv/none'),
     'file\n/var/lib/srv/none')
   t.not((await lab.run(NODE, 'ls', '/var/lib/srv/none')).code, 0)
 })
 
-lab.test('a program may lie in a mount', async t => {
+lab.test('the program may be in a mount', async t => {
   await lab.sh(NODE, 'mkdir -p /var/lib/srv/tools; printf "#!/bin/sh\\necho works in \\$PWD" >/var/lib/srv/tools/own; chmod 755 /var/lib/srv/tools/own')
   for (const [kind, options] of kinds) {
     const { stdout } = await run(...options, '-v', '/var/lib/srv/tools:/var/lib/srv/here', '-w', '/var/lib/srv/here', '--', '/var/lib/srv/here/own')
@@ -160,7 +160,7 @@ lab.test('tasks share a tmpfs volume across a kill of the daemon, until the last
   await untilEqual(lab)
 })
 
-/** Waits until the one task of a service runs, and its volume says how many have begun with it. */
+/** Waits until the service's only task runs, and its volume has recorded `times` starts. */
 async function untilBegun(t: Test, name: string, times: number): Promise<void> {
   const text = await until(`${name} has begun ${times} times`, async () => {
     const [task] = await untilRunning(lab, NODE, name, 1)
@@ -190,7 +190,7 @@ lab.test('data of a service outlive an update and a restart of the daemon', asyn
   t.match(await tapmesh('service', 'inspect', '--pretty', 'db'), /Mounts:\n Target:\t\/var\/lib\/srv\/here\n  Source:\tdata-/)
 })
 
-lab.test('a slot waits for the node of its volume, and says so', async t => {
+lab.test('a slot waits for the node of its volume, and reports that', async t => {
   const [{ node }] = await liveTasksOf(lab, NODE, 'db') as [ServiceTaskView]
   const home = node!.name
   await client().updateNode(home, { availability: 'drain' })
@@ -221,7 +221,7 @@ lab.test('a source that one node lacks: refused there with the reason, started e
   await client().removeService('picky')
 })
 
-lab.test('a daemon that is killed while it fills a volume leaves none that counts as whole', async t => {
+lab.test('a daemon that is killed while it populates a volume leaves no partial volume', async t => {
   await lab.sh(NODE, `mkdir -p ${BOX}/var/lib/opt/much; cd ${BOX}/var/lib/opt/much; for n in $(seq 4000); do echo $n >$n; done`)
   // The watcher stops the daemon as soon as it copies, or has copied.
   const watcher = lab.start(NODE, 'sh', '-c', `cd /var/lib/tapmesh/volumes; echo ready

@@ -1,5 +1,5 @@
-// Secrets and configs: tasks read them as files, and they stand nowhere else. Gossip is in the clear here,
-// so that one can look into it.
+// Secrets and configs: tasks read them as files, and their content appears nowhere else. Gossip is unencrypted here, so
+// that the test can inspect it.
 import { createHash } from 'node:crypto'
 import type { Test } from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
@@ -12,7 +12,7 @@ import { until } from '../harness/wait.ts'
 const lab = useLab({ nodes: 3, peers: 'none', timers: { failureDetectionMultiplier: 3 },
   needs: { tools: ['curl', 'crun', 'tcpdump', 'tar', 'pgrep'], files: ['/bin/busybox'] } })
 const SEED = '192.168.56.11:7946'
-/** What a node looks for, a line each. It stands in memory and on no command line. */
+/** The patterns to search a node for, one per line. The file is in memory, and its content is on no command line. */
 const PATTERNS = '/run/patterns'
 /** The only worker. */
 const WORKER = 'node3'
@@ -23,7 +23,7 @@ const markers: string[] = []
 const captures: Tcpdump[] = []
 const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex')
 
-/** A secret that nobody can guess comes from a file in memory, which is gone before anybody looks. */
+/** Creates a random secret from a file in memory, which is removed before any search. */
 async function makeSecret(node: string, name: string): Promise<string> {
   const file = '/run/made'
   await lab.sh(node, `umask 077; head -c 24 /dev/urandom | base64 -w0 >${file}; tapmesh secret create -l app=db ${name} ${file}`)
@@ -33,18 +33,18 @@ async function makeSecret(node: string, name: string): Promise<string> {
   return marker
 }
 
-/** The one task of a service, when it runs. */
+/** Waits until the service's only task runs, and returns it. */
 async function taskOf(node: string, service: string): Promise<ServiceTaskView> {
   return (await untilRunning(lab, node, service, 1))[0]!
 }
 
-/** What a script says beside the task. */
+/** The output of a script run in the task with `exec`. */
 async function inTask(node: string, service: string, script: string): Promise<string> {
   const { container } = await taskOf(node, service)
   return lab.tapmesh(WORKER, 'exec', container!, '--', 'sh', '-c', script)
 }
 
-/** Where on a node a marker stands: in files that are newer than the lab, on command lines, in the log. */
+/** Where a marker appears on a node: in files newer than the lab, on command lines, or in the log. */
 async function placesOn(node: string): Promise<string[]> {
   const writing = lab.start(node, 'sh', '-c', `umask 077
     while read -r line && [ "$line" != end ]; do echo "$line"; done >${PATTERNS}`)
@@ -82,7 +82,7 @@ lab.test('two managers and a worker', async () => {
   await untilEqual(lab)
 })
 
-lab.test('a task on a worker reads what was made on a manager', async t => {
+lab.test('a task on a worker reads a secret created on a manager', async t => {
   const marker = await makeSecret('node1', 'db-password')
   await lab.sh('node1', 'printf "listen 80\\n" | tapmesh config create site.conf -')
   await untilEqual(lab)
@@ -108,7 +108,7 @@ lab.test('it is in no file, log, command line or gossip of any node', async t =>
     'on the host there is only what it is mounted upon')
 })
 
-lab.test('a daemon that starts anew leaves the files to their task', async t => {
+lab.test("a restarted daemon leaves a task's secret files in place", async t => {
   const { id } = await taskOf('node1', 'db')
   await lab.daemon(WORKER, 'restart')
   await untilWhole(lab)
@@ -117,7 +117,7 @@ lab.test('a daemon that starts anew leaves the files to their task', async t => 
   t.equal(await inTask('node1', 'db', 'sha256sum </run/secrets/db-password'), `${digestOf(markers[0]!)}  -`)
 })
 
-lab.test('the manager where it was made is gone, and another one serves it', async t => {
+lab.test('when the manager that created it is gone, another one serves it', async t => {
   await lab.daemon('node1', 'stop')
   await until('node2 knows', async () => (await lab.client('node2').node('node1')).status === 'Down')
   const { id } = await taskOf('node2', 'db')
@@ -126,7 +126,7 @@ lab.test('the manager where it was made is gone, and another one serves it', asy
   t.equal(await inTask('node2', 'db', 'sha256sum </run/secrets/db-password'), `${digestOf(markers[0]!)}  -`)
 })
 
-lab.test('one that is in use stays; one that took its place is read under the old name', async t => {
+lab.test('a secret in use cannot be removed, and its replacement is read under the old name', async t => {
   const refused = await lab.run('node2', 'tapmesh', 'secret', 'rm', 'db-password')
   t.equal(refused.code, 1)
   t.match(refused.stderr, /^tapmesh: secret "db-password" is in use by service db; /)
@@ -153,7 +153,7 @@ lab.test('a worker is given what its tasks use, and nothing else', async t => {
   t.match(stderr, /this node is a worker, and only managers can use secrets/)
 })
 
-lab.test('without a manager a task waits, and says for what', async t => {
+lab.test('without a manager a task waits, and reports why', async t => {
   const { container } = await taskOf('node2', 'db')
   for (const node of ['node1', 'node2']) await lab.daemon(node, 'stop')
   await lab.client(WORKER).killTask(container!)
@@ -177,7 +177,7 @@ lab.test('in a root file system, and for a single task of a manager', async t =>
   await isNowhere(t)
 })
 
-lab.test('what a task has goes with it', async t => {
+lab.test("a task's secrets are removed with it", async t => {
   await lab.client('node2').removeService('db')
   await until('its places are gone', async () =>
     (await lab.sh(WORKER, 'ls -d /run/secrets /etc/tapmesh-site.conf 2>/dev/null || :')) === '')

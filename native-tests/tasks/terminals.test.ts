@@ -1,4 +1,4 @@
-// Terminals and stdin of tasks, driven through a pseudo terminal as by a person.
+// Terminals and stdin of tasks, driven through a pseudo-terminal as a user would.
 // job: task-io
 import { join } from 'node:path'
 import { sized } from '../../src/base/sizes.test-kit.ts'
@@ -15,7 +15,7 @@ const LEAVE = '\u0010\u0011'
 type Step = [name: 'see' | 'type' | 'signal' | 'run', text: string] | ['resize', rows: number, columns: number] | ['end']
 type Seen = { exitCode: number | null; output: string; isRestored: boolean }
 
-/** A program of its own says that it is there: a shell may miss a key between two of its commands. */
+/** A separate program signals that it runs, because a shell may miss a key between two of its commands. */
 const INTERRUPTED: Step[] = [['type', `sh -c 'echo g\${X}o; exec sleep 1000'\r`], ['see', 'go\r'], ['type', CTRL_C]]
 
 const RESIZED: Step[] = [['type', `until stty size | grep '4[0] 90'; do sleep 0.1; done\r`], ['see', '40 90\r']]
@@ -50,7 +50,7 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
     t.equal(await lab.tapmesh(NODE, 'ps', '-q'), '')
   })
 
-  lab.test(`run -i: a pipe ${place} takes any amount, and passes on its end`, async t => {
+  lab.test(`run -i: a pipe ${place} carries any amount of data, and forwards EOF`, async t => {
     await lab.sh(NODE, `test -e /var/lib/tty-much || head -c ${sized(4, 40)}MB /dev/urandom >/var/lib/tty-much`)
     const run = `tapmesh run -i --rm ${[...IN, ...words].join(' ')}`
     t.equal(await lab.sh(NODE, `echo hi | ${run} -- cat`), 'hi\n')
@@ -62,7 +62,7 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
   })
 }
 
-lab.test('programs for the whole screen work', async t => {
+lab.test('full-screen programs work', async t => {
   const { exitCode } = await atTerminal([
     ['see', '~'], ['type', 'ia line\u001b:w! /var/lib/tty-written\r'], ['see', 'written'], ['type', ':q\r'], ['end'],
   ], 'run', '-it', '--rm', ...IN, '--', 'vi', '/var/lib/tty-written')
@@ -75,7 +75,7 @@ lab.test('programs for the whole screen work', async t => {
   t.notMatch(output, /\n500\r/)
 })
 
-lab.test('one leaves by keys and comes back, also after the daemon was killed; the log has it all', async t => {
+lab.test('a client detaches by keys and reattaches, also after the daemon was killed; the log is complete', async t => {
   const left = await atTerminal([['see', '# '], ['type', 'X=5\r'], ['see', '# '], ['type', LEAVE], ['end']],
     'run', '-it', '--name', 'shell', ...IN, '--', 'sh')
   t.match(left, { exitCode: 0, isRestored: true })
@@ -95,7 +95,7 @@ lab.test('one leaves by keys and comes back, also after the daemon was killed; t
   await remove('shell')
 })
 
-lab.test('what is written while no daemon is there waits, and is in the log: also that of an ended task', async t => {
+lab.test('output written while the daemon is down reaches the log, even if the task has exited', async t => {
   const write = 'cat; seq 4000; echo end'
   const gate = 'until test -e /var/lib/tty-go; do sleep 0.1; done'
   await lab.tapmesh(NODE, 'run', '-di', '--name', 'pipe', ...IN, '--', 'sh', '-c',
@@ -118,7 +118,7 @@ lab.test('what is written while no daemon is there waits, and is in the log: als
   await remove('pipe', 'tty', 'long')
 })
 
-lab.test('two at once see and type the same; a third looks on', async t => {
+lab.test('two clients share input and output, and a third only watches', async t => {
   // The prompt appears once both clients have received output.
   await lab.tapmesh(NODE, 'run', '-dit', '--name', 'shell', ...IN, '--', 'sh', '-c',
     'until test -e /run/tty-other && test -e /run/tty-looks; do echo waiting; sleep 0.1; done; exec sh')
@@ -151,14 +151,14 @@ lab.test('a client that is killed, and a daemon that stops, leave the task alone
     await lab.sh(NODE, 'cat /proc/[0-9]*/cmdline 2>/dev/null | tr "\\0" " "')))
 })
 
-lab.test('Ctrl-C reaches a program that writes all the time, and the daemon goes on answering', async t => {
+lab.test('Ctrl-C reaches a program that writes constantly, and the daemon stays responsive', async t => {
   const { exitCode, output } = await atTerminal([['see', '(?s)\\A.{100001}'], ['see', 'many words\r\nmany words'],
     ['run', 'tapmesh status'], ['type', CTRL_C], ['end']], 'run', '-it', '--rm', ...IN, '--', 'yes', 'many words')
   t.equal(exitCode, 130)
   t.ok(output.length > 100_000)
 })
 
-lab.test('without a terminal of ours', async t => {
+lab.test('when the client has no terminal', async t => {
   const refused = await lab.run(NODE, 'tapmesh', 'run', '-it', ...IN, '--', 'true')
   t.match(refused, { code: 1, stderr: /the input device is not a TTY/ })
   t.equal(await lab.sh(NODE, `tapmesh run -t --rm ${IN.join(' ')} -- sh -c 'test -t 1 && stty size'`), '0 0\r\n')
@@ -168,7 +168,7 @@ lab.test('without a terminal of ours', async t => {
     { code: 2, stderr: /--detach-keys "hey"/ })
 })
 
-lab.test('exec has the user, folder and environment of its task, and nothing of our shell', async t => {
+lab.test("exec has the user, directory and environment of its task, and nothing from the caller's shell", async t => {
   const own = ['-e', 'WORD=a b', '-w', '/usr', '-u', 'nobody']
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'plain', ...own, ...IN, '--', 'sleep', '1000')
   await lab.sh(NODE, 'mkdir -p /var/lib/box/usr /var/lib/box/etc; grep nobody /etc/passwd >/var/lib/box/etc/passwd')
@@ -187,7 +187,7 @@ lab.test('exec has the user, folder and environment of its task, and nothing of 
     lab.run(NODE, 'test', '-e', '/var/lib/tty-in-background').then(({ code }) => code === 0))
 })
 
-lab.test('exec -it is a terminal of its own, that one leaves and that ends with who is killed', async t => {
+lab.test('exec -it has its own terminal, supports detaching, and ends when its client is killed', async t => {
   for (const task of ['plain', 'boxed']) {
     const { exitCode, isRestored } = await atTerminal([
       ['see', '[#$] '], ['type', 'tty; stty size; echo $WORD\r'], ['see', '/dev/pts/\\d+\r\n33 101\r\na b'],
@@ -209,7 +209,7 @@ lab.test('exec -it is a terminal of its own, that one leaves and that ends with 
   await remove('plain', 'boxed')
 })
 
-lab.test('what crun has not read when a command ends is shown as it was written', async t => {
+lab.test('output that crun has not read when a command ends is shown unchanged', async t => {
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'boxed', ...IN, ...BOX, '--', 'sleep', '1000')
   await until('crun has created the container', async () =>
     (await lab.run(NODE, 'tapmesh', 'exec', 'boxed', 'sh', '-c', ':')).code === 0)

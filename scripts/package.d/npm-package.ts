@@ -1,7 +1,6 @@
-// What makes a folder with dist/ a package for npm: npm-package.ts DIRECTORY writes its package.json,
-// and puts the two native packages in, compiled. So neither a compiler nor an installation script is
-// needed where it is installed, and they have the headers with which they compile (an override of
-// ours holds in our own tree only).
+// `npm-package.ts DIRECTORY` turns a directory with dist/ into an npm package: it writes package.json and bundles the
+// two native packages, already compiled. So an installation needs neither a compiler nor an install script. They also
+// get the headers that they compile with, because the override in this package.json applies only to this tree.
 import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
@@ -10,11 +9,11 @@ type Manifest = Record<string, unknown> & { dependencies?: Record<string, string
 const ROOT = join(import.meta.dirname, '..', '..')
 const MODULES = join(ROOT, 'node_modules')
 const HEADERS = 'nan'
-/** Native packages, each with what its compiler has made. */
+/** The native packages, each with its compiled addon. */
 const NATIVE = { 'cap': 'build/Release/cap.node', 'raw-socket': 'build/Release/raw.node' }
-/** What of a native package is read when it runs, or when another machine compiles it. */
+/** The files of a native package that are needed to run it, or to compile it on another machine. */
 const KEPT = /^(?:(?:lib|src)\/[^/]+|[^/]+\.(?:js|h|gyp)|licen[cs]e[^/]*)$/i
-/** Of our package.json; the rest is for those who work on tapmesh. */
+/** The fields copied from package.json; the others are only for development. */
 const FIELDS = ['name', 'version', 'description', 'license', 'private', 'type', 'exports', 'bin',
   'engines', 'dependencies', 'optionalDependencies']
 
@@ -44,7 +43,7 @@ function write(folder: string, manifest: Manifest): void {
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
 }
 
-/** It is compiled where it is installed only if that is another kind of machine. */
+/** The addon is compiled during installation only on another architecture. */
 function putNative(name: string, addon: string): void {
   const headers = manifestOf(join(MODULES, HEADERS))['version'] as string
   const isThere = `process.exit(process.arch === '${process.arch}' ? 0 : 1)`

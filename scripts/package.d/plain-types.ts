@@ -1,20 +1,20 @@
-// Declarations as people read them. Where a type is inferred from a zod schema, the compiler declares
-// that schema; here the type itself is written out, and what the schema says of a field stands at it.
+// Makes type declarations readable. For a type inferred from a zod schema, the compiler declares the schema; this file
+// writes out the type itself, with each field's description as a comment.
 import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
 
 type Schema = z.core.JSONSchema.JSONSchema
 /** Declarations by the path of their module below src/: "api/client.ts". */
 type Declared = Map<string, string>
-/** How a schema with an id is called where it stands. */
+/** The type name of the schema with this ID, in the file being written. */
 type NameOf = (id: string) => string | undefined
 
 const INFERRED = /\bz\.(input|output)<typeof (\w+)>/g
-/** Of an interface that has nothing but an inferred type, or a type that is one. */
+/** Matches an interface that only extends an inferred type, or an alias of such a type. */
 const NAMED = /^export (?:interface (\w+) extends|type (\w+) =) z\.output<typeof (\w+)>/gm
 const FROM_MODULE = /^(?:import|export)(?: type)? \{([^}]*)\} from '(\.[^']*)'/gm
 
-/** @param root folder of the modules */
+/** @param root the directory of the modules */
 export async function writeTypesOut(declared: Declared, root: string): Promise<void> {
   const modules = new Map<string, Record<string, unknown>>()
   const places = new Map<string, { file: string; name: string }>()
@@ -64,7 +64,7 @@ function withoutUnusedSchemas(types: string, isImported: (name: string) => boole
   return /\bz\./.test(rest) ? rest : rest.replace(/^import \{ z \} from 'zod';\n/m, '')
 }
 
-/** Undefined when only the compiler can tell what it is: the outcome of a function. */
+/** Returns undefined if only the compiler can determine the type, as for the result of a transform. */
 function typeText(schema: z.ZodType, io: 'input' | 'output', nameOf: NameOf): string | undefined {
   let made: Schema
   try {
@@ -73,7 +73,7 @@ function typeText(schema: z.ZodType, io: 'input' | 'output', nameOf: NameOf): st
     return undefined
   }
   const shapes = made.$defs ?? {}
-  // One that has an id is only referred to there.
+  // For a schema with an ID, the top level is only a reference.
   return textOf(made.$ref === undefined ? made : shapes[idOf(made.$ref)]!, shapes, nameOf, '')
 }
 

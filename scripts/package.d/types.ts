@@ -1,5 +1,5 @@
-// Writes the types of the library export "./client" beside its JavaScript: types.ts DIRECTORY. Of
-// what the compiler declares only the files are kept that the client's own types lead to.
+// `types.ts DIRECTORY` writes the types of the library export "./client" beside its JavaScript. Of the compiler's
+// declaration files, it keeps only those that the client's types refer to.
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +10,7 @@ const ROOT = join(import.meta.dirname, '..', '..')
 const COMPILER = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc')
 const COMPILER_TIMEOUT_MS = 300_000
 const ENTRY = 'api/client.ts'
-/** A module of ours, as declarations name it. */
+/** A relative module path in a declaration. */
 const MODULE = /(['"])(\.\.?\/[^'"\n]*)\.ts\1/g
 
 const target = process.argv[2]
@@ -34,7 +34,7 @@ try {
   rmSync(declared, { recursive: true, force: true })
 }
 
-/** @throws Error with what the compiler says */
+/** @throws Error with the compiler's output */
 function declare(outDir: string): void {
   const config = join(outDir, 'tsconfig.json')
   writeFileSync(config, JSON.stringify({

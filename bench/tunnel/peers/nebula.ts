@@ -1,4 +1,4 @@
-// Nebula with its usual cipher, AES-256-GCM, and as large an MTU as the underlay takes.
+// Nebula with its default cipher, AES-256-GCM, and the largest MTU that the underlay allows.
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { fileIn, type Host } from '../../common/hosts.ts'
 import { firstMatch } from '../../common/machine.ts'
