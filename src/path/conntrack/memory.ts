@@ -53,6 +53,8 @@ export const STATE_RETIRED = 0x4000
 export const STATE_BRIEF = 0x8
 /** A bit of FLOW_STATE: the flow is no longer brief, so its owner must move it. */
 export const STATE_CONTINUED = 0x1000
+/** A bit of FLOW_STATE: FLOW_VIRTUAL is the node that relays the client. Flows of 0.3.0 lack it. */
+export const STATE_RELAYED = 0x2000
 /** What leads to the next row in the chain of each key; of a free row, the next free one. */
 export const FLOW_NEXT = 11
 export const FLOW_NEXT_REPLY = 12

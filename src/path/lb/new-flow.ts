@@ -7,8 +7,8 @@ import { storeAddresses } from '../conntrack/addresses.ts'
 import { STATE_FIRST_DATAGRAM } from '../conntrack/datagrams.ts'
 import { isUsedDirectly } from '../conntrack/direct.ts'
 import {
-  FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL,
-  KIND_IPV6, KIND_TRANSLATED, PHASE_DATAGRAMS, PHASE_OPENING, protocolOf,
+  FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE,
+  FLOW_VIRTUAL, KIND_IPV6, KIND_TRANSLATED, PHASE_DATAGRAMS, PHASE_OPENING, protocolOf, STATE_RELAYED,
 } from '../conntrack/memory.ts'
 import {
   enterFlow, flowWord, NO_FLOW, removeFlow, ROW_MASK, takeRow,
@@ -184,6 +184,8 @@ function takeOver(plane: Plane, network: number, kind: number, backend: number, 
   const { flows, tables } = plane
   const flow = findByReply(plane, kind, backend, source, ports, 0)
   if (flow === NO_FLOW) return
-  if (findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) < 0) return
-  if (flowWord(flows, flow, FLOW_CLIENT) === source) discardFlow(flows, flow, plane.nowSeconds)
+  // The other node has no station once it is down.
+  const isRelayed = (flowWord(flows, flow, FLOW_STATE) & STATE_RELAYED) !== 0
+    || findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) >= 0
+  if (isRelayed && flowWord(flows, flow, FLOW_CLIENT) === source) discardFlow(flows, flow, plane.nowSeconds)
 }

@@ -433,6 +433,36 @@ test('by maglev a connection goes on when its client is led to another node', t 
   t.true(Math.min(...counts) > 0, counts.join(' '))
 })
 
+test('a connection that a dead node has relayed continues through the node of its task', t => {
+  const { lab, two, host, otherHost, there } = ingressLab({ isPreserving: true }, [1], { scheduler: 'maglev' })
+  host.send(syn(host))
+  lab.run()
+  const [first] = there.takeAll()
+  two.rows.remotes = []
+  two.adopt()
+  answer(there, first!, SYN | ACK, GATEWAY)
+  lab.run()
+  t.deepEqual([otherHost.takeAll(), two.drops()], [[], { no_vtep: 1 }], 'no reply leaves from an ingress address')
+  otherHost.send(syn(otherHost, 5000, CLIENT, NODE, ACK))
+  lab.run()
+  t.deepEqual(there.takeAll().map(plain), [plain(first!)], 'the task sees the same port')
+  answer(there, first!, ACK, GATEWAY)
+  lab.run()
+  t.deepEqual(otherHost.takeAll().map(plain), [`${NODE}:8080 > 198.51.100.9:5000`])
+})
+
+test('a reset at a node that has no flow for it moves no connection, and is not answered', t => {
+  const { lab, host, otherHost, here } = ingressLab({ isPreserving: true }, [0], { scheduler: 'maglev' })
+  host.send(syn(host))
+  lab.run()
+  const [first] = here.takeAll()
+  otherHost.send(syn(otherHost, 5000, CLIENT, '192.168.56.20', RST))
+  lab.run()
+  answer(here, first!, SYN | ACK, GATEWAY)
+  lab.run()
+  t.deepEqual([here, otherHost, host].map(end => end.takeAll().length), [0, 0, 1])
+})
+
 test('a task that sees the node knows nothing of a connection that another node had', t => {
   const { lab, host, otherHost, there } = ingressLab({}, [1], { scheduler: 'maglev' })
   host.send(syn(host))

@@ -16,7 +16,7 @@ import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header } from '../../wire/ipv6.ts'
 import { ICMP_ERROR_BYTES_MAX } from '../../wire/translate-icmp.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
-import { FLOW_VIRTUAL } from '../conntrack/memory.ts'
+import { FLOW_STATE, FLOW_VIRTUAL, STATE_RELAYED } from '../conntrack/memory.ts'
 import { findReply6, flowWord, isTranslated } from '../conntrack/table.ts'
 import {
   COUNT_MLD_SUPPRESSED, DROP_CLIENT_NOT_ALLOWED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP,
@@ -207,6 +207,7 @@ function answerToClient(plane: Plane, network: number): void {
   // Where another node was asked, the flow has that node's address: see noteClient().
   const station = findStationByAddress(tables, network, frame.answerSource)
   if (station < 0) {
+    if ((flowWord(plane.flows, frame.flow, FLOW_STATE) & STATE_RELAYED) !== 0) return drop(plane, DROP_NO_VTEP)
     // Its kernel has sent it to the gateway.
     writeMac(view, frame.at, portWord(tables, tables.hostSlot, PORT_MAC_HIGH),
       portWord(tables, tables.hostSlot, PORT_MAC_LOW))

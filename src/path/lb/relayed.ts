@@ -7,7 +7,7 @@ import { swapPorts } from '../../wire/rewrite.ts'
 import { isInitialSyn, tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
 import { STATE_FIRST_DATAGRAM, trackDatagram } from '../conntrack/datagrams.ts'
-import { FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_VIRTUAL, PHASE_OPENING } from '../conntrack/memory.ts'
+import { FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_VIRTUAL, PHASE_OPENING, STATE_RELAYED } from '../conntrack/memory.ts'
 import { flowWord, NO_FLOW } from '../conntrack/table.ts'
 import { discardFlow, isFlowOver, STATE_IN_MIDDLE, trackForward } from '../conntrack/tracking.ts'
 import { STATION_ADDRESS } from '../fib/image.ts'
@@ -85,7 +85,7 @@ function beginRelayed(plane: Plane, network: number, kind: number, backend: numb
     }
     const state = frame.portedProtocol === PROTOCOL_UDP ? STATE_FIRST_DATAGRAM
       : isStart ? PHASE_OPENING : STATE_IN_MIDDLE
-    return addFlow(plane, kind, client, node, backend, client, ports, state)
+    return addFlow(plane, kind, client, node, backend, client, ports, state | STATE_RELAYED)
   }
   return NO_FLOW
 }
