@@ -2,7 +2,8 @@ import { readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { buffer, json } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
-import { filters, swarmLab } from './docker.test-kit.ts'
+import { lanHosts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
+import { dockerLab, filters, swarmLab } from './docker.test-kit.ts'
 import { encodeFrames } from './streams.ts'
 
 const Image = 'app:1'
@@ -22,6 +23,21 @@ async function containerLab(t: ExecutionContext) {
     actions: () => control.events.history().filter(one => one.type === 'container').map(one => one.action).join(' '),
   }
 }
+
+test('a port on a floating address gives a warning', async t => {
+  const { address, client, control, docker } = await dockerLab(t)
+  lanHosts.add(address)
+  t.teardown(() => lanHosts.delete(address))
+  await client.initCluster({})
+  await control.tasks.images.pull(Image)
+  const create = () => client.createFloatingAddress({ address: '192.0.3.1' }).then(() => true, () => false)
+  await until(create, 'the daemon has seen the LAN, and accepts the address')
+  const warnings = async (name: string, HostIp: string) =>
+    (await docker.post(`/containers/create?name=${name}`,
+      { Image, HostConfig: { PortBindings: { '80/tcp': [{ HostIp, HostPort: '500' }] } } })).Warnings.join()
+  t.regex(await warnings('floats', '192.0.3.1'), /192\.0\.3\.1 is a floating address: .* only while this node/)
+  t.notRegex(await warnings('stays', '127.0.0.1'), /floating/)
+})
 
 test('a container keeps its ID, volumes and log over its runs, and has an address only during them', async t => {
   const { actions, client, create, docker, inspect, processOf, status } = await containerLab(t)

@@ -47,6 +47,7 @@ async function create({ body, control, query }: Context): Promise<object> {
       `published ports are discarded: the container ${spec.hostNetwork ? 'uses the host network' : 'has no egress'}`,
     )
   }
+  warnings.push(...control.containers.floatingWarnings(settings))
   const task = await control.containers.create({ ...spec, name }, settings)
   return { Id: task.id,
     Warnings: [...warnings, ...control.containers.socketWarnings(task, spec.dockerApi !== undefined)] }

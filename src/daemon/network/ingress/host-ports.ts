@@ -2,6 +2,8 @@
 // that none of them is published: where a program has it the node could not serve it.
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
+import { shortList } from '../../../cluster/services/placement/minority.ts'
+import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import { accepts, perFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { heldPorts, programsInTurns } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -26,8 +28,7 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
       const isThere = part.hostIp === undefined || isLoopback(part)
         || localAddressesOf(records.nodes.get(id)).includes(part.hostIp)
       if (hidden || id === self || !isThere) continue
-      const found = ports.find(({ family, port, protocol }) =>
-        port === part.published && protocol === part.protocol && (family === undefined || accepts(part, family)))
+      const found = ports.find(held => isSamePort(held, part))
       if (found !== undefined) throw portInUse(part, records.nodes.get(id)?.name ?? 'another node', found.program, [wanted])
     }
   }
@@ -42,6 +43,31 @@ export function unservedAddresses(records: ClusterRecords, ports: readonly Steer
     translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
       : `no node advertises ${address}: ports published on it are reachable only while a node has that address; `
         + `to make it a floating address, run \`tapmesh address create ${address}\``)
+}
+
+/**
+ * Warnings about ports on floating addresses that a program has on a node that may hold the address. They are not
+ * refused like those of checkElsewhere(): the other nodes serve them, and the rows do not tell on which address a
+ * program listens. A name server on a floating address, for example, works beside systemd-resolved on 127.0.0.53.
+ */
+export function floatingConflicts(records: ClusterRecords, wanted: readonly Steered[]): string[] {
+  return [...Map.groupBy(wanted, ({ hostIp }) => hostIp ?? '')].flatMap(([address, ports]) => {
+    const row = records.floating.get(address)
+    if (row === undefined) return []
+    const conflicts = [...records.facts.nodes.values()].flatMap(node => {
+      if (!node.isAlive || !meetsAll(row.constraints, node)) return []
+      const held = records.ports.get(node.id)?.ports.find(one => ports.some(port => isSamePort(one, port)))
+      return held === undefined ? [] : `${held.port}/${held.protocol} on ${node.name} by ${held.program}`
+    })
+    return conflicts.length === 0 ? []
+      : `ports of floating address ${address} are in use: ${shortList(conflicts.sort())}; unless the program listens `
+        + 'only on other addresses, its node cannot serve the port: stop the program, or exclude the node with '
+        + '`tapmesh address update --constraint-add`'
+  })
+}
+
+function isSamePort({ family, port, protocol }: PortsRow['ports'][number], wanted: Steered): boolean {
+  return port === wanted.published && protocol === wanted.protocol && (family === undefined || accepts(wanted, family))
 }
 
 export class HostPorts {

@@ -1,11 +1,14 @@
 // Ports that are published on one address of the nodes.
 import test from 'ava'
+import { floatingKey } from '../../../cluster/floating/rows.ts'
 import { serviceIdOf } from '../../../cluster/services/rows.ts'
+import { storedConstraint } from '../../../cluster/services/spec/constraints.ts'
 import { conflictProblems } from '../../diagnostics/doctor/checks/ports.ts'
 import { Directory } from '../../network/directory/directory.ts'
 import { unservedAddresses } from '../../network/ingress/host-ports.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { portConflictsOf } from '../../store/records/facts.ts'
+import { TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { bench, INGRESS, input, port } from './services.test-kit.ts'
 
 const LOOPBACK = { hostIp: '127.0.0.1' }
@@ -48,6 +51,19 @@ test('a program on another node does not block a port on the address of this one
   const { services } = bench()
   await t.throwsAsync(services.create(input({ ports: [port(25, 25, { hostIp: '192.168.56.12' })] })), { message: /smtpd/ })
   await t.notThrowsAsync(services.create(input({ ports: [port(25, 25, { hostIp: '192.168.56.11' })] })))
+})
+
+test('a program on a node that may hold a floating address gives a warning for a port on that address', async t => {
+  const address = '192.168.56.20'
+  const warnings = async (constraints: string[], published: number, protocol = 'tcp') => {
+    const { put, services } = bench()
+    put(TABLE_CLUSTER, floatingKey(address), { constraints: constraints.map(storedConstraint), createdAt: 0, updatedAt: 0 })
+    return (await services.create(input({ ports: [port(published, 80, { hostIp: address, protocol })] }))).pending.join()
+  }
+  t.regex(await warnings([], 25), /^ports of floating address 192\.168\.56\.20 are in use: 25\/tcp on node2 by smtpd /)
+  t.is(await warnings(['node.hostname!=node2'], 25), '')
+  t.is(await warnings([], 26), '')
+  t.is(await warnings([], 25, 'udp'), '')
 })
 
 test('a port is removed only from the address that is named', async t => {

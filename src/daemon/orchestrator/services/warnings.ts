@@ -15,7 +15,7 @@ import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { labelWarnings } from '../../../cluster/services/spec/labels.ts'
 import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
 import { publishedAddressWarnings } from '../../../cluster/services/spec/published-addresses.ts'
-import { unservedAddresses } from '../../network/ingress/host-ports.ts'
+import { floatingConflicts, unservedAddresses } from '../../network/ingress/host-ports.ts'
 import { hostGatewayWarnings } from '../../runtime/tasks/host-gateway.ts'
 import { nodeFacts } from '../../store/records/facts.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
@@ -30,6 +30,7 @@ export function warningsOf(records: ClusterRecords, spec: ServiceSpec, before?: 
     ...labelWarnings('service', { ...spec.task, labels: spec.labels }),
     ...publishedAddressWarnings(spec.labels, spec.task.hostNetwork === true),
     ...unservedAddresses(records, spec.ports),
+    ...floatingConflicts(records, spec.ports),
     ...lostAddressWarnings(spec, before, records.networks),
     ...hostGatewayWarnings(spec, records.networks),
     ...mountWarnings(spec.task.mounts),

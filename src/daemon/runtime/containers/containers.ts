@@ -107,6 +107,15 @@ export class Containers {
     ]
   }
 
+  /** A container's ports stay on its node, and a floating address does not. */
+  floatingWarnings({ ports }: ContainerSettings): string[] {
+    const addresses = new Set(ports.flatMap(({ hostIp }) => hostIp ?? []))
+    return [...addresses].filter(address => this.#parts.state.link?.records.floating.has(address)).map(address =>
+      `${address} is a floating address: the container's ports on it work only while this node holds it; to serve `
+      + 'them from every holder, publish them with a service'
+    )
+  }
+
   /** Whether a container on these networks gets egress, which its published ports need. */
   hasEgress({ isIsolated, networks: wanted }: ContainerSettings): boolean {
     const { egress, networks } = this.#parts
