@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""lan-client.py DEVICE GAP_MS TIMEOUT_MS PORT ADDRESS...
+"""lan-client.py [--http] DEVICE GAP_MS TIMEOUT_MS PORT ADDRESS...
 
 A client on the LAN of an echo server. For each address, until it is stopped:
 - it opens a connection every GAP_MS, and prints "ok|failed ADDRESS BEGAN_MS ENDED_MS";
 - it keeps one connection to PORT + 1 busy, and prints "alive|broken ADDRESS BEGAN_MS ENDED_MS";
 - it broadcasts a request for the address's MAC every GAP_MS, so a capture shows each host that would answer. The
   requests have another MAC as their source, so the replies do not update this host's neighbor table.
-DEVICE "-" leaves out the last two.
+DEVICE "-" leaves out the last two. With --http, the server is a web server, and each connection must get status 200.
 """
 import asyncio
 import socket
@@ -15,6 +15,9 @@ import sys
 import time
 
 MAC = bytes.fromhex("02000000fa11")
+is_http = sys.argv[1] == "--http"
+if is_http:
+    del sys.argv[1]
 device, gap, timeout, port = sys.argv[1], int(sys.argv[2]) / 1000, int(sys.argv[3]) / 1000, int(sys.argv[4])
 
 
@@ -40,10 +43,16 @@ async def echo(reader, writer):
         raise ConnectionError("no echo")
 
 
+async def get(reader, writer):
+    writer.write(b"GET / HTTP/1.0\r\n\r\n")
+    if (await reader.read()).split(b" ")[1:2] != [b"200"]:
+        raise ConnectionError("no page")
+
+
 async def exchange(address):
     reader, writer = await asyncio.open_connection(address, port)
     try:
-        await echo(reader, writer)
+        await (get if is_http else echo)(reader, writer)
     finally:
         writer.close()
 
