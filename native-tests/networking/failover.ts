@@ -10,7 +10,7 @@ import type { Hosts } from '../harness/examples.ts'
 import { Running } from '../harness/running.ts'
 import { tsharkFields } from '../harness/tcpdump.ts'
 import { until } from '../harness/wait.ts'
-import { ECHO_SERVER, lanClient, type Outcome, outcomesIn } from './lan-client.ts'
+import { ECHO_SERVER, FEED_SERVER, lanClient, type Outcome, outcomesIn } from './lan-client.ts'
 
 type Action = (node: string) => Promise<unknown>
 
@@ -97,12 +97,15 @@ export class Failover {
     const { addresses } = this.#site
     for (const node of HOLDERS)
       this.#nodes.set(JSON.parse(await this.#on(node, 'ip', '-json', 'link', 'show', 'eth1'))[0].address, node)
-    const create = (name: string, ...options: string[]) =>
+    const create = (name: string, server: readonly string[], ...options: string[]) =>
       this.#tapmesh('service', 'create', '-d', '--name', name, '--constraint', 'node.hostname==node1', ...options, '--',
-        ...ECHO_SERVER, '7')
-    await create('short', '-p', `${PORT}:7`)
-    await create('lasting', '--lb-scheduler', 'maglev', '-p',
-      `published=${PORT + 1},target=7,source=preserve,family=ipv4`)
+        ...server, '7')
+    const movable = (
+      port: number,
+    ): string[] => ['--lb-scheduler', 'maglev', '-p', `published=${port},target=7,source=preserve,family=ipv4`]
+    await create('short', ECHO_SERVER, '-p', `${PORT}:7`)
+    await create('lasting', ECHO_SERVER, ...movable(PORT + 1))
+    await create('feed', FEED_SERVER, ...movable(PORT + 2))
     for (const address of addresses) {
       await this.#tapmesh('address', 'create', '--constraint', 'node.hostname!=node1', '--constraint',
         'node.hostname!=node3', address)
@@ -114,7 +117,7 @@ export class Failover {
 
   async tearDown(): Promise<void> {
     await this.#tapmesh('address', 'rm', ...this.#site.addresses)
-    await this.#tapmesh('service', 'rm', 'short', 'lasting')
+    await this.#tapmesh('service', 'rm', 'short', 'lasting', 'feed')
   }
 
   async run({ begin, end, outcome }: Fault): Promise<Verdicts> {
@@ -137,8 +140,16 @@ export class Failover {
             [...outcomes('alive').filter(one => one.beganMs > sinceMs), ...outcomes('broken')]
               .some(one => one.address === address)
           ))
+    const untilFed = (sinceMs = Date.now()) =>
+      this.#until('a client that only receives gets data',
+        () =>
+          ipv4.every(address =>
+            [...outcomes('fed').filter(one => one.beganMs > sinceMs), ...outcomes('broken')]
+              .some(one => one.address === address)
+          ))
     try {
       await untilServed()
+      await untilFed()
       await begin(holder)
       for (const address of addresses) {
         await this.#until(`${next} holds ${address}`, async () => await this.#holderOf(address) === next)
@@ -147,6 +158,7 @@ export class Failover {
       await end(holder)
       await this.#untilReady()
       await untilServed()
+      await untilFed()
     } finally {
       await Promise.all([client.stop(), capture.stop()])
     }
@@ -173,11 +185,11 @@ export class Failover {
   /** A node that has just started takes no address for the time of a lease. Meanwhile an address could also move back. */
   async #untilReady(): Promise<void> {
     for (const node of ['node1', ...HOLDERS]) {
-      await this.#until(`${node} sees all nodes, and both tasks`, async () => {
+      await this.#until(`${node} sees all nodes, and all tasks`, async () => {
         const nodes = await this.#api<NodeView[]>(node, 'nodes').catch(() => [])
         const services = await this.#api<ServiceView[]>(node, 'services').catch(() => [])
         return nodes.filter(({ status }) => status === 'Ready').length === 3
-          && services.filter(({ running }) => running === 1).length === 2
+          && services.filter(({ running }) => running === 1).length === 3
       })
     }
     await pause(1.5 * this.#leaseMs)

@@ -4,9 +4,10 @@
 A client on the LAN of an echo server. For each address, until it is stopped:
 - it opens a connection every GAP_MS, and prints "ok|failed ADDRESS BEGAN_MS ENDED_MS";
 - it keeps one connection to PORT + 1 busy, and prints "alive|broken ADDRESS BEGAN_MS ENDED_MS";
+- it only receives on one connection to PORT + 2, and prints "fed|broken ADDRESS BEGAN_MS ENDED_MS";
 - it broadcasts a request for the address's MAC every GAP_MS, so a capture shows each host that would answer. The
   requests have another MAC as their source, so the replies do not update this host's neighbor table.
-DEVICE "-" leaves out the last two. With --http, the server is a web server, and each connection must get status 200.
+DEVICE "-" leaves out the last three. With --http, the server is a web server, and each connection must get status 200.
 """
 import asyncio
 import socket
@@ -79,10 +80,20 @@ async def converse(address):
         report("broken", address, began)
 
 
+async def receive(address):
+    try:
+        reader, _writer = await asyncio.open_connection(address, port + 2)
+        while await reader.read(4096):
+            report("fed", address, time.time())
+    except OSError:
+        pass
+    report("broken", address, time.time())
+
+
 async def main():
     addresses = sys.argv[5:]
     link = None if device == "-" else socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
-    running = {asyncio.create_task(converse(address)) for address in addresses if link}
+    running = {asyncio.create_task(run(address)) for run in (converse, receive) for address in addresses if link}
     while True:
         for address in addresses:
             running.add(asyncio.create_task(request(address)))

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 
 export type Outcome = Readonly<{
-  word: 'alive' | 'broken' | 'failed' | 'ok'
+  word: 'alive' | 'broken' | 'failed' | 'fed' | 'ok'
   address: string
   beganMs: number
   endedMs: number
@@ -17,6 +17,14 @@ export const ECHO_SERVER: readonly string[] = ['perl', '-e',
     if ($s == $listener) { $all->add(scalar $listener->accept // ()) }
     elsif (sysread($s, my $data, 99)) { syswrite($s, $data) }
     else { $all->remove($s); close $s } } }`]
+
+/** Sends a line five times a second to each client of the port in its first argument. The second is its address. */
+export const FEED_SERVER: readonly string[] = ['perl', '-e',
+  `use IO::Socket::IP; $SIG{CHLD} = "IGNORE";
+  my $listener = IO::Socket::IP->new(LocalHost => $ARGV[1] // "0.0.0.0", LocalPort => $ARGV[0], V6Only => 0,
+    Listen => 16, ReuseAddr => 1) or die "$!";
+  while (1) { my $s = $listener->accept or next; next if fork;
+    select(undef, undef, undef, 0.2) while syswrite($s, "x\\n"); exit }`]
 
 export const lanClient = (
   ...words: readonly (number | string)[]

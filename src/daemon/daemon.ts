@@ -39,6 +39,7 @@ import { Flows } from './diagnostics/flows/flows.ts'
 import { openLookups } from './network/fqdn/open.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
+import { MovedConnections } from './network/ingress/moved-connections.ts'
 import { KubernetesSync } from './network/kubernetes/sync.ts'
 import { flowsTo } from './network/lb/show.ts'
 import { Leases } from './network/leases/leases.ts'
@@ -147,7 +148,9 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const leases = new Leases(base, networks, changes)
   const exposures = new Exposures({ ...onHost, networks, dns, addresses: leases.client })
   const ingress = new Ingress({ ...onHost, record, onPublished: ports => egress.notePublished(ports) })
-  const holder = new FloatingHolder({ ...onHost, ingress })
+  const moved: MovedConnections = new MovedConnections({ ...base, holderOf: address => holder.holderOf(address) })
+  const holder = new FloatingHolder({ ...onHost, ingress,
+    onTaken: (address, previous) => void moved.takeOver(address, previous) })
   const floating = new FloatingAddresses({ ...base, holder })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
@@ -267,6 +270,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     resumption,
     { stop: () => plane.publisher.freeze() },
     floating,
+    moved,
     // It stops first, while the published ports still work. After a failed start, the addresses only expire.
     { start() {}, stop: () => holder.stop() },
   ]

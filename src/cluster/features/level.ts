@@ -73,6 +73,8 @@ export const FEATURES = {
   chosenVips: 8,
   /** Services with an open stdin, or without some variables of their image. */
   stdinAndUnset: 8,
+  /** A node lists the connections to its tasks for the new holder of a floating address. */
+  movedConnections: 8,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -109,6 +109,12 @@ export class Election {
     return holder !== undefined && this.#host.clock.nowMs() < holder.untilMs ? holder.node : null
   }
 
+  /** The other node that was last known to hold it, even if its lease has ended. */
+  lastHolderOf(address: string): string | null {
+    const node = this.#holders.get(address)?.node ?? null
+    return node === this.#host.self ? null : node
+  }
+
   /** Keeps an address that the previous daemon has left. @param seconds of its lifetime that surely remain */
   adopt(address: string, seconds: number): void {
     const nowMs = this.#host.clock.nowMs()

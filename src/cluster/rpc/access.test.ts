@@ -41,6 +41,8 @@ const EXPECTED: Record<CallName, [request: object, outcomes: object]> = {
   'log': [{ container: 'a'.repeat(64), from: null, tail: null }, FROM_MANAGERS],
   'compare-keys': [{ keys: noticeOf(manager.ring), addresses: [{ host: '192.168.56.13', port: 7946 }], reconnects: true },
     { onManager: TO_MANAGERS.onManager, onWorker: TO_MANAGERS.onManager }],
+  'moved-connections': [{ address: '192.168.56.20', previous: null, from: 0 },
+    { onManager: TO_MANAGERS.onManager, onWorker: TO_MANAGERS.onManager }],
   'ring': [{}, FROM_MANAGERS],
   'program': [{ program: 'sh', path: null, workdir: null, rootfs: null }, FROM_MANAGERS],
   'call-back': [{ address: '192.168.56.13', port: 7946, word: '0'.repeat(32) }, FROM_MANAGERS],

@@ -14,6 +14,8 @@ import { addresses, ip, ipv6, port, REQUEST_OCTETS_MAX } from './protocol.ts'
 export const LOG_OCTETS_MAX = 45_000
 export const OBSERVED_OCTETS_MAX = 4 * 2 ** 20
 export const REVOCATIONS_SENT_MAX = 1024
+/** Flows behind one response to `moved-connections`. */
+export const MOVED_FLOWS_MAX = 1024
 const REVOCATION_LENGTH_MAX = 2048
 
 export type Call = Readonly<{
@@ -155,6 +157,20 @@ export const CALLS = {
     responseOctetsMax: OBSERVED_OCTETS_MAX,
     request: { subject: z.string().regex(/^[a-z][a-z-]{0,31}$/), body: z.unknown() },
     response: { body: z.unknown() },
+  },
+  /**
+   * For the new holder of a floating address: a page of the connections to the server's tasks that may have used it,
+   * each with the numbers for a TCP keepalive to its client. `previous` is the former holder, if the client knows it.
+   */
+  'moved-connections': {
+    access: 'peer', isRepeatable: true, responseOctetsMax: OBSERVED_OCTETS_MAX,
+    request: { address: ip, previous: z.string().regex(OBJECT_ID).nullable(), from: z.int32().min(0) },
+    response: {
+      connections: z.array(z.strictObject({
+        client: ip, clientPort: count.max(65_535), port, sequence: z.int32(), acknowledgment: z.int32(),
+      })),
+      next: z.int32().min(0).nullable(),
+    },
   },
   /** A vote on a change, or a transfer of rows: see agreement/messages.ts. */
   'agreement': {

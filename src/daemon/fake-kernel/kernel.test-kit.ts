@@ -115,6 +115,7 @@ const KERNEL: Fakes = {
   'kernel/process/read-program.ts': { readProgram: async () => '' },
   'kernel/process/spawn.ts': spawnFakes,
   'kernel/socket/echo.ts': { openEcho },
+  'kernel/socket/ip-packets.ts': { sendIpPackets: nothing },
   'kernel/socket/link-socket.ts': { openLinkSocket: () => ({ send: nothing, receive: () => null, close: nothing }) },
   'kernel/socket/listening.ts': { openReserved: descriptor, dropSegments: nothing },
   'kernel/socket/pmtu-errors.ts': { hearNarrowPaths: () => nothing },

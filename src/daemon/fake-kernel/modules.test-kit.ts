@@ -56,6 +56,7 @@ export type Modules = {
   'kernel/process/read-program.ts': typeof import('../../kernel/process/read-program.ts')
   'kernel/process/spawn.ts': typeof import('../../kernel/process/spawn.ts')
   'kernel/socket/echo.ts': typeof import('../../kernel/socket/echo.ts')
+  'kernel/socket/ip-packets.ts': typeof import('../../kernel/socket/ip-packets.ts')
   'kernel/socket/link-socket.ts': typeof import('../../kernel/socket/link-socket.ts')
   'kernel/socket/listening.ts': typeof import('../../kernel/socket/listening.ts')
   'kernel/socket/pmtu-errors.ts': typeof import('../../kernel/socket/pmtu-errors.ts')

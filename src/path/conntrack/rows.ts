@@ -47,6 +47,24 @@ function addressAt(addresses: Int32Array, at: number): bigint {
   return addresses.subarray(at, at + 4).reduce((value, word) => value << 32n | BigInt(word >>> 0), 0n)
 }
 
+export function flowRowOf({ head }: Shard, { addresses, rows: words }: RowCopy): FlowRow {
+  const kind = words[FLOW_KIND]!
+  return {
+    protocol: protocolOf(kind), vni: kind & 0xffffff,
+    client: words[FLOW_CLIENT]!, clientPort: words[FLOW_PORTS]! >>> 16,
+    virtual: words[FLOW_VIRTUAL]!, virtualPort: words[FLOW_PORTS]! & 0xffff,
+    backend: words[FLOW_BACKEND]!, backendPort: words[FLOW_REPLY_PORTS]! >>> 16,
+    sourcePort: words[FLOW_REPLY_PORTS]! & 0xffff,
+    mark: words[FLOW_MARK]!,
+    phase: Math.min(words[FLOW_STATE]! & PHASE_MASK, PHASES - 1),
+    idleSeconds: Math.max(0, head[SHARD_NOW_SECONDS]! - words[FLOW_SEEN_SECONDS]!),
+    ...(kind & KIND_IPV6_CLIENT) !== 0 && { ipv6: {
+      client: addressAt(addresses, ADDRESS_CLIENT), virtual: addressAt(addresses, ADDRESS_VIRTUAL),
+      isTranslated: (kind & KIND_TRANSLATED) !== 0,
+    } },
+  }
+}
+
 /** @param wanted by mark; @param most rows that are answered at most */
 export function makeFlowRows(shards: readonly Shard[], wanted: (mark: number) => boolean,
   most: number): FlowRow[] {
@@ -56,22 +74,7 @@ export function makeFlowRows(shards: readonly Shard[], wanted: (mark: number) =>
     for (let row = 1; row <= head[SHARD_FRESH]! && found.length < most; row++) {
       const copy = copyRow(shard, row << FLOW_SHIFT)
       if (copy === undefined || !wanted(copy.rows[FLOW_MARK]!)) continue
-      const { addresses, rows: words } = copy
-      const kind = words[FLOW_KIND]!
-      found.push({
-        protocol: protocolOf(kind), vni: kind & 0xffffff,
-        client: words[FLOW_CLIENT]!, clientPort: words[FLOW_PORTS]! >>> 16,
-        virtual: words[FLOW_VIRTUAL]!, virtualPort: words[FLOW_PORTS]! & 0xffff,
-        backend: words[FLOW_BACKEND]!, backendPort: words[FLOW_REPLY_PORTS]! >>> 16,
-        sourcePort: words[FLOW_REPLY_PORTS]! & 0xffff,
-        mark: words[FLOW_MARK]!,
-        phase: Math.min(words[FLOW_STATE]! & PHASE_MASK, PHASES - 1),
-        idleSeconds: Math.max(0, head[SHARD_NOW_SECONDS]! - words[FLOW_SEEN_SECONDS]!),
-        ...(kind & KIND_IPV6_CLIENT) !== 0 && { ipv6: {
-          client: addressAt(addresses, ADDRESS_CLIENT), virtual: addressAt(addresses, ADDRESS_VIRTUAL),
-          isTranslated: (kind & KIND_TRANSLATED) !== 0,
-        } },
-      })
+      found.push(flowRowOf(shard, copy))
     }
   }
   return found

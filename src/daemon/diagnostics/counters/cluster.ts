@@ -68,6 +68,7 @@ export const JOIN_TEXTS: CounterTexts<
   'program': 'Requests to check whether a program exists on this host served.',
   'agreement': 'Requests from managers for a vote on a change, or for rows, served.',
   'observe': 'Diagnostic requests from managers served.',
+  'moved-connections': 'Requests from the new holder of a floating address for open connections served.',
   'call-back': 'Reachability checks of joining nodes performed for a manager behind the same NAT.',
   'reach': 'Reachability checks performed for joining nodes.',
   'wrong-token': ['Requests rejected for an invalid join token.', FIND_CLIENT],

@@ -26,6 +26,7 @@ import { isObstacle, type LanDevice, type Obstacle, placeOf } from './place.ts'
 import { makeGrantSaver, readGrants, saveGrants } from './saved-grants.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'> & Readonly<{
+  onTaken?: (address: string, previous: string | null) => void
   reconciler: Pick<HostReconciler, 'apply'>
   ingress: Pick<Ingress, 'serves' | 'setClosed'>
 }>
@@ -274,6 +275,7 @@ export class FloatingHolder implements HostFeature {
     }
     this.takeovers.set(address, (this.takeovers.get(address) ?? 0) + 1)
     log.info({ address }, 'floating address taken')
+    this.#parts.onTaken?.(address, this.#election?.lastHolderOf(address) ?? null)
   }
 
   /** @returns the message of the error, or null */
