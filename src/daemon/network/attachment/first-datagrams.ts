@@ -13,13 +13,14 @@ import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { setLink } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import { addRule, deleteRule, rules } from '../../../kernel/netlink/rule.ts'
+import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { PlugRecord, TaskRecord } from '../../store/state.ts'
 import { device, field, MASQUERADE, match, meta, NftTable, PRIORITY_FILTER,
   PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
 import { gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 import type { Needs } from '../parts.ts'
-import { netnsOf, withRtnetlink } from '../endpoints/endpoints.ts'
+import { netnsOf } from '../endpoints/endpoints.ts'
 import { type DatagramPort, datagramPorts, EGRESS_GROUP, isDatagramRule,
   KNOWN_ROUTES } from '../endpoints/ingress-routes.ts'
 

@@ -13,10 +13,11 @@ import { openNetnsOfTap } from '../../../kernel/device/tap-device.ts'
 import { createNetns, deleteNetns, nameNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import { isProcess, pidsInNetns } from '../../../kernel/process/processes.ts'
+import { checkNoDevice } from '../../../overlay/interfaces.ts'
 import { removeNameRules } from '../dns/sockets.ts'
 import type { Needs } from '../parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { checkNoDevice, netnsOf } from '../endpoints/endpoints.ts'
+import { netnsOf } from '../endpoints/endpoints.ts'
 
 type Parts = Needs<'log' | 'state'>
 

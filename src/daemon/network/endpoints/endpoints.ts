@@ -1,19 +1,19 @@
 // The kernel objects of an endpoint: a TAP in the task's network namespace, with its addresses.
 // Each step looks first and changes only what differs, so all of it can be done again at any time.
-import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { NotFoundError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
 import { ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
-import { isIpv6Enabled, unlessMissing } from '../../../kernel/device/ipv6-settings.ts'
-import { writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
 import { makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
-import { deleteLink, type Link, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
-import { openRtnetlink, type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { deleteLink, type Link, linkByName, setLink } from '../../../kernel/netlink/link.ts'
+import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { prepareIpv6, withRtnetlink } from '../../../overlay/interfaces.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { Applied } from './applied.ts'
@@ -50,10 +50,6 @@ export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
     mtu: network.mtu,
     promiscuous: task.promiscuous,
   }
-}
-
-export async function setLoopbackUp(netns: string): Promise<void> {
-  await withRtnetlink(netns, rt => setLink(rt, 'lo', { up: true }))
 }
 
 /** Opens the endpoint's TAP, new or existing. @returns its descriptors, one for each packet worker */
@@ -113,15 +109,6 @@ export function hasIpv6({ mtu }: Pick<NetworkRecord, 'mtu'>): boolean {
   return mtu >= IPV6_MTU_MIN_OCTETS
 }
 
-/** The link-local address is ours to give, and on an overlay there is no router to ask for. */
-function prepareIpv6(device: string): void {
-  unlessMissing(() => {
-    writeSysctl(['ipv6', 'conf', device, 'addr_gen_mode'], 1)
-    writeSysctl(['ipv6', 'conf', device, 'accept_ra'], 0)
-    writeSysctl(['ipv6', 'conf', device, 'router_solicitations'], 0)
-  })
-}
-
 /** Set the MTU of an endpoint's device, which exists; with enough of it IPv6 comes back. */
 export async function setEndpointMtu(netns: string, endpoint: EndpointRecord, network: NetworkRecord,
   applied: Applied): Promise<void> {
@@ -166,26 +153,4 @@ export async function removeTap(netns: string, device: string): Promise<void> {
   await withRtnetlink(netns, async rt => {
     if ((await linkByName(rt, device))?.kind === 'tun') await deleteLink(rt, device)
   })
-}
-
-/**
- * @param netns its name, or a descriptor of it
- * @throws ConflictError when the namespace has a device of one of these names
- */
-export async function checkNoDevice(netns: string | number, names: readonly string[]): Promise<void> {
-  await withRtnetlink(netns, async rt => {
-    const there = (await links(rt)).find(({ name }) => names.includes(name))
-    if (there === undefined) return
-    throw new ConflictError(`interface "${there.name}" already exists in the network namespace; specify another name`,
-      { device: there.name })
-  })
-}
-
-export async function withRtnetlink<T>(netns: string | number, fn: (rt: Rtnetlink) => Promise<T>): Promise<T> {
-  const rt = withNetns(netns, openRtnetlink)
-  try {
-    return await fn(rt)
-  } finally {
-    rt.close()
-  }
 }

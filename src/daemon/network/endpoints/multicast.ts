@@ -3,10 +3,11 @@
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { linkByName } from '../../../kernel/netlink/link.ts'
 import { putRoute } from '../../../kernel/netlink/route.ts'
+import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { Applied } from './applied.ts'
-import { netnsOf, withRtnetlink } from './endpoints.ts'
+import { netnsOf } from './endpoints.ts'
 
 const DESTINATIONS = ['224.0.0.0/4', '255.255.255.255/32']
 /** A route that the task adds itself has metric 0: it takes precedence, and is never replaced. */

@@ -8,7 +8,7 @@ import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.t
 import { deleteLink, type Link, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
 import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { namespaceOf, pidsInNetns } from '../../../kernel/process/processes.ts'
-import { withRtnetlink } from '../../network/endpoints/endpoints.ts'
+import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import type { EndpointRecord } from '../../store/state.ts'
 import { isHostNetns } from '../../network/attachment/netns.ts'
 

@@ -7,7 +7,8 @@ import { isInRanges, PERMITTED_LABEL, permittedRanges } from '../../../../cluste
 import { VNI_INGRESS } from '../../../../cluster/networks/subnets.ts'
 import { addresses } from '../../../../kernel/netlink/address.ts'
 import { linkByName } from '../../../../kernel/netlink/link.ts'
-import { netnsOf, type TaskPort, withRtnetlink } from '../../../network/endpoints/endpoints.ts'
+import { withRtnetlink } from '../../../../overlay/interfaces.ts'
+import { netnsOf, type TaskPort } from '../../../network/endpoints/endpoints.ts'
 import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'sources'
