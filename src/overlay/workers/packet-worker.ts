@@ -176,7 +176,7 @@ export class PacketWorker {
   static async start(given: Omit<WorkerSpec, 'wakeFd' | 'counters'>,
     onPortDead: OnPortDead, waiting?: PacketThread): Promise<PacketWorker> {
     const spec = { ...given, wakeFd: makeWake(), counters: makeCounters() }
-    listenForAlarms()
+    if (spec.realtimePercent > 0) listenForAlarms()
     const started = waiting ?? new PacketThread(spec)
     const worker = new PacketWorker(started, spec)
     waiting?.thread.postMessage(spec)
