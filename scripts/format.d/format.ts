@@ -6,7 +6,7 @@ import { messageOf } from '../../src/base/errors.ts'
 import { makeFormatter } from './style.ts'
 
 export const EXEMPT_LIST = 'scripts/format.d/exempt.txt'
-const DIRECTORIES = ['bench', 'native-tests', 'scripts', 'src']
+const DIRECTORIES = ['bench', 'examples', 'native-tests', 'scripts', 'src']
 
 export type Outcome = Readonly<{ changed: string[]; errors: string[] }>
 

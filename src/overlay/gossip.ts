@@ -97,6 +97,7 @@ type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order'> & Readonly<{
 
 /** Of the messages that wait for one sync. Gossip repeats what is dropped. */
 const HELD_MESSAGES_MAX = 4096
+const NO_RESPONSE = 'no node responded'
 
 export class ClusterNode {
   readonly tables: Tables
@@ -118,7 +119,7 @@ export class ClusterNode {
   /** The messages that wait until the last rows of this node are on disk. */
   #held: Parameters<ClusterNode['send']>[] | null = null
   #isBusy = false
-  #joinFailure = 'no node responded'
+  #joinFailure = NO_RESPONSE
   #epoch: number
   #host6: string | undefined
   #nameHolder: MeshAddress | null = null
@@ -214,6 +215,17 @@ export class ClusterNode {
     this.#driver.handle({ type: 'address', address, localHost: local.host })
     if (!sameOctets(meta, this.mesh.swim.self.meta)) this.#driver.handle({ type: 'meta', meta })
     this.#driver.handle({ type: 'join', ...seeds })
+  }
+
+  /** Looks for the others at these addresses, which replace the earlier seeds. */
+  join(seeds: readonly MeshAddress[]): void {
+    this.#joinFailure = NO_RESPONSE
+    this.#driver.handle({ type: 'join', seeds })
+  }
+
+  /** Why the last call of a seed has failed. */
+  get joinFailure(): string {
+    return this.#joinFailure
   }
 
   /** Settles when somebody has answered, or on `close`; rejects with the last reason when the time is over. */

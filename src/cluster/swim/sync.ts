@@ -17,7 +17,7 @@ import type { Membership } from './membership.ts'
 import type { OwnName } from './own-name.ts'
 
 /** Addresses kept as seeds, and called at the same time. */
-const SEEDS_MAX = 64
+export const SEEDS_MAX = 64
 const SEEDS_AT_ONCE = 5
 /** After a failed join the seeds are called again, first after this, then after twice as long. */
 const FIRST_SEED_RETRY_MS = 1000

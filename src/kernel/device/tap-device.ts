@@ -30,6 +30,8 @@ export type TapSpec = Readonly<{
   hasBackpressure?: boolean
   /** The least `txqueuelen`. */
   queueFrames?: number
+  /** The device is not made persistent, so the kernel deletes it when its last descriptor is closed. */
+  isTemporary?: boolean
 }>
 
 export type Tap = Readonly<{
@@ -65,7 +67,7 @@ export function makeTap(spec: TapSpec): Tap {
     const isMultiQueue = duplicateShared(name, fds) ?? attachAny(name, isWanted, hasBackpressure, fds)
     const first = fds[0]!
     hasSeenBackpressure ||= ((describe(first)?.flags ?? 0) & IFF_BACKPRESSURE) !== 0
-    check('TUNSETPERSIST', ioctlValue(first, TUNSETPERSIST, 1), name)
+    if (spec.isTemporary !== true) check('TUNSETPERSIST', ioctlValue(first, TUNSETPERSIST, 1), name)
     check('TUNSETOFFLOAD', ioctlValue(first, TUNSETOFFLOAD, offload), name)
     if (queueFrames !== undefined) lengthenQueue(name, queueFrames)
     if (isMultiQueue) steer(first, isWanted ? steering : NO_PROGRAM, name)
