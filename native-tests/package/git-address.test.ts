@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { versionLine } from '../../src/api/cli/version.ts'
 import { useLab } from '../harness/lab.ts'
+import { checkLibraryExample } from './library-example.ts'
 import { mainJob } from './main-job.ts'
 import { plain, ROOT, startInstalled } from './npm-installed.ts'
 
@@ -26,7 +27,7 @@ lab.test('a branch of built files is created only once', async t => {
   t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+(?:-dev)? for npm\n$/)
 })
 
-lab.test('npm installs it locally and globally, and the main job runs', async t => {
+lab.test('npm installs it locally and globally, and the library and the main job run', async t => {
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }\n')
   const { version } = JSON.parse(
@@ -38,6 +39,7 @@ lab.test('npm installs it locally and globally, and the main job runs', async t 
   ])
   for (const { code, stderr } of installed) t.equal(code, 0, stderr)
   t.equal((await plain(inProject, '--version')).stdout, `${versionLine()}\n`)
+  await checkLibraryExample(t, lab, project)
   const [first, second] = await Promise.all([
     startInstalled(lab, 'node1', inProject),
     startInstalled(lab, 'node2', join(folder, 'bin', 'tapmesh')),

@@ -11,6 +11,7 @@ import { useLab } from '../harness/lab.ts'
 import { blockOf } from '../harness/pages.ts'
 import { testSupportIn } from './contents.ts'
 import { inClone } from './in-clone.ts'
+import { checkLibraryExample } from './library-example.ts'
 import { mainJob } from './main-job.ts'
 import { plain, ROOT, startInstalled } from './npm-installed.ts'
 import { TUNNELLED } from '../harness/tcpdump.ts'
@@ -35,7 +36,7 @@ lab.test('made: JavaScript and types, without tests', async t => {
     'man/man1/tapmesh.1', 'man/man5/tapmesh.yaml.5',
     'node_modules/cap/build/Release/cap.node',
     'node_modules/raw-socket/build/Release/raw.node']) t.ok(files.includes(`package/${file}`), file)
-  t.same(files.filter(file => /(?<!\.d)\.ts$|\.test\.|\.deb$/.test(file)), [])
+  t.same(files.filter(file => /(?<!\.d)\.ts$|\.test\.|\.deb$/.test(file)), ['package/examples/vip.ts'])
   t.same(testSupportIn(files), [], 'no tests, kits or fakes')
 })
 
@@ -74,6 +75,8 @@ lab.test('installed below node_modules, it runs there', async t => {
   t.match(await plain(command, 'daemon', '--config', settings),
     { code: 1, stderr: /^tapmesh: config file .* not found; .*\n$/ })
 })
+
+lab.test('the example of tapmesh/overlay type-checks and runs', t => checkLibraryExample(t, lab, join(folder, 'lib')))
 
 lab.test('two nodes: tasks reach each other, paths are probed, packets are captured', async t => {
   const [first, second] = await Promise.all(

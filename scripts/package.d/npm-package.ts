@@ -26,6 +26,11 @@ for (const [name, addon] of compiled) putNative(name, addon)
 if (compiled.length > 0) put(HEADERS, manifestOf(join(MODULES, HEADERS)))
 write(target, {
   ...Object.fromEntries(FIELDS.map(field => [field, own[field]])),
+  exports: {
+    ...own['exports'] as object,
+    // In the checkout this names the source, so that the example runs there without a build.
+    './overlay': { types: './dist/overlay/overlay.d.ts', default: './dist/overlay/overlay.js' },
+  },
   os: ['linux'],
   man: globSync('man/*/*', { cwd: target }).sort(),
   bundleDependencies: compiled.map(([name]) => name),

@@ -1,5 +1,5 @@
-// `types.ts DIRECTORY` writes the types of the library export "./client" beside its JavaScript. Of the compiler's
-// declaration files, it keeps only those that the client's types refer to.
+// `types.ts DIRECTORY` writes the types of the package's exports beside their JavaScript. Of the compiler's
+// declaration files, it keeps only those that their types refer to.
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { writeTypesOut } from './plain-types.ts'
 const ROOT = join(import.meta.dirname, '..', '..')
 const COMPILER = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc')
 const COMPILER_TIMEOUT_MS = 300_000
-const ENTRY = 'api/client.ts'
+const ENTRIES = ['api/client.ts', 'overlay/overlay.ts']
 /** A relative module path in a declaration. */
 const MODULE = /(['"])(\.\.?\/[^'"\n]*)\.ts\1/g
 
@@ -21,7 +21,7 @@ try {
   const all = new Map(globSync('**/*.d.ts', { cwd: declared }).map(path =>
     [path.replace(/\.d\.ts$/, '.ts'), readFileSync(join(declared, path), 'utf8')]))
   await writeTypesOut(all, join(ROOT, 'src'))
-  const files = new Set([ENTRY])
+  const files = new Set(ENTRIES)
   for (const file of files) {
     const path = join(target, file.replace(/\.ts$/, '.d.ts'))
     const text = all.get(file)!
@@ -44,7 +44,7 @@ function declare(outDir: string): void {
       typeRoots: [join(ROOT, 'node_modules', '@types')],
     },
     include: [],
-    files: [ENTRY, 'wire/webassembly.d.ts'].map(file => join(ROOT, 'src', file)),
+    files: [...ENTRIES, 'wire/webassembly.d.ts'].map(file => join(ROOT, 'src', file)),
   }))
   execFileSync(process.execPath, [COMPILER, '--project', config],
     { stdio: ['ignore', 'inherit', 'inherit'], timeout: COMPILER_TIMEOUT_MS })
