@@ -1,5 +1,5 @@
 // --lb-nearest with real traffic to a VIP and a published port: every scheduler, the three tiers, labels that change,
-// a rolling update, and a node that falls silent.
+// a rolling update, a closed tunnel, and a node that falls silent.
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { ServiceUpdate } from '../../src/api/client.ts'
@@ -23,7 +23,7 @@ const HOLDERS = join(import.meta.dirname, 'long-connections.ts')
 const SPREAD = { replicas: 3, maxReplicasPerNode: 1, hostname: '{{.Node.Hostname}}', networks: [{ network: 'mynet' }] }
 
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 4 },
-  needs: { tools: ['curl', 'perl', 'python3', 'ip', 'ss'], rawSocket: true } })
+  needs: { tools: ['curl', 'perl', 'python3', 'ip', 'nft', 'ss'], rawSocket: true } })
 
 const manager = () => lab.client('node1')
 const setZone = (node: string, zone: string) => manager().updateNode(node, { labelsAdd: { zone } })
@@ -133,6 +133,18 @@ lab.test('open connections stay with their task when another one becomes nearer'
   holder.write('enough\n')
   await holder.exited()
   t.same(JSON.parse(holder.stdout.split('\n')[1]!) as Held, { open: { node2: 10 }, over: {} })
+})
+
+lab.test('a node behind a closed tunnel loses the connections of its zone until the tunnel opens', async t => {
+  await untilChosen('node1', ['node3'])
+  await lab.out('node3', 'nft', `table inet site {
+    chain input { type filter hook input priority 0; udp dport 4789 drop; }
+  }`)
+  await until('node1 finds the tunnel closed',
+    async () => (await manager().peers(true)).some(({ name, tunnel }) => name === 'node3' && tunnel?.out === 'closed'))
+  await checkChosen(t, 'node1', ['node2'])
+  await lab.out('node3', 'nft', 'delete table inet site')
+  await checkChosen(t, 'node1', ['node3'])
 })
 
 lab.test('a silent node loses the connections of its zone before it is declared dead', async t => {

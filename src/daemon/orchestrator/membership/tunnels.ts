@@ -218,8 +218,10 @@ export class ClusterTunnels {
     if (this.#host.plane.publisher.publishPrivatePeers(peers)) this.onSwitch()
   }
 
+  /** A closed tunnel stays so while its node is too slow to respond to probes. */
   #publishClosed(name: string): void {
-    const isClosed = this.faults(name).length > 0
+    const view = this.#probe.view(name)
+    const isClosed = this.faults(name).length > 0 || (this.#closed.has(name) && [view?.in, view?.out].includes('unknown'))
     if (isClosed !== this.#closed.has(name)) this.#closed.put(name, isClosed || undefined)
   }
 
