@@ -6,7 +6,7 @@
 // are unreachable meanwhile. A static VTEP does not wait: it displaces one that is not static.
 import { MultiMap } from '../../base/multi-map.ts'
 import { parseIpv4, parseMac } from '../../base/text.ts'
-import { drain, type Index, type Watched, type WatchedMap } from '../../base/watched-map.ts'
+import { drain, type Watched } from '../../base/watched-map.ts'
 import type { TableEditor } from '../../path/fib/editor.ts'
 import { MEMBERS_MAX } from '../../path/fib/image.ts'
 import type { MemberRow, RemoteRow } from '../../path/fib/rows.ts'
@@ -19,7 +19,7 @@ import { type Remote, type StaticVtep, type Vtep, vtepKey } from './values.ts'
 export type Member = Readonly<{ network: string; vtep: Vtep; remotes: number; promiscuous: boolean }>
 
 type Parts = Readonly<{
-  remotes: WatchedMap<Remote>
+  remotes: Watched<Remote>
   staticVteps: Watched<StaticVtep>
   networks: Watched<PlacedNetwork>
   editor: TableEditor
@@ -28,9 +28,8 @@ type Parts = Readonly<{
 
 export class RemoteRows {
   readonly #parts: Parts
-  /** Remotes by vtepKey(). */
-  readonly #behind: Index<Remote>
-  /** Keys of remotes. */
+  /** Keys of remotes: by the key of their VTEP, those that have changed, and those with a multicast MAC. */
+  readonly #behind = new MultiMap<string, string>()
   readonly #staleRemotes = new Set<string>()
   readonly #invalid = new Set<string>()
   /** Keys of VTEPs: all by their network, those that have changed, those in the tables, and those without room. */
@@ -42,18 +41,22 @@ export class RemoteRows {
   constructor(parts: Parts) {
     const { networks, remotes, staticVteps } = parts
     this.#parts = parts
-    this.#behind = remotes.index(({ mac, network, vtep }) => isMulticast(mac) ? null : vtepKey(network, vtep.address))
     const touchVtep = (network: string, key: string): void => {
-      this.#vtepsIn.toggle(network, key, this.#behind(key).size > 0 || staticVteps.has(key))
+      this.#vtepsIn.toggle(network, key, this.#behind.has(key) || staticVteps.has(key))
       this.#staleVteps.add(key)
+    }
+    const toggle = (key: string, { network, vtep }: Remote, isPresent: boolean): void => {
+      const ofVtep = vtepKey(network, vtep.address)
+      this.#behind.toggle(ofVtep, key, isPresent)
+      touchVtep(network, ofVtep)
     }
     remotes.watch((key, after, before) => {
       this.#staleRemotes.add(key)
-      if (after !== undefined && isMulticast(after.mac)) this.#invalid.add(key)
-      else this.#invalid.delete(key)
-      for (const one of [before, after]) {
-        if (one !== undefined) touchVtep(one.network, vtepKey(one.network, one.vtep.address))
-      }
+      this.#invalid.delete(key)
+      if (before !== undefined) toggle(key, before, false)
+      if (after === undefined) return
+      if (isMulticast(after.mac)) this.#invalid.add(key)
+      else toggle(key, after, true)
     })
     staticVteps.watch((key, after, before) => touchVtep((after ?? before)!.network, key))
     networks.watch(id => {
@@ -112,18 +115,16 @@ export class RemoteRows {
 
   /** If a static VTEP also has remotes, their description of it applies. */
   #wanted(key: string): Member | null {
-    const { networks, staticVteps } = this.#parts
-    const behind = this.#behind(key)
-    let newest: Remote | undefined
-    let promiscuous = false
-    for (const remote of behind.values()) {
-      if (newest === undefined || (remote.vtep.version ?? 0n) > (newest.vtep.version ?? 0n)) newest = remote
-      promiscuous ||= remote.promiscuous === true
+    const { networks, remotes, staticVteps } = this.#parts
+    const behind = this.#behind.get(key).map(one => remotes.get(one)!)
+    if (behind.length === 0) {
+      const vtep = staticVteps.get(key)
+      if (vtep === undefined || !networks.has(vtep.network)) return null
+      return { network: vtep.network, vtep, remotes: 0, promiscuous: true }
     }
-    const network = (newest ?? staticVteps.get(key))?.network
-    if (network === undefined || !networks.has(network)) return null
-    if (newest === undefined) return { network, vtep: staticVteps.get(key)!, remotes: 0, promiscuous: true }
-    return { network, vtep: newest.vtep, remotes: behind.size, promiscuous }
+    const { network, vtep } = behind.reduce((a, b) => (b.vtep.version ?? 0n) > (a.vtep.version ?? 0n) ? b : a)
+    if (!networks.has(network)) return null
+    return { network, vtep, remotes: behind.length, promiscuous: behind.some(one => one.promiscuous) }
   }
 
   #write(key: string, member: Member | null): void {
@@ -157,7 +158,7 @@ export class RemoteRows {
   }
 
   #touchBehind(vtep: string): void {
-    for (const key of this.#behind(vtep).keys()) this.#staleRemotes.add(key)
+    for (const key of this.#behind.get(vtep)) this.#staleRemotes.add(key)
   }
 }
 
