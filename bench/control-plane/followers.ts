@@ -59,7 +59,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })])
   Object.assign(link, {
     isManager: true, replica: replicaIn(), isFollowed: true, restoredTasks: new Map(), drainCounters: makeDrainCounters(),
-    identity: { authorityKey: null }, contact: () => null, send() {}, callAll() {},
+    identity: { authorityKey: null }, contact: () => null, send() {}, onMessage() {}, callAll() {},
     write(writes: Parameters<typeof write>[0]) {
       write(writes)
       if (writes.length > 0) followers.schedule()
