@@ -1,6 +1,7 @@
 // What the daemon shows of load balancing on this node. As in views.ts, nothing here is live.
 import { z } from 'zod'
 import { LOCALITIES } from '../../../cluster/services/spec/nearest.ts'
+import { SCHEDULERS } from '../../../path/fib/rows.ts'
 import { count } from '../../common/view-parts.ts'
 
 export const backendShape = z.strictObject({
@@ -24,7 +25,7 @@ export const balancedShape = z.strictObject({
   network: z.string(),
   vip: z.string().describe('Empty for an entry that serves only host-mode ports'),
   vip6: z.string().optional().describe('The IPv6 VIP; only in a dual-stack network'),
-  scheduler: z.enum(['rr', 'wrr', 'lc', 'sh', 'maglev']),
+  scheduler: z.enum(SCHEDULERS),
   nearest: z.string().optional().describe('"node" or "node.labels.KEY", if the service prefers the nearest task'),
   backends: z.array(backendShape),
 }).meta({ id: 'Balanced' })
