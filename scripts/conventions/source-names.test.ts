@@ -25,10 +25,11 @@ function unknownNames(page: string, markdown: string, textOf: (path: string) => 
   })
 }
 
+const GUIDE = 'src/overlay/README.md'
 const chapters = filesIn(posix.join(ROOT, 'docs/course')).filter(path => /\/\d[^/]*\.md$/.test(path))
 
 test('names are declared in the files that are linked beside them', t => {
-  t.deepEqual(chapters.flatMap(page => unknownNames(page, read(page), read)), [])
+  t.deepEqual([GUIDE, ...chapters].flatMap(page => unknownNames(page, read(page), read)), [])
 })
 
 test('a name that is only called, or declared in a file of another item, is found', t => {

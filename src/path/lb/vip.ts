@@ -7,7 +7,7 @@
 //
 // Swarm maps a VIP to a firewall mark (fwmark) with iptables, and IPVS balances by that mark. Here
 // the FDB entry of the VIP's MAC selects the service's row, which holds the fwmark (SERVICE_MARK).
-// The mark keys the round robin (round-robin.ts) and the flows; the kernel never sees it.
+// The round robin (round-robin.ts) and the flows know the service by it; the kernel never sees it.
 import { ETHERTYPE_ARP, ETHER_SOURCE, writeMac } from '../../wire/ether.ts'
 import { ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, icmpType, ICMPV6_ECHO_REQUEST } from '../../wire/icmp.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
