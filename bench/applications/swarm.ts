@@ -1,5 +1,5 @@
 // A model of Docker Swarm's path, with the namespaces, devices and address translations that chapters 4 and 9 of the
-// course show. nftables DNAT stands in for IPVS, which not every kernel has.
+// course show. nftables DNAT replaces IPVS, which not every kernel has.
 import type { Host, Netns } from '../common/hosts.ts'
 import { TUNNEL_MTU, VXLAN_PORT } from '../tunnel/subjects.ts'
 import { fromOutside, type Platform } from './deployment.ts'

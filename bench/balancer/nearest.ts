@@ -21,7 +21,7 @@ const READY_TIMEOUT_MS = 30_000
 const AT_ONCE = [1, 16] as const
 const PATHS = ['VIP', 'Published port'] as const
 const METRICS = { p50Us: 'latency, p50', p99Us: 'latency, p99', cpuUs: 'CPU time' } as const
-/** `backends`: how many of the two tasks answer one client. */
+/** `backends`: how many of the two tasks serve one client. */
 const SERVICES = [
   { name: 'spread', nearest: 'none', port: '8081', backends: 2 },
   { name: 'near', nearest: 'node', port: '8082', backends: 1 },

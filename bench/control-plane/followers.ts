@@ -40,7 +40,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
   const config = parseConfig(`paths: { state: ${stateDirectory} }`, 'the benchmark')
   const plane = { publisher, balancing: publisher.balancing, networksInUse: () => state.networks.list(),
     tunnel: { held: new Map() } } as never
-  // A follower that fails would make the changes look cheap.
+  // A follower that fails would make the changes seem cheap.
   const log = pino({ level: 'error' }, { write(line) { throw new Error(line) } })
   const base = { config, log, clock: { ...systemClock, every: () => () => {} },
     handlers: new RpcHandlers(), state, plane }

@@ -76,7 +76,7 @@ async function untilPlaced(service: string, ...nodes: string[]): Promise<string[
   return (await running()).flat()
 }
 
-/** Whether the task of a service on node2 answers the standalone task on node3. */
+/** Whether the task of a service on node2 responds to the standalone task on node3. */
 async function isReached(service: string, ...options: string[]): Promise<boolean> {
   const task = (await lab.client('node2').tasks())
     .find(({ name, state }) => name.startsWith(`${service}.`) && state === 'running')!

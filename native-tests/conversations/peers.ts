@@ -1,4 +1,5 @@
-// The running copies of peer.py. Each holds a connection to this process, which tells it what to do with its sockets.
+// The running copies of peer.py. Each holds a connection to this process, through which it gets commands for its
+// sockets.
 import { EventEmitter, once } from 'node:events'
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'

@@ -1,4 +1,4 @@
-// Every way in which one peer can reach another, with what the manual promises about it.
+// Every route by which one peer can reach another, with what the manual promises about it.
 import { FAMILIES, type TestFamily } from '../harness/families.ts'
 import type { Endpoint, Peer } from './peers.ts'
 import { CONTAINER_PORTS, CONTAINERS, type Network, NETWORKS, NODE_PORT, PORT, PUBLISHED, SERVICES,

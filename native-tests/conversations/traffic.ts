@@ -86,7 +86,7 @@ export class Traffic {
     await this.untilAllRespond()
   }
 
-  /** From the port of each open conversation that has its own socket, tries other ways to the same server. */
+  /** From the port of each open conversation that has its own socket, tries other routes to the same server. */
   async collide(): Promise<void> {
     const routes = [...this.#byKind.values()].flat()
     const connected = [...this.conversations.open].filter(one => one.isOpen && one.isConnected)

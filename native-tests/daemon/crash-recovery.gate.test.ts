@@ -15,7 +15,7 @@ const TALK = 'exec 3<>/dev/tcp/10.0.1.11/7; while read -r line; do echo "$line" 
 
 const pidOf = async (name: string) => (await lab.task(NODE, name)).pid
 
-lab.test('endpoints answer again, and processes and connections have not noticed', async t => {
+lab.test('endpoints respond again, and processes and connections have not noticed', async t => {
   await lab.client('node1').addVtep({ address: '192.168.56.12' })
   await lab.client('node2').addVtep({ address: '192.168.56.11' })
   await lab.createNetwork('mynet', ['node1', 'node2'])

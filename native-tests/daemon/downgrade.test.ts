@@ -38,7 +38,7 @@ async function replaceDaemon(t: Test, whose: Lab, meanwhile: () => Promise<unkno
 const runTask = (whose: Lab, name: string, address: string) => whose.tapmesh(NODE, 'run', '-d', '--name', name,
   '--network', `mynet,ip=${address}`, '--volume', `${name}:/mnt`, '--', 'sleep', '100000')
 
-lab.test('the state of the release is used on a full disk, and migrated when there is room', async t => {
+lab.test('the state of the release is used on a full disk, and migrated when there is space', async t => {
   await lab.sh(NODE, `mkdir -p ${STATE}; mount -t tmpfs -o size=8m,mode=700 state ${STATE}`)
   await old.daemon(NODE, 'start')
   await old.tapmesh(NODE, 'network', 'create', '--subnet', '10.0.1.0/24', 'mynet')

@@ -10,7 +10,7 @@ export type Lookup = Readonly<{
   label: string
   server: string
   protocol: 'tcp' | 'udp'
-  /** A "*" is replaced with a new number each time, so that no cache has the answer. */
+  /** A "*" is replaced with a new number each time, so that no cache has the response. */
   name: string
   /** An address, or a response code such as "NXDOMAIN". */
   expected: string

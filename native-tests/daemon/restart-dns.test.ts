@@ -36,7 +36,10 @@ function startClient(where: string, server: string, wanted: readonly Omit<Lookup
   clients.push({ running, lookups })
 }
 
-/** Waits until every loop has completed a lookup that began after this call. @throws if a lookup has failed */
+/**
+ * Waits until every loop has completed a lookup that started after this call.
+ * @throws if a lookup has failed
+ */
 async function untilAllResolve(when: string): Promise<void> {
   for (const { running } of clients) running.stdout = ''
   for (const { lookups, running } of clients) {
@@ -80,7 +83,7 @@ lab.test('clients resolve cluster names and outside names', async t => {
   await t.resolves(untilAllResolve('before the restart'))
 })
 
-lab.test('the standby answers while there is no daemon', async t => {
+lab.test('the standby serves DNS while there is no daemon', async t => {
   await lab.daemon('node1', 'hand-over')
   await untilAllResolve('after the handover')
   const dig = (...words: string[]) => lab.out('node1/plain', 'dig', `@${TASK_SERVER}`, ...PATIENT, ...words)
@@ -89,7 +92,7 @@ lab.test('the standby answers while there is no daemon', async t => {
   await untilAllResolve('at the end of the pause')
 })
 
-lab.test('the standby answers until a daemon that starts slowly is ready', async t => {
+lab.test('the standby serves DNS until a daemon that starts slowly is ready', async t => {
   await lab.out('node1', 'mkfifo', READ_AT_START)
   const started = lab.daemon('node1', 'start')
   // Opening returns when the daemon has opened the other end. It then reads until this end is closed.

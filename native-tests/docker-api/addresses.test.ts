@@ -151,7 +151,7 @@ while True: s.recv(9)`)
   await peer.stop()
 })
 
-lab.test('a SYN from before a container has its port is answered when it is retransmitted', async t => {
+lab.test('a SYN from before a container has its port gets a reply when it is retransmitted', async t => {
   // During a restart, the socket that reserves the port drops SYNs. Dropping resets keeps that state for longer.
   await sh(`docker run -d --name other localhost/box:1; nft -f - <<<'table ip mute {
     chain host { type filter hook output priority -400; tcp flags & rst == rst drop; }

@@ -1,4 +1,4 @@
-// What management agents look for beside the socket. Busybox takes the place of their images.
+// What management agents expect beside the socket. Busybox takes the place of their images.
 // job: docker-socket 3
 import { existsSync, writeFileSync } from 'node:fs'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'

@@ -1,5 +1,5 @@
-// Every command that writes or reads an archive fails, and says why, when the disk fills or the input is cut at any of
-// 20 offsets. It leaves nothing that could pass for its result.
+// Every command that writes or reads an archive fails, and reports why, when the disk fills or the input is cut at any
+// of 20 offsets. It leaves nothing that could pass for its result.
 import type { Test } from 'tap'
 import { useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
@@ -73,7 +73,7 @@ async function cutInput(file: string, state: string, needsMarker = false): Promi
 const VOLUMES = `ls ${STATE}/volumes`
 const IMAGES = `docker images -aq --no-trunc | sort; ls -A ${STATE}/images/archives`
 
-lab.test('the archives are complete on a disk with room', async t => {
+lab.test('the archives are complete on a disk with space', async t => {
   await lab.daemon(NODE, 'stop')
   await sh(`for name in ${OUT} ${STATE}/volumes ${STATE}/images; do
     mkdir -p $name; mount -t tmpfs -o size=32m none $name; done`)

@@ -1,4 +1,4 @@
-// What the tests of encrypted networks share: a cluster with such networks, and ways to look at its wire.
+// What the tests of encrypted networks share: a cluster with such networks, and functions that inspect its traffic.
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import { tokenOf, untilEqual } from '../harness/cluster.ts'
@@ -77,7 +77,7 @@ export async function checkStreams(t: Test, lab: Lab, where: string, url: string
   t.equal(await upload(lab, where, url, octets), streamHash(octets), `to ${url}`)
 }
 
-/** A frame from task to task that has no answer, and its datagram. */
+/** A frame from task to task that gets no reply, and its datagram. */
 export async function recorded(lab: Lab, from = 'a', to = 'b'): Promise<{ datagram: Buffer; inner: string }> {
   const [source, target] = [await lab.task('node1', from), await lab.task('node2', to)].map(task =>
     task.endpoints[0].mac)

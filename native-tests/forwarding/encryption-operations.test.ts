@@ -60,7 +60,7 @@ lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read t
   await large.stop()
 })
 
-lab.test('streams pass in trains and without, over a wire that loses, and over a narrow path', async t => {
+lab.test('streams pass with and without UDP GSO, over a lossy link, and over a narrow path', async t => {
   await checkStreams(t, lab, 'node1/a', URL, BYTES)
   t.ok(await lab.count('node2', 'records.pieces_joined') > 0, 'super-frames went whole')
   t.equal((await ping(lab, 'node1/a', B, ...ONE_REPLY, '-Mdo', '-s', '1388')).received, 1)
@@ -99,7 +99,7 @@ lab.test('a virtual address and published ports, also with the address of the cl
   await lab.client('node1').removeService('web')
 })
 
-lab.test('a rotation under load loses no frame; a restart, also from a copied folder with the clock set back, breaks no connection', async t => {
+lab.test('no frame is lost in a rotation under load; no connection in a restart, even from a copy with an old clock', async t => {
   await lab.shWithDaemonPaused('node2', `mkdir /run/copy; cp -a ${STATE}/{identity,cluster.db*} /run/copy`)
   await iperfServer(lab, 'node2/b')
   const earlier = await echoes()
@@ -149,7 +149,7 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', `${FORGET_KEYS}; sed -i -E 's/"secret":".{8}/"secret":"00000000/' ${KEYS}`)
   t.match(await lab.run('node2', 'tapmesh', 'daemon'), { code: 1, stderr: `${KEYS} is corrupt; delete it` })
-  // Gossip passes; what begins as TLS does not.
+  // Gossip passes; TLS connections do not.
   await lab.sh('node2',
     `rm ${KEYS}; nft 'add table ip shut; add chain ip shut out { type filter hook output priority 0; }
     add rule ip shut out tcp dport 7946 @ih,0,24 0x160301 reject with tcp reset'`)

@@ -5,7 +5,7 @@ import { pick, type Random32 } from '../../src/base/prng.ts'
 import type { Lab } from '../harness/lab.ts'
 
 const CLIENTS_PER_NODE = 2
-/** Clients begin their requests together, so that these conflict. */
+/** Clients start their requests together, so that these conflict. */
 const BEAT_MS = 700
 const JITTER_MS = 40
 /** Then the clients turn to new objects, which limits their labels and the checker's search. */

@@ -1,5 +1,5 @@
 // Causes and repairs faults on the hosts of a lab, and records them for the checker. A fault is recorded after it has
-// begun, and a repair before, so the record never shows less contact than the nodes had.
+// started, and a repair before, so the record never shows less contact than the nodes had.
 import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { exec } from '../../src/base/exec.ts'

@@ -1,4 +1,5 @@
-// Tests that run the examples of manual pages in a lab and compare the output with the page (native-tests/README.md).
+// Tests that run the examples of manual pages in a lab and compare the output with the document
+// (native-tests/README.md).
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -20,9 +21,9 @@ export type Page<H = Lab> = ExampleOptions & Readonly<{
   skippedHosts?: RegExp
   /** Pages that must have the same commands and output. */
   translations?: readonly string[]
-  /** Prepares what the page assumes but does not show. */
+  /** Prepares what the document assumes but does not show. */
   setUp?: (hosts: H) => Promise<unknown>
-  /** Tests what the page states outside its examples, after they have run. */
+  /** Tests what the document states outside its examples, after they have run. */
   check?: (t: Test, hosts: H) => Promise<void>
   standIns?: readonly StandIn<H>[]
 }>

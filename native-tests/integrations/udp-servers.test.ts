@@ -32,7 +32,7 @@ lab.test('wireguard-go in host mode starts a handshake from its published port',
   await t.resolves(lab.out('client', 'ping', '-c', '1', '-w', '60', '-s', '1392', '10.99.0.1'), 'with the full MTU')
 })
 
-lab.test(`dnsmasq answers ${QUERIES} queries from new source ports, and two conversations keep theirs`, async t => {
+lab.test(`dnsmasq serves ${QUERIES} queries from new source ports, and two conversations keep theirs`, async t => {
   await lab.client('node1').createPolicy({ name: 'dns', targets: [{ service: 'dns' }], egress: [],
     ingress: [{ peers: [], ports: [{ protocol: 'udp', first: 53, last: 53 }] }] })
   await publish(lab, { name: 'dns', constraints: ['node.hostname==node2'],

@@ -91,7 +91,7 @@ t.test('bulk sockets', { skip }, async t => {
     const { port, send } = openPort(t)
     await exec(['tc', '-n', NETNS, ...'qdisc add dev lo root tbf rate 800bit burst 2000 limit 1000000'.split(' ')])
     // Queued datagrams keep their namespace alive after it is deleted, here for 17 minutes. The ICMP errors for them
-    // would wait in this qdisc too, and fill the socket from which the kernel answers pings in every namespace.
+    // would wait in this qdisc too, and fill the socket from which the kernel replies to pings in every namespace.
     t.teardown(() => exec(['tc', '-n', NETNS, 'qdisc', 'del', 'dev', 'lo', 'root']))
     for (let n = 0; n < 100; n++) send(BULK, n)
     t.ok(port.queuedBytes(0, BULK) > 50_000)

@@ -1,4 +1,4 @@
-// Takes the commands of docs/how-to/firewall-and-mtu.md from the page, and runs them on a node.
+// Extracts the commands from docs/how-to/firewall-and-mtu.md, and runs them on a node.
 import type { Test } from 'tap'
 import type { Lab } from '../harness/lab.ts'
 import { partOf, runPage } from '../harness/pages.ts'

@@ -37,7 +37,7 @@ lab.test('the node uses published ports, egress, an exposed network and a policy
   t.not(changesBetween(before, await hostState(lab, NODE)).length, 0, 'the comparison detects changes')
 })
 
-lab.test('the resolver of exposed networks answers while port 53 is published', async t => {
+lab.test('the resolver of exposed networks responds while port 53 is published', async t => {
   const address = await lookUp('A')
   await client().createService({
     name: 'dns',

@@ -1,4 +1,4 @@
-// Follows docs/how-to/wireguard.md on two nodes behind masquerading routers and a hub. With DOCS=write, the page gets
+// Follows docs/how-to/wireguard.md on two nodes behind masquerading routers and a hub. With DOCS=write, the guide gets
 // the output of its examples.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -60,7 +60,7 @@ lab.test('the hosts are connected, and each daemon finds wg0 after it has starte
   }
 })
 
-lab.test('the examples print what the page shows', t => runPage(t, lab, { path: PAGE, until: 'Clean up' }))
+lab.test('the examples print what the guide shows', t => runPage(t, lab, { path: PAGE, until: 'Clean up' }))
 
 lab.test('doctor finds no problem', async t => {
   t.same((await lab.client(HUB).doctor()).checks.flatMap(({ findings }) => findings), [])

@@ -1,4 +1,4 @@
-// Which tasks answered a series of requests, and whether the shares are even.
+// Which tasks served a series of requests, and whether the shares are even.
 import type { Test } from 'tap'
 import type { Lab } from '../harness/lab.ts'
 import { curl } from '../harness/traffic.ts'
@@ -15,7 +15,7 @@ export function responses(lab: Lab, where: string, target: string, count: number
   return curl(lab, where, '--http1.0', `http://${target}/?[1-${count}]`)
 }
 
-/** The host names that answered `count` requests, in order. */
+/** The host names that served `count` requests, in order. */
 export async function hostnames(lab: Lab, where: string, target: string, count: number): Promise<string[]> {
   return fieldsOf(await responses(lab, where, target, count), 'Hostname')
 }

@@ -185,7 +185,7 @@ lab.test('a container that another engine masquerades reaches no cluster port of
   t.same(await reached('node2', 'node1/foreign', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS])
 })
 
-lab.test("a node's own packets pass a bridge on their way out", async t => {
+lab.test("a node's own outgoing packets pass a bridge", async t => {
   await lab.sh('node1', `ip netns add tm-beyond; ip link add lan up type bridge nf_call_iptables 1
     ip link add near up type veth peer near-port; ip link set near-port up master lan
     ip link add far-port up master lan type veth peer eth0 netns tm-beyond

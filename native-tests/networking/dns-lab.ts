@@ -11,7 +11,7 @@ import { deployStable } from './converged.ts'
 /** The name server in the resolv.conf of every host. */
 export const INET = '198.51.100.8'
 export const SLEEP: string[] = ['sleep', '10000']
-/** One query, and a long wait for its answer. */
+/** One query, and a long wait for its response. */
 export const PATIENT: readonly string[] = ['+tries=1', '+time=60']
 
 export class DnsLab {
@@ -47,7 +47,7 @@ export class DnsLab {
   digWhole = (node: string, ...words: string[]): Promise<string> =>
     this.outOf(node, 'util', 'dig', ...PATIENT, ...words)
 
-  /** The data of the answers, sorted. */
+  /** The data of the answer records, sorted. */
   dig = async (node: string, ...words: string[]): Promise<string[]> =>
     (await this.digWhole(node, '+short', ...words)).split('\n').filter(Boolean).sort()
 
@@ -61,7 +61,10 @@ export class DnsLab {
     }
   }
 
-  /** Waits until every node answers tasks.NAME with `count` addresses. @returns the addresses */
+  /**
+   * Waits until every node resolves tasks.NAME to `count` addresses.
+   * @returns the addresses
+   */
   async untilTasks(name: string, count: number): Promise<string[]> {
     for (const node of this.#lab.nodes) {
       await until(`${node} has ${count} tasks of ${name}`, async () =>
@@ -79,7 +82,10 @@ export class DnsLab {
   }
 }
 
-/** Compiles the program that looks names up with musl. @returns its path */
+/**
+ * Compiles the program that resolves names with musl.
+ * @returns its path
+ */
 export async function compileMuslLookup(directory: string): Promise<string> {
   const program = join(directory, 'lookup')
   const { code, stderr } = await exec(

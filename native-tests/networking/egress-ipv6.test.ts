@@ -88,7 +88,7 @@ lab.test('hosts and routed pods have IPv6 in an exposed network, with the limits
 })
 
 lab.test('before Linux 6.17, the host still follows router advertisements and is no router for others', async t => {
-  // The daemon looks for force_forwarding in this directory.
+  // The daemon checks for force_forwarding in this directory.
   await lab.out(NODE, 'mount', '-t', 'tmpfs', 'none', '/proc/sys/net/ipv6/conf/lo')
   const hasRoute = async () => await lab.out(NODE, 'ip', '-6', 'route', 'show', 'default', 'proto', 'ra') !== ''
   const advertise = () => until('the host takes the route', async () => {
@@ -125,7 +125,7 @@ lab.test('before Linux 6.17, the host still follows router advertisements and is
   t.match(await settings(), 'all/forwarding:1')
 })
 
-lab.test('a host with IPv6 disabled says so, and IPv4 works', async t => {
+lab.test('a host with IPv6 disabled reports that, and IPv4 works', async t => {
   await lab.out('node2', 'sysctl', '-qw', 'net.ipv6.conf.all.disable_ipv6=1')
   await lab.bareTask('node2', 'plain', 'dual')
   t.ok(await isEchoed(lab, 'node2/plain', IPV4.inet))

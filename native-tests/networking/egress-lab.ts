@@ -10,7 +10,7 @@ export async function isEchoed(lab: Lab, where: string, target: string, ...optio
   return (await ping(lab, where, target, ...ONE_REPLY, ...options)).received === 1
 }
 
-/** Whether a ping stays unanswered for a second. */
+/** Whether a ping gets no reply for a second. */
 export async function isSilent(lab: Lab, where: string, target: string, ...options: string[]): Promise<boolean> {
   return (await ping(lab, where, target, '-c1', '-W1', ...options)).received === 0
 }

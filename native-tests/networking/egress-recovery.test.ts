@@ -23,7 +23,7 @@ const FIREWALLS: [name: RegExp, begin: string, end: string][] = [
   'nft delete table inet own'],
 ]
 
-lab.test('a firewall in the way is named, and what helps helps', async t => {
+lab.test('a blocking firewall is named, and the suggested fix works', async t => {
   await lab.createNetwork('mynet', lab.nodes)
   for (const node of lab.nodes) await lab.runTask(node, 'web', 'mynet', 'sleep', '1000')
   await lab.bareTask(NODE, 'other', 'mynet', { command: ['sleep', '1000'], capDrop: ['NET_ADMIN'] })
@@ -65,7 +65,7 @@ lab.test('a device of a router that may not pass on packets is named', async t =
   await untilReached(lab, `${NODE}/web`, INET)
 })
 
-lab.test('it needs no daemon, and the next one makes anew what is missing', async t => {
+lab.test('it needs no daemon, and the next one recreates what is missing', async t => {
   const device = await hostEnd(NODE, 'web')
   await lab.bareTask(NODE, 'gone', 'mynet')
   await lab.client(NODE).removeTask('gone')
@@ -82,7 +82,7 @@ lab.test('it needs no daemon, and the next one makes anew what is missing', asyn
   await lab.client(NODE).removeTask('later')
 })
 
-lab.test('a daemon that runs makes it anew, too', async () => {
+lab.test('a running daemon recreates it too', async () => {
   const device = await hostEnd(NODE, 'web')
   await lab.sh(NODE, `nft flush ruleset; ip link set ${device} name elsewhere
     sysctl -qw net.ipv4.conf.eth0.forwarding=0`)
@@ -92,7 +92,7 @@ lab.test('a daemon that runs makes it anew, too', async () => {
     (await lab.run(NODE, 'ip', 'link', 'show', 'dev', device)).code === 0)
 })
 
-lab.test('without nft it is told, once, and everything else works; it comes with nft', async t => {
+lab.test('without nft that is reported once, and everything else works; it starts with nft', async t => {
   await lab.client('node2').removeTask('web', true)
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', `ip address add 172.18.7.1/24 dev eth1
@@ -115,7 +115,7 @@ lab.test('without nft it is told, once, and everything else works; it comes with
   t.equal((await lab.status('node2')).wayOut.reason, null)
 })
 
-lab.test('a device that may not pass on packets is told of', async t => {
+lab.test('a device with forwarding disabled is reported', async t => {
   await lab.daemon('node2', 'stop')
   const knob = '/proc/sys/net/ipv4/conf/eth1/forwarding'
   await lab.sh('node2', `echo 0 >/run/zero; mount --bind /run/zero ${knob}

@@ -1,5 +1,5 @@
-// A client on the LAN uses floating addresses while their holder fails in each way. Its capture shows who answers.
-// The lab and the Vagrant machines both run this.
+// A client on the LAN uses floating addresses while their holder fails in each possible manner. Its capture shows which
+// node replies. The lab and the Vagrant machines both run this.
 import { setTimeout as pause } from 'node:timers/promises'
 import { exec } from '../../src/base/exec.ts'
 import { leaseMs, lifetimeSeconds } from '../../src/cluster/floating/timings.ts'

@@ -17,7 +17,7 @@ const curl = async (from: string, target: string, seconds = 60) =>
 const untilCode = (from: string, target: string, code: number) =>
   until(`curl from ${from} to ${target} exits with ${code}`, async () => await curl(from, target, 5) === code)
 
-lab.test('a port on 127.0.0.1 answers on each node and to no other host', async t => {
+lab.test('a port on 127.0.0.1 is reachable on each node and from no other host', async t => {
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'db', '-p', '127.0.0.1:9001:80',
     '-p', `${addressOf('node2')}:9002:80`, '-p', 'published=9003,target=80,host_ip=192.168.56.99', '--', ...WHOAMI)
   await untilStable(lab, 'db', 1, 80)
@@ -30,7 +30,7 @@ lab.test('a port on 127.0.0.1 answers on each node and to no other host', async 
   t.match(await lab.tapmesh('node1', 'service', 'ls'), '127.0.0.1:9001->80/tcp, 192.168.56.12:9002->80/tcp')
 })
 
-lab.test('a port on the address of one node answers only there', async t => {
+lab.test('a port on the address of one node is reachable only there', async t => {
   await untilCode('client', `${addressOf('node2')}:9002`, 0)
   t.equal(await curl('client', `${addressOf('node1')}:9002`), REFUSED)
   t.equal(await curl('node2', '127.0.0.1:9002'), REFUSED)

@@ -19,7 +19,7 @@ while True:
     try: sys.exit(print(udp.recv(100).decode()))
     except OSError: pass`
 
-lab.test('datagrams that began before the port was published', async t => {
+lab.test('UDP flows that started before the port was published', async t => {
   await lab.tapmesh('node1', 'network', 'create', '--ipv6', 'dual')
   await lab.tapmesh('node1', 'run', '-d', '--name', 'early', '--network', 'dual')
   const clients = ['192.168.56.11', 'fd00:56::11'].map(address => ({

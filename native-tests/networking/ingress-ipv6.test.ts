@@ -25,7 +25,7 @@ const NGINX = ['sh', '-c', `dir=$(mktemp -d); cd $dir; head -c ${LARGE_BYTES} /d
     scgi_temp_path t; server { listen 80; location = / { return 200 "Hostname: $hostname\\n"; } } }' >conf
   exec nginx -e stderr -p $dir -c conf`]
 
-/** Answers on UDP port 53 with the sender's address. */
+/** Replies on UDP port 53 with the sender's address. */
 const UDP_MIRROR = `use IO::Socket::IP; my $s = IO::Socket::IP->new(Proto => "udp", LocalHost => "::", LocalPort => 53);
   while (defined $s->recv(my $word, 2000)) { $s->send($s->peerhost) }`
 

@@ -17,7 +17,9 @@ export type Link = {
 
 export const WEB: Deployment = { name: 'web', replicas: 3, ports: [{ published: 8080, target: 80 }], command: WHOAMI }
 
-/** A task's command: on UDP port 53, answers a number with that many bytes, and all else with its host name. */
+/**
+ * A task's command: on UDP port 53, replies to a number with that many bytes, and to anything else with its host name.
+ */
 export const UDP_SERVER: string[] = ['perl', '-e', `use Socket; use Sys::Hostname;
   socket(S, AF_INET, SOCK_DGRAM, 0); bind(S, sockaddr_in(53, INADDR_ANY)) or die "$!";
   while (defined(my $from = recv(S, my $word, 2000, 0))) {

@@ -13,7 +13,7 @@ import { addressOf, ask, HOLDER, ingressAddressOf, publish, UDP_SERVER, untilPub
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { reconcileSeconds: 3 },
   needs: { rawSocket: true, tools: ['curl', 'perl', 'ip', 'ss', 'sysctl', 'haproxy'] } })
 
-lab.test('datagrams are answered by who listens on all addresses, whatever their length', async t => {
+lab.test('datagrams get replies from a server that listens on all addresses, whatever their length', async t => {
   // As ufw sets it: a packet must come by the device that leads to its sender.
   for (const node of lab.nodes) await lab.sh(node, 'sysctl -qw net.ipv4.conf.all.rp_filter=1')
   await publish(lab, { name: 'lengths', replicas: 2, command: UDP_SERVER, ports: [

@@ -48,8 +48,8 @@ lab.test('of a path to a client that is narrower than the tunnels tasks hear', a
 })
 
 /**
- * An open connection, by which a long answer is asked for when a line is written to it.
- * That is its first request: after a response, the server closes an idle connection within seconds.
+ * An open connection, which requests a long response when a line is written to it. That is its first request: after a
+ * response, the server closes an idle connection within seconds.
  */
 async function waitingClient(port: number) {
   const client = lab.start('client', 'bash', '-euc', `
@@ -61,7 +61,7 @@ async function waitingClient(port: number) {
   return client
 }
 
-lab.test('long answers pass when the underlay becomes narrow, in both modes', async t => {
+lab.test('long responses pass when the underlay becomes narrow, in both modes', async t => {
   await publish(lab, { name: 'long', replicas: TASKS, ports: BOTH_MODES, command: streamServer(80) })
   const ports = [8083, 8084]
   const clients = []
@@ -97,7 +97,7 @@ async function ingressDeviceOf(task: ServiceTaskView): Promise<IngressDevice> {
   return found!
 }
 
-/** With devices as wide as before the underlay became narrow, each end is told what fits. */
+/** With devices as wide as before the underlay became narrow, each end learns what fits. */
 async function checkSegments(t: Test, devices: IngressDevice[], node: string, port: number) {
   const [{ client, captures, before }, text] = await whileWide(lab, devices, 1450, async () => ({
     client: await tcpdump(lab, 'client', 'eth1', SYNS),
@@ -115,7 +115,7 @@ async function checkSegments(t: Test, devices: IngressDevice[], node: string, po
   t.strictSame(inside, devices.map(({ address }) => [`${source} 1310`, `${address} 1410`].sort()))
 }
 
-lab.test('long answers pass in both modes, also over a narrow underlay', async t => {
+lab.test('long responses pass in both modes, also over a narrow underlay', async t => {
   for (const node of [...lab.nodes, 'client']) await lab.sh(node, 'ip link set eth1 mtu 1400')
   const tasks = await publish(lab,
     { name: 'long', replicas: 2, ports: BOTH_MODES, command: ['perl', '-e', LONG_SERVER] })

@@ -23,7 +23,7 @@ const UDP_CLIENT = `use Socket; use Time::HiRes qw(time sleep); $| = 1;
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 2 },
   needs: { tools: ['perl', 'ip', 'ss'], rawSocket: true } })
 
-/** The datagrams that were sent after `sinceMs`, each with the name that answered it so far. */
+/** The datagrams that were sent after `sinceMs`, each with the name that has replied to it so far. */
 function datagramsOf(text: string, sinceMs: number): (string | undefined)[] {
   const names = new Map([...text.matchAll(/^got (\d+) (\w+)\n/gm)].map(([, at, name]) => [at, name]))
   return [...text.matchAll(/^sent (\d+)\n/gm)].filter(([, at]) => Number(at) > sinceMs).map(([, at]) => names.get(at))

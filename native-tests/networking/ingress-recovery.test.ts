@@ -18,7 +18,7 @@ const untilAnswered = (node: string): Promise<string> => until(`${node} answers`
   return code === 0 && stdout
 })
 
-lab.test('a firewall in the way of published ports, or of other nodes, is named', async t => {
+lab.test('a firewall that blocks published ports, or other nodes, is named', async t => {
   await publish(lab, WEB)
   const obstaclesFor = (what: string) => until(`what hinders ${what}`, async () => {
     const found = (await lab.status('node2')).obstacles.filter(({ hinders }) => hinders === what)
@@ -36,7 +36,7 @@ lab.test('a firewall in the way of published ports, or of other nodes, is named'
   t.equal((await ask(60)).code, 0)
   await until('published ports are not hindered', async () =>
     (await lab.status('node2')).obstacles.every(({ hinders }) => hinders !== 'published ports'))
-  // Answers of the others come in, as they do with ufw, and nothing else.
+  // Only replies from the others come in, as with ufw.
   await lab.sh('node2', `iptables-nft -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
     iptables-nft -A INPUT -i lo -j ACCEPT; iptables-nft -P INPUT DROP`)
   t.match(await obstaclesFor('tunnels'), [{ reason: /INPUT .* traffic from other nodes to 4789\/udp/ }])

@@ -10,7 +10,7 @@ import { addressOf, ask, askBound, publish, untilPublished6 } from './ingress-la
 const NODE = 'node1'
 const HOST = addressOf(NODE)
 const [, IPV6] = FAMILIES
-/** Echoes on TCP port 7, and answers a datagram on UDP port 7 with its length. */
+/** Echoes on TCP port 7, and replies to a datagram on UDP port 7 with its length. */
 const SERVER = ['sh', '-c', 'perl -e "$0" & exec busybox nc -ll -p 7 -e cat', `use Socket;
   socket(S, AF_INET, SOCK_DGRAM, 0); bind(S, sockaddr_in(7, INADDR_ANY)) or die "$!";
   while (defined(my $from = recv(S, my $data, 9000, 0))) { send(S, length $data, 0, $from) }`]
@@ -60,7 +60,7 @@ lab.test('a client on the host that is bound to an interface or an address reach
   const host6 = IPV6.ofNode(NODE)
   const clients = [[HOST, 'eth1'], [host6, 'eth1'], ['127.0.0.1', 'lo'], ['::1', 'lo'], ['::1', '', host6],
     [host6, '', '::1']]
-  // The host has no firewall that could tell, and then one that admits only what conntrack knows.
+  // The host has no firewall that could notice, and then one that admits only what conntrack knows.
   for (const firewall of ['', `add table inet strict; add chain inet strict input { type filter hook input priority 0; }
     add rule inet strict input iifname tm-ingress ct state != established drop`]) {
     await lab.sh(NODE, `echo '${firewall}' | nft -f -`)

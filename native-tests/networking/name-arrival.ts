@@ -1,11 +1,11 @@
-// Observes when each node first answers the name of a new task.
+// Observes when each node first resolves the name of a new task.
 import { join } from 'node:path'
 import type { Lab } from '../harness/lab.ts'
 import { until, within } from '../harness/wait.ts'
 
 /**
  * Creates a task on node1 while the task "util" of every node asks for its name every 2 ms.
- * @returns for each node, the time of the first answer in milliseconds since 1970; 0 if there was none
+ * @returns for each node, the time of the first address record in milliseconds since 1970; 0 if there was none
  */
 export async function firstAnswerTimes(lab: Lab, name: string): Promise<number[]> {
   const asking = lab.nodes.map(node =>

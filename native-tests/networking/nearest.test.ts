@@ -19,7 +19,7 @@ const SCHEDULERS = ['wrr', 'lc', 'sh', 'maglev', 'rr'] as const
 const REQUESTS = 24
 const ZONE = 'node.labels.zone'
 const HOLDERS = join(import.meta.dirname, 'long-connections.ts')
-/** One task on each node, which answers with the name of that node. */
+/** One task on each node, which responds with the name of that node. */
 const SPREAD = { replicas: 3, maxReplicasPerNode: 1, hostname: '{{.Node.Hostname}}', networks: [{ network: 'mynet' }] }
 
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 4 },

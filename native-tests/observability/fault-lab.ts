@@ -25,7 +25,7 @@ export async function setUpQuietTasks(lab: Lab): Promise<void> {
   await lab.sh(B, 'ip neigh replace 10.0.1.11 lladdr 02:42:0a:00:01:0b dev eth0 nud permanent')
   await untilReached(lab, 'node3/c', B_ADDRESS)
   await untilReached(lab, A, B_ADDRESS)
-  await ping(lab, A, B_ADDRESS) // After its reply, no earlier request is under way.
+  await ping(lab, A, B_ADDRESS) // After its reply, no earlier request is in flight.
 }
 
 /**

@@ -6,7 +6,7 @@ import { ping, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { A, B, B_ADDRESS, C_ADDRESS, setUpQuietTasks, withFault } from './fault-lab.ts'
 
-/** A node that hears nobody suspects itself first, and then takes several times longer. */
+/** A node that hears from no peer suspects itself first, and then takes several times longer. */
 const DEAD_DEADLINE_MS = 240_000
 
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 2 },
@@ -27,7 +27,7 @@ lab.test('a cable between two nodes is pulled, and the third reaches both', asyn
   await untilReached(lab, A, B_ADDRESS)
 })
 
-lab.test('a node that is cut off is dead for the others, answers its own user, and comes back', async t => {
+lab.test('a node that is cut off is dead for the others, serves its own user, and comes back', async t => {
   await lab.tapmesh('node3', 'fault', 'add', '--partition')
   await until('node1 sees node3 dead', async () =>
     (await peersOf(lab, 'node1')).find(({ name }) => name === 'node3')?.state === 'dead', DEAD_DEADLINE_MS)

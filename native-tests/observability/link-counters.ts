@@ -22,7 +22,7 @@ export async function setUpPair(lab: Lab): Promise<string> {
       ip neigh replace ${address} lladdr ${mac} dev eth0 nud permanent`)
   }
   await untilReached(lab, 'node1/a', b.address)
-  await ping(lab, 'node1/a', b.address) // After its reply, no earlier request is under way.
+  await ping(lab, 'node1/a', b.address) // After its reply, no earlier request is in flight.
   return b.address
 }
 

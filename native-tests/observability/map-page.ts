@@ -13,7 +13,7 @@ export const DESKTOP = { width: 1440, height: 900 }, PHONE = { width: 390, heigh
 export const boxOf = (page: Page, id: string): Locator => page.locator(`.map-box[data-id="${id}"]`)
 export const labelOf = (page: Page, id: string): Locator => page.locator(`.map-label[data-id="${id}"]`)
 
-/** "service:a>service:b>80/tcp answered", sorted. */
+/** `service:a>service:b>80/tcp answered`, sorted. */
 export function edgesOf(page: Page): Promise<string[]> {
   return page.locator('.map-edge').evaluateAll(all =>
     all.map(edge => `${edge.getAttribute('data-id')} ${/is-(\w+)/.exec(edge.getAttribute('class')!)![1]}`).sort()
@@ -46,7 +46,10 @@ export function coveredEdges(page: Page, edges = '.map-edge'): Promise<string[]>
   })
 }
 
-/** Waits until the layout is final. @param errors receives the page's exceptions and violations of its CSP */
+/**
+ * Waits until the layout is final.
+ * @param errors receives the web UI's exceptions and violations of its CSP
+ */
 export async function openMap(browser: Browser, url: string, errors: string[],
   options: BrowserContextOptions = {}): Promise<Page> {
   const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', ...options })

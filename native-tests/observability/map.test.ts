@@ -136,7 +136,7 @@ lab.test('in the node view, two clicks trace the TCP connections of a task on an
   await traced(/tcp report → shop_db:5432 · denied by policy shop_db/)
 })
 
-lab.test('one click shows the denying policy, and a command that turns the edge to answered', async t => {
+lab.test('one click shows the denying policy, and a command that turns the edge to "answered"', async t => {
   await page.evaluate(() => location.assign('#/map'))
   await labelOf(page, DENIED).click()
   await details.locator('a[href="#/policies/shop_db"]').waitFor()

@@ -75,7 +75,7 @@ for (const service of ['rr', 'lc']) {
   })
 }
 
-lab.test('what would happen is told without sending anything', async t => {
+lab.test('what would happen is shown without sending anything', async t => {
   // The connections of the previous tests may still be closing. The pings follow their last segments.
   await until('a has closed its connections', async () => await lab.out('node1/a', 'ss', '-Htn', 'dport = :80') === '')
   for (const address of [B, C]) await ping(lab, 'node1/a', address)
@@ -119,7 +119,7 @@ lab.test('a VTEP that is no node never sees a mark', async t => {
   await lab.out('client', 'ip', 'link', 'delete', 'vx0')
 })
 
-lab.test('a worker sees its own packets only, and says so', async t => {
+lab.test('a worker sees its own packets only, and reports that', async t => {
   const others = lab.start('node1/a', 'ping', '-i0.2', C)
   const { code, stderr, views } = await trace(lab, 'node3', ['--timeout', '3s'],
     () => until('other nodes exchange packets', () => others.stdout.includes('bytes from')))
@@ -128,7 +128,7 @@ lab.test('a worker sees its own packets only, and says so', async t => {
   t.equal(code, 1)
   t.match(stderr, /this node is a worker: only its own packets are shown/)
   t.match(stderr, /no matching packets in 3 s/)
-  // A worker cannot tell that another node is stalled, and stops waiting for its reply after 2 s.
+  // A worker cannot know that another node is stalled, and stops waiting for its reply after 2 s.
   const own = await until('node1 replies in time', async () =>
     (await trace(lab, 'node3', ['--from', 'b'], () => ping(lab, 'node3/b', A))).views
       .find(({ verdict }) => verdict !== 'left'))
@@ -136,7 +136,7 @@ lab.test('a worker sees its own packets only, and says so', async t => {
     'node3 delivered to b'])
 })
 
-lab.test('unknown names are told with what there is; Ctrl-C ends a trace', async t => {
+lab.test('unknown names are reported with the known ones; Ctrl-C ends a trace', async t => {
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'trace', '--from', 'nobody')
   t.equal(code, 1)
   t.match(stderr, new RegExp('^tapmesh: task, service or node "nobody" not found; tasks: a, b, c, .*; '

@@ -10,7 +10,7 @@ const URL = 'http://10.0.1.11:8000'
 const BYTES = 20_000_000
 const SEGMENT_BYTES = 1398
 
-lab.test('20 MB arrive intact both ways, mostly in super-frames', async t => {
+lab.test('20 MB arrive intact in both directions, mostly in GSO packets', async t => {
   await resetUnderlay(lab, NODES)
   await lab.createNetwork('mynet', NODES)
   await lab.runTask('node1', 'a', 'mynet,ip=10.0.1.11', ...streamServer(8000))

@@ -18,7 +18,7 @@ const SEGMENT_BYTES = 1398
 /** A connection that outlasts the test. */
 const startStream = () => lab.start(B, 'curl', '-sS', '-o', '/dev/null', '--limit-rate', '20M', `${URL}/${1e12}`)
 
-lab.test('bulk TCP uses the TUN, also with strict reverse path filtering, and status says so', async t => {
+lab.test('bulk TCP uses the TUN, also with strict reverse path filtering, and status shows that', async t => {
   await lab.out('node1', 'sysctl', '-w', 'net.ipv4.conf.all.rp_filter=1')
   t.equal(await lab.out('node1', 'sysctl', '-n', 'net.ipv4.conf.all.forwarding'), '0\n')
   await deployNetwork(lab, 'mynet')

@@ -38,7 +38,7 @@ lab.test('queued frames share system calls, in both directions', async t => {
   await lab.bareTask('node1', 'a', `mynet,ip=${A}`)
   await lab.bareTask('node2', 'b', `mynet,ip=${B}`)
   await untilReached(lab, 'node2/b', A)
-  // An ARP probe that a stopped daemon or a downed device does not answer would make the sender discard its burst.
+  // An ARP probe that a stopped daemon or a downed device does not reply to would make the sender discard its burst.
   for (const [where, address, mac] of [['node1/a', B, '02:42:0a:00:01:0c'], ['node2/b', A, '02:42:0a:00:01:0b']]) {
     await lab.out(where, 'ip', 'neigh', 'replace', address, 'lladdr', mac, 'dev', 'eth0', 'nud', 'permanent')
   }

@@ -1,4 +1,4 @@
-// The host's half of `vagrant up`, from a checkout as Windows has it. Directories and scripts stand in for the machines.
+// The host's half of `vagrant up`, from a checkout as Windows has it. Directories and scripts replace the machines.
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'

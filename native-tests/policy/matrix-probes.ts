@@ -127,7 +127,7 @@ export class Probes {
     const flow = (ends: Pick<Flow, 'from' | 'to'>): boolean => allows({ ...ends, kind, family })
     if (to === undefined) return false
     if (service !== undefined) return flow({ from: 'ingress', to }) && (from === CLIENT || flow({ from, to: 'node' }))
-    // The sender's own node answers a ping to a VIP.
+    // The sender's own node replies to a ping to a VIP.
     if (this.vips.has(at) && kind === 'icmp') return receiver === undefined
     // A task can always reach itself through its VIP.
     if (this.vips.has(at) && (receiver === undefined ? from === to : receiver === sender)) return true

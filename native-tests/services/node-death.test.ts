@@ -24,7 +24,7 @@ lab.test('kill -9 of a node: its tasks run elsewhere, and do not move back', asy
   t.same((await untilConverged(lab, 'web', 3)).map(({ id }) => id).toSorted(), moved.map(({ id }) => id).toSorted())
 })
 
-lab.test('a node that is down does not hold up a command, which says what is pending', async t => {
+lab.test('a node that is down does not hold up a command, which reports what is pending', async t => {
   await untilEqual(lab)
   await lab.daemon('node3', 'kill')
   await until('node3 is down', async () => (await lab.client('node1').node('node3')).status === 'Down')

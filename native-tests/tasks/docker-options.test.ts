@@ -84,7 +84,7 @@ lab.test('after a restart of the daemon, exec and health checks have the options
   t.notMatch(await lab.tapmesh(NODE, 'exec', '--privileged', 'process', 'sh', '-c', PROBE), '0000000000001020')
 })
 
-lab.test('names of the cluster are answered as before, and others by the given server', async t => {
+lab.test('names of the cluster are resolved as before, and others by the given server', async t => {
   for (const name of NAMES) {
     t.equal(await lookUp(name, 'names'), NAME_SERVER)
     t.equal(await lookUp(name, OUTSIDE_NAME), OUTSIDE_ADDRESS)

@@ -18,7 +18,7 @@ const untilHealth = (name: string, status: string) => until(`${name} is ${status
   return health?.status === status && health
 })
 
-lab.test('a check runs in the place of its task, with its user, folder and environment', async t => {
+lab.test('a check runs in the place of its task, with its user, directory and environment', async t => {
   await lab.createNetwork('mynet', [NODE])
   const check = 'test "$WORD" = "a b" && test "$PWD" = /usr && test "$(id -un)" = nobody '
     + '&& test "$(hostname)" = box && test -e /sys/class/net/eth0 && echo fine'

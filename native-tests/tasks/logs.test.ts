@@ -26,7 +26,7 @@ const logFilesOf = (id: string): string[] => readdirSync(directoryOf(id)).filter
 
 let before: KernelState
 
-lab.test('any user can open the streams by name, which erases nothing and keeps them apart', async t => {
+lab.test('any user can open the streams by name, which erases nothing and keeps them separate', async t => {
   await makeRootfs(lab, NODE, ROOT)
   await lab.createNetwork('mynet', [NODE])
   before = await kernelState(lab, NODE)

@@ -19,7 +19,7 @@ test('tapmesh(1) refers to every other page, and to none that is missing', t => 
   t.deepEqual(new Set(['man1/tapmesh.1', ...named].sort()), new Set([...pages.keys()].sort()))
 })
 
-test('the page of a group has the options and examples of its commands', t => {
+test('the man page of a group has the options and examples of its commands', t => {
   t.regex(textOf('man1/tapmesh-service.1'),
     /^\.SS tapmesh service create$[^]*^--replicas [^]*^ +tapmesh service create /m)
 })

@@ -1,4 +1,4 @@
-// `npm-package.ts DIRECTORY` turns a directory with dist/ into an npm package: it writes package.json and bundles the
+// `npm-package.ts DIRECTORY` turns a directory with dist/ into an npm package: it writes package.json and includes the
 // two native packages, already compiled. So an installation needs neither a compiler nor an install script. They also
 // get the headers that they compile with, because the override in this package.json applies only to this tree.
 import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'

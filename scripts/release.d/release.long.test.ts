@@ -1,5 +1,5 @@
-// scripts/release in a scratch repository that has this tree's versioned files. Scripts stand in for the release set
-// and for packaging, which have their own tests.
+// scripts/release in a scratch repository that has this tree's versioned files. Scripts replace the release set and for
+// packaging, which have their own tests.
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'

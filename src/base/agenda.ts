@@ -1,4 +1,4 @@
-// The keys that an incremental computation has to look at: those whose inputs changed, and those with a deadline.
+// The keys that an incremental computation has to process: those whose inputs changed, and those with a deadline.
 
 export class Agenda {
   #marked = new Set<string>()
@@ -16,7 +16,9 @@ export class Agenda {
     this.#marked.add(key)
   }
 
-  /** Marks a key at a time, unless it has an earlier deadline: whoever looks at it then sets the later one again. */
+  /**
+   * Marks a key at a time, unless it has an earlier deadline: the code that processes it then sets the later one again.
+   */
   markAt(key: string, atMs: number): void {
     if (atMs >= (this.#deadlines.get(key) ?? Infinity)) return
     this.#deadlines.set(key, atMs)

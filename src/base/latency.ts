@@ -2,7 +2,7 @@
 import type { Clock } from './clock.ts'
 
 const SAMPLES_MAX = 5
-/** Fewer say little about the next operation. */
+/** Fewer predict the next operation poorly. */
 const SAMPLES_MIN = 3
 const RECENT_MS = 300_000
 
@@ -25,7 +25,7 @@ export class Latency {
     return times.length < SAMPLES_MIN ? null : times[times.length >> 1]!
   }
 
-  /** An operation that began then has ended now. */
+  /** Records an operation that started at `startMs` and has just ended. */
   add(startMs: number): void {
     const endMs = this.#clock.nowMs()
     this.count += 1

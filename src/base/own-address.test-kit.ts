@@ -1,5 +1,6 @@
 // Addresses for tests that must know a port before they bind it, or need one where nothing listens. The loopback
-// addresses are derived from the process id and the ports lie below the ephemeral range, so nobody else takes them.
+// addresses are derived from the process id and the ports lie below the ephemeral range, so no other process takes
+// them.
 const { pid } = process
 
 const ownHost = (base: number): string => `127.${base + (pid >> 16)}.${pid >> 8 & 255}.${pid & 255}`

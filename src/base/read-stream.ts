@@ -1,4 +1,4 @@
-// Reads a stream whose length somebody else chooses.
+// Reads a stream whose length the other side chooses.
 
 /** All of its bytes. @throws the result of `tooLong`, as soon as there are more than `bytesMax` */
 export async function readAtMost(stream: AsyncIterable<Uint8Array>, bytesMax: number,

@@ -8,7 +8,7 @@ import type { ExecutionContext } from 'ava'
 export const syncs = {
   /** The files that were synced on the calling thread. */
   blocking: [] as string[],
-  /** Stands in for each sync on the thread pool. */
+  /** Replaces each sync on the thread pool. */
   background: (_name: string): unknown => null,
 }
 

@@ -64,7 +64,7 @@ test('the first update waits for the rows, replaces everything, and is saved bef
   t.deepEqual([...datapath.ports], [[0, node.state.taps.get(1)]])
 })
 
-test('the standby answers DNS queries until the rows are loaded and this daemon answers', async t => {
+test('the standby serves DNS queries until the rows are loaded and this daemon responds', async t => {
   const { calls, publisher, rows } = restarted()
   await nextTurn()
   t.deepEqual(calls, [])

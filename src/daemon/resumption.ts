@@ -1,4 +1,5 @@
-// Decides when the tables that forwarding was resumed with, and the standby's names, give way to those of this daemon.
+// Decides when the tables that forwarding was resumed with, and the standby's names, are replaced by those of this
+// daemon.
 import type { Forwarding } from './network/restart/forwarding.ts'
 import type { DnsServers } from './network/dns/servers.ts'
 import type { Ingress } from './network/ingress/ingress.ts'

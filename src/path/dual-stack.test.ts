@@ -138,7 +138,7 @@ function advertisement(owner: Station, to: Station, flags: number, options?: Opt
 }
 
 for (const [name, owner] of Object.entries({ NEAR, FAR, VIP, GATEWAY, HOST })) {
-  test(`solicitations for ${name} are answered locally`, t => {
+  test(`solicitations for ${name} get a local reply`, t => {
     const { lab, one, a, near } = makeMesh()
     const flags = OVERRIDE | (owner === GATEWAY ? ROUTER : 0)
     const linkLocal = from(linkLocalOfMac(A.mac))
@@ -153,7 +153,7 @@ for (const [name, owner] of Object.entries({ NEAR, FAR, VIP, GATEWAY, HOST })) {
   })
 }
 
-test('duplicate address detection for its own address gets no answer', t => {
+test('duplicate address detection for its own address gets no reply', t => {
   const { lab, one, a } = makeMesh()
   a.send(solicitation(from('::'), A.address))
   lab.run()

@@ -68,7 +68,7 @@ test('no frame is lost or repeated, datagrams complete in order, and their fragm
     { maxLength: 90, size: 'max' })
   const allPairs = Array.from({ length: 90 }, (_, id) => [id, 2])
   fc.assert(fc.property(shapes, fc.nat(3), (list, skipped) => {
-    // A read may begin in the middle of a datagram.
+    // A read may start in the middle of a datagram.
     const frames = list.flatMap(([id, fragments], n) =>
       datagram(id, fragments).map((frame, part) => ({ frame, id, n, isLast: part === fragments - 1 }))).slice(skipped)
     const after = order(frames.map(({ frame }) => frame))

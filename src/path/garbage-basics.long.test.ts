@@ -2,11 +2,11 @@
 import test from 'ava'
 import { measure, testNoGarbage } from './garbage-run.test-kit.ts'
 
-/** No function is drawn into its caller: what may need the heap on the way, is put there. */
+/** Disables inlining, so that every value that a call may put on the heap is put there. */
 const APART = ['--no-turbo-inlining', '--no-maglev-inlining']
 const APART_FRAMES = 1_000_000
 
-testNoGarbage('tunnel to TAP, 64 frames a breath', 'in', 64)
+testNoGarbage('tunnel to TAP, 64 frames per poll iteration', 'in', 64)
 
 // Which functions the engine draws into others depends on when it compiles them, and so on what
 // else the machine does: forwarding must make no garbage either way. Only the clock, once in 64

@@ -62,7 +62,7 @@ export function packet6(source: Words4, destination: Words4, protocol: number, m
   return packet
 }
 
-/** A frame between two stations. The address of a station is IPv6, or the IPv4 address that it is derived from. */
+/** A frame between two endpoints. The address of an endpoint is IPv6, or the IPv4 address that it is derived from. */
 export function frame6(from: Station, to: Station, protocol: number, message: Uint8Array,
   options: Options6 = {}): Uint8Array {
   return ether(to.mac, from.mac, ETHERTYPE_IPV6,

@@ -13,7 +13,7 @@ export type PrivatePeers = {
   wireSource: number
 }
 
-/** null if there are none, so that a cluster without NAT looks nothing up. */
+/** null if there are none, so that a cluster without NAT needs no lookup. */
 export function makePrivatePeers(peers: readonly PrivatePeer[]): PrivatePeers | null {
   return peers.length === 0 ? null : {
     advertisedOf: new Map(peers.map(({ advertised, local }) => [local | 0, advertised | 0])),

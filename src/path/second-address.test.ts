@@ -166,7 +166,7 @@ for (const family of FAMILIES) {
     t.deepEqual(host.drops(), { spoofed_address: 8, spoofed_mac: 2 })
   })
 
-  test(`${family.name}: on a bridge, an address that is not listed opens no way around a policy`, t => {
+  test(`${family.name}: on a bridge, an address that is not listed opens no path around a policy`, t => {
     const cases: [peer: (from: Station) => RulePeer, incoming: number, outgoing: number][] = [
       [() => ANY, 1, 1], [groupOf, 0, 0], [() => ({ kind: 'network', network: 0 }), 0, 0], [() => floatingCidr, 0, 1],
     ]

@@ -19,7 +19,10 @@ export function isListedFor(plane: Plane, network: number, own: number, at: numb
     view.getInt32(at + 8), view.getInt32(at + 12))
 }
 
-/** As isListedFor(), but also true for an unfiltered endpoint. The gateway is a station only while there are services. */
+/**
+ * As isListedFor(), but also true for an unfiltered endpoint. The gateway has an FDB entry only while there are
+ * services.
+ */
 export function mayUse(plane: Plane, network: number, own: number, at: number, isIpv6: boolean): boolean {
   const { tables } = plane
   const { view } = plane.ring

@@ -29,7 +29,7 @@ export function toPlace(plane: Plane, slot: number, network: number, place: numb
   tunnelAlone(plane, network, ~place, flowHash(plane.ring.view, frame), outerTos(plane, frame))
 }
 
-/** Whether flows can lead to the station. After a restart, the tables may not show that yet. */
+/** Whether flows can lead to the FDB entry. After a restart, the tables may not show that yet. */
 export function mayBeBackend(plane: Plane, station: number): boolean {
   return isBalanced(plane.tables, station) || isHolding(plane.flows)
 }

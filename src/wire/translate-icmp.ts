@@ -1,6 +1,7 @@
 // hot: translation of ICMP and ICMPv6 errors, with the packets that they quote: RFC 7915 sections 4.2, 4.3, 5.2 and 5.3
 //
-// The new message is written apart from the old one. Its checksum is computed anew, so the caller verifies the old one.
+// The new message is written separately from the old one. Its checksum is recomputed, so the caller verifies the old
+// one.
 import { complementSum, pseudoSumIpv6, sumOctets } from './checksum.ts'
 import {
   ICMP_FRAGMENTATION_NEEDED_CODE, ICMP_HEADER_OCTETS, ICMP_TIME_EXCEEDED, ICMP_UNREACHABLE, icmpCode, icmpMtu, icmpType,

@@ -39,7 +39,7 @@ async function replacements(side: Side): Promise<void> {
   await side.remove('app')
 }
 
-/** Each task appends to a file when it starts and when it is told to stop. */
+/** Each task appends to a file when it starts and when it gets the stop signal. */
 async function order(side: Side): Promise<void> {
   const script = 'trap "echo stop $V >>/log/order; exit" TERM; echo start $V >>/log/order; sleep 1d & wait'
   const log = (lines: number) =>

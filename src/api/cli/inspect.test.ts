@@ -14,7 +14,7 @@ test('templates know Docker\'s names for the fields of a task', async t => {
   t.is(await shown('{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}'), '10.0.1.2\n')
 })
 
-test('the JSON of a task has no keys that differ only in case, which some parsers cannot tell apart', async t => {
+test('the JSON of a task has no keys that differ only in case, which some parsers cannot distinguish', async t => {
   const { run } = await lab(t)
   const keys = Object.keys(JSON.parse((await run('inspect', 'web')).stdout)[0]).map(key => key.toLowerCase())
   t.deepEqual(keys, [...new Set(keys)])

@@ -63,7 +63,7 @@ export function parseContainer(control: Control, config: Fields,
 }
 
 function checkConfig(config: Fields): void {
-  // They only tell a client which streams to attach to.
+  // They only specify which streams a client attaches to.
   for (const name of ['AttachStdin', 'AttachStdout', 'AttachStderr', 'ArgsEscaped']) config.flag(name)
   config.ignore('Domainname', 'specify the full name as Hostname', 'text')
   config.refuse('MacAddress', 'the MAC address follows from the IP address, so remove it')

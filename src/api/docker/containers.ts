@@ -160,7 +160,7 @@ async function stop(context: Context): Promise<void> {
   await control.tasks.stop(task.id, graceMs, signal)
 }
 
-/** Clients take the response headers as confirmation that the wait has begun. */
+/** Clients take the response headers as confirmation that the wait has started. */
 async function wait(context: Context): Promise<void> {
   const { control, query, signal } = context
   const task = containerOf(context)

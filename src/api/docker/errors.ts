@@ -42,7 +42,7 @@ export function sendError(response: ServerResponse, error: unknown, log: Log): v
   }
   if (!response.req.complete && !response.hasHeader('connection')) response.setHeader('Connection', 'close')
   const message = isExpected ? error.message : 'internal error; see the log of the tapmesh daemon'
-  // Clients look for these words of Docker's.
+  // Clients match these words of Docker's.
   const prefix = error instanceof NotManagerError ? 'This node is not a swarm manager: ' : ''
   sendJson(response, statusOf(error), { message: prefix + message })
 }

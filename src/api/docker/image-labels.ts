@@ -1,7 +1,7 @@
 // The labels that a container has from its image are only shown. They select no network policy and grant nothing,
 // because the image's author chose them.
 //
-// A client that recreates a container sends back all labels of its inspection, and their values cannot tell whose they
+// A client that recreates a container sends back all labels of its inspection, and their values do not show whose they
 // are: Compose gives a container the same labels as the image that it has built. So an inspection has one more label,
 // with a digest of each inherited one, and what it lists stays inherited in the new container, even with a new image.
 import { createHash } from 'node:crypto'

@@ -80,7 +80,7 @@ async function inspect({ control, params }: Context) {
     Config: { ...Config, Volumes, Env: Config?.Env ?? [], Healthcheck: Healthcheck ?? undefined } }
 }
 
-/** The response begins when the pull has ended, so that a failure has its status code. */
+/** The response starts when the pull has ended, so that a failure has its status code. */
 async function pull(context: Context): Promise<void> {
   const { control, query } = context
   const [from, tag] = [query.get('fromImage'), query.get('tag')]

@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.ts'
 /** Of all name filters of a request together. */
 export const NAME_PATTERN_LENGTH_MAX = 1024
 
-/** From the positions in the text at which a part may begin to those at which it may end, as bits. */
+/** From the positions in the text at which a part may start to those at which it may end, as bits. */
 type Step = (from: bigint, text: Text) => bigint
 type Text = Readonly<{ length: number; positionsOf(character: RegExp): bigint }>
 

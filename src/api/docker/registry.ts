@@ -52,7 +52,7 @@ async function inspectDistribution(context: Context): Promise<object> {
   throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)
 }
 
-/** Resolves the image of a service. Clients append the digest to the name, and tapmesh records the two apart. */
+/** Resolves the image of a service. Clients append the digest to the name, and tapmesh records the two separately. */
 export async function pinServiceImage(context: Context, image: string): Promise<PinnedImage> {
   const pinned = await context.control.images.pin(image)
   const tagged = image.split('@')[0]!

@@ -105,7 +105,7 @@ async function replace(context: Context, { name, spec: current, version }: Servi
 
 /** @param kept the image, if it stays the same */
 async function prepare(context: Context, { forceUpdate, input, json, warnings }: SubmittedSpec, kept?: PinnedImage) {
-  // The daemon would answer 404, which Docker's clients take for a missing image or service.
+  // The daemon would return 404, which Docker's clients take for a missing image or service.
   for (const constraint of input.constraints) parseConstraint(storedConstraint(constraint))
   const notes = await shareCredentials(context, input.image)
   const pinned = input.image === undefined ? undefined : kept ?? await pinServiceImage(context, input.image)

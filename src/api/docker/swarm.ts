@@ -83,7 +83,7 @@ async function enter<T extends { notices?: string[] | undefined }>({ control: { 
   }
 }
 
-/** Clients look for the first sentence. */
+/** Clients match the first sentence. */
 function alreadyInSwarm(): DockerError {
   return new DockerError(503, 'This node is already part of a swarm. Run `docker swarm leave` first.')
 }

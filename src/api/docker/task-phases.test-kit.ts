@@ -170,7 +170,7 @@ export async function exercisePhases(t: ExecutionContext, seed: number, steps: n
   const copy = `${folder}/crashed`
   let statuses = new Map<string, string>()
   for (let step = 0; step < steps; step += 1) {
-    // The next daemon gets the disk as it was after this write, and none of the processes that began later.
+    // The next daemon gets the disk as it was after this write, and none of the processes that started later.
     let writesLeft = pick(random, 2) === 0 ? one([1, 1, 2, 2, 3, 4, 5, 6]) : 0
     let hasCrashed = false
     const later = new Set<FakeProcess>()

@@ -37,7 +37,7 @@ function list({ control, query }: Context) {
 
 async function prune({ apiMinor, control, query }: Context): Promise<object> {
   const filters = parseFilters(query, ['all', 'label', 'label!'])
-  // Before API 1.42, a prune includes named volumes, and the client's prompt says so.
+  // Before API 1.42, a prune includes named volumes, and the client's prompt states that.
   const { bytes, names } = await control.volumes.prune({ ...pruneSpecOf(filters), all: flagOf(filters, 'all') ?? apiMinor < 42 })
   return { VolumesDeleted: names, SpaceReclaimed: bytes }
 }

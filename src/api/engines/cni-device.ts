@@ -1,4 +1,5 @@
-// CHECK's look at the real device in a container. It is loaded only for CHECK, because it needs the native modules.
+// CHECK's inspection of the real device in a container. It is loaded only for CHECK, because it needs the native
+// modules.
 import { closeSync, constants, openSync } from 'node:fs'
 import { primeThreadPool, withNetns } from '../../kernel/namespace/netns.ts'
 import { addresses } from '../../kernel/netlink/address.ts'

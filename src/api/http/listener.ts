@@ -23,9 +23,9 @@ const PROBE_TIMEOUT_MS = 2_000
 export const SOCKET_PATH_OCTETS_MAX = 107
 
 /**
- * Make sure that nobody answers at `socketPath`, and remove what a dead daemon left there.
- * @param refusal what to say of one who does
- * @throws ConflictError  somebody does, or something else stands there
+ * Checks that no process listens at `socketPath`, and removes a socket that a dead daemon left there.
+ * @param refusal builds the message if one does
+ * @throws ConflictError if one does, or if the path is not a socket
  */
 export async function refuseIfAnswered(socketPath: string, refusal = refusalOfDaemon): Promise<void> {
   const stat = lstatSync(socketPath, { throwIfNoEntry: false })
@@ -58,7 +58,7 @@ function isAnswered(socketPath: string): Promise<boolean> {
   })
 }
 
-/** " (node1, pid 4711)", or nothing when it takes connections but says nothing. */
+/** " (node1, pid 4711)", or nothing if it accepts connections but does not respond. */
 async function nameOfOther(socketPath: string): Promise<string> {
   try {
     const { node, pid } = await makeClient({ socketPath, timeoutMs: PROBE_TIMEOUT_MS }).status()
@@ -69,9 +69,9 @@ async function nameOfOther(socketPath: string): Promise<string> {
 }
 
 /**
- * Answer at `socketPath` (mode 0660), with limits for whoever asks there.
+ * Listens at `socketPath` (mode 0660), with limits for clients.
  * @param fd a socket that listens already; `socketPath` is then only its name in the log
- * @throws ConfigError the path cannot be used
+ * @throws ConfigError if the path cannot be used
  */
 export async function listen(server: Server, socketPath: string, connectionsMax: number, log: Log,
   fd?: number): Promise<void> {
@@ -105,7 +105,7 @@ async function bind(server: Server, socketPath: string): Promise<void> {
   }
 }
 
-/** What waits is told that the daemon stops; what is being answered gets CLOSE_GRACE_MS to end. */
+/** Waiting requests are notified that the daemon stops; responses in progress get CLOSE_GRACE_MS to end. */
 export async function close(server: Server, stopping = new AbortController()): Promise<void> {
   if (stopping.signal.aborted) return
   const closed = new Promise<void>(resolve => server.close(() => resolve()))

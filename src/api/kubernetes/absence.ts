@@ -1,4 +1,4 @@
-// Tells a node that is gone from one whose tapmesh pod is being replaced.
+// Distinguishes a node that is gone from one whose tapmesh pod is being replaced.
 import type { Clock } from '../../base/clock.ts'
 import type { Kubernetes, KubernetesNode } from './api.ts'
 import { toNodeName } from './options.ts'

@@ -1,4 +1,4 @@
-// Reads a JSON object of a Docker client field by field, and reports every field that nobody read. So a field is
+// Reads a JSON object of a Docker client field by field, and reports every field that was not read. So a field is
 // honored, refused or named in a warning, also one that Docker adds later. As in Go, names match in any case and null
 // means absent. Messages never quote a value, which may be confidential.
 import { UsageError } from '../../base/errors.ts'

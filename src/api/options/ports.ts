@@ -19,7 +19,7 @@ export const PORTS: Codec<PublishedPort[]> = {
   fromDocker: (endpoint, name) =>
     endpoint.children(name).map(port => {
       port.ignore('Name', 'ports have no names in tapmesh', 'text')
-      // An extension. The view has no such field, so it could not tell when the family has changed.
+      // An extension. The view has no such field, so it could not show when the family has changed.
       const family = port.text('Family')
       port.show('Family', undefined)
       return {

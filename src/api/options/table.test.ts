@@ -13,7 +13,7 @@ function fieldsOf(schema: z.core.$ZodType, path: readonly string[] = []): string
 }
 
 test('each field of a service has exactly one entry that inspection shows', t => {
-  // The network "host" sets the first, and the second says how to read the command.
+  // The network "host" sets the first, and the second specifies how to read the command.
   const derived = ['hostNetwork', 'orImage']
   t.deepEqual([...STORED.map(({ field }) => field), ...derived].sort(), fieldsOf(serviceInput).sort())
 })

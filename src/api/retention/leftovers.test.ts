@@ -8,7 +8,7 @@ import { addWorker } from '../server/daemon.test-kit.ts'
 
 const TASK = { command: ['app'], networks: [{ network: 'mynet' }] }
 
-// This lowers only the number at which exited tasks give way, not that at which new ones are refused.
+// This lowers only the number at which exited tasks are evicted, not that at which new ones are refused.
 replacements.set('daemon/runtime/tasks/plan.ts', { TASKS_MAX: 4 })
 
 test('at the task limit, every kind of new task replaces an exited one, whose job stays complete', async t => {

@@ -8,7 +8,7 @@ const SEEN: Observation = {
   network: 'net', protocol: 'tcp', port: 5432, verdict: 'audited', policies: ['db'], allowedBy: null, count: 1,
 }
 
-test('a manager sums the connections of all nodes, and says what is missing', async t => {
+test('a manager sums the connections of all nodes, and reports what is missing', async t => {
   const manager = await startTestDaemon(t)
   await manager.client.initCluster({})
   const worker = await addWorker(t, manager)

@@ -45,7 +45,7 @@ test('a worker has each change when the call returns, and cannot make one', asyn
   await until(async () => (await worker.networks()).some(({ defaultDeny }) => defaultDeny), 'the network')
 })
 
-test('a node that does not answer is named', async t => {
+test('a node that does not respond is named', async t => {
   const manager = await startManager(t)
   await (await addWorker(t, manager)).stop()
   t.regex((await manager.client.createPolicy(DB)).pending.join('\n'), /^node2 (is down|has not confirmed)[^\n]*$/)

@@ -91,7 +91,7 @@ async function measure(target: Target, what: string, json: string, isValid = fal
   lab.forgetRequests()
 }
 
-/** `value` with HOLE among the entries or fields at `path`. Each list on the way gets one valid entry. */
+/** `value` with HOLE among the entries or fields at `path`. Each list along the path gets one valid entry. */
 function withHole(key: string, { kind, path }: Collection, value: unknown, depth = 0): unknown {
   const step = path[depth]
   if (step === undefined) return kind === 'object' || kind === 'map' ? { ...value as object, [HOLE]: 0 } : [HOLE]

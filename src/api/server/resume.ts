@@ -48,6 +48,6 @@ function nameProcess(name: string): void {
   try {
     writeFileSync('/proc/self/comm', name)
   } catch {
-    // Without /proc nobody looks there either.
+    // Without /proc no other process reads it either.
   }
 }

@@ -16,7 +16,7 @@ replacements.set('daemon/network/dns/sockets.ts', { removeNameRules() {}, DnsSoc
   return { look() {}, close: () => resolvers.delete(resolve) && lastAnswers.push(resolve()) }
 } } })
 
-test('a service name resolves for as long as the resolver answers at all', async t => {
+test('a service name resolves for as long as the resolver responds at all', async t => {
   const { client, stop } = await startTestDaemon(t)
   await client.initCluster({})
   await client.createNetwork({ name: 'red' })

@@ -1,4 +1,4 @@
-// GET /v1/tasks/:task/logs: a task's output, as plain bytes or in frames that keep stdout and stderr apart.
+// GET /v1/tasks/:task/logs: a task's output, as plain bytes or in frames that keep stdout and stderr separate.
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { z } from 'zod'
@@ -12,7 +12,7 @@ export async function sendTaskLog(control: Pick<Control, 'tasks' | 'waitTask'>, 
   which: string, { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {
   const task = control.tasks.find(which).id
   const path = control.tasks.streams.logPathOf(task)
-  // The wait ends with the exchange: for whoever only reads what is there it is not begun.
+  // The wait ends with the exchange: for a client that only reads the existing output, it is not started.
   const over = new AbortController()
   const signal = AbortSignal.any([exchange.signal, over.signal])
   const ended = options.follow ? control.waitTask(task, signal) : Promise.resolve()

@@ -20,7 +20,7 @@ export class Calendar {
   /** How many milliseconds a host's monotonic clock gains in a day. */
   readonly drifts = new Map<Host, number>()
   readonly #hosts: readonly Host[]
-  /** When the last fault began, and when all nodes had noticed it. */
+  /** When the last fault started, and when all nodes had noticed it. */
   #fault: { readonly startMs: number; noticedMs?: number } = { startMs: -Infinity }
 
   constructor(hosts: readonly Host[]) {

@@ -27,7 +27,10 @@ function inodeOf(path: string): string {
   return `${ino} ${birthtimeMs}`
 }
 
-/** A sync covers only what was written before it began. @returns what completes it */
+/**
+ * A sync covers only what was written before it started.
+ * @returns what completes it
+ */
 function beginSync(path: string, content: Buffer = readFileSync(path)): () => void {
   const [inode, serial] = [inodeOf(path), ++syncCount]
   return () => {

@@ -15,7 +15,7 @@ export const overlaps: (readonly [address: string, ...hosts: string[]])[] = []
 
 const hostOf = (rt: Rtnetlink): string => (rt as Rtnetlink & { address: string }).address
 
-/** The addresses of the hosts that answer for it. */
+/** The addresses of the hosts that reply to ARP requests for it. */
 export function answering(address: string): string[] {
   return [...lifetimes.get(address) ?? []].flatMap(([host, endMs]) => performance.now() < endMs + LATE_MS ? host : [])
 }

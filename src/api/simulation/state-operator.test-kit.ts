@@ -191,7 +191,10 @@ export class StateOperator {
     ]).map(step => `${host.name}: ${step}`)
   }
 
-  /** A node loses what it has stored, and often returns to a manager that has missed the same changes, or to nobody. */
+  /**
+   * A node loses what it has stored, and often returns to a manager that has missed the same changes, or to no running
+   * node.
+   */
   *#forget(): Steps {
     const [first, witness = first!, ...others] = this.#managers
     const victim = this.#chance(15) ? this.#oneOf(this.#cluster.members) : first!

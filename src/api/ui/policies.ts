@@ -1,10 +1,10 @@
-// Network policies and the connections that they denied, as the page shows them.
+// Network policies and the connections that they denied, as the web UI shows them.
 import { ruleText, targetsText } from '../cli/policy/text.ts'
 import type { Client, ConnectionView, NetworkView, PartyView, PolicyView } from '../client.ts'
 import { currentConnections } from '../current-connections.ts'
 import type { DenialItem, PolicyItem, View } from './model.ts'
 
-/** The page lists the latest denials of this period. */
+/** The web UI lists the latest denials of this period. */
 export const DENIALS_WITHIN_MS = 10 * 60_000
 export const DENIALS_MAX = 50
 /** The latest records that are searched for denials, and for newer verdicts. */

@@ -72,7 +72,7 @@ function updateProblem({ name: subject, update }: ServiceView, wallMs: number): 
   if (update === null) return null
   const { finishedAt, message: detail, state } = update
   if (state === 'paused' || state === 'rollback_paused') return { kind: 'update', subject, severity: 'error', detail }
-  // Only the message tells that a completed update left old tasks running.
+  // Only the message shows that a completed update left old tasks running.
   if (finishedAt !== null && detail.includes('the new task failed'))
     return { kind: 'update', subject, severity: 'warning', detail }
   const isRecent = finishedAt === null || wallMs - Date.parse(finishedAt) < ROLLBACK_SHOWN_MS

@@ -42,7 +42,7 @@ for (const type of ['prepare', 'accept']) {
   })
 }
 
-test('a sync covers only the votes that were saved before it began', async t => {
+test('a sync covers only the votes that were saved before it started', async t => {
   const { a } = new Group()
   const first = a.prepare(1)
   a.syncVotes = () => Promise.reject(new Error('I/O error'))

@@ -1,4 +1,5 @@
-// Two parties cannot tell a failure from a partition. `join`, `node promote` and `doctor` therefore recommend three.
+// Two parties cannot distinguish a failure from a partition. `join`, `node promote` and `doctor` therefore recommend
+// three.
 
 /** With fewer managers, no majority survives a failure, and they write directly. */
 export const VOTERS_MIN = 3

@@ -304,7 +304,7 @@ test('an agreed row from the future takes effect at once, and the next entry rep
   t.true(await cluster.until(() => cluster.all.every(manager => manager.read('a') === 2)))
 })
 
-test('a change that would begin the voting is not made if a manager does not reply', async t => {
+test('a change that would start the voting is not made if a manager does not reply', async t => {
   const cluster = new Managers(1, 3)
   cluster.isEnabled = null
   cluster.start()

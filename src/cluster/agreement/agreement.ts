@@ -199,7 +199,10 @@ export class Agreement {
     return value
   }
 
-  /** @returns null if another manager has begun it, or it is no longer due @throws NoMajorityError */
+  /**
+   * @returns null if another manager has started it, or it is no longer due
+   * @throws NoMajorityError
+   */
   async #beginVoting<T>(plan: Plan<T>, stalls: StallMeter): Promise<Readonly<{ value: T }> | null> {
     const deadlineMs = this.#parts.clock.nowMs() + CHANGE_TIMEOUT_MS
     for (let attempt = 0; !this.isRequired; attempt += 1) {
@@ -350,7 +353,7 @@ export class Agreement {
     return nextStarts(this.#parts, electorate(writes), position + 1, voters) !== votersRow()?.starts
   }
 
-  /** The managers, if they should begin to vote once these rows are written, and can. */
+  /** The managers, if they should start to vote once these rows are written, and can. */
   #founders(writes: readonly Write[]): readonly string[] {
     const { electorate, isDown, node } = this.#parts
     const { isEnabled, managers } = electorate(writes)

@@ -128,7 +128,7 @@ test('maintenance saves the head, and completes an entry that stays open', async
   t.deepEqual(a.votes.head.ids, ['x'])
 })
 
-test('voting begins when three managers are up and the tables are trusted', async t => {
+test('voting starts when three managers are up and the tables are trusted', async t => {
   const { a, group } = withoutVoters()
   group.electorate.allowsPositions = true
   group.down = 'c'

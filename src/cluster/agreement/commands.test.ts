@@ -23,7 +23,7 @@ function setUp(nextRow = () => null) {
   return { a, add, commands, entries }
 }
 
-test('a refusal or a read waits for a confirmation that began after the command', async t => {
+test('a refusal or a read waits for a confirmation that started after the command', async t => {
   const { commands, entries } = setUp()
   const earlier = commands.confirmation()
   const results = Promise.allSettled(

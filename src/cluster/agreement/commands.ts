@@ -25,13 +25,13 @@ export type Proposal = Readonly<{ base: Head; entry: Entry; plans: ReadonlyMap<C
 type NextRow = (base: Head, writes: readonly Write[]) => VotersRow | null
 
 export class Commands {
-  /** How many have ended with an answer. */
+  /** How many have ended with a result. */
   ended = 0
   readonly #parts: AgreementParts
   readonly #nextRow: NextRow
   readonly #waiting = new Set<Command>()
   #serial = 0
-  /** Since the commands up to this one began, a majority has confirmed that this node has every chosen entry. */
+  /** Since the commands up to this one started, a majority has confirmed that this node has every chosen entry. */
   #confirmed = 0
 
   constructor(parts: AgreementParts, nextRow: NextRow) {
@@ -71,7 +71,7 @@ export class Commands {
   }
 
   /**
-   * Runs the plans on the rows of `base`. A refusal or an empty plan is an answer too, so it waits for a confirmation.
+   * Runs the plans on the rows of `base`. A refusal or an empty plan is a result too, so it waits for a confirmation.
    * @returns null if no command has anything to write
    */
   propose(base: Head): Proposal | null {

@@ -15,7 +15,7 @@ const FORCE = 'run `tapmesh init --force-new-cluster` on one manager, because to
 export type Shortfall = Readonly<{
   asked: readonly (Pick<Voters[number], 'node'> & Partial<Voters[number]>)[]
   round: Round
-  /** Managers that have no voters yet need everybody. */
+  /** Managers that have no voters yet need all managers. */
   needsAll?: boolean
   /** Another proposer has a higher ballot. */
   isOutbid?: boolean

@@ -26,10 +26,10 @@ function apply(state, { kind, label, labels, outcome }) {
 function isLinearizable(all) {
   const certain = all.filter(({ outcome }) => outcome === 'ok' || outcome === 'refused')
   const seen = new Set(certain.flatMap(({ labels }) => labels ?? []))
-  // An unknown 'add' whose label nobody saw changes no result, whether or not it took effect.
+  // An unknown 'add' whose label no client saw changes no result, whether or not it took effect.
   const unknown = all.filter(({ kind, label, outcome }) => outcome === 'unknown' && (kind !== 'add' || seen.has(label)))
   const operations = [...certain, ...unknown].sort((a, b) => a.startMs - b.startMs)
-  // Unknown operations whose effect cannot be told apart are used in the order in which they began.
+  // Unknown operations whose effect cannot be distinguished are used in the order in which they started.
   const classOf = ({ kind, label, outcome }) =>
     outcome === 'unknown' && !(kind !== 'remove' && seen.has(label)) ? kind : null
   const visited = new Set()

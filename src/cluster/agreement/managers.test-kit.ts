@@ -222,7 +222,7 @@ export class Managers {
     })
   }
 
-  /** Unlike TCP, it can deliver a request whose reply has no way back, which is the harder case. */
+  /** Unlike TCP, it can deliver a request whose reply cannot return, which is the harder case. */
   call(from, id, request, onPending = () => {}) {
     const to = this.byId(id)
     if (to === from) onPending()

@@ -42,7 +42,7 @@ export const votesShape = z.object({
 })
 export type Votes = z.output<typeof votesShape>
 
-/** The row that tells all nodes who votes. An entry that changes the voters or the order includes it. */
+/** The row that announces the voters to all nodes. An entry that changes the voters or the order includes it. */
 export const votersRow = orderShape.extend({ voters: voters.readonly() })
 export type VotersRow = z.output<typeof votersRow>
 

@@ -49,7 +49,7 @@ test('a voter that is up may go only if the others keep a majority', t => {
   for (const allowed of [check('abc', 'c'), check('abc', 'bcd'), check('', 'bc')]) t.notThrows(allowed)
 })
 
-test('the order starts when all nodes can read positions, and again whenever voting begins', t => {
+test('the order starts when all nodes can read positions, and again whenever voting starts', t => {
   const [old, added] = [{ position: 1, after: 0, ms: 1 }, { position: 9, after: 8, ms: 5 }]
   const next = (starts, allowsPositions, names, begins?) =>
     nextStarts({ votersRow: () => ({ starts }), rows: { latestStampMs: 5 } }, { allowsPositions }, 9, votersOf(names),

@@ -4,7 +4,7 @@ import fc from '../../base/fast-check.test-kit.ts'
 export const HEADER = '12340100000100000000000'
 /** "WeB", A, IN */
 export const PLAIN = `${HEADER}0035765420000010001`
-/** The same with EDNS: 1,232 octets, DNSSEC. */
+/** The same with EDNS: 1,232 bytes, DNSSEC. */
 export const WITH_EDNS = `${HEADER}10357654200000100010000290${'4d0'}000080000000`
 
 export function damagedQueries(): fc.Arbitrary<Buffer> {

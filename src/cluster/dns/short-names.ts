@@ -1,4 +1,4 @@
-// The messages with which a single-label name is answered from a longer one.
+// The messages with which a single-label name is resolved from a longer one.
 import dnsPacket from 'dns-packet'
 import { CLASS_IN, FLAG_TRUNCATED, type NameRecord, type Query, writeReply } from './message.ts'
 
@@ -34,8 +34,8 @@ export function recordsOf(response: Buffer): NameRecord[] {
 }
 
 /**
- * Answers `query` with the response for `name`. The CNAME gives the client the canonical name that its own search would.
- * It has no TTL, because a service may take the label at any time.
+ * Replies to `query` with the response for `name`. The CNAME gives the client the canonical name that its own search
+ * would. It has no TTL, because a service may take the label at any time.
  */
 export function aliasReply(query: Query, name: string, response: Buffer, limitOctets: number): Buffer {
   const records = recordsOf(response)

@@ -350,7 +350,7 @@ export class Election {
       else if (outcome === 'granted') {
         rounds.clear()
         const lifetime = Math.min(seconds, this.#seconds)
-        // The second request tells the other nodes who has won, and the one after an extension ends it.
+        // The second request announces the winner to the other nodes, and the one after an extension ends it.
         attempt.askMs = hold === null || seconds > lifetime ? nowMs
           : sentMs + Math.max(this.#renewMs, lifetime * 1000 / 3)
         return this.#hold(address, attempt, sentMs + leaseMs(seconds), lifetime)

@@ -1,10 +1,10 @@
-// The rules by which a node changes its role. A manager records a decision in a signed row; the node then exchanges
-// its certificate at a manager.
+// The rules by which a node changes its role. A manager records a decision in a signed row; the node then exchanges its
+// certificate at a manager.
 //
 // A demoted manager stops acting as one when it reads the decision, but keeps the CA key until a manager that is not
 // demoted itself confirms the demotion. Each confirmation therefore leaves a holder of the key, in whatever order
 // concurrent decisions arrive. Rows that the node signed before the confirmation stay valid: some nodes may have
-// accepted them, so refusing them elsewhere would keep the tables apart.
+// accepted them, so refusing them elsewhere would keep the tables from converging.
 import { z } from 'zod'
 import { type Role, ROLES } from './member.ts'
 

@@ -1,5 +1,5 @@
-// The addresses of all networks as the tables tell them: who wants one, who has one, and why somebody has none. Every
-// node keeps this book up to date; the allocator of a network acts on it.
+// The addresses of all networks according to the tables: which endpoints request one, which have one, and why a request
+// is refused. Every node keeps this book up to date; the allocator of a network acts on it.
 import { Agenda } from '../../base/agenda.ts'
 import { parsePrefix } from '../../base/ip.ts'
 import type { Watched } from '../../base/watched-map.ts'
@@ -184,7 +184,7 @@ export class LeaseBook {
   }
 }
 
-/** The allocator is about to free the leases that nobody wants, so they are no reason to refuse an address. */
+/** The allocator is about to free the leases that no request refers to, so they are no reason to refuse an address. */
 function afterFreeing(facts: LeaseFacts, wallMs: number): LeaseFacts {
   const wanted = new Set(facts.wants.map(({ key }) => key))
   const stamp = BigInt(Math.floor(wallMs)) << COUNTER_BITS

@@ -1,5 +1,5 @@
 // Nodes below feature level 4 have no level. They advertise each capability as a label of their own row, and a service
-// requires one with a constraint on that label. Newer nodes still set the labels, because older ones look for them.
+// requires one with a constraint on that label. Newer nodes still set the labels, because older ones check for them.
 
 /** The task options of level 3, in the order in which its rows list them. */
 export const LEGACY_OPTIONS = [

@@ -1,4 +1,4 @@
-// Rows that release 3c06d54 wrote keep their template hashes, and ours mean the same to it.
+// Rows that release 3c06d54 wrote keep their template hashes, and this release's rows mean the same to it.
 import test from 'ava'
 import { withIdentity } from '../services/identity.ts'
 import { HEALTH_DEFAULTS, type ServiceTemplate } from '../services/rows.ts'

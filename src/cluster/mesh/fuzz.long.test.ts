@@ -1,4 +1,4 @@
-// A million damaged datagrams and streams: memory does not grow with what somebody sends, and every fault is reached.
+// A million damaged datagrams and streams: memory does not grow with the input, and every fault is reached.
 // TAPMESH_FUZZ_SEED sets the first seed, and TAPMESH_FUZZ_DATAGRAMS the number of rounds.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

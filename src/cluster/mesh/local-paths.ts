@@ -1,8 +1,8 @@
 // Which members behind NAT are reached at their local address. Membership knows a member only by its advertised
 // address; this translates at the socket.
 //
-// Another site may use the same private addresses, so a local address is used only after that very member has answered
-// there. It is given up only when the advertised address answers instead: a member that is restarting answers at
+// Another site may use the same private addresses, so a local address is used only after that very member has replied
+// there. It is given up only when the advertised address replies instead: a member that is restarting replies at
 // neither, and its data plane must stay reachable behind a router that does not hairpin.
 import { isAddress } from '../../base/ip.ts'
 import type { Random32 } from '../../base/prng.ts'
@@ -10,11 +10,11 @@ import type { MeshAddress } from './address.ts'
 import { decodePathMessage, encodePathMessage } from './path-message.ts'
 
 export const LOCAL_PATHS_MAX = 4096
-/** Between two probes of a path that works, of one that has just missed an answer, and of one that does not work. */
+/** Between two probes of a path that works, of one that has just missed a reply, and of one that does not work. */
 const WORKING_MS = 1000
 const RETRY_MS = 300
 const BROKEN_MS = 5000
-/** A path is silent after this many probes without an answer. */
+/** A path is silent after this many probes without a reply. */
 const TRIES = 3
 /** With more paths the intervals grow, so that the total rate does not. */
 const FULL_RATE_PATHS = 16
@@ -24,12 +24,12 @@ export type NatAddress = Readonly<{ advertised: MeshAddress; local: string }>
 
 type Path = {
   readonly advertised: MeshAddress
-  /** What the member list says; null if the path is known only from a probe or a claim. */
+  /** What the member list declares; null if the path is known only from a probe or a claim. */
   declared: string | null
   local: string
   isUsed: boolean
   nonce: number
-  /** Probes since the last answer. */
+  /** Probes since the last reply. */
   unanswered: number
   sentMs: number
   dueMs: number
@@ -85,7 +85,7 @@ export class LocalPaths {
     }
   }
 
-  /** Probes an address now, unless the member already answers at a local address. */
+  /** Probes an address now, unless the member already replies at a local address. */
   suggest(nowMs: number, member: NatAddress): void {
     const path = this.#pathTo(nowMs, member)
     if (path === undefined || (path.isUsed && !isSilent(path))) return
@@ -99,7 +99,7 @@ export class LocalPaths {
     if (path?.unanswered === 0) path.dueMs = nowMs
   }
 
-  /** @returns false if the message is malformed, is meant for another node, or was translated on its way */
+  /** @returns false if the message is malformed, is meant for another node, or was translated in transit */
   receive(nowMs: number, from: MeshAddress, bytes: Uint8Array): boolean {
     const message = decodePathMessage(bytes)
     if (message === null || message.to !== this.own.advertised || message.source !== from.host) return false

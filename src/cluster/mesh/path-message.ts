@@ -11,7 +11,7 @@ export type PathMessage = Readonly<{
   isAnswer: boolean
   /** It tests the local addresses, not the advertised ones. */
   isLocal: boolean
-  /** An answer repeats that of its probe. */
+  /** A reply repeats that of its probe. */
   nonce: number
   /** The advertised addresses of the sender and the recipient. */
   from: string

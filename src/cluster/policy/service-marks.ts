@@ -1,5 +1,5 @@
 // What the row of a service records about the policies that select it. Gossip delivers rows in any order, and no policy
-// to an older node, so the row itself must say that its tasks are not to run unprotected.
+// to an older node, so the row itself must state that its tasks are not to run unprotected.
 import { isDeepStrictEqual } from 'node:util'
 import { specRequiringPolicy } from '../legacy/template.ts'
 import type { ServiceRow, ServiceSpec } from '../services/rows.ts'

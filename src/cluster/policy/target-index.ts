@@ -1,5 +1,5 @@
-// Finds the policies that may select a task, without looking at the others. Each target is filed under one fact that
-// all of its tasks share.
+// Finds the policies that may select a task, without examining the others. Each target is filed under one fact that all
+// of its tasks share.
 import { MultiMap } from '../../base/multi-map.ts'
 import { STACK_LABEL } from '../services/spec/stack-label.ts'
 import type { TaskIdentity } from './select.ts'

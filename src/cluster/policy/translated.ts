@@ -2,7 +2,7 @@
 import type { AddressSelector } from './spec.ts'
 
 /**
- * That address says nothing about the client, so only a selector for every address matches it. Any other one would
+ * That address reveals nothing about the client, so only a selector for every address matches it. Any other one would
  * admit all clients or none, depending on the subnet in which the node has its address.
  */
 export function matchesTranslatedClients({ cidr, except = [] }: AddressSelector): boolean {

@@ -84,7 +84,9 @@ export function isRefused(value: unknown): value is Refused {
   return (value as Partial<Refused> | null)?.type === 'refused'
 }
 
-/** The protocol number of a line if it is not ours, which tells a later version from invalid input. */
+/**
+ * The protocol number of a line if it is not this release's, which distinguishes a later version from invalid input.
+ */
 export function otherProtocolOf(line: string): number | null {
   const protocol = parseJson(line, anyProtocol)?.protocol ?? RPC_PROTOCOL
   return protocol === RPC_PROTOCOL ? null : protocol

@@ -9,7 +9,7 @@ import { previousKey, type ServiceRow, TABLE_ROLLOUT, TABLE_SERVICE } from './ro
 
 /** How long a tombstone is kept after the removal. It is kept longer while a task of its service lives. */
 export const TOMBSTONE_KEEP_MS = 3_600_000
-/** The row of a removed service is deleted again after this: the first deletion may still be on its way. */
+/** The row of a removed service is deleted again after this: the first deletion may still be in transit. */
 const STALE_WAIT_MS = 5000
 const SUFFIX = '/removed'
 

@@ -1,5 +1,5 @@
 // Converts a service to and from its row. From feature level 4, the row has the specification as it is, under the key
-// `service`. Older nodes look for `spec`, so they cannot mistake such a row for a service without its options.
+// `service`. Older nodes expect `spec`, so they cannot mistake such a row for a service without its options.
 import { z } from 'zod'
 import { LimitError } from '../../base/errors.ts'
 import { FEATURES } from '../features/level.ts'

@@ -8,9 +8,8 @@ export function firstVersion(spec: ServiceSpec, wallMs: number, version = 1): Se
 }
 
 /**
- * The row after `before`: every change is a new version, and one that touches what tasks are
- * started with is a new generation, too. What stood in `before` becomes the previous one: see
- * previousKey().
+ * The row after `before`: every change is a new version, and one that touches what tasks are started with is a new
+ * generation, too. `before` becomes the previous one: see previousKey().
  */
 export function nextVersion(before: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
   const isSame = hasSameTasks(spec.task, before.spec.task)

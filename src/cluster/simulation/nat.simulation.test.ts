@@ -46,7 +46,7 @@ function twoSites(t: ExecutionContext, siteA: Site = {}) {
   return { world, a1, a2, b1, b2, c }
 }
 
-/** Everyone gets a datagram and a stream from everyone else, knows the sender, and doubts nobody. */
+/** Everyone gets a datagram and a stream from everyone else, knows the sender, and doubts no peer. */
 function checkContact(t: ExecutionContext, world: World): void {
   const nodes = world.running
   for (const node of nodes) node.news.length = 0

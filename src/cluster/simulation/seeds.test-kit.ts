@@ -1,4 +1,4 @@
-// Runs the simulated histories of a range of seeds in a test, and says how to repeat one that fails.
+// Runs the simulated histories of a range of seeds in a test, and prints how to repeat one that fails.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ExecutionContext } from 'ava'
 

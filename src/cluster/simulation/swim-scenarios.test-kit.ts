@@ -10,7 +10,7 @@ const LOSSY = { loss: 0.02, duplication: 0.01, reordering: 0.02 }
 export const QUIET = { keepAliveTimings: NO_KEEP_ALIVES }
 export const SEEDS = sized([1], [1, 2, 3])
 
-/** Runs for seconds without a pause, and says when it is done before the next one begins. */
+/** Runs for seconds without a pause, and reports its result before the next one starts. */
 export function simulate(title: string, run: (t: ExecutionContext) => void): void {
   test.serial(title, async t => {
     run(t)

@@ -94,7 +94,7 @@ test('a cluster whose clocks are all set back goes on', t => {
   allShow('changed old own')
 })
 
-test('rows are not written again while nobody would accept their proof', t => {
+test('rows are not written again while no node would accept their proof', t => {
   let fault: string | null = null
   const a = acquainted({ check: () => fault })
   a.aheadMs = AHEAD_MS
@@ -109,7 +109,7 @@ test('rows are not written again while nobody would accept their proof', t => {
   t.true(a.tables.get(SPECS, 'k')!.stamp.ms <= a.options.wallMs())
 })
 
-test('a row from the future that nobody sends again is forgotten', t => {
+test('a row from the future that no node sends again is forgotten', t => {
   const a = acquainted()
   a.get(peer('b'), [rowOf('b', SPECS, 'k', 'withdrawn', AHEAD_MS)])
   a.pass(62_000)

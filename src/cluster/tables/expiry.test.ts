@@ -1,4 +1,4 @@
-// Which tombstones give way when there are too many. watermarks.test.ts has the rules below the limits.
+// Which tombstones are dropped when there are too many. watermarks.test.ts has the rules below the limits.
 import test from 'ava'
 import { expireTombstones, TOMBSTONES_MAX } from './expiry.ts'
 import { rowOf } from './pair.test-kit.ts'

@@ -1,7 +1,7 @@
-// The order of the managers' rows. Once a cluster has had voters, each such row carries a position in the managers' log:
-// that of its entry if it was agreed, and otherwise the latest that its writer knew. The higher position wins.
+// The order of the managers' rows. Once a cluster has had voters, each such row carries a position in the managers'
+// log: that of its entry if it was agreed, and otherwise the latest that its writer knew. The higher position wins.
 //
-// One row, that of the voters, lists the points at which the order started anew: when voting began, and at each forced
+// One row, that of the voters, lists the points at which the order restarted: when voting started, and at each forced
 // new cluster, which starts an epoch far above all earlier positions. It makes a row void that
 // - has a position which an epoch has skipped, so only deposed managers can have written it; or
 // - needs a majority, and was written without one after such a point by a manager that had not seen it.

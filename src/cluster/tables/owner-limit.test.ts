@@ -1,4 +1,4 @@
-// A crash-looping service creates and deletes rows for ever. Their tombstones must not lock its node out.
+// A crash-looping service creates and deletes rows indefinitely. Their tombstones must not lock its node out.
 import test from 'ava'
 import { acquainted, octets, peer, rowOf } from './pair.test-kit.ts'
 import { OWNER_ROWS_MAX } from './replica.ts'

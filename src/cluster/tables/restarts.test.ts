@@ -17,7 +17,7 @@ function withEndpoints(options: Partial<TablesOptions> = {}): Bench {
   return a
 }
 
-/** The next boot of `a`, which has not heard from anybody yet. */
+/** The next boot of `a`, which has not heard from any peer yet. */
 function restarted(before: Bench, options: Partial<TablesOptions> = {}): Bench {
   before.step({ type: 'stop' })
   const rows = new Map(before.persisted.flatMap(change => change.rows).map(one => [one.row.table + one.row.key, one]))
@@ -35,7 +35,7 @@ test('a start keeps the own rows, in the transaction that makes the old ones voi
   t.true(after.changes.every(({ isShown }) => isShown))
 })
 
-test('rows of the previous boot stay until their replacements arrive, but not for ever', t => {
+test('rows of the previous boot stay until their replacements arrive, but not indefinitely', t => {
   const a = withEndpoints()
   a.peers(keeping(200), peer('c'))
   a.get(keeping(200), [epochRow('b', 200)])

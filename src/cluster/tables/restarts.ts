@@ -67,7 +67,7 @@ export class Restarts {
     else this.#timeOut(owner, restart)
   }
 
-  /** The membership or the table `epochs` has news of this node. The caller shows or hides its rows. */
+  /** Call when the membership or the table `epochs` has changed for this node. The caller shows or hides its rows. */
   follow(owner: Owner): void {
     const { current, peer, restart } = owner
     if (restart === null) return

@@ -1,4 +1,4 @@
-// Rows that the cluster may no longer have. They are not sent to anybody, but readers still see them: hiding a service
+// Rows that the cluster may no longer have. They are not sent to any peer, but readers still see them: hiding a service
 // until it is fetched again would stop its tasks. A row stays if a peer sends it, and is dropped once its table equals
 // that of a complete peer without it. Time alone drops none.
 import type { TablesCounters } from './counters.ts'

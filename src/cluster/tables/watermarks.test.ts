@@ -204,7 +204,7 @@ test('the only node forgets deletions, but gains no proof against other copies',
   t.deepEqual([a.tables.sizes().tombstones, timesOf(a)], [0, { commonMs: 0, forgottenMs: 0 }])
 })
 
-test('release 0.3.0 is told to drop rows only by a complete node that has recently had the same', t => {
+test('release 0.3.0 is made to drop rows only by a complete node that has recently had the same', t => {
   let isComplete = true
   const a = started(CURRENT, { isComplete: () => isComplete })
   const isSteady = () => {

@@ -37,8 +37,8 @@ export function isAdvertisable(text: string): boolean {
 }
 
 /**
- * Long enough to span a round trip between two hosts of one room, short enough to cost an idle
- * machine nothing. With one core the endpoint needs it more.
+ * Long enough to span a round trip between two hosts on one LAN, short enough to cost an idle machine nothing. With one
+ * core, the endpoint needs the CPU more.
  */
 const MULTI_CPU_SPIN_MICROS = 50
 const SPIN_MICROS = availableParallelism() > 1 ? MULTI_CPU_SPIN_MICROS : 0

@@ -1,6 +1,6 @@
-// The clock of daemons under the fake kernel. It stands still while the process is stalled or starved, so a timeout
-// cannot expire before the other daemons of the process have had many turns of the event loop to respond.
-// These timers are not those that lengthenTimeouts() replaces: a daemon also needs its long timers to make progress.
+// The clock of daemons under the fake kernel. It stops while the process is stalled or starved, so a timeout cannot
+// expire before the other daemons of the process have had many turns of the event loop to respond. These timers are not
+// those that lengthenTimeouts() replaces: a daemon also needs its long timers to make progress.
 import { clearTimeout, setInterval, setTimeout } from 'node:timers'
 import { type Clock, systemClock } from '../../base/clock.ts'
 

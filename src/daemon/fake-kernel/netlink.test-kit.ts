@@ -3,7 +3,7 @@ import { AbsentError } from '../../base/errors.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import { asInstance } from './loader.test-kit.ts'
 
-/** Each socket has fields that tell where it was opened. A test may pass any object with these fields as a socket. */
+/** Each socket has fields that record where it was opened. A test may pass any object with these fields as a socket. */
 export function makeNetlink<Place extends object>(
   placeNow: () => Place,
 ): { open(): Rtnetlink; placeOf(rt: Rtnetlink): Place } {

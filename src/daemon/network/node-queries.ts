@@ -1,4 +1,4 @@
-// Asks other nodes about one subject of the `observe` call, and explains each answer that is missing.
+// Asks other nodes about one subject of the `observe` call, and explains each response that is missing.
 import type { z } from 'zod'
 import { settlesWithin } from '../../base/promises.ts'
 import { compareText } from '../../base/text.ts'
@@ -28,7 +28,7 @@ export class NodeQueries<T extends { node: string }> {
     this.#loadShape = loadShape
   }
 
-  /** `own`, followed by the answers of all other nodes if this one is a manager. */
+  /** `own`, followed by the responses of all other nodes if this one is a manager. */
   async all(link: ClusterLink | null, own: T, body: unknown = {}): Promise<Answers<T>> {
     if (link === null) return { nodes: [own], notes: [] }
     if (!link.isManager) {

@@ -1,8 +1,8 @@
-// Orders the daemon's writes to its state directory, and tells when they are durable.
+// Orders the daemon's writes to its state directory, and reports when they are durable.
 //
-// A write that needs a sync between its steps is a job, and jobs run one at a time. Cluster rows wait for the jobs before
-// them, and so do the votes and messages that rely on those rows. After a crash, no row refers to a key or a volume that
-// the disk lacks.
+// A write that needs a sync between its steps is a job, and jobs run one at a time. Cluster rows wait for the jobs
+// before them, and so do the votes and messages that rely on those rows. After a crash, no row refers to a key or a
+// volume that the disk lacks.
 const ignore = (): void => {}
 
 export class Disk {

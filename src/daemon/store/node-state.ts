@@ -36,7 +36,7 @@ export class NodeState {
   readonly endpointsIn = this.endpoints.index(({ endpoint }) => endpoint.network)
   /** TAPs that the packet workers hold, by port ID. */
   readonly taps = new WatchedMap<Tap, number>()
-  /** IDs of tasks from before a restart that are not adopted yet. Other nodes are told that they are here. */
+  /** IDs of tasks from before a restart that are not adopted yet. They are still announced to other nodes. */
   readonly awaited = new WatchedMap<true>()
   readonly unsaved: UnsavedFiles
   readonly disk: Disk

@@ -1,5 +1,6 @@
 // The part of a restore that replaces files in the state directory. A restore prepares them in a directory of its own
-// and commits by renaming it. Whoever locks the state directory next finishes the work, so it can be killed anywhere.
+// and commits by renaming it. The process that locks the state directory next finishes the work, so it can be killed
+// anywhere.
 import { renameSync, rmSync, truncateSync } from 'node:fs'
 import { syncDirectory } from '../../base/atomic-files.ts'
 import { readOrEmpty } from '../../base/read-file.ts'

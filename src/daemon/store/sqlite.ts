@@ -233,7 +233,10 @@ export class Database {
   }
 }
 
-/** Removes a database that nobody has open. There may be none. @throws StorageError */
+/**
+ * Removes a database that no process has open. There may be none.
+ * @throws StorageError
+ */
 export function removeDatabase(path: string): void {
   try {
     for (const ending of ['-wal', '-journal', '']) rmSync(`${path}${ending}`, { force: true })
@@ -266,7 +269,7 @@ function create(path: string, { applicationId, schema }: DatabaseKind, synchrono
   }
 }
 
-/** SQLite keeps to itself what the system said; here it is asked once more. */
+/** SQLite hides the system's error, so this repeats the access to get it. */
 function refusalOf(path: string): string | null {
   const directory = dirname(path)
   try {

@@ -1,8 +1,8 @@
 // The local state on disk: state.db has one JSON row for each record and each setting.
 //
-// Releases up to 3c06d54 keep all of it in state.json, so that file says which of the two is valid. With format 1 it
-// holds the state, and any state.db is a leftover. With format 2 it is a marker, which those releases refuse to load.
-// Migration and export write the new copy first and replace state.json last, so they can be interrupted anywhere.
+// Releases up to 3c06d54 keep all of it in state.json, so that file determines which of the two is valid. With format 1
+// it holds the state, and any state.db is a leftover. With format 2 it is a marker, which those releases refuse to
+// load. Migration and export write the new copy first and replace state.json last, so they can be interrupted anywhere.
 import { readFileSync } from 'node:fs'
 import type { StatementSync } from 'node:sqlite'
 import { z } from 'zod'

@@ -28,7 +28,7 @@ export type TaskEvent = Readonly<
   | { type: 'run'; fields: TaskPatch; restartCount: number; bootId: string }
   | { type: 'spawned'; pid: number; pidStart: string; at: string }
   | { type: 'set-up' | 'pause' | 'unpause' | 'stop' | 'remove' }
-  /** A new daemon has found the run. The stop that the last one began is over. */
+  /** A new daemon has found the run. The stop that the last one started is over. */
   | { type: 'adopted' }
   | { type: 'exited'; exitCode: number; at: string; error: string | null; oomKilled?: boolean }
   | { type: 'start-failed'; error: string; exitCode?: number | undefined }
@@ -77,7 +77,7 @@ export const hasEnded = (task: TaskRecord): boolean => !RUN_PHASES.includes(phas
 /** Whether it has a run whose kernel objects have all been created. */
 export const isAttached = (task: TaskRecord): boolean => task.complete && !hasEnded(task)
 
-/** Whether its creation, its start or the removal of its files has begun and not finished. */
+/** Whether its creation, its start or the removal of its files has started and not finished. */
 export const isHalfMade = (task: TaskRecord): boolean => !task.complete || phaseOf(task) === 'starting'
 
 /** An address that another engine holds has nothing to set up. */

@@ -19,7 +19,7 @@ const VOTER_FILE = 'voter'
 /** Fixed, and less than a sector, so that it can be overwritten in place. */
 const VOTER_BYTES = 128
 
-/** `runs` identifies a series of votes. Release 0.2.0 begins one at each start, and has no `count`. */
+/** `runs` identifies a series of votes. Release 0.2.0 starts one at each start, and has no `count`. */
 const voterShape = z.strictObject({ runs: z.array(z.string()), isVoter: z.boolean(), count: z.int().default(0) })
 type VoterFile = z.output<typeof voterShape>
 
@@ -109,7 +109,7 @@ export class VoteStore {
   }
 }
 
-/** Votes that begin anew show nothing until they have a head. */
+/** Restarted votes show nothing until they have a head. */
 function isVoterBy(votes: Votes | null, otherwise: boolean): boolean {
   return votes === null || votes.head.position === 0 ? otherwise : votes.head.voters.length > 0
 }

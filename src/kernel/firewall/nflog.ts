@@ -1,5 +1,5 @@
 // Reads the packets that nftables rules log to a group: linux/netfilter/nfnetlink_log.h. The socket is not in the event
-// loop: its buffer bounds the work of each read, and its drop counter tells how many packets did not fit.
+// loop: its buffer bounds the work of each read, and its drop counter shows how many packets did not fit.
 import netlink from 'netlink'
 import { ENOBUFS, SO_RCVBUFFORCE, SOL_SOCKET } from '../constants.ts'
 import { receiveQueueDrops } from '../io/underlay.ts'

@@ -53,7 +53,7 @@ export function u16(value: number): Buffer {
   return octets
 }
 
-/** The kernel does all of it before send(2) returns, and what it has to say waits then. */
+/** The kernel does all of it before send(2) returns, and its replies are queued by then. */
 export function ask(fd: number, messages: Buffer[]): Buffer[] {
   checkResult('send', sys.send(fd, Buffer.concat(messages), 0), { protocol: 'netfilter' })
   const replies: Buffer[] = []
@@ -63,7 +63,7 @@ export function ask(fd: number, messages: Buffer[]): Buffer[] {
     if (length === -EAGAIN) break
     replies.push(Buffer.from(memory.buffer, 0, checkResult('read', length, {})))
   }
-  // Only when all are read: none is to be taken for the answer to the next question.
+  // Throw only after all replies are read, so that none is mistaken for a reply to the next request.
   for (const reply of replies) {
     const result = reply.readUInt16LE(4) === NLMSG_ERROR ? reply.readInt32LE(HEADER_OCTETS) : 0
     if (result < 0) throw new KernelError('nf_tables', -result, {})

@@ -1,4 +1,4 @@
-// The source ports of bulk flows, and the program with which a receiver queues them apart. This is a wire format.
+// The source ports of bulk flows, and the program with which a receiver queues them separately. This is a wire format.
 //
 // The ports from 49,088 form 16 blocks of 1,024. A worker's light port is near the start of a block, and its bulk ports
 // are in the middle of the same one. The block selects the receiving worker, so a flow keeps it when it becomes bulk.

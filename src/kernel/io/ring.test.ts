@@ -2,7 +2,7 @@
 import test from 'ava'
 import { ADDRESS_STEP_OCTETS, makeAddressedRoom, makeRing, makeRoom } from './ring.ts'
 
-test('the addresses cover the rooms and no more, and a new room keeps the earlier ones', t => {
+test('the addresses cover the regions and no more, and a new region keeps the earlier ones', t => {
   const base = 2 ** 40
   const ring = makeRing(new WebAssembly.Memory({ initial: 16, maximum: 16 }), base)
   makeAddressedRoom(ring, 1)

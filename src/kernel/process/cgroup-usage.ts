@@ -17,7 +17,7 @@ export type Usage = Readonly<{
 }>
 
 /**
- * Looks for the files once; each call of the result reads them.
+ * Locates the files once; each call of the result reads them.
  * @param groups one for each hierarchy
  * @param leader without any cgroup, this process and its descendants are measured
  */

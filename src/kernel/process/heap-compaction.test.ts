@@ -62,7 +62,7 @@ test('this Node collects on request', async t => {
   const garbage = new WeakRef({})
   await delay(1)
   bindCollector()!()
-  // Reading the reference keeps its target alive during a collection that is under way, so it is requested again.
+  // Reading the reference keeps its target alive during a collection that is in progress, so it is requested again.
   for (let tries = 0; tries < 10; tries++) {
     await delay(500)
     if (garbage.deref() === undefined) break

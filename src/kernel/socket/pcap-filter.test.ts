@@ -54,7 +54,7 @@ for (const filter of FILTERS) {
   })
 }
 
-pcapTest('what does not compile is told in the words of libpcap', t => {
+pcapTest('an invalid expression is reported with the message of libpcap', t => {
   t.is(compileFilter('tcp prt 80', 80), "can't parse filter expression: syntax error")
   t.regex(String(compileFilter('ip proto nosuch', 80)), /nosuch/)
 })

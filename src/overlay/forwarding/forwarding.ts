@@ -132,7 +132,7 @@ export class Forwarding {
     return this.#serviceRows.placed
   }
 
-  /** What is not in the tables: VTEPs and parts of services without room, and remotes with a multicast MAC. */
+  /** What is not in the tables: VTEPs and parts of services that did not fit, and remotes with a multicast MAC. */
   get leftOut(): { members: number; damaged: number; services: number } {
     return { ...this.#remoteRows.leftOut, services: this.#serviceRows.leftOut }
   }

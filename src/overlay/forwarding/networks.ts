@@ -1,5 +1,5 @@
 // Writes networks into the forwarding tables. Each network gets a row number, by which its ports, remotes and services
-// refer to it; `placed` tells their writers when that number appears, changes or disappears.
+// refer to it; `placed` notifies their writers when that number appears, changes or disappears.
 import { isDeepStrictEqual } from 'node:util'
 import { parseIpv4 } from '../../base/text.ts'
 import { drain, type Watched, WatchedMap } from '../../base/watched-map.ts'

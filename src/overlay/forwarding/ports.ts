@@ -2,8 +2,8 @@
 // attached while it has a TAP and its network exists.
 //
 // A TAP is closed exactly once. Until workers have been given it, it is closed here when it leaves `taps`. From then on
-// only those workers may close it, because they may be reading from it: they do so when an update tells them to, or when
-// they stop. So a TAP of stopped workers is never attached again; their successors need a new one.
+// only those workers may close it, because they may be reading from it: they do so when an update instructs them to, or
+// when they stop. So a TAP of stopped workers is never attached again; their successors need a new one.
 import { parseIpv4, parseMac } from '../../base/text.ts'
 import { drain, type WatchedMap } from '../../base/watched-map.ts'
 import { closeTap, type Tap } from '../../kernel/device/tap-device.ts'

@@ -1,8 +1,8 @@
-// Writes the peer tables: which MAC and address is behind which VTEP (the FDB and ARP entries of a kernel VXLAN device),
-// and the VTEPs of each network, which the tables call its members. A host is a VTEP only of the networks in which it
-// has remotes, so that flooded frames go to no other host.
+// Writes the peer tables: which MAC and address is behind which VTEP (the FDB and ARP entries of a kernel VXLAN
+// device), and the VTEPs of each network, which the tables call its members. A host is a VTEP only of the networks in
+// which it has remotes, so that flooded frames go to no other host.
 //
-// The tables hold MEMBERS_MAX pairs of a VTEP and a network. Further ones wait until there is room, and their remotes
+// The tables hold MEMBERS_MAX pairs of a VTEP and a network. Further ones wait until there is space, and their remotes
 // are unreachable meanwhile. A static VTEP does not wait: it displaces one that is not static.
 import { MultiMap } from '../../base/multi-map.ts'
 import { parseIpv4, parseMac } from '../../base/text.ts'
@@ -32,7 +32,7 @@ export class RemoteRows {
   readonly #behind = new MultiMap<string, string>()
   readonly #staleRemotes = new Set<string>()
   readonly #invalid = new Set<string>()
-  /** Keys of VTEPs: all by their network, those that have changed, those in the tables, and those without room. */
+  /** Keys of VTEPs: all by their network, those that have changed, those in the tables, and those that did not fit. */
   readonly #vtepsIn = new MultiMap<string, string>()
   readonly #staleVteps = new Set<string>()
   readonly #members = new Set<string>()

@@ -3,7 +3,7 @@
 // by the destination address, and path/lb/scheduler.ts chooses the backend, by round robin or another scheduler.
 //
 // Each backend gets a number, by which its flows are counted. Services and backends keep their marks and numbers for as
-// long as they exist. Whatever finds no room in the tables is left out, counted, and added when there is room.
+// long as they exist. Whatever does not fit in the tables is left out, counted, and added when there is space.
 import { hash } from 'node:crypto'
 import { parseIpv4 } from '../../base/text.ts'
 import { drain, type Watched, WatchedMap } from '../../base/watched-map.ts'
@@ -64,7 +64,7 @@ export class ServiceRows {
   update(): void {
     if (this.#stale.size === 0) return
     for (const key of drain(this.#stale)) this.#write(key)
-    // These changes may have made room.
+    // These changes may have freed space.
     for (const key of Array.from(this.#leftOut.keys())) this.#write(key)
   }
 

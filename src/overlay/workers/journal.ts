@@ -9,7 +9,7 @@ import { type Origin, removeSnapshot, type SavedPort, snapshotPath, SnapshotWrit
 
 /** After this long without forwarding, the addresses in a snapshot may belong to other tasks. */
 export const SNAPSHOT_AGE_MS_MAX = 120_000
-/** The snapshot's modification time says when it was last in use. */
+/** The snapshot's modification time shows when it was last in use. */
 const TOUCH_MS = 10_000
 
 export type OnWarning = (facts: object, message: string) => void

@@ -130,7 +130,10 @@ export function removeSnapshot(directory: string): void {
   }
 }
 
-/** @returns null if there is none @throws Error that says why it cannot be used */
+/**
+ * @returns null if there is none
+ * @throws Error with the reason why it cannot be used
+ */
 export function readSnapshot(directory: string): Snapshot | null {
   const path = snapshotPath(directory)
   const stats = statSync(path, { throwIfNoEntry: false })

@@ -18,7 +18,7 @@ test('each network and VTEP has a row of its own, which all workers add to', t =
     outOctets: 700 }])
 })
 
-test('a VTEP that comes back goes on counting; one of a removed network begins anew', t => {
+test('a VTEP that comes back goes on counting; one of a removed network starts from zero', t => {
   const table = new TrafficTable(1)
   const two = table.take(...TWO)
   countTraffic(table.tables[0]!, two, TRAFFIC_IN_FRAMES, 1, 100)

@@ -11,7 +11,7 @@ import {
 
 type Shards = Readonly<{ shards: readonly Shard[] }>
 
-/** 224.0.0.0/4 is multicast, so a folded address never equals the address of an endpoint, VIP or gateway. */
+/** 224.0.0.0/4 is multicast, so a hashed address never equals the address of an endpoint, VIP or gateway. */
 const FOLDED = 0xe0000000 | 0
 const FOLD_SEED = 0x666f6c64
 
@@ -44,7 +44,9 @@ export function isStored(addresses: Int32Array, stored: number, view: DataView, 
     && addresses[stored + 1] === view.getInt32(at + 4) && addresses[stored] === view.getInt32(at)
 }
 
-/** Call it after takeRow() and before writing FLOW_KIND, which tells other threads that the addresses can be read. */
+/**
+ * Call it after takeRow() and before writing FLOW_KIND, which signals to other threads that the addresses can be read.
+ */
 export function storeAddresses(shard: Shard, row: number, view: DataView, clientAt: number, virtualAt: number): void {
   reserveAddresses(shard, row)
   const at = row << ADDRESSES_SHIFT

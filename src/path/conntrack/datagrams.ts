@@ -1,8 +1,8 @@
 // hot: the states of a UDP flow, and which flow gives up its source port first
 //
-// UDP has no end, so time tells a single exchange from a conversation, as in Linux's nf_conntrack_proto_udp.c. The flow
-// of a published port is brief until a datagram passes at least STREAM_SECONDS after its first one. Until then,
-// FLOW_SEEN_SECONDS is the time of the first one.
+// UDP has no end, so time distinguishes a single exchange from a conversation, as in Linux's nf_conntrack_proto_udp.c.
+// The flow of a published port is brief until a datagram passes at least STREAM_SECONDS after its first one. Until
+// then, FLOW_SEEN_SECONDS is the time of the first one.
 import { FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE, PHASE_DATAGRAMS, RESPONSE_SECONDS, STATE_BRIEF,
   STATE_CONTINUED } from './memory.ts'
 import { type Flows, flowWord, isOwnFlow, promoteFlow, ROW_MASK, SHARD_SHIFT } from './table.ts'

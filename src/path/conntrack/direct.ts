@@ -1,9 +1,9 @@
 // hot: which ports the clients of this node use to talk to a backend directly, so that no balanced flow takes them
 //
-// A direct conversation has no row: it needs no translation, and must not depend on room in the table or on a timeout.
+// A direct conversation has no row: it needs no translation, and must not depend on space in the table or on a timeout.
 // It sets two marks, found by hashes that are the same in every process: one for its pair of addresses, one for its
-// ports. A false match only gives a balanced flow another source port. The mark of the pair keeps a client with very many
-// direct conversations from causing that for all the others.
+// ports. A false match only gives a balanced flow another source port. The mark of the pair keeps a client with very
+// many direct conversations from causing that for all the others.
 import { hash3 } from '../hash.ts'
 import { DATAGRAMS_SECONDS, DIRECT_PAIR_WORDS, DIRECT_WORDS, type Shard, SHARD_DIRECT_SECONDS } from './memory.ts'
 import type { Flows } from './table.ts'
@@ -42,7 +42,7 @@ function portMark(kind: number, backend: number, client: number, ports: number):
   return PAIR_MARKS + (hash3(kind, backend, client, ports) & PORT_MARKS - 1)
 }
 
-/** Atomic, so that the mark is visible to the other workers before this one looks for their flows. */
+/** Atomic, so that the mark is visible to the other workers before this one searches for their flows. */
 function setMark(direct: Int32Array, mark: number): void {
   const bit = 1 << (mark << 1)
   if ((direct[mark >> MARK_SHIFT]! & bit) === 0) Atomics.or(direct, mark >> MARK_SHIFT, bit)

@@ -179,7 +179,7 @@ export class TableEditor {
     return this.#heap.copy()
   }
 
-  /** The gateway of a network is a station only while the network has services. */
+  /** The gateway of a network has an FDB entry only while the network has services. */
   #countServices(network: number, more: number): void {
     const count = this.#networks.word(network, NETWORK_SERVICES) + more
     const gateway = this.#networks.word(network, NETWORK_GATEWAY)

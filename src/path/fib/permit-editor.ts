@@ -22,7 +22,7 @@ export class PermitEditor {
     this.#lists = new AllowLists(heap)
   }
 
-  /** @param rank of several endpoints with one address, the lowest has the permit, as it has the station */
+  /** @param rank of several endpoints with one address, the lowest has the permit, as it has the FDB entry */
   set(key: string, endpoint: Endpoint | null, rank = ''): void {
     const rows = this.#rows
     const before = rows.rowOf(key)

@@ -34,7 +34,7 @@ export class ServiceEditor {
   readonly #services: RowTable
   readonly #backends: RowTable
   readonly #byAddress: HashIndex
-  /** A word for each station. 1: it is the backend of a service. */
+  /** A word for each FDB entry. 1: it is the backend of a service. */
   readonly #balanced: RowTable
   readonly #published: RowTable
   readonly #allowLists: AllowLists
@@ -96,7 +96,7 @@ export class ServiceEditor {
     this.rows.delete(mark)
   }
 
-  /** Updates the words that depend on both stations and backends. */
+  /** Updates the words that depend on both FDB entries and backends. */
   settle(): void {
     for (const [network, address] of this.#stations.changed.splice(0)) this.#resolve(network, address)
     for (const mark of this.#stale) this.#schedule(mark)

@@ -1,4 +1,5 @@
-// The stations of the forwarding tables while they are edited: who has which MAC and address.
+// The FDB entries (`stations`) of the forwarding tables while they are edited: which endpoint has which MAC and
+// address.
 import type { HashIndex } from './hash-index.ts'
 import type { WordHeap } from './heap.ts'
 import {
@@ -10,13 +11,13 @@ import type { RemoteRow } from './rows.ts'
 
 type Station = Pick<RemoteRow, 'network' | 'macHigh' | 'macLow' | 'address'>
 
-/** If several stations claim a MAC or an address, the kind that is listed first gets it, and then the lowest rank. */
+/** If several entries claim a MAC or an address, the kind that is listed first gets it, and then the lowest rank. */
 const KINDS = { port: 'a', remote: 'b', service: 'c', gateway: 'd' }
 type Kind = keyof typeof KINDS
 
 export class Stations {
   readonly rows: RowTable
-  /** Addresses whose stations or backends have changed. The editor of the services empties this list. */
+  /** Addresses whose FDB entries or backends have changed. The editor of the services empties this list. */
   readonly changed: [network: number, address: number][] = []
   readonly #byAddress: HashIndex
 

@@ -1,7 +1,8 @@
 // hot: packets that a client sends to a backend's own address
 //
-// The backend cannot tell them from those that came through a VIP, so both kinds share one set of source ports. The
-// conversation that has a port keeps it. A direct one that comes second gets a flow, which changes only its source port.
+// The backend cannot distinguish them from those that came through a VIP, so both kinds share one set of source ports.
+// The conversation that has a port keeps it. A direct one that comes second gets a flow, which changes only its source
+// port.
 import { PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { isInitialSyn, tcpAcknowledgment, tcpSequence } from '../../wire/tcp.ts'

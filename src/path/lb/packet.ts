@@ -112,7 +112,7 @@ export function flowOfFragment(plane: Plane, network: number): number {
     destinationKey(plane, network), fragmentId(plane.ring.view, plane.frame), plane.nowSeconds)
 }
 
-/** Whether the virtio header says that the checksum of the transport header is partial. */
+/** Whether the virtio header indicates that the checksum of the transport header is partial. */
 export function hasPartialChecksum(view: DataView, frame: Frame): boolean {
   return virtioNeedsChecksum(view, frame.vnetAt)
     && virtioChecksumStart(view, frame.vnetAt) === frame.transportAt - frame.at

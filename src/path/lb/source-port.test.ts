@@ -111,7 +111,7 @@ for (const family of FAMILIES) {
       t.deepEqual([open(backend, 40_000, false).seen, used(one)], [40_000, 0])
     })
 
-    test(`datagrams that the client never answers keep their source: ${place}`, t => {
+    test(`datagrams that the client never replies to keep their source: ${place}`, t => {
       const { backend, open, reply } = setUp(t, family, where)
       reply(7946, UDP, backend, 7946)
       t.not(open(VIP, 7946, true).seen, 7946)

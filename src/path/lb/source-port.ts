@@ -31,7 +31,7 @@ const FIRST_SPARE = 61_000
 
 /**
  * The ports of a reply, with the n-th source port to try; 0 is the client's own.
- * @param salt tells apart clients that have the same port
+ * @param salt distinguishes clients that have the same port
  */
 export function candidatePorts(wanted: number, n: number, salt: number): number {
   return n === 0 ? wanted : wanted & ~0xffff | otherPort(wanted & 0xffff, n, salt)
@@ -94,9 +94,9 @@ function connectionRank(plane: Plane, flow: number): number {
 }
 
 /**
- * Ends the flow if plane.frame, from its client, shows that its ports belong to a direct connection whose marks are gone.
- * The backend has then answered the SYN with a plain ACK (RFC 5961 section 4.2). The client resets that, which would end
- * the direct connection, so the frame must be dropped. It then repeats its SYN at once, and gets other ports.
+ * Ends the flow if plane.frame, from its client, shows that its ports belong to a direct connection whose marks are
+ * gone. The backend has then replied to the SYN with a plain ACK (RFC 5961 section 4.2). The client resets that, which
+ * would end the direct connection, so the frame must be dropped. It then repeats its SYN at once, and gets other ports.
  */
 export function yieldsPorts(plane: Plane, network: number, flow: number): boolean {
   const { flows } = plane

@@ -73,8 +73,8 @@ export function deliverTranslated(plane: Plane, frame: Frame, flow: number): voi
 }
 
 /**
- * For GRO: `frame` is only the headers of a bundle, up to `headBytes`. Writes the translated headers, after their virtio
- * header, at Translation.output.
+ * For GRO: `frame` is only the headers of a GRO packet, up to `headBytes`. Writes the translated headers, after their
+ * virtio header, at Translation.output.
  */
 export function translateBundleHead(plane: Plane, frame: Frame, headBytes: number, flow: number): void {
   const { octets } = plane.ring
@@ -183,7 +183,7 @@ function sendFragments(plane: Plane, frame: Frame, at: number, bytes: number, of
   if (frame.protocol >= 0 && bytes <= WHOLE_BYTES_MAX) {
     return sendPiece(plane, writeIpv6For(view, output + L3, frame.l3At, addresses, bytes), at, bytes)
   }
-  // All backends reply from the same IPv6 address, so their identifications are kept apart.
+  // All backends reply from the same IPv6 address, so their identifications are kept distinct.
   const id = ipv4Source(view, frame.l3At) << 16 | ipv4Identification(view, frame.l3At) + index & 0xffff
   let done = 0
   do {

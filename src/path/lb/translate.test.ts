@@ -142,7 +142,7 @@ test('a port accepts only its families and its address, and resets other clients
   t.deepEqual(drops(), { ingress_no_flow: 1 })
 })
 
-test('what cannot be translated is counted and begins no flow', t => {
+test('what cannot be translated is counted and starts no flow', t => {
   const { drops, entry, host, outside, request, task } = scene(false)
   const routed = packetOf(outside, UDP, NONE, { extensions: [[43, 1]] })
   routed[43] = 1
@@ -153,7 +153,7 @@ test('what cannot be translated is counted and begins no flow', t => {
   t.deepEqual([received(task), received(host), entry.count('flows.made')], [[], [], 0])
 })
 
-test('a client is told the MTU of the ingress network', t => {
+test('a client learns the MTU of the ingress network', t => {
   const { host, outside, request } = scene(false)
   const packet = packetOf(outside, UDP, payloadOf(1452))
   request(packet)

@@ -104,7 +104,7 @@ for (const scheduler of ['rr', 'wrr', 'lc', 'sh', 'maglev'] as const) {
   })
 }
 
-test('the VIP answers pings, also in fragments, and resets unknown connections', t => {
+test('the VIP replies to pings, also in fragments, and resets unknown connections', t => {
   const { client, pass } = setUp(t, '10.0.1.9')
   const request = frame6(client, VIP, 58, icmp6(128, 0, 1, payloadOf(100)))
   const reply = frame6(VIP, client, 58, icmp6(129, 0, 1, payloadOf(100)))

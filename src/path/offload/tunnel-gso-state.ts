@@ -37,7 +37,7 @@ export const PEER_BATCHED = 6
 export const PEER_LEASED = 7
 export const PEER_LEASED_MS = 8
 export const PEER_FAILURES = 9
-/** Bytes of GSO packets since the last round of probing began. */
+/** Bytes of GSO packets since the last round of probing started. */
 export const PEER_BYTES = 10
 /** PEER_BATCHED of the hellos. */
 export const PEER_SOCKETS_BATCH = 11

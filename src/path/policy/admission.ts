@@ -84,7 +84,7 @@ function rankOf(state: PolicyState, tables: Tables, slot: number, lease: number,
   const at = rowOf(slot << 1)
   const secondsLeft = (lease >> 1) - nowSeconds
   const isProtected = (lease & LEASE_PROTECTED) !== 0
-  // A conversation of a published UDP port, or a hint. It gives way, except in a table that others have filled.
+  // A conversation of a published UDP port, or a hint. It is evicted, except in a table that others have filled.
   if (!isProtected && secondsLeft > OPENING_SECONDS + CLAIM_SECONDS) {
     if (isDominant(tally, ownCount)) return 4 * tally.counted > 3 * tally.sampled ? KEPT : UNUSED
     return 8 * tally.counted > 7 * tally.sampled ? OTHER_IDLE : UNUSED

@@ -23,7 +23,7 @@ export const GUEST = 1 << 31
 export const KEY_TASK = 0
 /** The VNI in the lower 24 bits, then the IP protocol. */
 export const KEY_KIND = 1
-/** The IP version, and for ICMP what tells a request from a reply: see packet.ts. */
+/** The IP version, and for ICMP what distinguishes a request from a reply: see packet.ts. */
 export const KEY_FLAGS = 2
 /** The task's port in the upper 16 bits, the peer's in the lower. */
 export const KEY_PORTS = 3

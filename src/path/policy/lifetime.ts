@@ -1,7 +1,7 @@
 // hot: how long a connection stays in the table
 //
-// Only a connection that both sides use is protected. Unanswered and closed ones give way to new ones, so neither a
-// SYN flood nor a high rate of short connections fills the table.
+// Only a connection that both sides use is protected. Closed ones, and those without a reply, are evicted for new ones,
+// so neither a SYN flood nor a high rate of short connections fills the table.
 import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
 import { TCP_FIN, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import { CLOSED_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, OPENING_SECONDS } from '../conntrack/memory.ts'

@@ -1,7 +1,7 @@
 // hot: what network policy reads from a frame
 //
-// Addresses and ports are those between the two endpoints: after DNAT on the way to a backend, and before reverse NAT
-// on the way back. So the peer is always the real one.
+// Addresses and ports are those between the two endpoints: after DNAT toward a backend, and before reverse NAT for
+// replies. So the peer is always the real one.
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4 } from '../../wire/ether.ts'
 import {
   ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, ICMP_REDIRECT, icmpIsError, icmpType, ICMPV6_ECHO_REPLY,

@@ -1,4 +1,4 @@
-// hot: new connections of guarded tasks, on their way from a packet worker to the main thread (reports.ts)
+// hot: new connections of guarded tasks, passed from a packet worker to the main thread (reports.ts)
 //
 // Each worker has a ring of records. A connection that equals an unread record only adds to its count, so the reader's
 // work depends on the number of distinct peers and ports, not on the rate of connections.

@@ -30,7 +30,10 @@ export type ConnectionReport = Readonly<{
   verdict: typeof VERDICT_NAMES[number]
   /** The policy that allows it, or else one that selects the task. 0: none restricts this direction, or it is closed. */
   policy: number
-  /** It was first seen in mid-stream, and its ports do not tell who opened it. `direction` and `port` may be wrong. */
+  /**
+   * It was first seen in mid-stream, and its ports do not show which side opened it. `direction` and `port` may be
+   * wrong.
+   */
   isAmbiguous: boolean
   /** Connections. A denied attempt leaves no state, so each of its packets counts. */
   count: number

@@ -36,7 +36,7 @@ export function findHint(t: Connections, key: Int32Array, nowSeconds: number): n
   return hasHint(t, key, EGRESS, nowSeconds) ? EGRESS : NO_HINT
 }
 
-/** The hint lasts as long as an idle connection, but gives way to connections if the table is full. */
+/** The hint lasts as long as an idle connection, but is evicted for connections if the table is full. */
 export function addHint(t: Connections, key: Int32Array, direction: number, nowSeconds: number): void {
   fillHint(key, direction)
   const hash = hashKey(t.seed, hint)

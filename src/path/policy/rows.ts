@@ -25,7 +25,7 @@ export type RuleSetRow = Readonly<{
 
 export type RuleRow = Readonly<{
   policy: number
-  /** Empty: nobody. */
+  /** Empty: no peer. */
   peers: readonly RulePeer[]
   /** Empty: every protocol and port. */
   ports: readonly RulePort[]

@@ -1,4 +1,4 @@
-// hot: what the rules of a guarded port say about a connection
+// hot: what the rules of a guarded port decide for a connection
 import { ETHER_SOURCE, isGroupMac, macHigh, macLow } from '../../wire/ether.ts'
 import { PROTOCOL_SCTP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { linkLocalMacHigh, linkLocalMacLow } from '../../wire/ipv6.ts'
@@ -61,7 +61,7 @@ export function identifyPeer(plane: Plane, slot: number, key: Int32Array, addres
   identifyByPermit(plane, network, addressAt, macAt === ANY_MAC ? plane.frame.at + ETHER_SOURCE : macAt, isV6)
 }
 
-/** An address that no station has stands for the endpoint with the frame's MAC, if the user has listed it there. */
+/** An address that no FDB entry has represents the endpoint with the frame's MAC, if the user has listed it there. */
 function identifyByPermit(plane: Plane, network: number, addressAt: number, macAt: number, isV6: boolean): void {
   const { policy: state, tables } = plane
   const { view } = plane.ring

@@ -1,4 +1,4 @@
-// hot: chooses the sending socket of a frame for the tunnel, and signals congestion while that socket's queue stands.
+// hot: chooses the sending socket of a frame for the tunnel, and signals congestion while that socket's queue persists.
 import { FLOW_BULK_SHIFT, FLOW_HASH_BITS } from '../../kernel/io/port.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { DROP_CONGESTION } from '../counters.ts'

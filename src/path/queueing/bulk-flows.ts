@@ -56,7 +56,7 @@ export class BulkFlows {
   #levelOf(row: number, nowMs: number): number {
     const idleMs = elapsedMs(this.#words[row + ADDED_MS]!, nowMs)
     const socket = this.#words[row + SOCKET]! - 1
-    // A flow that waits for its own queue only looks slow.
+    // A flow that waits for its own queue only seems slow.
     if (socket >= 0 && idleMs < BACKLOG_MS && this.#sockets.isBacklogged(socket, nowMs))
       return this.#words[row + LEVEL]!
     return idleMs >= IDLE_MS ? 0 : Math.max(0, this.#words[row + LEVEL]! - idleMs * LIGHT_BYTES_PER_MS)

@@ -53,7 +53,7 @@ test('light flows share one socket and replay window, and each bulk flow has oth
     0]])
 })
 
-test('steady flows and bursts on a link with room lose nothing', t => {
+test('steady flows and bursts on a link with spare capacity lose nothing', t => {
   const { near, send } = linkLab(16_000)
   send(400, stream(), datagram(1400))
   for (let burst = 0; burst < 3; burst++) {

@@ -10,7 +10,10 @@ const STEP_MS_MAX = 4
 export type ReadState = {
   /** Counts the poll iterations that read the sockets. It wraps around. */
   iteration: number
-  /** After a full read the worker must poll without sleeping, or it could not tell a standing queue from the next burst. */
+  /**
+   * After a full read the worker must poll without sleeping, or it could not distinguish a persistent queue from the
+   * next burst.
+   */
   hadFullRead: boolean
   /** Whether the next frame of the current batch gets a congestion signal. */
   isSignalDue: boolean

@@ -27,12 +27,12 @@ test('a queue that drains once in each interval gets no signal', t => {
   t.deepEqual(signalsOf(5000, n => n % 100 !== 0), [])
 })
 
-test('congestion that returns soon continues at a higher rate, and later starts anew', t => {
+test('congestion that returns soon continues at a higher rate, and later starts over', t => {
   t.deepEqual(signalsOf(700, n => n < 400 || n >= 500).slice(5), [600, 658])
   t.deepEqual(signalsOf(5210, n => n < 400 || n >= 5000).slice(5), [5100, 5200])
 })
 
-test('a read queue stands only while every iteration reads a full batch', t => {
+test('a read queue persists only while every iteration reads a full batch', t => {
   const firstDue = (stepMs, read) => {
     const queues = new ReadQueues(2, 20)
     return range(200).find(n => {

@@ -28,7 +28,7 @@ class SendQueue {
   targetBytes = TARGET_BYTES_MIN
   windowMs = -WINDOW_MS
   windowBytes = 0
-  /** The first frame of the window has been sent through the socket, and has not been looked for yet. */
+  /** The first frame of the window has been sent through the socket, and has not been checked for yet. */
   isProbing = false
   /** When the link last had a queue. */
   queuedMs = -QUEUE_MEMORY_MS

@@ -1,4 +1,4 @@
-// hot: tells the sender of plane.frame to slow down, with an ECN mark if its flow supports that, or else by a drop.
+// hot: signals the sender of plane.frame to slow down, with an ECN mark if its flow supports that, or else by a drop.
 import { foldSum, pseudoSumIpv4, pseudoSumIpv6, updateChecksum16 } from '../../wire/checksum.ts'
 import { ECN_CE } from '../../wire/ecn.ts'
 import { PROTOCOL_TCP, setIpv4Tos } from '../../wire/ipv4.ts'

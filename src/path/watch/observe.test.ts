@@ -88,7 +88,7 @@ test('a watched connection has no rights under a later policy', t => {
   t.is(sent(there, client, IPV4.udp(there, client, [6000, 5000])), 0)
 })
 
-test('watching changes neither the room, the counters nor the reports of a policy', t => {
+test('watching changes neither the capacity, the counters nor the reports of a policy', t => {
   const run = (isWatched: boolean) => {
     const { here, one, talk, there } = watchLab({}, 8)
     guard(one, here, { ingress: enforce(allow(ANY, port('tcp', 80))), egress: enforce() })

@@ -31,7 +31,7 @@ const SECOND_MASK = 0x7f
 /** When it was last reported, in units of two seconds. */
 const TICK_SHIFT = 13
 const TICK_BITS = 0x7f << TICK_SHIFT
-/** Part of the initial sequence number, which tells a retransmitted SYN from a new connection. */
+/** Part of the initial sequence number, which distinguishes a retransmitted SYN from a new connection. */
 const SEQUENCE_SHIFT = 20
 const SEQUENCE_BITS = 0x1ff << SEQUENCE_SHIFT
 /** No word of the guard has it. */
@@ -74,7 +74,7 @@ export function observe(plane: Plane, slot: number, way: number, marks: number):
   const isReply = way !== directionOf(connection)
   const state = !isReply && (marks & STATE_MASK) === 0 && protocolOfKey(key) !== PROTOCOL_TCP && isStale(plane, word)
     ? STATE_PENDING : nextState(word, isReply, tcpFlags, marks)
-  // Only replies show that a connection is still answered or refused.
+  // Only replies show that a connection is still `answered` or `refused`.
   const isDue = (word & TICK_BITS) !== tickOf(plane)
     && (isReply || (marks & STATE_MASK) !== 0 || state <= STATE_PENDING)
   if (state !== (word & STATE_MASK) || isDue) update(plane, slot, key, connection, word, state, marks)
@@ -142,7 +142,7 @@ function initialize(plane: Plane, key: Int32Array, connection: number, word: num
   renewConnection(connections, connection, leaseOf(connections, connection), endOf(plane, key, word), false)
 }
 
-/** Which side opened a connection whose first packet may have passed before watching began. */
+/** Which side opened a connection whose first packet may have passed before watching started. */
 function guessDirection(plane: Plane, watch: Watch, slot: number, way: number): number {
   const { key } = watch.packet
   const { tcpFlags } = plane.frame

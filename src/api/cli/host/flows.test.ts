@@ -24,7 +24,7 @@ const REFUSED = {
 const DENIED = { ...REFUSED, source: WEB, destination: endView('pod', 'shop/db', { pod: 'db', namespace: 'shop' }),
   port: 5432, publishedPort: null, verdict: 'denied', direction: 'ingress', policies: ['db'] }
 
-test('a query on a manager leases all nodes, and a worker says what it shows', async t => {
+test('a query on a manager leases all nodes, and a worker reports what it shows', async t => {
   const manager = await startTestDaemon(t)
   await manager.client.initCluster({})
   const worker = await addWorker(t, manager)

@@ -150,7 +150,7 @@ test('a worker that is down is promoted when it returns', async t => {
   t.deepEqual(managerFiles(worker), ALL)
 })
 
-test('a manager with nobody to hand over to keeps its keys, and can cancel its demotion', async t => {
+test('a manager without a successor keeps its keys, and can cancel its demotion', async t => {
   const first = await clusterLab(t)
   const second = await add(t, first, 'node2', 'manager')
   await second.stop()

@@ -169,7 +169,7 @@ test('suggest is held only by losses of the requested tasks', async t => {
   t.true(await isHeld('db', null, null, true))
 })
 
-test('connections tells apart the addresses of a task without labels', async t => {
+test('connections distinguishes the addresses of a task without labels', async t => {
   const { policy, record } = await bench(t)
   record(['10.0.3.2', 'fd00::2'].map(address => seen({ task: 'job', address }, 's_db', 80)))
   t.is((await policy('connections -f from=job --format {{.From}}')).stdout, 'job (10.0.3.2)\njob (fd00::2)\n')

@@ -161,7 +161,7 @@ test('settings of an existing network and flags without effect are reported', as
 
 test('a network named "host" from an earlier release is still used, with a warning', async t => {
   const { client, deploy, handlers } = await bench(t)
-  // This release refuses to create one, so "mynet" stands in for it.
+  // This release refuses to create one, so "mynet" takes its place.
   const { createService } = handlers
   const host = { ...await client.network('mynet'), name: 'host' }
   handlers.networks = () => [host]

@@ -75,7 +75,7 @@ test('the delay is reset by two minutes without a failure, but not by one succes
   t.deepEqual(gapsMs(), [800, 1600, 0, 60_000, 3200, 60_000, 60_000, 800])
 })
 
-test('only the page that failed is repeated', async t => {
+test('only the failed page is repeated', async t => {
   const { names, requests, run } = start(t, [page('a', '1'), busy(1000), page('b', '2'), refused(), page('c')])
   await run(2000)
   t.deepEqual(requests, ['list', 'list 1', 'list 1', 'list 2', 'list 2', 'watch 5'])

@@ -1,4 +1,4 @@
-// The commands that empty views suggest. Each one runs as it is in the cluster that the page shows.
+// The commands that empty views suggest. Each one runs as it is in the cluster that the web UI shows.
 import type { View } from '../model.ts'
 import { byName } from './format.ts'
 

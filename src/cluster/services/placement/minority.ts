@@ -41,7 +41,7 @@ export function keeperOf({ ended, holder, lost, service, slot }: SlotPlan): stri
   return lost.some(task => hasTakenOver(task, last)) ? null : last.node
 }
 
-/** Its node has stopped it on purpose, or had begun to. */
+/** Its node has stopped it on purpose, or had started to. */
 function isGivenUp({ desired, error, state }: TaskFact): boolean {
   return state === 'shutdown' ? error !== INTERRUPTED : desired === 'shutdown' && error === LOST
 }

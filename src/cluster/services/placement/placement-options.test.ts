@@ -55,7 +55,7 @@ test('preferences spread tasks level by level, and nodes without the label are a
     { a11: 1, a12: 1, a21: 2, b11: 4, non: 4 })
 })
 
-test('a preference gives way when its group is full', t => {
+test('a preference is ignored when its group is full', t => {
   t.deepEqual(countsOf(places(ZONES, web(5, { placementPrefs: BY_ZONE, maxReplicasPerNode: 1 })), 1), { a: 3, b: 1, n: 1 })
 })
 
@@ -76,7 +76,7 @@ test('platform constraints match what nodes report, and never a node that report
     + 'scheduling constraints not satisfied on 2 nodes)')
 })
 
-test('a task waits for a node that supports its options, and says why', t => {
+test('a task waits for a node that supports its options, and reports why', t => {
   const service = web(1, { init: true, dns: ['10.0.0.1'] })
   t.deepEqual(places([nodeOf('old')], service), ['no suitable node (feature level below 4 on 1 node)'])
   t.deepEqual(places([nodeOf('old'), node('new')], service), ['new'])

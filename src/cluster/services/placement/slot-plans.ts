@@ -6,7 +6,7 @@ import { compareSlots, isLive } from '../slots.ts'
 import { isCurrent } from '../templates.ts'
 
 export type NextTask = Readonly<{
-  /** Another task is to be started in it, if there is a node for it and `delayMs` says when. */
+  /** Another task is to be started in it, if there is a node for it and `delayMs` specifies when. */
   isVacant: boolean
   /** The node that is to start a task in it; null: none is needed, or none fits. */
   node: string | null
@@ -14,7 +14,7 @@ export type NextTask = Readonly<{
   others: readonly string[]
   /** After the last task's end so long is waited; null: there will be no other. */
   delayMs: number | null
-  /** Why a slot that nobody has is not given to a node, or gets no other task; else empty. */
+  /** Why a vacant slot is not given to a node, or gets no other task; else empty. */
   reason: string
 }>
 

@@ -93,7 +93,7 @@ export function locate(source: VolumeSource, service: ServiceFact, slot: string,
     const complete = required[0]!.filter(isComplete)
     return complete.length === 0 ? { ...found, apart: required } : { ...found, homes: highestRanked(complete) }
   }
-  // Without a row, only the last task shows where the data is: the row may be under way, or have a name that depends
+  // Without a row, only the last task shows where the data is: the row may be in transit, or have a name that depends
   // on the node or the task.
   const names = volumeNamesOf(service, slot)
   const name = volumeOf(service.spec, slot, n => !external.some(copies => copies[0]!.name === names[n]))

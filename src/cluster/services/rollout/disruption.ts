@@ -8,7 +8,7 @@ export function parallelismOf({ parallelism }: UpdatePolicy): number {
   return parallelism === 0 ? Infinity : parallelism
 }
 
-/** The last task that ended in this slot was a new one, and nobody stopped it. */
+/** The last task that ended in this slot was a new one, and it was not stopped on purpose. */
 export function hasFailed({ ended: [last], service }: SlotPlan): boolean {
   return last !== undefined && isOfGeneration(last, service) && last.state !== 'shutdown'
 }

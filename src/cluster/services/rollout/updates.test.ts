@@ -248,7 +248,7 @@ test('a paused update whose tasks have all run since is what a rollback returns 
 const VOLUME: Partial<ServiceSpec> = { task: specOf(ID, 1, { networks: [{ id: NETWORK, aliases: [] }],
   mounts: [{ type: 'volume', source: 'data', target: '/data' }] }).task }
 
-test('an update waits for a slot whose node is down, and tells why', t => {
+test('an update waits for a slot whose node is down, and reports why', t => {
   const cluster = new Cluster(3, {}, VOLUME)
   cluster.kill(2)
   const before = cluster.ids

@@ -19,7 +19,7 @@ export type Run = {
   readonly orderedMs: number
   readonly startMs: number
   endMs: number
-  /** When its node began to stop it, other than to replace it there. */
+  /** When its node started to stop it, other than to replace it there. */
   givenUpMs: number
   /** The volumes that did not exist on its node. */
   readonly newVolumes: readonly string[]

@@ -53,7 +53,7 @@ for (const [name, cut] of Object.entries(CUTS)) {
   }
 }
 
-test('a waiting slot says why, and what to do', t => {
+test('a waiting slot reports why, and what to do', t => {
   const cluster = clusterOf(3)
   const [first] = cluster.hosts as [ServiceHost]
   cluster.split([first])

@@ -178,7 +178,7 @@ for (const [replicas, order] of [[3, 'stop-first'], [3, 'start-first'], [null, '
   })
 }
 
-scenario('an update says for which node it waits, and goes on if that fails', {}, (t, cluster, a, b, c) => {
+scenario('an update reports for which node it waits, and goes on if that fails', {}, (t, cluster, a, b, c) => {
   cluster.create(3)
   cluster.stop(c)
   cluster.update(a)

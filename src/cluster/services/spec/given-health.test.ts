@@ -1,4 +1,4 @@
-// A stored health check tells given values from defaults, and older releases can still read it.
+// A stored health check distinguishes given values from defaults, and older releases can still read it.
 import test from 'ava'
 import { keptHealth } from '../../legacy/health.ts'
 import { givenHealth, storedHealth } from './given-health.ts'

@@ -1,5 +1,5 @@
-// The parts of a service's health check that the user gave. The others come from the image's check. A row always
-// holds a complete check, because older releases accept no other; `given` tells the values from the defaults.
+// The parts of a service's health check that the user gave. The others come from the image's check. A row always holds
+// a complete check, because older releases accept no other; `given` distinguishes the values from the defaults.
 import { HEALTH_DEFAULTS, type HealthCheck, isChecked, type ServiceHealth } from '../rows.ts'
 
 const SETTINGS = ['intervalMs', 'timeoutMs', 'retries', 'startPeriodMs'] as const

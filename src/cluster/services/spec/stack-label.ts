@@ -3,7 +3,7 @@
 
 type Labels = Readonly<Record<string, string>>
 
-/** Docker's: tools look for it. */
+/** Docker's label, which tools expect. */
 export const STACK_LABEL = 'com.docker.stack.namespace'
 
 /** The label that tasks inherit from a service with these labels, unless they have their own. */

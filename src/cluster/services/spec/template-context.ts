@@ -16,7 +16,7 @@ export type TemplateContext = Readonly<{
   Task: Readonly<{ ID: string; Name: string; Slot: string }>
 }>
 
-/** Stands in for the tasks of a service when its templates are checked. */
+/** Represents the tasks of a service when its templates are checked. */
 export function sampleContext(name: string, labels: Readonly<Record<string, string>>): TemplateContext {
   const id = 'x'.repeat(25)
   return {

@@ -41,7 +41,7 @@ export class Evacuation {
     this.#due = due
   }
 
-  /** Begins a step. A turn depends on every slot and on the room on every node, so all waiting tasks are marked. */
+  /** Starts a step. A turn depends on every slot and on the capacity of every node, so all waiting tasks are marked. */
   begin({ now, self }: Step, tasks: Iterable<OwnTask>): void {
     this.#queues = new Map([...this.#queues].filter(([service]) => this.#turns.has(service)))
     this.#turns.clear()
@@ -93,7 +93,7 @@ export class Evacuation {
 
 /** The slots of one stop-first service that are on drained nodes. */
 class Queue {
-  /** By slot: since when it has been down or had its turn. Null before the first look. */
+  /** By slot: since when it has been down or had its turn. Null before the first check. */
   #busyMs: ReadonlyMap<string, number> | null = null
   /** Since when a node has been restarting; null: none is. */
   #restartMs: number | null = null
@@ -113,7 +113,7 @@ class Queue {
       busyMs.set(plan.slot, before === null ? downSinceMs(plan, now) : (before.get(plan.slot) ?? now.nowMs))
     }
     const queued = plans.filter(isQueued).map(({ slot }) => slot)
-    // A task on another drained node that has not used its turn in time holds up nobody.
+    // A task on another drained node that has not used its turn in time holds up no other task.
     for (const slot of queued) {
       const sinceMs = before?.get(slot) ?? Infinity
       if (isOverdue(sinceMs)) busyMs.set(slot, sinceMs)

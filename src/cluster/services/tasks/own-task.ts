@@ -58,7 +58,7 @@ export class OwnTask implements StoppingTask {
     this.#row = { ...this.#row, ...statusOf(state) }
   }
 
-  /** Its row stays to record where the slot was. If the slot is wanted again, it begins anew. */
+  /** Its row stays to record where the slot was. If the slot is wanted again, it starts from scratch. */
   keepPlace(now: Now): void {
     this.apply({ type: 'forgotten', keepsPlace: true }, now)
     this.#row = { ...this.#row, attempt: 0 }

@@ -33,7 +33,7 @@ export class Permits {
   readonly #node: string
   readonly #own: OwnTasks
   readonly #due: TaskAgenda
-  /** The tasks that have begun to ask. */
+  /** The tasks that have started to ask. */
   readonly #rounds = new WeakMap<OwnTask, Round>()
   readonly #inbox: PermitMessage[] = []
   readonly #outbox: Outgoing[] = []
@@ -56,7 +56,7 @@ export class Permits {
     return true
   }
 
-  /** Answers the requests. Must be called before the step takes its tasks from the agenda. */
+  /** Responds to the requests. Must be called before the step takes its tasks from the agenda. */
   answer(step: Step): void {
     if (this.#inbox.length === 0) return
     const roster = rosterOf(step)

@@ -1,4 +1,4 @@
-// What the parts of the orchestrator share: the inputs of a step, and the list of own tasks to look at.
+// What the parts of the orchestrator share: the inputs of a step, and the list of own tasks to process.
 import { Agenda } from '../../../base/agenda.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { NodeFact } from '../facts.ts'
@@ -18,7 +18,7 @@ export class TaskAgenda extends Agenda {
     for (const id of this.#waitersOf(awaited).keys()) this.mark(id)
   }
 
-  /** Whether a time is still to come. If so, the task is looked at again then. */
+  /** Whether a time is still to come. If so, the task is processed again then. */
   mustWait({ id }: OwnTask, nowMs: number, untilMs: number): boolean {
     if (untilMs > nowMs) this.markAt(id, untilMs)
     return untilMs > nowMs

@@ -122,7 +122,7 @@ test('a task of a job completes only if it exits before the stop signal', t => {
   t.is(nameOf(after([...RUNNING, 'dismissed', 'signalled', 'exited'], job)), 'shutdown')
 })
 
-test('a drain begins anew when the task is no longer spared', t => {
+test('a drain restarts when the task is no longer spared', t => {
   t.like(after([...RUNNING, 'dismissed', 'spared']), { stop: { soonestMs: 6000, latestMs: 8000 } })
   t.like(after([...RUNNING, 'dismissed', 'spared', 'unspared']), { stop: { soonestMs: 8000, latestMs: 10_000 } })
 })

@@ -9,7 +9,7 @@ import { INTERRUPTED, LOST } from '../placement/claims.ts'
 import { ENDED_STATES, type ServiceTaskRow, type ServiceTaskState } from '../rows.ts'
 import { DRAIN_LEAST_MS, DRAIN_MOST_MS, isImmediate, type StopTime } from './drains.ts'
 
-/** 128 + SIGKILL, for a task whose exit nobody saw. */
+/** 128 + SIGKILL, for a task whose exit was not observed. */
 const LOST_EXIT_CODE = 137
 const UNRECORDED = 'the record of the task on its node was lost'
 
@@ -28,7 +28,7 @@ type Leaving = {
 }
 
 type Phase =
-  /** A competing claim may still be on its way. */
+  /** A competing claim may still be in transit. */
   | { phase: 'claimed' }
   /** It waits for its addresses and network policies. */
   | { phase: 'waiting' }

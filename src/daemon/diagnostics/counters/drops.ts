@@ -1,4 +1,4 @@
-// The one definition of each drop reason, for trace, the web UI, metric help and the reference. The web UI bundles
+// The one definition of each drop reason, for trace, the web UI, metric help and the reference. The web UI includes
 // this file, so it imports only types.
 import type { DropName } from '../../../path/counters.ts'
 

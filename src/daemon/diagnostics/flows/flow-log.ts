@@ -7,7 +7,7 @@ import { ANSWERED_PORTS_MAX, FAILED_PORTS_MAX, IDLE_FLOW_MS, NODE_FLOWS_MAX, OUT
   OUTSIDE_DESTINATIONS_MAX, RATE_MS, UNANSWERED_MS } from './limits.ts'
 import type { NodeFlowsView } from './views.ts'
 
-/** Longer than a flow is listed, so that a denial outlasts the unanswered attempt that it explains. */
+/** Longer than a flow is listed, so that a denial outlasts the `unanswered` attempt that it explains. */
 const KEPT_MS = IDLE_FLOW_MS + 10_000
 const ATTEMPTS_MAX = 32_768
 /** Of one source, with their ports. */
@@ -57,7 +57,7 @@ export class FlowLog {
     if (entry !== undefined) entry.count ||= 1
   }
 
-  /** Connections have started, and become unanswered unless a call with a negative `count` follows in time. */
+  /** Connections have started, and become `unanswered` unless a call with a negative `count` follows in time. */
   attempt(id: string, sighting: Sighting, count: number, atMs: number): void {
     const attempts = this.#attempts.get(id) ?? { sighting, count: 0, atMs }
     if (count > 0) Object.assign(attempts, { sighting, atMs })

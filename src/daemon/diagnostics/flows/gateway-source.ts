@@ -20,7 +20,7 @@ const LIST_PAUSE_MS = 2000
 const LIST_PAUSE_PER_PART_MS = 1000
 /** Timeouts are whole seconds. */
 const EXPIRY_JITTER_MS = 1500
-/** A reset removes an unanswered TCP entry at once. One that goes later than this has expired. */
+/** A reset removes a TCP entry without a reply at once. One that goes later than this has expired. */
 const RESET_MS = 20_000
 /** Denied packets from one source port are one connection, unless they pause for so long. */
 const RETRY_MS = 70_000

@@ -44,7 +44,7 @@ test('a connection counts once, whichever of its nodes respond', t => {
     t.deepEqual(lines, ['api db.1 5432 answered 3'])
 })
 
-test('an attempt becomes unanswered, until a late reply takes that back', t => {
+test('an attempt becomes "unanswered", until a late reply takes that back', t => {
   const { linesAt, node1 } = cluster()
   node1.attempt('a', seen(), 1, 0)
   t.deepEqual(linesAt(UNANSWERED_MS - 1), [])
@@ -53,7 +53,7 @@ test('an attempt becomes unanswered, until a late reply takes that back', t => {
   t.deepEqual(linesAt(5000), [])
 })
 
-test('a denial is never also unanswered, even if the clocks differ', t => {
+test('a denial is never also "unanswered", even if the clocks differ', t => {
   const { linesAt, node1, node2 } = cluster(3_600_000)
   node1.attempt('a', seen(), 1, 500)
   node2.add(DENIED, 1, 3_600_000)

@@ -12,7 +12,7 @@ import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { protocolName, type Sighting } from './ends.ts'
 import type { SourceParts } from './source.ts'
 
-/** Listeners tell the direction of a connection without a row: one that is older than the collection, or long idle. */
+/** Listeners show the direction of a connection without a row: one that is older than the collection, or long idle. */
 const LISTENERS_INTERVAL_MS = 300_000
 const TASK_LISTENERS_MAX = 256
 

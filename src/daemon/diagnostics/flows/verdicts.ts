@@ -16,7 +16,7 @@ export const QUIET_MS = 5000
 const TRANSIT_MS = 1000
 
 /**
- * The source's node counts a connection. The destination's adds what its policies decided, and stands in for a source
+ * The source's node counts a connection. The destination's adds what its policies decided, and substitutes for a source
  * whose node is not among `nodes`.
  */
 export function countedOnce(all: readonly Seen[], nodes: ReadonlySet<string>, nowMs: number): Seen[] {
@@ -50,7 +50,7 @@ export function countedOnce(all: readonly Seen[], nodes: ReadonlySet<string>, no
   return [...fromSources, ...atDestination.filter(flow => {
     const isCovered = matched.has(flow) || nodes.has(flow.source.node ?? '')
     if (flow.verdict !== 'denied' || !isCovered) return !isCovered
-    // The node that knows the client reports it once it counts as unanswered there.
+    // The node that knows the client reports it once it counts as `unanswered` there.
     return flow.network !== INGRESS_NETWORK
       || (!replaced.has(flow) && nowMs - flow.firstMs > 2 * UNANSWERED_MS && nowMs - flow.lastMs < 6 * QUIET_MS)
   })]
@@ -108,7 +108,7 @@ function withoutCorrectedPorts(all: readonly Seen[]): Seen[] {
   })
 }
 
-/** A good replica says nothing about a bad one. Policies and the lack of backends concern all replicas. */
+/** A good replica proves nothing about a bad one. Policies and the lack of backends concern all replicas. */
 function supersedes(newer: Seen, older: Seen, nowMs: number): boolean {
   if (newer.verdictMs <= older.lastMs) return false
   const either = (test: (flow: Seen) => boolean): boolean => test(newer) || test(older)

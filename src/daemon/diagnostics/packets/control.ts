@@ -37,11 +37,11 @@ function ofNetwork(parts: Parts, filters: PacketsSpec['filters'], which: string 
 async function* linesOf(parts: Parts, batches: AsyncIterable<ClusterRecords>): AsyncGenerator<PacketsView> {
   for await (const { records: all, observedMs: _, ...rest } of batches) {
     const networks = new Map(parts.state.networks.list().map(({ name, vni }) => [vni, name]))
-    // Nodes probe their tunnels by frames of no network: nobody has sent them.
+    // Nodes probe their tunnels by frames of no network: no task has sent them.
     const records = all.filter(({ vni }) => vni !== PROBE_VNI || networks.has(vni))
     for (let at = 0; at === 0 || at < records.length; at += LINE_RECORDS_MAX) {
       const some = records.slice(at, at + LINE_RECORDS_MAX).map(record => recordView(parts, networks, record))
-      // The rest is said once.
+      // The other fields are reported only once.
       const more = at === 0 ? rest : { ...rest, missed: 0, notes: [] }
       yield { ...more, records: some, notes: [...more.notes], awaited: [...rest.awaited], clocks: [...rest.clocks],
         past: rest.past === undefined ? undefined : [...rest.past] }

@@ -1,7 +1,8 @@
 // Lets a task start a conversation from a published UDP port on which it sees its clients' addresses.
 //
 // ingress-routes.ts routes everything from such a port to the ingress network, which carries only replies. Conntrack in
-// the task's namespace tells the other datagrams from those, and they become ordinary egress from the published port.
+// the task's namespace distinguishes the other datagrams from those, and they become ordinary egress from the published
+// port.
 import { familyOf, parseIpPrefix } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6 } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
@@ -96,7 +97,7 @@ async function writeTable(netns: string, plug: PlugRecord, commands: readonly Nf
   return true
 }
 
-/** A conversation that the task began while the table was missing. Its retries would keep the entry alive. */
+/** A conversation that the task started while the table was missing. Its retries would keep the entry alive. */
 function lacksNat({ hasReply, protocol, reply: { destination } }: Flow, ingressAddress: string): boolean {
   return protocol === PROTOCOL_UDP && !hasReply
     && (String(destination) === ingressAddress || parseIpPrefix(INGRESS_SUBNET6).contains(destination))

@@ -1,5 +1,5 @@
-// The ways in which a task is attached to the network. Call every operation in the queue of changes, and store the task
-// first: whatever a failed or interrupted attach() has created, detach() finds through the record.
+// The kinds of network attachment of a task. Call every operation in the queue of changes, and store the task first:
+// whatever a failed or interrupted attach() has created, detach() finds through the record.
 import { parsePrefix } from '../../../base/ip.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import { deleteNetns } from '../../../kernel/namespace/netns.ts'

@@ -28,7 +28,7 @@ export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
   reconciler: HostReconciler
 }>
 
-/** Netlink requests block the main thread, which also answers DNS queries and the probes of other nodes. */
+/** Netlink requests block the main thread, which also serves DNS queries and the probes of other nodes. */
 const INTERFACES_PER_TURN = 8
 
 const startsTurn = (index: number): boolean => index > 0 && index % INTERFACES_PER_TURN === 0

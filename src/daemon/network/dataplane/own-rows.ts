@@ -1,4 +1,4 @@
-// This node's rows in the endpoint and sealing tables of the cluster.
+// This node's rows in the endpoint and `sealing` tables of the cluster.
 import { isDeepStrictEqual } from 'node:util'
 import { LimitError } from '../../../base/errors.ts'
 import { MultiMap } from '../../../base/multi-map.ts'
@@ -24,7 +24,7 @@ export class OwnRows {
   readonly #endpoints = new WatchedMap<EndpointRow, number>()
   readonly #inNetwork = new MultiMap<string, number>()
   readonly #stale = new Set<number>()
-  /** Keys of the sealing rows that this node has. */
+  /** Keys of the `sealing` rows that this node has. */
   readonly #sealings = new Set<string>()
   #refusedSealings: Write[] = []
 
@@ -65,7 +65,7 @@ export class OwnRows {
 
   /**
    * Writes the result of endpointWrites(). Rows that the tables have no room for are tried again in the next call.
-   * @param withSealings also brings this node's sealing rows up to date
+   * @param withSealings also brings this node's `sealing` rows up to date
    * @returns why a row was refused, or null
    */
   write(link: ClusterLink, endpoints: readonly Write[], withSealings: boolean): LimitError | null {
@@ -89,7 +89,7 @@ export class OwnRows {
       .flatMap(key => writeOf(TABLE_SEALING, records.sealings, key, rows.get(key)))
   }
 
-  /** The previous daemon's ingress row, until this one has its own. It is looked at again in the next call. */
+  /** The previous daemon's ingress row, until this one has its own. It is checked again in the next call. */
   #keepIngress(portId: number): EndpointRow | undefined {
     const { host, link, taps } = this.#state
     const known = link?.records.endpoints.get(endpointKey(link.nodeId, portId))

@@ -23,7 +23,7 @@ type Parts = Readonly<{ config: Config; log: Log; clock?: Clock; state: NodeStat
 export class DataPlane {
   readonly tunnel: Tunnel
   readonly tapKind: TapKind
-  /** Tells when a device of this machine gets or loses an address. */
+  /** Reports when a device of this machine gets or loses an address. */
   readonly addressWatch: AddressWatch
   /** Why the underlay has no address, or not the one that it had; null: all is well. */
   underlayFault: string | null

@@ -1,4 +1,4 @@
-// What the packet workers and the other nodes are told, and when.
+// What is published to the packet workers and the other nodes, and when.
 import test from 'ava'
 import { LimitError } from '../../../base/errors.ts'
 import { formatIpv4 } from '../../../base/text.ts'
@@ -86,7 +86,7 @@ test('a local endpoint has an address before all others, and then the row that w
   t.is(placeOf(node, '10.0.1.8'), `${THREE}:4789 m`)
 })
 
-test('VTEPs that were added by hand may have anybody behind them, but a node is what the cluster says', t => {
+test('VTEPs that were added by hand accept any source, but a node only those that the cluster lists', t => {
   const node = member('local')
   addVtep(node, TWO, { port: 9 })
   addVtep(node, THREE, { network: 'red', port: 4790 })
@@ -102,7 +102,7 @@ test('an endpoint with a multicast MAC is left out, and reported once', t => {
   t.deepEqual(node.warnings, [{ leftOut: { members: 0, damaged: 1, services: 0 } }])
 })
 
-test('in full tables, a VTEP that is added by hand displaces a node until there is room again', t => {
+test('in full tables, a VTEP that is added by hand displaces a node until there is space again', t => {
   const node = member()
   const networks = Array.from({ length: 256 }, (_, n) => `local${n}`)
   networks.forEach((id, n) => node.network(id, n + 1, { scope: 'local' }))
@@ -202,7 +202,7 @@ test('new workers get whole tables, and no TAP that the old ones have closed', t
   t.is(tap.closes, 1)
 })
 
-test('full cluster tables hold up only new rows, which are written when there is room', t => {
+test('full cluster tables hold up only new rows, which are written when there is space', t => {
   const node = member()
   const { link, taps } = node.state
   const { write } = link

@@ -1,4 +1,4 @@
-// Answers DNS queries on the sockets of any number of tasks. The daemon and the standby both run one, so it depends on
+// Serves DNS queries on the sockets of any number of tasks. The daemon and the standby both run one, so it depends on
 // neither the store nor the control plane.
 import { randomBytes, randomInt } from 'node:crypto'
 import type { Clock } from '../../../base/clock.ts'
@@ -40,7 +40,7 @@ export type Client = Readonly<{ task: NamedTask; inode: number; address: string 
 /** The section `dns` of the settings. */
 export type DnsSettings = Readonly<{ ttlSeconds: number; forwardShortNames: boolean }>
 
-/** How a release without these settings answers. */
+/** The behavior of a release without these settings. */
 const FORMER_SETTINGS: DnsSettings = { ttlSeconds: TTL_SECONDS, forwardShortNames: false }
 
 /** What asks one list of name servers. */
@@ -56,7 +56,7 @@ export class Resolver {
   readonly #lookups: Lookups | undefined
   readonly #random: Random32 = makeRandom(randomInt(2 ** 32))
   readonly #pending = { count: 0 }
-  /** Apart, so that missing names of the cluster cannot use up the limit of other queries. */
+  /** Counted separately, so that missing names of the cluster cannot use up the limit of other queries. */
   readonly #pendingShort = { count: 0 }
   readonly #upstream: Upstream
   readonly #served = new Map<string, Served>()
@@ -127,7 +127,7 @@ export class Resolver {
     this.#served.delete(id)
   }
 
-  /** Leaves new queries to the other process that has these sockets, answers the pending ones, and closes. */
+  /** Leaves new queries to the other process that has these sockets, completes the pending ones, and closes. */
   async drain(): Promise<void> {
     const drained = Array.from(this.#served.values(), ({ sockets }) => sockets.drain())
     await settlesWithin(Promise.allSettled(drained), DRAIN_MS, this.#clock)

@@ -84,7 +84,7 @@ function daemonWith(t: ExecutionContext, held: Map<string, number>, node = new T
   return servers
 }
 
-test('the saved directory gives the same answers and has the same rules', t => {
+test('the saved directory gives the same responses and has the same rules', t => {
   const live = sourceOf(cluster())
   const tasks = [
     { id: 'a', endpoints: [{ network: 'front' }, { network: 'back' }], env: ['PASSWORD=secret'] },
@@ -156,7 +156,7 @@ test('a daemon that stops before it has taken over passes on the names that it g
   t.is(await resolve(), VIP)
 })
 
-test('a daemon answers from its last directory after its cluster has stopped', async t => {
+test('a daemon resolves from its last directory after its cluster has stopped', async t => {
   const { held, resolve } = passedOn(t)
   const node = cluster()
   node.state.exposures.list = () => [{ network: 'back' }]
@@ -168,7 +168,7 @@ test('a daemon answers from its last directory after its cluster has stopped', a
   t.is(await resolve(), VIP)
 })
 
-test('draining sockets answer what they have read, and leave the rest queued', async t => {
+test('draining sockets respond to what they have read, and leave the rest queued', async t => {
   const bound = openSockets()
   const copies = { port: bound.port, udp: copyDescriptor(bound.udp), tcp: copyDescriptor(bound.tcp) }
   const open = (passed: Bound, answer) => {

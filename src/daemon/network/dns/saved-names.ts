@@ -1,4 +1,4 @@
-// The last directory of a daemon that stops for a planned restart, as JSON, and the resolver that answers from it.
+// The last directory of a daemon that stops for a planned restart, as JSON, and the resolver that serves it.
 import type { Clock } from '../../../base/clock.ts'
 import { NameIndex, type NetworkNames, networkNames } from '../../../cluster/dns/names.ts'
 import type { Subnets } from '../../../cluster/networks/dual-stack.ts'
@@ -73,7 +73,7 @@ export function savedSource(saved: SavedNames): NameSource {
 }
 
 /**
- * Answers on copies of the passed sockets, so that they can be passed on.
+ * Serves on copies of the passed sockets, so that they can be passed on.
  * @returns null if the daemon passed no names that this release can read; queries then wait for the next daemon
  */
 export function serveSavedNames(passed: PassedSockets, clock: Clock): Resolver | null {

@@ -40,7 +40,7 @@ export class DnsServers {
   readonly #lookups: Owner['lookups']
   /** By the egress policies of one task, which can be too long to search for every query. */
   readonly #denials = new WeakMap<Restriction, Record<'tcp' | 'udp', string | null>>()
-  /** While the standby answers on the passed sockets: by ID, what takeOver() has to run. */
+  /** While the standby serves on the passed sockets: by ID, what takeOver() has to run. */
   #deferred: Map<string, () => unknown> | null
   #isStopped = false
 
@@ -77,7 +77,7 @@ export class DnsServers {
     return dnsCountsView({ ...this.#resolver.counts, ...this.#lookups?.counts })
   }
 
-  /** Answers as it would for a task with these endpoints. */
+  /** Resolves as it would for a task with these endpoints. */
   namesFor(task: NamedTask): TaskNames {
     return this.#resolver.namesFor(task)
   }
@@ -142,7 +142,7 @@ export class DnsServers {
     this.#once.forget(id)
   }
 
-  /** Starts to answer in place of the standby. Call it when the tasks are adopted and the directory is complete. */
+  /** Starts to serve in place of the standby. Call it when the tasks are adopted and the directory is complete. */
   takeOver(): void {
     if (this.#isStopped) return
     const deferred = this.#deferred?.values() ?? []
@@ -152,7 +152,7 @@ export class DnsServers {
   }
 
   /**
-   * Leaves the sockets and the directory for a standby, and answers from that directory until drain(). Before
+   * Leaves the sockets and the directory for a standby, and serves from that directory until drain(). Before
    * takeOver(), the previous daemon's directory is passed on instead, because this one's may be incomplete.
    */
   passOn(): void {
@@ -173,7 +173,7 @@ export class DnsServers {
     }
   }
 
-  /** Answers the pending queries, and closes. */
+  /** Completes the pending queries, and closes. */
   drain(): Promise<void> {
     this.#isStopped = true
     return this.#resolver.drain()

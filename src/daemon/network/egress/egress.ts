@@ -1,5 +1,5 @@
 // Egress: a gateway network between each task and its host, which no other node knows of.
-// docs/explanation/load-balancing.md says why it consists of veth pairs.
+// docs/explanation/load-balancing.md explains why it consists of veth pairs.
 //
 // The host's side exists while a daemon runs, and stays without one as long as a task uses it.
 import { messageOf } from '../../../base/errors.ts'
@@ -89,7 +89,7 @@ export class Egress implements HostFeature {
     if (!this.#hasTasks() && state.exposures.size === 0 && state.wayOut !== null) this.#update({ isStanding: false })
   }
 
-  /** Call it when the host has begun to route these ports to the ingress device. */
+  /** Call it when the host has started to route these ports to the ingress device. */
   notePublished(ports: readonly ServicePort[]): void {
     this.#flows.notePublished(ports)
   }
@@ -117,7 +117,7 @@ export class Egress implements HostFeature {
 
   plan(host: HostFacts, family: Family): HostPlan | null {
     const { config, state: { wayOut } } = this.#parts
-    // The host may have begun to use the stored subnet.
+    // The host may have started to use the stored subnet.
     if (this.#phase === 'created' && !this.#isUsed[4]) return null
     return planEgress({
       network: wayOut?.isStanding === true ? wayOut : null,
@@ -142,7 +142,7 @@ export class Egress implements HostFeature {
     return error === null ? this.#faults[family].reason : messageOf(error)
   }
 
-  /** A new round of repairs begins, which reports the tasks that still fail. */
+  /** A new round of repairs starts, which reports the tasks that still fail. */
   forgetTaskFaults(): void {
     for (const faults of Object.values(this.#faults)) faults.retry('devices')
   }
@@ -190,7 +190,7 @@ export class Egress implements HostFeature {
     await this.#flows.clearFor(task)
     const isOpen = (family: Family): boolean => reconciler.errorOf(this.name, family) === null
     const isDualStack = wantsIpv6 && this.#hasIpv6 && isOpen(6)
-    // Whoever created the namespace may have given it a default route.
+    // The namespace's creator may have given it a default route.
     const reach = async (family: Family, isPublic: boolean): Promise<Reach> =>
       !isOpen(family) || (task.givenNetns !== null && await leadsElsewhere(netns, plug.interface, family))
         ? 'none'
@@ -278,7 +278,7 @@ export class Egress implements HostFeature {
     }).catch(err => log.error({ err }, 'failed to set up egress; will retry'))
   }
 
-  /** While no task uses the subnet, it gives way to whatever the host uses. */
+  /** While no task uses the subnet, it yields to whatever the host uses. */
   async #chooseSubnet(): Promise<void> {
     const { clock, config, host, state } = this.#parts
     let subnet: string | null = null

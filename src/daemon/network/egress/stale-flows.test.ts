@@ -117,7 +117,7 @@ test.serial('a published UDP port takes over the flows that lead nowhere', async
   t.deepEqual(kernel.flows, live)
 })
 
-test.serial('a published TCP port takes over unanswered connections, without delaying the start', async t => {
+test.serial('a published TCP port takes over connections without a reply, without delaying the start', async t => {
   const { flows, pass, run } = startNode()
   const tcp = (hasReply: boolean, more = {}) => ({ ...flow(PEER, HOST, { protocol: 6, ...more }), hasReply })
   const live = [tcp(true), tcp(false, { port: 5001 }), tcp(false, { receiver: '172.18.0.3' }), flow(PEER, HOST)]

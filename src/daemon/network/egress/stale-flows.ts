@@ -60,7 +60,9 @@ export class StaleFlows {
     this.#timer.close()
   }
 
-  /** Call it before the task can send. Later, its own entries could not be told from those of the last owner. */
+  /**
+   * Call it before the task can send. Later, its own entries could not be distinguished from those of the last owner.
+   */
   async clearFor(task: TaskRecord): Promise<void> {
     // TCP retransmits, so its ports can wait for the next pass.
     const isNeeded = (): boolean =>
@@ -70,7 +72,7 @@ export class StaleFlows {
     if (isNeeded()) await this.#turns.run(async () => isNeeded() && this.#pass())
   }
 
-  /** Call it when the host has begun to route these ports to the ingress device. */
+  /** Call it when the host has started to route these ports to the ingress device. */
   notePublished(ports: readonly ServicePort[]): void {
     if (this.#parts.state.wayOut === null) return
     for (const port of ports) this.#steered.add(port)

@@ -27,7 +27,7 @@ export function checkExposable({ exposures }: NodeState, { id, internal, name, v
   }
 }
 
-/** @throws ConflictError if the network's route would take addresses that the host reaches in another way */
+/** @throws ConflictError if the network's route would take addresses that the host reaches by another route */
 export function checkNoOverlap(state: NodeState, network: NetworkRecord, ofHost: readonly Taken[]): void {
   const taken = [
     ...ofHost,

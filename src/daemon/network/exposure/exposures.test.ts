@@ -1,7 +1,7 @@
 import test from 'ava'
 import { Exposures } from './exposures.ts'
 
-test('the egress network can be neither exposed nor hidden, and the error says why', async t => {
+test('the egress network can be neither exposed nor hidden, and the error explains why', async t => {
   const exposures = new Exposures({
     changes: { run: async change => change() },
     networks: { find() { throw new Error('not found') } },

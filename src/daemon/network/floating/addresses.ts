@@ -140,7 +140,7 @@ export class FloatingAddresses {
     const entry = probed.nodes[0]?.addresses[0]
     if (entry?.obstacle !== null)
       throw refusal(`${probed.notes[0] ?? `${prober.node} ${entry?.obstacle.text}`}; try again`)
-    checkNew(link.records, address) // the holder may have answered, after a concurrent creation
+    checkNew(link.records, address) // the holder may have replied, after a concurrent creation
     if (entry.otherHost !== null) {
       throw refusal(`the host with MAC ${entry.otherHost} uses it; choose an unused address`)
     }

@@ -1,4 +1,4 @@
-// Asks the nodes which of them can hold floating addresses, and whether another host answers for them.
+// Asks the nodes which of them can hold floating addresses, and whether another host replies to ARP requests for them.
 import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
 import { FLOATING_ADDRESSES_MAX } from '../../../cluster/floating/rows.ts'
@@ -26,7 +26,7 @@ const reportShape = z.object({
   addresses: z.array(z.object({
     address: z.string(),
     obstacle: z.object({ kind: z.enum(['down', 'elsewhere', 'taken']), text: z.string() }).nullable(),
-    /** The MAC of another host that answers for it. */
+    /** The MAC of another host that replies to ARP requests for it. */
     otherHost: z.string().nullable(),
   })),
 })

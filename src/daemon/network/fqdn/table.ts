@@ -1,7 +1,7 @@
 // The names and addresses that each task has resolved, in memory.
 import { putLast } from '../../../base/lru.ts'
 
-/** Connections are reported shortly after they begin, when a brief task may have ended. */
+/** Connections are reported shortly after they start, when a brief task may have ended. */
 const ENDED_TASKS_MAX = 32
 
 /** `untilMs`: the end of the time for new connections; 0 stands for a removal. */

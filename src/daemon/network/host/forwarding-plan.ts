@@ -53,7 +53,7 @@ export function planForwarding(host: HostFacts, family: Family, record: HostChan
   return { devices: devices.sort(), global: 'off', guests: [] }
 }
 
-/** Somebody else has enabled forwarding for the whole host. A write to the IPv6 setting also sets the default. */
+/** Another program has enabled forwarding for the whole host. A write to the IPv6 setting also sets the default. */
 export function isRouter(sysctl: HostFacts['sysctl'], family: Family, { globalIpv6 }: HostChanges): boolean {
   if (sysctl([`ipv${family}`, 'conf', 'all', 'forwarding']) !== 1) return false
   if (family === 4 || globalIpv6 === null) return true
@@ -97,7 +97,7 @@ function uplinksOf(host: HostFacts, family: Family): string[] {
     ...host.addresses.filter(({ address }) => familyOf(address) === family && !isLinkLocal6(address)).map(one =>
       one.device
     ),
-    // Linux answers ARP requests for its addresses on every interface, also on one that has only IPv6.
+    // Linux replies to ARP requests for its addresses on every interface, also on one that has only IPv6.
     ...[...host.links.values()].filter(({ hasMaster, kind }) => family === 4 && hasMaster !== true && kind !== 'bridge')
       .map(({ name }) => name),
   ])

@@ -91,7 +91,7 @@ function closingSteps(context: Context, family: Family, plan: ForwardingPlan): S
     why,
     isDone: () => !record.value.opened[family].includes(device),
     run() {
-      // Whoever has enabled net.ipv4.ip_forward meanwhile has enabled this setting too.
+      // A program that has enabled net.ipv4.ip_forward meanwhile has enabled this setting too.
       const isTakenOver = family === 4 && isRouter(kernel.readSysctl, 4, record.value)
       if (!isTakenOver) kernel.writeSysctl(forwardingOf(device, family), 0)
       setOpened(record, family, device, false)

@@ -33,7 +33,9 @@ export type DevicePlan = Explained & Readonly<{
   name: string
   /** Only the IPv4 plan sets it. */
   link?: LinkPlan
-  /** The reconciler creates it, as a TAP that nobody reads. Any other device exists because its feature holds it. */
+  /**
+   * The reconciler creates it, as a TAP that no process reads. Any other device exists because its feature holds it.
+   */
   isPlaceholder?: true
   /** It is not configured before the plan's filters are in place. */
   needsFilters?: true

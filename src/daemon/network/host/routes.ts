@@ -1,4 +1,4 @@
-// The routes that plans depend on. Of a router's many routes, a few of each kind on each interface tell as much as all.
+// The routes that plans depend on. Of a router's many routes, a few of each kind on each interface show as much as all.
 import { type Family, Prefix } from '../../../base/ip.ts'
 import { defaultRouteDevice } from '../../../kernel/netlink/device.ts'
 import type { Route } from '../../../kernel/netlink/route.ts'

@@ -1,4 +1,4 @@
-// One object on the host: how to check it, and how to make it what its plan says.
+// One object on the host: how to check it, and how to make it match its plan.
 import type { Family } from '../../../base/ip.ts'
 import type { FeatureName } from './plan.ts'
 import type { HostObjectView } from './views.ts'

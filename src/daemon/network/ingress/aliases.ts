@@ -2,7 +2,7 @@
 // port, so a packet for a published port has the alias as its destination while it is routed. Pure.
 import { type Family, IpAddress, parseIp, parseIpPrefix } from '../../../base/ip.ts'
 
-/** Neither is assigned to anybody: RFC 1122 section 3.2.1.3, and IANA's reserved 0100::/8. */
+/** Neither is assigned to any host: RFC 1122 section 3.2.1.3, and IANA's reserved 0100::/8. */
 export const ALIAS_RANGES = { 4: '0.0.0.0/8', 6: '100:746d::/64' } as const
 /** The alias of a loopback address differs only in its first byte. */
 export const LOOPBACK = { addresses: '127.0.0.0/9', aliases: '0.0.0.0/9', difference: '127.0.0.0' } as const

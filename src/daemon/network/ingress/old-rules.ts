@@ -2,7 +2,7 @@
 //
 //   99: ipproto tcp dport 8080 lookup 4096    101: lookup local
 //
-// It moved the rule for table `local` behind its own, unless another program had moved it. The distance tells which.
+// It moved the rule for table `local` behind its own, unless another program had moved it. The distance shows which.
 import type { Family } from '../../../base/ip.ts'
 import { LOCAL_TABLE } from '../../../kernel/netlink/route.ts'
 import { isSameRule, type Rule } from '../../../kernel/netlink/rule.ts'

@@ -2,7 +2,7 @@
 //
 //   client -> table tapmesh_ports (alias) -> route in table local -> table tapmesh_ports (address) -> tm-ingress
 //
-// The route is in table `local` because the kernel looks there first, whatever rules a VPN has added.
+// The route is in table `local` because the kernel checks it first, whatever rules a VPN has added.
 import { type Family, familyOf, parseIp, parseIpPrefix } from '../../../base/ip.ts'
 import { hostLabel, portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { LOCAL_TABLE } from '../../../kernel/netlink/route.ts'

@@ -13,7 +13,7 @@ import type { NetworkView } from './views.ts'
 
 type Parts = Needs<'state'>
 
-/** As Docker's docker_gwbridge, but ours. No other network may have the name. */
+/** The counterpart of Docker's docker_gwbridge. No other network may have the name. */
 const GATEWAY_NETWORK = 'tapmesh_gwbridge'
 const PREFIX6 = 64
 
@@ -57,7 +57,7 @@ export function gatewayNetworks({ state }: Parts): NetworkView[] {
   }]
 }
 
-/** Docker's names for what stands in this network. */
+/** Docker's names for the members of this network. */
 function containerOf(state: Parts['state'], task: TaskRecord, wayOut: WayOutRecord): NetworkView['endpoints'][number] {
   const networks = task.endpoints.flatMap(({ network }) => state.networks.get(network) ?? [])
   const { gateway: _, gateway6: __, device: ___, ...shown } = plugView(task.wayOut!, wayOut, networks)

@@ -1,4 +1,4 @@
-// The labels of a local task that selectors see, and those of them that other nodes are told.
+// The labels of a local task that selectors see, and those of them that are published to other nodes.
 import { POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from '../../../cluster/policy/pods.ts'
 import { SWARM_LABEL_PREFIX } from '../../../cluster/policy/select.ts'
 import type { TaskRecord } from '../../store/state.ts'

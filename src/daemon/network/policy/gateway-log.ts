@@ -14,7 +14,7 @@ export const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp'
 /** `task` and `peer` are addresses. */
 export type LoggedConnection = LogLabel & Readonly<{ task: string; peer: string; protocol: string; port: number | null }>
 
-/** `sourcePort` tells a retransmission from another connection. For ICMP it is the identifier. */
+/** `sourcePort` distinguishes a retransmission from another connection. For ICMP it is the identifier. */
 export type LoggedAttempt = LoggedConnection & Readonly<{ sourcePort: number }>
 export type LoggedBatch = { attempts: LoggedAttempt[]; lost: number }
 

@@ -1,6 +1,6 @@
 // The nftables table that enforces network policies on the veth pairs between tasks and their host. Pure.
 //
-// Every packet is checked against the rules for the direction in which its connection began, so a connection ends, in
+// Every packet is checked against the rules for the direction in which its connection started, so a connection ends, in
 // both directions, when its permission is removed. The hooks see a destination after DNAT and a source before SNAT.
 import { hash } from 'node:crypto'
 import { type Family, familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
@@ -44,7 +44,7 @@ type Side = 'from' | 'to'
 const FAMILIES = [4, 6] as const
 const HOOKS: readonly (readonly [Hook, Side])[] =
   [['input', 'from'], ['forward', 'from'], ['output', 'to'], ['forward', 'to']]
-/** By number, because nft looks names up in /etc/protocols, which container images lack. */
+/** By number, because nft resolves names in /etc/protocols, which container images lack. */
 const ICMP = [1, 58]
 const IS_REPLY = match('==', { ct: { key: 'direction' } }, 'reply')
 const IS_NEW = match('in', { ct: { key: 'state' } }, 'new')

@@ -115,7 +115,7 @@ export class Forwarding {
     this.#standbyUntilMs = this.#clock.wallMs() + seconds * 1000
   }
 
-  /** Lets the standby that this daemon took over from exit. It answers DNS queries until then. */
+  /** Lets the standby that this daemon took over from exit. It serves DNS queries until then. */
   dismissStandby(): void {
     if (this.#retention !== null) closeDescriptor(this.#retention)
     this.#retention = null

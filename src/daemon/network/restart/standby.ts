@@ -1,4 +1,4 @@
-// The standby: a process that forwards and answers DNS queries between a daemon that stops for a planned restart and the
+// The standby: a process that forwards and serves DNS queries between a daemon that stops for a planned restart and the
 // next daemon.
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -19,7 +19,7 @@ export const STANDBY_START_MS = 20_000
 const UNIT_DIRECTORY_VARIABLE = 'TAPMESH_UNIT_DIRECTORY'
 /** How often the standby checks that this directory and the snapshot still exist. */
 const CHECK_MS = 1000
-/** How often it checks whether the next daemon answers DNS queries. Both do for this long. */
+/** How often it checks whether the next daemon serves DNS queries. Both do for this long. */
 const DISMISSAL_POLL_MS = 10
 /** A standby holds the lock for a moment when it checks. */
 const RETAIN_WAIT_MS = 100
@@ -29,7 +29,7 @@ const MESSAGE_LENGTH_MAX = 2000
  * Starts the standby and waits until it forwards. It is the program that is installed now, which may be a newer
  * version, so its command line must not change.
  * @param untilMs the wall-clock time at which it exits
- * @returns its pid, and why it does not answer DNS queries if that has failed
+ * @returns its pid, and why it does not serve DNS queries if that has failed
  * @throws why it did not take over; it has been killed then
  */
 export async function handOver(holder: Holder, directory: string, untilMs: number, clock: Clock,
@@ -68,7 +68,7 @@ export async function handOver(holder: Holder, directory: string, untilMs: numbe
 }
 
 /**
- * Makes the standby answer DNS queries after it has stopped forwarding, because a daemon needs its tasks and the
+ * Makes the standby serve DNS queries after it has stopped forwarding, because a daemon needs its tasks and the
  * cluster's rows for that. The signal is a lock on the directory, so it also ends if the daemon is killed.
  * @returns a descriptor, whose closing dismisses the standby; null if another process has the lock
  */
@@ -86,7 +86,7 @@ function isRetained(directory: string): boolean {
   }
 }
 
-/** Runs until the next daemon takes over, the restart time has passed, or it is told to stop. */
+/** Runs until the next daemon takes over, the restart time has passed, or it gets a stop signal. */
 export async function runStandby(directory: string, clock: Clock = systemClock): Promise<void> {
   const snapshot = readSnapshot(directory)
   const { untilMs } = readOffer(directory, 'daemon') ?? {}
@@ -106,7 +106,7 @@ export async function runStandby(directory: string, clock: Clock = systemClock):
   const cancels = [clock.after(untilMs - clock.wallMs(), end),
     clock.every(CHECK_MS, () => { if (!needed.every(path => existsSync(path))) end() })]
   const { held } = holder.tunnel
-  // The daemon answers queries until it sees the offer.
+  // The daemon serves queries until it sees the offer.
   const resolver = await startResolver(held, clock)
   try {
     holder.offer('standby', untilMs, end)
@@ -120,7 +120,7 @@ export async function runStandby(directory: string, clock: Clock = systemClock):
   }
 }
 
-/** @returns null if there is nothing to answer from, or after a failure; queries then wait for the next daemon */
+/** @returns null if there are no names to serve, or after a failure; queries then wait for the next daemon */
 async function startResolver(held: Map<string, number>, clock: Clock): Promise<Resolver | null> {
   const passed = new PassedSockets(held)
   if (!passed.hasNames) return null

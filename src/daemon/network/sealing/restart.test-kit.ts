@@ -45,7 +45,7 @@ export class RestartingNode {
   /** Every key and nonce that the node has encrypted with, and every frame that its task has received. */
   readonly nonces: string[] = []
   readonly delivered: string[] = []
-  /** The node's copy of the sealing table. */
+  /** The node's copy of the `sealing` table. */
   sealings = new Map<string, SealingRow & { stamp: bigint }>()
   served = new Set(['net'])
   store!: SealingStore
@@ -142,7 +142,7 @@ export class RestartingNode {
     this.sealings.set('two/net', this.#peerRow)
   }
 
-  /** Sends a frame each way, and returns how many of the two arrived. */
+  /** Sends a frame in each direction, and returns how many of the two arrived. */
   exchange(): number {
     const { row } = this
     const own = { node: 'one', salt: row?.salt ?? drawSalt() }

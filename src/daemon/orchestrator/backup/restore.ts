@@ -83,7 +83,7 @@ async function prepare(source: AsyncIterable<Buffer>, spec: RestoreSpec): Promis
   return { node: identity.certificate.nodeName, cluster: identity.cluster.name, warnings }
 }
 
-/** The certificates tell whose files these are, even if other files of the identity are damaged. */
+/** The certificates show whose files these are, even if other files of the identity are damaged. */
 function checkOwner({ authority, certificate, cluster }: Identity, { nodeName, stateDirectory }: RestoreSpec): void {
   const directory = identityDirectory(stateDirectory)
   const read = (name: string): Uint8Array =>

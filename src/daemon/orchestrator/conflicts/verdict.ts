@@ -49,7 +49,7 @@ export function verdictOf(kind: ObjectKind, earlier: Row, later: Row): Verdict |
   if (descends === true || (!history.isRecorded && descends !== false)) return null
   const fields = kind.differences(before, object)
   if (fields.length === 0) {
-    // The removed object must not stand in for an equal new one: the tombstone of a service would remove it.
+    // The removed object must not take the place of an equal new one: the tombstone of a service would remove it.
     return compareRecreations(first.history, history) > 0 && history.isRecorded
       ? { winner: first, loser: second, isLoss: false, fields } : null
   }

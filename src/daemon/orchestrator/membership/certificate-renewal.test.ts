@@ -5,7 +5,7 @@ import { CertificateRenewal } from './certificate-renewal.ts'
 
 const EARLIER_MS = NOW_MS - 70 * 86_400_000
 
-/** The certificate was issued at NOW_MS, and this node's clock says EARLIER_MS. */
+/** The certificate was issued at NOW_MS, and this node's clock shows EARLIER_MS. */
 async function renews(confirmedMs: number | null): Promise<boolean> {
   const current = await makeCluster()
   const node = { transport: { isListening: true }, tables: { confirmedMs } }

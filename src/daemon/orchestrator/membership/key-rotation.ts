@@ -25,7 +25,7 @@ import type { TrustParts } from './trust-parts.ts'
 
 /** Between two calls to managers that may not respond. */
 const FETCH_EVERY_MS = 5000
-/** A timer may end a little before the clock says so. */
+/** A timer may end a little early, as measured by the clock. */
 const TIMER_SLACK_MS = 20
 const RING_CALL_LEVEL = 4
 /** Limits what an unverified epoch from another node can do to this node's. */
@@ -81,7 +81,7 @@ export class KeyRotation {
   /** The row KEY_RING or KEY_SECRETS has changed. */
   follow(): void {
     const { tables } = this.#node
-    // A partition may have left the older notice: whoever has the newer ring announces it again.
+    // A partition may have left the older notice: a node that has the newer ring announces it again.
     if (announcedOrder(tables, this.#identity.ring) < 0) this.#mustAnnounce = true
     if (!lacksKeys(tables, this.#identity)) return
     this.#mustFetch = true
@@ -321,8 +321,8 @@ export class KeyRotation {
   }
 }
 
-// ---- what the shared rows say of the keys, held against those that this node has ----
-// A row tells that there are others, never the keys themselves; managers hand those over.
+// ---- the shared rows about the keys, compared with the keys that this node has ----
+// A row announces that there are other keys, and never contains them; managers hand those over.
 
 type Rows = Pick<Tables, 'get'>
 

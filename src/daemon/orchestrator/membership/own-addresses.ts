@@ -22,7 +22,7 @@ export class OwnAddresses {
   #listen: string | undefined
   #address6: string | undefined
 
-  /** @param fallback stands in while this host lacks its address */
+  /** @param fallback is used while this host lacks its address */
   constructor(parts: Parts, fallback: string = NO_UNDERLAY.address) {
     this.#parts = parts
     this.#fallback = fallback
@@ -38,7 +38,7 @@ export class OwnAddresses {
     return familyOf(this.mesh.local)
   }
 
-  /** The second address of a dual-stack node, for gossip and the data path, when it was last looked for. */
+  /** The second address of a dual-stack node, for gossip and the data path, as of the last check. */
   get address6(): string | undefined {
     return this.#address6
   }

@@ -63,7 +63,7 @@ export async function pingMesh({ clock, count, notes, signal }: Run, keepAlive: 
   return pingLineOf(count, times)
 }
 
-/** @param times round trips of the answers, milliseconds */
+/** @param times round trips of the replies, milliseconds */
 export function pingLineOf(sent: number, times: readonly number[]): PingLine {
   const sum = times.reduce((total, ms) => total + ms, 0)
   return {

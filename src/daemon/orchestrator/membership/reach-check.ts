@@ -27,7 +27,7 @@ export async function checkReach(cluster: Cluster, request: ReachRequest, source
     witness: isUntested ? await askWitnesses(cluster, request) : undefined }
 }
 
-/** Asks nodes outside this node's private network. Undefined: there is none, or none can tell. */
+/** Asks nodes outside this node's private network. Undefined: there is none, or none can test it. */
 async function askWitnesses(cluster: Cluster, { address, localAddress, port, word }: ReachRequest): Promise<Witness> {
   const outside = cluster.health.members().filter(member => member.id !== null && member.state === 'alive'
     && familyOf(member.address.host) === 4 && cluster.route(member.address).host === member.address.host)

@@ -135,7 +135,7 @@ export class RoleChanges {
     identity.update(change)
     this.#onCertificate()
     this.#keys.follow()
-    await host.state.disk.lastJob // a promotion must not begin while the files of a demotion are erased
+    await host.state.disk.lastJob // a promotion must not start while the files of a demotion are erased
     if (closing.aborted) return
     cluster.publishRole(role === 'manager')
     this.#once.forget('role')
@@ -143,7 +143,7 @@ export class RoleChanges {
     if (role === 'manager') await this.#copy()
   }
 
-  /** Completes a promotion. Whoever waits for that may remove the previous manager next. */
+  /** Completes a promotion. A client that waits for that may remove the previous manager next. */
   async #copy(): Promise<void> {
     const { closing, cluster, host } = this.#parts
     const { records } = cluster

@@ -28,9 +28,9 @@ import { type ClusterServer, makeServer } from './server.ts'
 import type { ClusterAccess } from './trust-parts.ts'
 import type { NodeRole, TokenView } from './views.ts'
 
-/** How often what is due is looked for: a rotation, a renewal, keys that could not be fetched. */
+/** How often to check for work that is due: a rotation, a renewal, keys that could not be fetched. */
 const LOOK_MS = 2000
-/** How often rows of nodes that are gone are looked through for those that may go, too. */
+/** How often the rows of departed nodes are checked for those that can be deleted. */
 const SWEEP_EVERY_MS = 60_000
 
 export class ClusterTrust {
@@ -54,7 +54,7 @@ export class ClusterTrust {
   #isBusy = false
   #sweepAfterMs = 0
 
-  /** @param onRemoved the cluster says that this node is none of it any more; said once */
+  /** @param onRemoved called once, when the cluster reports that this node is no longer a member */
   constructor(host: ClusterHost, identity: Identity, cluster: ClusterAccess, handlers: RpcHandlers,
     onRemoved: (by: string) => void) {
     this.#host = host
@@ -97,7 +97,7 @@ export class ClusterTrust {
     return { ...this.server.counters(), revocationsCut: this.revocations.cut }
   }
 
-  /** Settles when the cluster has said that the certificate of this node counts no more. */
+  /** Settles when the cluster has reported that this node's certificate is revoked. */
   get isOut(): Promise<void> {
     return this.#out.promise
   }
@@ -110,7 +110,7 @@ export class ClusterTrust {
     return proofOf(this.identity, row)
   }
 
-  /** A row of ours or of others has changed. */
+  /** Call when a row of this or another node has changed. */
   follow({ table, key, new: row }: Pick<Change, 'table' | 'key' | 'new'>): void {
     // One that has left is seen to when all changes are taken up, for it may have been a manager.
     if (table === EPOCHS_TABLE) this.followDepartures()
@@ -232,8 +232,8 @@ export class ClusterTrust {
   }
 
   /**
-   * The certificate of a node ends when it says that it leaves. One manager writes that down; those
-   * of earlier versions do not, so every manager sees to what is still left after a while.
+   * A node's certificate is revoked when it announces that it leaves. One manager records that; managers of earlier
+   * releases do not, so after a while every manager handles the remaining ones.
    */
   #endDeparted(isLate: boolean): void {
     this.#cancelSoon?.()

@@ -1,4 +1,4 @@
-// The way back from feature level 6. Earlier releases cannot verify a row that carries a position, so a manager writes
+// The downgrade from feature level 6. Earlier releases cannot verify a row that carries a position, so a manager writes
 // each of them again without one.
 import { ENTRY_BYTES_MAX } from '../../../cluster/agreement/messages.ts'
 import { entryBytes } from '../../../cluster/agreement/rows.ts'

@@ -12,8 +12,8 @@ export function checkVersion({ name, version }: NamedService, expected: number |
 }
 
 /**
- * A change that began at `base` and waited, for example for a pull, may be applied to `current` only if it keeps
- * what others changed meanwhile.
+ * A change that started at `base` and waited, for example for a pull, may be applied to `current` only if it keeps what
+ * others changed meanwhile.
  * @throws ConflictError
  */
 export function checkUndoesNothing(base: ServiceSpec, current: ServiceSpec, next: ServiceSpec): void {

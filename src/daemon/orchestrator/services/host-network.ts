@@ -1,4 +1,4 @@
-// Plans services on the host network. Their ports are not forwarded: they only tell the scheduler, and the wait for
+// Plans services on the host network. Their ports are not forwarded: they only show the scheduler, and the wait for
 // readiness, where the program listens.
 import { ConflictError, UsageError } from '../../../base/errors.ts'
 import {

@@ -1,4 +1,4 @@
-// The address families of published ports, through every way in which a service changes.
+// The address families of published ports, through every kind of change to a service.
 import test from 'ava'
 import { ServiceIndex } from '../../../cluster/services/service-index.ts'
 import { hostLabel } from '../../../cluster/services/spec/port-claims.ts'

@@ -95,7 +95,7 @@ test('a service with a volume returns to the slot that had its data', async t =>
   t.deepEqual([await scale(2), await scale(1)], ['1 3', '3'])
 })
 
-test('a service with gaps that begins to use its slot numbers keeps them, with a warning', async t => {
+test('a service with gaps that starts to use its slot numbers keeps them, with a warning', async t => {
   const { scale, services, slots } = await web('- 2 3')
   await scale(2)
   t.regex((await services.update('web', { envAdd: ['ID={{.Task.Slot}}'] })).pending.join(), /scale it to 3 and back/)

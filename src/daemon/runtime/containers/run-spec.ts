@@ -19,7 +19,7 @@ export function specOfRun(task: TaskRecord): TaskSpec {
 
 /**
  * Refuses the first start if neither the image nor the layer has the program. After a run, the layer may have changed
- * any link on its path, so only the runtime can tell.
+ * any link on its path, so only the runtime can find out.
  * @throws UsageError in words from which the docker CLI derives the exit code 126 or 127
  */
 export function checkProgram(task: TaskRecord, { prepared, rootfs = '' }: TaskSpec, layer: string): void {

@@ -74,7 +74,7 @@ function entryOf(block: Buffer, header: Header, records: ReadonlyMap<string, str
   const path = records.get('path') ?? (prefix === '' ? '' : `${prefix}/`) + field(0, 100)
   const linkpath = records.get('linkpath') ?? field(157, 100)
   if (`${path}${linkpath}`.includes('\0')) throw invalid(`NUL in the name "${shown(path)}"`)
-  // Old programs mark a directory only with a slash. node-tar looks for it in the field, which may be cut short.
+  // Old programs mark a directory only with a slash. node-tar checks for it in the field, which may be cut short.
   const isPlain = FILE_TYPES.has(header.type) || field(156, 1) === '' || field(156, 1) === '0'
   const type = !isPlain ? header.type : path.endsWith('/') ? 'Directory' : 'File'
   const { size } = header.type === 'Directory' ? new Header(Buffer.from(block).fill(0, 0, 100)) : header

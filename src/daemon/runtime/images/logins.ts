@@ -139,5 +139,5 @@ export class Logins {
 }
 
 const UNRESOLVED = /^Error: short-name "[^"]+" did not resolve to an alias/m
-/** Some registries answer "not found" to a user who may not see an image. */
+/** Some registries return "not found" to a user who may not see an image. */
 const REFUSED = /unauthorized|authentication required|denied|forbidden|invalid username|unknown|not found/i

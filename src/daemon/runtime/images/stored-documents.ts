@@ -18,9 +18,9 @@ export async function storedConfig(store: string, id: string): Promise<unknown> 
 }
 
 /**
- * The digest that a pull resolved to: that of the list if the image has several platforms, so that every node can
- * use it. An image also keeps the manifests of earlier pulls, which may be outdated or of another registry.
- * @param sinceMs when the pull began, in milliseconds since 1970
+ * The digest that a pull resolved to: that of the list if the image has several platforms, so that every node can use
+ * it. An image also keeps the manifests of earlier pulls, which may be outdated or of another registry.
+ * @param sinceMs when the pull started, in milliseconds since 1970
  * @returns undefined if the store has none of `digests`
  */
 export async function pulledDigest(store: string, id: string, digests: readonly string[], sinceMs: number,

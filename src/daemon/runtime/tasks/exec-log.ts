@@ -1,6 +1,6 @@
-// `crun exec` exits with 255 or 1 if it cannot start the command, and so may the command. Only crun's log tells the two
-// apart, because the command's output may go anywhere and say anything. crun also logs, in pieces, what is
-// still in the command's terminal when it ends, so the caller must show that.
+// `crun exec` exits with 255 or 1 if it cannot start the command, and so may the command. Only crun's log distinguishes
+// the two, because the command's output may go anywhere and contain anything. crun also logs, in pieces, what is still
+// in the command's terminal when it ends, so the caller must show that.
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 
 /** asm-generic/fcntl.h */

@@ -1,4 +1,4 @@
-// Which exited task gives way at the task limit.
+// Which exited task is evicted at the task limit.
 import test from 'ava'
 import { nextEviction } from './history.ts'
 

@@ -1,4 +1,4 @@
-// Chooses the exited service task that gives way when a node is at its task limit. Only its local record and files go.
+// Chooses the exited service task that is evicted when a node is at its task limit. Only its local record and files go.
 // Its row stays, because restarts, jobs and volume placement depend on it.
 import { compareText } from '../../../base/text.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'

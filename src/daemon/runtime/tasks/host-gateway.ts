@@ -43,7 +43,7 @@ export function checkHostsWithoutEgress({ log }: Needs<'log'>, { hostNetwork, ho
   log.warn({ task: name, entry }, `host-gateway is left out of /etc/hosts: ${reason}`)
 }
 
-/** A warning for whoever deploys a service whose networks leave it without egress. */
+/** A warning for the user who deploys a service whose networks leave it without egress. */
 export function hostGatewayWarnings(
   { name, task }: ServiceSpec,
   networks: ReadonlyMap<string, Readonly<{ internal: boolean; vni: number }>>,

@@ -101,7 +101,7 @@ async function retire({ pid, start }: CopierProcess): Promise<void> {
 
 async function serve({ bytesMax: limit, end = [], open = [], predecessors = [] }: CopierRequest): Promise<void> {
   bytesMax = limit
-  // Opened first, because a pipe that nobody holds loses its content. Read last, because a log has one writer.
+  // Opened first, because a pipe that no process holds loses its content. Read last, because a log has one writer.
   const opened = open.filter(({ path }) => !copies.has(path))
     .map(({ limits, path, pipes }) => ({ limits, path, pipes: pipes.flatMap(openPipe) }))
   await Promise.all(predecessors.map(retire))

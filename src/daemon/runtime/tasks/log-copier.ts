@@ -41,7 +41,7 @@ export type CopierRequest = Readonly<{
   open?: readonly Readonly<{ path: string; pipes: readonly PipeAddress[]; limits?: LogLimits }>[]
   /** Copiers that must exit before this one writes. */
   predecessors?: readonly CopierProcess[]
-  /** Each is answered with its id when the log is complete. */
+  /** Each is acknowledged with its id when the log is complete. */
   end?: readonly Readonly<{ id: number; path: string }>[]
 }>
 

@@ -71,7 +71,7 @@ test('a plain log in parts, from its start, from its tail, and after a cut', asy
   t.is(`${(await readOutputPart(path, null, 2, 100)).bytes}`, 'three\nfour\n')
 })
 
-test('a reader continues at the start of a file that somebody has truncated', async t => {
+test('a reader continues at the start of a file that another program has truncated', async t => {
   const path = tempLog(t)
   writeLogFile(path, 100, recordOf(1, 'one\n') + recordOf(1, 'two\n'))
   const { next } = await readStoredPart(path, null, null, 1000)

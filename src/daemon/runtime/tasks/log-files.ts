@@ -95,7 +95,7 @@ class LogFiles {
   async locate(from: number | null, tail: number | null): Promise<number> {
     if (from === null) return tail === null ? this.start : this.#startOfTail(tail)
     if (this.isPlain && from > this.end) return Math.min(PLAIN_START, this.end) // it was cut
-    // Somebody else has truncated the last file.
+    // Another program has truncated the last file.
     if (from > this.end && this.#files.length > 0) return this.#files.at(-1)!.start
     return Math.max(from, this.start)
   }

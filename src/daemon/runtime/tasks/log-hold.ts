@@ -30,7 +30,7 @@ export class LogHold {
   readonly #onRelease: () => void
   #fd: number | null = null
 
-  /** Holds all of the log. A disk that takes no file gives no hold, and the reader is told what it misses. */
+  /** Holds all of the log. A disk that takes no file gives no hold, and the reader learns what it misses. */
   constructor(logPath: string, onRelease = () => {}) {
     this.#onRelease = onRelease
     this.#path = `${logPath}.hold-${holds += 1}`

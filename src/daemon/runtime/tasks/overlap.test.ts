@@ -1,4 +1,4 @@
-// Commands for a task that arrive while another change of it is under way. Nothing here touches the kernel.
+// Commands for a task that arrive while another change of it is in progress. Nothing here touches the kernel.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -100,7 +100,7 @@ export class Remnants {
   }
 
   /**
-   * Begins to stop the service tasks that have processes but no record.
+   * Starts to stop the service tasks that have processes but no record.
    * @param slots by task ID, from the cluster's rows. They identify the tasks that an older release started.
    */
   stopUnrecorded(isRecorded: (id: string) => boolean, slots: ReadonlyMap<string, Slot>): void {

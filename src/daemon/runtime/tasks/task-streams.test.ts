@@ -79,7 +79,7 @@ test('the first client gets what was written before it came', async t => {
   t.deepEqual(got, ['stdout early', 'ended 0'])
 })
 
-test('the wait for the first client begins when the task is set up', async t => {
+test('the wait for the first client starts when the task is set up', async t => {
   const [setUp, clock] = [Promise.withResolvers<void>(), new FakeClock(0)]
   const { over, streams } = streamsOf(t, setUp.promise, clock)
   const isOverAfter = async (ms: number): Promise<boolean> => {

@@ -21,7 +21,7 @@ const POLL_MS = 50
 export type StopOrder = Pick<TaskRecord, 'id' | 'name' | 'pid' | 'pidStart' | 'stopGraceMs' | 'stopSignal' | 'tty'>
   & Readonly<{
     home: Home
-    /** The daemon has begun to stop the task. */
+    /** The daemon has started to stop the task. */
     isSignaled: boolean
   }>
 

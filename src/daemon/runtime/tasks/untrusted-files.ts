@@ -26,7 +26,7 @@ export function readUntrusted(path: string, bytesMax: number): string | null {
 
 /** overwriteFile() for a file that a task can write to. @throws EAGAIN while the task holds a lease on it */
 export function overwriteUntrusted(path: string, text: string, mode: number): void {
-  // Nobody can take a lease on a file that is open for writing.
+  // No process can take a lease on a file that is open for writing.
   const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | NO_WAIT, mode)
   try {
     // overwriteFile() writes as many bytes as the file has.

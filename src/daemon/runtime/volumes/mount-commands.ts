@@ -1,5 +1,5 @@
 // Every access to the file system of a volume with options. Each one runs in a child process, because a server that
-// does not respond blocks whoever touches its mount.
+// does not respond blocks any process that touches its mount.
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { AbsentError, messageOf } from '../../../base/errors.ts'
@@ -24,8 +24,8 @@ const OUTPUT_BYTES_MAX = 1000
 const MOUNT = 'mount -n -i -c -T /proc/self/fd/5 --target "$1"'
 
 /**
- * Unmounting a recursive bind mount that is still shared would also unmount what is below its source. rmdir detaches the
- * copies in the namespaces of other tasks, and whoever drops the last one waits for the server.
+ * Unmounting a recursive bind mount that is still shared would also unmount what is below its source. rmdir detaches
+ * the copies in the namespaces of other tasks, and the process that drops the last one waits for the server.
  */
 const UNMOUNT = `[ -z "$2" ] || mount -n -c --make-rprivate -- "$1"
 umount -n -i -c -l -- "$1"
@@ -61,7 +61,7 @@ export function unmountVolume(point: string): Promise<void> {
   return run(UNMOUNT, [point, hasMountsBelow(point) ? 'recursive' : ''], MOUNT_MS_MAX)
 }
 
-/** statfs(2) is never answered from a cache. */
+/** statfs(2) is never served from a cache. */
 export function probeVolume(point: string): Promise<void> {
   return run('stat -f -- "$1" >/dev/null', [point], MOUNT_MS_MAX)
 }

@@ -43,7 +43,7 @@ test('tasks wait together for a server that does not respond, and other volumes 
   await until(() => !existsSync(other.point), 'the mount point is removed')
 })
 
-test('the daemon does not look into a mounted volume', t => {
+test('the daemon does not access a mounted volume', t => {
   const { run } = partsOf(t).config.paths
   mkdirSync(`${run}/box`)
   const mounts = [ownMount({ type: 'volume', source: 'a', target: '/data', mountPoint: run }, name => name)]

@@ -47,7 +47,7 @@ export async function importVolume(volumes: Volumes, name: string, source: Async
     // podman's archives omit the top directory, which then keeps the owner and mode of the empty volume.
     prepared = volumes.store.prepare(statSync(volumes.dataOf(name), { throwIfNoEntry: false }) ?? EMPTY_FOLDER)
     await unpack(archive, dataIn(prepared), labels === null, signal)
-    await volumes.store.settled() // its creation may have begun before the lock
+    await volumes.store.settled() // its creation may have started before the lock
     checkIsFillable(volumes, name)
     const found = volumes.store.find(name)
     const about = { createdAt: new Date(wallMs()).toISOString(), isOwn: false, ...found }

@@ -6,7 +6,7 @@ import type { NodeRow } from './shapes.ts'
 /** The two are equal without NAT. Nodes of different sites may have the same `local` address. */
 export type AddressPair = Readonly<{ advertised: string; local: string }>
 
-/** The VTEP of a node. `current` is where to send: `local` once that node has answered there, else `advertised`. */
+/** The VTEP of a node. `current` is where to send: `local` once that node has replied there, else `advertised`. */
 export type DataAddresses = AddressPair & Readonly<{ current: string }>
 
 /** The advertised gossip address. */

@@ -1,4 +1,4 @@
-// Whether cluster.db is what this node last wrote. The files `has-peers` and `restored` keep the answer until another
+// Whether cluster.db is what this node last wrote. The files `has-peers` and `restored` keep that state until another
 // node has sent what is missing. Only `has-peers` can show that a node without tables is a cluster of its own.
 import { rmSync } from 'node:fs'
 import { saveFile } from '../../../base/durable-files.ts'

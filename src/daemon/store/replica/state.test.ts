@@ -32,7 +32,7 @@ test('a volume that a service has used is not pruned while a manager is missing'
   t.deepEqual(evidenceFor('prune used volumes', true), [])
 })
 
-test('a node that may not change or allocate can say what it waits for', t => {
+test('a node that may not change or allocate reports what it waits for', t => {
   const waiting = REPLICA_STATES.filter(state =>
     !['change alone', 'allocate'].every(purpose => permits(state, purpose, false))
   )

@@ -79,7 +79,7 @@ export function useCamera(bounds: Rect, size: Size, scene: unknown) {
     onPointerUp: release,
     onPointerCancel(event: PointerEvent): void {
       release(event)
-      // The browser scrolls the page instead, which it may only while the whole map is shown.
+      // The browser scrolls the document instead, which it may only while the whole map is shown.
       if (camera.scale === automatic.current.camera.scale) fit()
     },
     onClickCapture(event: MouseEvent): void {

@@ -1,4 +1,4 @@
-// Polls the flows while the page is visible. Each request renews their collection, which otherwise ends by itself.
+// Polls the flows while the web UI is visible. Each request renews their collection, which otherwise ends by itself.
 import { useEffect, useState } from 'preact/hooks'
 import type { MapFlows } from '../../map.ts'
 import { ask } from '../stream.ts'

@@ -13,7 +13,7 @@ export type Labeled = Readonly<{ graph: Graph; geometry: Geometry; text: MapWord
 const LABEL_HEIGHT = 18
 export const LABEL_STYLES = {
   full: { scale: 1, hasRate: true },
-  /** Between vertical edges, there is room only for the port. */
+  /** Between vertical edges, there is space only for the port. */
   narrow: { scale: 1, hasRate: false },
   /** For a large map that is zoomed out. */
   large: { scale: 1.7, hasRate: false },

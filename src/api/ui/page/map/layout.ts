@@ -83,7 +83,7 @@ function withClientsCentered(stage: readonly string[]): string[] {
   return others.length === stage.length ? others : others.toSpliced(others.length >> 1, 0, 'clients')
 }
 
-/** Moves the boxes of a block apart where there is room, for the edges that pass between them. */
+/** Spreads the boxes of a block out where there is space, for the edges that pass between them. */
 function spread(block: Block, lanesMax: number): Block {
   const lanesAt = (step: number): number => (block.lanes - 1) * step + 1
   const laneStep = (block.lanes > 3 ? [2.5, 2, 1.5] : [1.5]).find(step => lanesAt(step) <= Math.max(6, lanesMax)) ?? 1

@@ -8,7 +8,7 @@ import { withPort } from '../format.ts'
 const ANY_CLIENT = '192.0.2.1'
 
 /**
- * @param node where a client connects, if the flow does not tell
+ * @param node where a client connects, if the flow does not specify that
  * @param count more than 1 if only some of the edge's connections fail
  * @param ports those that the destination publishes on floating addresses
  * @returns null for what traces cannot describe, such as other protocols or many ports

@@ -5,7 +5,7 @@ import { type Box, type Edge, type Graph, SEVERAL } from './graph.ts'
 
 export type MapWords = typeof en
 
-/** With the style of the line, these tell verdicts apart without color. */
+/** With the style of the line, these distinguish verdicts without color. */
 export const SYMBOLS: Readonly<Record<FlowVerdict, string>> = { answered: '✓', refused: '✕', unanswered: '?',
   denied: '⊘' }
 
