@@ -99,7 +99,7 @@ lab.test('a virtual address and published ports, also with the address of the cl
   await lab.client('node1').removeService('web')
 })
 
-lab.test('no frame is lost in a rotation under load; no connection in a restart, even from a copy with an old clock', async t => {
+lab.test('a rotation loses no frame, and a restart no connection, even from a copy with an old clock', async t => {
   await lab.shWithDaemonPaused('node2', `mkdir /run/copy; cp -a ${STATE}/{identity,cluster.db*} /run/copy`)
   await iperfServer(lab, 'node2/b')
   const earlier = await echoes()

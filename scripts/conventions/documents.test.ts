@@ -8,7 +8,7 @@ import { reportTerms, termsIn } from './terms.ts'
 const tree = new Map(filesIn().filter(path => !import.meta.filename.endsWith(`/${path}`))
   .map(path => [path, read(path)]))
 
-test('documents and user-visible strings use standard terms', t => {
+test('documents, user-visible strings, comments and test titles use standard terms', t => {
   t.deepEqual(reportTerms(), [])
 })
 
@@ -38,13 +38,22 @@ const examples: [name: string, path: string, text: string, terms: string[]][] = 
   ['dialect uses', 'a.md', 'Look at the way to it; say a name', ['way', 'say', 'Look']],
   ['a string', 'src/a.ts', "fail('nobody is there')", ['nobody']],
   ['a template', 'src/a.ts', 'fail(`${octets} octets in ${f(`a train`)} are folded`)', ['octets', 'folded', 'train']],
-  ['comments, identifiers and keys', 'src/a.ts', "// two octets\nconst octets = of('octets')", []],
+  ['identifiers and keys', 'src/a.ts', "const octets = of('octets')", []],
+  ['comments', 'src/a.ts', '// two octets\n/** A train. */\nf() // it says\n/**\n * The way\n * out.\n */',
+    ['octets', 'train', 'says', 'way\nout']],
+  ['a comment in JSX', 'src/a.tsx', 'const a = <p>{/* two octets */}</p>', ['octets']],
+  ['an ordinary phrase across comment lines', 'src/a.ts', '// the same\n  // way', []],
+  ['names in a comment', 'src/a.ts', '/** `look` and `a folder`, begin(), lengthOctets. @param octets bytes */', []],
+  ['a file older than the linter', 'src/wire/vxlan.test.ts', "// two octets\ntest('it says', f)", []],
+  ['a JavaScript bundle', 'scripts/package.d/bundle/a.ts', '// a bundle of octets', ['octets']],
   ['rewritten code', 'src/api/cli/trace/story.ts', '// two octets\nconst isThought = lengthOctets + GATHERED_MAX',
     ['octets', 'story', 'thought', 'gathered']],
   ['SQL', 'src/a.ts', "run('SELECT octets FROM rows')", []],
   ['a JSON value', 'src/a.ts', "f('way out', 'no way out')", ['way out']],
   ['ARP as in tcpdump', 'a.md', 'who-has 10.0.1.9 tell 10.0.1.8', []],
-  ['a test', 'src/a.test.ts', "test('two octets')", []],
+  ['test data', 'src/a.test.ts', "f('two octets', /a/.test('a folder'))", []],
+  ['test titles', 'src/a.test.ts', "test('it says', f)\nlab.test(`${octets} in a train`, f)\nnetnsTest('mend', f)",
+    ['says', 'train', 'mend']],
   ['JSX', 'src/a.tsx', "const a = <p title={octets}>It's sealed</p>", ['sealed']],
   ['a script', 'scripts/a', '#!/bin/sh\n# it\'s sealed\nsay "$octets in a folder"\ncat <<END\nmend it\nEND\n',
     ['folder', 'mend']],

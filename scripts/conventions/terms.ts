@@ -1,9 +1,10 @@
-// Nonstandard terms and their replacements. Run it to list those in documents, user-visible strings and rewritten code:
+// Nonstandard terms and their replacements. Run it to list those in documents, user-visible strings, comments and
+// test titles:
 //   node scripts/conventions/terms.ts [PATH…]
 import { basename, resolve } from 'node:path'
 import { filesIn, read, ROOT } from './files.ts'
 import { tokensOf } from './tokens.test-kit.ts'
-import { type Passage, visibleText } from './visible-text.ts'
+import { CHECKS, type Passage, visibleText } from './visible-text.ts'
 
 type Term = readonly [pattern: RegExp, replacement: string]
 
@@ -42,7 +43,16 @@ const TERMS: readonly Term[] = [
   [/for ever/, 'indefinitely'],
 ]
 
-/** Code that has been rewritten in standard terms. Its comments, identifiers and file names are checked too. */
+/**
+ * The files that are older than the linter keep their comments and test titles until they are rewritten. They are the
+ * last section of the formatter's exempt list, so a move or a rewrite updates only that list.
+ */
+const OLD_CODE = new Set(read('scripts/format.d/exempt.txt').split('\n# Older than the linter.')[1]!.split('\n'))
+
+/** Here a bundle is a JavaScript bundle. */
+const BUNDLER = 'scripts/package.d/bundle/'
+
+/** Code that has been rewritten in standard terms. Its identifiers and file names are checked too. */
 const STANDARD_CODE = /^src\/(?:daemon\/diagnostics|api\/cli)\/trace\/.*\.ts$/
 
 /** Rejected only in that code, because these words also have ordinary uses in documents. */
@@ -64,6 +74,13 @@ const BEFORE_WORD = /(?<![\w./$=]|--[\w-]*)/.source
 const AFTER_WORD = /(?![\w/=]|\.[\w*<])/.source
 const QUOTED_NAME = /`[^`\s]+`|"[\w.-]+"|'[\w.-]+'/g
 
+/** A comment, including the following lines of a `//` comment. */
+const COMMENT = /(?<=^|[\s{])(?:\/\/ .*(?:\n *\/\/(?: .*)?$)*|\/\*\*? [^]*?\*\/|\/\*\*\n[^]*?\*\/)/gm
+/** A string that is the first of several arguments of `test()`, `lab.test()`, `netnsTest()` and the like. */
+const TEST_TITLE = /(?<=\b(?:test(?:\.serial|[A-Z]\w*)?|\w+Test|scenario)\(\s*(['"`]))(?:\\.|(?!\1).)*(?=\1\s*[,+])/g
+/** In comments and titles these name code: text in backticks, a substitution, a documented parameter, a function. */
+const CODE_NAME = /`[^`]*`|\$\{[^}]*\}|@(?:param|property) +\w+|\w+\(\)/g
+
 const matchersOf = (terms: readonly Term[]) => terms.map(([{ source }, replacement]) => ({
   pattern: new RegExp(`${BEFORE_WORD}(?:${source.replaceAll(' ', '\\s')})${AFTER_WORD}`, 'gi'),
   replacement,
@@ -78,15 +95,21 @@ export type Finding = Readonly<{ path: string; line: number; term: string; repla
 export function termsIn(path: string, source: string): Finding[] {
   const found = findTerms(path, visibleText(path, source), MATCHERS)
   if (STANDARD_CODE.test(path)) {
-    found.push(...findTerms(path, commentsIn(source), COMMENT_MATCHERS),
+    found.push(...findTerms(path, commentsAndTitles(source), COMMENT_MATCHERS),
       ...findTerms(path, namesIn(path, source), NAME_MATCHERS))
+  } else if (/\.tsx?$/.test(path) && !OLD_CODE.has(path) && !path.startsWith(CHECKS)) {
+    found.push(...findTerms(path, commentsAndTitles(source), MATCHERS)
+      .filter(({ term }) => !(path.startsWith(BUNDLER) && /^bundle/i.test(term))))
   }
   return found.sort((one, other) => one.line - other.line)
 }
 
-function commentsIn(source: string): Passage[] {
-  return [...source.matchAll(/(?<=^|\s)(?:\/\/ .*|\/\*\*[^]*?\*\/)/g)]
-    .map(({ 0: text, index }) => ({ line: source.slice(0, index).split('\n').length, text }))
+/** Without the comment markers of continuation lines, so that a phrase is recognized across a line break. */
+function commentsAndTitles(source: string): Passage[] {
+  return [...source.matchAll(COMMENT), ...source.matchAll(TEST_TITLE)].map(({ 0: text, index }) => ({
+    line: source.slice(0, index).split('\n').length,
+    text: text.replace(/\n *(?:\/\/|\*) */g, '\n').replace(CODE_NAME, name => name.replace(/./g, '_')),
+  }))
 }
 
 /** The file name and the identifiers, each as lowercase words. */

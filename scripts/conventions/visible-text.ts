@@ -9,7 +9,7 @@ export type Passage = Readonly<{ line: number; text: string }>
 
 const TEST = /\.(?:test|test-kit)\.\w+$/
 /** These files quote the terms that they reject. */
-const CHECKS = 'scripts/conventions/'
+export const CHECKS = 'scripts/conventions/'
 /** Literals that cannot change: SQL with stored column names, and the JSON value of `obstacles[].hinders`. */
 const RELEASED = /^\s*(?:SELECT|INSERT|CREATE TABLE|PRAGMA) |^way out$/
 
