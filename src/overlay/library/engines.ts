@@ -27,7 +27,7 @@ const CAPABILITIES = ['CAP_NET_ADMIN', 'CAP_SYS_ADMIN']
 const POLICY_CONNECTIONS = 1024
 const ignore = (): void => {}
 
-/** Peers tell the runs of a host apart by this number: the second of its start. Two opens can share a second. */
+/** Peers distinguish the runs of a host by this number: the second of its start. Two opens can share a second. */
 let lastEpoch = 0
 
 export function makeCallbackLog({ onLog }: Settings): Log {

@@ -63,7 +63,7 @@ export function movableConnections({ balanced, records, self, shards }: NodeFlow
     const { ackOfBackend: acknowledgment, ackOfClient, clientPort, ipv6 } = flow
     if ((ipv6 === undefined ? 4 : 6) !== called.family) return []
     const client = new IpAddress(called.family, ipv6?.client ?? BigInt(flow.client >>> 0)).toString()
-    if (ipv6Problem(client) !== null) return [] // a forged source must not invalidate the page
+    if (ipv6Problem(client) !== null) return [] // a forged source must not invalidate this page
     return portsOf(flow).map(port => ({ client, clientPort, port, sequence: ackOfClient - 1 | 0, acknowledgment }))
   }) }
 }
