@@ -9,7 +9,7 @@ hooks.deregister()
 test('the first stage loads no package but koffi, and nothing of the control plane', t => {
   t.true(loaded.some(url => url.endsWith('/restart/holder.ts')))
   t.deepEqual(loaded.filter(url => url.includes('/node_modules/') && !/koffi/.test(url)), [])
-  t.deepEqual(loaded.filter(url => /\/src\/(?:api\/cli|kernel\/netlink|daemon\/(?!network\/))/.test(url)), [])
+  t.deepEqual(loaded.filter(url => /\/src\/(?:api\/cli|kernel\/netlink|daemon\/(?!network\/)|overlay\/(?!workers\/))/.test(url)), [])
 })
 
 test('the run directory is found in the usual forms of YAML', t => {
