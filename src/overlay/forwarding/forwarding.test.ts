@@ -158,7 +158,7 @@ test('a remote with a multicast MAC is left out, and counted', t => {
   t.deepEqual([places(THERE), forwarding.leftOut.damaged], [['192.168.56.12:4789'], 0])
 })
 
-test('a remote is unreachable until there is room for its VTEP', t => {
+test('a remote is unreachable until there is space for its VTEP', t => {
   const { forwarding, places } = host()
   // Spread over networks, because the VTEPs of one network are a linked list.
   for (let n = 0; n < MEMBERS_MAX; n++) {

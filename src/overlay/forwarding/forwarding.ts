@@ -106,7 +106,7 @@ export class Forwarding {
     this.#networkRows.update()
   }
 
-  /** Brings all that the members below report up to date, but sends nothing to the workers and touches no TAP. */
+  /** Updates `placedServices`, members() and `leftOut`, but sends nothing to the workers and touches no TAP. */
   prepare(): void {
     this.#networkRows.update()
     this.#remoteRows.update()

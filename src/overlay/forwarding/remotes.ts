@@ -67,7 +67,7 @@ export class RemoteRows {
     })
   }
 
-  /** VTEPs for which there is no room, and remotes with a multicast MAC. */
+  /** VTEPs for which there is no space, and remotes with a multicast MAC. */
   get leftOut(): { members: number; damaged: number } {
     return { members: this.#waiting.size, damaged: this.#invalid.size }
   }
@@ -91,7 +91,7 @@ export class RemoteRows {
 
   #updateMembers(keys: readonly string[]): void {
     const { staticVteps } = this.#parts
-    // Changes and removals come first, because they may make room.
+    // Changes and removals come first, because they may free a row.
     for (const key of keys) {
       const member = this.#wanted(key)
       if (member === null || this.#members.has(key)) this.#write(key, member)

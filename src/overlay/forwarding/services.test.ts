@@ -74,11 +74,11 @@ test('when all numbers have been used, those that have been free longest are use
   set('b', { backends: many(4, 1) })
   t.is(writer.leftOut, 3)
   set('a', null)
-  t.deepEqual(Array.from(rows.values(), ({ backends }) => backends.length), [1], 'the omitted backend gets the room')
+  t.deepEqual(Array.from(rows.values(), ({ backends }) => backends.length), [1], 'the omitted backend gets the space')
   t.is(writer.leftOut, 0)
 })
 
-test('a service for which there is no room is left out until there is', t => {
+test('a service for which there is no space is left out until there is', t => {
   const { rows, set, writer } = bench()
   for (let n = 0; n <= SERVICES_MAX; n++) set(String(n))
   t.deepEqual([rows.size, writer.leftOut], [SERVICES_MAX, 1])
@@ -86,7 +86,7 @@ test('a service for which there is no room is left out until there is', t => {
   t.deepEqual([rows.size, writer.leftOut], [SERVICES_MAX, 0])
 })
 
-test('published ports for which there is no room are left out, and counted', t => {
+test('published ports for which there is no space are left out, and counted', t => {
   const { rows, set, writer } = bench()
   const published = Array.from({ length: PUBLISHED_MAX + 3 }, (_, n) => port(n + 1))
   t.deepEqual([set('a', { published })!.published!.length, writer.leftOut], [PUBLISHED_MAX, 3])

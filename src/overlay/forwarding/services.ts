@@ -37,7 +37,7 @@ export class ServiceRows {
   readonly #networks: Watched<PlacedNetwork>
   readonly #editor: Pick<TableEditor, 'setService'>
   readonly #stale = new Set<string>()
-  /** How many parts of each service found no room. */
+  /** How many parts of each service found no space. */
   readonly #leftOut = new Map<string, number>()
   /** Numbers of removed backends, the oldest first. */
   readonly #freeIds = new Set<number>()
@@ -56,7 +56,7 @@ export class ServiceRows {
     networks.watch(id => servicesIn(id).forEach((_, key) => this.#stale.add(key)))
   }
 
-  /** Services, backends and published ports for which there is no room. */
+  /** Services, backends and published ports for which there is no space. */
   get leftOut(): number {
     return [...this.#leftOut.values()].reduce((sum, count) => sum + count, 0)
   }

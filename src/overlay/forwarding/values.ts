@@ -12,7 +12,7 @@ export type Network = Readonly<{
   subnet: string
   /** Only in a dual-stack network. An endpoint has the same host number in both subnets. */
   subnet6?: string | undefined
-  /** An address that no endpoint has. It is the source of a connection that a backend makes to itself through its VIP. */
+  /** No endpoint has this address. It is the source when a backend connects to itself through its VIP. */
   gateway: string
   /** Each VTEP may send only from the addresses of its remotes. Otherwise addresses are also learned from frames. */
   isStrict: boolean

@@ -1,5 +1,5 @@
-// Translates the gossiped endpoints of other nodes into the overlay's Remote values, and the VTEPs that users have added
-// into its static VTEPs.
+// Translates the gossiped endpoints of other nodes into the overlay's Remote values, and the VTEPs that users have
+// added into its static VTEPs.
 import { LimitError } from '../../../base/errors.ts'
 import { MultiMap } from '../../../base/multi-map.ts'
 import { drain } from '../../../base/watched-map.ts'
