@@ -176,7 +176,7 @@ export const serviceSettings = z.object({
   update: updatePolicy,
   rollback: updatePolicy,
   scheduler: z.enum(['rr', 'wrr', 'lc', 'sh', 'maglev']).default('rr'),
-  /** Weights of slots that are not 1, for wrr. */
+  /** Weights of slots that are not 1, for wrr and lc. */
   weights: z.record(z.string(), z.int().min(0).max(65_535)).default({}),
 })
 

@@ -49,12 +49,12 @@ let hasSeenBackpressure = false
 export const kernelHasBackpressure = (): boolean => hasSeenBackpressure
 
 /**
- * Create or attach to a persistent TAP in the calling thread's network namespace. It outlives this
- * process with its addresses and routes, so that a restart of the daemon costs a task nothing.
+ * Create or attach to a TAP in the calling thread's network namespace. Unless `isTemporary` is set, it
+ * outlives this process with its addresses and routes, so that a restart of the daemon costs a task nothing.
  *
- * A device has one queue or many from its making on. One that was made otherwise than is asked for
- * now stays as it is, for to make it anew would take the task's addresses and routes away: then
- * all descriptors are one queue.
+ * Whether a device has one queue or many is fixed when it is created. An existing device of the other
+ * kind stays, because replacing it would remove the task's addresses and routes; all descriptors then
+ * share one queue.
  * @throws KernelError ENOENT (no tun driver), EPERM (no CAP_NET_ADMIN), EBUSY (held by another
  *                     process)
  * @source Linux Documentation/networking/tuntap.rst 3.1 and 3.3, linux/if_tun.h

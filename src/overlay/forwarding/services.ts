@@ -1,6 +1,6 @@
-// Writes virtual services into the forwarding tables. Each service gets a mark here, and this mark is the fwmark: where
-// Docker has iptables mark the packets for a VIP and IPVS choose a backend by that mark, a packet worker finds the mark
-// by the destination address, and path/lb/scheduler.ts chooses the backend, by round robin or another scheduler.
+// Writes virtual services into the forwarding tables. Each service gets its fwmark here: the number that identifies it
+// in flows and in the cursors of round robin. In Docker, iptables marks the packets for a VIP, and IPVS finds the service
+// by that mark. Here the VIP's MAC leads directly to the service's row (path/lb/vip.ts), so no packet carries the mark.
 //
 // Each backend gets a number, by which its flows are counted. Services and backends keep their marks and numbers for as
 // long as they exist. Whatever does not fit in the tables is left out, counted, and added when there is space.

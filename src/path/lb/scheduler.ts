@@ -27,7 +27,12 @@ export function followsFromFlow(tables: Tables, service: number): boolean {
   return serviceWord(tables, service, SERVICE_SCHEDULER) === SCHEDULER_MAGLEV
 }
 
-/** Id of the backend for a new flow; takesFlows() must have said that there is one. */
+/**
+ * The ID of the backend for a new flow; takesFlows() must be true. A scheduler without a branch here gets round robin.
+ * @param kind the flow's FLOW_KIND: its VNI and protocol
+ * @param client the client's address, as sourceKey() returns it
+ * @param ports the source port in the upper 16 bits, and the destination port in the lower
+ */
 export function pickBackend(t: Flows, tables: Tables, service: number, kind: number, client: number,
   ports: number): number {
   const scheduler = serviceWord(tables, service, SERVICE_SCHEDULER)
@@ -55,7 +60,7 @@ function fromMaglev(tables: Tables, service: number, hash: number): number {
   return tables.words[at]! >>> ((entry & 1) << 4) & 0xffff
 }
 
-/** Of those that take flows, the one that has least for its weight; by what this worker carries. */
+/** The eligible backend with the fewest connections per weight. Only this worker's connections count. */
 function leastConnections(t: Flows, tables: Tables, service: number): number {
   const { active, inactive } = t.own
   const turns = serviceWord(tables, service, SERVICE_TURNS)

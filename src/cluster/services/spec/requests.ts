@@ -88,7 +88,7 @@ const settings = z.strictObject({
   endpointMode: oneOf('vip', 'dnsrr').default('vip'),
   scheduler: oneOf('rr', 'wrr', 'lc', 'sh', 'maglev').default('rr'),
   weights: z.record(z.string().regex(/^\d{1,4}$/, 'the slot must be a number'), whole(0, 65_535)).default({})
-    .describe('Weights by slot for the "wrr" scheduler; default: 1'),
+    .describe('Weights by slot for the "wrr" and "lc" schedulers; default: 1'),
 })
 
 /** What the name of an image resolved to. */
