@@ -76,6 +76,13 @@ lab.test('open: each refusal names its cause, and leaves the process able to ope
     /^TM_CONFLICT: this process already has an open/)
 })
 
+lab.test('it runs in a script given on the command line, and prints nothing', async t => {
+  const script = `import { openOverlay } from '${import.meta.resolve('tapmesh/overlay')}'
+    await (await openOverlay({ address: '192.168.56.12', subnet: '10.9.0.0/24', key: Buffer.alloc(32, 1) })).close()`
+  t.has(await lab.run('node2', process.execPath, '--input-type=module', '-e', script), { code: 0, stdout: '',
+    stderr: '' })
+})
+
 lab.test('attach: refusals change nothing, and concurrent calls run in order', async t => {
   await lab.sh('node1', 'ip netns add mine && ip -n mine tuntap add eth0 mode tap')
   await one.run("overlay.attach('a', { address: '10.9.0.11' })")
@@ -116,6 +123,8 @@ lab.test('join: a wrong key, other settings, a silent seed and a name in use are
     await two.run('overlay.close()')
   }
   await two.run("open({ name: 'node1' })")
+  await t.rejects(two.run('overlay.join(Array.from({ length: 65 }, (_, n) => `192.168.56.11:${8000 + n}`))'),
+    /^TM_LIMIT: .* at most 64 seeds/)
   await t.rejects(two.run("overlay.join(['192.168.56.11:7999'], { timeoutMs: 300 })"), hint)
   await t.rejects(two.run(JOIN), /^TM_CONFLICT: cannot join as "node1": the host at 192\.168\.56\.11 has that name/)
   await two.run('overlay.close()')
@@ -226,7 +235,7 @@ lab.test('close leaves nothing, the process can open again, and then exits by it
   t.same(await links('node2', 'kept'), ['lo'])
   t.equal(await lab.sh('node2', `ls ${RECORDS}; grep ${RECORDS} /proc/mounts || true; ss -Htuln`), '')
   await two.until(`${descriptors} <= ${before}`)
-  two.running.write('process.stdin.destroy() && 0\n')
+  two.running.write('\n')
   t.equal(await two.running.exited(), 0)
   t.equal(two.running.stderr, '')
 })

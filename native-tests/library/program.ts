@@ -1,5 +1,5 @@
 // A program that uses the library, for library.test.ts. Each line of stdin is an expression, and each line of stdout
-// is its result. The program has nothing else to wait for, so it exits when stdin and the overlay are closed.
+// is its result. After an empty line the program reads no more, and exits unless the library keeps it running.
 import { createInterface } from 'node:readline'
 import { openOverlay, type Overlay, type OverlayEvent, type OverlayOptions } from 'tapmesh/overlay'
 
@@ -17,7 +17,9 @@ const withErrors = (_: string, value: unknown): unknown =>
   value instanceof Error ? { ...value, message: value.message } : value
 
 for await (const line of createInterface({ input: process.stdin })) {
+  if (line === '') break
   const evaluate = async (): Promise<unknown> =>
     new Function(...Object.keys(scope), `return ${line}`)(...Object.values(scope))
   console.log(JSON.stringify(await evaluate().then(value => ({ value }), error => ({ error })), withErrors))
 }
+process.stdin.destroy()

@@ -27,7 +27,8 @@ import type { AttachOptions, Endpoint, Overlay, OverlayEvent, Peer, Vip, VipOpti
 
 /** Records which namespaces each process has created. */
 const RUN_DIRECTORY = '/run/tapmesh-overlay'
-export const HOST_VIPS_MAX = 1024
+const HOST_VIPS_MAX = 1024
+const TAPS_CLOSED_AT_ONCE = 16
 const JOIN_POLL_MS = 20
 /** How long join() waits for a peer's claims, and close() for the peers to learn that this host leaves. */
 const SYNC_WAIT_MS = 5000
@@ -208,10 +209,7 @@ export class OverlayHost implements Overlay {
 
     const tunnel = this.#tunnel = await openTunnel(settings, underlay, offload, log)
     const forwarding = this.#forwarding = new Forwarding(tunnel)
-    this.#stops.push(() => tunnel.stop(), () => {
-      forwarding.taps.clear()
-      forwarding.publish()
-    })
+    this.#stops.push(() => tunnel.stop(), () => this.#closeTaps())
     const { subnet, vni } = settings
     forwarding.networks.set(NETWORK, { vni, mtu, subnet: String(subnet), gateway: gatewayOf(subnet), isStrict: true })
     forwarding.publish()
@@ -224,6 +222,17 @@ export class OverlayHost implements Overlay {
       this.#emit({ type: 'error', error, isFatal: true })
       this.close().catch(() => {}) // the program's own call of close() returns the same promise
     })
+  }
+
+  /** The kernel takes milliseconds to delete a TAP. With all of them at once, the worker could miss its time to stop. */
+  async #closeTaps(): Promise<void> {
+    const { taps } = this.#forwarding
+    const failed = this.#tunnel.failed.catch(() => {})
+    while (taps.size > 0) {
+      for (const portId of [...taps.keys()].slice(0, TAPS_CLOSED_AT_ONCE)) taps.delete(portId)
+      this.#forwarding.publish()
+      await Promise.race([this.#tunnel.datapath.caughtUp(), failed])
+    }
   }
 
   /** @returns the name of the first seed that is a live peer */

@@ -2,6 +2,7 @@
 import { Worker } from 'node:worker_threads'
 import { TapmeshError } from '../../base/errors.ts'
 import type { TapFeatures } from '../../kernel/device/features.ts'
+import { closeDescriptor } from '../../kernel/descriptor.ts'
 import { makeWake, wake } from '../../kernel/io/eventfd.ts'
 import type { GsoTunSpec } from '../../kernel/io/gso-tun-port.ts'
 import type { HandleChange } from '../../kernel/io/ipv6-vteps.ts'
@@ -132,7 +133,9 @@ export class PacketThread {
   readonly loaded: Promise<unknown>
 
   constructor(spec?: WorkerSpec) {
-    const thread = this.thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec })
+    // A program that embeds the overlay may run with --input-type, which a thread inherits and then rejects.
+    const execArgv = process.execArgv.some(word => word.startsWith('--input-type')) ? [] : undefined
+    const thread = this.thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec, execArgv })
     this.exited = new Promise(resolve => thread.once('exit', () => resolve()))
     this.ended = new Promise((_, reject) => {
       thread.once('error', reject).once('exit', code =>
@@ -156,7 +159,8 @@ export class PacketWorker {
   /** Rejects when the worker dies by itself. */
   readonly failed: Promise<never>
   readonly #worker: Worker
-  readonly #wakeFd: number
+  /** null once the thread has exited. */
+  #wakeFd: number | null
   readonly #asks = new Map<number, (reply: Reply) => void>()
   readonly #exited: Promise<void>
   #tunnels: readonly SealedTunnel[] = []
@@ -167,7 +171,10 @@ export class PacketWorker {
     this.#worker = thread
     this.#wakeFd = spec.wakeFd
     this.counters = spec.counters
-    this.#exited = exited
+    this.#exited = exited.then(() => {
+      this.#wakeFd = null
+      closeDescriptor(spec.wakeFd)
+    })
     this.failed = new Promise((_, reject) => void ended.catch(error => { if (!this.#stopping) reject(error) }))
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
   }
@@ -199,7 +206,7 @@ export class PacketWorker {
 
   send(message: ToWorker): void {
     this.#worker.postMessage(message)
-    wake(this.#wakeFd)
+    if (this.#wakeFd !== null) wake(this.#wakeFd)
   }
 
   publish(update: TableUpdate, taps: WorkerTaps, tunnels = this.#tunnels): void {
