@@ -31,8 +31,7 @@ export type Conflict = Readonly<{ address: string; winner: string; loser: string
 export type Resolution = Readonly<{
   /** By NODE/ADDRESS. */
   endpoints: Map<string, Endpoint>
-  /** By address. */
-  vips: Map<string, Vip>
+  vip: Vip | undefined
   /** By the NODE/ADDRESS of the loser. */
   conflicts: Map<string, Conflict>
 }>
@@ -74,30 +73,35 @@ export function isShared(a: ClaimValue, b: ClaimValue): boolean {
   return a.kind === 'vip' && b.kind === 'vip' && a.scheduler === b.scheduler
 }
 
-/** @param hosts names by node ID; claims of other nodes are ignored */
-export function resolveClaims(claims: readonly Claim[], hosts: ReadonlyMap<string, string>): Resolution {
-  const resolution: Resolution = { endpoints: new Map(), vips: new Map(), conflicts: new Map() }
-  const oldestFirst = claims.filter(({ node }) => hosts.has(node))
-    .sort((a, b) => a.sinceMs - b.sinceMs || compareText(a.node, b.node))
-  const byAddress = Map.groupBy(oldestFirst, ({ address }) => address)
-  const isEndpointOf = (node: string, address: string): boolean => {
-    const winner = byAddress.get(address)?.[0]
-    return winner?.kind === 'endpoint' && winner.node === node
-  }
-  for (const [address, rivals] of byAddress) {
-    const winner = rivals[0]!
-    const backends: string[] = []
-    for (const claim of rivals) {
-      const [key, host] = [claimKey(claim.node, address), hosts.get(claim.node)!]
-      const holds = claim === winner || isShared(claim, winner)
-      if (!holds) resolution.conflicts.set(key, { address, winner: hosts.get(winner.node)!, loser: host })
-      if (claim.kind === 'endpoint') {
-        resolution.endpoints.set(key, { address, host, namespace: claim.namespace,
-          state: holds ? 'active' : 'conflict' })
-      } else if (holds) backends.push(...claim.backends.filter(backend => isEndpointOf(claim.node, backend)))
+/** The claims for one address, oldest first. */
+export function ranked(claims: Iterable<Claim>): Claim[] {
+  return [...claims].sort((a, b) => a.sinceMs - b.sinceMs || compareText(a.node, b.node))
+}
+
+/**
+ * What an address is. A VIP also depends on the claims for its backends, because a host can add only its own endpoints.
+ * @param claimsFor the ranked claims of live hosts
+ */
+export function resolveAddress(address: string, claimsFor: (address: string) => readonly Claim[],
+  nameOf: (node: string) => string): Resolution {
+  const rivals = claimsFor(address)
+  const winner = rivals[0]
+  const [endpoints, conflicts] = [new Map<string, Endpoint>(), new Map<string, Conflict>()]
+  const backends = new Set<string>()
+  for (const claim of rivals) {
+    const [key, host] = [claimKey(claim.node, address), nameOf(claim.node)]
+    const holds = claim === winner || isShared(claim, winner!)
+    if (!holds) conflicts.set(key, { address, winner: nameOf(winner!.node), loser: host })
+    if (claim.kind === 'endpoint') {
+      endpoints.set(key, { address, host, namespace: claim.namespace, state: holds ? 'active' : 'conflict' })
+    } else if (holds) {
+      for (const backend of claim.backends) {
+        const [owner] = claimsFor(backend)
+        if (owner?.kind === 'endpoint' && owner.node === claim.node) backends.add(backend)
+      }
     }
-    if (winner.kind !== 'vip') continue
-    resolution.vips.set(address, { address, scheduler: winner.scheduler, backends: [...new Set(backends)].sort() })
   }
-  return resolution
+  const vip = winner?.kind === 'vip' ? { address, scheduler: winner.scheduler, backends: [...backends].sort() }
+    : undefined
+  return { endpoints, conflicts, vip }
 }

@@ -1,18 +1,24 @@
 // Follows gossip: turns the members and their claims into the peers, endpoints and VIPs that the program reads, and
-// those into the remotes and virtual services that the packet worker forwards by.
+// those into the remotes and virtual services that the packet worker forwards by. It works address by address, so
+// the cost of a change does not grow with the number of claims.
 import { isDeepStrictEqual } from 'node:util'
 import { macOf } from '../../base/ip.ts'
-import { WatchedMap } from '../../base/watched-map.ts'
+import { MultiMap } from '../../base/multi-map.ts'
+import { drain, WatchedMap } from '../../base/watched-map.ts'
+import type { Change } from '../../cluster/tables/events.ts'
 import type { Forwarding } from '../forwarding/forwarding.ts'
 import type { Remote, VirtualService } from '../forwarding/values.ts'
 import type { ClusterNode } from '../gossip.ts'
-import { type Claim, claimOf, CLAIMS, type Conflict, resolveClaims } from './claims.ts'
+import { type Claim, claimOf, CLAIMS, type Conflict, ranked, resolveAddress } from './claims.ts'
 import { nodeIdOf } from './engines.ts'
 import type { Settings } from './options.ts'
 import type { Endpoint, OverlayEvent, Peer, Vip } from './types.ts'
 
 /** The ID of the only network in the forwarding tables. */
 export const NETWORK = 'overlay'
+
+/** `vtep` is null for this host. A doubtful host's keepalives have stopped, so new connections avoid it. */
+type Host = Readonly<{ name: string; vtep: string | null; isDoubtful: boolean }>
 
 export class Directory {
   /** By name. */
@@ -22,13 +28,24 @@ export class Directory {
   /** By address. */
   readonly vips = new WatchedMap<Vip>()
   readonly #conflicts = new WatchedMap<Conflict>()
+  /** By node ID, including this host. */
+  readonly #hosts = new WatchedMap<Host>()
+  /** By claimKey(). */
+  readonly #claims = new WatchedMap<Claim>()
+  readonly #claimsAt = this.#claims.index(({ address }) => address)
+  readonly #endpointsAt = this.endpoints.index(({ address }) => address)
+  readonly #conflictsAt = this.#conflicts.index(({ address }) => address)
+  /** By the address of a backend. */
+  readonly #vipClaims = new MultiMap<string, Claim>()
+  /** The addresses that follow() must resolve, and those that writeTo() must then write. */
+  readonly #unresolved = new Set<string>()
+  readonly #unwritten = new Set<string>()
   readonly #settings: Settings
-  #claims: readonly Claim[] = []
-  /** Peers whose keepalives have stopped. They are not dead yet, but new connections avoid them. */
-  #doubtful = new Set<string>()
+  readonly #node: string
 
   constructor(settings: Settings, emit: (event: OverlayEvent) => void) {
     this.#settings = settings
+    this.#node = nodeIdOf(settings)
     this.peers.watch((_, after, before) =>
       emit({ type: 'peer', action: actionOf(after, before), peer: after ?? before! })
     )
@@ -37,51 +54,96 @@ export class Directory {
     )
     this.vips.watch((_, after, before) => emit({ type: 'vip', action: actionOf(after, before), vip: after ?? before! }))
     this.#conflicts.watch((_, conflict) => conflict && emit({ type: 'conflict', ...conflict }))
+    this.#claims.watch((_, after, before) => {
+      for (const claim of [before, after]) {
+        if (claim?.kind === 'vip') {
+          for (const backend of claim.backends) this.#vipClaims.toggle(backend, claim, claim === after)
+        }
+      }
+      this.#touch((after ?? before)!.address)
+    })
+    const claimsOf = this.#claims.index(({ node }) => node)
+    this.#hosts.watch(node => claimsOf(node).forEach(({ address }) => this.#touch(address)))
   }
 
-  /** The claims of all live hosts for one address, as of the last follow(). */
+  /** The claims of all live hosts for one address, oldest first. */
   claimsFor(address: string): Claim[] {
-    return this.#claims.filter(claim => claim.address === address)
+    return ranked(this.#claimsAt(address).values()).filter(({ node }) => this.#hosts.has(node))
   }
 
-  follow(gossip: ClusterNode): void {
-    const members = gossip.members().filter(({ id }) => id !== null)
-    const hosts = new Map(members.map(({ id, name }) => [id!, name])).set(nodeIdOf(this.#settings), this.#settings.name)
-    this.#claims = [...gossip.tables.rows(CLAIMS.name)].flatMap(row => claimOf(row) ?? [])
-    const { conflicts, endpoints, vips } = resolveClaims(this.#claims, hosts)
-    replace(this.peers,
-      new Map(members.map(({ address, name, state }) => [name, { name, address: address.host, state }])))
-    replace(this.endpoints, endpoints)
-    replace(this.vips, vips)
-    replace(this.#conflicts, conflicts)
-    this.#doubtful = new Set([...this.peers.keys()].filter(name => gossip.mesh.keepAliveOf(name)?.doubt != null))
+  /** Records changed rows for the next follow(). */
+  apply(changes: readonly Change[]): void {
+    for (const { isShown, key, new: row, table } of changes) {
+      if (table === CLAIMS.name) this.#claims.put(key, isShown ? claimOf(row!) ?? undefined : undefined)
+    }
+  }
+
+  /** Reads the members, and resolves the addresses whose claims or hosts have changed. */
+  follow(gossip: Pick<ClusterNode, 'members' | 'mesh'>): void {
+    const peers = new Map<string, Peer>()
+    const hosts = new Map<string, Host>([[this.#node, { name: this.#settings.name, vtep: null, isDoubtful: false }]])
+    for (const { address, id, name, state } of gossip.members()) {
+      if (id === null || id === this.#node) continue
+      peers.set(name, { name, address: address.host, state })
+      hosts.set(id, { name, vtep: address.host, isDoubtful: gossip.mesh.keepAliveOf(name)?.doubt != null })
+    }
+    replace(this.peers, peers)
+    replace(this.#hosts, hosts)
+    for (const address of drain(this.#unresolved)) {
+      const { conflicts, endpoints, vip } = resolveAddress(address, one => this.claimsFor(one),
+        node => hosts.get(node)!.name)
+      replace(this.endpoints, endpoints, this.#endpointsAt(address).keys())
+      put(this.vips, address, vip)
+      replace(this.#conflicts, conflicts, this.#conflictsAt(address).keys())
+      this.#unwritten.add(address)
+    }
+  }
+
+  /** Call it directly after follow(). */
+  writeTo({ remotes, services }: Pick<Forwarding, 'remotes' | 'services'>): void {
+    for (const address of drain(this.#unwritten)) {
+      put(remotes, address, this.#remoteAt(address))
+      put(services, address, this.#serviceAt(address))
+    }
   }
 
   /** A remote's VTEP is the address at which its host gossips, so no row can direct frames to another machine. */
-  writeTo(forwarding: Pick<Forwarding, 'remotes' | 'services'>): void {
-    const remotes = new Map<string, Remote>()
-    const doubtful = new Set<string>()
-    for (const { address, host, state } of this.endpoints.values()) {
-      const peer = this.peers.get(host)
-      if (peer === undefined || state !== 'active') continue
-      const vtep = { address: peer.address, port: this.#settings.vxlanPort, marksPartial: true }
-      remotes.set(address, { network: NETWORK, address, mac: macOf(address), vtep })
-      if (this.#doubtful.has(host)) doubtful.add(address)
-    }
-    const services = new Map<string, VirtualService>()
-    for (const { address: vip, backends, scheduler } of this.vips.values()) {
-      services.set(vip, { network: NETWORK, vip, scheduler,
-        backends: backends.map(address => ({ address, weight: 1, isDoubtful: doubtful.has(address) })) })
-    }
-    replace(forwarding.remotes, remotes)
-    replace(forwarding.services, services)
+  #remoteAt(address: string): Remote | undefined {
+    const host = this.#endpointHost(address)
+    if (host === undefined || host.vtep === null) return undefined
+    const vtep = { address: host.vtep, port: this.#settings.vxlanPort, marksPartial: true }
+    return { network: NETWORK, address, mac: macOf(address), vtep }
+  }
+
+  #serviceAt(address: string): VirtualService | undefined {
+    const vip = this.vips.get(address)
+    if (vip === undefined) return undefined
+    const backends = vip.backends.map(one => ({ address: one, weight: 1,
+      isDoubtful: this.#endpointHost(one)!.isDoubtful })
+    )
+    return { network: NETWORK, vip: address, scheduler: vip.scheduler, backends }
+  }
+
+  #endpointHost(address: string): Host | undefined {
+    const [winner] = this.claimsFor(address)
+    return winner?.kind === 'endpoint' ? this.#hosts.get(winner.node) : undefined
+  }
+
+  /** A change of an address also affects the VIPs that have it as a backend. */
+  #touch(address: string): void {
+    this.#unresolved.add(address)
+    for (const claim of this.#vipClaims.get(address)) this.#unresolved.add(claim.address)
   }
 }
 
-/** Makes `map` equal to `wanted`, and touches only the keys that differ. */
-export function replace<V, K>(map: WatchedMap<V, K>, wanted: ReadonlyMap<K, V>): void {
-  for (const key of map.keys()) if (!wanted.has(key)) map.delete(key)
-  for (const [key, value] of wanted) if (!isDeepStrictEqual(map.get(key), value)) map.set(key, value)
+/** Replaces the entries at `keys`, by default all, with `wanted`. Watchers see only those that differ. */
+export function replace<V, K>(map: WatchedMap<V, K>, wanted: ReadonlyMap<K, V>, keys: Iterable<K> = map.keys()): void {
+  for (const key of keys) if (!wanted.has(key)) map.delete(key)
+  for (const [key, value] of wanted) put(map, key, value)
+}
+
+function put<V, K>(map: WatchedMap<V, K>, key: K, value: V | undefined): void {
+  if (!isDeepStrictEqual(map.get(key), value)) map.put(key, value)
 }
 
 function actionOf(after: unknown, before: unknown): 'add' | 'update' | 'remove' {

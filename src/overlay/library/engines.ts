@@ -8,6 +8,7 @@ import { idFromName } from '../../base/ids.ts'
 import { LINUX_CAPABILITIES } from '../../base/linux-capabilities.ts'
 import type { Log } from '../../base/log.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
+import type { Change } from '../../cluster/tables/events.ts'
 import { NO_OCTETS } from '../../cluster/tables/rows.ts'
 import { checkMachine, type TapFeatures } from '../../kernel/device/features.ts'
 import { SOURCE_PORTS_PER_WORKER } from '../../kernel/io/port.ts'
@@ -87,8 +88,9 @@ export function nodeIdOf({ name }: Settings): string {
   return idFromName('overlay host', name)
 }
 
-/** @param onChange called when a member or a row has changed */
-export async function openGossip(settings: Settings, log: Log, onChange: () => void): Promise<ClusterNode> {
+/** @param onChange called with the rows that have changed, or with none when a member has */
+export async function openGossip(settings: Settings, log: Log,
+  onChange: (rows: readonly Change[]) => void): Promise<ClusterNode> {
   const { address, failureDetectionMultiplier, gossipPort, key, name, subnet, vni, vxlanPort } = settings
   lastEpoch = Math.max(lastEpoch + 1, Math.floor(clock.wallMs() / 1000))
   const gossip = new ClusterNode({
@@ -107,8 +109,8 @@ export async function openGossip(settings: Settings, log: Log, onChange: () => v
     clock,
     log,
     onRows: onChange,
-    onMembers: onChange,
-    onDoubt: onChange,
+    onMembers: () => onChange([]),
+    onDoubt: () => onChange([]),
     onTls: socket => socket.destroy(),
     onRestarting: ignore,
     onRemoved: ignore,

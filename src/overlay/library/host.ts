@@ -215,7 +215,10 @@ export class OverlayHost implements Overlay {
     forwarding.publish()
     tunnel.onPortDead = ({ portId }) => this.#interfaceDeleted(portId)
 
-    this.#gossip = await openGossip(settings, log, () => this.#updateSoon())
+    this.#gossip = await openGossip(settings, log, rows => {
+      this.#directory.apply(rows)
+      this.#updateSoon()
+    })
     this.#stops.push(() => this.#gossip.close(), () => this.#gossip.leave(LEAVE_WAIT_MS))
     // Peers must stop sending to a host that no longer forwards.
     tunnel.failed.catch((error: Error) => {
