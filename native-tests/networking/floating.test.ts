@@ -1,4 +1,4 @@
-// Creating floating addresses, publishing ports on them, and what the diagnostics show.
+// Creating floating addresses, publishing ports on them, what the diagnostics show, and holders that cannot serve.
 import { writeFileSync } from 'node:fs'
 import { askJson } from '../../src/api/http-client.ts'
 import { untilEqual } from '../harness/cluster.ts'
@@ -40,6 +40,8 @@ lab.test('an address that is in use, or in no subnet of a node, is refused', asy
   for (const text of ['web', `${FIRST}/24`, '127.0.0.9', '224.0.0.18', 'fe80::10']) {
     t.match(await tapmesh('address', 'create', text), { code: 2, stderr: `"${text}"` }, text)
   }
+  const constraints = Array.from({ length: 17 }, (_, n) => `--constraint=node.labels.a!=${n}`)
+  t.match(await tapmesh('address', 'create', ...constraints, FIRST), { code: 1, stderr: 'can have 16 constraints' })
   t.same(await lab.client('node1').floatingAddresses(), [])
 })
 
@@ -140,16 +142,6 @@ lab.test('a holder whose MAC changes announces the address again', async t => {
   await until('the client has the former MAC', isKnown(before))
 })
 
-lab.test('doctor reports a port in host mode whose task is not on the holder', async t => {
-  const holder = await holderOf(FIRST)
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'direct', '--constraint', `node.hostname!=${holder}`,
-    '-p', `published=91,target=80,host_ip=${FIRST},mode=host`, '--', ...WHOAMI)
-  t.same(await findings(), [
-    `service direct publishes a port on floating address ${FIRST} in host mode, but has no task on its holder, ${holder}`,
-  ])
-  await lab.tapmesh('node1', 'service', 'rm', 'direct')
-})
-
 lab.test('constraints move the address, and doctor explains what limits it', async t => {
   const other = await holderOf(FIRST) === 'node2' ? 'node3' : 'node2'
   t.match(await tapmesh('address', 'update', '--constraint-add', `node.hostname==${other}`, FIRST),
@@ -174,6 +166,9 @@ lab.test('constraints move the address, and doctor explains what limits it', asy
 })
 
 lab.test('an older level cannot be held, and a removal leaves nothing on the hosts', async t => {
+  await lab.tapmesh('node1', 'address', 'update', '--on-partition', 'continue', SECOND)
+  t.match(await tapmesh('cluster', 'feature-level', '--max', '7'),
+    { code: 1, stderr: `cannot return to feature level 7: ${SECOND};` })
   t.match(await tapmesh('cluster', 'feature-level', '--max', '4'), { code: 1, stderr: `tapmesh address rm ${FIRST} ` })
   await lab.tapmesh('node1', 'address', 'rm', '-f', FIRST, SECOND, SIXTH)
   for (const node of lab.nodes) {
@@ -181,4 +176,88 @@ lab.test('an older level cannot be held, and a removal leaves nothing on the hos
     await until(`${node} has no rule for them`,
       async () => !(await lab.out(node, 'nft', 'list', 'ruleset')).includes('floating'))
   }
+})
+
+/** Creates or moves it, and keeps it there until unpin(). */
+async function pin(node: string, address: string): Promise<void> {
+  const api = lab.client('node1')
+  const constraints = [`node.hostname==${node}`]
+  if ((await api.floatingAddresses()).every(one => one.address !== address))
+    await api.createFloatingAddress({ address, constraints })
+  else await api.updateFloatingAddress(address, { constraintsAdd: constraints })
+  await until(`${node} holds ${address}`, async () => (await api.floatingAddress(address)).node?.name === node)
+}
+const unpin = (node: string, address: string) =>
+  lab.client('node1').updateFloatingAddress(address, { constraintsRemove: [`node.hostname==${node}`] })
+const untilMovedFrom = (node: string, address: string) =>
+  until(`${address} has left ${node}`,
+    async () => ((await lab.client('node1').floatingAddress(address)).node?.name ?? node) !== node)
+const untilFinding = (text: string) =>
+  until(`doctor reports "${text}"`, async () => (await findings()).some(one => one.includes(text)))
+
+lab.test('the address leaves a holder whose task in host mode has failed', async t => {
+  const api = lab.client('node1')
+  for (const { name } of await api.services()) await api.removeService(name)
+  for (const node of lab.nodes) await api.updateNode(node, { availability: 'active' })
+  await pin('node2', FIRST)
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'proxy', '--hostname', 'proxy', '--mode', 'global',
+    '--restart-condition', 'none', '-p', `published=91,target=80,host_ip=${FIRST},mode=host`, '--', ...WHOAMI)
+  await unpin('node2', FIRST)
+  await untilPage('client', `${FIRST}:91`, 'proxy')
+  const holder = await holderOf(FIRST)
+  await lab.tapmesh(holder, 'kill',
+    (await lab.client(holder).tasks()).find(({ name }) => name.startsWith('proxy.'))!.id)
+  await untilMovedFrom(holder, FIRST)
+  await untilPage('client', `${FIRST}:91`, 'proxy')
+
+  await pin(holder, FIRST)
+  await untilFinding(`${FIRST} is on ${holder}, which has no ready task of service proxy`)
+  for (const node of lab.nodes) {
+    await until(`${node} knows the holder's problem`,
+      async () => (await lab.client(node).floatingAddress(FIRST)).problems.length > 0)
+  }
+  t.match(await lab.tapmesh('node3', 'address', 'ls'), /proxy +has no ready task for a port in host mode$/m)
+  await api.removeService('proxy')
+  await unpin(holder, FIRST)
+})
+
+lab.test('the address leaves a holder whose tunnels are blocked', async t => {
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'far', '--hostname', 'far', '--constraint',
+    'node.hostname==node1', '-p', 'published=92,target=80', '--', ...WHOAMI)
+  await pin('node2', FIRST)
+  await unpin('node2', FIRST)
+  await untilPage('client', `${FIRST}:92`, 'far')
+  await lab.out('node2', 'nft',
+    'add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in udp dport 4789 drop')
+  await untilPage('client', `${FIRST}:92`, 'far')
+  await untilMovedFrom('node2', FIRST)
+  t.match(await lab.log('node2'), 'reaches no task of service far, because of closed tunnels to node1')
+  await lab.out('node2', 'nft', 'delete table inet cut')
+  await lab.client('node1').removeFloatingAddress(FIRST)
+})
+
+// The client is the switch of a second LAN, and VXLAN devices are its cables. IPv6 is configured as by DHCPv6.
+lab.test('addresses leave a holder whose switch port is silent, and doctor reports that node', async t => {
+  const addresses = ['192.168.77.20', 'fd00:77::20']
+  await lab.sh('client',
+    `set -e; ip link add front up type bridge mcast_snooping 0; ip address add 192.168.77.1/24 dev front
+    for n in 1 2 3; do ip link add port$n up master front type vxlan id 7$n remote 192.168.56.1$n dstport 8472; done`)
+  for (const n of [1, 2, 3]) {
+    await lab.sh(`node${n}`, `set -e; ip link add eth2 up type vxlan id 7${n} remote 192.168.56.1 dstport 8472
+      echo 0 > /proc/sys/net/ipv6/conf/eth2/disable_ipv6; ip address add 192.168.77.1${n}/24 dev eth2
+      ip address add fd00:77::1${n}/128 dev eth2 nodad; ip route add fd00:77::/64 dev eth2`)
+  }
+  for (const address of addresses) {
+    await pin('node3', address)
+    await unpin('node3', address)
+  }
+  await untilPage('client', `${addresses[0]}:92`, 'far')
+  await lab.out('client', 'ip', 'link', 'set', 'port3', 'nomaster')
+  for (const address of addresses) {
+    await untilMovedFrom('node3', address)
+    await untilFinding(`${address} could not be served by node3, which gets no response from the other nodes on eth2`)
+  }
+  await untilPage('client', `${addresses[0]}:92`, 'far')
+  await lab.out('client', 'ip', 'link', 'set', 'port3', 'master', 'front')
+  t.ok(await until('no node is cut off', async () => (await findings()).every(text => !text.includes('no response'))))
 })

@@ -248,7 +248,7 @@ export const ROUTES = {
     summary: 'Inspect a floating address' },
   updateFloatingAddress: { method: 'POST', path: '/v1/floating-addresses/:floating/update',
     body: 'floatingAddressUpdate', json: 'floatingAddressChangedShape', slow: true,
-    summary: 'Change the constraints of a floating address' },
+    summary: 'Update a floating address' },
   removeFloatingAddress: { method: 'DELETE', path: '/v1/floating-addresses/:floating', query: 'floatingAddressRemove',
     slow: true, summary: 'Remove a floating address',
     description: 'Without `force`, returns 409 if a service publishes a port on it alone.' },

@@ -188,7 +188,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   }
   const policies = new Policies({ ...base, enforced, kubernetes: plane.publisher.policies.kubernetes })
   const kubernetes = new KubernetesSync({ ...base, enforced, objects: plane.publisher.policies.kubernetes })
-  const agent = new ServiceAgent({ ...base, tasks, contentsOf,
+  const agent = new ServiceAgent({ ...base, tasks, contentsOf, mayStop: (task, service) => holder.mayStop(task, service),
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),

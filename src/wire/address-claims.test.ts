@@ -1,6 +1,6 @@
 import test from 'ava'
 import { makeRandom, pick } from '../base/prng.ts'
-import { addressProbe, announcements, claimIn } from './address-claims.ts'
+import { addressProbe, announcements, claimIn, neighborRequest, responseIn } from './address-claims.ts'
 
 const bytes = text => Uint8Array.from(Buffer.from(text.replaceAll(' ', ''), 'hex'))
 const hex = frame => Buffer.from(frame).toString('hex')
@@ -30,6 +30,24 @@ test('an announcement claims its address, and a probe does not', t => {
     t.deepEqual(claimIn(announcements(address, MAC)[0]), { address, mac: MAC })
     t.notDeepEqual(claimIn(addressProbe(address, MAC))?.address, address)
   }
+})
+
+test('a request for a neighbor has a source, and goes to its MAC if that is known', t => {
+  const [source, other] = [IPV6.with(15, 1), bytes('020000000009')]
+  t.is(hex(neighborRequest(IPV4, bytes('c0a8380b'), MAC, other)),
+    hex(bytes('020000000009 080027005611 0806 0001 0800 06 04 0001 080027005611 c0a8380b 000000000000 c0a8380a')))
+  const pattern = (to, destination) =>
+    RegExp(`^${to}${hex(MAC)}86dd6000000000203aff${hex(source)}${destination}8700....0{8}${hex(IPV6)}0101${hex(MAC)}$`)
+  t.regex(hex(neighborRequest(IPV6, source, MAC)), pattern('3333ff000010', 'ff020{19}1ff000010'))
+  t.regex(hex(neighborRequest(IPV6, source, MAC, other)), pattern(hex(other), hex(IPV6)))
+})
+
+test('only a reply that is sent to this host is a response', t => {
+  const own = bytes('020000000009')
+  const toOwn = frame => Uint8Array.of(...own, ...frame.subarray(6))
+  const frames = [...announcements(IPV4, MAC), ...announcements(IPV6, MAC)]
+  t.deepEqual(frames.map(frame => responseIn(frame, own)), [null, null, null])
+  t.deepEqual(frames.map(frame => responseIn(toOwn(frame), own)?.address), [undefined, IPV4, IPV6])
 })
 
 test('a short or damaged frame claims a whole address or none', t => {

@@ -16,6 +16,8 @@ const DESTINATION = SOURCE + 16
 const BROADCAST = new Uint8Array(6).fill(0xff)
 const ALL_NODES = Buffer.from('ff020000000000000000000000000001', 'hex')
 const SOLICITED_NODE_PREFIX = Buffer.from('ff0200000000000000000001ff', 'hex')
+/** The type and length of the option, RFC 4861 section 4.6.1. */
+const SOURCE_LINK_LAYER = Uint8Array.of(1, 1)
 const HOP_LIMIT = 255
 const ICMP_CHECKSUM = 2
 
@@ -32,15 +34,38 @@ export function announcements(address: Uint8Array, mac: Uint8Array): Uint8Array[
 
 /** It has no source address, so it changes no host's neighbor table. */
 export function addressProbe(address: Uint8Array, mac: Uint8Array): Uint8Array {
-  if (address.length === 4) return arpFrame(ARP_REQUEST, mac, new Uint8Array(4), address)
-  const frame = ipv6Frame(mac, new Uint8Array(16), Buffer.concat([SOLICITED_NODE_PREFIX, address.subarray(13)]))
+  return address.length === 4 ? arpFrame(ARP_REQUEST, mac, new Uint8Array(4), address)
+    : solicitation(address, new Uint8Array(16), mac, new Uint8Array(0))
+}
+
+/** An ordinary request for the MAC of `address`. @param to its known MAC; absent: any host may respond */
+export function neighborRequest(address: Uint8Array, source: Uint8Array, mac: Uint8Array, to?: Uint8Array): Uint8Array {
+  const frame = address.length === 4 ? arpFrame(ARP_REQUEST, mac, source, address)
+    : solicitation(address, source, mac, Buffer.concat([SOURCE_LINK_LAYER, mac]),
+      to === undefined ? undefined : address)
+  if (to !== undefined) frame.set(to)
+  return frame
+}
+
+function solicitation(address: Uint8Array, source: Uint8Array, mac: Uint8Array, options: Uint8Array,
+  destination: Uint8Array = Buffer.concat([SOLICITED_NODE_PREFIX, address.subarray(13)])): Uint8Array {
+  const frame = ipv6Frame(mac, source, destination)
   const view = viewOf(frame)
-  writeIpv6Header(view, L3, NDP_OCTETS, PROTOCOL_ICMPV6, HOP_LIMIT, 0, 0, SOURCE, DESTINATION)
+  const length = NDP_OCTETS + options.length
+  writeIpv6Header(view, L3, length, PROTOCOL_ICMPV6, HOP_LIMIT, 0, 0, SOURCE, DESTINATION)
   frame[L4] = ICMPV6_NEIGHBOUR_SOLICITATION
   frame.set(address, L4 + NDP_TARGET)
-  const sum = sumOctets(view, L4, NDP_OCTETS, pseudoSumIpv6(view, L3, PROTOCOL_ICMPV6, NDP_OCTETS))
+  frame.set(options, L4 + NDP_OCTETS)
+  const sum = sumOctets(view, L4, length, pseudoSumIpv6(view, L3, PROTOCOL_ICMPV6, length))
   view.setUint16(L4 + ICMP_CHECKSUM, complementSum(sum))
-  return frame.subarray(0, L4 + NDP_OCTETS)
+  return frame.subarray(0, L4 + length)
+}
+
+/** As claimIn(), but only for a response to the host with this MAC, which proves that both directions work. */
+export function responseIn(frame: Uint8Array, mac: Uint8Array): ReturnType<typeof claimIn> {
+  const claim = claimIn(frame)
+  if (claim === null || !mac.every((byte, n) => frame[n] === byte)) return null
+  return claim.address.length === 16 || arpOperation(viewOf(frame), L3, frame.length - L3) === ARP_REPLY ? claim : null
 }
 
 /** The address that an ARP frame or a neighbor advertisement claims for its sender; null for any other frame. */

@@ -119,7 +119,7 @@ const CLUSTER: readonly Row[] = [
   ['address ls', 'List floating addresses', () => import('./address/ls.ts')],
   ['address inspect', 'Display detailed information on one or more floating addresses',
     () => import('./address/inspect.ts')],
-  ['address update', 'Update the constraints of a floating address', () => import('./address/update.ts')],
+  ['address update', 'Update a floating address', () => import('./address/update.ts')],
   ['address rm', 'Remove one or more floating addresses', () => import('./address/rm.ts')],
   ['policy create', 'Create a network policy', () => import('./policy/create.ts')],
   ['policy ls', 'List network policies', () => import('./policy/ls.ts')],

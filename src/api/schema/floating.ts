@@ -1,19 +1,23 @@
 // Requests that concern floating addresses.
 import { z } from 'zod'
-import { FLOATING_CONSTRAINTS_MAX } from '../../cluster/floating/rows.ts'
 import { flag } from './schema.ts'
 
-const constraints = z.array(z.string()).max(FLOATING_CONSTRAINTS_MAX).default([])
+/** The daemon checks their number, and explains the limit. */
+const constraints = z.array(z.string()).default([])
+const onPartition = z.enum(['cluster', 'continue']).optional()
+  .describe('cluster: its holder needs a majority if the cluster requires one; continue: it needs none')
 
 /** POST /v1/floating-addresses */
 export const floatingAddressCreate = z.strictObject({
   address: z.string().max(64).describe("An unused IPv4 or IPv6 address of the nodes' LAN"),
   constraints: constraints.describe('Which nodes may hold it, such as "node.labels.edge==true"'),
+  onPartition,
 })
 export type FloatingAddressCreate = z.input<typeof floatingAddressCreate>
 
 /** POST /v1/floating-addresses/:floating/update */
-export const floatingAddressUpdate = z.strictObject({ constraintsAdd: constraints, constraintsRemove: constraints })
+export const floatingAddressUpdate = z.strictObject({ constraintsAdd: constraints, constraintsRemove: constraints,
+  onPartition })
 export type FloatingAddressUpdate = z.input<typeof floatingAddressUpdate>
 
 /** DELETE /v1/floating-addresses/:floating */

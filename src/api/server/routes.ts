@@ -123,7 +123,8 @@ function plainHandlers(control: Control): Handlers {
     serviceLogs: (which, spec, { signal }) => services.logs(which, spec, signal),
 
     floatingAddresses: () => control.floating.list(),
-    createFloatingAddress: ({ address, constraints }) => control.floating.create(address, constraints),
+    createFloatingAddress: ({ address, constraints, onPartition }) =>
+      control.floating.create(address, constraints, onPartition),
     floatingAddress: which => control.floating.get(which),
     updateFloatingAddress: (which, change) => control.floating.update(which, change),
     removeFloatingAddress: (which, { force }) => control.floating.remove(which, force),

@@ -1,12 +1,15 @@
-// Whole daemons with floating addresses, under the faults of state.simulation.ci.test.ts and with drains and planned
-// restarts: no two hosts ever have an address, and one does once a majority is connected.
+// Whole daemons with floating addresses, under the faults of state.simulation.ci.test.ts and with drains, planned restarts,
+// failing proxies and silent switch ports: no two hosts ever have an address, and once a majority is connected, a host has it
+// that can serve it if any can.
+import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
 import { sized } from '../../base/sizes.test-kit.ts'
-import { lanHosts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
+import { lanHosts, silentPorts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
+import { startListeners } from '../../daemon/fake-kernel/processes.test-kit.ts'
 import { kill } from './disk.test-kit.ts'
 import { checkHistory, FIRST_SEED, stepsIn } from './history.test-kit.ts'
-import { answering, forgetAddresses, overlaps } from './lan.test-kit.ts'
+import { answering, forgetAddresses, overlaps, takeovers } from './lan.test-kit.ts'
 import { StateCluster } from './state-cluster.test-kit.ts'
 import { StateOperator } from './state-operator.test-kit.ts'
 
@@ -15,39 +18,105 @@ const ADDRESSES = ['192.0.3.1', '192.0.3.2', '192.0.3.3']
 /** A planned restart that does not end, and some seconds. */
 const PATIENCE_MS = 90_000
 
+const PROXY = 'service create -d --name proxy --mode global -p published=80,target=80,mode=host -- sleep 777'
+
+const handOver = async (cluster, host) => {
+  await host.prepareRestart()
+  cluster.clients.disconnect(host)
+  await kill(host)
+}
+
+/** The steps besides those of StateCluster. One that returns null is not possible now. */
+const ACTIONS = {
+  /** HOST…: the others that start their planned restarts at the same time. */
+  '!hand-over'(cluster, host, names) {
+    const hosts = [...new Set([host, ...names.map(name => cluster.hostNamed(name))])].filter(one =>
+      one.isUp && one.id !== ''
+    )
+    return hosts.length === 0 ? null : Promise.all(hosts.map(one => handOver(cluster, one)))
+  },
+  /** Its proxy exits, and so does each that starts there. */
+  '!break-proxy'(cluster, host) {
+    cluster.broken.add(host)
+    for (const proxy of cluster.proxiesOf(host)) proxy.exit(1)
+  },
+  '!repair-proxy': (cluster, host) => void cluster.broken.delete(host),
+  /** Only this host's port is silent from now on. */
+  '!silence'(_, host) {
+    silentPorts.clear()
+    silentPorts.add(host.address)
+  },
+  '!repair-ports': () => silentPorts.clear(),
+  '!holds': () => {},
+  '!served': () => {},
+  '!takeovers': () => {},
+}
+
 class FloatingCluster extends StateCluster {
+  broken = new Set()
+  /** The hosts whose proxy has been stopped while they had the first address. */
+  interrupted = []
+  #proxies = new WeakSet()
+  #onStart = (process, { argv }) => {
+    const host = this.hosts.find(one => one.owns(process))
+    if (!argv.includes('777') || host === undefined) return
+    this.#proxies.add(process)
+    if (this.broken.has(host)) void delay(1).then(() => process.exit(1))
+    void process.ended.then(() => {
+      if (process.signals.length > 0 && this.holdersOf(ADDRESSES[0]).includes(host.name))
+        this.interrupted.push(host.name)
+    })
+  }
+
   constructor() {
     super()
     for (const { address } of this.hosts) lanHosts.add(address)
+    startListeners.add(this.#onStart)
   }
 
   holdersOf(address) {
     return answering(address).map(one => this.hosts.find(host => host.address === one)?.name)
   }
 
+  proxiesOf(host) {
+    return host.processes.filter(one => this.#proxies.has(one))
+  }
+
+  /** Whether its only holder can serve it, or no member can. */
+  isServed(address) {
+    const able = this.members.filter(host =>
+      host.isUp && !silentPorts.has(host.address) && !this.broken.has(host)
+      && this.proxiesOf(host).length > 0
+    )
+    const holders = this.holdersOf(address)
+    return holders.length === 1 && (able.length === 0 || able.some(({ name }) => name === holders[0]))
+  }
+
   async take(line) {
     const { host, words } = this.parse(line)
-    if (!['!hand-over', '!holds'].includes(words[0])) {
+    if (!(words[0] in ACTIONS)) {
       const outcome = await super.take(line)
       if (outcome !== null && words[0] === '!power-off') forgetAddresses(host.address)
       return outcome
     }
-    if (words[0] === '!hand-over') {
-      if (!host.isUp || host.id === '') return null
-      await host.prepareRestart()
-      this.clients.disconnect(host)
-      await kill(host)
-    }
+    if (await ACTIONS[words[0]](this, host, words.slice(1)) === null) return null
     return { host, words, code: 0, output: '', before: this.view }
   }
 
   async close() {
     await super.close()
+    startListeners.delete(this.#onStart)
+    silentPorts.clear()
+    takeovers.length = 0
     for (const { address } of this.hosts) forgetAddresses(address)
   }
 }
 
-/** "NODE: !holds ADDRESS [SECONDS]" expects that node, and "!holds ADDRESS SECONDS not" any other. */
+/**
+ * - "NODE: !holds ADDRESS [SECONDS]" expects that node, and "!holds ADDRESS SECONDS not" any other.
+ * - "!served ADDRESS SECONDS" expects a holder that can serve it, and that no holder's proxy was stopped.
+ * - "!takeovers [MAX]" expects no more than that many since the last such step.
+ */
 class HolderChecker {
   #cluster
 
@@ -55,13 +124,23 @@ class HolderChecker {
     this.#cluster = cluster
   }
 
-  async check({ host, words: [word, address, seconds = 0, not] }, note) {
+  async check({ host, words: [word, ...args] }, note) {
     const cluster = this.#cluster
+    const [address, seconds = 0, not] = args
     const violations = []
     if (word === '!holds') {
       const isMet = () =>
         cluster.holdersOf(address).length === 1 && cluster.holdersOf(address).includes(host.name) === !not
       if (!await cluster.eventually(isMet, 1000 * seconds)) violations.push(`wrong holder: ${address}`)
+    }
+    if (word === '!served') {
+      if (!await cluster.eventually(() => cluster.isServed(address), 1000 * seconds))
+        violations.push(`not served: ${address}`)
+      violations.push(...cluster.interrupted.splice(0).map(name => `proxy stopped on the holder: ${name}`))
+    }
+    if (word === '!takeovers') {
+      const { length } = takeovers.splice(0)
+      if (length > Number(args[0] ?? Infinity)) violations.push(`too many takeovers: ${length}`)
     }
     if (word === '!settle' && cluster.unsettled === null) {
       for (const { address: one } of await cluster.members[0].client.floatingAddresses()) {
@@ -69,9 +148,10 @@ class HolderChecker {
           const named = await Promise.all(
             cluster.members.map(async ({ client }) => (await client.floatingAddress(one)).node?.name),
           )
-          return cluster.holdersOf(one).length === 1 && named.every(name => name === cluster.holdersOf(one)[0])
+          return cluster.isServed(one) && named.every(name => name === cluster.holdersOf(one)[0])
         }
-        if (!await cluster.eventually(isKnown, PATIENCE_MS)) violations.push(`no holder that all nodes know: ${one}`)
+        if (!await cluster.eventually(isKnown, PATIENCE_MS))
+          violations.push(`no holder that can serve and that all nodes know: ${one}`)
       }
     }
     note(`holders: ${ADDRESSES.map(one => cluster.holdersOf(one).join('+') || '-').join(' ')}`)
@@ -92,15 +172,19 @@ function* steps(cluster, seed) {
     if (!hasAddresses && step.endsWith('!settle')) {
       hasAddresses = true
       for (const address of ADDRESSES) yield `node1: address create ${address}`
+      yield `node1: ${PROXY}`
     }
     if (!hasAddresses || step.endsWith('!settle') || pick(random, 4) > 0) continue
     const [one, wait] = [node(), `node1: !wait ${[0, 1, 5, 12][pick(random, 4)]}`]
+    const some = cluster.hosts.map(({ name }) => name).filter(name => name === one || pick(random, 2) === 0)
     yield* [
       [`${node()}: node update --availability ${['drain', 'active'][pick(random, 2)]} ${one}`],
-      [`${one}: !hand-over`, wait, `${one}: !start`],
+      [`${one}: !hand-over ${some.join(' ')}`, wait, ...some.map(name => `${name}: !start`)],
+      [`${one}: ${['!break-proxy', '!repair-proxy'][pick(random, 2)]}`],
+      [`${one}: ${['!silence', '!repair-ports'][pick(random, 2)]}`],
       [`${one}: !kill`, wait, `${one}: !start`],
       [wait],
-    ][pick(random, 4)]
+    ][pick(random, 6)]
   }
 }
 
@@ -113,7 +197,55 @@ const ON_NODE2 = `
   node1: address update --constraint-rm node.hostname==node2 ${A}
   node2: !holds ${A}`
 
+/** Each set of these nodes restarts at once, and stays away for longer than a lease. */
+const restartsOf = names =>
+  names.reduce((sets, name) => [...sets, [name], ...sets.map(set => [...set, name])], []).map(set => `
+    ${set[0]}: !hand-over ${set.join(' ')}
+    node1: !wait 6
+    node2: !holds ${A}
+    ${set.map(name => `${name}: !start`).join('\n')}
+    node1: !wait 2`).join('')
+
 const HISTORIES = {
+  'the holder keeps the address during planned restarts of any set of nodes, also while one is down': `
+    node1: !takeovers
+    ${restartsOf(['node1', 'node2', 'node3'])}
+    node3: !power-off
+    ${restartsOf(['node1', 'node2'])}
+    node1: !takeovers 0`,
+  'the holder keeps the address while disks are slow, also in a restart of the others': `
+    node1: !takeovers
+    node1: !slow-disk 2
+    node2: !slow-disk 2
+    node3: !slow-disk 2
+    node1: !hand-over node3
+    node1: !wait 6
+    node1: !start
+    node3: !start
+    node1: !wait 6
+    node1: !takeovers 0`,
+  'the address leaves a failed proxy and a silent port, and a proxy before its update': `
+    node1: !takeovers
+    node1: ${PROXY}
+    node1: !wait 10
+    node1: !takeovers 0
+    node1: service update -d --force proxy
+    node1: !wait 25
+    node1: !served ${A} 0
+    node1: address update --constraint-add node.hostname==node2 ${A}
+    node1: address update --constraint-rm node.hostname==node2 ${A}
+    node2: !break-proxy
+    node2: !holds ${A} 1 not
+    node1: !silence
+    node3: !holds ${A} 4
+    node3: !silence
+    node1: !holds ${A} 6`,
+  'an address that needs no majority is served by the last node': `
+    node1: address update --on-partition continue ${A}
+    node1: !wait 2
+    node3: !stop
+    node2: !power-off
+    node1: !holds ${A} 6`,
   'the majority takes the address from a holder that is cut off, and keeps it': `
     node2: !isolate
     node2: !holds ${A} 6 not
@@ -133,16 +265,18 @@ const HISTORIES = {
     node2: !holds ${A}
     node2: !power-off
     node2: !holds ${A} 6 not`,
-  'the address stays while all nodes restart at once': `
-    node2: !hand-over
+  'the address stays while all nodes restart, one after the other': `
+    node1: !takeovers
     node1: !hand-over
     node3: !hand-over
+    node2: !hand-over
     node1: !wait 10
     node2: !start
     node1: !start
     node3: !start
-    node1: !wait 90
-    node2: !holds ${A}`,
+    node1: !wait 75
+    node2: !holds ${A}
+    node1: !takeovers 0`,
   'the address moves if a planned restart does not end': `
     node2: !hand-over
     node2: !holds ${A} 75 not`,

@@ -13,6 +13,9 @@ const lifetimes = new Map<string, Map<string, number>>()
 /** Each time that a host has added an address that another one still had. */
 export const overlaps: (readonly [address: string, ...hosts: string[]])[] = []
 
+/** Each time that a host has got an address that it did not have, or whose lifetime had ended. */
+export const takeovers: string[] = []
+
 const hostOf = (rt: Rtnetlink): string => (rt as Rtnetlink & { address: string }).address
 
 /** The addresses of the hosts that reply to ARP requests for it. */
@@ -35,6 +38,7 @@ extendReplacements({
       })),
     putLeasedAddress(rt, _, address, seconds) {
       if (isSilenced(hostOf(rt))) return
+      if (performance.now() >= (lifetimes.get(address)?.get(hostOf(rt)) ?? 0)) takeovers.push(address)
       lifetimes.set(address, (lifetimes.get(address) ?? new Map()).set(hostOf(rt), performance.now() + 1000 * seconds))
       if (answering(address).length > 1) overlaps.push([address, ...answering(address)])
     },

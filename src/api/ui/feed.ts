@@ -123,7 +123,8 @@ export class Feed {
         // No row changes when one moves.
         status.cluster === null ? [] : orNone(client.floatingAddresses()),
       ])
-      const floating = new Map(addresses.map(({ address, node }) => [address, { node: node?.name ?? '' }]))
+      const floating = new Map(addresses.map(({ address, node, problems = [] }) =>
+        [address, { node: node?.name ?? '', ...problems.length > 0 && { problems } }]))
       const about = aboutOf(status, { ...this.#about, mayChange, apart: apart(peers) })
       this.#publish(signal, { ...layout, ...this.#health(status, about, signal), floating,
         about: new Map([[SELF, about]]) })

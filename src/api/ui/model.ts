@@ -32,7 +32,7 @@ export type NodeItem = Readonly<{
 }>
 
 /** The key is the address. `node` holds it; '' if none does. */
-export type FloatingItem = Readonly<{ node: string }>
+export type FloatingItem = Readonly<{ node: string; problems?: readonly string[] }>
 
 export type NetworkItem = Readonly<{
   subnet: string

@@ -75,6 +75,10 @@ export const FEATURES = {
   stdinAndUnset: 8,
   /** A node lists the connections to its tasks for the new holder of a floating address. */
   movedConnections: 8,
+  /** The messages with which nodes compare their fitness for a floating address, and pledge grants. */
+  floatingFitness: 8,
+  /** Floating addresses whose holder needs no majority. */
+  floatingWithoutMajority: 8,
 } as const
 export type Feature = keyof typeof FEATURES
 

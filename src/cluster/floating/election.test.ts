@@ -14,6 +14,9 @@ const SEEDS = Number(process.env['ELECTION_SEEDS'] ?? 150)
 /** A host, whose kernel and disk outlast its daemon. */
 class Host {
   standing = 'active'
+  penalty = 0
+  /** It exchanges only the messages of feature level 7. */
+  isOld = false
   election = null
   saved = []
   counters = makeFloatingCounters()
@@ -52,7 +55,9 @@ class Host {
       save: grants => !this.isDiskFull && Boolean(this.saved = grants),
       addresses: () => world.addresses,
       peers: () => others().map(({ name }) => name),
-      hasMajorityRule: () => world.hasMajorityRule,
+      isCurrent: name => !this.isOld && !world.hosts.find(host => host.name === name).isOld,
+      hasMajorityRule: address => world.hasMajorityRule && !world.continuing.includes(address),
+      fitness: () => ({ penalty: this.penalty, offer: this.penalty, impediments: this.penalty > 0 ? ['task'] : [] }),
       standing: address => world.addresses.includes(address) ? this.standing : 'unable',
       rivals: () =>
         others().filter(host => host.election !== null && host.standing === 'active').map(({ name }) => name),
@@ -64,7 +69,7 @@ class Host {
       },
       remove: address => (this.kernel.delete(address), true),
       announce: () => this.events.push('announced'),
-      setClosed: (_, isClosed) => this.events.push(isClosed ? 'closed' : 'opened'),
+      setClosed: (_, isClosed, onApplied) => (this.events.push(isClosed ? 'closed' : 'opened'), onApplied?.()),
       onChange: (_, reason) => this.events.push(reason ?? 'taken'),
     })
     for (const [address, endMs] of this.kernel) {
@@ -84,6 +89,18 @@ class Host {
     for (const work of backlog) work()
   }
 
+  impair(penalty) {
+    this.penalty = penalty
+    this.set(this.standing)
+  }
+
+  /** The start of a planned restart. @returns whether its addresses and those of the others are safe */
+  prepareRestart(seconds = 60) {
+    const { election } = this
+    election.extend(seconds)
+    return this.world.clock.runUntil(() => election.isExtended && election.isPledged, 6000)
+  }
+
   set(standing) {
     this.standing = standing
     this.run(() => this.election?.step())
@@ -93,6 +110,8 @@ class Host {
 class World {
   clock = new FakeClock(1000)
   overlaps = []
+  /** The addresses that need no majority. */
+  continuing = []
   cuts = new Set()
   hosts = []
   messages = 0
@@ -290,6 +309,162 @@ test('of two nodes, each holds the address in a partition, and then the later on
   t.true(other.events.includes('announced'))
 })
 
+const losses = host => host.events.filter(event => !['announced', 'taken'].includes(event))
+const othersOf = holder => holder.world.hosts.filter(host => host !== holder)
+
+test('an unfit holder hands the address to the fittest node within a second, and it stays there', t => {
+  for (let best = 0; best < 4; best++) {
+    const world = new World(5)
+    const { holder } = world
+    const others = othersOf(holder)
+    for (const host of others) host.impair(host === others[best] ? 1 : 2)
+    world.clock.advance(2000)
+    holder.impair(3)
+    t.true(world.untilMovedFrom(holder) < 1000)
+    holder.impair(1)
+    t.deepEqual([world.untilMovedFrom(others[best]), world.holders()], [Infinity, [others[best].name]])
+  }
+})
+
+test('after the death of the holder the fittest node takes over, as fast as if it were fully fit', t => {
+  const world = new World(3)
+  const { holder } = world
+  const [worse, better] = othersOf(holder)
+  for (const [host, penalty] of [[worse, 2], [better, 1], [holder, 1]]) host.penalty = penalty
+  world.clock.advance(3000)
+  holder.kill()
+  t.true(world.untilMovedFrom(holder) < 4700)
+  t.deepEqual(world.holders(), [better.name])
+})
+
+test('nodes that fail together leave the address where it is, and all know why it is not served', t => {
+  const world = new World(3)
+  const { holder } = world
+  for (const host of [holder, ...othersOf(holder)]) host.impair(1)
+  t.is(world.untilMovedFrom(holder), Infinity)
+  t.deepEqual(world.hosts.map(({ election }) => election.impedimentsOf(ADDRESS)), [['task'], ['task'], ['task']])
+})
+
+test('an unfit holder keeps the address if the better node has just died, or could get no majority', t => {
+  const interrupts = [([better]) => better.kill(),
+    ([, ...rest]) => rest.forEach(host => (host.prepareRestart(), host.kill()))]
+  for (const interrupt of interrupts) {
+    const world = new World(5)
+    const { holder } = world
+    for (const host of othersOf(holder).slice(1)) host.impair(1)
+    world.clock.advance(2000)
+    interrupt(othersOf(holder))
+    holder.impair(1)
+    world.clock.advance(20_000)
+    t.deepEqual([world.holders(), losses(holder).includes('it was handed over')], [[holder.name], false])
+  }
+})
+
+test('an older node, which makes no offer, succeeds a drained holder but no unfit one', t => {
+  const world = new World(3)
+  const { holder } = world
+  for (const host of othersOf(holder)) host.isOld = true
+  world.clock.advance(2000)
+  holder.impair(1)
+  t.is(world.untilMovedFrom(holder), Infinity)
+  holder.impair(0)
+  holder.set('drained')
+  t.true(world.untilMovedFrom(holder) < 1000)
+})
+
+for (const [size, down] of [[3, 0], [3, 1], [5, 0], [5, 2]]) {
+  test(`the holder keeps the address while any of ${size} nodes restart in any order, with ${down} down`, t => {
+    for (let seed = 1; seed <= 40; seed++) {
+      const random = makeRandom(seed)
+      const world = new World(size)
+      const { holder } = world
+      for (const host of othersOf(holder).slice(0, down)) host.kill()
+      const shuffled = hosts =>
+        hosts.map(host => [pick(random, 99), host]).sort(([a], [b]) => a - b).map(([, host]) => host)
+      const restarting = world.hosts.filter(({ election }) => election !== null && pick(random, 4) > 0)
+      const wait = () => world.clock.advance(pick(random, [1, 300, 5000][pick(random, 3)]))
+      if (seed % 2 === 0) { for (const { election } of restarting) election.extend(60) }
+      for (const host of shuffled(restarting)) {
+        t.true(host.prepareRestart(), `seed ${seed}`)
+        host.kill()
+        wait()
+      }
+      world.clock.advance(8000)
+      for (const host of shuffled(restarting)) {
+        host.start()
+        wait()
+      }
+      world.clock.advance(90_000)
+      t.deepEqual([world.holders(), losses(holder), world.overlaps], [[holder.name], [], []], `seed ${seed}`)
+    }
+  })
+}
+
+test('a pledge binds the next daemon of its node, because the holder counts it without hearing from it', t => {
+  const world = new World(3)
+  const { holder } = world
+  const [pledger] = othersOf(holder)
+  pledger.prepareRestart()
+  pledger.kill()
+  world.isolate(holder)
+  pledger.start()
+  world.clock.advance(55_000)
+  t.deepEqual([world.holders(), losses(holder)], [[holder.name], []])
+  t.true(world.untilMovedFrom(holder) < 20_000)
+  t.deepEqual(world.overlaps, [])
+})
+
+test('a pledge ends when its node is back, so the next failover is as fast as ever', t => {
+  const world = new World(3)
+  const { holder } = world
+  const [pledger] = othersOf(holder)
+  pledger.prepareRestart()
+  pledger.kill()
+  pledger.start()
+  world.clock.advance(100)
+  t.deepEqual(pledger.saved, [])
+  holder.kill()
+  t.true(world.untilMovedFrom(holder) < 4700)
+})
+
+test('a node that has missed the return of its pledge asks the former holder for it', t => {
+  const world = new World(3)
+  const { holder } = world
+  const [pledger] = othersOf(holder)
+  pledger.prepareRestart()
+  pledger.kill()
+  holder.set('leaving')
+  world.untilMovedFrom(holder)
+  const next = world.holder
+  pledger.start()
+  world.clock.advance(2000)
+  holder.kill()
+  world.clock.advance(20_000)
+  t.deepEqual([world.holders(), losses(next)], [[next.name], []])
+})
+
+test('the holder keeps the address while slow disks delay the long grants', t => {
+  const world = new World(3)
+  const { holder } = world
+  for (const host of world.hosts) host.isDiskFull = true
+  for (const { election } of world.hosts) election.extend(60)
+  world.clock.advance(10_000)
+  t.deepEqual([losses(holder), holder.election.isExtended], [[], false])
+  t.true(holder.kernel.get(ADDRESS) <= world.clock.nowMs() + 3000)
+})
+
+test('only an address without a majority rule is served by the last node, and its holders resolve a partition', t => {
+  const [usual, continuing] = [ADDRESS, '192.0.2.11']
+  const world = new World(3, { addresses: [usual, continuing] })
+  world.continuing = [continuing]
+  for (const host of world.hosts) world.isolate(host)
+  world.clock.advance(10_000)
+  t.deepEqual([world.holders(usual).length, world.holders(continuing).length], [0, 3])
+  world.cuts.clear()
+  world.clock.advance(10_000)
+  t.deepEqual([world.holders(usual).length, world.holders(continuing).length], [1, 1])
+})
+
 test('many addresses spread over the nodes, and share their messages', t => {
   const addresses = Array.from({ length: 256 }, (_, n) => `fd00::${n + 1}`)
   const world = new World(3, { addresses })
@@ -308,6 +483,7 @@ test('under random faults no two nodes have an address, and afterwards one has',
     const random = makeRandom(seed)
     const oneOf = choices => choices[pick(random, choices.length)]
     const world = new World(oneOf([3, 3, 4, 5]), { addresses: [ADDRESS, 'fd00::1'] })
+    if (seed % 4 === 0) world.hosts[0].isOld = true
     const restart = host => (host.kill(), host.start())
     const moves = [
       host => host.kill(),
@@ -321,6 +497,8 @@ test('under random faults no two nodes have an address, and afterwards one has',
       () => world.cuts.clear(),
       () => world.cuts.clear(),
       host => host.set(oneOf(['active', 'active', 'drained', 'leaving', 'starting', 'unable'])),
+      host => host.impair(oneOf([0, 0, 1, 2])),
+      host => host.backlog ?? (host.election?.extend(20), world.clock.advance(500), host.kill()),
       host => (host.isDiskFull = pick(random, 3) === 0),
       host => {
         host.run(() => host.election?.extend(oneOf([5, 20])))

@@ -1,16 +1,35 @@
 // Which node holds each floating address, after PaxosLease (Trencseni, Gazso and Reinhardt).
 //
-// A node asks all nodes for a lease, and counts it from the moment when it asked. With the grants of a majority it adds
-// the address to its interface, with a lifetime that ends before the lease does. So the kernel removes the address in
-// time whatever happens to the daemon, and no clocks need to agree. Without a majority rule, it is enough that no node
-// refuses.
+// Safety: at most one host has an address in its kernel. Each node grants an address to one node at a time (grants.ts), and
+// a holder needs the grants of a majority, so two leases cannot overlap. The holder counts its lease from the moment when
+// it sent the request, which is before any grant started, so no clocks need to agree and a late reply only shortens the
+// lease. It gives the address a lifetime that ends within the lease (timings.ts), so the kernel removes the address in time
+// whatever happens to the daemon. It returns a lease only after the kernel has removed the address.
+//
+// A request replaces the sender's last grant. So it always covers the lifetime that the address has, and a pledge that the
+// holder still counts, and a request that was overtaken is ignored.
+//
+// A daemon forgets its usual grants when it stops. For one lease after its start it therefore only renews, and a renewal
+// counts only for a holder whose lease is still running: no other node can have had a majority meanwhile. A longer grant
+// counts in full only once it is on disk. There are two uses for it. A holder that restarts as planned asks all nodes for
+// one, and any other node that restarts leaves one with the holder (pledges.ts).
+//
+// Liveness: the holder is a node that can serve the address, if there is one. Fitness (fitness.ts) never affects safety. It
+// decides only when a holder returns its lease, and in which order the others then ask. No node takes an address from a
+// holder, so an address does not move back by itself.
+//
+// Without a majority rule, it is enough that no node refuses. Each side of a partition then has a holder, and when the
+// sides meet, the later one keeps the address.
 import { type Alarm, makeAlarm } from '../../base/alarm.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { FloatingCounters } from './counters.ts'
+import type { Fitness, ImpedimentKind } from './fitness.ts'
 import { Grants, type LongGrant, type SavedGrants } from './grants.ts'
-import { type Claim, decodeFloating, encodeFloating, ENTRIES_MAX, type LeaseReply,
-  type LeaseRequest } from './message.ts'
-import { outcomeOf, type Round } from './round.ts'
+import { type AddressList, batchesOf, type Claim, type ClaimResult, decodeFloating, encodeFloating, ENTRIES_MAX,
+  type FloatingMessage, type LeaseReply, type LeaseRequest } from './message.ts'
+import { Pledges } from './pledges.ts'
+import { leaseEndOf, type Round } from './round.ts'
+import { Successors, withDrain } from './successors.ts'
 import { goneAfterMs, leaseMs, lifetimeWithin } from './timings.ts'
 import { precedes, turnDelayMs } from './turns.ts'
 
@@ -18,7 +37,7 @@ import { precedes, turnDelayMs } from './turns.ts'
  * What this node can do with an address:
  * - `active`: take it and keep it
  * - `starting`: only keep it, because its ports are not ready
- * - `drained`: keep or take it only while no other node can
+ * - `drained`: as `active`, but any other node that is as fit comes first
  * - `leaving`: hand it over
  * - `unable`: remove it at once
  */
@@ -35,8 +54,11 @@ export type ElectionHost = Readonly<{
   addresses(): Iterable<string>
   /** The IDs of all other nodes, including those that are down. */
   peers(): readonly string[]
-  hasMajorityRule(): boolean
+  /** Whether the node reads the messages of feature level 8. */
+  isCurrent(node: string): boolean
+  hasMajorityRule(address: string): boolean
   standing(address: string): Standing
+  fitness(address: string): Fitness
   /** The other nodes that seem able to take the address. */
   rivals(address: string): readonly string[]
   send(to: string, bytes: Uint8Array): void
@@ -45,15 +67,23 @@ export type ElectionHost = Readonly<{
   remove(address: string): boolean
   announce(address: string): void
   /** While it is closed, the address accepts no new connections. */
-  setClosed(address: string, isClosed: boolean): void
+  setClosed(address: string, isClosed: boolean, onApplied?: () => void): void
   /** @param reason null: this node has taken the address */
   onChange(address: string, reason: string | null): void
+  /** Another node has these addresses of its own on the LANs of floating addresses. */
+  onLan(node: string, addresses: readonly string[]): void
 }>
 
 /** Between two requests of a node that lacks grants. */
 const RETRY_MS = 200
+/** The time of a request that no grant makes unnecessary. */
+const AT_ONCE = -Infinity
 /** Requests in progress finish in this time. A client repeats its SYN after a second, and then reaches the new holder. */
 const CLOSING_MS = 500
+/** A busy host may take this long to close an address. Only a planned handover waits for that. */
+const APPLY_MS = 1000
+/** A restarting holder that has been silent for this long has its long lease, or has stopped. */
+const STOPPED_MS = 1000
 /** Announcements can be lost: they follow the first renewals, and then every sixtieth. */
 const ANNOUNCEMENTS = { first: 4, every: 60 } as const
 
@@ -64,13 +94,19 @@ type Hold = {
   expiresMs: number
   leaseEndMs: number
   renewals: number
-  closedMs: number | null
-  /** When a node that could take over has last replied. */
-  successorMs: number
+  closing: { readonly sinceMs: number; endMs: number } | null
+  readonly successors: Successors
+  readonly pledges: Pledges
 }
 /** An address that this node holds or asks for. */
 type Attempt = { readonly beganMs: number; readonly rounds: Map<number, Round>; askMs: number; hold: Hold | null }
-type Holder = Readonly<{ node: string; round: number; untilMs: number }>
+type Holder = Pick<Claim, 'bestOffer' | 'impediments'> & {
+  readonly node: string
+  readonly round: number
+  readonly untilMs: number
+  /** From this time on, it does not need this node's daemon during a planned restart. */
+  releasesMs?: number
+}
 
 export class Election {
   readonly #host: ElectionHost
@@ -85,7 +121,10 @@ export class Election {
   /** Between two renewals. It is also the time for which a request waits for replies. */
   readonly #renewMs: number
   #seconds: number
+  /** Above 0 once this node is about to restart. */
+  #restartSeconds = 0
   #round = 0
+  #noticeMs = -Infinity
   #isStopped = false
 
   constructor(host: ElectionHost) {
@@ -100,6 +139,23 @@ export class Election {
   get isExtended(): boolean {
     const enoughMs = this.#host.clock.nowMs() + this.#seconds * 1000 / 2
     return [...this.#attempts.values()].every(({ hold }) => hold === null || hold.expiresMs >= enoughMs)
+  }
+
+  /** Whether each other holder has this node's pledge, or cannot use one. */
+  get isPledged(): boolean {
+    return [...this.#holders.keys()].every(address => !this.#owesPledge(address))
+  }
+
+  /** Whether this node holds the address or asks for it. */
+  wants(address: string): boolean {
+    return this.#attempts.has(address)
+  }
+
+  /** Why the holder cannot fully serve the address, as it has last reported. */
+  impedimentsOf(address: string): readonly ImpedimentKind[] {
+    const node = this.holderOf(address)
+    if (node === this.#host.self) return this.#host.fitness(address).impediments
+    return node === null ? [] : this.#holders.get(address)!.impediments ?? []
   }
 
   /** The ID of the node that holds the address, as far as this one knows. */
@@ -121,12 +177,14 @@ export class Election {
     const hold = seconds > 0 && this.#host.put(address, seconds)
       ? { ...this.#newHold(nowMs + goneAfterMs(seconds)), expiresMs: nowMs + seconds * 1000 } : null
     if (hold !== null || this.#host.remove(address)) this.#begin(address, nowMs).hold = hold
+    else this.#holders.set(address, { node: this.#host.self, round: 0, untilMs: nowMs + goneAfterMs(seconds + 1) })
   }
 
-  /** Asks for this lifetime from now on, and takes no further address. */
+  /** Before a planned restart: asks for this lifetime, pledges it to the other holders, and takes no further address. */
   extend(seconds: number): void {
-    this.#seconds = Math.max(this.#seconds, Math.ceil(seconds))
-    for (const attempt of this.#attempts.values()) attempt.askMs = -Infinity
+    this.#restartSeconds = this.#seconds = Math.max(this.#seconds, Math.ceil(seconds))
+    this.#noticeMs = -Infinity
+    for (const attempt of this.#attempts.values()) attempt.askMs = AT_ONCE
     this.step()
   }
 
@@ -144,7 +202,9 @@ export class Election {
     if (message === null) return void (counters.malformed += 1)
     if (message.from !== from || from === self) return void (counters.wrongSender += 1)
     if (message.kind === 'request') this.#reply(message)
-    else this.#count(message)
+    else if (message.kind === 'reply') this.#count(message)
+    else if (message.kind === 'notice') this.#heed(message)
+    else return this.#host.onLan(from, message.addresses)
     this.#alarm.set(0, () => this.step())
   }
 
@@ -158,7 +218,7 @@ export class Election {
       if (!addresses.has(address) && clock.nowMs() >= untilMs) this.#holders.delete(address)
     }
     let nextMs = Math.min(...[...addresses].map(address => this.#decide(address, clock.nowMs())))
-    nextMs = Math.min(nextMs, this.#ask())
+    nextMs = Math.min(nextMs, this.#ask(), this.#notify(addresses))
     if (nextMs < Infinity) this.#alarm.set(nextMs - clock.nowMs(), () => this.step())
     else this.#alarm.clear()
   }
@@ -167,13 +227,13 @@ export class Election {
   #decide(address: string, nowMs: number): number {
     const attempt = this.#attempts.get(address)
     const standing = this.#host.standing(address)
-    const mayTake = (standing === 'active' || standing === 'drained') && this.#seconds === this.#host.seconds
+    const mayTake = (standing === 'active' || standing === 'drained') && this.#restartSeconds === 0
     if (attempt === undefined)
       return mayTake ? this.#awaitTurn(address, standing, nowMs) : this.#standBy(address, nowMs)
     this.#tally(address, attempt)
     const { beganMs, hold } = attempt
     if (this.#attempts.get(address) !== attempt) return nowMs
-    if (hold !== null) return this.#keep(address, hold, standing, nowMs)
+    if (hold !== null) return this.#keep(address, attempt, standing, nowMs)
     if (mayTake && nowMs < beganMs + this.#renewMs) return beganMs + this.#renewMs
     this.#giveUp(address, '')
     return nowMs
@@ -193,15 +253,19 @@ export class Election {
       this.#turns.delete(address)
       return freeMs
     }
-    // The last holder has just died or handed the address over.
+    // The last holder has just died or handed the address over. It knew which offer is the best.
+    const isLessFit = this.#offer(address, standing) > (holder?.bestOffer ?? 0)
     const turnMs = this.#turns.get(address) ?? nowMs
-        + turnDelayMs(self, address, this.#host.rivals(address).filter(node => node !== holder?.node),
-          standing === 'drained')
+        + turnDelayMs(self, address, this.#host.rivals(address).filter(node => node !== holder?.node), isLessFit)
     this.#turns.set(address, turnMs)
     if (nowMs < turnMs) return turnMs
     this.#turns.delete(address)
     this.#begin(address, nowMs)
     return nowMs + this.#renewMs
+  }
+
+  #offer(address: string, standing: Standing): number {
+    return withDrain(this.#host.fitness(address).offer, standing === 'drained')
   }
 
   #begin(address: string, nowMs: number): Attempt {
@@ -210,14 +274,19 @@ export class Election {
     return attempt
   }
 
-  #keep(address: string, hold: Hold, standing: Standing, nowMs: number): number {
-    const hasSuccessor = nowMs - hold.successorMs < 2 * this.#renewMs
-    const isClosing = standing === 'leaving' || (standing === 'drained' && hasSuccessor)
-    if (isClosing !== (hold.closedMs !== null)) {
-      hold.closedMs = isClosing ? nowMs : null
-      this.#host.setClosed(address, isClosing)
+  #keep(address: string, attempt: Attempt, standing: Standing, nowMs: number): number {
+    const hold = attempt.hold!
+    const { isPlanned = false, penalty } = this.#host.fitness(address)
+    const own = { penalty, isDrained: standing === 'drained', voters: this.#voters(address) }
+    const mustGo = (sinceMs?: number): boolean =>
+      standing === 'leaving' || hold.successors.hasBetter(nowMs, own, sinceMs)
+    if (mustGo() !== (hold.closing !== null)) {
+      const endMs = nowMs + CLOSING_MS + (isPlanned || standing !== 'active' ? APPLY_MS : 0)
+      this.#setClosing(address, hold, hold.closing === null ? { sinceMs: nowMs, endMs } : null)
+      // The successor may have failed too since its last reply, so it must confirm its offer.
+      if (hold.closing !== null && standing !== 'leaving') attempt.askMs = AT_ONCE
     }
-    const handOverMs = (hold.closedMs ?? Infinity) + CLOSING_MS
+    const handOverMs = hold.closing !== null && mustGo(hold.closing.sinceMs) ? hold.closing.endMs : Infinity
     if (standing === 'unable')
       this.#giveUp(address, 'this node cannot hold it')
     else if (nowMs >= handOverMs) this.#giveUp(address, 'it was handed over')
@@ -229,9 +298,19 @@ export class Election {
     return nowMs
   }
 
+  #setClosing(address: string, hold: Hold, closing: Hold['closing']): void {
+    hold.closing = closing
+    this.#host.setClosed(address, closing !== null, () => {
+      if (closing === null || this.#isStopped) return
+      closing.endMs = Math.min(closing.endMs, this.#host.clock.nowMs() + CLOSING_MS)
+      this.#alarm.set(0, () => this.step())
+    })
+  }
+
   /** Returns the lease, and lets the other nodes ask first. */
   #giveUp(address: string, reason: string): void {
-    if (this.#remove(address, reason)) this.#claims.push({ address, seconds: 0, heldSinceMs: 0 })
+    const bestOffer = this.#attempts.get(address)!.hold?.successors.bestOffer(this.#host.clock.nowMs()) ?? 0
+    if (this.#remove(address, reason)) this.#claims.push({ address, seconds: 0, heldSinceMs: 0, bestOffer })
     this.#turns.set(address, this.#host.clock.nowMs() + 2 * this.#renewMs)
   }
 
@@ -241,7 +320,7 @@ export class Election {
     this.#attempts.delete(address)
     if (hold === null) return true
     const isGone = this.#host.remove(address)
-    if (hold.closedMs !== null) this.#host.setClosed(address, false)
+    if (hold.closing !== null) this.#host.setClosed(address, false)
     this.#host.onChange(address, reason)
     if (!isGone) this.#holders.set(address, { node: this.#host.self, round: 0, untilMs: hold.leaseEndMs })
     return isGone
@@ -257,7 +336,8 @@ export class Election {
     for (const [address, { hold }] of due) {
       // A request replaces the last one, so it must cover the lifetime that the address has.
       const seconds = Math.max(this.#seconds, Math.ceil(((hold?.expiresMs ?? nowMs) - nowMs) / 1000))
-      this.#claims.push({ address, seconds, heldSinceMs: hold?.sinceMs ?? 0 })
+      this.#claims.push({ address, seconds, heldSinceMs: hold?.sinceMs ?? 0,
+        bestOffer: hold?.successors.bestOffer(nowMs) ?? 0, impediments: this.#host.fitness(address).impediments })
     }
     for (const [, attempt] of due) attempt.askMs = nowMs + RETRY_MS
     this.#flush()
@@ -271,47 +351,117 @@ export class Election {
       const claims = this.#claims.splice(0, ENTRIES_MAX)
       const round = this.#round = Math.max(this.#round + 1, Math.floor(clock.wallMs()))
       const sentMs = clock.nowMs()
-      const bytes = encodeFloating({ kind: 'request', from: self, round, claims })
-      for (const peer of this.#host.peers()) this.#host.send(peer, bytes)
-      const voters = this.#voters()
-      const verdicts = this.#grants.request(sentMs, self, round, claims, voters > 0)
+      for (const peer of this.#host.peers()) {
+        this.#send(peer, { kind: 'request', from: self, round,
+          claims: claims.map(claim => this.#claimFor(peer, claim)) })
+      }
+      const votes = this.#grants.request(sentMs, self, round, claims, address => this.#host.hasMajorityRule(address))
       for (const [n, { address, seconds }] of claims.entries()) {
         if (seconds === 0) continue
-        this.#attempts.get(address)?.rounds.set(round, { sentMs, seconds, voters,
-          verdicts: new Map([[self, verdicts[n]!]]) })
+        this.#attempts.get(address)?.rounds.set(round, { sentMs, seconds, voters: this.#voters(address),
+          votes: new Map([[self, votes[n]!]]) })
       }
     }
   }
 
-  #voters(): number {
-    return this.#host.hasMajorityRule() ? this.#host.peers().length + 1 : 0
+  #claimFor(peer: string, claim: Claim): Claim {
+    const pledge = this.#attempts.get(claim.address)?.hold?.pledges.of(peer, this.#host.clock.nowMs())
+    if (pledge === undefined) return claim
+    return { ...claim, seconds: Math.max(claim.seconds, pledge.seconds), isPledged: pledge.isGranted }
   }
 
-  #reply({ claims: all, from, round }: LeaseRequest): void {
+  #send(to: string, message: FloatingMessage, isCurrent = this.#host.isCurrent(to)): void {
+    this.#host.send(to, encodeFloating(isCurrent ? { ...message, restartSeconds: this.#restartSeconds } : message))
+  }
+
+  #voters(address: string): number {
+    return this.#host.hasMajorityRule(address) ? this.#host.peers().length + 1 : 0
+  }
+
+  #owesPledge(address: string): boolean {
+    const { clock, self } = this.#host
+    const { node = self, releasesMs = Infinity, untilMs = 0 } = this.#holders.get(address) ?? {}
+    return this.#restartSeconds > 0 && node !== self && clock.nowMs() < Math.min(untilMs, releasesMs)
+      && this.#host.isCurrent(node) && this.#host.hasMajorityRule(address)
+  }
+
+  /**
+   * Asks other nodes for a request: a holder that is owed a pledge, and a node whose saved grant may be obsolete because
+   * it has returned the lease while this daemon was away.
+   * @returns when the next notice is due
+   */
+  #notify(addresses: ReadonlySet<string>): number {
+    const { clock, self } = this.#host
+    const nowMs = clock.nowMs()
+    const due = [...addresses].flatMap(address => {
+      if (this.#owesPledge(address)) return { address, node: this.#holders.get(address)!.node }
+      const { isInherited = false, node = self, untilMs = 0 } = this.#grants.of(address) ?? {}
+      return isInherited && node !== self && nowMs < untilMs && this.#host.isCurrent(node) ? { address, node } : []
+    })
+    if (due.length === 0) return Infinity
+    if (nowMs < this.#noticeMs) return this.#noticeMs
+    for (const [node, all] of Map.groupBy(due, one => one.node)) {
+      for (const batch of batchesOf(all.map(({ address }) => address)))
+        this.#send(node, { kind: 'notice', from: self, round: 0, addresses: batch })
+    }
+    this.#noticeMs = nowMs + (this.#restartSeconds > 0 ? RETRY_MS : this.#renewMs)
+    return this.#noticeMs
+  }
+
+  #heed({ addresses, from, restartSeconds = 0 }: AddressList): void {
+    const nowMs = this.#host.clock.nowMs()
+    for (const address of addresses) {
+      const attempt = this.#attempts.get(address)
+      if (attempt === undefined) {
+        if (this.holderOf(address) !== this.#host.self) this.#claims.push({ address, seconds: 0, heldSinceMs: 0 })
+        continue
+      }
+      attempt.askMs = AT_ONCE
+      if (restartSeconds > 0) attempt.hold?.pledges.want(from, restartSeconds, this.#round + 1, nowMs)
+    }
+    this.#flush()
+  }
+
+  #reply({ claims: all, from, restartSeconds, round }: LeaseRequest): void {
     const { clock, self } = this.#host
     const claims = all.filter(({ address }) => !this.#grants.isOutdated(from, round, address))
     for (const claim of claims) this.#note(from, round, claim)
     this.#flush()
-    const voters = this.#voters()
-    const verdicts = this.#grants.request(clock.nowMs(), from, round, claims, voters > 0)
-    const canHold = (address: string): boolean =>
-      clock.nowMs() >= this.#grants.informedMs && this.#host.standing(address) === 'active'
-    const results = claims.flatMap(({ address, seconds }, n) =>
-      seconds === 0 ? [] : { address, verdict: verdicts[n]!, canHold: canHold(address) }
-    )
-    for (const { address } of results) {
-      const isTaken = this.#attempts.has(address) && this.#grants.of(address)?.node === from
-      if (isTaken && voters === 0) this.#giveUp(address, 'another node has taken it meanwhile')
+    const nowMs = clock.nowMs()
+    const votes = this.#grants.request(nowMs, from, round, claims, address => this.#host.hasMajorityRule(address))
+    const isCurrent = restartSeconds !== undefined
+    const results = claims.flatMap(({ address, isPledged = false, seconds }, n): ClaimResult[] => {
+      const holder = this.#holders.get(address)
+      if (holder?.node === from && holder.round === round) {
+        // A holder that restarts too repeats its requests until its lease is extended.
+        if (isPledged) holder.releasesMs = nowMs
+        else if (isCurrent && restartSeconds > 0) holder.releasesMs = nowMs + STOPPED_MS
+      }
+      return seconds === 0 ? [] : [{ address, ...votes[n]!, ...this.#candidacy(address, isCurrent) }]
+    })
+    for (const [voters, group] of Map.groupBy(results, ({ address }) => this.#voters(address))) {
+      for (const { address } of voters === 0 ? group : []) {
+        const isTaken = this.#attempts.has(address) && this.#grants.of(address)?.node === from
+        if (isTaken) this.#giveUp(address, 'another node has taken it meanwhile')
+      }
+      this.#send(from, { kind: 'reply', from: self, round, voters, results: group }, isCurrent)
     }
-    if (results.length > 0) this.#host.send(from, encodeFloating({ kind: 'reply', from: self, round, voters, results }))
+  }
+
+  /** @param hasOffer an older holder reads no offer, and so must not hand the address to a drained node */
+  #candidacy(address: string, hasOffer: boolean): Pick<ClaimResult, 'canHold' | 'offer'> {
+    const standing = this.#host.standing(address)
+    const isReady = this.#host.clock.nowMs() >= this.#grants.informedMs && this.#restartSeconds === 0
+    return { canHold: isReady && (standing === 'active' || (standing === 'drained' && hasOffer)),
+      offer: this.#offer(address, standing) }
   }
 
   /** Of two nodes that ask at once, one withdraws. */
-  #note(node: string, round: number, { address, heldSinceMs, seconds }: Claim): void {
+  #note(node: string, round: number, { address, bestOffer = 0, heldSinceMs, impediments = [], seconds }: Claim): void {
     const known = this.#holders.get(address)
     if (known?.node === node ? round > known.round : heldSinceMs > 0) {
       const untilMs = this.#host.clock.nowMs() + (heldSinceMs > 0 ? leaseMs(seconds) : 0)
-      this.#holders.set(address, { node, round, untilMs })
+      this.#holders.set(address, { node, round, untilMs, bestOffer, impediments })
     }
     const hold = this.#attempts.get(address)?.hold
     if (hold === undefined) return
@@ -321,14 +471,20 @@ export class Election {
     if (hold === null && seconds > 0 && isAhead) this.#giveUp(address, '')
   }
 
-  #count({ from, results, round: number, voters }: LeaseReply): void {
-    for (const { address, canHold, verdict } of results) {
+  #count({ from, restartSeconds = 0, results, round: number, voters }: LeaseReply): void {
+    const nowMs = this.#host.clock.nowMs()
+    const isRestarting = restartSeconds > 0
+    for (const result of results) {
+      const { address, isUnsaved = false, verdict } = result
       const attempt = this.#attempts.get(address)
       if (attempt === undefined) continue
-      if (attempt.hold !== null && canHold) attempt.hold.successorMs = this.#host.clock.nowMs()
+      const { hold } = attempt
+      hold?.successors.note(from, { ...result, atMs: nowMs, canVote: verdict === 'granted' && !isRestarting })
+      const isSavedGrant = verdict !== 'refused' && !isUnsaved
+      if (hold?.pledges.hear(from, number, { isRestarting, isSavedGrant }) === true) attempt.askMs = AT_ONCE
       const round = attempt.rounds.get(number)
       if (round === undefined) continue
-      round.verdicts.set(from, verdict)
+      round.votes.set(from, result)
       // A node may have joined that this one does not know yet.
       round.voters = Math.max(round.voters, voters)
       this.#tally(address, attempt)
@@ -337,24 +493,27 @@ export class Election {
 
   #tally(address: string, attempt: Attempt): void {
     if (attempt.rounds.size === 0 || this.#attempts.get(address) !== attempt) return
-    const nowMs = this.#host.clock.nowMs()
+    const { clock, seconds: usualSeconds, self } = this.#host
+    const nowMs = clock.nowMs()
     const { hold, rounds } = attempt
     const peers = new Set(this.#host.peers())
     // By then, every request that a forgotten grant could have served has ended.
     const isRenewal = hold !== null && hold.leaseEndMs > nowMs + this.#renewMs
     for (const [number, round] of rounds) {
       const { seconds, sentMs } = round
-      const outcome = outcomeOf(round, { self: this.#host.self, peers, isRenewal,
-        hasWaited: nowMs >= sentMs + RETRY_MS })
+      const endMs = leaseEndOf(round, hold?.pledges.ends ?? new Map(), usualSeconds,
+        { self, peers, isRenewal, hasWaited: nowMs >= sentMs + RETRY_MS })
       if (nowMs > sentMs + this.#renewMs) rounds.delete(number)
-      else if (outcome === 'granted') {
+      else if (typeof endMs === 'number') {
+        if (hold !== null && this.#restartSeconds > 0 && endMs < hold.leaseEndMs) continue
         rounds.clear()
         const lifetime = Math.min(seconds, this.#seconds)
         // The second request announces the winner to the other nodes, and the one after an extension ends it.
-        attempt.askMs = hold === null || seconds > lifetime ? nowMs
-          : sentMs + Math.max(this.#renewMs, lifetime * 1000 / 3)
-        return this.#hold(address, attempt, sentMs + leaseMs(seconds), lifetime)
-      } else if (hold !== null && seconds <= this.#host.seconds && outcome === 'refused') {
+        if (hold === null || seconds > lifetime) attempt.askMs = nowMs
+        else if (attempt.askMs !== AT_ONCE && endMs === sentMs + leaseMs(seconds))
+          attempt.askMs = sentMs + Math.max(this.#renewMs, lifetime * 1000 / 3)
+        return this.#hold(address, attempt, endMs, lifetime)
+      } else if (hold !== null && seconds <= usualSeconds && endMs === 'refused') {
         return this.#giveUp(address, 'the other nodes have granted it to another one')
       }
     }
@@ -362,7 +521,8 @@ export class Election {
 
   #newHold(leaseEndMs: number): Hold {
     const sinceMs = Math.floor(this.#host.clock.wallMs())
-    return { sinceMs, expiresMs: 0, leaseEndMs, renewals: 0, closedMs: null, successorMs: -Infinity }
+    return { sinceMs, expiresMs: 0, leaseEndMs, renewals: 0, closing: null,
+      successors: new Successors(2 * this.#renewMs), pledges: new Pledges() }
   }
 
   #hold(address: string, attempt: Attempt, leaseEndMs: number, seconds: number): void {

@@ -9,8 +9,11 @@ function start(saved = [], isWritable = true) {
   const saves = []
   const grants = new Grants({ nowMs: 0, seconds: 3, saved, counters: {},
     save: list => isWritable && saves.push(list) > 0 })
-  const ask = (nowMs, node, { seconds = 3, heldSinceMs = 0, hasMajorityRule = true, address = 'ip' } = {}) =>
-    grants.request(nowMs, node, nowMs, [{ address, seconds, heldSinceMs }], hasMajorityRule)[0]
+  const ask = (nowMs, node, { seconds = 3, heldSinceMs = 0, hasMajorityRule = true, address = 'ip' } = {}) => {
+    const [{ isUnsaved, verdict }] = grants.request(nowMs, node, nowMs, [{ address, seconds, heldSinceMs }],
+      () => hasMajorityRule)
+    return isUnsaved && verdict !== 'refused' ? 'unsaved' : verdict
+  }
   return { ask, grants, saves }
 }
 
@@ -53,7 +56,14 @@ test('a long lease is saved before it is granted, and binds the next daemon', t 
   t.is(ask(5000, 'a', { seconds: 70 }), 'granted')
   const next = start(saves[0])
   t.deepEqual([next.ask(80_499, 'b'), next.ask(80_500, 'b'), next.saves], ['refused', 'granted', [[]]])
-  t.deepEqual([full.ask(5000, 'a', { seconds: 70 }), full.ask(5000, 'a', { address: 'other' })], ['refused', 'granted'])
+  t.deepEqual([full.ask(5000, 'a', { seconds: 70 }), full.ask(5000, 'a', { address: 'other' })], ['unsaved', 'granted'])
+})
+
+test('a request from before a long grant cannot shorten it after a restart either', t => {
+  const { ask, saves } = start()
+  for (const nowMs of [5000, 5200]) ask(nowMs, 'a', { seconds: 70 })
+  t.is(saves.length, 1)
+  t.deepEqual([4999, 5201].map(round => start(saves[0]).grants.isOutdated('a', round, 'ip')), [true, false])
 })
 
 test('without a majority rule the later holder wins, and then the higher ID', t => {

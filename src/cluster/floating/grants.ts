@@ -1,19 +1,31 @@
 // The leases that this node has granted: at most one for each address at any time.
 //
 // A daemon forgets its grants when it stops, so for the time of one lease after its start it only renews the lease of a
-// node that still has it. A longer lease, as for a planned restart, is saved before it is granted.
+// node that still has it. A longer lease, as for a planned restart, counts in full only once it is saved.
 import type { FloatingCounters } from './counters.ts'
 import type { Claim, Verdict } from './message.ts'
+import type { Vote } from './round.ts'
 import { FLOATING_ADDRESSES_MAX } from './rows.ts'
 import { leaseMs } from './timings.ts'
 
 /** A request may name an address whose row has not arrived yet, or is gone. */
 export const GRANTS_MAX = 4 * FLOATING_ADDRESSES_MAX
 
-export type LongGrant = Readonly<{ address: string; node: string; seconds: number }>
+/** `round`: of the first request for this lifetime. Older daemons do not save it. */
+export type LongGrant = Readonly<{ address: string; node: string; seconds: number; round?: number | undefined }>
 /** `lostSeconds`: they cannot be read, and may have been for this lifetime. */
 export type SavedGrants = readonly LongGrant[] | Readonly<{ lostSeconds: number }>
-type Grant = Readonly<{ node: string; round: number; seconds: number; heldSinceMs: number; untilMs: number }>
+type Grant = Readonly<{
+  node: string
+  /** Of the last request, and of the first one for this lifetime. */
+  round: number
+  firstRound: number
+  seconds: number
+  heldSinceMs: number
+  untilMs: number
+  /** The previous daemon has saved it, and its node has not asked again since. */
+  isInherited?: true
+}>
 
 type Options = Readonly<{
   nowMs: number
@@ -39,8 +51,9 @@ export class Grants {
     this.#options = options
     this.informedMs = nowMs + leaseMs(Math.max(seconds, 'lostSeconds' in saved ? saved.lostSeconds : 0))
     if ('lostSeconds' in saved) return
-    for (const { address, ...grant } of saved) {
-      this.#grants.set(address, { ...grant, round: 0, heldSinceMs: 1, untilMs: nowMs + leaseMs(grant.seconds) })
+    for (const { address, round = 0, ...grant } of saved) {
+      this.#grants.set(address, { ...grant, round, firstRound: round, heldSinceMs: 1, isInherited: true,
+        untilMs: nowMs + leaseMs(grant.seconds) })
     }
     this.#saved = JSON.stringify(this.#long(nowMs))
   }
@@ -57,13 +70,16 @@ export class Grants {
   }
 
   /** @param hasMajorityRule without it, two nodes can hold an address, and the later one keeps it when they meet */
-  request(nowMs: number, node: string, round: number, claims: readonly Claim[], hasMajorityRule: boolean): Verdict[] {
+  request(nowMs: number, node: string, round: number, claims: readonly Claim[],
+    hasMajorityRule: (address: string) => boolean): Vote[] {
     for (const [address, { untilMs }] of this.#grants) {
       if (nowMs > untilMs + leaseMs(this.#options.seconds)) this.#grants.delete(address)
     }
-    const verdicts = claims.map(claim => this.#grant(nowMs, node, round, claim, hasMajorityRule))
+    const verdicts = claims.map(claim => this.#grant(nowMs, node, round, claim, hasMajorityRule(claim.address)))
     const isSaved = this.#save(nowMs)
-    return verdicts.map((verdict, n) => isSaved || claims[n]!.seconds <= this.#options.seconds ? verdict : 'refused')
+    return verdicts.map((verdict, n) => ({ verdict,
+      isUnsaved: !isSaved && claims[n]!.seconds > this.#options.seconds })
+    )
   }
 
   #grant(nowMs: number, node: string, round: number, claim: Claim, hasMajorityRule: boolean): Verdict {
@@ -80,13 +96,14 @@ export class Grants {
     const isInformed = nowMs >= this.informedMs
     if (!isInformed && heldSinceMs === 0 && seconds > 0) return 'refused'
     const untilMs = seconds === 0 ? nowMs : nowMs + leaseMs(seconds)
-    this.#grants.set(address, { node, round, seconds, heldSinceMs, untilMs })
+    const firstRound = last?.node === node && last.seconds === seconds ? last.firstRound : round
+    this.#grants.set(address, { node, round, firstRound, seconds, heldSinceMs, untilMs })
     return isInformed ? 'granted' : 'renewed'
   }
 
   #long(nowMs: number): LongGrant[] {
     return [...this.#grants].filter(([, { seconds, untilMs }]) => seconds > this.#options.seconds && nowMs < untilMs)
-      .map(([address, { node, seconds }]) => ({ address, node, seconds }))
+      .map(([address, { firstRound, node, seconds }]) => ({ address, node, seconds, round: firstRound }))
   }
 
   #save(nowMs: number): boolean {

@@ -4,6 +4,7 @@ import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeFloatingCounters } from './counters.ts'
 import { Election } from './election.ts'
 import { decodeFloating, encodeFloating } from './message.ts'
+import { goneAfterMs, leaseMs } from './timings.ts'
 import { precedes } from './turns.ts'
 
 const address = '192.0.2.10'
@@ -23,13 +24,15 @@ class Host {
   peers = () => [AHEAD, BEHIND]
   rivals = () => []
   hasMajorityRule = () => true
+  isCurrent = () => true
   standing = () => 'active'
+  fitness = () => ({ penalty: 0, offer: 0, impediments: [] })
   send = (to, bytes) => to === AHEAD && this.sent.push(decodeFloating(bytes))
   put = (_, seconds) => this.events.push(`put ${seconds}`) > 0
   remove = () => this.events.push('removed') > 0
   announcements = 0
   announce = () => this.announcements += 1
-  setClosed = (_, isClosed) => this.events.push(isClosed ? 'closed' : 'opened')
+  setClosed = (_, isClosed, onApplied) => (this.events.push(isClosed ? 'closed' : 'opened'), onApplied?.())
   onChange = (_, reason) => this.events.push(reason ?? 'taken')
   election = new Election(this)
 
@@ -44,9 +47,10 @@ class Host {
 
   /** To the last request. */
   reply(
-    { from = AHEAD, round = this.sent.findLast(({ kind }) => kind === 'request').round, voters = 3, ...result } = {},
+    { from = AHEAD, round = this.sent.findLast(({ kind }) => kind === 'request').round, voters = 3, restartSeconds,
+      ...result } = {},
   ) {
-    this.hear({ kind: 'reply', from, round, voters,
+    this.hear({ kind: 'reply', from, round, voters, restartSeconds,
       results: [{ address, verdict: 'granted', canHold: false, ...result }] })
   }
 
@@ -309,4 +313,82 @@ test('a message of another type, or with trailing bytes or an excessive lifetime
   for (const bytes of [request(3600), request(3601), request(3).with(0, 0), Uint8Array.of(...request(3), 0)])
     election.hear(AHEAD, bytes)
   t.is(counters.malformed, 3)
+})
+
+/** AHEAD is about to restart, and has been asked for its pledge. */
+function pledging() {
+  const host = holding()
+  host.hear({ kind: 'notice', from: AHEAD, round: 0, restartSeconds: 20, addresses: [address] })
+  return host
+}
+
+/** @returns how long it takes until the address is removed, or its lifetime ends */
+function untilLost(host) {
+  const startMs = host.clock.nowMs()
+  host.clock.runUntil(() => host.events.includes('removed'), 99_000)
+  return host.clock.nowMs() - startMs
+}
+
+test('a pledge counts from before its request, so a late reply does not extend it', t => {
+  const [prompt, late] = [0, 900].map(delayMs => {
+    const host = pledging()
+    const { round } = host.sent.at(-1)
+    host.clock.advance(delayMs)
+    host.reply({ round, restartSeconds: 20 })
+    return delayMs + untilLost(host)
+  })
+  t.true(Math.min(prompt, late) > 20_000)
+  t.true(Math.max(prompt, late) + goneAfterMs(3) - 3000 <= leaseMs(20))
+})
+
+test('neither an unsaved grant, a refusal nor the reply to an earlier request is a pledge', t => {
+  for (const change of [{ isUnsaved: true }, { verdict: 'refused' }, { round: 1 }]) {
+    const host = pledging()
+    host.reply({ restartSeconds: 20, ...change })
+    t.true(untilLost(host) <= 3000)
+  }
+})
+
+test('each request covers a pledge, until its node is back and the holder no longer counts it', t => {
+  const host = pledging()
+  host.reply({ restartSeconds: 20 })
+  host.clock.advance(5000)
+  t.like(host.claim, { seconds: 20, isPledged: true })
+  host.reply({ restartSeconds: 0 })
+  t.like(host.claim, { seconds: 3, isPledged: false })
+  t.true(untilLost(host) <= 3000)
+})
+
+test('an unsaved long grant counts only for the usual lease', t => {
+  const host = holding()
+  host.election.extend(30)
+  host.reply({ restartSeconds: 0, isUnsaved: true })
+  host.clock.advance(200)
+  t.deepEqual([host.events, host.election.isExtended], [['put 3'], false])
+})
+
+test('an older node gets the messages that it reads, and a refusal instead of an unsaved grant', t => {
+  const host = asking({ isCurrent: () => false })
+  t.deepEqual(Object.keys(host.claim), ['address', 'seconds', 'heldSinceMs'])
+  const voter = new Host()
+  voter.election = new Election(Object.assign(voter, { save: () => false }))
+  voter.request(AHEAD, 1, { seconds: 60, heldSinceMs: 1 })
+  t.deepEqual(voter.sent.at(-1).results, [{ address, verdict: 'refused', canHold: false }])
+})
+
+test('a notice makes a node return a lease, but not while its kernel may have the address', t => {
+  const notice = { kind: 'notice', from: AHEAD, round: 0, restartSeconds: 0, addresses: [address] }
+  const [idle, stuck] = [new Host(), Object.assign(new Host(), { remove: () => false })]
+  stuck.election.adopt(address, 0)
+  for (const host of [idle, stuck]) host.hear(notice)
+  t.deepEqual([idle.claim.seconds, stuck.sent], [0, []])
+})
+
+test('a planned handover counts its half second from when the address is closed, but does not wait indefinitely', t => {
+  for (const [appliedMs, handOverMs] of [[300, 800], [5000, 1500]]) {
+    const host = holding()
+    host.setClosed = (_address, _isClosed, onApplied) => onApplied && host.clock.after(appliedMs, onApplied)
+    host.set('leaving')
+    t.is(untilLost(host), handOverMs)
+  }
 })

@@ -13,5 +13,11 @@ export const floatingKey = (address: string): string => FLOATING_PREFIX + addres
 /** Milliseconds since 1970. */
 const time = z.number().min(0).max(8.64e15)
 
-export const floatingRow = z.object({ constraints: z.array(z.string()), createdAt: time, updatedAt: time })
+export const floatingRow = z.object({
+  constraints: z.array(z.string()),
+  /** Its holder needs no majority. Absent: the cluster's rule applies. */
+  onPartition: z.literal('continue').optional(),
+  createdAt: time,
+  updatedAt: time,
+})
 export type FloatingRow = z.output<typeof floatingRow>

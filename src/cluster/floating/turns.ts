@@ -9,8 +9,8 @@ export function precedes(node: string, self: string, address: string): boolean {
   return stableHash(`${address} ${node}`) > stableHash(`${address} ${self}`)
 }
 
-/** A drained node waits until all others have had their turn. */
-export function turnDelayMs(self: string, address: string, rivals: readonly string[], isDrained: boolean): number {
+/** A node that is less fit than another waits until all others have had their turn. */
+export function turnDelayMs(self: string, address: string, rivals: readonly string[], isLessFit: boolean): number {
   const rank = rivals.filter(node => precedes(node, self, address)).length
-  return TURNS.firstMs + TURNS.gapMs * (Math.min(rank, TURNS.max) + (isDrained ? 2 * TURNS.max : 0))
+  return TURNS.firstMs + TURNS.gapMs * (Math.min(rank, TURNS.max) + (isLessFit ? 2 * TURNS.max : 0))
 }

@@ -27,6 +27,8 @@ export type Surroundings = Readonly<{
    * Empty: that is not known yet. null: there is none.
    */
   occupantOf?: (service: string, slot: string) => string | null
+  /** false while a floating address is moving away from a running task. It is called until the task may stop. */
+  mayStop?: (task: string, service: string) => boolean
   /** Whether the rows that this node has written are on its disk. */
   isSaved?: () => boolean
   /**

@@ -8,7 +8,10 @@ import type { Log } from '../../base/log.ts'
 import { tryLockDirectory } from '../../kernel/file-lock.ts'
 import type { AddressWatch } from '../../kernel/netlink/address-watch.ts'
 import type { Echo, EchoOptions } from '../../kernel/socket/echo.ts'
+import type { LinkSocket } from '../../kernel/socket/link-socket.ts'
 import * as syscalls from '../../kernel/syscalls.ts'
+import { ARP_SENDER_ADDRESS, ARP_TARGET_ADDRESS, turnArpIntoReply } from '../../wire/arp.ts'
+import { ETHER_HEADER_OCTETS } from '../../wire/ether.ts'
 import type { Config } from '../common/config.ts'
 import type { Daemon } from '../daemon.ts'
 import type { DnsSockets } from '../network/dns/sockets.ts'
@@ -27,6 +30,8 @@ export const silentAddresses = new Set<string>()
 
 /** The underlay addresses of the hosts whose eth1 is also on the Ethernet segment 192.0.0.0/16, where no other host is. */
 export const lanHosts = new Set<string>()
+/** Those of them whose switch port has a carrier, but forwards nothing. */
+export const silentPorts = new Set<string>()
 
 const startingHost = new AsyncLocalStorage<string>()
 const nothing = (): void => {}
@@ -44,6 +49,23 @@ function netnsInode(path: string): number {
   if (!inodes.has(path)) inodes.set(path, -1 - inodes.size)
   const file = /^\/(?:proc|run)\//.test(path) ? undefined : statSync(path, { throwIfNoEntry: false })
   return file?.ino ?? inodes.get(path)!
+}
+
+/** The hosts respond to ordinary ARP requests for their own addresses. */
+function openLinkSocket(): LinkSocket {
+  const responses: Uint8Array[] = []
+  const isConnected = (frame: Uint8Array, field: number): boolean => [...lanHosts].some(host => !silentPorts.has(host)
+    && frame.subarray(ETHER_HEADER_OCTETS + field).slice(0, 4).join('.') === `192.0.2.${host.split('.')[3]}`)
+  return {
+    send(_, frame) {
+      if (!isConnected(frame, ARP_SENDER_ADDRESS) || !isConnected(frame, ARP_TARGET_ADDRESS)) return
+      const response = frame.slice()
+      turnArpIntoReply(new DataView(response.buffer), 0, ETHER_HEADER_OCTETS, 0x0200, 1)
+      responses.push(response)
+    },
+    receive: () => responses.shift() ?? null,
+    close: nothing,
+  }
 }
 
 function openEcho({ onAnswer }: EchoOptions): Echo {
@@ -116,7 +138,7 @@ const KERNEL: Fakes = {
   'kernel/process/spawn.ts': spawnFakes,
   'kernel/socket/echo.ts': { openEcho },
   'kernel/socket/ip-packets.ts': { sendIpPackets: nothing },
-  'kernel/socket/link-socket.ts': { openLinkSocket: () => ({ send: nothing, receive: () => null, close: nothing }) },
+  'kernel/socket/link-socket.ts': { openLinkSocket },
   'kernel/socket/listening.ts': { openReserved: descriptor, dropSegments: nothing },
   'kernel/socket/pmtu-errors.ts': { hearNarrowPaths: () => nothing },
   'kernel/socket/port-holders.ts': { heldPorts: () => [], openPorts: () => new Set(['80/tcp']) },

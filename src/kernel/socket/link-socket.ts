@@ -1,4 +1,5 @@
 // Sends Ethernet frames on any interface of the host, and receives ARP and neighbor advertisements: packet(7).
+import { close } from 'node:fs'
 import { AF_PACKET, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
@@ -17,17 +18,21 @@ export type LinkSocket = Readonly<{
   send(linkIndex: number, frame: Uint8Array): void
   /** The next frame that has arrived, or null. */
   receive(): Uint8Array | null
-  /** It blocks for some milliseconds, so keep a socket that is used often. */
+  /** The kernel waits for an RCU grace period, which is long on a busy host, so another thread does it. */
   close(): void
 }>
 
-/** @param listensOn the index of an interface; absent: it only sends @throws KernelError */
-export function openLinkSocket(listensOn?: number): LinkSocket {
+/**
+ * @param listensOn the index of an interface; absent: it only sends
+ * @param etherType without one, the socket adds work to every packet of the interface
+ * @throws KernelError
+ */
+export function openLinkSocket(listensOn?: number, etherType = ETH_P_ALL): LinkSocket {
   const fd = checkResult('socket', sys.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), {})
   try {
     if (listensOn !== undefined) {
       attachFilter(fd, addressClaims())
-      checkResult('bind', sys.bind(fd, linkAddress(listensOn, ETH_P_ALL)), { link: listensOn })
+      checkResult('bind', sys.bind(fd, linkAddress(listensOn, etherType)), { link: listensOn })
     }
   } catch (error) {
     sys.close(fd)
@@ -40,7 +45,7 @@ export function openLinkSocket(listensOn?: number): LinkSocket {
       const length = sys.recvfrom(fd, frame, 0, new Uint8Array(SOCKADDR_LL_BYTES))
       return length < 0 ? null : frame.subarray(0, length)
     },
-    close: () => void sys.close(fd),
+    close: () => close(fd, () => {}),
   }
 }
 

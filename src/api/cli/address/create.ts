@@ -2,19 +2,21 @@
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
 import { addExample, collect } from '../words.ts'
+import { onPartitionOption, type SharedOptions } from './options.ts'
 import { reportChange } from './report.ts'
 
 export function define(command: Command): void {
   command
     .description(
       'Create a floating address. One node holds it, announces it on the LAN and serves the published ports on '
-        + 'it. Another node takes it over when that one fails or is drained.',
+        + 'it. Another node takes it over when that one fails, cannot serve or is drained.',
     )
     .argument('<address>', "an unused IPv4 or IPv6 address in a subnet of the nodes' LAN")
     .option('--constraint <constraint>', 'which nodes may hold it, such as node.labels.edge==true (repeatable)',
       collect)
-    .action(async (address: string, { constraint }: { constraint?: string[] }) =>
-      reportChange(await clientOf(command).createFloatingAddress({ address, constraints: constraint }))
+    .addOption(onPartitionOption())
+    .action(async (address: string, { constraint, onPartition }: SharedOptions & { constraint?: string[] }) =>
+      reportChange(await clientOf(command).createFloatingAddress({ address, constraints: constraint, onPartition }))
     )
   addExample(command, 'tapmesh address create 192.168.56.10',
     'tapmesh address create --constraint node.role==worker fd00:56::10')

@@ -12,10 +12,13 @@ const LISTING: Listing<FloatingAddressView> = {
     Constraints: { heading: 'CONSTRAINTS', of: ({ constraints }) => constraints.join(', ') },
     Services: { heading: 'SERVICES',
       of: ({ ports }) => [...new Set(ports.map(({ service }) => service))].sort().join(', ') },
+    // An older daemon has neither field.
+    Problems: { heading: 'PROBLEMS', of: ({ problems = [] }) => problems.join('; ') },
+    OnPartition: { heading: 'ON PARTITION', of: ({ onPartition = 'cluster' }) => onPartition },
     CreatedAt: { heading: 'CREATED', of: ({ createdAt }, { nowMs }) => agoText(createdAt, nowMs) },
     UpdatedAt: { heading: 'UPDATED', of: ({ updatedAt }, { nowMs }) => agoText(updatedAt, nowMs) },
   },
-  table: ['Address', 'Node', 'Constraints', 'Services'],
+  table: ['Address', 'Node', 'Constraints', 'Services', 'Problems'],
   quiet: 'Address',
   filters: { address: beginning(({ address }) => address), node: exactly(({ node }) => node?.name ?? '') },
 }
@@ -23,7 +26,7 @@ const LISTING: Listing<FloatingAddressView> = {
 export function define(command: Command): void {
   command.description(
     'List floating addresses and the nodes that hold them. SERVICES shows those that publish a port on '
-      + 'that address alone.',
+      + 'that address alone, and PROBLEMS why its node cannot fully serve it.',
   )
   defineList(command, LISTING, client => client.floatingAddresses())
   addExample(command, 'tapmesh address ls', 'tapmesh address ls -q --filter node=node1')

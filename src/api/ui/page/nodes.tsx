@@ -31,8 +31,14 @@ export function Nodes({ samples, ...props }: ViewProps & { samples: readonly Sam
         {view.floating.size > 0 && (
           <section class="quiet-box">
             <h2>{words.label.floating}</h2>
-            <Facts facts={[...view.floating].map(([address, { node: holder }]) => [address,
-              holder === '' ? <span class="pill error">{words.noHolder}</span> : <Link to="nodes" name={holder} />]
+            <Facts facts={[...view.floating].map(([address, { node: holder, problems = [] }]) => [address,
+              holder === '' ? <span class="pill error">{words.noHolder}</span>
+                : (
+                  <>
+                    <Link to="nodes" name={holder} />
+                    {problems.map(text => <p key={text} class="note warn">{holder} {text}</p>)}
+                  </>
+                )]
             )} />
           </section>
         )}

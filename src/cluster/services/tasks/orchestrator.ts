@@ -37,6 +37,8 @@ import { OTHERS_WAIT_MS, slotKey, Vacancies } from '../placement/vacancies.ts'
 const CAUGHT_UP_LOOK_MS = 100
 /** How often a node that accepts no tasks checks whether it does again. */
 const ACCEPT_POLL_MS = 500
+/** How often a task that waits for a floating address to move checks whether it has. */
+const STOP_POLL_MS = 100
 
 type OrchestratorOptions = Readonly<{
   node: string
@@ -257,7 +259,11 @@ export class Orchestrator {
     const hasLost = plan.losers.some(task => task.id === own.id)
       && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, step.majority, now.nowMs))
     const why = this.#whyNot(step, plan, own, hasLost) ?? (this.#isReplacedNow(plan, own) ? '' : null)
-    if (why !== null) own.apply({ type: 'dismissed', error: why }, now)
+    if (why === null) return
+    // A draining task gets no new connections, so the wait comes first. A task that has lost its slot to a duplicate never waits.
+    const mustWait = own.state.phase === 'running' && why !== SLOT_TAKEN && step.mayStop?.(own.id, own.row.service) === false
+    if (mustWait) this.#due.tasks.markAt(own.id, now.nowMs + STOP_POLL_MS)
+    else own.apply({ type: 'dismissed', error: why }, now)
   }
 
   /** Why this task is not to run any more; empty when that needs no words, null when it is. */

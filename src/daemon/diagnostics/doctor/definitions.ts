@@ -71,10 +71,11 @@ export const DOCTOR_CHECKS = [
   { id: 'ports', severity: 'error', scope: 'node', title: 'no host process uses a published port',
     description: 'Reports host processes bound to a published port, which this node then cannot serve, and ports '
       + 'that concurrent changes gave to two services.' },
-  { id: 'floating-addresses', severity: 'error', scope: 'cluster', title: 'each floating address has one holder',
+  { id: 'floating-addresses', severity: 'error', scope: 'cluster', title: 'each floating address has one holder that can serve it',
     isAboutServices: true,
     description: 'Reports a floating address that no node holds, with the reason, one that another host uses too, '
-      + 'and a port in host mode whose service has no task on the holder; warns if only one node can hold it.' },
+      + 'and a holder that lacks a task, a port, its tunnels or its LAN; warns if only one node can hold it, or if '
+      + 'another is cut off from the LAN.' },
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
   { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',

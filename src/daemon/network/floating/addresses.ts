@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { IpAddress, isLinkLocal, parseIp, Prefix } from '../../../base/ip.ts'
+import { IMPEDIMENT_TEXTS } from '../../../cluster/floating/fitness.ts'
 import { CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX, floatingKey,
   type FloatingRow } from '../../../cluster/floating/rows.ts'
 import { leaseMs, lifetimeSeconds } from '../../../cluster/floating/timings.ts'
@@ -22,7 +23,12 @@ import { type NodeReport, Survey } from './survey.ts'
 import type { FloatingAddressChanged, FloatingAddressView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state'> & Readonly<{ holder: FloatingHolder }>
-type Change = Readonly<{ constraintsAdd?: readonly string[]; constraintsRemove?: readonly string[] }>
+type OnPartition = FloatingAddressView['onPartition']
+type Change = Readonly<{
+  constraintsAdd?: readonly string[]
+  constraintsRemove?: readonly string[]
+  onPartition?: OnPartition | undefined
+}>
 type Ports = ReadonlyMap<string | undefined, FloatingAddressView['ports']>
 
 const NOT_UNICAST = ['0.0.0.0/8', '127.0.0.0/8', '224.0.0.0/3', '::/127', 'ff00::/8']
@@ -55,16 +61,19 @@ export class FloatingAddresses {
   }
 
   /** @throws ConflictError if the address is in use, or no node is on its subnet; UsageError, LimitError */
-  async create(text: string, wanted: readonly string[]): Promise<FloatingAddressChanged> {
+  async create(text: string, wanted: readonly string[],
+    onPartition: OnPartition = 'cluster'): Promise<FloatingAddressChanged> {
     const link = this.#managing('create floating addresses')
     const address = checkedAddress(text)
     const constraints = checkedConstraints(wanted)
     checkNew(link.records, address)
+    partitionRule(link.records, onPartition)
     const reports = await this.#checkUnused(link, address)
     await link.change(() => {
       checkNew(link.records, address)
       const now = this.#parts.clock.wallMs()
-      return { writes: [rowWrite(address, { constraints, createdAt: now, updatedAt: now })] }
+      const row = { constraints, ...partitionRule(link.records, onPartition), createdAt: now, updatedAt: now }
+      return { writes: [rowWrite(address, row)] }
     })
     this.#parts.log.info({ address }, 'floating address created')
     const { warnings, ...view } = await this.#settled(link, address, reports)
@@ -72,10 +81,10 @@ export class FloatingAddresses {
   }
 
   async update(which: string,
-    { constraintsAdd = [], constraintsRemove = [] }: Change): Promise<FloatingAddressChanged> {
+    { constraintsAdd = [], constraintsRemove = [], onPartition }: Change): Promise<FloatingAddressChanged> {
     const link = this.#managing('update floating addresses')
     const address = await link.change(() => {
-      const [found, { constraints: before, createdAt }] = find(link.records, which)
+      const [found, { constraints: before, createdAt, onPartition: ruleBefore }] = find(link.records, which)
       const removed = checkedConstraints(constraintsRemove)
       const missing = removed.find(one => !before.some(other => isSameConstraint(one, other)))
       if (missing !== undefined) {
@@ -84,8 +93,10 @@ export class FloatingAddresses {
       }
       const kept = before.filter(one => !removed.some(other => isSameConstraint(one, other)))
       const constraints = checkedConstraints([...kept, ...constraintsAdd])
-      const row = { constraints, createdAt, updatedAt: this.#parts.clock.wallMs() }
-      return { writes: isDeepStrictEqual(constraints, before) ? [] : [rowWrite(found, row)], result: () => found }
+      const rule = partitionRule(link.records, onPartition ?? ruleBefore ?? 'cluster')
+      const row = { constraints, ...rule, createdAt, updatedAt: this.#parts.clock.wallMs() }
+      const isSame = isDeepStrictEqual(constraints, before) && rule.onPartition === ruleBefore
+      return { writes: isSame ? [] : [rowWrite(found, row)], result: () => found }
     })
     const { nodes } = await this.#survey.ofAll(link, { addresses: [address], probes: 'none' })
     return this.#settled(link, address, nodes)
@@ -178,15 +189,20 @@ export class FloatingAddresses {
   }
 
   #problemsOf({ records }: ClusterLink, address: string, reports: readonly NodeReport[]): FloatingProblem[] {
-    return floatingProblems(address, { records, reports, holder: this.#parts.holder.holderOf(address) })
+    const { holder } = this.#parts
+    return floatingProblems(address, { records, reports, holder: holder.holderOf(address),
+      holderImpediments: holder.holderImpedimentsOf(address) })
   }
 
-  #view(address: string, { constraints, createdAt, updatedAt }: FloatingRow, ports: Ports): FloatingAddressView {
+  #view(address: string, { constraints, createdAt, onPartition, updatedAt }: FloatingRow,
+    ports: Ports): FloatingAddressView {
     const id = this.#parts.holder.holderOf(address)
     return {
       address,
       node: id === null ? null : { id, name: this.#link().records.nodes.get(id)?.name ?? id },
+      problems: this.#parts.holder.holderImpedimentsOf(address).map(kind => IMPEDIMENT_TEXTS[kind]),
       constraints: constraints.map(shownConstraint),
+      onPartition: onPartition ?? 'cluster',
       ports: ports.get(address) ?? [],
       createdAt: new Date(createdAt).toISOString(),
       updatedAt: new Date(updatedAt).toISOString(),
@@ -253,6 +269,13 @@ function checkedConstraints(texts: readonly string[]): string[] {
     throw new UsageError(`a floating address cannot have the constraint "${text}"; use node.hostname or a label`)
   }
   return all.filter((one, n) => all.findIndex(other => isSameConstraint(one, other)) === n)
+}
+
+/** @throws ConflictError if an older node would misread it */
+function partitionRule(records: ClusterRecords, onPartition: OnPartition): Pick<FloatingRow, 'onPartition'> {
+  if (onPartition === 'cluster') return {}
+  requireFeature(records, 'floatingWithoutMajority', '--on-partition continue for a floating address')
+  return { onPartition }
 }
 
 function checkNew(records: ClusterRecords, address: string): void {

@@ -4,8 +4,10 @@ import { sleep } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { Election, type Standing } from '../../../cluster/floating/election.ts'
 import { FLOATING_MESSAGE } from '../../../cluster/floating/message.ts'
+import { type ImpedimentKind, STEADY } from '../../../cluster/floating/fitness.ts'
 import type { SavedGrants } from '../../../cluster/floating/grants.ts'
 import { lifetimeSeconds } from '../../../cluster/floating/timings.ts'
 import { isRunning } from '../../../cluster/services/facts.ts'
@@ -22,20 +24,29 @@ import type { HostFeature, HostPlan, ListedObject } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import type { Ingress } from '../ingress/ingress.ts'
 import type { Needs } from '../parts.ts'
-import { isObstacle, type LanDevice, type Obstacle, placeOf } from './place.ts'
+import { type Impediment, localPortsOf, readyTasksOf, taskKeyOf } from './impediments.ts'
+import { Lans } from './lans.ts'
+import { NodeFitness } from './node-fitness.ts'
+import { isObstacle, type LanDevice, type LanFacts, type Obstacle, placeOf } from './place.ts'
 import { makeGrantSaver, readGrants, saveGrants } from './saved-grants.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'> & Readonly<{
+  reconciler: Pick<HostReconciler, 'apply' | 'settled'>
+  ingress: Pick<Ingress, 'ports' | 'serves' | 'setClosed'>
+  /** This node has taken an address. @param previous the ID of the last other holder that it knows */
   onTaken?: (address: string, previous: string | null) => void
-  reconciler: Pick<HostReconciler, 'apply'>
-  ingress: Pick<Ingress, 'serves' | 'setClosed'>
 }>
 
 /** A node does not take an address for this long after the kernel has refused it. */
 const REFUSAL_MS = 30_000
 const SETUP_RETRY_MS = 1000
-/** For a handover, or for the extension of the leases. */
-const WAIT = { maxMs: 1500, pollMs: 10 } as const
+/** For a handover, times `timers.failureDetectionMultiplier`. Long grants get at least `restartMs`, for a slow disk. */
+const WAIT = { maxMs: 2000, restartMs: 6000, pollMs: 10 } as const
+/**
+ * How long a task waits for the addresses to move before it stops: until a task that has just started elsewhere counts,
+ * and then for some renewals, which scale with `timers.failureDetectionMultiplier`.
+ */
+export const stopWaitMs = (multiplier: number): number => STEADY.firstMs + 3000 + 2000 * multiplier
 
 export class FloatingHolder implements HostFeature {
   readonly name = 'floating addresses'
@@ -47,9 +58,11 @@ export class FloatingHolder implements HostFeature {
   readonly #devices = new Map<string, Pick<LanDevice, 'index'> & Partial<LanDevice>>()
   readonly #refusals = new Map<string, Readonly<{ atMs: number; text: string }>>()
   #places = new Map<string, LanDevice | Obstacle>()
-  #host: Pick<HostFacts, 'addresses' | 'links'> = { addresses: [], links: new Map() }
+  #host: LanFacts = { addresses: [], links: new Map(), routes: { 4: [], 6: [] } }
   #link: ClusterLink | null = null
   #election: Election | null = null
+  #fitness: NodeFitness | null = null
+  #lans: Lans | null = null
   #isLeaving = false
   #socket: LinkSocket | undefined
 
@@ -64,6 +77,45 @@ export class FloatingHolder implements HostFeature {
   /** The ID of the node, or null. */
   holderOf(address: string): string | null {
     return this.#election?.holderOf(address) ?? null
+  }
+
+  /** Of this node. */
+  impedimentsOf(address: string): readonly Impediment[] {
+    return this.#link?.records.floating.has(address) === true ? this.#fitness?.of(address).current ?? [] : []
+  }
+
+  /** Of the node that holds the address. */
+  holderImpedimentsOf(address: string): readonly ImpedimentKind[] {
+    return this.#election?.impedimentsOf(address) ?? []
+  }
+
+  /**
+   * Whether a running task of this node may be stopped as planned. While clients need it for an address that could move to
+   * a node with another task, it may not, for a limited time. Ask again until it may.
+   */
+  mayStop(task: string, service: string): boolean {
+    const [link, election, fitness] = [this.#link, this.#election, this.#fitness]
+    const definition = link?.records.facts.services.get(service)
+    if (link === null || election === null || fitness === null || definition === undefined) return true
+    const { facts, floating } = link.records
+    if (floating.size === 0 || localPortsOf(definition).length === 0) return true
+    const waitedMs = fitness.noteStopping(task)
+    election.step()
+    const others = readyTasksOf(facts, service).map(({ node }) => node)
+      .filter(node => supports(facts.nodes.get(node), 'floatingFitness'))
+    const addresses = [...floating.keys()].filter(address =>
+      election.wants(address) && fitness.of(address).current.some(({ key }) => key === taskKeyOf(service))
+      && this.#rivals(link, address).some(node => others.includes(node))
+    )
+    if (addresses.length === 0) return true
+    if (waitedMs < stopWaitMs(this.#parts.config.timers.failureDetectionMultiplier)) return false
+    this.#parts.log.warn({ task, addresses }, 'stopping a task before its floating addresses have moved')
+    return true
+  }
+
+  /** Reads the host's interfaces and routes again. */
+  refreshPlaces(): Promise<void> {
+    return this.#parts.reconciler.apply()
   }
 
   placeOf(address: string): LanDevice | Obstacle {
@@ -87,7 +139,7 @@ export class FloatingHolder implements HostFeature {
 
   /** The ports of an address may be ready now. */
   applied(): void {
-    if (this.#link?.records.floating.size) this.#parts.clock.after(0, () => this.#election?.step())
+    if (this.#link?.records.floating.size) this.#parts.clock.after(0, () => this.#reassess())
   }
 
   async listed(): Promise<ListedObject[]> {
@@ -106,7 +158,7 @@ export class FloatingHolder implements HostFeature {
     for (const byAddress of [this.takeovers, this.#refusals]) {
       for (const address of byAddress.keys()) if (!link.records.floating.has(address)) byAddress.delete(address)
     }
-    if (link === this.#link) return this.#election?.step()
+    if (link === this.#link) return this.#reassess()
     this.#link = link
     this.#isLeaving = false
     link.onMessage(FLOATING_MESSAGE, (from, bytes) => {
@@ -115,12 +167,12 @@ export class FloatingHolder implements HostFeature {
     void this.#setUp(link)
   }
 
-  /** Asks the other nodes to leave this node's addresses with it during a planned restart. */
+  /** Has every address stay with its holder during a planned restart of this node. */
   async prepareRestart(): Promise<void> {
     const election = this.#election
     election?.extend(this.#parts.config.timers.restartSeconds)
-    if (await this.#until(() => election?.isExtended !== false)) return
-    this.#parts.log.warn('too few nodes extended the leases of floating addresses; they may move during the restart')
+    if (election === null || await this.#until(() => election.isExtended && election.isPledged, WAIT.restartMs)) return
+    this.#parts.log.warn('the leases of floating addresses were not extended in time; they may move during the restart')
   }
 
   /** Hands the addresses over, unless a standby goes on serving them. */
@@ -142,9 +194,16 @@ export class FloatingHolder implements HostFeature {
   close(): void {
     this.#isLeaving = true
     this.#election?.stop()
-    this.#election = null
+    this.#lans?.close()
+    this.#election = this.#fitness = this.#lans = null
     this.#socket?.close()
     this.#socket = undefined
+  }
+
+  #reassess(): void {
+    this.#lans?.follow()
+    this.#fitness?.invalidate()
+    this.#election?.step()
   }
 
   async #handOver(): Promise<void> {
@@ -153,9 +212,9 @@ export class FloatingHolder implements HostFeature {
     await this.#until(() => this.#devices.size === 0)
   }
 
-  async #until(holds: () => boolean): Promise<boolean> {
+  async #until(holds: () => boolean, leastMs = 0): Promise<boolean> {
     const { clock, config } = this.#parts
-    const endMs = clock.nowMs() + WAIT.maxMs * config.timers.failureDetectionMultiplier
+    const endMs = clock.nowMs() + Math.max(leastMs, WAIT.maxMs * config.timers.failureDetectionMultiplier)
     while (!holds() && clock.nowMs() < endMs) await sleep(clock, WAIT.pollMs)
     return holds()
   }
@@ -195,6 +254,11 @@ export class FloatingHolder implements HostFeature {
         id !== self && link.contact(id)?.hasLeft !== true
       )
     this.#election?.stop()
+    this.#lans?.close()
+    const parts = { clock, config, link, placeOf: (address: string) => this.placeOf(address) }
+    const lans = this.#lans = new Lans({ ...parts, routes: () => this.#host.routes, onChange: () => this.#reassess(),
+      onError: (what, error) => this.#warn(what, error) })
+    const fitness = this.#fitness = new NodeFitness({ ...parts, lans, ports: ingress.ports })
     this.#election = new Election({
       self,
       clock,
@@ -204,28 +268,38 @@ export class FloatingHolder implements HostFeature {
       counters: link.floatingCounters,
       save: makeGrantSaver(config.paths.state, this.#parts.state.disk, error => this.#warn('save the leases', error)),
       addresses: () => records.floating.keys(),
-      hasMajorityRule: () =>
-        needsMajority(link.replica.may('take floating addresses') ? records.facts.onPartition : 'majority',
+      isCurrent: node => supports(records.facts.nodes.get(node), 'floatingFitness'),
+      hasMajorityRule: address =>
+        needsMajority(link.replica.may('take floating addresses')
+          ? records.floating.get(address)?.onPartition ?? records.facts.onPartition : 'majority',
           records.facts.nodes, peers().length + 1 - records.facts.nodes.size),
       standing: address => this.#standing(link, address),
-      rivals: address =>
-        [...records.facts.nodes.values()].filter(node =>
-          node.id !== self && isRunning(node) && node.availability !== 'drain'
-          && link.contact(node.id)?.isDoubtful === false
-          && meetsAll(records.floating.get(address)?.constraints ?? [], node)
-        ).map(({ id }) => id),
+      fitness: address => fitness.of(address),
+      rivals: address => this.#rivals(link, address),
       send: (to, bytes) => link.sendNow(to, bytes),
       put: (address, seconds) => this.#put(address, seconds),
       remove: address => this.#remove(address),
       announce: address => this.#announce(address),
-      setClosed: (address, isClosed) => ingress.setClosed(address, isClosed),
+      setClosed(address, isClosed, onApplied) {
+        ingress.setClosed(address, isClosed)
+        void reconciler.settled().then(onApplied)
+      },
+      onLan: (node, addresses) => lans.hear(node, addresses),
       onChange: (address, reason) => this.#changed(address, reason),
     })
     for (const { address, index, seconds } of left) {
       this.#devices.set(address, { index })
       this.#election.adopt(address, seconds - 1)
     }
-    this.#election.step()
+    this.#reassess()
+  }
+
+  #rivals(link: ClusterLink, address: string): string[] {
+    const { facts, floating } = link.records
+    return [...facts.nodes.values()].filter(node =>
+      node.id !== link.nodeId && isRunning(node) && node.availability !== 'drain'
+      && link.contact(node.id)?.isDoubtful === false && meetsAll(floating.get(address)?.constraints ?? [], node)
+    ).map(({ id }) => id)
   }
 
   #standing({ nodeId, records, replica }: ClusterLink, address: string): Standing {
@@ -270,8 +344,9 @@ export class FloatingHolder implements HostFeature {
     const { log } = this.#parts
     const place = this.placeOf(address)
     if (reason !== null) {
-      return log.info({ address, reason: isObstacle(place) ? `this node ${place.text}` : reason },
-        'floating address released')
+      const impediments = this.impedimentsOf(address).map(({ text }) => text)
+      return log.info({ address, reason: isObstacle(place) ? `this node ${place.text}` : reason,
+        ...impediments.length > 0 && { impediments } }, 'floating address released')
     }
     this.takeovers.set(address, (this.takeovers.get(address) ?? 0) + 1)
     log.info({ address }, 'floating address taken')

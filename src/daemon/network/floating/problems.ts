@@ -1,4 +1,5 @@
-// Why a floating address has no holder, or could not move. Pure.
+// Why a floating address has no holder, is not fully served, or could not move. Pure.
+import { IMPEDIMENT_TEXTS, type ImpedimentKind } from '../../../cluster/floating/fitness.ts'
 import { needsMajority, shortList } from '../../../cluster/services/placement/minority.ts'
 import { shownConstraint, unmetBy } from '../../../cluster/services/spec/constraints.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
@@ -12,6 +13,8 @@ type Facts = Readonly<{
   /** A node without a report is assumed to be on the subnet. */
   reports: readonly NodeReport[]
   holder: string | null
+  /** For a holder without a report. */
+  holderImpediments: readonly ImpedimentKind[]
 }>
 
 /** By the reason for which a node cannot hold an address. */
@@ -21,19 +24,26 @@ const ADVICE = {
   elsewhere: 'connect another node to its subnet',
   constraint: 'change its constraints with `tapmesh address update`',
 } as const
+const IMPEDIMENT_ADVICE: Readonly<Record<ImpedimentKind, string>> = {
+  lan: 'check its switch port and VLAN',
+  tunnels: 'check the tunnels with `tapmesh peers`',
+  port: 'stop that program',
+  task: 'run a task on a node that may hold the address, or publish the port in ingress mode',
+}
 const PLURALS: Readonly<Record<string, string>> = { does: 'do', has: 'have', is: 'are' }
 const plural = (reason: string): string => reason.replace(/^\w+/, verb => PLURALS[verb] ?? verb)
 
-export function floatingProblems(address: string, { holder, records, reports }: Facts): FloatingProblem[] {
+export function floatingProblems(address: string,
+  { holder, holderImpediments, records, reports }: Facts): FloatingProblem[] {
   const { nodes, onPartition } = records.facts
-  const constraints = records.floating.get(address)?.constraints ?? []
+  const { constraints = [], onPartition: ownRule } = records.floating.get(address) ?? {}
   const entries = new Map(reports.map(report => [report.id, report.addresses.find(one => one.address === address)]))
   const excluded = [...nodes.values()].flatMap(node => {
     const [unmet] = unmetBy(constraints, node)
     const obstacle = entries.get(node.id)?.obstacle
     const [kind, reason] = unmet !== undefined ? ['constraint', `does not meet ${shownConstraint(unmet)}`] as const
       : node.isAlive ? [obstacle?.kind, obstacle?.text] : ['node', 'is down'] as const
-    return reason === undefined ? [] : { name: node.name, reason, kind }
+    return reason === undefined ? [] : { id: node.id, name: node.name, reason, kind }
   })
   const reasons = [...Map.groupBy(excluded, ({ reason }) => reason)].map(([reason, all]) =>
     `${shortList(all.map(({ name }) => name).sort())} ${all.length > 1 ? plural(reason) : reason}`
@@ -53,16 +63,24 @@ export function floatingProblems(address: string, { holder, records, reports }: 
   if (holder !== null) {
     const name = nodes.get(holder)?.name
     const text = `${subject} is on ${name}, and no other node could take it over: ${reasons}`
+    const own = entries.get(holder)?.impediments
+      ?? holderImpediments.map(kind => ({ kind, text: IMPEDIMENT_TEXTS[kind], isOutage: false }))
+    // Other checks report the tunnels and ports of the other nodes.
+    const cutOff = reports.filter(({ id }) => id !== holder && !excluded.some(one => one.id === id))
+      .flatMap(({ id, node }) =>
+        (entries.get(id)?.impediments ?? []).filter(({ kind }) => kind === 'lan')
+          .map(one => `${subject} could not be served by ${node}, which ${one.text}`)
+      )
     return [
-      ...servicesMissingOn(records, address, holder).map(service => ({ isOutage: true,
-        text: `service ${service} publishes a port on ${subject} in host mode, but has no task on its holder, ${name}`,
-        advice: 'give the address the constraints of the service, or publish the port in ingress mode' })
+      ...own.map(one => ({ isOutage: one.isOutage, text: `${subject} is on ${name}, which ${one.text}`,
+        advice: IMPEDIMENT_ADVICE[one.kind] })
       ),
+      ...cutOff.map(one => ({ isOutage: false, text: one, advice: IMPEDIMENT_ADVICE.lan })),
       ...able > 1 || nodes.size === 1 ? [] : [{ isOutage: false, text, advice }],
     ]
   }
   const up = [...nodes.values()].filter(({ isAlive }) => isAlive).length
-  if (needsMajority(onPartition, nodes) && up * 2 <= nodes.size) {
+  if (needsMajority(ownRule ?? onPartition, nodes) && up * 2 <= nodes.size) {
     return [{ isOutage: true,
       text: `${subject} has no holder here: it needs a majority, and only ${up} of ${nodes.size} nodes can be reached`,
       advice: 'reconnect the other nodes, or remove those that are gone for good with `tapmesh node rm`' }]
@@ -70,13 +88,4 @@ export function floatingProblems(address: string, { holder, records, reports }: 
   return [able === 0 ? { isOutage: true, text: `no node can hold ${subject}: ${reasons}`, advice }
     : { isOutage: true, text: `${subject} has no holder`,
       advice: 'wait a few seconds if a node has just failed or started; otherwise check gossip with `tapmesh peers`' }]
-}
-
-/** Those that run elsewhere, and whose port on the address works only where a task is. */
-function servicesMissingOn({ facts }: Facts['records'], address: string, node: string): string[] {
-  return [...facts.services.values()].flatMap(({ id, spec }) => {
-    if (!spec.ports.some(({ hostIp, mode }) => mode === 'host' && hostIp === address)) return []
-    const tasks = [...facts.liveTasksOf(id).values()]
-    return tasks.length === 0 || tasks.some(task => task.node === node) ? [] : spec.name
-  })
 }

@@ -1,5 +1,5 @@
 // The long leases that this node has granted, in floating.json in the state directory. The file exists only while a
-// holder restarts.
+// node restarts as planned.
 import { readFileSync, rmSync } from 'node:fs'
 import { z } from 'zod'
 import { saveFile } from '../../../base/durable-files.ts'

@@ -1,6 +1,7 @@
 // Asks the nodes which of them can hold floating addresses, and whether another host replies to ARP requests for them.
 import { z } from 'zod'
 import { isIp } from '../../../base/ip.ts'
+import { IMPEDIMENT_KINDS } from '../../../cluster/floating/fitness.ts'
 import { FLOATING_ADDRESSES_MAX } from '../../../cluster/floating/rows.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { type Answers, namedNodes, NodeQueries } from '../node-queries.ts'
@@ -26,7 +27,11 @@ const reportShape = z.object({
   addresses: z.array(z.object({
     address: z.string(),
     obstacle: z.object({ kind: z.enum(['down', 'elsewhere', 'taken']), text: z.string() }).nullable(),
-    /** The MAC of another host that replies to ARP requests for it. */
+    /** An older node reports none. */
+    impediments: z.array(z.object({ kind: z.enum(IMPEDIMENT_KINDS), text: z.string(), isOutage: z.boolean() })).default(
+      [],
+    ),
+    /** The MAC of another host that responds for it. */
     otherHost: z.string().nullable(),
   })),
 })
@@ -59,6 +64,9 @@ export class Survey {
   async #report({ addresses, probes }: Question): Promise<NodeReport> {
     const { clock, config, holder, state } = this.#parts
     const id = state.link?.nodeId ?? ''
+    // No notification follows a new on-link route.
+    if (probes === 'none' && addresses.some(address => isObstacle(holder.placeOf(address))))
+      await holder.refreshPlaces()
     const places = addresses.map(address => ({ address, place: holder.placeOf(address) }))
     const probed = places.flatMap(({ address, place }): { address: string; device: LanDevice }[] =>
       !isObstacle(place) && (probes === 'all' || (probes === 'held' && holder.holderOf(address) === id))
@@ -69,6 +77,7 @@ export class Survey {
     const others = new Map(found.flatMap(macs => [...macs]))
     return { node: config.node.name, id,
       addresses: places.map(({ address, place }) => ({ address, obstacle: isObstacle(place) ? place : null,
+        impediments: holder.impedimentsOf(address).map(({ isOutage, kind, text }) => ({ kind, text, isOutage })),
         otherHost: others.get(address) ?? null })
       ) }
   }

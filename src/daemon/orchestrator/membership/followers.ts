@@ -92,7 +92,10 @@ export function daemonFollowers(parts: Parts): Follower[] {
     follower(parts.subnets, ({ records }) => [records.subnets, parts.networks]),
     follower(parts.ports, () => []),
     // A removed address goes before its ports do.
-    follower(parts.floating, ({ records }) => [records.floating, records.facts.nodes]),
+    follower(parts.floating, ({ nodeId, records }) => [records.floating, records.facts.nodes, records.closedTunnels,
+      where(records.facts.services, () => records.floating.size > 0),
+      where(records.facts.tasks, (_, after, before) =>
+        records.floating.size > 0 && ((after ?? before)!.node === nodeId || records.closedTunnels.size > 0))]),
     follower(parts.ingress, ({ nodeId, records }) => [parts.published, parts.networks, records.floating,
       where(records.leases, key => key.endsWith(`/node/${nodeId}`)),
       where(records.facts.services, (_, after, before) =>

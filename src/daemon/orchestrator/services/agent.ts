@@ -50,6 +50,7 @@ const PIDS_SHOWN_MAX = 8
 type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readonly<{
   tasks: Tasks
   openPorts: (container: string, served: readonly string[]) => ReadonlySet<string> | null
+  mayStop?: Surroundings['mayStop']
   /** What is in the secrets and configs of a task. @throws TapmeshError that says which cannot be had */
   contentsOf: (link: ClusterLink, files: readonly PlacedFile[], service: string) => Promise<FilledFile[]>
 }>
@@ -209,6 +210,7 @@ export class ServiceAgent {
       mayJudge: link.replica.may('judge slots'), isFollowed: link.isFollowed && plane.publisher.isCurrent,
       mustNotClaim: !link.replica.may('claim slots'), timeoutMsOf,
       contact: id => link.contact(id),
+      mayStop: (task, service) => this.#parts.mayStop?.(task, service) ?? true,
       acceptsTasks: () => tasks.unit.acceptsTasks,
       unlisted: () => unlisted ??= link.peerIds.filter(id => !link.records.nodes.has(id)),
       // The disk may still refuse the rows that wait behind a job.

@@ -46,6 +46,12 @@ function conversion(link: ClusterLink, max: HoldLevel | null,
     throw new ConflictError(`feature level ${max} has no floating addresses; remove them first: `
       + `tapmesh address rm ${[...records.floating.keys()].sort().join(' ')}`)
   }
+  const continuing = [...records.floating].flatMap(([address, row]) => row.onPartition === undefined ? [] : address)
+    .sort()
+  if (max !== null && max < FEATURES.floatingWithoutMajority && continuing.length > 0) {
+    throw new ConflictError(`these floating addresses cannot return to feature level ${max}: ${continuing.join(', ')}; `
+      + 'run `tapmesh address update --on-partition cluster` for each')
+  }
   const named = [...records.policies.values()].flatMap(({ spec }) => hasFqdnRule(spec) ? spec.name : []).sort()
   if (max !== null && max < FEATURES.fqdn && named.length > 0) {
     throw new ConflictError(`these policies cannot return to feature level ${max}: ${named.join(', ')}; `

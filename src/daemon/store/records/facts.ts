@@ -23,7 +23,8 @@ export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes:
 
 /** The highest feature level that a stored service, policy or floating address needs. */
 export function levelInUse({ endpoints, floating, policies, services }: ClusterRecords): number {
-  const least = floating.size > 0 ? FEATURES.floatingAddresses
+  const least = [...floating.values()].some(row => row.onPartition !== undefined) ? FEATURES.floatingWithoutMajority
+    : floating.size > 0 ? FEATURES.floatingAddresses
     : [...endpoints.values()].some(row => row.permitted !== undefined) ? FEATURES.permittedAddresses
     : [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
   return [...services.values()].reduce((level, { slots, spec }) =>

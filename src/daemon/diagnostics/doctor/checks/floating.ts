@@ -1,4 +1,4 @@
-// Floating addresses without a holder, without a second node that could hold them, or that another host has too.
+// Floating addresses without a holder that can serve them or a second node that could, or that another host has too.
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'floating-addresses'

@@ -1,0 +1,105 @@
+// What keeps this node from fully serving a floating address. Pure.
+import { type Family, familyOf } from '../../../base/ip.ts'
+import type { Impaired, ImpedimentKind } from '../../../cluster/floating/fitness.ts'
+import type { ClusterFacts, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
+import { isJob } from '../../../cluster/services/jobs.ts'
+import { shortList } from '../../../cluster/services/placement/minority.ts'
+import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import { portLabel, portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
+import type { LanState } from './lan-watch.ts'
+
+/** `text` follows the name of the node. `isOutage`: clients of the address lose what another node would give them. */
+export type Impediment = Impaired & Readonly<{ kind: ImpedimentKind; text: string; isOutage: boolean }>
+
+/** It concerns the addresses on which one of these ports is published. */
+export type PortImpediment = Omit<Impediment, 'loss'> & Readonly<{ ports: readonly PublishedPort[] }>
+
+export type NodeFacts = Readonly<{
+  self: string
+  facts: Pick<ClusterFacts, 'liveTasksOf' | 'nodes' | 'services'>
+  /** Names of nodes. */
+  closedTunnels: Pick<ReadonlySet<string>, 'has' | 'size'>
+  /** By portLabel(): the program that has the port. */
+  refusedPorts: ReadonlyMap<string, string>
+  /** Whether a task of this node is about to be stopped as planned. */
+  isStopping: (task: string) => boolean
+}>
+
+export const taskKeyOf = (service: string): string => `task ${service}`
+
+/** The ports that work only on a node with a task, while the service is meant to have tasks. */
+export function localPortsOf(service: ServiceFact): PublishedPort[] {
+  const { ports, replicas, task } = service.spec
+  return replicas === 0 || isJob(service) ? []
+    : ports.filter(({ mode }) => mode === 'host' || task.hostNetwork === true)
+}
+
+export function readyTasksOf({ liveTasksOf }: Pick<ClusterFacts, 'liveTasksOf'>, service: string): TaskFact[] {
+  return [...liveTasksOf(service).values()].filter(({ state }) => state === 'running')
+}
+
+/** For all addresses, so that the services are read only once. */
+export function portImpediments(node: NodeFacts): PortImpediment[] {
+  return [...node.facts.services.values()].filter(({ spec }) => spec.ports.length > 0)
+    .flatMap(
+      service => [...missingTask(node, service), ...unreachableTasks(node, service), ...usedPorts(node, service)],
+    )
+}
+
+function missingTask({ facts, isStopping, self }: NodeFacts, service: ServiceFact): PortImpediment[] {
+  const ports = localPortsOf(service)
+  if (ports.length === 0) return []
+  const ready = readyTasksOf(facts, service.id)
+  const own = ready.filter(({ node }) => node === self)
+  if (own.some(({ id }) => !isStopping(id))) return []
+  return [{ key: taskKeyOf(service.id), kind: 'task', ports, isPlanned: own.length > 0,
+    isOutage: own.length === 0 && ready.length > 0,
+    text: `has no ready task of service ${service.spec.name}, which publishes a port in host mode` }]
+}
+
+function unreachableTasks({ closedTunnels, facts }: NodeFacts, service: ServiceFact): PortImpediment[] {
+  if (closedTunnels.size === 0) return []
+  const local = new Set(localPortsOf(service))
+  const ports = service.spec.ports.filter(port => !local.has(port))
+  const names = [...new Set(readyTasksOf(facts, service.id).map(({ node }) => facts.nodes.get(node)?.name ?? ''))]
+  if (ports.length === 0 || names.length === 0 || !names.every(name => closedTunnels.has(name))) return []
+  return [{ key: `tunnels ${service.id}`, kind: 'tunnels', ports, isOutage: true,
+    text: `reaches no task of service ${service.spec.name}, because of closed tunnels to ${shortList(names.sort())}` }]
+}
+
+function usedPorts({ refusedPorts }: NodeFacts, { id, spec }: ServiceFact): PortImpediment[] {
+  return refusedPorts.size === 0 ? [] : ([4, 6] as const).flatMap((family: Family) => {
+    const ports = portsOfFamily(spec.ports, family).filter(port => refusedPorts.has(portLabel(port)))
+    return [...Map.groupBy(ports, ({ hostIp }) => hostIp)].map(([hostIp, group]): PortImpediment => {
+      const label = portLabel(group[0]!)
+      return { key: `port ${id} ${hostIp}`, kind: 'port', ports: group, isOutage: true,
+        text: `cannot serve port ${label} of service ${spec.name}, which ${refusedPorts.get(label)} uses` }
+    })
+  })
+}
+
+/** A proxy on this node probably misses its backends too. @returns none unless most tunnels are closed */
+export function overlayImpediments({ closedTunnels, facts, self }: NodeFacts): Impediment[] {
+  const others = closedTunnels.size === 0 ? []
+    : [...facts.nodes.values()].filter(({ id, isAlive }) => isAlive && id !== self)
+  const closed = others.map(({ name }) => name).filter(name => closedTunnels.has(name)).sort()
+  return closed.length * 2 <= others.length ? []
+    : [{ key: 'tunnels', kind: 'tunnels', loss: 'overlay', isOutage: false,
+      text: `has closed tunnels to ${shortList(closed)}` }]
+}
+
+export function lanImpediments(state: LanState, device: string): Impediment[] {
+  if (state === 'connected') return []
+  const isSilent = state === 'silent'
+  return [{ key: `lan ${state}`, kind: 'lan', loss: isSilent ? 'lan' : 'nodes', isOutage: isSilent,
+    text: `gets no response from the other nodes on ${device}${isSilent ? '' : ', but from a router'}` }]
+}
+
+/** A host-mode port on all addresses may not be meant for this one, so its absence is no outage. */
+export function impedimentsOn(address: string, all: readonly PortImpediment[]): Impediment[] {
+  return all.flatMap(({ ports, ...impediment }): Impediment[] => {
+    if (ports.some(({ hostIp }) => hostIp === address)) return [{ ...impediment, loss: 'ownPort' }]
+    if (!portsOfFamily(ports, familyOf(address)).some(({ hostIp }) => hostIp === undefined)) return []
+    return [{ ...impediment, loss: 'sharedPort', isOutage: impediment.isOutage && impediment.kind !== 'task' }]
+  })
+}
