@@ -221,6 +221,13 @@ export class Lab {
     if (code !== 0) throw new Error(`cannot set the switch port of ${node}: ${stderr}`)
   }
 
+  /** Connects two hosts with a veth pair, whose ends are down. */
+  async addCable(host: string, device: string, otherHost: string, otherDevice: string): Promise<void> {
+    const { code, stderr } = await exec(['nsenter', '--target', this.#initOf(host)!, '--net', 'ip', 'link', 'add', device,
+      'type', 'veth', 'peer', 'name', otherDevice, 'netns', this.#initOf(otherHost)!], DEADLINE_MS)
+    if (code !== 0) throw new Error(`cannot connect ${host} to ${otherHost}: ${stderr}`)
+  }
+
   /** The PIDs of the standby processes of a node, as the node counts them. */
   async standbys(node: string): Promise<number[]> {
     const pids = await this.sh(node, 'grep -slx tapmesh-standby /proc/[0-9]*/comm | cut -d/ -f3')
