@@ -50,6 +50,7 @@ const ACTIONS = {
   '!holds': () => {},
   '!served': () => {},
   '!takeovers': () => {},
+  '!interrupted': () => {},
 }
 
 class FloatingCluster extends StateCluster {
@@ -115,6 +116,7 @@ class FloatingCluster extends StateCluster {
 /**
  * - "NODE: !holds ADDRESS [SECONDS]" expects that node, and "!holds ADDRESS SECONDS not" any other.
  * - "!served ADDRESS SECONDS" expects a holder that can serve it, and that no holder's proxy was stopped.
+ * - "NODE: !interrupted" expects that its proxy was stopped while it was the holder.
  * - "!takeovers [MAX]" expects no more than that many since the last such step.
  */
 class HolderChecker {
@@ -138,6 +140,8 @@ class HolderChecker {
         violations.push(`not served: ${address}`)
       violations.push(...cluster.interrupted.splice(0).map(name => `proxy stopped on the holder: ${name}`))
     }
+    if (word === '!interrupted' && !cluster.interrupted.splice(0).includes(host.name))
+      violations.push(`proxy not stopped: ${host.name}`)
     if (word === '!takeovers') {
       const { length } = takeovers.splice(0)
       if (length > Number(args[0] ?? Infinity)) violations.push(`too many takeovers: ${length}`)
@@ -240,6 +244,15 @@ const HISTORIES = {
     node3: !holds ${A} 4
     node3: !silence
     node1: !holds ${A} 6`,
+  'an update does not wait indefinitely for an address that has no better node': `
+    node1: address update --constraint-add node.hostname!=node3 ${A}
+    node1: ${PROXY}
+    node1: !silence
+    node1: !wait 5
+    node1: service update -d --force proxy
+    node1: !wait 25
+    node2: !holds ${A}
+    node2: !interrupted`,
   'an address that needs no majority is served by the last node': `
     node1: address update --on-partition continue ${A}
     node1: !wait 2

@@ -135,10 +135,12 @@ export class Election {
     this.#renewMs = host.seconds * 1000 / 3
   }
 
-  /** Whether each address of this node has the lifetime that extend() asked for. */
+  /** Whether each address of this node has the lifetime that extend() asked for. A closed one would stay closed. */
   get isExtended(): boolean {
     const enoughMs = this.#host.clock.nowMs() + this.#seconds * 1000 / 2
-    return [...this.#attempts.values()].every(({ hold }) => hold === null || hold.expiresMs >= enoughMs)
+    return [...this.#attempts.values()].every(({ hold }) =>
+      hold === null || (hold.expiresMs >= enoughMs && hold.closing === null)
+    )
   }
 
   /** Whether each other holder has this node's pledge, or cannot use one. */

@@ -392,3 +392,13 @@ test('a planned handover counts its half second from when the address is closed,
     t.is(untilLost(host), handOverMs)
   }
 })
+
+test('a restart waits for a handover that is in progress', t => {
+  const host = holding()
+  host.election.extend(30)
+  host.reply()
+  host.set('leaving')
+  t.false(host.election.isExtended)
+  host.clock.advance(500)
+  t.true(host.election.isExtended)
+})
