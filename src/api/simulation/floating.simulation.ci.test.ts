@@ -5,11 +5,12 @@ import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
 import { sized } from '../../base/sizes.test-kit.ts'
+import { DRAIN_LEAST_MS } from '../../cluster/services/tasks/drains.ts'
 import { lanHosts, silentPorts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { startListeners } from '../../daemon/fake-kernel/processes.test-kit.ts'
 import { kill } from './disk.test-kit.ts'
 import { checkHistory, FIRST_SEED, stepsIn } from './history.test-kit.ts'
-import { answering, forgetAddresses, overlaps, takeovers } from './lan.test-kit.ts'
+import { answering, forgetAddresses, overlaps, removalsMs, takeovers } from './lan.test-kit.ts'
 import { StateCluster } from './state-cluster.test-kit.ts'
 import { StateOperator } from './state-operator.test-kit.ts'
 
@@ -55,7 +56,7 @@ const ACTIONS = {
 
 class FloatingCluster extends StateCluster {
   broken = new Set()
-  /** The hosts whose proxy has been stopped while they had the first address. */
+  /** The hosts whose proxy has started to drain, and so to refuse connections, while they had the first address. */
   interrupted = []
   #proxies = new WeakSet()
   #onStart = (process, { argv }) => {
@@ -64,8 +65,9 @@ class FloatingCluster extends StateCluster {
     this.#proxies.add(process)
     if (this.broken.has(host)) void delay(1).then(() => process.exit(1))
     void process.ended.then(() => {
-      if (process.signals.length > 0 && this.holdersOf(ADDRESSES[0]).includes(host.name))
-        this.interrupted.push(host.name)
+      const wasHolder = this.holdersOf(ADDRESSES[0]).includes(host.name)
+        || performance.now() < (removalsMs.get(host.address) ?? -Infinity) + DRAIN_LEAST_MS
+      if (process.signals.length > 0 && wasHolder) this.interrupted.push(host.name)
     })
   }
 

@@ -16,6 +16,9 @@ export const overlaps: (readonly [address: string, ...hosts: string[]])[] = []
 /** Each time that a host has got an address that it did not have, or whose lifetime had ended. */
 export const takeovers: string[] = []
 
+/** By the address of a host: when it has last removed a floating address. */
+export const removalsMs = new Map<string, number>()
+
 const hostOf = (rt: Rtnetlink): string => (rt as Rtnetlink & { address: string }).address
 
 /** The addresses of the hosts that reply to ARP requests for it. */
@@ -25,6 +28,7 @@ export function answering(address: string): string[] {
 
 export function forgetAddresses(host: string): void {
   for (const hosts of lifetimes.values()) hosts.delete(host)
+  removalsMs.delete(host)
 }
 
 // A daemon that is being killed still runs its shutdown here, which must have no effect.
@@ -43,7 +47,9 @@ extendReplacements({
       if (answering(address).length > 1) overlaps.push([address, ...answering(address)])
     },
     removeLeasedAddress(rt, _, address) {
-      if (!isSilenced(hostOf(rt))) lifetimes.get(address)?.delete(hostOf(rt))
+      if (isSilenced(hostOf(rt))) return
+      lifetimes.get(address)?.delete(hostOf(rt))
+      removalsMs.set(hostOf(rt), performance.now())
     },
   },
 })
