@@ -83,6 +83,17 @@ lab.test('it runs in a script given on the command line, and prints nothing', as
     stderr: '' })
 })
 
+lab.test('process.exit() and an uncaught exception end the process, and delete its namespaces', async t => {
+  for (const [ending, code] of [['process.exit(3)', 3], ["throw new Error('unexpected')", 1]] as const) {
+    const script = `import { openOverlay } from '${import.meta.resolve('tapmesh/overlay')}'
+      const overlay = await openOverlay({ address: '192.168.56.12', subnet: '10.9.0.0/24', key: Buffer.alloc(32, 1) })
+      await overlay.attach('a', { address: '10.9.0.21' })
+      ${ending}`
+    t.equal(await lab.start('node2', process.execPath, '--input-type=module', '-e', script).exited(), code, ending)
+    t.equal(await lab.sh('node2', `find /run/netns ${RECORDS} -mindepth 1`), '')
+  }
+})
+
 lab.test('attach: refusals change nothing, and concurrent calls run in order', async t => {
   await lab.sh('node1', 'ip netns add mine && ip -n mine tuntap add eth0 mode tap')
   await one.run("overlay.attach('a', { address: '10.9.0.11' })")
@@ -95,7 +106,8 @@ lab.test('attach: refusals change nothing, and concurrent calls run in order', a
     ["attach('mine', { address: '10.9.0.12' })", /^TM_CONFLICT: .*"mine": it already exists; .*existing: true/],
     ["attach('mine', { address: '10.9.0.12', existing: true })", /^TM_CONFLICT: interface "eth0" already exists/],
     ["attach('b', { address: '10.9.0.12', existing: true })", /^TM_NOT_FOUND: network namespace b not found/],
-    ["attach('b', { address: '10.9.0.12', interface: 'lo' })", /^TM_KERNEL: .*already exists/],
+    ["attach('b', { address: '10.9.0.12', interface: 'lo' })",
+      /^TM_USAGE: .*"interface": must not be lo, all or default/],
     ["detach('mine')", /^TM_NOT_FOUND: namespace "mine" is not attached/],
     ["setVip('10.9.0.11', { backends: [] })", /^TM_CONFLICT: address 10\.9\.0\.11 is already in use/],
     ["setVip('10.9.0.100', { backends: ['b'] })", /^TM_NOT_FOUND: namespace "b" is not attached/],
@@ -123,6 +135,7 @@ lab.test('join: a wrong key, other settings, a silent seed and a name in use are
     await two.run('overlay.close()')
   }
   await two.run("open({ name: 'node1' })")
+  await t.rejects(two.run("overlay.join(['node1'])"), /^TM_USAGE: invalid seed "node1": .* 192\.168\.56\.11:7946/)
   await t.rejects(two.run('overlay.join(Array.from({ length: 65 }, (_, n) => `192.168.56.11:${8000 + n}`))'),
     /^TM_LIMIT: .* at most 64 seeds/)
   await t.rejects(two.run("overlay.join(['192.168.56.11:7999'], { timeoutMs: 300 })"), hint)

@@ -69,7 +69,9 @@ export class OverlayHost implements Overlay {
 
   static async open(settings: Settings): Promise<Overlay> {
     if (isOpen) {
-      throw new ConflictError('this process already has an open overlay; close it first, or use another process')
+      throw new ConflictError(
+        'this process already has an open overlay; await its close() first, or use another process',
+      )
     }
     const host = new OverlayHost(settings)
     isOpen = true
@@ -204,8 +206,16 @@ export class OverlayHost implements Overlay {
     this.#device = { mtu, offload }
 
     this.#owned = await OwnedNamespaces.open(RUN_DIRECTORY)
-    this.#stops.push(() => this.#owned.close(),
-      () => Promise.all([...this.#attached.values()].map(one => one.remove())))
+    // If the program exits without close(), the kernel removes everything else.
+    const deleteNamespaces = (): void => this.#owned.close()
+    process.once('exit', deleteNamespaces)
+    this.#stops.push(() => {
+      process.off('exit', deleteNamespaces)
+      deleteNamespaces()
+    })
+    this.#stops.push(
+      () => Promise.all([...this.#attached.values()].map(one => one.remove())),
+    )
 
     const tunnel = this.#tunnel = await openTunnel(settings, underlay, offload, log)
     const forwarding = this.#forwarding = new Forwarding(tunnel)
@@ -362,7 +372,7 @@ export class OverlayHost implements Overlay {
     return structuredClone([...values.values()])
   }
 
-  /** Listeners run after the change is complete, so they may call the overlay, and their exceptions interrupt nothing. */
+  /** Listeners run after the change is complete, so they may call the overlay, and cannot interrupt a change. */
   #emit(event: OverlayEvent): void {
     for (const listener of this.#listeners) {
       const copy = event.type === 'error' ? event : structuredClone(event)

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import { isAddress, parseAddress, parseAddressPort, type Prefix, tryAddress, tryPrefix } from '../../base/ip.ts'
+import { isAddress, parseAddress, type Prefix, tryAddress, tryPrefix } from '../../base/ip.ts'
 import { name, oneOf, whole } from '../../base/schemas.ts'
 import { similarName } from '../../base/similar-name.ts'
 import type { MeshAddress } from '../../cluster/mesh/address.ts'
@@ -51,7 +51,9 @@ export const ATTACH_OPTIONS = object({
   address: ipv4,
   existing: z.boolean('must be true or false').default(false),
   interface: text('must be 1 to 15 letters, digits, "_", "." or "-", not starting with "." or "-"',
-    value => /^\w[\w.-]{0,14}$/.test(value)).default('eth0'),
+    value => /^\w[\w.-]{0,14}$/.test(value))
+    .refine(value => !['lo', 'all', 'default'].includes(value), 'must not be lo, all or default, which Linux reserves')
+    .default('eth0'),
 })
 export const VIP_OPTIONS = object({
   backends: z.array(namespaceName, 'must be an array of attached namespaces')
@@ -90,9 +92,11 @@ export function parseSeeds(seeds: readonly string[], defaultPort: number): MeshA
     throw new UsageError('join: the seeds must be an array of addresses, such as ["192.168.56.11"]')
   }
   return seeds.map(seed => {
-    const { address, port } = parseAddressPort(seed, defaultPort)
-    if (address.family === 4) return { host: String(address), port }
-    throw new UsageError(`invalid seed "${seed}": the library does not support IPv6; use the host's IPv4 address`)
+    const [, host = '', port = defaultPort] = /^([^:]*)(?::(\d+))?$/.exec(seed) ?? []
+    if (isAddress(host) && Number(port) >= 1 && Number(port) <= 65_535) return { host, port: Number(port) }
+    throw new UsageError(
+      `invalid seed "${seed}": expected an IPv4 address with an optional port, such as 192.168.56.11:${defaultPort}`,
+    )
   })
 }
 

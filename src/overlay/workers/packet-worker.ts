@@ -150,6 +150,10 @@ export class PacketThread {
   }
 }
 
+/** Node.js waits for its threads when the process exits, and cannot interrupt one that sleeps in epoll. */
+const running = new Set<PacketWorker>()
+const stopAtExit = (): void => running.forEach(worker => worker.send({ type: 'stop' }))
+
 export class PacketWorker {
   readonly counters: Counters
   scheduling: Scheduling = { policy: 'normal', nice: 0, refusal: null }
@@ -171,7 +175,10 @@ export class PacketWorker {
     this.#worker = thread
     this.#wakeFd = spec.wakeFd
     this.counters = spec.counters
+    if (running.add(this).size === 1) process.on('exit', stopAtExit)
     this.#exited = exited.then(() => {
+      running.delete(this)
+      if (running.size === 0) process.off('exit', stopAtExit)
       this.#wakeFd = null
       closeDescriptor(spec.wakeFd)
     })
