@@ -465,6 +465,29 @@ test('only an address without a majority rule is served by the last node, and it
   t.deepEqual([world.holders(usual).length, world.holders(continuing).length], [1, 1])
 })
 
+for (const directions of [['in'], ['in', 'out']]) {
+  test(`without a majority rule, a node that is cut off (${directions}) does not displace a holder with a majority`, t => {
+    const world = new World(3, { hasMajorityRule: false })
+    const { holder } = world
+    world.isolate(othersOf(holder)[0], directions)
+    world.clock.advance(20_000)
+    world.cuts.clear()
+    world.clock.advance(3000)
+    t.deepEqual([world.holders(), losses(holder)], [[holder.name], []])
+  })
+}
+
+test('without a majority rule, a node that has just started does not block a handover', t => {
+  const world = new World(3, { hasMajorityRule: false })
+  const { holder } = world
+  const [starting] = othersOf(holder)
+  starting.kill()
+  starting.saved = { lostSeconds: 60 }
+  starting.start()
+  holder.set('leaving')
+  t.true(world.untilMovedFrom(holder) < 1000)
+})
+
 test('many addresses spread over the nodes, and share their messages', t => {
   const addresses = Array.from({ length: 256 }, (_, n) => `fd00::${n + 1}`)
   const world = new World(3, { addresses })

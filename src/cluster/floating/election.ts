@@ -19,14 +19,14 @@
 // holder, so an address does not move back by itself.
 //
 // Without a majority rule, it is enough that no node refuses. Each side of a partition then has a holder, and when the
-// sides meet, the later one keeps the address.
+// sides meet, one that has a majority anyway keeps the address, and otherwise the later one.
 import { type Alarm, makeAlarm } from '../../base/alarm.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { FloatingCounters } from './counters.ts'
 import type { Fitness, ImpedimentKind } from './fitness.ts'
 import { Grants, type LongGrant, type SavedGrants } from './grants.ts'
 import { type AddressList, batchesOf, type Claim, type ClaimResult, decodeFloating, encodeFloating, ENTRIES_MAX,
-  type FloatingMessage, type LeaseReply, type LeaseRequest } from './message.ts'
+  type FloatingMessage, type LeaseReply, type LeaseRequest, MAJORITY_BONUS_MS } from './message.ts'
 import { Pledges } from './pledges.ts'
 import { leaseEndOf, type Round } from './round.ts'
 import { Successors, withDrain } from './successors.ts'
@@ -338,13 +338,20 @@ export class Election {
     for (const [address, { hold }] of due) {
       // A request replaces the last one, so it must cover the lifetime that the address has.
       const seconds = Math.max(this.#seconds, Math.ceil(((hold?.expiresMs ?? nowMs) - nowMs) / 1000))
-      this.#claims.push({ address, seconds, heldSinceMs: hold?.sinceMs ?? 0,
+      this.#claims.push({ address, seconds, heldSinceMs: hold === null ? 0 : this.#seniority(address, hold),
         bestOffer: hold?.successors.bestOffer(nowMs) ?? 0, impediments: this.#host.fitness(address).impediments })
     }
     for (const [, attempt] of due) attempt.askMs = nowMs + RETRY_MS
     this.#flush()
     for (const [address, attempt] of due) this.#tally(address, attempt)
     return this.#claims.length > 0 ? nowMs : Math.min(...[...this.#attempts.values()].map(({ askMs }) => askMs))
+  }
+
+  #seniority(address: string, { sinceMs, successors }: Hold): number {
+    const { clock } = this.#host
+    const hasBonus = !this.#host.hasMajorityRule(address)
+      && successors.hasMajority(clock.nowMs(), this.#host.peers().length + 1)
+    return sinceMs + (hasBonus ? MAJORITY_BONUS_MS : 0)
   }
 
   #flush(): void {

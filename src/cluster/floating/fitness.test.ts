@@ -17,7 +17,7 @@ test('each loss outweighs any number of smaller ones, and the sum fits into a me
     t.true(penaltyOf([{ loss }]) > penaltyOf(smaller), loss)
     smaller.push(...Array(500).fill({ loss }))
   }
-  t.true(penaltyOf(smaller) < 0x8000)
+  t.true(penaltyOf([...smaller, { loss: 'isolated' }]) < 0x8000)
 })
 
 test('a recovery counts later with each repeated failure, up to a minute, and a quiet time resets that', t => {

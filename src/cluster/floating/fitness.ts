@@ -16,7 +16,7 @@ export const IMPEDIMENT_TEXTS: Readonly<Record<ImpedimentKind, string>> = {
   task: 'has no ready task for a port in host mode',
 }
 
-/** What an impediment takes from clients. Each loss outweighs any number of those before it. */
+/** What an impediment takes from clients. Each loss outweighs those before it, of which at most one concerns the LAN. */
 const LOSSES = {
   /** Most tunnels are closed, so a local proxy may not reach its backends. */
   overlay: { weight: 1, max: 1 },
@@ -28,7 +28,11 @@ const LOSSES = {
   nodes: { weight: 0x2000, max: 1 },
   /** Nothing responds on the LAN. */
   lan: { weight: 0x4000, max: 1 },
+  /** The same although several nodes were asked, so the fault is surely this node's. */
+  isolated: { weight: 0x6000, max: 1 },
 } as const
+/** An offer can remember several losses of the LAN. */
+const PENALTY_MAX = 0x7fff
 export type Loss = keyof typeof LOSSES
 
 /** `key` identifies an impediment over time. `isPlanned`: its beginning is no failure. */
@@ -44,8 +48,9 @@ export type Fitness = Readonly<{
 }>
 
 export function penaltyOf(impediments: readonly Pick<Impaired, 'loss'>[]): number {
-  return [...Map.groupBy(impediments, ({ loss }) => loss)]
+  const total = [...Map.groupBy(impediments, ({ loss }) => loss)]
     .reduce((sum, [loss, { length }]) => sum + LOSSES[loss].weight * Math.min(length, LOSSES[loss].max), 0)
+  return Math.min(total, PENALTY_MAX)
 }
 
 /** An impediment counts for `firstMs` after its end. That doubles each time it returns within `memoryMs`. */

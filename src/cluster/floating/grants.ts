@@ -94,7 +94,8 @@ export class Grants {
       if (hasMajorityRule || !isLater) return 'refused'
     }
     const isInformed = nowMs >= this.informedMs
-    if (!isInformed && heldSinceMs === 0 && seconds > 0) return 'refused'
+    // Without a majority rule, one refusal is a veto, so only a known grant is a reason for it.
+    if (hasMajorityRule && !isInformed && heldSinceMs === 0 && seconds > 0) return 'refused'
     const untilMs = seconds === 0 ? nowMs : nowMs + leaseMs(seconds)
     const firstRound = last?.node === node && last.seconds === seconds ? last.firstRound : round
     this.#grants.set(address, { node, round, firstRound, seconds, heldSinceMs, untilMs })

@@ -17,6 +17,9 @@ const FIRST_CURRENT_KIND = 2
 const PLEDGED_FLAG = 0x80
 const SECONDS_MAX = RESTART_MAX_MS / 1000
 
+/** Added to `heldSinceMs`, so that any release takes a holder with a majority for the later one. */
+export const MAJORITY_BONUS_MS = 2 ** 47
+
 /** `renewed` counts only for a node whose lease is still running. */
 const VERDICTS = ['refused', 'granted', 'renewed'] as const
 export type Verdict = (typeof VERDICTS)[number]

@@ -33,11 +33,15 @@ export class Successors {
    * @param sinceMs that node must have replied since then
    */
   hasBetter(nowMs: number, { isDrained, penalty, voters }: Own, sinceMs = -Infinity): boolean {
-    const replies = this.#fresh(nowMs)
-    if ((1 + replies.filter(({ canVote }) => canVote).length) * 2 <= voters) return false
-    return replies.some(({ atMs, canHold, offer }) =>
-      canHold && atMs >= sinceMs && (offer === undefined ? isDrained : offer < withDrain(penalty, isDrained))
-    )
+    return this.hasMajority(nowMs, voters)
+      && this.#fresh(nowMs).some(({ atMs, canHold, offer }) =>
+        canHold && atMs >= sinceMs && (offer === undefined ? isDrained : offer < withDrain(penalty, isDrained))
+      )
+  }
+
+  /** Whether the holder and the nodes that have recently granted the lease are most of `voters`. */
+  hasMajority(nowMs: number, voters: number): boolean {
+    return (1 + this.#fresh(nowMs).filter(({ canVote }) => canVote).length) * 2 > voters
   }
 
   #fresh(nowMs: number): Reply[] {

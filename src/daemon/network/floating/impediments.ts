@@ -88,10 +88,12 @@ export function overlayImpediments({ closedTunnels, facts, self }: NodeFacts): I
       text: `has closed tunnels to ${shortList(closed)}` }]
 }
 
+const LAN_LOSSES = { router: 'nodes', silent: 'lan', isolated: 'isolated' } as const
+
 export function lanImpediments(state: LanState, device: string): Impediment[] {
   if (state === 'connected') return []
-  const isSilent = state === 'silent'
-  return [{ key: `lan ${state}`, kind: 'lan', loss: isSilent ? 'lan' : 'nodes', isOutage: isSilent,
+  const isSilent = state !== 'router'
+  return [{ key: `lan ${state}`, kind: 'lan', loss: LAN_LOSSES[state], isOutage: isSilent,
     text: `gets no response from the other nodes on ${device}${isSilent ? '' : ', but from a router'}` }]
 }
 

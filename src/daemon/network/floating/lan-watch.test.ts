@@ -32,8 +32,8 @@ test('a connected node sends one unicast request in each round', t => {
 })
 
 for (const [name, change, state] of [
-  ['nothing responds', { responding: [] }, 'silent'],
-  ['it only receives', { responding: [], isEchoing: true }, 'silent'],
+  ['nothing responds', { responding: [] }, 'isolated'],
+  ['it only receives', { responding: [], isEchoing: true }, 'isolated'],
   ['only a router responds', { responding: [ROUTER] }, 'router'],
   ['another node is cut off', { responding: [THIRD] }, 'connected'],
 ]) {
@@ -45,6 +45,14 @@ for (const [name, change, state] of [
     t.is(states(3).at(-1), 'connected')
   })
 }
+
+test('with one other node left, a node that was already cut off differs from one that has lost its witness', t => {
+  const [cutOff, healthy] = [makeLan(), makeLan()]
+  for (const { lan } of [cutOff, healthy]) lan.responding = []
+  cutOff.states(5)
+  healthy.states(2)
+  t.deepEqual([cutOff, healthy].map(({ states }) => states(9, [THIRD]).at(-1)), ['isolated', 'silent'])
+})
 
 test('a node without other nodes on its LAN concludes nothing', t => {
   const { lan, states } = makeLan()

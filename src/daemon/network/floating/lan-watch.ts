@@ -18,8 +18,13 @@ const ASKED_MAX = 8
 /** A flood of ARP must not occupy the daemon. */
 const FRAMES_MAX = 1024
 
-/** - `router`: only a router responds - `silent`: nothing does. Without other nodes, a LAN counts as `connected`. */
-export type LanState = 'connected' | 'router' | 'silent'
+/**
+ * - `connected`: another node responds, or there is none
+ * - `router`: only a router responds
+ * - `silent`: nothing responds, but the only other node may be the one that is cut off
+ * - `isolated`: nothing has responded since several nodes were asked
+ */
+export type LanState = 'connected' | 'isolated' | 'router' | 'silent'
 export type Witnesses = Readonly<{ nodes: readonly string[]; routers: readonly string[] }>
 
 export class LanWatch {
@@ -28,8 +33,8 @@ export class LanWatch {
   /** While this node responds, only it is asked, and without a broadcast. */
   #witness: Readonly<{ address: string; mac: Uint8Array }> | null = null
   #asked: readonly string[] = []
-  /** The rounds that have ended since a node responded, and since anything did. */
-  #missed = { nodes: 0, all: 0 }
+  /** The rounds that have ended since a node responded, and since anything did; and those in which several were asked. */
+  #missed = { nodes: 0, all: 0, several: 0 }
 
   constructor(device: LanDevice, socket: LinkSocket) {
     this.#device = device
@@ -37,7 +42,11 @@ export class LanWatch {
   }
 
   get state(): LanState {
-    return this.#missed.nodes < SILENT_ROUNDS ? 'connected' : this.#missed.all < SILENT_ROUNDS ? 'router' : 'silent'
+    const { all, nodes, several } = this.#missed
+    if (nodes < SILENT_ROUNDS) return 'connected'
+    if (all < SILENT_ROUNDS) return 'router'
+    // The first of those rounds has asked only one node.
+    return several < SILENT_ROUNDS - 1 ? 'silent' : 'isolated'
   }
 
   /** Ends a round and starts the next. @throws KernelError */
@@ -46,10 +55,12 @@ export class LanWatch {
     const node = [...responses].find(([address]) => nodes.includes(address))
     this.#witness = node === undefined ? null : { address: node[0], mac: node[1] }
     // A node that is no longer a witness has failed, so its silence proves nothing.
-    if (node !== undefined || !this.#asked.some(address => nodes.includes(address))) this.#missed = { nodes: 0, all: 0 }
+    if (node !== undefined || !this.#asked.some(address => nodes.includes(address)))
+      this.#missed = { nodes: 0, all: 0, several: 0 }
     else {
       const hasRouter = routers.some(address => responses.has(address))
-      this.#missed = { nodes: this.#missed.nodes + 1, all: hasRouter ? 0 : this.#missed.all + 1 }
+      this.#missed = { nodes: this.#missed.nodes + 1, all: hasRouter ? 0 : this.#missed.all + 1,
+        several: this.#missed.several + Number(this.#asked.length > 1) }
     }
     const first = this.#missed.nodes * ASKED_MAX % Math.max(nodes.length, 1)
     this.#asked = this.#witness !== null ? [this.#witness.address]
