@@ -56,7 +56,8 @@ test('without a majority, every kind of change is refused and reads work, until 
   await second.client.createService(service('web'))
   await second.client.createSecret(SECRET)
   await second.stop()
-  t.is(readdirSync(`${first.folder}/state/secrets`).length, 1, 'the majority has the value of an acknowledged secret')
+  t.is(readdirSync(`${first.folder}/state/secrets`).filter(name => !name.endsWith('.new')).length, 1,
+    'the majority has the value of an acknowledged secret')
   await t.throwsAsync(client.initCluster({ forceNewCluster: true }), { message: /not down: node2, node3|stalled/ })
   await first.restart()
   await untilDown(first, 2)

@@ -49,10 +49,14 @@ function becomes({ client }: TestDaemon, role: string): Promise<unknown> {
 /** Which of the things that only managers store are on its disk. */
 function managerFiles({ folder }: TestDaemon): string[] {
   const state = `${folder}/state`
+  // A new manager may fetch a secret twice, and the second write has a temporary file for a moment.
+  const secrets = new Set(
+    existsSync(`${state}/secrets`) ? readdirSync(`${state}/secrets`).map(name => name.replace(/\.new$/, '')) : [],
+  )
   return [
     ...readdirSync(`${state}/identity`).filter(name => /^(ca|sealing)\.key/.test(name)).sort(),
     ...JSON.parse(readFileSync(`${state}/identity/cluster.json`, 'utf8')).secrets === null ? [] : ['tokens'],
-    ...existsSync(`${state}/secrets`) ? readdirSync(`${state}/secrets`).map(() => 'secret') : [],
+    ...[...secrets].map(() => 'secret'),
   ]
 }
 const ALL = ['ca.key', 'sealing.key', 'tokens', 'secret']
