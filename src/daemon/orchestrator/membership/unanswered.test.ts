@@ -11,11 +11,23 @@ test('a node that gets frames in two polls and sends none is reported, and then 
   t.deepEqual(named.flatMap((count, n) => count > 0 ? [n] : []), [2, 14, 26])
 })
 
+test('a single client that repeats its SYN is enough', t => {
+  const unanswered = new Unanswered()
+  const named = Array.from({ length: 6 }, (_, n) => unanswered.look([row(7, n * 3)]).length)
+  t.is(named.indexOf(1), 4)
+})
+
+test('a node that has replied since it was reported is not skipped', t => {
+  const unanswered = new Unanswered()
+  const named = Array.from({ length: 7 }, (_, n) => unanswered.look([row(n < 3 ? 0 : 1, n * 5)]).length)
+  t.deepEqual(named, [0, 0, 1, 0, 0, 1, 0])
+})
+
 test('a node that replies, or that gets only a few broadcasts, is not reported', t => {
   const answering = new Unanswered()
   const idle = new Unanswered()
   for (let n = 0; n < 30; n++) {
     t.deepEqual(answering.look([row(n, n * 100)]), [])
-    t.deepEqual(idle.look([row(0, n * 4)]), [])
+    t.deepEqual(idle.look([row(0, Math.floor(n / 2) * 4)]), [])
   }
 })
