@@ -36,6 +36,7 @@ const TCP_SEGMENT_MIN = 8
 const URL = `http://${B.address}:8000`
 const STREAM_OCTETS = 1_000_000
 /** RFC 9293 section 3.1 */
+const FIN = 0x01
 const SYN = 0x02
 
 /** What Linux hands to a device, and a network of MTU 1450 carries; IPv6 has hop-by-hop options. */
@@ -164,7 +165,7 @@ type Stream = {
   heads: string[]
   /** Octets of payload of all packets but the last that are not the largest there is. */
   short: number
-  /** How many identifications between the first and the last no packet has. */
+  /** How many identifications between the SYN and the FIN no packet has. */
   skippedIds: number
   faults: string[]
 }
@@ -185,13 +186,15 @@ function streamOf(frames: readonly Buffer[]): Stream {
   }
   const inOrder = [...parts].sort(([a], [b]) => a - b)
   const sizes = inOrder.map(([, payload]) => payload.length)
-  const ids = packets.map(({ frame }) =>
+  // If the server closes late, the kernel acknowledges that without a socket, and with the identification 0.
+  const finAt = packets.findIndex(({ frame, shape }) => (frame[shape.l4At + 13]! & FIN) !== 0)
+  const ids = packets.slice(0, finAt + 1).map(({ frame }) =>
     (frame.readUInt16BE(18) - syn.frame.readUInt16BE(18) + 65_536) % 65_536)
   return {
     octets: Buffer.concat(inOrder.map(([, payload]) => payload)),
     heads: [...new Set(packets.map(({ frame, shape }) => headOf(frame, shape.l4At)))].sort(),
     short: sizes.filter(size => size < Math.max(...sizes)).length,
-    skippedIds: Math.max(...ids) + 1 - packets.length,
+    skippedIds: Math.max(...ids) + 1 - ids.length,
     faults: frames.map(faultOf).filter(fault => fault !== ''),
   }
 }
@@ -226,7 +229,7 @@ lab.test('a stream of TCP is on the wire as the kernel has it', async t => {
     t.equal(await uploadWhole(lab, from, URL, STREAM_OCTETS), streamHash(STREAM_OCTETS))
     // FIN is the last that comes.
     await until('the end of the connection', () => innerOf(capture, source)
-      .some(frame => shapeOf(frame)?.protocol === TCP && (frame[14 + 20 + 13]! & 1) !== 0))
+      .some(frame => shapeOf(frame)?.protocol === TCP && (frame[14 + 20 + 13]! & FIN) !== 0))
     await capture.stop()
     folded.push(await countFolded() - before)
     streams.push(streamOf(innerOf(capture, source)))
