@@ -169,7 +169,7 @@ async function footprint(): Promise<object> {
     requests: await rows(node, 'request'),
     leases: await rows(node, 'lease'),
     kernel: (await lab.sh(node, `ls /sys/class/net /run/netns /etc/netns /var/lib/tapmesh/tasks
-      ip -4 route show table all; ip -4 rule; ip -4 neighbor show nud permanent
+      ip -4 route show table all; ip -4 rule; ip -4 neighbor show nud permanent | sort
       nft --stateless list ruleset | awk '/^table/ { ours = /tapmesh/ } ours'
       awk '/ - nsfs / { print $5 }' /proc/self/mountinfo
       readlink /proc/"$(cat /run/tapmesh/tapmesh.pid)"/fd/* | grep -E '^(net:|/dev/net/tun|/run/netns)' | sort`))
