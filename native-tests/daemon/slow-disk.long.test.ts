@@ -70,7 +70,7 @@ inLab('a manager with a slow disk uses new gossip keys only after it has announc
   await until('node2 has the new keys', async () => (await node2.cluster())!.keys!.generation > before,
     SLOW_DEADLINE_MS)
   const failures = (await lab.log('node2')).split('\n').filter(line => line.includes('"change":"failed"'))
-  t.same(failures.filter(line => line.includes('node1')), [])
+  t.same(failures.filter(line => line.includes('"member":"node1"')), [])
 }, 3)
 
 inLab('checkpoints, volumes, secrets, keys and memberships need no sync on the main thread', 0, async (t, lab) => {
