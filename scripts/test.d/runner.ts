@@ -28,10 +28,12 @@ export type Run = Readonly<{
 const PARALLEL_JOBS = 5
 /** These only detect hangs. */
 const TIMEOUT_SECONDS = { gate: 1200, ci: 3000, release: 3000, guest: 7200 }
+/** retention.long needs 86 CPU minutes, and shares two CPUs with four other jobs. */
+const UNIT_TIMEOUT_SECONDS = { gate: 3000, ci: 3000, release: 6 * 3600 }
 
 function start(job: Job, context: JobContext, { kernel }: Options): Promise<FileTime[]> {
   if (job.kind === 'checks') return runChecks(context).then(() => [])
-  if (job.kind === 'unit') return runUnit(job.files, context)
+  if (job.kind === 'unit') return runUnit(job.files, context, UNIT_TIMEOUT_SECONDS[job.set] * 1000)
   const timeoutSeconds = TIMEOUT_SECONDS[kernel !== null || hasGuest(job) ? 'guest' : job.set]
   return runNative(job.files, { ...context, timeoutSeconds, kernel })
 }

@@ -6,9 +6,6 @@ import { type FileTime, type JobContext, npmProgram, ROOT, runProgram } from './
 import { type Outcome, TapReader } from './tap.ts'
 import { groupsOf } from './unit-groups.ts'
 
-/** Only detects hangs. */
-const TIMEOUT_MS = 50 * 60_000
-
 /** ava reports a missing import. */
 const sourceOf = (path: string): string => existsSync(join(ROOT, path)) ? readFileSync(join(ROOT, path), 'utf8') : ''
 
@@ -21,7 +18,7 @@ function timesIn(timesFile: string): FileTime[] {
   )
 }
 
-export async function runUnit(files: readonly string[], context: JobContext): Promise<FileTime[]> {
+export async function runUnit(files: readonly string[], context: JobContext, timeoutMs: number): Promise<FileTime[]> {
   const outcomes = new Set<Outcome>()
   const reader = new TapReader('flat', result => {
     outcomes.add(result.outcome)
@@ -34,7 +31,7 @@ export async function runUnit(files: readonly string[], context: JobContext): Pr
   writeFileSync(join(directory, 'groups'), JSON.stringify(groups))
   try {
     const { problem, stderr } = await runProgram([npmProgram('ava'), '--tap', ...groups.map(([first]) => first!)],
-      { ...context, timeoutMs: TIMEOUT_MS, onLine: line => reader.line(line),
+      { ...context, timeoutMs, onLine: line => reader.line(line),
         env: { ...context.env, TEST_UNIT_DIRECTORY: directory } })
     reader.end()
     const unexplained = outcomes.has('failed') ? null : problem ?? (outcomes.size === 0 ? 'ran no test' : null)
