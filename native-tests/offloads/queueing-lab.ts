@@ -10,6 +10,7 @@ export const TOOLS = ['tc', 'ping', 'python3']
 /** Without queueing, one stream keeps several times as much in the qdisc. */
 export const BACKLOG_BYTES_MAX = 256 << 10
 const PROGRAM = join(import.meta.dirname, 'cubic-stream.py')
+const DOTS_PER_MEBIBYTE = 16
 const SUBNETS = { plain: 1, encrypted: 2 }
 
 /** `from` and `to` are places of the lab, and `address` is that of `to`. */
@@ -55,7 +56,7 @@ export async function startStream(lab: Lab, { from, to, address }: Path, pauseSe
   return {
     /** Waits until so much more has arrived. Returns the median backlog of the sender's qdisc meanwhile, in bytes. */
     async carry(mebibytes: number): Promise<number> {
-      const end = receiver.stderr.length + (mebibytes << 10)
+      const end = receiver.stderr.length + mebibytes * DOTS_PER_MEBIBYTE
       const backlogs: number[] = []
       await until(`${mebibytes} MiB arrive in ${to}`, async () => {
         backlogs.push(JSON.parse(await lab.sh(from.split('/')[0]!, 'tc -s -j qdisc show dev eth1 root'))[0].backlog)
