@@ -23,10 +23,11 @@ import { slowDisk } from './slow-disk.ts'
 import { slowDiskDns } from './slow-disk-dns.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
+import { usedMemory } from './used-memory.ts'
 import { waiting } from './waiting.ts'
 
 const MEASUREMENTS = [tasks, deploy, writes, slowDisk, slowDiskDns, policies, nodeLoss, floating, idle, start, restart, pause,
-  packagedPause, change, spread, waiting, footprint, removal, routes]
+  packagedPause, change, spread, waiting, footprint, usedMemory, removal, routes]
 
 const COMMAND = {
   name: 'bench/daemon',

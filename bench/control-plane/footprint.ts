@@ -13,13 +13,13 @@ import { asPackaged } from './start.ts'
 const TASKS_PER_NODE = 10
 const START_MS_MAX = 120_000
 /** Until the daemons have compacted their heaps. */
-const WARM_UP_MS = START_DELAY_MS + 30_000
+export const WARM_UP_MS = START_DELAY_MS + 30_000
 /** As timers.reconcileSeconds. */
 const WINDOW_MS = 10_000
 const WINDOWS = 2
 
 /** The /proc directories of the daemon, the log copier and the shims, but not of the tasks' own programs. */
-function processesOf(lab: Lab, node: string): string[] {
+export function processesOf(lab: Lab, node: string): string[] {
   const proc = lab.path(node, '/proc')
   const found = readdirSync(proc).filter(name => /^\d+$/.test(name)).map(pid => `${proc}/${pid}`).filter(path =>
     readOrEmpty(`${path}/comm`).startsWith('tapmesh') || readOrEmpty(`${path}/cmdline`).includes('task-shim.sh')
@@ -34,12 +34,12 @@ function cpuMsOf(processes: readonly string[]): number {
 }
 
 /** The PSS that the processes would have on a machine of their own, in megabytes. */
-function memoryOf(processes: readonly string[]): Record<'anonymous' | 'file', number> {
+export function memoryOf(processes: readonly string[]): Record<'anonymous' | 'file', number> {
   const { fileBytes, privateBytes } = proportionalMemory(processes.map(path => readOrEmpty(`${path}/smaps`)))
   return { anonymous: privateBytes / 1e6, file: fileBytes / 1e6 }
 }
 
-async function startTasks(lab: Lab): Promise<void> {
+export async function startTasks(lab: Lab): Promise<void> {
   const client = lab.client('node1')
   const replicas = TASKS_PER_NODE * lab.nodes.length
   await client.createNetwork({ name: 'idle' })
@@ -81,7 +81,7 @@ async function measure(lab: Lab): Promise<Figures> {
 }
 
 /** Fills the compile cache of a package, so that the first round is like the others. */
-async function prepare(given: string): Promise<string> {
+export async function prepare(given: string): Promise<string> {
   const tree = await asPackaged(given)
   if (listOrEmpty(`${tree}/dist/.cache`).length > 0) return tree
   const lab = new Lab({ nodes: 1, timers: false, tree })
