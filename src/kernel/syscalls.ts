@@ -212,9 +212,13 @@ export const sendto = (fd: number, bytes: Uint8Array, flags: number, address: Ui
   answer(Number(cSendto(fd, bytes, bytes.length, flags, address, address.length)))
 
 const cRecvfrom = libc.func('long recvfrom(int, void *, size_t, int, void *, void *)')
+/** Shared, because passing a new typed array costs about as much as the system call. */
+const addressLength = new Uint32Array(1)
 /** Fills `octets`, and `address`, a struct sockaddr of the socket's family. */
-export const recvfrom = (fd: number, octets: Uint8Array, flags: number, address: Uint8Array): number =>
-  answer(Number(cRecvfrom(fd, octets, octets.length, flags, address, new Uint32Array([address.length]))))
+export function recvfrom(fd: number, octets: Uint8Array, flags: number, address: Uint8Array): number {
+  addressLength[0] = address.length
+  return answer(Number(cRecvfrom(fd, octets, octets.length, flags, address, addressLength)))
+}
 
 const cSetsockopt = libc.func('int setsockopt(int, int, int, void *, unsigned int)')
 export const setsockopt = (fd: number, level: number, name: number, value: Uint8Array): number =>

@@ -28,6 +28,8 @@ const RETRY_MS = 70_000
 type Edge = Readonly<
   { source: string; destination: string; protocol: string; port: number | null; originalPort: number | null }
 >
+/** The new connections of an edge in one read of the events. */
+type Tally = { readonly sighting: Sighting; answered: number }
 /** All entries of an edge. `uncounted`: those that are older than the collection, until one of them has traffic. */
 type Listed = { readonly edge: Edge; readonly hasReply: boolean; expiryMs: number; uncounted: number }
 
@@ -110,24 +112,36 @@ export class GatewaySource {
     const { clock, flows } = this.#parts
     const { connections, lost } = watch.read()
     const nowMs = clock.wallMs()
-    const sightings = new Map<string, Sighting | null>()
+    // Most connections start and get their reply within one read, so only their sums reach the log.
+    const tallies = new Map<string, Tally | null>()
+    const started = new Map<number, Tally>()
     for (const connection of connections) {
       const { change, hasReply, id } = connection
       if (change === 'new') {
         const edge = edgeOf(connection)
         const key = `${keyOf(edge)} ${edge.originalPort}`
-        if (!sightings.has(key)) sightings.set(key, this.#sightingOf(edge, 'unanswered'))
-        const sighting = sightings.get(key)
-        if (sighting == null) continue
-        putLast(this.#unanswered, id, { sighting, atMs: nowMs }, NODE_FLOWS_MAX)
-        flows.attempt(String(id), sighting, 1, nowMs)
+        let tally = tallies.get(key)
+        if (tally === undefined) {
+          const sighting = this.#sightingOf(edge, 'unanswered')
+          tallies.set(key, tally = sighting && { sighting, answered: 0 })
+        }
+        if (tally === null) continue
+        started.set(id, tally)
       }
       if (!hasReply && change !== 'destroyed') continue
-      const { atMs = 0, sighting } = this.#unanswered.get(id) ?? {}
-      this.#unanswered.delete(id)
-      if (sighting === undefined || !(hasReply || (sighting.protocol === 'tcp' && nowMs - atMs < RESET_MS))) continue
-      flows.attempt(String(id), sighting, -1, nowMs)
-      flows.add({ ...sighting, verdict: hasReply ? 'answered' : 'refused' }, 1, nowMs)
+      const tally = started.get(id)
+      started.delete(id)
+      if (tally === undefined) this.#settle(id, hasReply, nowMs)
+      else if (hasReply) tally.answered += 1
+      else {
+        this.#start(id, tally.sighting, nowMs)
+        this.#settle(id, hasReply, nowMs)
+      }
+    }
+    for (const [id, { sighting }] of started) this.#start(id, sighting, nowMs)
+    for (const tally of tallies.values()) {
+      if (tally !== null && tally.answered > 0)
+        flows.add({ ...tally.sighting, verdict: 'answered' }, tally.answered, nowMs)
     }
     if (lost === 0) return
     // A connection has two events. The replies of the waiting ones may be among the lost.
@@ -136,6 +150,21 @@ export class GatewaySource {
       if (nowMs - atMs < UNANSWERED_MS) flows.attempt(String(id), sighting, -1, nowMs)
     }
     this.#unanswered.clear()
+  }
+
+  #start(id: number, sighting: Sighting, nowMs: number): void {
+    putLast(this.#unanswered, id, { sighting, atMs: nowMs }, NODE_FLOWS_MAX)
+    this.#parts.flows.attempt(String(id), sighting, 1, nowMs)
+  }
+
+  /** A connection has got its first reply, or has ended without one. */
+  #settle(id: number, hasReply: boolean, nowMs: number): void {
+    const { flows } = this.#parts
+    const { atMs = 0, sighting } = this.#unanswered.get(id) ?? {}
+    this.#unanswered.delete(id)
+    if (sighting === undefined || !(hasReply || (sighting.protocol === 'tcp' && nowMs - atMs < RESET_MS))) return
+    flows.attempt(String(id), sighting, -1, nowMs)
+    flows.add({ ...sighting, verdict: hasReply ? 'answered' : 'refused' }, 1, nowMs)
   }
 
   /** Each packet postpones the expiry of its entry, so an edge whose last expiry moves has traffic. */
