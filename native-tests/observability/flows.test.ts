@@ -116,6 +116,25 @@ lab.test('egress', async t => {
     ))
 })
 
+lab.test('egress counts connections that reuse one port at once, and a late reply', async t => {
+  const where = await newTask('reuse')
+  const late = lab.start('client', 'python3', '-c', `import socket
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind(('', 83)); print('bound', flush=True)
+packet = s.recvfrom(9); socket.create_server(('', 84)).accept(); s.sendto(*packet)`)
+  await until('the server is bound', () => late.stdout.includes('bound'))
+  await lab.out(where, 'python3', '-c', `import socket, struct
+for port in [80, 81] * 50:
+    with socket.socket() as s:
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0)); s.bind(('', 20000 + port))
+        if s.connect_ex(('${IPV4.client}', port)) == 0: s.send(b'x'); s.recv(1)`)
+  await connect(where, `udp ${IPV4.client} 83`)
+  const expected = (verdict: string): string[] =>
+    ['80 tcp answered 50', '81 tcp refused 50', `83 udp ${verdict} 1`].map(what => `reuse ${IPV4.client} ${what}`)
+  await expectFlows(t, 'reuse', expected('unanswered'))
+  await connect('client', 'tcp 127.0.0.1 84')
+  await expectFlows(t, 'reuse', expected('answered'))
+})
+
 lab.test('a denial is listed once with its policy, until a newer verdict supersedes it', async t => {
   const where = await newTask('guest')
   await tapmesh('policy create in --to service=web')
@@ -218,9 +237,9 @@ lab.test('a port scan is one row, beside the open port', async t => {
 })
 
 lab.test('collection ends after its watcher is killed', async t => {
-  // Netfilter sockets (protocol 12) in conntrack's three groups.
+  // Netfilter sockets (protocol 12) in conntrack's groups for new and destroyed entries.
   const collects = async (node: string): Promise<boolean> =>
-    / 12 +\d+ +00000007 /.test(await lab.out(node, 'cat', '/proc/net/netlink'))
+    / 12 +\d+ +00000005 /.test(await lab.out(node, 'cat', '/proc/net/netlink'))
   t.ok(await collects('node2'))
   await watcher.stop('SIGKILL')
   for (const node of lab.nodes) await until(`${node} stops collecting`, async () => !await collects(node))

@@ -7,8 +7,8 @@ import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { putLast } from '../../../base/lru.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
 import { areConntrackEventsOff } from '../../../kernel/device/sysctl.ts'
-import { type ConntrackWatch, type TrackedConnection,
-  watchConntrack } from '../../../kernel/firewall/conntrack-watch.ts'
+import type { TrackedConnection } from '../../../kernel/firewall/conntrack-message.ts'
+import { type ConntrackWatch, watchConntrack } from '../../../kernel/firewall/conntrack-watch.ts'
 import type { LoggedAttempt } from '../../network/policy/gateway-log.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import { type End, protocolName, type Sighting } from './ends.ts'
@@ -110,7 +110,7 @@ export class GatewaySource {
 
   #readEvents(watch: ConntrackWatch): void {
     const { clock, flows } = this.#parts
-    const { connections, lost } = watch.read()
+    const { connections, lost } = watch.read(clock.nowMs())
     const nowMs = clock.wallMs()
     // Most connections start and get their reply within one read, so only their sums reach the log.
     const tallies = new Map<string, Tally | null>()
@@ -144,8 +144,8 @@ export class GatewaySource {
         flows.add({ ...tally.sighting, verdict: 'answered' }, tally.answered, nowMs)
     }
     if (lost === 0) return
-    // A connection has two events. The replies of the waiting ones may be among the lost.
-    flows.lost += Math.ceil(lost / 2)
+    // The ends of the waiting connections may be among the lost events.
+    flows.lost += lost
     for (const [id, { atMs, sighting }] of this.#unanswered) {
       if (nowMs - atMs < UNANSWERED_MS) flows.attempt(String(id), sighting, -1, nowMs)
     }
