@@ -79,6 +79,13 @@ lab.test('connections that are older than the watch appear in their direction, a
   await untilListens(lab, 'client', 80)
   const pool = lab.start(await newTask('pool'), 'python3', '-c', POOL, web.VIP, inBoth(web.direct)[1], IPV4.client)
   await until('the pool is open', () => pool.stdout.includes('echo'))
+  // With these entries, conntrack's table is listed in several parts, and the connections of "early" start meanwhile.
+  const early = await newTask('early')
+  await lab.out(await newTask('filler'), 'python3', '-c', `import socket
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+for port in range(1000, 11000): s.sendto(b'x', ('${IPV4.client}', port))`)
+  await flowsOf('early')
+  const earlyPool = lab.start(early, 'python3', '-c', POOL, ...Array(10).fill(IPV4.client))
   watcher = lab.start('node1', 'tapmesh', 'flows', '--follow', 'pool')
   const expected = [`pool web ${HIGH_PORT} tcp answered 4`, `pool ${IPV4.client} ${HIGH_PORT} tcp answered 2`]
   await expectFlows(t, 'pool', expected)
@@ -86,7 +93,8 @@ lab.test('connections that are older than the watch appear in their direction, a
   await until('they are seen again', async () => (await flowsOf('pool')).every(({ lastSeen }) => lastSeen > now))
   await expectFlows(t, 'pool', expected)
   await until('--follow prints them', () => watcher.stdout.includes(`pool -> web ${HIGH_PORT}/tcp answered (4)`))
-  await pool.stop()
+  await expectFlows(t, 'early', [`early ${IPV4.client} ${HIGH_PORT} tcp answered 20`])
+  await Promise.all([pool.stop(), earlyPool.stop()])
 })
 
 lab.test('direct and balanced connections count once, from either node and in both families', async t => {

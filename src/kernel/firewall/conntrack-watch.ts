@@ -18,7 +18,7 @@ const GROUPS = 0b101
 const BUFFER_BYTES = 2 << 20
 const EVENTS_PER_READ_MAX = 4096
 /** Of up to 32 KiB, or about 150 entries. */
-const DUMP_DATAGRAMS_PER_READ_MAX = 32
+const DUMP_DATAGRAMS_PER_PART = 6
 
 export type ConntrackWatch = Readonly<{
   /** Adds the connections of this address, and of its neighbors. Other traffic of the host costs little. */
@@ -92,7 +92,7 @@ function watchWith(events: ReturnType<typeof openRequestSocket>, lookups: Reques
       if (!isListing) checkResult('send', table.send(Buffer.concat(request)), {})
       isListing = true
       const connections: TrackedConnection[] = []
-      for (let n = 0; n < DUMP_DATAGRAMS_PER_READ_MAX && isListing; n++) {
+      for (let n = 0; n < DUMP_DATAGRAMS_PER_PART && isListing; n++) {
         const datagram = table.receive()
         isListing = typeof datagram !== 'number' && parseInto(connections, datagram, prefixes)
       }

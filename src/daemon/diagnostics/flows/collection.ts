@@ -55,17 +55,15 @@ export class Collection {
     }
   }
 
-  read(): void {
-    const nowMs = this.#parts.clock.wallMs()
-    this.#parts.connections.readSources()
-    this.#gateway.read()
-    this.#overlay.read()
-    this.#flows.age(nowMs)
+  /** Call it at a fixed interval, which sets the pace of the listing of conntrack's table. */
+  tick(): void {
+    this.#read()
+    this.#gateway.list()
   }
 
   view(): NodeFlowsView {
     const { clock, config } = this.#parts
-    this.read()
+    this.#read()
     const { problem } = this.#gateway
     const nowMs = clock.wallMs()
     return { node: config.node.name, since: new Date(this.#sinceMs).toISOString(), nowMs,
@@ -80,6 +78,14 @@ export class Collection {
     this.#overlay.close()
     this.#gateway.close()
     this.#book.close()
+  }
+
+  #read(): void {
+    const nowMs = this.#parts.clock.wallMs()
+    this.#parts.connections.readSources()
+    this.#gateway.read()
+    this.#overlay.read()
+    this.#flows.age(nowMs)
   }
 
   #noteLookup(task: NamedTask, name: string): void {

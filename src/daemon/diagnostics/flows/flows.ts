@@ -60,7 +60,7 @@ export class Flows {
     this.#endMs = Math.max(this.#endMs, clock.nowMs() + leaseSeconds * 1000)
     if (this.#collection !== null) return this.#collection.view()
     const collection = this.#collection = new Collection(this.#parts)
-    this.#cancel = clock.every(READ_INTERVAL_MS, () => clock.nowMs() < this.#endMs ? collection.read() : this.#end())
+    this.#cancel = clock.every(READ_INTERVAL_MS, () => clock.nowMs() < this.#endMs ? collection.tick() : this.#end())
     const view = collection.view()
     await plane.datapath.caughtUp()
     return view

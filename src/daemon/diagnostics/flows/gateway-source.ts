@@ -15,9 +15,9 @@ import { type End, protocolName, type Sighting } from './ends.ts'
 import { NODE_FLOWS_MAX, UNANSWERED_MS } from './limits.ts'
 import type { SourceParts } from './source.ts'
 
-/** The pause between two listings of conntrack's table, and what each further part adds to it. */
+/** The pause between two listings of conntrack's table. */
 const LIST_PAUSE_MS = 2000
-const LIST_PAUSE_PER_PART_MS = 1000
+const EARLY_IDS_MAX = 65_536
 /** Timeouts are whole seconds. */
 const EXPIRY_JITTER_MS = 1500
 /** A reset removes a TCP entry without a reply at once. One that goes later than this has expired. */
@@ -48,8 +48,11 @@ export class GatewaySource {
   readonly #dnsNames = new Map<string, string>()
   #listed: Map<string, Listed> | null = null
   #listing = new Map<string, Listed>()
+  /** When each of the two began. */
   #listedWallMs = 0
-  #pauseMs = LIST_PAUSE_MS
+  #listingWallMs: number | null = null
+  /** The connections that started during the first listing, and so are already counted. */
+  readonly #earlyIds = new Set<number>()
   #nextListMs = 0
 
   constructor(parts: SourceParts) {
@@ -63,22 +66,20 @@ export class GatewaySource {
       this.#fail(error)
     }
     this.#stopWatching = parts.state.tasks.watch((_, task) => {
-      try {
-        for (const address of task === undefined ? [] : parts.book.hostAddressesOf(task)) this.#watch?.include(address)
-      } catch (error) {
-        this.#fail(error)
-      }
+      if (task === undefined) return
+      this.#use(watch => {
+        for (const address of parts.book.hostAddressesOf(task)) watch.include(address)
+      })
     })
   }
 
   read(): void {
-    if (this.#watch === null) return
-    try {
-      this.#readEvents(this.#watch)
-      if (this.#parts.clock.nowMs() >= this.#nextListMs) this.#readTable(this.#watch)
-    } catch (error) {
-      this.#fail(error)
-    }
+    this.#use(watch => this.#readEvents(watch))
+  }
+
+  /** Lists the next part of conntrack's table, if one is due. Call it after read(). */
+  list(): void {
+    if (this.#parts.clock.nowMs() >= this.#nextListMs) this.#use(watch => this.#readTable(watch))
   }
 
   /** Call it before read(), so that a new connection has its audit mark. */
@@ -103,6 +104,14 @@ export class GatewaySource {
     this.#watch = null
   }
 
+  #use(action: (watch: ConntrackWatch) => void): void {
+    try {
+      if (this.#watch !== null) action(this.#watch)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
   #fail(error: unknown): void {
     this.close()
     this.problem = `cannot read conntrack (${messageOf(error)}); load the kernel module nf_conntrack_netlink`
@@ -118,6 +127,7 @@ export class GatewaySource {
     for (const connection of connections) {
       const { change, hasReply, id } = connection
       if (change === 'new') {
+        if (this.#listed === null && this.#earlyIds.size < EARLY_IDS_MAX) this.#earlyIds.add(id)
         const edge = edgeOf(connection)
         const key = `${keyOf(edge)} ${edge.originalPort}`
         let tally = tallies.get(key)
@@ -170,6 +180,7 @@ export class GatewaySource {
   /** Each packet postpones the expiry of its entry, so an edge whose last expiry moves has traffic. */
   #readTable(watch: ConntrackWatch): void {
     const { book, clock, flows } = this.#parts
+    this.#listingWallMs ??= clock.wallMs()
     const { connections, isComplete } = watch.list()
     const nowMs = clock.nowMs()
     for (const connection of connections) {
@@ -179,13 +190,10 @@ export class GatewaySource {
       const key = `${keyOf(edge)} ${hasReply}`
       const listed = this.#listing.get(key) ?? { edge, hasReply, expiryMs: 0, uncounted: 0 }
       listed.expiryMs = Math.max(listed.expiryMs, nowMs + timeoutSeconds * 1000)
-      if (this.#listed === null && connection.isOpen) listed.uncounted += 1
+      if (this.#listed === null && connection.isOpen && !this.#earlyIds.has(connection.id)) listed.uncounted += 1
       if (this.#listing.size < (hasReply ? 2 : 1) * NODE_FLOWS_MAX) this.#listing.set(key, listed)
     }
-    if (!isComplete) {
-      this.#pauseMs += LIST_PAUSE_PER_PART_MS
-      return
-    }
+    if (!isComplete) return
     for (const [key, listed] of this.#listing) {
       const before = this.#listed?.get(key)
       if (before === undefined) continue
@@ -202,10 +210,11 @@ export class GatewaySource {
       else flows.touch(sighting, this.#listedWallMs)
     }
     this.#listed = this.#listing
-    this.#listedWallMs = clock.wallMs()
+    this.#listedWallMs = this.#listingWallMs
     this.#listing = new Map()
-    this.#nextListMs = nowMs + this.#pauseMs
-    this.#pauseMs = LIST_PAUSE_MS
+    this.#listingWallMs = null
+    this.#earlyIds.clear()
+    this.#nextListMs = nowMs + LIST_PAUSE_MS
   }
 
   /** null: no local task takes part, or the packet workers see the connection too. */
