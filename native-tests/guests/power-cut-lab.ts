@@ -19,6 +19,8 @@ const TREE = '/usr/lib/tapmesh'
 const IMAGE_SIZE = '2G'
 const ENTER = `read -r pid _ </run/tapmesh-lab/lab/$0/init; exec ${TREE}/scripts/lab.d/enter ${TREE} $0 $pid "$@"`
 const OUTPUT_CHARACTERS_IN_ERROR = 4000
+/** Each step waits for all nodes, which share one emulated CPU. */
+const DEADLINE_MS = NODES.length * GUEST_DEADLINE_MS
 
 export class PowerCutLab {
   readonly #machine: Machine
@@ -118,7 +120,7 @@ export class PowerCutLab {
 
   /** Settles as `promise` does, unless a script from `start` exits first. */
   waitFor<T>(what: string, promise: Promise<T>): Promise<T> {
-    return within(what, Promise.race([promise, this.#failure.promise]), GUEST_DEADLINE_MS)
+    return within(what, Promise.race([promise, this.#failure.promise]), DEADLINE_MS)
   }
 }
 
