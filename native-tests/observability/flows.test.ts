@@ -80,10 +80,12 @@ lab.test('connections that are older than the watch appear in their direction, a
   const pool = lab.start(await newTask('pool'), 'python3', '-c', POOL, web.VIP, inBoth(web.direct)[1], IPV4.client)
   await until('the pool is open', () => pool.stdout.includes('echo'))
   // With these entries, conntrack's table is listed in several parts, and the connections of "early" start meanwhile.
+  // The kernel later removes them in a burst, which must not count as lost connections.
   const early = await newTask('early')
   await lab.out(await newTask('filler'), 'python3', '-c', `import socket
-s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-for port in range(1000, 11000): s.sendto(b'x', ('${IPV4.client}', port))`)
+for port in range(10000, 20000):
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+        s.bind(('', port)); s.sendto(b'x', ('${IPV4.client}', 80)); s.recv(1)`)
   await flowsOf('early')
   const earlyPool = lab.start(early, 'python3', '-c', POOL, ...Array(10).fill(IPV4.client))
   watcher = lab.start('node1', 'tapmesh', 'flows', '--follow', 'pool')

@@ -1,6 +1,6 @@
 // Finds out which new connections have got a reply, by looking up their conntrack entries.
 //
-// Conntrack's update events would tell too. But while they have a listener, the kernel builds six of them for each TCP
+// Conntrack's update events would tell too. But while they have a listener, the kernel builds about six for each TCP
 // connection of the host, in the sender's time, and a socket filter drops them only afterwards.
 import netlink from 'netlink'
 import { putLast } from '../../base/lru.ts'
@@ -24,7 +24,7 @@ type Waiting = {
   isGone: boolean
 }
 
-/** Entries with traffic in both directions end without an event, because conntrackEvents() drops it. */
+/** conntrackEvents() drops the end of an entry that has had a reply, so one that is gone without an event had one. */
 export class ReplyFinder {
   readonly #socket: RequestSocket
   /** By conntrack's ID. */
@@ -38,12 +38,11 @@ export class ReplyFinder {
 
   /** Takes ownership of `event`: it has the tuple and the zone, so it becomes the request. */
   note(connection: TrackedConnection, event: Buffer, nowMs: number): void {
-    const { change, hasReply, id } = connection
+    const { change, id } = connection
     const earlier = this.#waiting.get(id)
     if (change === 'destroyed') return void this.#waiting.delete(id)
     // The ID is a hash of the tuple and the entry's memory, both of which a successor can reuse.
     if (earlier !== undefined) this.#answer(earlier)
-    if (hasReply) return
     event.writeUInt16LE(IPCTNL_MSG_CT_GET, TYPE_AT)
     event.writeUInt16LE(netlink.Flags.REQUEST, FLAGS_AT)
     putLast(this.#waiting, id, { connection, request: event, sinceMs: nowMs, dueMs: nowMs, isGone: false }, WAITING_MAX)

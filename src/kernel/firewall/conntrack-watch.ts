@@ -24,7 +24,7 @@ export type ConntrackWatch = Readonly<{
   /** Adds the connections of this address, and of its neighbors. Other traffic of the host costs little. */
   include(address: string): void
   /**
-   * The connections that have started, got their first reply, or ended before a completed handshake, since the last
+   * The connections that have started, got their first reply, or ended without one, since the last
    * call. If events were lost, no later call reports a reply for these or earlier connections.
    * @throws KernelError
    */

@@ -103,7 +103,7 @@ export function addressClaims(): readonly Instruction[] {
 const PREFIXES_MAX = 100
 
 /**
- * For conntrack's netlink events: those of entries that are not yet assured, and in which the source address of either
+ * For conntrack's netlink events: those of entries that have had no reply, and in which the source address of either
  * direction starts with one of these 24-bit prefixes. With too many prefixes, any address passes.
  */
 export function conntrackEvents(prefixes: readonly number[]): readonly Instruction[] {
@@ -122,7 +122,7 @@ export function conntrackEvents(prefixes: readonly number[]): readonly Instructi
   return [
     ...prefixes.length > PREFIXES_MAX ? [] : [...tests, ...DROP_ALL],
     ...load(3, 4), // CTA_STATUS
-    [BPF_JMP_JSET_K, 1, 0, 4], // IPS_ASSURED?
+    [BPF_JMP_JSET_K, 1, 0, 2], // IPS_SEEN_REPLY?
     [BPF_RET_K, 0, 0, 0xffff],
     [BPF_RET_K, 0, 0, 0],
   ]
