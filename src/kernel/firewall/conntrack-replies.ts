@@ -1,6 +1,6 @@
 // Finds out which new connections have got a reply, by looking up their conntrack entries.
 //
-// Conntrack's update events would tell too. But while they have a listener, the kernel builds about six for each TCP
+// Conntrack's update events report it too. But while they have a listener, the kernel builds about six for each TCP
 // connection of the host, in the sender's time, and a socket filter drops them only afterwards.
 import netlink from 'netlink'
 import { putLast } from '../../base/lru.ts'

@@ -48,7 +48,7 @@ export class GatewaySource {
   readonly #dnsNames = new Map<string, string>()
   #listed: Map<string, Listed> | null = null
   #listing = new Map<string, Listed>()
-  /** When each of the two began. */
+  /** When each of the two started. */
   #listedWallMs = 0
   #listingWallMs: number | null = null
   /** The connections that started during the first listing, and so are already counted. */
