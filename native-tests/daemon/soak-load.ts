@@ -1,6 +1,7 @@
 // The mixed load of soak.long.test.ts.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
+import { descriptorCount } from '../harness/descriptors.ts'
 import type { Lab } from '../harness/lab.ts'
 import { iperfServer, untilReached } from '../harness/traffic.ts'
 import { DEADLINE_MS, within } from '../harness/wait.ts'
@@ -23,9 +24,8 @@ type IperfEnd = Record<'sum_received' | 'sum_received_bidir_reverse', { bytes: n
 /** Resident memory and open descriptors of a node's daemon. */
 export async function costOf(lab: Lab, node: string): Promise<Cost> {
   const { pid } = await lab.status(node)
-  const [pages = '', descriptors = ''] = (await lab.sh(node,
-    `cut -d' ' -f2 /proc/${pid}/statm; ls /proc/${pid}/fd | wc -l`)).trim().split('\n')
-  return { octets: Number(pages) * 4096, descriptors: Number(descriptors) }
+  const pages = await lab.sh(node, `cut -d' ' -f2 /proc/${pid}/statm`)
+  return { octets: Number(pages) * 4096, descriptors: await descriptorCount(lab, node) }
 }
 
 /** Creates the network, and the tasks node1/a and node2/b. */

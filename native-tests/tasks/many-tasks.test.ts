@@ -2,6 +2,7 @@
 // process, namespace, device, mount, control group, folder, address, and no memory.
 // job: processes
 import { sized } from '../../src/base/sizes.test-kit.ts'
+import { descriptorCount } from '../harness/descriptors.ts'
 import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveMemoryKb } from '../harness/live-memory.ts'
@@ -18,7 +19,7 @@ async function held() {
   const { pid } = await lab.status(NODE)
   return {
     taps: Number(await lab.sh(NODE, `grep -hs ^iff: /proc/${pid}/fdinfo/* | grep -vc tm-gso || true`)),
-    descriptors: Number(await lab.sh(NODE, `ls /proc/${pid}/fd | wc -l`)),
+    descriptors: await descriptorCount(lab, NODE),
   }
 }
 
