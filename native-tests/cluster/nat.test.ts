@@ -106,7 +106,7 @@ lab.test('bulk transfers use tunnel GSO, through NAT and on the private network'
   await untilStreams(lab, taskOn('node3'), 'http://10.1.0.102')
   for (const node of ['node3', 'node4']) {
     const before = await lab.count('node2', 'frames.tunnel_gso')
-    await until(`a download on ${node} uses the TUN`, async () => {
+    await until(`a download on ${node} uses tm-gso`, async () => {
       if (await download(lab, taskOn(node), 'http://10.1.0.102', BYTES) !== hash) throw new Error('damaged')
       return !hasGso || await lab.count('node2', 'frames.tunnel_gso') > before
     })

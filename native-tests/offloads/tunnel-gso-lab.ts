@@ -12,7 +12,7 @@ export async function hasTunnelGso(lab: Lab): Promise<boolean> {
   return (await lab.status('node1')).plane.tunnelGso!.unavailable !== 'requires Linux 6.17 or later'
 }
 
-/** Downloads from a task on node1, and checks the bytes. Returns the frames that node1 sent through its TUN. */
+/** Downloads from a task on node1, and checks the bytes. Returns the frames that node1 sent through tm-gso. */
 export async function framesThroughTun(lab: Lab, where: string, url: string, bytes = BYTES): Promise<number> {
   const before = await lab.count('node1', 'frames.tunnel_gso')
   const hash = await download(lab, where, url, bytes)
@@ -23,7 +23,7 @@ export async function framesThroughTun(lab: Lab, where: string, url: string, byt
 /** A download can end before the probe does, so this repeats it. */
 export async function checkUsesTun(t: Test, lab: Lab, where: string, url: string): Promise<void> {
   if (!await hasTunnelGso(lab)) return void t.equal(await framesThroughTun(lab, where, url), 0)
-  t.ok(await until('a download uses the TUN', async () => await framesThroughTun(lab, where, url) > 0))
+  t.ok(await until('a download uses tm-gso', async () => await framesThroughTun(lab, where, url) > 0))
 }
 
 /** Waits until the status of node1 gives this reason, calling `send` meanwhile. */

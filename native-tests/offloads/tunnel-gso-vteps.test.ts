@@ -24,6 +24,16 @@ lab.test('another tapmesh passes the probe, also after the device was deleted', 
   await checkUsesTun(t, lab, B, URL)
 })
 
+lab.test('the device gets its MAC back after another program, such as udev, has changed it', async t => {
+  const other = '02:00:00:00:00:01'
+  if (await hasTunnelGso(lab)) {
+    await lab.out('node1', 'ip', 'link', 'set', 'tm-gso', 'address', other)
+    await until('the MAC is restored', async () =>
+      !(await lab.out('node1', 'ip', 'link', 'show', 'tm-gso')).includes(other))
+  }
+  await checkUsesTun(t, lab, B, URL)
+})
+
 lab.test('it is not used on a veth without TSO, where only the sockets batch', async t => {
   await lab.out('node1', 'ethtool', '-K', 'eth1', 'tso', 'off')
   await untilReason(lab, '192.168.56.12', /slower/, () => framesThroughTun(lab, B, URL))

@@ -18,7 +18,7 @@ const SEGMENT_BYTES = 1398
 /** A connection that outlasts the test. */
 const startStream = () => lab.start(B, 'curl', '-sS', '-o', '/dev/null', '--limit-rate', '20M', `${URL}/${1e12}`)
 
-lab.test('bulk TCP uses the TUN, also with strict reverse path filtering, and status shows that', async t => {
+lab.test('bulk TCP uses tm-gso, also with strict reverse path filtering, and status shows that', async t => {
   await lab.out('node1', 'sysctl', '-w', 'net.ipv4.conf.all.rp_filter=1')
   t.equal(await lab.out('node1', 'sysctl', '-n', 'net.ipv4.conf.all.forwarding'), '0\n')
   await deployNetwork(lab, 'mynet')
@@ -83,7 +83,7 @@ lab.test('a VIP, and a published port whose node forwards the packets to a clien
 lab.test('a connection survives when the forward policy becomes drop', async t => {
   const stream = startStream()
   const before = await lab.count('node1', 'frames.tunnel_gso')
-  await until('the connection uses the TUN', async () =>
+  await until('the connection uses tm-gso', async () =>
     !await hasTunnelGso(lab) || await lab.count('node1', 'frames.tunnel_gso') > before)
   await lab.out('node1', 'nft',
     'table ip closed { chain forward { type filter hook forward priority 0; policy drop; }; }')

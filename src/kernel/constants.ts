@@ -78,7 +78,6 @@ export const TUNGETIFF = 0x800454d2
 export const TUNSETVNETHDRSZ = 0x400454d8
 export const TUNGETDEVNETNS = 0x54e3
 export const TUNSETSTEERINGEBPF = 0x800454e0
-export const IFF_TUN = 0x0001
 export const IFF_TAP = 0x0002
 export const IFF_MULTI_QUEUE = 0x0100
 export const IFF_PERSIST = 0x0800

@@ -157,7 +157,7 @@ export const COUNT_OPENED = FIRST + 37
 /** Datagrams of frames.underlay_in that went on in one frame with the one before. */
 export const COUNT_PIECES_JOINED = FIRST + 38
 export const COUNT_MLD_SUPPRESSED = FIRST + 39
-/** Frames of frames.underlay_out that left in a GSO packet through the TUN: see offload/tunnel-gso.ts. */
+/** Frames of frames.underlay_out that left in a GSO packet through tm-gso: see offload/tunnel-gso.ts. */
 export const COUNT_TUNNEL_GSO = FIRST + 40
 export const COUNT_CACHE_HITS = FIRST + 41
 /** Connections of guarded tasks, by verdict. */

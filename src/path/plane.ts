@@ -63,7 +63,7 @@ export type Plane = CacheState & ReadState & {
   writes: PortWrites | null
   /** null: it has had no keys yet. */
   sealing: Sealing | null
-  /** null: it has no TUN for tunnel GSO. */
+  /** null: it has no TAP for tunnel GSO. */
   gso: GsoSender | null
   privatePeers: PrivatePeers | null
   /** null: plane.queueing is off. */

@@ -1,7 +1,8 @@
-// Creates the TUN device through which whole VXLAN GSO packets enter the host's stack; io/gso-tun-port.ts writes to it.
+// Creates the device through which whole VXLAN GSO packets enter the host's stack; io/gso-tun-port.ts writes to it.
+// It is a TAP, because Linux rejects a tunnel GSO packet that has no room for an outer Ethernet header.
 import { AbsentError, KernelError } from '../../base/errors.ts'
 import {
-  EINVAL, IFF_NO_PI, IFF_TUN, IFF_VNET_HDR, O_CLOEXEC, O_NONBLOCK, O_RDWR, TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO_ECN,
+  EINVAL, IFF_NO_PI, IFF_TAP, IFF_VNET_HDR, O_CLOEXEC, O_NONBLOCK, O_RDWR, TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO_ECN,
   TUN_F_UDP_TUNNEL_GSO, TUN_F_UDP_TUNNEL_GSO_CSUM, TUNSETIFF, TUNSETOFFLOAD, TUNSETVNETHDRSZ,
 } from '../constants.ts'
 import { TUNNEL_VNET_BYTES } from '../io/gso-tun-port.ts'
@@ -24,7 +25,7 @@ export function openGsoTun(name: string): number {
   try {
     const request = Buffer.alloc(IFREQ_BYTES)
     request.write(name)
-    request.writeUint16LE(IFF_TUN | IFF_NO_PI | IFF_VNET_HDR, IFNAME_BYTES)
+    request.writeUint16LE(IFF_TAP | IFF_NO_PI | IFF_VNET_HDR, IFNAME_BYTES)
     check('TUNSETIFF', ioctl(fd, TUNSETIFF, request))
     // The kernel accepts the tunnel offloads only after the header size is set.
     check('TUNSETVNETHDRSZ', ioctl(fd, TUNSETVNETHDRSZ, new Uint8Array(Int32Array.of(TUNNEL_VNET_BYTES).buffer)))

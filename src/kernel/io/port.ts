@@ -105,7 +105,7 @@ export function senderOf(flow: number, light: readonly number[], bulk: readonly 
 /** With its outer IPv4, UDP and VXLAN headers, a GSO packet must fit the IPv4 length field. */
 export const GSO_FRAME_BYTES_MAX = 65_535 - 36
 
-/** The TUN for tunnel GSO. */
+/** The TAP for tunnel GSO. */
 export interface GsoPort {
   /** Whether it can send in the family of this IPv4 address or handle. */
   reaches(address: number): boolean

@@ -72,7 +72,7 @@ export type WorkerTaps = Readonly<{
   attached: readonly Readonly<{ slot: number; portId: number; fd: number; isRead: boolean }>[]
 }>
 
-/** The TUN for tunnel GSO, and the state that the workers share. The main thread owns the descriptor. */
+/** The TAP for tunnel GSO, and the state that the workers share. The main thread owns the descriptor. */
 export type GsoTun = GsoTunSpec & Readonly<{ isForced: boolean; words: Int32Array }>
 
 export type ToWorker =

@@ -1,7 +1,7 @@
 // hot: the messages that test tunnel GSO: docs/reference/wire-formats.md
 //
 // Hellos go through the sockets, in one batch. They look like empty tunnel probes (probes.ts), which older nodes
-// ignore. Only a peer that accepts them is sent the probe itself: a TCP GSO packet through the TUN. Its fields are in
+// ignore. Only a peer that accepts them is sent the probe itself: a TCP GSO packet through tm-gso. Its fields are in
 // the IP and TCP headers, so every segment has them and gets its own reply.
 import { GSO_FRAME_BYTES_MAX } from '../../kernel/io/port.ts'
 import { foldSum, pseudoSumIpv4 } from '../../wire/checksum.ts'

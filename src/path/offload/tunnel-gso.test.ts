@@ -41,7 +41,7 @@ class Pair {
   hasFamily = true
   /** Everything with VNI 0 that the sender has sent. */
   readonly probes: Sent[] = []
-  /** Of the packets written to the TUN. */
+  /** Of the packets written to tm-gso. */
   readonly addresses = new Set<number>()
   readonly #words = makeGsoMemory(1)
   readonly #written: (Sent & { size: number })[] = []
@@ -85,7 +85,7 @@ class Pair {
     return { got, isWhole: written.some(one => !isProbe(one)) }
   }
 
-  /** Sends a packet every STEP_MS. Returns for each whether it went through the TUN. */
+  /** Sends a packet every STEP_MS. Returns for each whether it went through tm-gso. */
   stream(ms: number): boolean[] {
     return Array.from({ length: ms / STEP_MS }, () => {
       this.from.plane.nowMs[0]! += STEP_MS
@@ -202,7 +202,7 @@ test('the setting on needs no probe for a static VTEP, and a failed write falls 
   t.is(pair.from.fromPort(0, PACKET).map(opened).length, FULL.segments)
 })
 
-test('what a receiver could not restore, traced packets and faults bypass the TUN', t => {
+test('what a receiver could not restore, traced packets and faults bypass tm-gso', t => {
   const pair = new Pair({ isForced: true })
   for (const change of [{ size: 1200 }, { segments: 1 }, { protocol: UDP, size: 1422 }]) {
     const { got, isWhole } = pair.send(superFrame(specOf({ ...FULL, ...change } as never)))

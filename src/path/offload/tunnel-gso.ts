@@ -1,4 +1,4 @@
-// hot: tunnel GSO: a task's TCP GSO packet leaves whole through a TUN, and the NIC or the kernel segments it
+// hot: tunnel GSO: a task's TCP GSO packet leaves whole through tm-gso, and the NIC or the kernel segments it
 //
 // Such packets cross the host's forward chain, and nothing reports their loss. So a peer gets them only under a short
 // lease, which probes renew while bulk traffic flows. Without a lease, gso.ts segments them.

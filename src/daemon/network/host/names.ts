@@ -5,7 +5,7 @@ import { PORTS_MAX } from '../../../path/fib/image.ts'
 export const INGRESS_DEVICE = 'tm-ingress'
 /** It has the gateway address of egress; no packet passes through it. */
 export const GATEWAY_DEVICE = 'tapmesh_gw'
-/** The TUN device of tunnel GSO. */
+/** The TAP device of tunnel GSO. */
 export const GSO_DEVICE = 'tm-gso'
 /** The host end of a task's egress veth pair. */
 export const HOST_END_PREFIX = 'tmg'

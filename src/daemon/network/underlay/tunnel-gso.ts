@@ -1,9 +1,10 @@
-// Keeps the TUN device for tunnel GSO (path/offload/tunnel-gso.ts), and gives it to the packet workers. They forward
+// Keeps the TAP device for tunnel GSO (path/offload/tunnel-gso.ts), and gives it to the packet workers. They forward
 // without it, so no failure here is fatal.
 import { AbsentError, messageOf } from '../../../base/errors.ts'
 import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { openGsoTun } from '../../../kernel/device/gso-tun.ts'
+import { GSO_DEVICE_MAC } from '../../../kernel/io/gso-tun-port.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import {
@@ -80,8 +81,9 @@ export class TunnelGso implements HostFeature {
   plan(_: HostFacts, family: Family): HostPlan {
     if (!this.#isActive || this.#fd < 0) return {}
     const device = { name: GSO_DEVICE, why: 'lets the kernel split large tunnel packets' }
+    const link = { up: true, mac: GSO_DEVICE_MAC, noArp: true } as const
     return {
-      devices: [family === 4 ? { ...device, link: { up: true }, sysctls: SENDS_AS_HOST, addresses: [DEVICE_ADDRESS] }
+      devices: [family === 4 ? { ...device, link, sysctls: SENDS_AS_HOST, addresses: [DEVICE_ADDRESS] }
         : { ...device, sysctls: this.#hasIpv6 ? IPV6_FORWARDING : IPV6_OFF }],
     }
   }
