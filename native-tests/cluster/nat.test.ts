@@ -103,12 +103,16 @@ lab.test('ping, trace and doctor find nothing wrong', async t => {
 
 lab.test('bulk transfers use tunnel GSO, through NAT and on the private network', async t => {
   const [hash, hasGso] = [streamHash(BYTES), await hasTunnelGso(lab)]
+  // On some kernels, the bridge of node4's router segments tunnel packets. The probe then arrives, but shows no gain.
+  const isSlower = async (node: string): Promise<boolean> => node === 'node4'
+    && (await lab.status('node2')).plane.tunnelGso!.peers
+      .some(({ address, reason }) => address === addressOf(node) && reason.startsWith('slower'))
   await untilStreams(lab, taskOn('node3'), 'http://10.1.0.102')
-  for (const node of ['node3', 'node4']) {
+  for (const node of ['node1', 'node3', 'node4']) {
     const before = await lab.count('node2', 'frames.tunnel_gso')
     await until(`a download on ${node} uses tm-gso`, async () => {
       if (await download(lab, taskOn(node), 'http://10.1.0.102', BYTES) !== hash) throw new Error('damaged')
-      return !hasGso || await lab.count('node2', 'frames.tunnel_gso') > before
+      return !hasGso || await lab.count('node2', 'frames.tunnel_gso') > before || await isSlower(node)
     })
     t.equal(await download(lab, taskOn(node), 'http://10.2.0.102', BYTES), hash, `encrypted, to ${node}`)
   }
