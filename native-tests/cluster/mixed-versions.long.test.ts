@@ -7,8 +7,8 @@ import { type Manifest, ownManifest } from '../../src/base/version.ts'
 import { joinThrough } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
-import { FOURTH_RELEASE, hasTimers, LEVEL_4_RELEASE, PREVIOUS_RELEASE, RELEASE, RELEASE_0_3_0, SECOND_RELEASE,
-  THIRD_RELEASE, useRelease } from '../harness/release.ts'
+import { FOURTH_RELEASE, hasTimers, LEVEL_4_RELEASE, LEVEL_7_RELEASE, PREVIOUS_RELEASE, RELEASE, RELEASE_0_3_0,
+  SECOND_RELEASE, THIRD_RELEASE, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 
 const { version } = ownManifest()
@@ -20,12 +20,13 @@ const BUILDS = [
   { node: 'node5', commit: FOURTH_RELEASE, hasDoctor: true },
   { node: 'node6', commit: LEVEL_4_RELEASE, hasDoctor: true },
   { node: 'node7', commit: RELEASE_0_3_0, hasDoctor: true },
-  { node: 'node8', commit: PREVIOUS_RELEASE, hasDoctor: true },
+  { node: 'node8', commit: LEVEL_7_RELEASE, hasDoctor: true },
+  { node: 'node9', commit: PREVIOUS_RELEASE, hasDoctor: true },
 ] as const
 /** No node is declared dead, however slow the machine is. */
 const failureDetectionMultiplier = 60
 
-const lab = useLab({ nodes: 8, daemons: false, timers: { failureDetectionMultiplier },
+const lab = useLab({ nodes: 9, daemons: false, timers: { failureDetectionMultiplier },
   needs: { tools: ['git', 'tar'], commit: RELEASE } })
 
 async function checkVersions(t: Test, old: string, oldVersion: string, hasDoctor: boolean): Promise<void> {
@@ -56,7 +57,7 @@ lab.test("Docker's client accepts the version", async t => {
 
 for (const { commit, hasDoctor, node } of BUILDS) {
   const tree = useRelease(lab.lacks === false, failureDetectionMultiplier, commit)
-  const old = new Lab({ nodes: 8, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
+  const old = new Lab({ nodes: 9, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
   lab.test(`release ${commit} admits this tree, and joins it`, async t => {
     const released = JSON.parse(readFileSync(join(tree, 'package.json'), 'utf8')) as Manifest
     await old.daemon(node, 'start')

@@ -15,7 +15,7 @@ export const LEVEL_4_RELEASE = 'cd140290'
 export const RELEASE_0_3_0 = '02b0def3'
 export const LEVEL_7_RELEASE = 'f05bce78'
 /** The newest one. Only tests that work with any release use it, because each release changes it. */
-export const PREVIOUS_RELEASE = 'f05bce78'
+export const PREVIOUS_RELEASE = 'c429ee40'
 export type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof FOURTH_RELEASE
   | typeof LEVEL_4_RELEASE | typeof RELEASE_0_3_0 | typeof LEVEL_7_RELEASE | typeof PREVIOUS_RELEASE
 
