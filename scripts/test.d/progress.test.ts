@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -36,6 +37,22 @@ for (const [name, change] of Object.entries({
     t.deepEqual(tree.passed(), [])
   })
 }
+
+test('a file that git ignores, such as the result of a benchmark, is no change', t => {
+  const { root, edit, open, passed } = setUp(t)
+  execFileSync('git', ['init', '--quiet', root])
+  edit('.gitignore', '*.json\n')
+  edit('tracked.json', 'one')
+  execFileSync('git', ['-C', root, 'add', '--force', 'tracked.json'])
+  open().record('c', true)
+  edit('result.json', '')
+  t.deepEqual(passed(), ['c'])
+  edit('tracked.json', 'two')
+  t.deepEqual(passed(), [])
+  edit('tracked.json', 'one')
+  edit('untracked', '')
+  t.deepEqual(passed(), [])
+})
 
 test('a job that ends while the tree is changed does not count', t => {
   const { edit, open, passed } = setUp(t)

@@ -1,11 +1,22 @@
 // Remembers which jobs of the release set have passed on the present files, so that a run can be resumed.
+import { spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
+/** Benchmarks and captures leave files that git ignores. An exported tree has no ignored files. */
+function withoutIgnored(root: string, paths: readonly string[]): string[] {
+  if (!existsSync(join(root, '.git'))) return [...paths]
+  const { status, stdout } = spawnSync('git', ['check-ignore', '--stdin', '-z'],
+    { cwd: root, input: paths.join('\0'), encoding: 'utf8' })
+  const ignored = new Set(status === 0 ? stdout.split('\0') : [])
+  return paths.filter(path => !ignored.has(path))
+}
+
 export function digestOfTree(root: string, paths: readonly string[]): string {
   const isExecutable = (path: string): boolean => (statSync(join(root, path)).mode & 0o100) !== 0
-  const files = paths.map(path => [path, isExecutable(path), hash('sha256', readFileSync(join(root, path)))])
+  const files = withoutIgnored(root, paths)
+    .map(path => [path, isExecutable(path), hash('sha256', readFileSync(join(root, path)))])
   return hash('sha256', JSON.stringify(files))
 }
 
