@@ -98,7 +98,7 @@ lab.test('without nft that is reported once, and everything else works; it start
   await lab.sh('node2', `ip address add 172.18.7.1/24 dev eth1
     mount --bind /dev/null /usr/sbin/nft`)
   await lab.daemon('node2', 'start')
-  const reason = /nft is not installed; run `apt install nftables`/
+  const reason = /nft is not installed, .*; run `apt install nftables`/
   await until('it says so', async () =>
     reason.test((await lab.status('node2')).wayOut.reason ?? ''))
   for (const name of ['one', 'two']) await lab.bareTask('node2', name, 'mynet')

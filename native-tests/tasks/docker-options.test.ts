@@ -129,7 +129,7 @@ lab.test('what cannot apply is refused, and leaves no task', async t => {
   await refuses({ groups: ['no-such'] }, /unable to find group "no-such"/)
   await refuses({ command: [], init: true }, /--init.* require a command/)
   await lab.sh(NODE, 'mount --bind /dev/null "$(command -v tini-static)"')
-  await refuses({ init: true }, /--init requires tini-static.*apt install tini/)
+  await refuses({ init: true }, /tini-static is not installed.*apt install tini-static \|\| apt install tini`/)
   await lab.sh(NODE, 'umount "$(command -v tini-static)"')
   t.equal((await client().tasks()).length, before)
 })

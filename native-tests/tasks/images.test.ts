@@ -169,7 +169,7 @@ lab.test('two nodes pull at once, an interrupted pull is retried, and a full dis
 lab.test('without podman, the error names what to install', async t => {
   await lab.sh(NODE, 'mount --bind /dev/null "$(command -v podman)"')
   const answer = await run('web:1')
-  t.match(answer, { code: 125, stderr: /^tapmesh: images require podman, .*; run `apt install podman crun`\n$/ })
+  t.match(answer, { code: 125, stderr: /^tapmesh: podman is not installed, .*; run `apt install podman`\n$/ })
   await lab.sh(NODE, 'umount "$(command -v podman)"')
 })
 

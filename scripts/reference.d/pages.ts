@@ -8,6 +8,7 @@ import { doctorPage } from './doctor.ts'
 import { limitsPage } from './limits.ts'
 import { metricsPage } from './metrics.ts'
 import { optionsPage } from './options.ts'
+import { requirementsPage } from './requirements.ts'
 import { routesPage } from './routes.ts'
 import { settingsPage } from './settings.ts'
 import { swarmDifferencesPage } from './swarm-differences.ts'
@@ -22,6 +23,7 @@ export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'drop-reasons.md': dropReasonsPage,
   'doctor.md': doctorPage,
   'limits.md': limitsPage,
+  'requirements.md': requirementsPage,
   'routes.md': routesPage,
   'docker-api.md': dockerApiPage,
   'metrics.md': metricsPage,

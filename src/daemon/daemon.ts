@@ -12,6 +12,7 @@ import { type Config, needsRestart } from './common/config.ts'
 import { type Control, makeControl } from './control.ts'
 import { FloatingAddresses } from './network/floating/addresses.ts'
 import { FloatingHolder } from './network/floating/holder.ts'
+import { portWarnings } from './network/ingress/warnings.ts'
 import type { Forwarding } from './network/restart/forwarding.ts'
 import { Drift } from './network/attachment/drift.ts'
 import { DataPlane } from './network/dataplane/plane.ts'
@@ -121,7 +122,7 @@ export async function startDaemon(config: Config, log: Log, clock: Clock = syste
 /** Creates the components without starting them. They start in `order`, and stop in reverse. */
 export function assemble(initial: Config, log: Log, clock: Clock, machine: Machine,
 ): Omit<Daemon, 'stop'> & { order: Component[] } {
-  const { host, state, tunnel } = machine
+  const { host, modules, state, tunnel } = machine
   const { version } = ownManifest()
   const changes = new Exclusive()
   state.disk.betweenChanges = job => changes.runSurely(job)
@@ -129,7 +130,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const plane = new DataPlane({ ...machine, config, log, clock })
   const handlers = new RpcHandlers()
   /** Each component declares which of these it needs. */
-  const base = { config, log, clock, handlers, state, plane }
+  const base = { config, log, clock, handlers, state, plane, modules }
 
   // network
   const networks = new Networks(base, host)
@@ -138,7 +139,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     settings: config.dns }, clock, componentLog(log, 'dns'), tunnel.held)
   const connections = new Connections(base)
   const record = openHostRecord(base)
-  const reconciler = new HostReconciler({ ...base, record, kernel: openHostKernel(host) })
+  const reconciler = new HostReconciler({ ...base, record, kernel: openHostKernel(host, modules) })
   /** For the features that configure the host. */
   const onHost = { ...base, host, changes, reconciler }
   const clusterPorts = new ClusterPorts(onHost)
@@ -175,7 +176,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   // orchestrator
   const contentsOf = keeper.filled.bind(keeper)
   const services = new Services({ ...base, readLog: makeLogReader(tasks),
-    makeIngress: () => networks.makeIngress(), hostPorts: ingress.ports,
+    makeIngress: () => networks.makeIngress(), hostPorts: ingress.ports, portWarnings: () => portWarnings(base),
     pinImage: name => tasks.images.pin(name), lacksHealthcheck: name => tasks.images.lacksHealthcheck(name),
     flowsTo: task => flowsTo(base, task) })
   serveLogs(handlers, makeLogReader(tasks))

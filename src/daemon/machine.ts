@@ -17,6 +17,7 @@ import { openRtnetlink, type Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import { makeSteering } from '../path/steering.ts'
 import type { Components } from './common/components.ts'
 import type { Config } from './common/config.ts'
+import { KernelModules } from './common/kernel-modules.ts'
 import type { Forwarding } from './network/restart/forwarding.ts'
 import { Tunnel } from '../overlay/workers/tunnel.ts'
 import { tunnelConfigOf } from '../overlay/workers/tunnel-settings.ts'
@@ -32,6 +33,7 @@ export type Machine = Readonly<{
   host: Rtnetlink
   addressWatch: AddressWatch
   tapKind: TapKind
+  modules: KernelModules
   tunnel: Tunnel
   /** null: forwarding ends with this daemon. */
   forwarding: Forwarding | null
@@ -66,7 +68,8 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   const settings = { config: tunnelConfigOf(config), offload: tapKind.offload, uring }
   const opening = forwarding?.open(config, settings, underlay, log) ?? Tunnel.open({ ...settings, clock,
     directory: null, configPath: null, stateDirectory: config.paths.state, onWarning: log.warn.bind(log) }, underlay)
-  const [tunnel] = await Promise.all([opening, preloadCluster(config.paths.state)])
+  const modules = new KernelModules(log)
+  const [tunnel] = await Promise.all([opening, preloadCluster(config.paths.state), modules.probe()])
   await components.start(forwarding ?? tunnel)
   tunnel.onPortDead = ({ worker, portId, fd, errno }) => {
     // Each worker reports the same device, which may have been created again since.
@@ -83,7 +86,7 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   if (refusal !== null) log.info({ reason: refusal }, 'packet workers are not real-time')
   if (uringFault !== null) onLack('io_uring', new AbsentError(uringFault))
   file.start() // only now is it certain that no other daemon runs
-  return { state, host, addressWatch, tapKind, tunnel, forwarding, underlayFault: fault }
+  return { state, host, addressWatch, tapKind, modules, tunnel, forwarding, underlayFault: fault }
 }
 
 function prepareLimits({ host }: Config, log: Log): void {

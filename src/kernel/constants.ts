@@ -17,6 +17,7 @@ export const EINVAL = 22
 export const ENAMETOOLONG = 36
 export const ENOSYS = 38
 export const EMSGSIZE = 90
+export const EOPNOTSUPP = 95
 export const EAFNOSUPPORT = 97
 export const EADDRINUSE = 98
 export const EADDRNOTAVAIL = 99

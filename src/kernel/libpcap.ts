@@ -1,7 +1,7 @@
-// The only binding to libpcap, through koffi, and synchronous only. Commands that capture load it, and the daemon never
-// does. There is one function for each call of pcap(3PCAP), and no policy.
+// The only binding to libpcap, through koffi, and synchronous only. Commands that capture load it, and the daemon only
+// for `doctor`. There is one function for each call of pcap(3PCAP), and no policy.
 import koffi, { type LibraryHandle } from 'koffi'
-import { AbsentError } from '../base/errors.ts'
+import { missingProgram } from '../base/requirements.ts'
 
 /** Debian's name for the library, and that of other distributions. */
 const LIBRARIES = ['libpcap.so.0.8', 'libpcap.so.1']
@@ -61,16 +61,25 @@ function loadPcap() {
   }
 }
 
+export function hasLibpcap(): boolean {
+  return findLibrary() !== null
+}
+
 function openLibrary(): LibraryHandle {
-  let reason: unknown
+  const library = findLibrary()
+  if (library === null) throw missingProgram('libpcap')
+  return library
+}
+
+function findLibrary(): LibraryHandle | null {
   for (const name of LIBRARIES) {
     try {
       return koffi.load(name)
-    } catch (error) {
-      reason ??= error
+    } catch {
+      continue
     }
   }
-  throw new AbsentError('packet capture requires libpcap; run `apt install libpcap0.8`', {}, reason)
+  return null
 }
 
 function devicesOf(library: LibraryHandle, memcpy: (...words: unknown[]) => unknown): string[] {

@@ -263,6 +263,8 @@ export const umount2 = (target: string, flags: number): number => answer(cUmount
 // Since Linux 5.2; glibc has them since 2.36. These numbers are the same on all machines.
 const OPEN_TREE_NUMBER = 428
 const MOVE_MOUNT_NUMBER = 429
+const FSOPEN_NUMBER = 430
+const FSOPEN_CLOEXEC = 1
 const cOpenTree = libc.func('long syscall(long, int, const char *, unsigned int)')
 /** Answers a descriptor of what lies at `path`; with OPEN_TREE_CLONE of a mount of its own. */
 export const openTree = (path: string, flags: number): number =>
@@ -273,6 +275,10 @@ const cMoveMount = libc.func(
 /** Put the mount that `fd` is upon `target`. */
 export const moveMount = (fd: number, target: string, flags: number): number =>
   answer(Number(cMoveMount(MOVE_MOUNT_NUMBER, fd, '', AT_FDCWD, target, flags)))
+
+const cFsopen = libc.func('long syscall(long, const char *, unsigned int)')
+/** Returns a descriptor for configuring a new file system of this type, or -ENODEV if the kernel has no such type. */
+export const fsopen = (type: string): number => answer(Number(cFsopen(FSOPEN_NUMBER, type, FSOPEN_CLOEXEC)))
 
 // Since Linux 5.3 and 5.6; also the same on all machines.
 const PIDFD_OPEN_NUMBER = 434

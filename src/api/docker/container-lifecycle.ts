@@ -47,6 +47,9 @@ async function create({ body, control, query }: Context): Promise<object> {
       `published ports are discarded: the container ${spec.hostNetwork ? 'uses the host network' : 'has no egress'}`,
     )
   }
+  const { egressProblem } = control.containers
+  if (settings.ports.length > 0 && egressProblem !== null)
+    warnings.push(`published ports will not work: ${egressProblem}`)
   warnings.push(...control.containers.floatingWarnings(settings))
   const task = await control.containers.create({ ...spec, name }, settings)
   return { Id: task.id,

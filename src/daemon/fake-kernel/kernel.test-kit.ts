@@ -79,6 +79,7 @@ function openEcho({ onAnswer }: EchoOptions): Echo {
 }
 
 const KERNEL: Fakes = {
+  'daemon/runtime/tasks/host-programs.ts': { hasHostProgram: () => true, requireHostPrograms: nothing },
   'kernel/syscalls.ts': Object.fromEntries(Object.keys(syscalls).filter(name => !HARMLESS_CALLS.includes(name))
     .map(name => [name, absent(`system call ${name}`)])),
   'kernel/native-package.ts': { loadNativePackage: absent('native package') },
@@ -97,7 +98,7 @@ const KERNEL: Fakes = {
   'kernel/firewall/iptables.ts': { savedFilter: async () => null, hasLegacyFilter: () => false },
   'kernel/firewall/nflog.ts': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'kernel/firewall/nft.ts': { changeNft: async () => {}, listNft: async () => [], openNftables: netlink.open,
-    nftGeneration: async () => 1 },
+    nftGeneration: async () => 1, hasNft: () => true },
   'kernel/firewall/nft-sets.ts': { openNftSets: () => ({ names: async () => [], has: () => true, put: () => true, close: nothing }) },
   'kernel/firewall/nft-watch.ts': { watchTables: () => nothing },
   'kernel/host-limits.ts': { raiseHostLimits: () => [], readHostUsage: () => [],
@@ -108,9 +109,10 @@ const KERNEL: Fakes = {
       ({ address, port, receivers: [-1], senders: [-1], ports: [49_153], segmentMax: 0, gro: false }),
     closeUnderlay: nothing, takeOverPathMtu: nothing, receiveQueueDrops: () => 0,
   },
+  'kernel/module-probes.ts': { probeModules: async () => ({ missing: [], failure: null }), hasOverlayFs: () => true },
   'kernel/namespace/netns.ts': { createNetns: nothing, nameNetns: nothing, deleteNetns: nothing, listNetns: () => [],
     hasNetnsName: () => false, netnsInode, openNetns: descriptor,
-    withNetns: (_, run) => run() },
+    withNetns: (_, run) => run(), startIn: (_, start) => start() },
   'kernel/namespace/user-namespace.ts': { isInUserNamespace: () => false, maySetGroups: () => true },
   'kernel/netlink/address-watch.ts': { watchAddresses: () => asInstance<AddressWatch>({ listen: () => nothing, close: nothing }) },
   'kernel/netlink/address.ts': { addresses: async rt => !lanHosts.has(netlink.placeOf(rt).address) ? []

@@ -12,6 +12,7 @@ export type Modules = {
   }
   'daemon/network/dns/upstream.ts': typeof import('../network/dns/upstream.ts')
   'daemon/network/host/tap.ts': typeof import('../network/host/tap.ts')
+  'daemon/runtime/tasks/host-programs.ts': typeof import('../runtime/tasks/host-programs.ts')
   'daemon/runtime/tasks/plan.ts': { TASKS_MAX: number }
   'daemon/runtime/tasks/secret-files.ts': typeof import('../runtime/tasks/secret-files.ts')
   'kernel/device/counters.ts': typeof import('../../kernel/device/counters.ts')
@@ -31,6 +32,7 @@ export type Modules = {
   'kernel/host-limits.ts': typeof import('../../kernel/host-limits.ts')
   'kernel/io/eventfd.ts': typeof import('../../kernel/io/eventfd.ts')
   'kernel/io/underlay.ts': typeof import('../../kernel/io/underlay.ts')
+  'kernel/module-probes.ts': typeof import('../../kernel/module-probes.ts')
   'kernel/namespace/netns.ts': typeof import('../../kernel/namespace/netns.ts')
   'kernel/namespace/user-namespace.ts': typeof import('../../kernel/namespace/user-namespace.ts')
   'kernel/native-package.ts': typeof import('../../kernel/native-package.ts')

@@ -13,9 +13,9 @@ import { planRoutedPods } from './routed/feature.ts'
 
 export const NOTHING = { subnet: null, hasTasks: false, hasIpv6Tasks: false, ports: [], exposed: [], pods: [] }
 export const WEB = { protocol: 'tcp', first: 8080, last: 8080, family: 'both' }
-const PORTS = [WEB, { protocol: 'udp', first: 5000, last: 5999 }, { protocol: 'tcp', first: 81, last: 81,
+export const PORTS = [WEB, { protocol: 'udp', first: 5000, last: 5999 }, { protocol: 'tcp', first: 81, last: 81,
   hostIp: '::1' }]
-const EXPOSED = [1, 2].map(n => ({
+export const EXPOSED = [1, 2].map(n => ({
   exposure: { interface: `tmh00000000000${n}`, address: `10.0.${n}.2`, mac: `02:42:0a:00:0${n}:02`, route: n === 1 },
   network: { name: `net${n}`, subnet: `10.0.${n}.0/24`, mtu: 1450, internal: false,
     ...n === 2 && { subnet6: 'fd00:2::/64' } },
@@ -50,13 +50,15 @@ export class ModelHost {
       isUsed: { 4: this.wanted.hasTasks, 6: this.wanted.hasIpv6Tasks && kernel.settings.get('all').ipv6 !== undefined },
       tunnelPort: 4789,
       gossipPort: 7946,
+      forwarded: this.wanted.hasTasks ? [{ protocol: 'tcp', published: 9000, target: 80, address: '172.18.0.3' }] : [],
+      senders6: [{ device: 'tmg000000000001', address: 'fd00::3' }],
     })
     const ingress = () =>
       this.wanted.ports.length === 0 ? { kind: 'none' }
         : { kind: 'serving', mac: '02:42:0a:00:00:02', mtu: 1450, ports: this.wanted.ports, isComplete: true }
     const exposures = () => ({ exposed: this.wanted.exposed, resolverPort: 65_053, ownPorts: [4789], hasEgress: false })
     this.reconciler.add(
-      { name: 'egress', plan: (_, family) => planEgress(egress(), family) },
+      { name: 'egress', plan: (host, family) => planEgress(egress(), host, family) },
       { name: 'published ports', plan: (host, family) => planIngress(ingress(), host, family) },
       { name: 'host access', plan: (host, family) => planExposures(exposures(), host, family) },
       { name: 'routed pods', plan: (host, family) => planRoutedPods(this.wanted.pods, host, family) },

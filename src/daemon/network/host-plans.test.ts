@@ -1,7 +1,7 @@
 // The reconciler with the plans of the features, on a model of the kernel.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
-import { ModelHost, NOTHING, simulateHost, WEB } from './host-plans.test-kit.ts'
+import { EXPOSED, ModelHost, NOTHING, PORTS, simulateHost, WEB } from './host-plans.test-kit.ts'
 import { NOTIFICATION_GAP_MS } from './host/reconciler.ts'
 
 const PUBLISHED = { ...NOTHING, ports: [WEB] }
@@ -161,16 +161,48 @@ test('notifications start a pass at once, except those about tasks and single ro
   t.is(passes, 3)
 })
 
-test('ports work on a kernel that lacks the modules for clients that are bound to an interface', async t => {
+const EVERYTHING = { subnet: '172.18.0.0/16', hasTasks: true, hasIpv6Tasks: true, ports: PORTS, exposed: EXPOSED,
+  pods: [] }
+const USES = {
+  fib4: /^table ip .*"fib"/,
+  fib6: /^table ip6 .*"fib"/,
+  socket: /"socket":/,
+  dup4: /^table ip .*"dup"/,
+  dup6: /^table ip6 .*"dup"/,
+  tproxy: /"tproxy":/,
+}
+
+for (const missing of Object.keys(USES)) {
+  test(`without ${missing}, every table is written, and keeps the expressions of other features`, async t => {
+    const [complete, host] = [new ModelHost(), new ModelHost()]
+    host.kernel.missingModules.add(missing)
+    for (const one of [complete, host]) await one.apply(EVERYTHING)
+    t.deepEqual([...host.kernel.nft.keys()], [...complete.kernel.nft.keys()])
+    t.notDeepEqual(lines(complete, USES[missing]), [])
+    t.deepEqual(lines(host, USES[missing]), [])
+    for (const other of ['fib4', 'fib6', 'tproxy'].filter(one => one !== missing)) {
+      t.notDeepEqual(lines(host, USES[other]), [], other)
+    }
+  })
+}
+
+test('without fib, the rules list the addresses of the host, and follow them', async t => {
   const host = new ModelHost('ipv4')
-  const { changeNft } = host.kernel
-  host.kernel.changeNft = async commands => {
-    if (!JSON.stringify(commands).includes('"dup"')) return changeNft(commands)
-    throw new Error('nft failed: Error: Could not process rule: No such file or directory')
-  }
-  await host.apply(PUBLISHED)
-  t.true(host.kernel.nft.has('ip tapmesh_ports'))
-  t.deepEqual((await host.reconciler.view()).objects.filter(({ state }) => state !== 'ok'), [])
+  host.kernel.missingModules.add('fib4')
+  await host.apply(EVERYTHING)
+  t.is(lines(host, /^table ip tapmesh .*"192\.0\.2\.10"/).length, 1)
+  host.kernel.addLink('eth1', null, ['198.51.100.7/24'])
+  await host.apply()
+  t.is(lines(host, /^table ip tapmesh .*"198\.51\.100\.7"/).length, 1)
+})
+
+test('without NAT, host access fails with the names of the modules, and published ports work', async t => {
+  const host = new ModelHost('ipv4')
+  host.kernel.missingModules.add('nat')
+  await host.apply({ ...PUBLISHED, exposed: EXPOSED })
+  t.regex(host.reconciler.errorOf('host access', 4).message, /lacks one of the modules nft_ct, nft_nat/)
+  t.is(host.reconciler.errorOf('published ports', 4), null)
+  t.deepEqual(lines(host, FORWARDING), ['sysctl ipv4.eth0.forwarding=1'])
 })
 
 test('the view shows differences and changes nothing', async t => {

@@ -5,6 +5,7 @@ import type { RpcHandlers } from '../../cluster/rpc/handlers.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import type { Config } from '../common/config.ts'
 import type { Exclusive } from '../common/exclusive.ts'
+import type { KernelModules } from '../common/kernel-modules.ts'
 import type { NodeState } from '../store/node-state.ts'
 import type { DataPlane } from './dataplane/plane.ts'
 
@@ -17,6 +18,7 @@ type Shared = Readonly<{
   plane: DataPlane
   /** A netlink socket in the machine's own namespace. */
   host: Rtnetlink
+  modules: Pick<KernelModules, 'missing'>
   /** Changes to this node's networks and tasks, one after the other. */
   changes: Exclusive
 }>

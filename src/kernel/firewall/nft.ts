@@ -3,8 +3,9 @@
 import { spawn } from 'node:child_process'
 import { closeSync } from 'node:fs'
 import netlink from 'netlink'
-import { AbsentError, TapmeshError } from '../../base/errors.ts'
+import { messageOf, TapmeshError } from '../../base/errors.ts'
 import { isExecutable } from '../../base/read-file.ts'
+import { missingProgram } from '../../base/requirements.ts'
 import { openMemory } from '../descriptor.ts'
 import { parseAttributes } from '../netlink/message.ts'
 import { openRtnetlink, type Rtnetlink } from '../netlink/rtnetlink.ts'
@@ -31,7 +32,16 @@ const NFGENMSG_OCTETS = 4
 function findNft(): string {
   const path = NFT_PATHS.find(isExecutable)
   if (path !== undefined) return path
-  throw new AbsentError('nft is not installed; run `apt install nftables`')
+  throw missingProgram('nft')
+}
+
+export function hasNft(): boolean {
+  return NFT_PATHS.some(isExecutable)
+}
+
+/** Whether changeNft() has failed as it does when the kernel lacks nftables, a type of chain or an expression. */
+export function lacksModule(error: unknown): boolean {
+  return /^nft failed: .*(?:No such file or directory|not supported)/.test(messageOf(error))
 }
 
 /**

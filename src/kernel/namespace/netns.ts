@@ -170,6 +170,11 @@ export function withNetns<T>(netns: string | number, fn: () => T): T {
   }
 }
 
+/** As withNetns, for a function that opens its socket or starts its process before it first waits. */
+export function startIn<T>(netns: string | number, start: () => Promise<T>): Promise<T> {
+  return withNetns(netns, () => ({ result: start() })).result
+}
+
 /**
  * Run `fn`, synchronous as for withNetns, in a new network namespace that nobody else sees and that
  * is gone afterwards: for trying what this kernel can do.

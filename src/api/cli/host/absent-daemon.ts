@@ -3,12 +3,14 @@ import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { ApiError } from '../../../base/errors.ts'
 import { reportArchive } from '../../../base/report-archive.ts'
+import { absenceOfModule } from '../../../base/requirements.ts'
 import { ownManifest } from '../../../base/version.ts'
 import { definitionOf } from '../../../daemon/diagnostics/doctor/definitions.ts'
 import { hostFiles } from '../../../kernel/process/host-report.ts'
 import type { Diagnosis } from '../../client.ts'
 
 const CONFIGURATION = '/etc/tapmesh/tapmesh.yaml'
+const TUN_DEVICE = '/dev/net/tun'
 const SYSTEMD = '/run/systemd/system'
 
 /** Whether nothing listens on the socket. A daemon that times out is running, and does not count. */
@@ -21,7 +23,9 @@ export function absenceDiagnosis(socketPath: string): Diagnosis {
     ? 'systemctl start tapmesh\njournalctl -u tapmesh -n 20   # shows why it stopped' : 'tapmesh daemon'
   const { id, severity, title } = definitionOf('daemon')
   const text = `the daemon is not running: cannot connect to ${socketPath}`
-  const findings = [{ check: id, node: hostname(), text, mend, severity }]
+  const noTun = absenceOfModule('tun')
+  const problem = existsSync(TUN_DEVICE) ? { text, mend } : { text: `${text}; ${noTun.text}`, mend: noTun.fix }
+  const findings = [{ check: id, node: hostname(), ...problem, severity }]
   return { nodes: [], notes: ['all other checks require a running daemon'],
     checks: [{ name: id, about: title, notTested: [], findings }] }
 }

@@ -15,7 +15,7 @@ import type { Finding } from './views.ts'
 
 export type { Finding } from './views.ts'
 
-export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host'> & Readonly<{
+export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'modules'> & Readonly<{
   /** The same view as `tapmesh status`, so that both agree. It is read once for all checks. */
   status: StatusView
   cluster: Cluster

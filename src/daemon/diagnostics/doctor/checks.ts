@@ -20,6 +20,7 @@ import { majority } from './checks/majority.ts'
 import { names } from './checks/names.ts'
 import { nodes } from './checks/nodes.ts'
 import { ports } from './checks/ports.ts'
+import { requirements } from './checks/requirements.ts'
 import { returnWay } from './checks/return-way.ts'
 import { rules } from './checks/rules.ts'
 import { services } from './checks/services.ts'
@@ -35,7 +36,7 @@ import { volumes } from './checks/volumes.ts'
 import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
-  status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
+  requirements, status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
   clocks, tables, generation, buffers, flows, hostLimits,
   services, volumes, changes, names, config, certificate, versions, leftovers,

@@ -22,10 +22,13 @@ export type CheckDefinition = Readonly<{
   description: string
 }>
 
-/** The daemon's own status comes first, because it may explain other findings; then the most disruptive problems. */
+/** The host's requirements and the daemon's status come first, because they may explain other findings; then the most disruptive problems. */
 export const DOCTOR_CHECKS = [
   { id: 'daemon', severity: 'error', scope: 'cli', title: 'the daemon is running',
     description: 'Reports that no daemon is listening on the API socket, in which case no other check runs.' },
+  { id: 'requirements', severity: 'error', scope: 'node', title: 'the host has the required programs and kernel modules',
+    description: 'Names each required program or kernel module that is missing, with its package; an optional one '
+      + 'is only a note, which does not change the exit code.' },
   { id: 'status', severity: 'error', scope: 'node', title: 'the daemon reports no problems',
     description: 'Reports a missing underlay address, encryption key errors, unsaved state, broken egress and removal '
       + 'from the cluster; warns about injected faults, skipped state records, an unavailable metrics address and an '

@@ -1,12 +1,13 @@
 // Runs all doctor checks concurrently, each with a time limit: on this node and, if it is a manager, on all others.
 import { messageOf, TapmeshError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
+import { absenceText } from '../../../base/requirements.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { NodeView } from '../../orchestrator/membership/views.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import { untestable } from './addons.ts'
 import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, SUBJECTS } from './check.ts'
-import { type Examined, merge, readExamined, readUntestable } from './merge.ts'
+import { type Examined, merge, type NodeNotes, readExamined, readNotes } from './merge.ts'
 import type { Checked, Diagnosis, DoctorControl } from './views.ts'
 import { partitionAdvice } from '../../orchestrator/membership/partition-advice.ts'
 
@@ -19,13 +20,13 @@ type Parts = Omit<DoctorParts, 'status'> & Readonly<{
 export function makeDoctor(parts: Parts): DoctorControl {
   const { changes, config, handlers } = parts
   handlers.observe(SUBJECTS.findings,
-    async () => ({ checks: await examine(parts, false, new AbortController().signal), untestable: untestable() }))
+    async () => ({ checks: await examine(parts, false, new AbortController().signal), ...await ownNotes(parts) }))
   handlers.observe(SUBJECTS.report, async () => (await import('./report.ts')).ownFiles(parts))
   const diagnose = async (signal: AbortSignal): Promise<Diagnosis> => {
     const asked = others(parts)
     const [own, ...rest] = await Promise.all([
       examine(parts, true, signal)
-        .then((checks): Examined => ({ node: config.node.name, checks, untestable: untestable() })),
+        .then(async (checks): Promise<Examined> => ({ node: config.node.name, checks, ...await ownNotes(parts) })),
       ...asked.map(node => examineOther(parts, node, signal)),
     ])
     return merge([own!, ...rest], notesOf(parts))
@@ -47,6 +48,12 @@ async function examine(parts: Parts, isAsked: boolean, signal: AbortSignal): Pro
     { ...parts, status: await parts.statusOf() }, signal)
 }
 
+async function ownNotes({ modules }: Parts): Promise<NodeNotes> {
+  const { absences } = await import('./absences.ts')
+  const lacking = absences(modules.missing).filter(({ isRequired }) => !isRequired).map(absenceText)
+  return { untestable: untestable(), lacking }
+}
+
 /** The other nodes that can be queried. */
 function others({ cluster, state }: Parts): NodeView[] {
   return state.link?.isManager === true ? cluster.nodes().filter(({ self, status }) => !self && status === 'Ready') : []
@@ -63,7 +70,7 @@ async function examineOther({ state }: Parts, { id, name }: NodeView, signal: Ab
 ): Promise<Examined> {
   try {
     const body = await state.link!.rpc.node(id, line => line.observe(SUBJECTS.findings, {}), { signal })
-    return { node: name, checks: readExamined(body), untestable: readUntestable(body) }
+    return { node: name, checks: readExamined(body), ...readNotes(body) }
   } catch (error) {
     return { node: name, fault: messageOf(error) }
   }

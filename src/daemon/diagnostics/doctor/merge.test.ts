@@ -1,6 +1,6 @@
 // The findings of several nodes are merged into one diagnosis.
 import test from 'ava'
-import { merge, readExamined, readUntestable } from './merge.ts'
+import { merge, readExamined, readNotes } from './merge.ts'
 
 test('checks are merged across nodes, equal findings appear once, and missing nodes are named', t => {
   const finding = { check: 'gossip', node: 'node1 → node2', text: 'closed', mend: 'open it',
@@ -17,9 +17,14 @@ test('checks are merged across nodes, equal findings appear once, and missing no
 })
 
 test('nodes that cannot test the same thing share a note, and an older release reports nothing', t => {
-  const node = (name: string, answer: object) => ({ node: name, checks: [], untestable: readUntestable(answer) })
+  const node = (name: string, answer: object) => ({ node: name, checks: [], ...readNotes(answer) })
   const { notes } = merge([node('c', { untestable: ['x', 'y'] }), node('a', { untestable: ['x'] }), node('b', {})], [])
   t.deepEqual(notes, ['not tested on a, c: x', 'not tested on c: y'])
+})
+
+test('nodes that lack the same optional program share a note', t => {
+  const all = ['b', 'a'].map(node => ({ node, checks: [], ...readNotes({ lacking: ['no crun'] }) }))
+  t.deepEqual(merge(all, []).notes, ['note for a, b: no crun'])
 })
 
 test('a finding without a known severity takes the default of its check', t => {

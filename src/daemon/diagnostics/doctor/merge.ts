@@ -14,11 +14,15 @@ const examined = z.object({ checks: z.array(z.object({
 })).max(1000) })
 
 /** Older releases send none. */
-const untested = z.object({ untestable: z.array(text).max(100).default([]) })
+const sentences = z.array(text).max(100).default([])
+const nodeNotes = z.object({ untestable: sentences, lacking: sentences })
 
-/** One node's results, or why it could not be queried. `untestable`: see addons.ts. */
+/** `untestable`: see addons.ts. `lacking`: the optional programs and kernel modules that the node lacks. */
+export type NodeNotes = Readonly<Record<'untestable' | 'lacking', readonly string[]>>
+
+/** One node's results, or why it could not be queried. */
 export type Examined = Readonly<
-  { node: string; checks: readonly Checked[]; untestable?: readonly string[] } | { node: string; fault: string }>
+  { node: string; checks: readonly Checked[] } & Partial<NodeNotes> | { node: string; fault: string }>
 
 /** @throws ZodError if it is not a valid doctor response */
 export function readExamined(answer: unknown): Checked[] {
@@ -26,8 +30,8 @@ export function readExamined(answer: unknown): Checked[] {
 }
 
 /** @throws ZodError as readExamined */
-export function readUntestable(answer: unknown): string[] {
-  return untested.parse(answer).untestable
+export function readNotes(answer: unknown): NodeNotes {
+  return nodeNotes.parse(answer)
 }
 
 /** The first entry is from the node that got the request, and determines the order of the checks. */
@@ -37,7 +41,7 @@ export function merge(all: readonly Examined[], notes: readonly string[]): Diagn
   return {
     nodes: looked.map(({ node }) => node).sort(),
     notes: [...notes, ...all.flatMap(one => 'fault' in one ? [`${one.node} was not checked: ${one.fault}`] : []),
-      ...untestableNotes(looked)],
+      ...sharedNotes(looked, 'untestable', 'not tested on'), ...sharedNotes(looked, 'lacking', 'note for')],
     checks: [...checks.values()].map(same => ({
       name: same[0]!.name, about: same[0]!.about, findings: once(same.flatMap(({ findings }) => findings)),
       notTested: same.flatMap(({ notTested }) => notTested),
@@ -45,11 +49,12 @@ export function merge(all: readonly Examined[], notes: readonly string[]): Diagn
   }
 }
 
-/** Nodes that have the same package share one note. */
-function untestableNotes(all: readonly Readonly<{ node: string; untestable?: readonly string[] }>[]): string[] {
-  const pairs = all.flatMap(({ node, untestable = [] }) => untestable.map(reason => ({ node, reason })))
+/** Nodes that have the same reason share one note. */
+function sharedNotes(all: readonly ({ node: string } & Partial<NodeNotes>)[], kind: keyof NodeNotes, prefix: string,
+): string[] {
+  const pairs = all.flatMap(one => (one[kind] ?? []).map(reason => ({ node: one.node, reason })))
   return [...Map.groupBy(pairs, ({ reason }) => reason)]
-    .map(([reason, same]) => `not tested on ${same.map(({ node }) => node).sort().join(', ')}: ${reason}`)
+    .map(([reason, same]) => `${prefix} ${same.map(({ node }) => node).sort().join(', ')}: ${reason}`)
 }
 
 /** Removes duplicates, because both ends of a path may report the same finding. */

@@ -10,7 +10,7 @@ import { writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { deleteFlows, type Flow } from '../../../kernel/firewall/conntrack.ts'
 import { NftTables } from '../../../kernel/firewall/nft-tables.ts'
 import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
-import { withNetns } from '../../../kernel/namespace/netns.ts'
+import { startIn, withNetns } from '../../../kernel/namespace/netns.ts'
 import { setLink } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import { addRule, deleteRule, rules } from '../../../kernel/netlink/rule.ts'
@@ -81,11 +81,6 @@ export async function diversionFingerprint(netns: string): Promise<string | unde
   } finally {
     tables.close()
   }
-}
-
-/** @param start opens its socket or starts its process before it first waits */
-function startIn<T>(netns: string, start: () => Promise<T>): Promise<T> {
-  return withNetns(netns, () => ({ result: start() })).result
 }
 
 /** Returns false if the table has these rules already. */

@@ -96,7 +96,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind, options: Partial<
   const reconciler = new HostReconciler({ ...base, kernel: openHostKernel(host),
     record: { value: NO_CHANGES, update() {} } })
   const changes = new Exclusive()
-  const egress = new Egress({ ...base, host, changes, reconciler })
+  const egress = new Egress({ ...base, host, changes, reconciler, modules: { missing: new Set() } })
   reconciler.add(egress, routedPods({ state, reconciler }))
   egress.start()
   await changes.runSurely(() => {})

@@ -5,6 +5,7 @@
 import { messageOf } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { type Family, IpAddress, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { requireModules } from '../../../base/requirements.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
@@ -28,11 +29,12 @@ import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
 import { hasPublicRoute } from './reach.ts'
 import { leadsElsewhere, type Reach, releaseRoutes } from './routes.ts'
+import type { Sender } from './rules.ts'
 import { type ServicePort, StaleFlows } from './stale-flows.ts'
 import { address6Of, CANDIDATES, chooseWayOutSubnet, egressMtuOf, gateway6Of,
   gatewayOf } from '../networks/gateway-subnet.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes' | 'modules'> & Readonly<{
   reconciler: HostReconciler
   /** `protect` throws if the task's veth pair must stay down. */
   policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
@@ -59,6 +61,8 @@ export class Egress implements HostFeature {
   #isPending = false
   /** As of the last pass. The end of the last task does not start one, because another task often follows. */
   #isUsed = { 4: false, 6: false }
+  /** Likewise. */
+  #senders6: readonly Sender[] = []
   #hasIpv6 = true
   #hostAddresses: HostFacts['addresses'] = []
 
@@ -100,7 +104,11 @@ export class Egress implements HostFeature {
 
   prepare(host: HostFacts): void {
     const { config, state } = this.#parts
-    const hasDualStack = [...this.#attached('').values()].some(task => this.hasIpv6(task))
+    const dualStack = [...this.#attached('').values()].filter(task => this.hasIpv6(task))
+    const hasDualStack = dualStack.length > 0
+    // Only the rules for a kernel without that module depend on each task.
+    const listed = host.missingModules.has('fib6') ? dualStack.map(task => task.wayOut!) : []
+    this.#senders6 = listed.map(({ address, device }) => ({ device, address: address6Of(state.wayOut!, address) }))
     this.#isUsed = { 4: this.#hasTasks(), 6: hasDualStack }
     this.#hasIpv6 = host.hasIpv6
     this.#hostAddresses = host.addresses
@@ -126,7 +134,8 @@ export class Egress implements HostFeature {
       gossipPort: config.mesh.port,
       forwarded: [...this.#attached('').values()]
         .flatMap(task => task.boundPorts?.map(port => ({ ...port, address: task.wayOut!.address })) ?? []),
-    }, family)
+      senders6: this.#senders6,
+    }, host, family)
   }
 
   taskDevices(): { name: string; why: string }[] {
@@ -185,7 +194,7 @@ export class Egress implements HostFeature {
     const { host, policy, reconciler, state } = this.#parts
     if (task.wayOut === null || state.wayOut === null) return this.#flows.clearFor(task)
     const [netns, plug, network, wantsIpv6] = [netnsOf(task), task.wayOut, state.wayOut, this.hasIpv6(task)]
-    if (!this.#isUsed[4] || (wantsIpv6 && !this.#isUsed[6])) reconciler.request()
+    if (!this.#isUsed[4] || (wantsIpv6 && !this.#hasRules6(plug))) reconciler.request()
     await reconciler.settled()
     await this.#flows.clearFor(task)
     const isOpen = (family: Family): boolean => reconciler.errorOf(this.name, family) === null
@@ -280,10 +289,11 @@ export class Egress implements HostFeature {
 
   /** While no task uses the subnet, it yields to whatever the host uses. */
   async #chooseSubnet(): Promise<void> {
-    const { clock, config, host, state } = this.#parts
+    const { clock, config, host, modules, state } = this.#parts
     let subnet: string | null = null
     try {
       if (config.wayOut.enabled) {
+        requireModules(modules.missing, 'nftables', 'nat', 'veth')
         const networks = state.networks.list().map(one => takenByNetwork(one.subnet, one.name))
         const ranges = config.wayOut.subnet === undefined ? CANDIDATES : [config.wayOut.subnet]
         const ofHost = await hostSubnets(host, ranges, { exceptDevice: GATEWAY_DEVICE, cache: this.#routes })
@@ -306,6 +316,12 @@ export class Egress implements HostFeature {
   #update(patch: Partial<WayOutRecord>): void {
     const { state } = this.#parts
     state.set({ wayOut: { ...state.wayOut!, ...patch } })
+  }
+
+  #hasRules6(plug: PlugRecord): boolean {
+    if (!this.#parts.modules.missing.has('fib6')) return this.#isUsed[6]
+    const address = address6Of(this.#parts.state.wayOut!, plug.address)
+    return this.#senders6.some(sender => sender.device === plug.device && sender.address === address)
   }
 
   #hasTasks(): boolean {

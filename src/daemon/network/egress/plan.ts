@@ -3,11 +3,14 @@ import type { Family } from '../../../base/ip.ts'
 import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { WayOutRecord } from '../../store/state.ts'
+import { canResend } from '../host/bound-clients.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { localTest } from '../host/local-addresses.ts'
 import { GATEWAY_DEVICE } from '../host/names.ts'
 import { type HostPlan, IPV6_OFF, IPV6_ON } from '../host/plan.ts'
 import { gateway6Of, gatewayOf, WAY_OUT_MTU_OCTETS } from '../networks/gateway-subnet.ts'
 import { boundClientRules, containerPortRules, type ForwardedPort } from './port-rules.ts'
-import { EGRESS_TABLES, egressRules } from './rules.ts'
+import { EGRESS_TABLES, egressRules, type Sender } from './rules.ts'
 
 export type EgressState = Readonly<{
   /** null: there is no gateway network. */
@@ -17,9 +20,12 @@ export type EgressState = Readonly<{
   tunnelPort: number
   gossipPort: number
   forwarded?: readonly ForwardedPort[]
+  /** The devices and IPv6 addresses of the tasks that have egress in that family. */
+  senders6?: readonly Sender[]
 }>
 
-export function planEgress({ forwarded = [], isUsed, network, ...ports }: EgressState, family: Family): HostPlan {
+export function planEgress(state: EgressState, host: HostFacts, family: Family): HostPlan {
+  const { forwarded = [], isUsed, network, senders6 = [], ...ports } = state
   const table = EGRESS_TABLES[family]
   const hasPorts = family === 4 && network !== null && forwarded.length > 0
   const loops = family === 4 && { loops: { destination: hasPorts ? network.subnet : null, table: MAIN_TABLE } }
@@ -29,15 +35,17 @@ export function planEgress({ forwarded = [], isUsed, network, ...ports }: Egress
   if (family === 6 && !isUsed[6]) return { devices: [{ ...device, sysctls: IPV6_OFF }], obsolete: { tables: [table] } }
 
   const { address, mac, subnet } = family === 4 ? gatewayOf(network) : gateway6Of(network)
-  const portRules = family === 4 ? containerPortRules(table, forwarded, { address, subnet }) : []
+  const portRules = hasPorts ? containerPortRules(table, forwarded, { address, subnet }, localTest(host, 4)) : []
+  const boundClients = hasPorts && canResend(host, 4) ? boundClientRules(table) : []
+  const senders = host.missingModules.has('fib6') ? senders6 : null
   // Below that, the device would lose its IPv6 address.
   const mtu = Math.max(network.mtu ?? WAY_OUT_MTU_OCTETS, IPV6_MTU_MIN_OCTETS)
   return {
     ...loops,
     tables: [{
       table,
-      commands: egressRules({ subnet, isUsed: isUsed[family], portRules, ...ports }, family),
-      ...hasPorts && { optional: boundClientRules(table) },
+      commands: [...egressRules({ subnet, isUsed: isUsed[family], portRules, senders, ...ports }, family),
+        ...boundClients],
       role: 'filter',
       why: `masquerades ${subnet}, admits only replies to it, and isolates its tasks from each other`,
     }],

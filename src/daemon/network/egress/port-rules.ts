@@ -3,6 +3,7 @@
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { BoundPort } from '../../store/container-record.ts'
 import { resendReplies, resendRequest } from '../host/bound-clients.ts'
+import type { LocalTest } from '../host/local-addresses.ts'
 import { HOST_END_PREFIX } from '../host/names.ts'
 import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, type NftTable, PRIORITY_DESTINATION_NAT,
   PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
@@ -11,12 +12,11 @@ import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, type NftTable,
 export type ForwardedPort = BoundPort & Readonly<{ address: string }>
 
 const LOOPBACK = '127.0.0.0/8'
-const IS_TO_HOST = match('==', { fib: { result: 'type', flags: ['daddr'] } }, 'local')
 const IS_TRANSLATED = match('in', { ct: { key: 'status' } }, 'dnat')
 
 /** They go before the other rules of the chain "forward". */
 export function containerPortRules(table: NftTable, ports: readonly ForwardedPort[],
-  gateway: Readonly<{ address: string; subnet: string }>): NftCommand[] {
+  gateway: Readonly<{ address: string; subnet: string }>, isLocal: LocalTest): NftCommand[] {
   if (ports.length === 0) return []
   const [fromTask, toTask] = [device('iifname', `${HOST_END_PREFIX}*`), device('oifname', `${HOST_END_PREFIX}*`)]
   const isToSubnet = table.address('daddr', '==', gateway.subnet)
@@ -40,7 +40,7 @@ export function containerPortRules(table: NftTable, ports: readonly ForwardedPor
     ),
     ...['prerouting', 'output'].flatMap(hook => [
       table.chain(hook, 'nat', PRIORITY_DESTINATION_NAT, `ports-${hook}`),
-      table.rule(`ports-${hook}`, 'ports of containers', IS_TO_HOST,
+      table.rule(`ports-${hook}`, 'ports of containers', isLocal('daddr', '=='),
         ...hook === 'output' ? [] : [table.address('daddr', '!=', LOOPBACK)], goto('container-ports')),
     ]),
     table.rule('forward', 'allow published ports', toTask, IS_TRANSLATED, ACCEPT),

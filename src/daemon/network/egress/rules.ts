@@ -4,7 +4,7 @@ import { HOST_END_PREFIX, INGRESS_DEVICE } from '../host/names.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import {
   ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, jump, MASQUERADE, masqueradeFromOtherPort, match,
-  NftTable, otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
+  meta, NftTable, otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
 
 export const OWN_TABLE = 'tapmesh'
@@ -13,6 +13,9 @@ export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6,
 const IS_SYN = match('!=', { '&': [field('flags', 'tcp'), 'syn'] }, 0)
 /** To what fits the routes to both the source and the destination. The kernel never raises it. */
 const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: { rt: { key: 'mtu' } } } }
+
+/** The host's end of a task's veth pair, and the task's address on it. */
+export type Sender = Readonly<{ device: string; address: string }>
 
 export type EgressRulesPlan = Readonly<{
   /** Of the gateway network. */
@@ -23,13 +26,15 @@ export type EgressRulesPlan = Readonly<{
   isUsed: boolean
   /** From containerPortRules(). */
   portRules?: readonly NftCommand[]
+  /** For IPv6 on a kernel that cannot check the route back to a source: the only sources that are allowed. */
+  senders?: readonly Sender[] | null
 }>
 
 /**
  * Masquerading has netfilter follow the connections of the whole host, so a node without tasks does
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
-export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules = [] }: EgressRulesPlan,
+export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules = [], senders = null }: EgressRulesPlan,
   family: Family = 4): NftCommand[] {
   const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
@@ -42,7 +47,7 @@ export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules 
       table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), tunnelPort), { notrack: null }),
     ]),
     // This includes packets for the host, such as router advertisements.
-    ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, IS_SPOOFED].map(test =>
+    ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, spoofingTest(senders)].map(test =>
       table.rule('prerouting', 'drop spoofed source addresses', fromTask, test, COUNTED, DROP))],
     table.chain('forward', 'filter', PRIORITY_FILTER),
     table.regularChain('clamp-mss'),
@@ -59,4 +64,11 @@ export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules 
         ...masqueradeFromOtherPort([tunnelPort, gossipPort])),
       table.rule('postrouting', 'masquerade egress traffic', ...isEgress, MASQUERADE)] : [],
   ])
+}
+
+/** @param senders not empty, because the table exists only while a task has egress */
+function spoofingTest(senders: readonly Sender[] | null): NftCommand {
+  if (senders === null) return IS_SPOOFED
+  const set = senders.map(sender => ({ concat: [sender.device, sender.address] }))
+  return match('!=', { concat: [meta('iifname'), field('saddr', 'ip6')] }, { set })
 }

@@ -1,5 +1,6 @@
 // What exposed networks need on the host. Pure.
 import { type Family, parsePrefix } from '../../../base/ip.ts'
+import { requireModules } from '../../../base/requirements.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
@@ -35,10 +36,13 @@ export function planExposures(state: ExposureState, host: HostFacts, family: Fam
   const unknown = [...host.deviceNames]
     .filter(name => hasId(name, [EXPOSURE_PREFIX]) && !exposed.some(({ exposure }) => exposure.interface === name))
   if (networks.length === 0) return { devices, obsolete: { devices: unknown, tables: [table] } }
+  // A filter that cannot be written would keep the host from forwarding for the other features too.
+  requireModules(host.missingModules, 'nftables', 'nat')
+  const hasFib = !host.missingModules.has(`fib${family}`)
   return {
     tables: [{
       table,
-      commands: exposureRules(family, networks, family === 4 ? resolverPort : null, ownPorts),
+      commands: exposureRules(family, networks, family === 4 ? resolverPort : null, ownPorts, hasFib),
       role: 'filter',
       why: `limits what the host forwards into and out of ${networks.map(({ subnet }) => subnet).join(', ')}`,
     }],

@@ -26,6 +26,7 @@ const HOSTS = `${EXPOSURE_PREFIX}*`
 const VETHS = `${POD_VETH_PREFIX}*`
 const TAPS = `${POD_TAP_PREFIX}*`
 const OVERLAY = OVERLAY_PREFIXES.map(prefix => `${prefix}*`)
+const LINK_LOCAL6 = 'fe80::/10'
 const IS_DNAT = match('in', { ct: { key: 'status' } }, 'dnat')
 
 /**
@@ -33,13 +34,14 @@ const IS_DNAT = match('in', { ct: { key: 'status' } }, 'dnat')
  * other networks, or leave an internal one.
  * @param resolverPort where the host's resolver listens, so that port 53 stays free; null if it does not
  * @param ownPorts the node's tunnel and gossip ports
+ * @param hasFib the kernel has nftables' fib expression for this family
  */
 export function exposureRules(family: Family, networks: readonly ExposedNetwork[], resolverPort: number | null,
-  ownPorts: readonly number[]): NftCommand[] {
+  ownPorts: readonly number[], hasFib = true): NftCommand[] {
   const table = EXPOSURE_TABLES[family]
   return table.replacement([
-    ...family === 6 ? reversePathRules(table) : [],
-    ...bridgeSourceRules(table, networks.filter(({ isBridge }) => isBridge)),
+    ...family === 6 ? reversePathRules(table, hasFib) : [],
+    ...bridgeSourceRules(table, networks.filter(({ isBridge }) => isBridge), hasFib),
 
     table.chain('input', 'filter', PRIORITY_FILTER),
     table.rule('input', 'allow known connections', IS_KNOWN, ACCEPT),
@@ -81,22 +83,31 @@ export function exposureRules(family: Family, networks: readonly ExposedNetwork[
   ])
 }
 
-/** What rp_filter does for IPv4: a pod sends only from its own address, and its TAP accepts only packets for pods. */
-function reversePathRules(table: NftTable): NftCommand[] {
+/**
+ * What rp_filter does for IPv4: a pod sends only from its own address, and its TAP accepts only packets for pods.
+ * Without fib, pods have no IPv6.
+ */
+function reversePathRules(table: NftTable, hasFib: boolean): NftCommand[] {
+  const isSpoofed = hasFib ? [IS_SPOOFED] : []
+  const isNotForPod = hasFib ? [match('!=', { fib: { result: 'oifname', flags: ['daddr'] } }, VETHS)] : []
   return [
     table.chain('prerouting', 'filter', PRIORITY_RAW, 'sources'),
-    table.rule('sources', 'drop spoofed source addresses', device('iifname', VETHS), IS_SPOOFED, COUNTED, DROP),
-    table.rule('sources', 'drop traffic that is not for a pod', device('iifname', TAPS),
-      match('!=', { fib: { result: 'oifname', flags: ['daddr'] } }, VETHS), COUNTED, DROP),
+    table.rule('sources', 'drop spoofed source addresses', device('iifname', VETHS), ...isSpoofed, COUNTED, DROP),
+    table.rule('sources', 'drop traffic that is not for a pod', device('iifname', TAPS), ...isNotForPod, COUNTED, DROP),
   ]
 }
 
-/** A container of a bridge network may use any source, so it could pose as another host or as a client of one. */
-function bridgeSourceRules(table: NftTable, bridges: readonly ExposedNetwork[]): NftCommand[] {
+/**
+ * A container of a bridge network may use any source, so it could pose as another host or as a client of one. Without
+ * fib, a source in another subnet is dropped even if the host routes that subnet to the network.
+ */
+function bridgeSourceRules(table: NftTable, bridges: readonly ExposedNetwork[], hasFib: boolean): NftCommand[] {
+  const isNotOnLink = table.family === 'ip6' ? [table.address('saddr', '!=', LINK_LOCAL6)] : []
+  const isSpoofed = hasFib ? [IS_SPOOFED] : isNotOnLink
   return bridges.length === 0 ? [] : [
     table.chain('prerouting', 'filter', PRIORITY_RAW, 'bridge-sources'),
     ...bridges.map(one => table.rule('bridge-sources', 'drop spoofed source addresses',
-      device('iifname', one.interface), table.address('saddr', '!=', one.subnet), IS_SPOOFED, COUNTED, DROP)),
+      device('iifname', one.interface), table.address('saddr', '!=', one.subnet), ...isSpoofed, COUNTED, DROP)),
   ]
 }
 

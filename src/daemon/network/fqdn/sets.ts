@@ -9,7 +9,8 @@ import { canonicalName } from '../../../cluster/policy/fqdn.ts'
 import type { PolicyRule } from '../../../cluster/policy/spec.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
-import { field, match, meta } from '../host/nft-rules.ts'
+import { INGRESS_DEVICE } from '../host/names.ts'
+import { field, match, meta, otherDevice } from '../host/nft-rules.ts'
 
 export const POLICY_TABLE_NAME = 'tapmesh_policy'
 
@@ -20,7 +21,8 @@ type Kind = 'new' | 'open'
 const FAMILIES = [4, 6] as const
 const IFNAMSIZ = 16
 const IS_CONFIRMED = match('in', { ct: { key: 'status' } }, 'confirmed')
-const IS_NOT_TO_HOST = match('!=', { fib: { result: 'type', flags: ['daddr'] } }, 'local')
+/** A packet for the host has no output interface, unless it is for a published port. */
+const IS_NOT_TO_HOST = [match('!=', meta('oif'), 0), ...otherDevice('oifname', [INGRESS_DEVICE])]
 
 const groups = new WeakMap<PolicyRule, NameGroup | null>()
 
@@ -67,7 +69,7 @@ export function nameTests(group: string, isReply: boolean): NftCommand[][] {
     const address = field(isReply ? 'saddr' : 'daddr', family === 4 ? 'ip' : 'ip6')
     const isIn = (kind: Kind): NftCommand =>
       match('==', { concat: [meta(isReply ? 'oifname' : 'iifname'), address] }, `@${setName(group, kind, family)}`)
-    return isReply ? [[isIn('open')]] : [[IS_CONFIRMED, isIn('open')], [isIn('new'), IS_NOT_TO_HOST]]
+    return isReply ? [[isIn('open')]] : [[IS_CONFIRMED, isIn('open')], [isIn('new'), ...IS_NOT_TO_HOST]]
   })
 }
 

@@ -29,6 +29,11 @@ export function isLoopRoute({ device, isLocal, metric }: HostRoute): boolean {
   return isLocal === true && metric === METRIC + (device ?? 0)
 }
 
+/** Whether the kernel has the modules for resendRequest() and resendReplies(). */
+export function canResend({ missingModules }: Pick<HostFacts, 'missingModules'>, family: Family): boolean {
+  return !missingModules.has('socket') && !missingModules.has(`dup${family}`)
+}
+
 /** For a request that has arrived on lo. Each copy has a lower TTL, so it cannot loop forever if its route is missing. */
 export function resendRequest(table: NftTable, chain: string): NftCommand {
   const ttl = field(table.family === 'ip' ? 'ttl' : 'hoplimit', table.family)

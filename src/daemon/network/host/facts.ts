@@ -1,5 +1,6 @@
 // What the host has, as the plans of features need to know it.
 import type { Family } from '../../../base/ip.ts'
+import type { ModuleId } from '../../../base/requirements.ts'
 import type { SysctlPath } from '../../../kernel/device/sysctl.ts'
 import type { Link } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE, type Route } from '../../../kernel/netlink/route.ts'
@@ -23,6 +24,7 @@ export type HostFacts = Readonly<{
   hasIpv6: boolean
   /** The kernel can forward IPv6 on single interfaces, as Linux 6.17 and later. */
   hasForceForwarding: boolean
+  missingModules: ReadonlySet<ModuleId>
   /** The current value; null if the setting does not exist. */
   sysctl(path: SysctlPath): number | null
 }>
@@ -60,6 +62,7 @@ export async function readHost(kernel: HostKernel): Promise<HostFacts> {
     rules: { 4: await kernel.rules(4), 6: await kernel.rules(6) },
     hasIpv6: kernel.readSysctl(['ipv6', 'conf', 'all', 'disable_ipv6']) === 0,
     hasForceForwarding: kernel.readSysctl(['ipv6', 'conf', 'lo', 'force_forwarding']) !== null,
+    missingModules: kernel.missingModules,
     sysctl: kernel.readSysctl,
   }
 }

@@ -36,6 +36,7 @@ export class ModelKernel {
   beforeChange = (_what: string) => {}
   afterChange = (_what: string) => {}
   onChange = null
+  missingModules = new Set()
   #serial = 0
 
   /** @param linux "6.1" lacks force_forwarding, and "ipv4" lacks IPv6 */
@@ -118,6 +119,7 @@ export class ModelKernel {
   tables = async () =>
     new Map([...this.nft].map(([label, { fingerprint, rules }]) => [label, { fingerprint, rules: rules.length }]))
   watch = onChange => (this.onChange = onChange, () => this.onChange = null)
+  probeModules = async () => {}
   close = () => {}
 
   writeSysctl = (path, value) => this.#change(`sysctl ${path.join('.')}=${value}`, () => this.setSysctl(path, value))

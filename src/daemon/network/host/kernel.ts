@@ -1,12 +1,13 @@
 // Everything that the reconciler reads from the kernel or changes in it. Tests replace it with a model.
 import type { Cancel } from '../../../base/clock.ts'
-import { AbsentError, KernelError, messageOf } from '../../../base/errors.ts'
+import { KernelError } from '../../../base/errors.ts'
 import type { Family } from '../../../base/ip.ts'
+import { type ModuleId, requireModules } from '../../../base/requirements.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { unlessMissing } from '../../../kernel/device/ipv6-settings.ts'
 import { deviceNames, readSysctl, switchIpv6Off, type SysctlPath, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { makeTap } from '../../../kernel/device/tap-device.ts'
-import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
+import { changeNft, lacksModule, type NftCommand } from '../../../kernel/firewall/nft.ts'
 import { NftTables, type TableState } from '../../../kernel/firewall/nft-tables.ts'
 import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
 import { type Address, addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
@@ -16,6 +17,7 @@ import { hasRedirect, redirectIpv6 } from '../../../kernel/netlink/redirect.ts'
 import { deleteRoute, putRoute, type Route, type RouteSpec } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, type Rule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
+import type { KernelModules } from '../../common/kernel-modules.ts'
 import { TABLE_PREFIX } from './names.ts'
 import { RouteCache } from './route-cache.ts'
 import { sampleRoutes } from './routes.ts'
@@ -49,12 +51,20 @@ export type HostKernel = Readonly<{
   /** tapmesh's tables, by labels such as "ip tapmesh". */
   tables(): Promise<ReadonlyMap<string, TableState>>
   changeNft(commands: readonly NftCommand[]): Promise<void>
+  /** `missingModules` is complete afterwards, unless nft cannot run. */
+  probeModules(): Promise<void>
+  missingModules: ReadonlySet<ModuleId>
   watch(onChange: (changes: NetworkChanges) => void): Cancel
   close(): void
 }>
 
+type Modules = Pick<KernelModules, 'missing' | 'probe'>
+
+/** For a caller that only removes things. */
+const UNPROBED: Modules = { missing: new Set(), probe: async () => {} }
+
 /** @param host a netlink socket in the host's namespace */
-export function openHostKernel(host: Rtnetlink): HostKernel {
+export function openHostKernel(host: Rtnetlink, modules = UNPROBED): HostKernel {
   const tables = new NftTables(TABLE_PREFIX)
   const routes = { 4: new RouteCache<Route[]>(), 6: new RouteCache<Route[]>() }
   return {
@@ -81,14 +91,19 @@ export function openHostKernel(host: Rtnetlink): HostKernel {
     hasRedirect: device => hasRedirect(host, device),
     addRedirect: device =>
       redirectIpv6(host, '::1', device, LOOPBACK_INDEX).catch((error: unknown) => {
-        throw new AbsentError(
-          `::1 requires the kernel modules sch_ingress, cls_u32 and act_mirred (${messageOf(error)})`,
-        )
+        requireModules(modules.missing, 'redirect')
+        throw error
       }),
     readSysctl: path => unlessMissing(() => readSysctl(path)),
     writeSysctl: (path, value) => void unlessMissing(() => writeSysctl(path, value)),
     tables: () => tables.read(),
-    changeNft,
+    changeNft: commands =>
+      changeNft(commands).catch((error: unknown) => {
+        if (lacksModule(error)) requireModules(modules.missing, 'nftables', 'nat')
+        throw error
+      }),
+    probeModules: () => modules.probe(),
+    missingModules: modules.missing,
     watch(onChange) {
       const cancels = [watchNetwork(onChange)]
       try {

@@ -15,8 +15,6 @@ export type TablePlan = Explained & Readonly<{
   table: NftTable
   /** One transaction that replaces the table's rules. */
   commands: readonly NftCommand[]
-  /** Appended to that transaction, unless the kernel then refuses it, because it lacks a module. */
-  optional?: readonly NftCommand[]
   /** Appended to that transaction, to delete what only the earlier rules used. It does not cause a write. */
   cleanup?: readonly NftCommand[]
   /** `commands` start with table.flush(). While the table is intact, only the chains that differ are written. */

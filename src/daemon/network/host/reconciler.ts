@@ -195,6 +195,7 @@ export class HostReconciler {
     this.#host = null
     const failures: Failure[] = []
     try {
+      await this.#parts.kernel.probeModules()
       await followRenames(this.#parts)
       const host = await this.#readHost()
       this.#links = host.links

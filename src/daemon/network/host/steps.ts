@@ -1,10 +1,9 @@
 // Turns the plan of a feature into steps.
-import { messageOf, NotFoundError } from '../../../base/errors.ts'
+import { NotFoundError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
 import { type DeviceKnob, sysctlName, type SysctlPath } from '../../../kernel/device/sysctl.ts'
 import { ENETDOWN, ENODEV } from '../../../kernel/constants.ts'
-import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import type { Link } from '../../../kernel/netlink/link.ts'
 import { MAIN_TABLE, type RouteSpec } from '../../../kernel/netlink/route.ts'
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
@@ -29,8 +28,6 @@ export type StepContext = Readonly<{
 export type Owner = Readonly<{ feature: FeatureName; family: Family }>
 
 const OBSOLETE = 'no longer needed'
-/** How nft reports an expression that the kernel does not have. */
-const LACKS_MODULE = /No such file or directory|not supported/
 
 /** @returns all steps, and those among them that write filters */
 export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { steps: Step[]; filters: Step[] } {
@@ -68,8 +65,7 @@ export function stepsOf(context: StepContext, owner: Owner, plan: HostPlan): { s
 }
 
 export function writeTable({ kernel, written }: StepContext, owner: Owner, plan: TablePlan): Step {
-  const { cleanup = [], optional = [], role, table, why } = plan
-  const commands = [...plan.commands, ...optional]
+  const { cleanup = [], commands, role, table, why } = plan
   const chains = chainDigests(commands)
   const text = [...chains.values()].join()
   /** The last write, unless another program has changed the table since. */
@@ -85,19 +81,13 @@ export function writeTable({ kernel, written }: StepContext, owner: Owner, plan:
     after: [],
     isDone: async () => written.get(table.label)?.text === text && await intact() !== undefined,
     async run() {
-      let accepted: readonly NftCommand[] = commands
-      const writeAll = (): Promise<void> =>
-        kernel.changeNft([...commands, ...cleanup]).catch((error: unknown) => {
-          if (optional.length === 0 || !LACKS_MODULE.test(messageOf(error))) throw error
-          accepted = plan.commands
-          return kernel.changeNft([...accepted, ...cleanup])
-        })
+      const writeAll = (): Promise<void> => kernel.changeNft([...commands, ...cleanup])
       const last = plan.isIncremental === true ? await nextTurn().then(intact) : undefined
       if (last === undefined) await writeAll()
       else await kernel.changeNft([...changedChains(table, commands, last.chains, chains), ...cleanup]).catch(writeAll)
       const state = (await kernel.tables()).get(table.label)
       // Another program may have flushed the table meanwhile.
-      const isWhole = state?.rules === accepted.filter(({ add }) => 'rule' in Object(add)).length
+      const isWhole = state?.rules === commands.filter(({ add }) => 'rule' in Object(add)).length
       if (isWhole) written.set(table.label, { text, chains, fingerprint: state.fingerprint })
       else written.delete(table.label)
     },

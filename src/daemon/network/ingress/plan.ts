@@ -82,7 +82,7 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
   const floatingRules = { addresses: floating, closed: closed.filter(address => floating.includes(address)) }
   const why = `replaces the host's address with an alias while a packet for ${portsText(ports)} is routed`
   return {
-    tables: [{ table, ...portRules(family, ports, aliases, bridges, floatingRules), role: 'entry', why }],
+    tables: [{ table, commands: portRules(family, ports, aliases, bridges, floatingRules, host), role: 'entry', why }],
     devices: [device],
     rules,
     loops,

@@ -5,11 +5,12 @@
 import { type Family, parseIp, parseIpPrefix } from '../../../base/ip.ts'
 import { mergeRanges } from '../../../base/ranges.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { resendReplies, resendRequest } from '../host/bound-clients.ts'
+import { canResend, resendReplies, resendRequest } from '../host/bound-clients.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { localTest } from '../host/local-addresses.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
 import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, meta, NftTable, otherDevice,
-  PRIORITY_FILTER } from '../host/nft-rules.ts'
-import type { TablePlan } from '../host/plan.ts'
+  PRIORITY_RAW } from '../host/nft-rules.ts'
 import { ALIAS_RANGES, LOOPBACK } from './aliases.ts'
 import type { SteeredRange } from './steered-ports.ts'
 
@@ -33,6 +34,7 @@ const IS_FRAGMENT = {
 export type FloatingRules = Readonly<{ addresses: readonly string[]; closed: readonly string[] }>
 
 const IS_SYN = match('==', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn')
+const IS_BARE_RESET = match('==', { '&': [field('flags', 'tcp'), { '|': ['rst', 'ack'] }] }, 'rst')
 
 /**
  * Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor.
@@ -45,7 +47,8 @@ export function portRules(
   aliases: ReadonlyMap<string, string>,
   bridges: readonly string[],
   floating: FloatingRules,
-): Pick<TablePlan, 'commands' | 'optional'> {
+  host: HostFacts,
+): NftCommand[] {
   const table = PORT_TABLES[family]
   const daddr = field('daddr', table.family)
   const isAlias = table.address('daddr', '==', ALIAS_RANGES[family])
@@ -64,13 +67,12 @@ export function portRules(
       }, verdict),
     ]
   const steer = (hook: string, target: string): NftCommand[] =>
-    portTests(table, ports).map(tests => table.rule(hook, 'published', ...tests, goto(target)))
+    portTests(table, ports, 'd').map(tests => table.rule(hook, 'published', ...tests, goto(target)))
 
-  // The kernel knows whether this node holds the address, also when the daemon is dead or frozen.
   const ifNotHeld = (chain: string, name: 'saddr' | 'daddr', ...rest: NftCommand[]): NftCommand[] =>
     floating.addresses.length === 0 ? [] : [table.rule(chain, 'a floating address that this node does not hold',
       match('==', field(name, table.family), { set: floating.addresses }),
-      match('!=', { fib: { result: 'type', flags: [name] } }, 'local'), ...rest)]
+      localTest(host, family)(name, '!='), ...rest)]
 
   const commands = [
     ...table.flush(),
@@ -121,14 +123,14 @@ export function portRules(
       table.rule('errors', `quote ${address}`, ...replaceQuoted(family, alias, address), ACCEPT)
     ),
   ]
-  const optional = [
+  const boundClients = [
     ...ifAny(table.rule('bound-client', 'restore the address', translate('daddr', reversed))),
     ...flipLoopback('bound-client', LOOPBACK.aliases, { continue: null }),
     resendRequest(table, 'bound-client'),
     ...resendReplies(table, isReply),
-    ...ports.some(({ protocol }) => protocol === 'udp') ? reassemblyRules(table) : [],
   ]
-  return { commands, optional }
+  const reassembles = ports.some(({ protocol }) => protocol === 'udp') && !host.missingModules.has('tproxy')
+  return [...commands, ...canResend(host, family) ? boundClients : [], ...reassembles ? reassemblyRules(table) : []]
 }
 
 /**
@@ -147,26 +149,28 @@ function reassemblyRules(table: NftTable): NftCommand[] {
 /**
  * For the time after a stop. The host refuses new connections, and resets no open one, so that it can continue with the
  * next daemon. A program that takes one of the ports is not affected.
+ *
+ * Only the reset for a segment without a connection lacks ACK (RFC 9293, section 3.5.2). It is dropped before conntrack
+ * sees it.
  */
 export function holdingRules(family: Family, ports: readonly SteeredRange[]): NftCommand[] {
   const table = PORT_TABLES[family]
   return table.replacement([
-    table.regularChain('hold'),
-    table.chain('input', 'filter', PRIORITY_FILTER),
-    ...portTests(table, ports).map(tests => table.rule('input', 'published until the stop', ...tests, goto('hold'))),
-    table.rule('hold', 'another program has the port', match('<=', { socket: { key: 'transparent' } }, 1), ACCEPT),
-    table.rule('hold', 'open connections', match('==', { '&': [field('flags', 'tcp'), 'syn'] }, 0), COUNTED, DROP),
+    table.chain('output', 'filter', PRIORITY_RAW, 'resets'),
+    ...portTests(table, ports, 's').map(tests =>
+      table.rule('resets', 'keep the connections that were open at the stop', ...tests, IS_BARE_RESET, COUNTED, DROP)
+    ),
   ])
 }
 
-/** Alternatives, one for each protocol and host address. */
-function portTests(table: NftTable, ports: readonly SteeredRange[]): NftCommand[][] {
+/** Alternatives, one for each protocol and host address. @param side the packet's source or destination */
+function portTests(table: NftTable, ports: readonly SteeredRange[], side: 's' | 'd'): NftCommand[][] {
   return [...Map.groupBy(ports, ({ hostIp, protocol }) => `${protocol} ${hostIp}`).values()].map(group => {
     const { hostIp, protocol } = group[0]!
     const set = mergeRanges(group.map(({ first, last }) => ({ first: BigInt(first), last: BigInt(last) })))
       .map(({ first, last }) => first === last ? Number(first) : { range: [Number(first), Number(last)] })
-    const address = hostIp === undefined ? [] : [table.address('daddr', '==', hostIp)]
-    return [...address, match('==', field('dport', protocol), { set })]
+    const address = hostIp === undefined ? [] : [table.address(`${side}addr`, '==', hostIp)]
+    return [...address, match('==', field(`${side}port`, protocol), { set })]
   })
 }
 

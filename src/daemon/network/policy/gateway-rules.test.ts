@@ -7,7 +7,7 @@ import { ipPacket, TCP, transport } from '../../../wire/translate.test-kit.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import { chainDigests, changedChains } from '../host/nft-changes.ts'
 import { connectionOf } from './gateway-log.ts'
-import { Chains, type DevicePolicy, gatewayRules, hasSameRules, POLICY_TABLE } from './gateway-rules.ts'
+import { Chains, type DevicePolicy, gatewayRules, hasSameRules, kernelTestsOf, POLICY_TABLE } from './gateway-rules.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const WEB: DevicePolicy = { name: 'web', audit: false, egress: [{ peers: [{ service: 'db' }], ports: [] }] }
@@ -25,6 +25,16 @@ test('an audit policy drops nothing, and allows nothing beside an enforcing one'
   const open: DevicePolicy = { name: 'open', audit: true, egress: [{ peers: [], ports: [] }] }
   t.notRegex(textOf({ ...WEB, audit: true }), /"drop"/)
   t.is(textOf(WEB, open), textOf(WEB))
+})
+
+test('a kernel without fib and log gets rules that need neither, and that still deny', t => {
+  const host = { addresses: [{ address: '192.0.2.1' }], missingModules: new Set(['fibInet', 'log']) }
+  const policies = [{ ...WEB, ingress: [], egress: [{ peers: [{ fqdn: 'example.com' }], ports: [] }] }]
+  const devices = [{ name: 'tmr0', policies, pod: { tap: 'tmt0', network: 'n' } }, { name: 'tmg0', policies }]
+  const text = JSON.stringify(gatewayRules(devices, () => [], new Chains(kernelTestsOf(host))))
+  t.notRegex(text, /"(fib|log)":/)
+  t.regex(text, /"allow the node of a pod"[^\]]*"192\.0\.2\.1"\]/)
+  t.regex(text, /"deny egress"[^\]]*"drop"/)
 })
 
 /** The comments of the rules that a packet of the device meets first in a base chain. */

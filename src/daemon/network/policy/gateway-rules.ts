@@ -11,6 +11,8 @@ import {
 } from '../../../cluster/policy/spec.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { addSets, groupOf, nameTests, POLICY_TABLE_NAME } from '../fqdn/sets.ts'
+import type { HostFacts } from '../host/facts.ts'
+import { askKernel, listedTest } from '../host/local-addresses.ts'
 import {
   ACCEPT, COUNTED, DROP, field, goto, match, meta, NftTable, PRIORITY_FILTER,
 } from '../host/nft-rules.ts'
@@ -50,10 +52,24 @@ const IS_REPLY = match('==', { ct: { key: 'direction' } }, 'reply')
 const IS_NEW = match('in', { ct: { key: 'state' } }, 'new')
 /** Conntrack confirms a connection when its first packet has passed. */
 const IS_FIRST = match('==', { '&': [{ ct: { key: 'status' } }, 'confirmed'] }, 0)
-/** IPVS sends the packets that it forwards through the output hook, with the client's address. */
-const IS_FROM_HOST = match('==', { fib: { result: 'type', flags: ['saddr'] } }, 'local')
 const LINK_MESSAGES = ['nd-neighbor-solicit', 'nd-neighbor-advert', 'mld-listener-query', 'mld-listener-report',
   'mld-listener-done', 'mld2-listener-report']
+
+/** What the rules depend on, apart from devices and policies. */
+export type KernelTests = Readonly<{
+  /** Alternatives. IPVS sends the packets that it forwards through the output hook, with the client's address. */
+  isFromHost: readonly NftCommand[]
+  canLog: boolean
+}>
+
+const ALL_MODULES: KernelTests = { isFromHost: [askKernel('saddr', '==')], canLog: true }
+
+export function kernelTestsOf(host: HostFacts): KernelTests {
+  const isFromHost = host.missingModules.has('fibInet')
+    ? FAMILIES.map(family => listedTest(host, family)('saddr', '=='))
+    : ALL_MODULES.isFromHost
+  return { isFromHost, canLog: !host.missingModules.has('log') }
+}
 
 /** nftables limits comments and log prefixes to 127 bytes, and the name of a NetworkPolicy can be longer. */
 export function loggedName(name: string): string {
@@ -104,7 +120,12 @@ function byDevice(side: Side, targets: readonly (readonly [device: string, verdi
 /** Equal chains are created once, so the replicas of a service share theirs. */
 export class Chains {
   readonly parts = new RuleParts()
+  readonly tests: KernelTests
   #localPeers: LocalPeers = () => []
+
+  constructor(tests = ALL_MODULES) {
+    this.tests = tests
+  }
 
   /** Does most of the work of the next gatewayRules() for some of its devices. */
   add(devices: readonly GuardedDevice[], localPeers: LocalPeers): void {
@@ -140,7 +161,8 @@ export class Chains {
       // Once conntrack has forgotten a revoked connection, it would take it for one in the opposite direction.
       ...isStrict ? [['drop TCP segments without a connection', IS_NEW,
         match('!=', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn'), COUNTED, DROP] as const] : [],
-      ...isPod && hook === 'output' ? [['allow the node of a pod', IS_FROM_HOST, ACCEPT] as const] : [],
+      ...isPod && hook === 'output' ? this.tests.isFromHost.map(test => ['allow the node of a pod', test, ACCEPT] as const)
+        : [],
       ['requests', check(begun, false)],
     ])
   }
@@ -150,8 +172,8 @@ export class Chains {
     return this.#chain([key], () => [
       ...allowing.map(policy => [`policy ${loggedName(policy.name)}`,
         { jump: { target: this.#ofPolicy(policy, direction, isReply, device.pod?.network) } }] as const),
-      isDenied ? [`deny ${direction}`, COUNTED, ...isReply ? [] : [log(`${direction} denied`, 'denied')], DROP]
-        : isAudited ? [`audit ${direction}`, IS_FIRST, COUNTED, log(`${direction} audited`, 'passed')]
+      isDenied ? [`deny ${direction}`, COUNTED, ...isReply ? [] : this.#log(`${direction} denied`, 'denied'), DROP]
+        : isAudited ? [`audit ${direction}`, IS_FIRST, COUNTED, ...this.#log(`${direction} audited`, 'passed')]
           : ['not restricted', ACCEPT],
     ])
   }
@@ -163,7 +185,7 @@ export class Chains {
         .concat(direction === 'egress' && network === undefined ? this.#nameTests(rule, isReply) : [])
         .flatMap(peer => partsOf(rule)[isReply ? 'sport' : 'dport'].map(port => [...peer, ...port])))
       const allow = (): NftCommand => isReply ? ACCEPT : goto(this.#chain(['allowed', policy.name, direction], () =>
-        [['report', IS_FIRST, log(`${direction} allowed ${loggedName(policy.name)}`, 'passed')], ['allow', ACCEPT]]))
+        [['report', IS_FIRST, ...this.#log(`${direction} allowed ${loggedName(policy.name)}`, 'passed')], ['allow', ACCEPT]]))
       return tests.map(test => [`policy ${loggedName(policy.name)}`, ...test, allow()])
     })
   }
@@ -202,6 +224,10 @@ export class Chains {
       return [{ add: { set: { ...set, type: `ipv${family}_addr` } } }, { flush: { set } },
         ...elem.length > 0 ? [{ add: { element: { ...set, elem } } }] : []]
     })
+  }
+
+  #log(prefix: string, group: keyof typeof LOG_GROUPS): NftCommand[] {
+    return this.tests.canLog ? [{ log: { prefix, group: LOG_GROUPS[group] } }] : []
   }
 
   #chain(identity: readonly unknown[], rules: () => (readonly [comment: string, ...NftCommand[]])[]): string {
@@ -285,8 +311,4 @@ function element({ first, last }: Range, format: (value: bigint) => unknown): un
 
 function protocolIn(set: readonly number[]): NftCommand {
   return match('==', meta('l4proto'), { set })
-}
-
-function log(prefix: string, group: keyof typeof LOG_GROUPS): NftCommand {
-  return { log: { prefix, group: LOG_GROUPS[group] } }
 }

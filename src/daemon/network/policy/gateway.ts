@@ -1,5 +1,6 @@
 // Enforces network policies where traffic bypasses the data plane: on the egress interfaces of tasks, and between routed
 // pods and their host. The rules stay in the kernel while no daemon runs.
+import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { type Family, IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
@@ -23,7 +24,8 @@ import { hostPrefix } from '../endpoints/destinations.ts'
 import type { Connections } from './connections.ts'
 import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
-import { Chains, gatewayRules, type GuardedDevice, isEnforced, type LocalPeers, loggedName, POLICY_TABLE } from './gateway-rules.ts'
+import { Chains, gatewayRules, type GuardedDevice, isEnforced, kernelTestsOf, type LocalPeers, loggedName,
+  POLICY_TABLE } from './gateway-rules.ts'
 import { addressesOf, deviceOf, followGatewayTasks, type GatewayTask, specsOf } from './gateway-tasks.ts'
 import { ownSubnets } from './own-subnets.ts'
 import type { NodePolicies } from '../policy-tables/policies.ts'
@@ -48,7 +50,6 @@ export class GatewayPolicy implements HostFeature {
   readonly #parts: GatewayParts
   readonly #log: GatewayLog
   readonly #sets: SetKeeper
-  readonly #chains = new Chains()
   readonly #tasks: ReadonlyMap<string, GatewayTask>
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
@@ -57,6 +58,7 @@ export class GatewayPolicy implements HostFeature {
   readonly #earlierTaskAt = new Map<string, GatewayTask>()
   /** Of the current pass. */
   #devices: readonly GuardedDevice[] = []
+  #chains = new Chains()
   #commands: readonly NftCommand[] = []
   /** The rules of the previous daemon stay until this one runs, or a task needs new ones. */
   #isInCharge = false
@@ -147,6 +149,11 @@ export class GatewayPolicy implements HostFeature {
     }
     this.#taskAt = taskAt
     const restricted = tasks.flatMap(one => one.restricted ?? [])
+    const tests = kernelTestsOf(host)
+    if (!isDeepStrictEqual(tests, this.#chains.tests)) {
+      this.#chains = new Chains(tests)
+      this.#isStale = true
+    }
     if (this.#isStale) await this.#planRules()
     this.#isPrepared = true
     if (this.#devices.length > 0) await Promise.all([this.#log.open(), nextTurn()])

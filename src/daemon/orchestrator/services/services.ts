@@ -59,6 +59,8 @@ type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
   readLog: LogReader['readLog']
   /** The network of published ports is there when this settles. */
   makeIngress: () => Promise<void>
+  /** Why this node cannot serve published ports. */
+  portWarnings?: () => string[]
   /** Ports of this host. */
   hostPorts: Pick<IngressPorts, 'check'>
   /** Pulls the newest one of this name. */
@@ -161,7 +163,7 @@ export class Services {
         services.put(id, spec)
         const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs(),
           firstVersionIn(link.records, TABLE_SERVICE))
-        const notes = [...creation.notes, ...ignored, ...this.#volumeWarnings(link, spec)]
+        const notes = [...creation.notes, ...ignored, ...this.#volumeWarnings(link, spec), ...this.#portWarnings(spec)]
         return { ...creation, id, notes, spec, writes: this.#writesOf(link, change) }
       })
       const claims = planned.flatMap(({ spec }) => claimsOf(spec))
@@ -267,7 +269,7 @@ export class Services {
       return { writes, claims: [service.spec, spec].flatMap(claimsOf), result: () => {
         if (isUpdate) this.#tell(service, next!.row, 'service updated')
         return { service: writtenView(link, service.id, writes) ?? serviceView(link.records, service), ...pinned && { pinned },
-          pending: [...notes, ...ignored, ...left, ...deferredChanges(link.records, service),
+          pending: [...notes, ...ignored, ...left, ...this.#portWarnings(spec), ...deferredChanges(link.records, service),
             ...warningsOf(link.records, spec, service.spec)] }
       } }
     }, { mayShare: true })
@@ -459,6 +461,10 @@ export class Services {
   /** Call it before the specification is written. */
   #volumeWarnings({ records }: ClusterLink, spec: ServiceSpec): string[] {
     return volumeWarnings(records, spec, this.#clock.wallMs())
+  }
+
+  #portWarnings({ ports }: ServiceSpec): string[] {
+    return ports.length === 0 ? [] : this.#parts.portWarnings?.() ?? []
   }
 
   /** A check before slow work, such as a pull. If it refuses, it has seen every acknowledged change. */

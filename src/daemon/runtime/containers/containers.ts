@@ -122,6 +122,11 @@ export class Containers {
     return !isIsolated && egress.isFor(wanted.map(({ network }) => networks.find(network)))
   }
 
+  /** Why tasks have no egress on this node although it is enabled; null if they have. */
+  get egressProblem(): string | null {
+    return this.#parts.egress.problem(4)
+  }
+
   /** @returns false if it is running already */
   start(task: TaskRecord): Promise<boolean> {
     return this.urgently(task, async () => {

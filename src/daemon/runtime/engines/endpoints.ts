@@ -42,7 +42,7 @@ const CONTAINER_LABEL = 'tapmesh.container'
 
 type HandedOver = NonNullable<TaskRecord['handedOver']>
 
-export type EngineEndpointsParts = Needs<'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
+export type EngineEndpointsParts = Needs<'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes' | 'modules'> & Readonly<{
   networks: Networks
   tasks: Tasks
   egress: Egress

@@ -2,9 +2,11 @@
 // --runroot are always passed, or podman reports a database mismatch.
 import { existsSync } from 'node:fs'
 import type { Cancel, Clock } from '../../../base/clock.ts'
-import { AbsentError, TapmeshError } from '../../../base/errors.ts'
+import { TapmeshError } from '../../../base/errors.ts'
+import { missingModule, missingProgram } from '../../../base/requirements.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
+import { hasOverlayFs } from '../../../kernel/module-probes.ts'
 import { octetsMovedBy, signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
 import { hostProgram } from '../tasks/rootfs.ts'
@@ -85,7 +87,8 @@ export class Podman {
    */
   async run(words: readonly string[], options: Options = {}): Promise<string> {
     const { input, isLong = false, isPull = false, onLine } = options
-    const podman = podmanPath()
+    const podman = hostProgram('podman')
+    if (!hasOverlayFs()) throw missingModule('overlay')
     makeDirectory(this.#folder, 0o700)
     const handed = input === undefined ? undefined : openMemory(Buffer.from(input))
     const watch = new Watch(this.#working, isPull, this.#clock)
@@ -110,6 +113,7 @@ export class Podman {
         },
       })
       if (exitCode === 0) return output
+      if (output.includes('OCI runtime "crun" not found')) throw missingProgram('crun')
       throw new PodmanError(watch.hasEnded ? `no response for ${SILENT_MS_MAX / 1000} seconds`
         : exitCode === null ? 'podman timed out' : output.trim(), words)
     } finally {
@@ -176,15 +180,5 @@ class Watch {
     const silentMs = (pid: number): number => nowMs - (this.#working.get(pid) ?? nowMs)
     const isAnyBusy = [...this.#working.keys()].some(pid => silentMs(pid) < SILENT_MS_MAX)
     return silentMs(this.#pid) >= (isAnyBusy && !this.#isAsking ? SILENT_BESIDE_MS_MAX : SILENT_MS_MAX)
-  }
-}
-
-/** @throws AbsentError that names what to install */
-function podmanPath(): string {
-  try {
-    return hostProgram('podman')
-  } catch {
-    throw new AbsentError('images require podman, which is not installed on this node; '
-      + 'run `apt install podman crun`')
   }
 }

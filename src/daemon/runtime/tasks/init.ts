@@ -1,5 +1,4 @@
 // --init: tini runs the command, forwards signals to it, and reaps orphaned processes.
-import { AbsentError } from '../../../base/errors.ts'
 import { hostProgram } from './rootfs.ts'
 
 /** Where a container sees it, as in Docker. */
@@ -7,11 +6,7 @@ export const CONTAINER_INIT = '/sbin/docker-init'
 
 /** The static build, which needs no library of the task's file system. @throws AbsentError */
 export function initProgram(): string {
-  try {
-    return hostProgram('tini-static')
-  } catch {
-    throw new AbsentError('--init requires tini-static, which is not installed on this node; run `apt install tini`')
-  }
+  return hostProgram('tini-static')
 }
 
 /** The words before a host command. tini is not process 1 there, so it registers as a subreaper. */

@@ -1,9 +1,10 @@
 // Planning a task: what it is to have is checked and chosen before anything of it exists.
 import { readFileSync } from 'node:fs'
 import { cpus, hostname } from 'node:os'
-import { AbsentError, ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { macOf } from '../../../base/ip.ts'
+import { requireModules } from '../../../base/requirements.ts'
 import { parseSignal } from '../../../base/signals.ts'
 import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
 import { changeResources, type TaskResources } from '../../../cluster/services/spec/resources.ts'
@@ -17,13 +18,14 @@ import type { Needs } from '../../network/parts.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import { firstState, hasEnded, phaseOf } from '../../store/task-phase.ts'
 import { type EndpointRecord, newTaskRecord, type PlugRecord, type TaskRecord } from '../../store/task-record.ts'
+import { requireHostPrograms } from './host-programs.ts'
 import type { TaskSpec } from './views.ts'
 import { netnsOf } from '../../network/endpoints/endpoints.ts'
-import { crunWords, searchPathOf } from './processes.ts'
+import { searchPathOf } from './processes.ts'
 import { findGivenNetns } from '../../network/attachment/netns.ts'
 import { checkHostsWithoutEgress } from './host-gateway.ts'
 import { checkOptions } from './option-checks.ts'
-import { HOST_ROOT, isBelow, resolveProgram } from './rootfs.ts'
+import { HOST_ROOT, hostProgram, isBelow, resolveProgram } from './rootfs.ts'
 import { missingPlaces } from './secret-files.ts'
 import { userOf } from './user.ts'
 
@@ -43,7 +45,7 @@ const SIDES = [0, 1]
  * @throws LimitError, ConflictError or UsageError; no address stays taken then
  */
 export function planTask(
-  parts: Parts, networks: Networks, egress: Egress, spec: TaskSpec, wallMs: number,
+  parts: Parts & Needs<'modules'>, networks: Networks, egress: Egress, spec: TaskSpec, wallMs: number,
 ): TaskRecord {
   const task = planRecord(parts, spec, wallMs, name => {
     const netns = netnsOf({ name })
@@ -52,7 +54,7 @@ export function planTask(
         + `run \`ip netns del ${netns}\` to remove it`, { netns })
     }
     checkTask(spec)
-    if (spec.routed === true) checkExposed(parts, networks.find(spec.networks[0]!.network))
+    if (spec.routed === true) checkRouted(parts, networks.find(spec.networks[0]!.network))
   })
   return { ...task, ...planEndpoints(parts, networks, egress, task.id, spec) }
 }
@@ -102,7 +104,9 @@ export function checkTask(spec: TaskSpec): void {
   checkHost(changeResources(undefined, spec.resources ?? {}) ?? null, spec.service != null)
 }
 
-function checkExposed({ state }: Parts, { id, name }: NetworkRecord): void {
+function checkRouted({ modules, state }: Needs<'modules' | 'state'>, { id, name, subnet6 }: NetworkRecord): void {
+  requireModules(modules.missing, 'veth')
+  if (subnet6 !== undefined) requireModules(modules.missing, 'fib6')
   if (state.exposures.get(id) !== undefined) return
   throw new ConflictError(`routed mode requires host access to network "${name}" on this node; `
     + `run \`tapmesh network expose ${name}\``, { network: name })
@@ -136,13 +140,14 @@ function checkParts(spec: TaskSpec): void {
     throw new UsageError(`root file system ${rootfs} is not a directory; `
       + 'specify a directory that contains an unpacked image', { rootfs })
   }
-  if (runtime === 'crun') checkCrun()
+  if (runtime === 'crun') hostProgram('crun')
   const root = rootfs ?? HOST_ROOT
   userOf(spec)
   checkOptions(spec)
   const [program] = command
   const path = searchPathOf({ env, rootfs: rootfs ?? null })
   if (program === undefined) return
+  requireHostPrograms('unshare', 'mount', 'umount', ...contents?.length ? ['tar'] : [])
   // Images name folders that their layers do not have; runtimes make them.
   resolveProgram(program, { root, workdir, path, mounts: prepared?.mounts ?? [], files: contents ?? [],
     makesWorkdir: unpacked !== undefined })
@@ -160,15 +165,6 @@ function checkHost(resources: TaskResources | null, isOfService: boolean): void 
   if (files >= 0 && files <= most) return
   throw new UsageError(`ulimit nofile: this host allows at most ${most} open files per process; raise the sysctl `
     + 'fs.nr_open, or specify a lower limit')
-}
-
-function checkCrun(): void {
-  try {
-    crunWords('')
-  } catch {
-    throw new AbsentError('the runtime "crun" is not installed on this node; '
-      + 'run `apt install crun`')
-  }
 }
 
 /**

@@ -26,10 +26,11 @@ import { applyDevices } from './devices.ts'
 import { openDockerSocket } from './docker-socket.ts'
 import { mountedAmong } from './files.ts'
 import { inNetns, pidsOfTask } from './host-network.ts'
+import { requireHostPrograms } from './host-programs.ts'
 import { hostInitWords } from './init.ts'
 import { renderMountList } from './mount-list.ts'
 import { ociConfig } from './oci-config.ts'
-import type { OwnMount } from './own-mounts.ts'
+import { mirroredFor, type OwnMount } from './own-mounts.ts'
 import { DEFAULT_PATH, HOST_ROOT, hostPath, hostProgram, isBelow } from './rootfs.ts'
 import { ordinarySchedule } from '../../../kernel/process/schedule.ts'
 import { layOut } from './secret-files.ts'
@@ -172,8 +173,9 @@ function besideProcess(directory: string, words: readonly string[]): Buffer {
 function mountedCommand(task: TaskRecord, directory: string, mounts: readonly OwnMount[]): Launch {
   const launch = hostCommand(task, [...task.init === true ? hostInitWords() : [], ...task.command])
   if (mounts.length === 0 && !task.readOnly) return launch
-  const list = renderMountList(mountedAmong(mounts, directory, task.readOnly), task.readOnly,
-    task.hostNetwork !== true)
+  const mounted = mountedAmong(mounts, directory, task.readOnly)
+  if (mounted.some(mount => mirroredFor(mount, mounted) === HOST_ROOT)) requireHostPrograms('pivot_root')
+  const list = renderMountList(mounted, task.readOnly, task.hostNetwork !== true)
   writeFileSync(`${directory}/mounts`, list, { mode: 0o600 })
   return launch
 }

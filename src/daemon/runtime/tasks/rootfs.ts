@@ -4,6 +4,7 @@ import { existsSync, lstatSync, readlinkSync } from 'node:fs'
 import { posix } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
 import { isExecutable } from '../../../base/read-file.ts'
+import { missingProgram } from '../../../base/requirements.ts'
 import { isSurelyImage } from '../../../cluster/services/spec/image-names.ts'
 import { quotingHint } from '../../../cluster/services/spec/program-hint.ts'
 import { isDirectory } from '../../../kernel/directory.ts'
@@ -146,9 +147,13 @@ export function resolveProgram(program: string,
 
 export const hostPath = (): string => process.env['PATH'] ?? DEFAULT_PATH
 
-/** Path of a program of the host that is run for a task. */
+/** Path of a program of the host that is run for a task. @throws AbsentError that names the package */
 export function hostProgram(name: string): string {
-  return resolveProgram(name, { root: HOST_ROOT, workdir: '/', path: hostPath() })
+  try {
+    return resolveProgram(name, { root: HOST_ROOT, workdir: '/', path: hostPath() })
+  } catch {
+    throw missingProgram(name)
+  }
 }
 
 export const IMAGE_HINT = 'to run an image, omit the "--" before its name or specify --image'

@@ -53,7 +53,7 @@ const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
 /** Service tasks that are being created or set up. More would only make commands and stops wait longer. */
 export const STARTS_AT_ONCE = 4
 
-export type TaskParts = Readonly<{ networks: Networks }> & AttachmentParts & Needs<'config' | 'clock' | 'changes'>
+export type TaskParts = Readonly<{ networks: Networks }> & AttachmentParts & Needs<'config' | 'clock' | 'changes' | 'modules'>
 
 type Created = Readonly<{ task: TaskRecord; setUp: Promise<void> | null }>
 

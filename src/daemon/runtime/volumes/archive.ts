@@ -134,7 +134,8 @@ function startTar(script: string, options: readonly string[], cwd: string, signa
       const exitCode = await ended
       signal.throwIfAborted()
       if (message !== '') throw new ArchiveError(explain(message.split('\n')[0]!))
-      if (exitCode === EXIT_NO_TAR) throw new AbsentError('GNU tar is not installed on this node; install "tar"')
+      if (exitCode === EXIT_NO_TAR)
+        throw new AbsentError('GNU tar is not installed on this node; run `apt install tar`')
       if (exitCode === null || !exitCodes.includes(exitCode)) throw new ArchiveError(`tar exited with code ${exitCode}`)
     },
     async stop() {
