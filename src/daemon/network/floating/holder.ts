@@ -19,7 +19,7 @@ import { macOctets } from '../../../kernel/netlink/message.ts'
 import { type LinkSocket, openLinkSocket } from '../../../kernel/socket/link-socket.ts'
 import { announcements } from '../../../wire/address-claims.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import type { HostFacts } from '../host/facts.ts'
+import { type HostFacts, lacksFib } from '../host/facts.ts'
 import type { HostFeature, HostPlan, ListedObject } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import type { Ingress } from '../ingress/ingress.ts'
@@ -30,8 +30,8 @@ import { NodeFitness } from './node-fitness.ts'
 import { isObstacle, type LanDevice, type LanFacts, type Obstacle, placeOf } from './place.ts'
 import { makeGrantSaver, readGrants, saveGrants } from './saved-grants.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host'> & Readonly<{
-  reconciler: Pick<HostReconciler, 'apply' | 'settled'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'modules'> & Readonly<{
+  reconciler: Pick<HostReconciler, 'apply' | 'request' | 'settled'>
   ingress: Pick<Ingress, 'ports' | 'serves' | 'setClosed'>
   /** This node has taken an address. @param previous the ID of the last other holder that it knows */
   onTaken?: (address: string, previous: string | null) => void
@@ -341,7 +341,9 @@ export class FloatingHolder implements HostFeature {
   }
 
   #changed(address: string, reason: string | null): void {
-    const { log } = this.#parts
+    const { log, modules, reconciler } = this.#parts
+    // The kernel's notifications omit floating addresses, because each renewal causes one.
+    if (lacksFib(modules.missing)) reconciler.request()
     const place = this.placeOf(address)
     if (reason !== null) {
       const impediments = this.impedimentsOf(address).map(({ text }) => text)

@@ -17,6 +17,8 @@ export type HostFacts = Readonly<{
   /** The devices that the addresses and routes name, by index. */
   links: ReadonlyMap<number, Link>
   addresses: readonly HostAddress[]
+  /** The floating addresses that this node holds. They are read only if lacksFib(). */
+  leased: readonly string[]
   /** A sample (routes.ts), without the routes to single tasks, whose many devices are not looked up. */
   routes: Readonly<Record<Family, readonly HostRoute[]>>
   rules: Readonly<Record<Family, readonly Rule[]>>
@@ -58,6 +60,7 @@ export async function readHost(kernel: HostKernel): Promise<HostFacts> {
     deviceNames,
     links,
     addresses,
+    leased: lacksFib(kernel.missingModules) ? (await kernel.leasedAddresses()).map(({ address }) => address) : [],
     routes: { 4: await routesOf(4), 6: await routesOf(6) },
     rules: { 4: await kernel.rules(4), 6: await kernel.rules(6) },
     hasIpv6: kernel.readSysctl(['ipv6', 'conf', 'all', 'disable_ipv6']) === 0,
@@ -65,6 +68,11 @@ export async function readHost(kernel: HostKernel): Promise<HostFacts> {
     missingModules: kernel.missingModules,
     sysctl: kernel.readSysctl,
   }
+}
+
+/** Whether some rules list the host's addresses: local-addresses.ts. */
+export function lacksFib(missing: ReadonlySet<ModuleId>): boolean {
+  return missing.has('fib4') || missing.has('fib6') || missing.has('fibInet')
 }
 
 export function bridgesOf(host: HostFacts): string[] {

@@ -112,6 +112,7 @@ export class ModelKernel {
   link = async which =>
     structuredClone([...this.links.values()].find(one => one.name === which || one.index === which)) ?? null
   addresses = async () => [...this.addressList]
+  leasedAddresses = async () => []
   routes = async family => this.routeList.filter(({ destination }) => familyOf(destination) === family)
   rules = async family => this.ruleList.filter(rule => rule.family === family)
   hasRedirect = async index => (await this.link(index)).hasRedirect === true

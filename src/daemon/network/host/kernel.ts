@@ -11,6 +11,7 @@ import { changeNft, lacksModule, type NftCommand } from '../../../kernel/firewal
 import { NftTables, type TableState } from '../../../kernel/firewall/nft-tables.ts'
 import { watchTables } from '../../../kernel/firewall/nft-watch.ts'
 import { type Address, addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
+import { type LeasedAddress, leasedAddresses } from '../../../kernel/netlink/leased-address.ts'
 import { deleteLink, type Link, linkByIndex, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
 import { type NetworkChanges, watchNetwork } from '../../../kernel/netlink/network-watch.ts'
 import { hasRedirect, redirectIpv6 } from '../../../kernel/netlink/redirect.ts'
@@ -33,6 +34,8 @@ export type HostKernel = Readonly<{
   setLink(link: Link, plan: LinkPlan): Promise<void>
   deleteLink(name: string): Promise<void>
   addresses(): Promise<readonly Address[]>
+  /** The floating addresses that this node holds, which addresses() omits. */
+  leasedAddresses(): Promise<readonly LeasedAddress[]>
   addAddress(device: number, cidr: string): Promise<void>
   deleteAddress(device: number, cidr: string): Promise<void>
   /** As sampleRoutes() selects them. */
@@ -80,6 +83,7 @@ export function openHostKernel(host: Rtnetlink, modules = UNPROBED): HostKernel 
     },
     deleteLink: name => deleteLink(host, name),
     addresses: () => addresses(host),
+    leasedAddresses: () => leasedAddresses(host),
     addAddress: (device, cidr) => setAddress(host, device, cidr, { noDad: cidr.includes(':') }),
     deleteAddress: (device, cidr) => deleteAddress(host, device, cidr),
     routes: family => routes[family].read(null, scan => sampleRoutes(scan, family)),

@@ -9,7 +9,7 @@ import { field, match } from './nft-rules.ts'
 
 export type LocalTest = (name: 'saddr' | 'daddr', op: '==' | '!=') => NftCommand
 
-type Host = Pick<HostFacts, 'addresses' | 'missingModules'>
+type Host = Pick<HostFacts, 'addresses' | 'leased' | 'missingModules'>
 
 const LOOPBACK = { 4: { prefix: { addr: '127.0.0.0', len: 8 } }, 6: '::1' } as const
 
@@ -21,7 +21,7 @@ export function localTest(host: Host, family: Family): LocalTest {
 }
 
 export function listedTest(host: Host, family: Family): LocalTest {
-  const others = host.addresses.map(({ address }) => address).filter(address =>
+  const others = [...host.addresses.map(({ address }) => address), ...host.leased].filter(address =>
     familyOf(address) === family && !address.startsWith('127.') && address !== '::1' && !isLinkLocal6(address)
   )
   const set = [LOOPBACK[family], ...new Set(others.sort())]

@@ -28,7 +28,7 @@ test('an audit policy drops nothing, and allows nothing beside an enforcing one'
 })
 
 test('a kernel without fib and log gets rules that need neither, and that still deny', t => {
-  const host = { addresses: [{ address: '192.0.2.1' }], missingModules: new Set(['fibInet', 'log']) }
+  const host = { addresses: [{ address: '192.0.2.1' }], leased: [], missingModules: new Set(['fibInet', 'log']) }
   const policies = [{ ...WEB, ingress: [], egress: [{ peers: [{ fqdn: 'example.com' }], ports: [] }] }]
   const devices = [{ name: 'tmr0', policies, pod: { tap: 'tmt0', network: 'n' } }, { name: 'tmg0', policies }]
   const text = JSON.stringify(gatewayRules(devices, () => [], new Chains(kernelTestsOf(host))))
