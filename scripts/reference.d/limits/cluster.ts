@@ -59,7 +59,8 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Retention of deletions', `${duration(TOMBSTONE_MS)}, and until every member has them`,
     'A node that is restored from an older backup drops the deleted rows; counter `tables.staleDropped`.'],
   ['Remembered deletions', count(TOMBSTONES_MAX),
-    'Those of tasks and leases are forgotten first, and a missing node can bring them back; counter `tables.tombstonesCut`.'],
+    'Those of tasks, leases and volumes are forgotten first; if a missing node brings such a row back, it is deleted '
+    + 'again. Other objects can come back only if their own deletions exceed the limit. Counter `tables.tombstonesCut`.'],
   ['Managers whose writes to one object are tracked', `the last ${count(HISTORY_WRITERS_MAX)}; none in a row at its size limit`,
     'Of concurrent changes, the later write wins, perhaps without a report.'],
   ['Report of a lost change', duration(LOST_REPORT_MS), '`doctor` no longer shows it.'],

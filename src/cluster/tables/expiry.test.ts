@@ -11,9 +11,10 @@ const ROWS = [[SPECS, 'service'], [SPECS, 'lease'], [ENDPOINTS, 'b-id/1']].map(p
 for (const [others, expected] of [
   [0, ['listed', 'listed', 'kept']],
   [TOMBSTONES_MAX / 4, ['listed', 'kept', 'kept']],
-  [TOMBSTONES_MAX / 2, ['kept', 'kept', 'kept']],
-  [TOMBSTONES_MAX - 2, ['kept', 'kept', 'cut']],
-  [TOMBSTONES_MAX - 1, ['kept', 'cut', 'cut']],
+  [TOMBSTONES_MAX / 2, ['listed', 'kept', 'kept']],
+  [TOMBSTONES_MAX - 2, ['listed', 'kept', 'cut']],
+  [TOMBSTONES_MAX - 1, ['listed', 'cut', 'cut']],
+  [TOMBSTONES_MAX, ['cut', 'cut', 'cut']],
 ]) {
   test(`beside ${others} others, the tombstones of a service, a lease and an endpoint are ${expected.join(', ')}`, t => {
     const { counters, entryOf, parts, pass, replica, take } = partsOf({
@@ -28,3 +29,21 @@ for (const [others, expected] of [
     t.is(counters.tombstonesCut, ROWS.length - replica.rows)
   })
 }
+
+test('tombstones of objects leave the digests at half of the limit, and those are cut first', t => {
+  const { parts, pass, replica } = partsOf()
+  const add = (from: number, count: number) =>
+    Array.from({ length: count },
+      (_, index) => replica.put({ ...ROWS[0], key: `service-${from + index}` }, parts.runMs, parts))
+  const old = add(0, TOMBSTONES_MAX / 2 + 2)
+  pass(TOMBSTONE_MS)
+  expireTombstones(parts, true)
+  const faded = old.filter(entry => entry.isFaded)
+  t.is(faded.length, 2)
+
+  const recent = add(old.length, TOMBSTONES_MAX / 2 + 1)
+  expireTombstones(parts, true)
+  t.is(replica.dead.size, TOMBSTONES_MAX)
+  t.false(faded.some(entry => replica.dead.has(entry)))
+  t.true(recent.every(entry => replica.dead.has(entry)))
+})

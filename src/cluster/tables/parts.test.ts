@@ -67,7 +67,7 @@ test('a tombstone is due once, in the second after it expires', t => {
   for (const entry of [late, first, old, deleted, renewed]) dead.add(entry)
   dead.delete(deleted)
   dead.add(Object.assign(renewed, { bornRunMs: 0 }))
-  t.deepEqual([dead.oldest(2), dead.oldest(-1), dead.size], [[old, first], [], 4])
+  t.deepEqual([dead.all().length, dead.size], [4, 4])
   t.deepEqual([[...dead.takeDue(5000)], dead.nextRunMs(9000), dead.nextRunMs(6500)], [[old], 7000, 6500])
   t.deepEqual([[...dead.takeDue(6999)], [...dead.takeDue(7000)]], [[], [first]])
   dead.delete(old)

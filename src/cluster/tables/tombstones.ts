@@ -62,7 +62,7 @@ export class Tombstones {
     return Math.min(second * 1000, untilRunMs)
   }
 
-  oldest(count: number): Entry[] {
-    return count <= 0 ? [] : [...this.#seconds.keys()].sort((a, b) => a.bornRunMs - b.bornRunMs).slice(0, count)
+  all(): Entry[] {
+    return [...this.#seconds.keys()]
   }
 }
