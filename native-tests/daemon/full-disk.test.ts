@@ -108,6 +108,23 @@ lab.test('a task that writes to a full disk neither waits nor ends, and its log 
   t.match((await lab.task(NODE, 'web')).state, 'running')
 })
 
+lab.test('a change that the disk refuses despite free space fails, and is saved once the disk recovers', async t => {
+  const limitFiles = (bytes: string) =>
+    lab.sh(NODE, `prlimit --pid "$(cat /run/tapmesh/tapmesh.pid)" --fsize=${bytes}:`)
+  await limitFiles('1')
+  // If a background write has failed first, the command is refused before it takes effect.
+  const first = await refusal('policy', 'create', 'guard', '--to', 'label=db', '--from', 'label=app')
+  t.match(first, /cannot write \S+cluster\.db/)
+  t.match(await refusal('network', 'rm', 'third'), /cannot write \S+cluster\.db.*; the change is in effect, but may be lost/)
+  t.notMatch(await refusal('network', 'create', 'refused'), /in effect/)
+  await limitFiles('unlimited')
+  await until('all is saved', async () => (await unsaved()).length === 0)
+  await lab.daemon(NODE, 'kill')
+  await lab.daemon(NODE, 'start')
+  t.equal(/guard/.test(await tapmesh('policy', 'ls')), /in effect/.test(first))
+  t.notMatch(await tapmesh('network', 'ls'), /third|refused/)
+})
+
 lab.test('a read-only state directory is reported as read-only, not as damaged', async t => {
   await lab.daemon(NODE, 'stop')
   await lab.sh(NODE, `mount --bind ${STATE} ${STATE}; mount -o remount,bind,ro ${STATE}`)

@@ -24,6 +24,14 @@ export class StorageError extends TapmeshError {
   }
 }
 
+/** A change has taken effect in memory, but the disk has refused it so far. */
+export class UnsavedChangeError extends TapmeshError {
+  constructor(cause: StorageError) {
+    super(cause.code, `${cause.message}; the change is in effect, but may be lost if the daemon stops before it is saved`,
+      cause.facts, cause)
+  }
+}
+
 /**
  * Wraps an error from writing the file or directory `path`.
  * @param errno for example "ENOSPC", if `error` does not carry it

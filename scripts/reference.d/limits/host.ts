@@ -53,7 +53,8 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Local state', bytes(STATE_OCTETS_MAX), 'New tasks and networks are refused.'],
   ['Backup, uncompressed', bytes(BACKUP_BYTES_MAX), '`restore` refuses it.'],
   ['Free disk space in `paths.state` for cluster changes', `at least ${bytes(ROOM_MIN_OCTETS)}`,
-    'Error. On a full disk, forwarding, running tasks and removals continue.'],
+    'Error. On a full disk, forwarding, running tasks and removals continue; a removal that cannot be saved yet takes '
+    + 'effect, but reports an error.'],
   ['Path of the API socket', bytes(SOCKET_PATH_OCTETS_MAX), 'The daemon does not start.'],
   ['Time for the daemon to stop',
     `${duration(STOP_TIMEOUT_MS)}; ${duration(STOP_TIMEOUT_MS + RESTART_EXTRA_MS)} for a planned restart`,

@@ -54,6 +54,8 @@ export class StoreKeeper {
   readonly #log: WalSync
   /** What the disk has refused so far. */
   #unwritten = new Batch()
+  /** Why it did so last. */
+  #refusal: unknown
   /** The last batch that waits behind jobs of the disk, such as a checkpoint. */
   #queued: Readonly<{ batch: Batch; job: Promise<void> | null }> | null = null
   /** During saveVotes(), until they are written or queued. */
@@ -75,15 +77,18 @@ export class StoreKeeper {
   }
 
   /**
-   * Resolves when the transactions so far would survive a power failure. Nothing waits for rows of other nodes, which
-   * the kernel writes in its own time.
-   * @throws StorageError, ConflictError
+   * Resolves when all rows and votes so far would survive a power failure. Nothing waits for rows of other nodes, which
+   * the kernel writes in its own time. Refused rows are not retried here, because they may be many and each own row
+   * causes a sync.
+   * @throws StorageError, also while refused rows wait; ConflictError
    */
   async sync(): Promise<void> {
     try {
       if (this.#queued !== null) await this.#queued.job
       if (this.#unwritten.votes !== undefined && !this.#isClosed) this.#saver.save()
+      const [isRefused, refusal] = [this.#saver.isWaiting, this.#refusal]
       await this.#log.sync()
+      if (isRefused) throw refusal
     } catch (error) {
       if (!this.#isClosed) throw error
     }
@@ -112,6 +117,11 @@ export class StoreKeeper {
     } finally {
       this.#votes = undefined
     }
+  }
+
+  /** Writes the refused rows again, without waiting for the next retry. */
+  retry(): void {
+    if (this.#saver.isWaiting) this.#saver.saveNow()
   }
 
   /** @throws StorageError if a row written now would not reach the disk */
@@ -146,10 +156,15 @@ export class StoreKeeper {
   }
 
   #write(store: Saved): void {
-    this.#log.check()
     const { change, votes } = this.#unwritten
-    if (change === null) return
-    store.save(change, this.#votes ?? votes)
+    try {
+      this.#log.check()
+      if (change === null) return
+      store.save(change, this.#votes ?? votes)
+    } catch (error) {
+      this.#refusal = error
+      throw error
+    }
     this.#votes = undefined
     this.#unwritten = new Batch()
     this.#log.noteWrite()

@@ -6,6 +6,7 @@ import { messageOf, NoMajorityError, NotManagerError } from '../../../base/error
 import { type Family, familyOf } from '../../../base/ip.ts'
 import type { Latency } from '../../../base/latency.ts'
 import { componentLog } from '../../../base/log.ts'
+import { StorageError, UnsavedChangeError } from '../../../base/storage-error.ts'
 import type { Agreement } from '../../../cluster/agreement/agreement.ts'
 import { notForced } from '../../../cluster/agreement/errors.ts'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
@@ -424,9 +425,14 @@ export class ClusterLife implements ClusterLink {
     return this.#keeper.sync()
   }
 
-  /** Resolves when this node's own rows are on disk, unless the disk has refused them. */
-  sync(): Promise<void> {
-    return this.#keeper.sync()
+  /** Resolves when the rows that a command has written are on disk. @throws UnsavedChangeError */
+  async sync(): Promise<void> {
+    this.#keeper.retry()
+    try {
+      await this.#keeper.sync()
+    } catch (error) {
+      throw error instanceof StorageError ? new UnsavedChangeError(error) : error
+    }
   }
 
   get syncLatency(): Latency {

@@ -64,7 +64,7 @@ export interface ClusterLink {
   /**
    * Runs `plan` on the latest rows, and resolves when its writes are stored: by a majority of the managers, if the cluster
    * requires that. A plan without writes only brings this node up to date.
-   * @throws what `plan` throws; NoMajorityError; if it writes, as checkManager() and checkDisk()
+   * @throws what `plan` throws; NoMajorityError; UnsavedChangeError; if it writes, as checkManager() and checkDisk()
    */
   change<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T>
   /** Where managers need a majority, resolves when that many have this manager's secrets and configs. */
