@@ -2,6 +2,8 @@
 // that none of them is published: where a program has it the node could not serve it.
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
+import { truncateForJson } from '../../../base/json-text.ts'
+import { LogOnce } from '../../../base/log-once.ts'
 import { shortList } from '../../../cluster/services/placement/minority.ts'
 import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import { accepts, perFamily } from '../../../cluster/services/spec/port-claims.ts'
@@ -10,13 +12,13 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import { localAddressesOf } from '../../store/records/addresses.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import {
-  encodeRow, nodeKey, PORTS_TOLD_MAX, type PortsRow, PROGRAM_LETTERS_MAX, TABLE_PORTS,
+  encodeRow, nodeKey, PORTS_TOLD_MAX, type PortsRow, PROGRAM_BYTES_MAX, TABLE_PORTS,
 } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
 import { portInUse } from './ports.ts'
 import { isLoopback, type Steered } from './steered-ports.ts'
 
-type Parts = Needs<'config' | 'clock' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
 /** From here on programs have ports for a moment, one out of many: ip_local_port_range of Linux. */
 const PORT_OF_THE_MOMENT = 32_768
@@ -72,6 +74,7 @@ function isSamePort({ family, port, protocol }: PortsRow['ports'][number], wante
 
 export class HostPorts {
   readonly #parts: Parts
+  readonly #once = new LogOnce()
   #link: ClusterLink | null = null
   #cancel: Cancel | undefined
   #seen = ''
@@ -93,6 +96,15 @@ export class HostPorts {
   }
 
   async #look(): Promise<void> {
+    try {
+      await this.#publish()
+      this.#once.clear()
+    } catch (err) {
+      if (this.#once.isNew('ports')) this.#parts.log.error({ err }, "failed to publish the host's ports; retrying")
+    }
+  }
+
+  async #publish(): Promise<void> {
     const { state } = this.#parts
     if (state.link !== this.#link) return this.#cancel?.() // it was left
     if (this.#isSearching) return
@@ -103,8 +115,7 @@ export class HostPorts {
     const seen = JSON.stringify(held)
     if (seen !== this.#seen) {
       this.#isSearching = true
-      this.#own = await ownPorts(held)
-      this.#isSearching = false
+      this.#own = await ownPorts(held).finally(() => this.#isSearching = false)
     }
     this.#seen = seen
     const link = this.#link
@@ -123,7 +134,13 @@ async function ownPorts(held: ReturnType<typeof heldPorts>): Promise<PortsRow['p
     const program = programs.get(inode) ?? 'another program'
     return program.endsWith(`(pid ${process.pid})`) ? []
       : [[`${port}/${protocol} ${family}`,
-        { protocol, port, program: program.slice(0, PROGRAM_LETTERS_MAX), ...family && { family } }] as const]
+        { protocol, port, program: shortened(program), ...family && { family } }] as const]
   }))
   return [...rows.values()].sort((a, b) => a.port - b.port).slice(0, PORTS_TOLD_MAX)
+}
+
+/** It keeps the PID, which identifies the program even if little of its name is left. */
+function shortened(program: string): string {
+  const pid = / \(pid \d+\)$/.exec(program)?.[0] ?? ''
+  return truncateForJson(program.slice(0, program.length - pid.length), PROGRAM_BYTES_MAX - pid.length) + pid
 }

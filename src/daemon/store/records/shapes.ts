@@ -134,12 +134,13 @@ export const subnetsRow = z.object({
 
 /** Ports of its own that a node tells to the others: as many as its row holds. */
 export const PORTS_TOLD_MAX = 48
-export const PROGRAM_LETTERS_MAX = 32
+/** What that leaves for each program, in JSON: enough for an ASCII name of 15 bytes and a PID of seven digits. */
+export const PROGRAM_BYTES_MAX = 29
 
 /** Key "NODE/self". */
 export const portsRow = z.object({
   ports: z.array(z.object({
-    protocol: z.enum(['tcp', 'udp']), port, program: z.string().max(PROGRAM_LETTERS_MAX),
+    protocol: z.enum(['tcp', 'udp']), port, program: z.string().max(32),
     /** Absent: the program may have the port in both families. */
     family: z.literal([4, 6]).optional(),
   })).max(PORTS_TOLD_MAX),
