@@ -4,7 +4,7 @@ import fc from '../../base/fast-check.test-kit.ts'
 import { parseAddress, parsePrefix } from '../../base/ip.ts'
 import type { Taken } from './subnets.ts'
 import {
-  checkSubnet, checkVni, chooseSubnet, nextVni, REASON_LETTERS_MAX, takenByAddress, takenByNetwork,
+  checkSubnet, checkVni, chooseSubnet, nextVni, REASON_BYTES_MAX, takenByAddress, takenByNetwork,
   takenByRoute, widestSubnets,
 } from './subnets.ts'
 
@@ -125,6 +125,11 @@ test('a node tells the widest of what it uses, and nothing that lies in it', t =
     takenByRoute('172.17.0.0/16', 'docker0')]
   const told = widestSubnets(taken)
   t.deepEqual(told.map(({ cidr }) => cidr), ['172.16.0.0/12', '10.0.2.0/24'])
-  t.is(told[0]!.reason.length, REASON_LETTERS_MAX)
+  t.is(told[0]!.reason.length, REASON_BYTES_MAX)
   t.regex(told[1]!.reason, /^address 10\.0\.2\.15\/24 of eth0$/)
+})
+
+test('the reason for a subnet is limited in bytes of JSON', t => {
+  const [{ reason }] = widestSubnets([takenByAddress('192.168.100.100/24', '\u0001'.repeat(15))])
+  t.is(reason, `address 192.168.100.100/24 of ${'\u0001'.repeat(8)}`)
 })

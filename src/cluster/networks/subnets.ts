@@ -4,6 +4,7 @@
 // told.
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
 import { parsePrefix, Prefix } from '../../base/ip.ts'
+import { truncateForJson } from '../../base/json-text.ts'
 import { checkPoolSubnet } from './ipam.ts'
 
 /** Something that has addresses of its own. `reason` says what, for people. */
@@ -22,7 +23,8 @@ export const TAKEN_PREFIX_MIN = { 4: 8, 6: 16 } as const
 
 /** Subnets of its own that a node tells to the others: as many as its row holds. */
 export const SUBNETS_TOLD_MAX = 32
-export const REASON_LETTERS_MAX = 80
+/** In JSON. */
+export const REASON_BYTES_MAX = 80
 
 /** RFC 7348 section 5: 24 bits; 0 is not used. */
 export const VNI_MAX = 0xffffff
@@ -146,7 +148,7 @@ export function widestSubnets(taken: readonly Taken[]): Taken[] {
   }
   told.sort((a, b) => a.cidr.length - b.cidr.length)
   return told.map(({ cidr, reason }) => ({ cidr: cidr.toString(),
-    reason: reason.slice(0, REASON_LETTERS_MAX) }))
+    reason: truncateForJson(reason, REASON_BYTES_MAX) }))
 }
 
 /** What really takes addresses, with its numbers. */

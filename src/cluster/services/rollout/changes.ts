@@ -1,8 +1,10 @@
 // The rows that a command writes for a service. The previous row is what a rollback returns to, so a version that
 // has not run never takes its place.
 import { isDeepStrictEqual } from 'node:util'
+import { withFieldTruncated } from '../../../base/json-text.ts'
 import { isLegacy, requiresPolicy, specRequiringPolicy } from '../../legacy/template.ts'
 import type { Write } from '../../tables/events.ts'
+import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import type { ClusterFacts, TaskFact } from '../facts.ts'
 import { withIdsOf, withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
@@ -139,8 +141,13 @@ export function newRollout(generation: number, state: 'updating' | 'rollback_sta
   return { generation, state, slots: [], startedAt: wallMs, finishedAt: null, message }
 }
 
+/** The message quotes errors, constraints and lists of nodes, so it gets the space that the slots leave. */
+export function storedRollout(row: RolloutRow): RolloutRow {
+  return withFieldTruncated(row, 'message', VALUE_OCTETS_MAX)
+}
+
 export function rolloutWrite(id: string, row: RolloutRow): Write {
-  return { table: TABLE_ROLLOUT, key: id, value: new TextEncoder().encode(JSON.stringify(row)) }
+  return { table: TABLE_ROLLOUT, key: id, value: new TextEncoder().encode(JSON.stringify(storedRollout(row))) }
 }
 
 function serviceWrite(key: string, row: ServiceRow): Write {

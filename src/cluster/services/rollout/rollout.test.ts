@@ -1,6 +1,7 @@
 // How a rollout goes on and ends, one step of its driver at a time.
 import test from 'ava'
 import { redact } from '../../../base/redact.ts'
+import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import { decide, deciderOf } from '../placement/decide.ts'
 import type { TaskFact } from '../facts.ts'
 import { Majority } from '../placement/majority.ts'
@@ -224,6 +225,14 @@ test('parallelism 0: the row names as many slots as it can hold, and the others 
   t.true(first.length > 400 && JSON.stringify(first).length <= NAMED_SLOTS_BYTES_MAX + 1)
   const tasks = MANY.map(task => first.includes(task.slot) ? rollout.task(task.id, 'running') : task)
   t.is(rollout.step(tasks).slots[0], String(first.length + 1))
+})
+
+test('a long message is truncated to the space that the slots leave', t => {
+  const rollout = new Rollout({ parallelism: 0 }, {}, MANY.length)
+  rollout.row = { ...rollout.row, message: 'я'.repeat(1000) }
+  const row = rollout.step(MANY)
+  t.true(row.slots.length > 400 && Buffer.byteLength(JSON.stringify(row)) <= VALUE_OCTETS_MAX)
+  t.regex(row.message, /^я{500,}$/)
 })
 
 test('a rollout pauses when its row is full of slots whose new task fails', t => {

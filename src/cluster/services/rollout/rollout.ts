@@ -3,7 +3,7 @@
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
 import { plural, printableLine } from '../../../base/text.ts'
 import type { Write } from '../../tables/events.ts'
-import { newRollout, placementRecords, reversal, rolloutWrite } from './changes.ts'
+import { newRollout, placementRecords, reversal, rolloutWrite, storedRollout } from './changes.ts'
 import { UNHEALTHY } from '../placement/claims.ts'
 import type { Decider } from '../placement/decide.ts'
 import { hasFailed, isDown, isGivenUp, isUnplaced, parallelismOf } from './disruption.ts'
@@ -133,9 +133,8 @@ function advance(step: Step): Write[] {
   const message = row.message.split(WAITING)[0]!
     + (restarting !== undefined && waiting.length > 0 ? `${WAITING}node ${restarting} to restart`
       : obstacle === undefined ? '' : `${WAITING}slot ${obstacle.slot}, which has no task: ${obstacle.reason}`)
-  if (names.join() !== row.slots.join() || message !== row.message) {
-    return [rolloutWrite(service.id, { ...row, slots: names, message, moving: movingTasks(step, working) })]
-  }
+  const next = storedRollout({ ...row, slots: names, message, moving: movingTasks(step, working) })
+  if (names.join() !== row.slots.join() || next.message !== row.message) return [rolloutWrite(service.id, next)]
   if (waiting.length > 0 || !inWork.every(keepsOld) || (restarting !== undefined && row.cause === 'rebalance')) return []
   const mayYetProve = (plan: SlotPlan): boolean => !isGivenUp(plan, policy) && !isUnplaced(plan)
     && (isOnTrial(step, plan) || isDown(plan, policy))

@@ -1,5 +1,6 @@
 // Which service tasks a node keeps across a restart of its daemon.
 import test from 'ava'
+import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import { makeDrainCounters } from './drains.ts'
 import type { TaskFact } from '../facts.ts'
 import type { LocalEvent, RestoredTask } from '../orders.ts'
@@ -7,6 +8,7 @@ import type { ServiceTaskState } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { CheckedOrchestrator } from '../snapshots.test-kit.ts'
 import { templateOf } from '../templates.ts'
+import { OwnTasks } from './own-tasks.ts'
 
 /** The ended tasks of "web" that a starting daemon discards. */
 function forgottenOf(replicas: number, state: ServiceTaskState, container: string | null) {
@@ -156,4 +158,16 @@ test('a new daemon waits for the health of a task that was not in service yet', 
   const node = nodeWith([{ id: 'old', row, local: 'starting', container, exitCode: null }])
   t.like(node.step(1).row('old'), { state: 'starting', container: null })
   t.like(node.step(1, { type: 'running', task: 'old', container }).row('old'), { state: 'running', container })
+})
+
+test('the error of a task is truncated to what its row can hold', t => {
+  for (const error of ['\u0001'.repeat(1000), '\ud83d'.repeat(1000), 'я'.repeat(3000), 'x'.repeat(5000)]) {
+    const { id, node: _, isHidden: __, ...row } = taskOf('web.1@n1', 'assigned')
+    const now = { nowMs: 0, wallMs: 0 }
+    const tasks = new OwnTasks('n1', [], now)
+    tasks.add(id, row, 0).apply({ type: 'dismissed', error }, now)
+    const value = tasks.write(id, new Map())!.value!
+    t.true(value.length <= VALUE_OCTETS_MAX && value.length > VALUE_OCTETS_MAX - 6)
+    t.true(error.startsWith(JSON.parse(new TextDecoder().decode(value)).error))
+  }
 })

@@ -1,6 +1,8 @@
 // All tasks of services that this node has or had, with their rows.
+import { withFieldTruncated } from '../../../base/json-text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { Write } from '../../tables/events.ts'
+import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import { lastOf } from '../placement/claims.ts'
 import type { TaskFact } from '../facts.ts'
 import { isJob, JOB_LOGS_MAX } from '../jobs.ts'
@@ -119,7 +121,8 @@ export class OwnTasks {
     const fact = this.facts.get(id)!
     if (this.#written.has(fact) && rows.has(key)) return null
     this.#written.add(fact)
-    return { table: TABLE_TASK, key, value: new TextEncoder().encode(JSON.stringify(own.row)) }
+    const row = withFieldTruncated(own.row, 'error', VALUE_OCTETS_MAX)
+    return { table: TABLE_TASK, key, value: new TextEncoder().encode(JSON.stringify(row)) }
   }
 
   /** The claim begins anew: what others took while this node was away is theirs. */

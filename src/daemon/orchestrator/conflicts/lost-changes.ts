@@ -1,4 +1,5 @@
 // The rows that report lost changes to `doctor` and `service inspect` on every node: the last one of each object.
+import { truncateForJson } from '../../../base/json-text.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
 import { TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -11,12 +12,14 @@ import type { Verdict } from './verdict.ts'
 /** From the moment at which the loss was noticed. */
 export const LOST_REPORT_MS = 7 * 24 * 3_600_000
 const FIELD_LENGTH_MAX = 64
+/** In JSON, so that LOST_FIELDS_MAX of them fit into a row. */
+const FIELD_BYTES_MAX = 200
 
 type Place = Pick<Write, 'key' | 'table'>
 
 /** Older managers report lost changes to services under the same key. */
 const keyOf = ({ key, table }: Place): string => lostKey(table === TABLE_SERVICE ? key : `${table}/${key}`)
-const shortened = (field: string): string => field.slice(0, FIELD_LENGTH_MAX)
+const shortened = (field: string): string => truncateForJson(field.slice(0, FIELD_LENGTH_MAX), FIELD_BYTES_MAX)
 const deletion = (key: string): Write => ({ table: TABLE_CLUSTER, key, value: null })
 
 export function lostChangeOf(kind: ObjectKind, { fields, loser, winner }: Verdict, records: ClusterRecords): LostRow {

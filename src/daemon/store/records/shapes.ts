@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { isAddress, Prefix, tryPrefix } from '../../../base/ip.ts'
 import { permittedList } from '../../../cluster/services/spec/task-options.ts'
-import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
+import { REASON_BYTES_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
 import { TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
 
 export const TABLE_NODE = 'node'
@@ -123,12 +123,12 @@ export const endpointRow = z.object({
 export const subnetsRow = z.object({
   subnets: z.array(z.object({
     cidr: z.string().refine(text => tryPrefix(text) !== null, 'invalid subnet'),
-    reason: z.string().max(REASON_LETTERS_MAX),
+    reason: z.string().max(REASON_BYTES_MAX),
   })).max(SUBNETS_TOLD_MAX),
   /** Separate, because older releases drop a row with an IPv6 subnet in `subnets`. */
   subnets6: z.array(z.object({
     cidr: z.string().refine(text => Prefix.tryParse(text) !== null, 'invalid subnet'),
-    reason: z.string().max(REASON_LETTERS_MAX),
+    reason: z.string().max(REASON_BYTES_MAX),
   })).max(SUBNETS_TOLD_MAX).optional(),
 })
 
