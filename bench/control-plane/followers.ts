@@ -56,7 +56,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     floating: { follow() {} }, volumes: { follow() {} },
   }
   const followers = new Followers(link, [{ follow: () => publisher.publish() },
-    ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })])
+    ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })], base)
   Object.assign(link, {
     isManager: true, replica: replicaIn(), isFollowed: true, restoredTasks: new Map(), drainCounters: makeDrainCounters(),
     identity: { authorityKey: null }, contact: () => null, send() {}, onMessage() {}, callAll() {},

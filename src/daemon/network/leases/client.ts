@@ -5,6 +5,7 @@ import { ConflictError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
 import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { settlesWithin } from '../../../base/promises.ts'
+import { Throttle } from '../../../base/throttle.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
@@ -31,6 +32,8 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'changes'> &
 export const REQUEST_WAIT_MS = 10_000
 /** A reason against it that is still there after this is told. */
 const REASON_MS = 300
+/** After the tables have refused a write. */
+export const WRITE_RETRY_MS = 1000
 
 type Pending = Pick<Attachment, 'permitted'> & Readonly<{ wanted: string | null; given: () => void }>
 type Answer = Readonly<{ address: string; lease: string } | { reason: string }>
@@ -45,11 +48,14 @@ export class AddressClient {
   #changed = new Set<string>()
   /** Keys of the leases that may have another address than their endpoints. */
   readonly #moved = new Set<string>()
+  readonly #retry: Throttle
   #link: ClusterLink | null = null
+  #isRefused = false
   #isSettling = false
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#retry = new Throttle(parts.clock, () => this.follow())
     this.#usersOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
     followSubnets6(parts)
     this.#exposuresOf = parts.state.exposures.index(({ lease }) => lease)
@@ -82,19 +88,41 @@ export class AddressClient {
 
   /** Rows, or tasks of this node, have changed. */
   follow(): void {
+    try {
+      this.#update()
+      this.#isRefused = false
+    } catch (err) {
+      if (!this.#isRefused) this.#parts.log.error({ err }, 'failed to write address requests; retrying')
+      this.#isRefused = true
+      this.#retry.callIn(WRITE_RETRY_MS)
+    }
+  }
+
+  close(): void {
+    this.#retry.close()
+  }
+
+  /** @throws if the tables refuse the requests; the next call tries them again */
+  #update(): void {
     const link = this.#parts.state.link
     if (link === null) return
     if (link !== this.#link) this.#watch(link)
     const keys = this.#changed
     this.#changed = new Set()
-    for (const key of keys) {
-      if (isHeld(link.records.leases.get(key))) this.#pending.get(key)?.given()
-      this.#moved.add(key)
-      this.#renumberHost(key)
+    try {
+      for (const key of keys) {
+        if (isHeld(link.records.leases.get(key))) this.#pending.get(key)?.given()
+        this.#moved.add(key)
+        this.#renumberHost(key)
+      }
+      const writes = [...keys].flatMap(key => this.#request(link, key) ?? [])
+      if (writes.length > 0) link.write(writes)
+    } catch (error) {
+      for (const key of keys) this.#changed.add(key)
+      throw error
+    } finally {
+      this.#settle()
     }
-    const writes = [...keys].flatMap(key => this.#request(link, key) ?? [])
-    if (writes.length > 0) link.write(writes)
-    this.#settle()
   }
 
   #watch(link: ClusterLink): void {
@@ -162,7 +190,7 @@ export class AddressClient {
     const given = Promise.withResolvers<void>()
     this.#pending.set(key, { ...request, given: given.resolve })
     this.#changed.add(key)
-    this.follow()
+    this.#update()
     for (const waitMs of [REASON_MS, this.#parts.waitMs - REASON_MS]) {
       await settlesWithin(given.promise, waitMs)
       const lease = link.records.leases.get(key)

@@ -3,11 +3,12 @@
 import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
+import { LimitError } from '../../../base/errors.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { runFileInVirtualTime } from '../../../base/virtual-time.test-kit.ts'
 import { FREE_DELAY_MS } from '../../../cluster/leases/allocator.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
-import { TABLE_LEASE, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { TABLE_LEASE, TABLE_REQUEST, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { Exclusive } from '../../common/exclusive.ts'
@@ -19,6 +20,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
+import { WRITE_RETRY_MS } from './client.ts'
 import { LEASE_WRITES_MAX, Leases } from './leases.ts'
 
 runFileInVirtualTime()
@@ -33,6 +35,9 @@ class World {
   readonly nodes = new Map<string, Node>()
   /** How many leases were written together, each time. */
   readonly batches: number[] = []
+  /** Writes to this table are refused, and counted. */
+  fullTable: string | null = null
+  refusals = 0
   #counter = 0n
   #isFollowing = false
 
@@ -50,6 +55,10 @@ class World {
   }
 
   write(by: string, writes: readonly Write[], hidden = false): void {
+    if (writes[0]?.table === this.fullTable) {
+      this.refusals += 1
+      throw new LimitError('the cluster tables are full')
+    }
     for (const { key, table, value } of writes) {
       this.#counter += 1n
       const stamp = (BigInt(this.clock.wallMs()) << COUNTER_BITS) + this.#counter
@@ -332,4 +341,32 @@ test('with most managers present, a missing one neither blocks a fixed address n
   for (let n = 0; n < 8; n += 1) await node.run()
   t.is(new Set(Object.values(world.held())).size, 13)
   await t.throwsAsync(node.run(), { message: /of 13 addresses, 13 in use(?!.*unreachable)/ })
+})
+
+test('refused leases are written again after a pause, without another change', async t => {
+  const world = new World(t, '10.0.1.0/24', { m: 'manager' })
+  world.fullTable = TABLE_LEASE
+  const spec = specOf('web', 0, { networks: [{ id: 'net', aliases: [] }] })
+  world.write('m', [{ table: TABLE_SERVICE, key: 'web',
+    value: encodeRow({ spec, version: 1, generation: 1, createdAt: 1, updatedAt: 1 }) }])
+  await world.pass(0)
+  await world.pass(WRITE_RETRY_MS - 1)
+  t.deepEqual([world.refusals, world.held()], [1, {}])
+  world.fullTable = null
+  world.clock.advance(1)
+  t.deepEqual(world.held(), { 'net/vip/web': '10.0.1.2' })
+})
+
+test('a refused request fails its command, and a refused background write is repeated', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  await node.run()
+  world.fullTable = TABLE_REQUEST
+  await t.throwsAsync(node.run(), { message: 'the cluster tables are full' })
+  node.stop()
+  await world.pass(0)
+  t.is(world.records.requests.size, 1)
+  world.fullTable = null
+  world.clock.advance(WRITE_RETRY_MS)
+  t.is(world.records.requests.size, 0)
 })

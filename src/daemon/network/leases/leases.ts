@@ -6,7 +6,7 @@ import type { Exclusive } from '../../common/exclusive.ts'
 import type { Networks } from '../networks/networks.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
-import { AddressClient, REQUEST_WAIT_MS } from './client.ts'
+import { AddressClient, REQUEST_WAIT_MS, WRITE_RETRY_MS } from './client.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
@@ -17,6 +17,8 @@ export class Leases {
   readonly client: AddressClient
   readonly #parts: Parts
   readonly #steps: Throttle
+  /** Set from a refused write until a step succeeds. */
+  #retryAtMs: number | null = null
   #isClosed = false
 
   constructor(parts: Parts, networks: Networks, changes: Exclusive, waitMs = REQUEST_WAIT_MS) {
@@ -34,21 +36,32 @@ export class Leases {
   close(): void {
     this.#isClosed = true
     this.#steps.close()
+    this.client.close()
   }
 
   /** On a manager: steps the lease book for the networks whose addresses it gives, and writes the result. */
   #allocate(): void {
     const { clock, config, log, state: { link } } = this.#parts
     if (this.#isClosed || link === null || !link.isManager || !link.replica.may('allocate')) return
+    const waitMs = (this.#retryAtMs ?? -Infinity) - clock.nowMs()
+    if (waitMs > 0) return this.#steps.callIn(waitMs)
     const wallMs = clock.wallMs()
     const { failures, moved, nextMs, writes } =
       link.records.leaseBook.step(link.nodeId, wallMs, config.addresses.restSeconds * 1000, LEASE_WRITES_MAX)
     for (const [network, err] of failures) log.error({ network, err }, 'address allocation failed for a network')
+    try {
+      if (writes.length > 0) {
+        link.write(writes.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value && encodeRow(value) })))
+      }
+    } catch (err) {
+      if (this.#retryAtMs === null) log.error({ err }, 'failed to write address leases; retrying')
+      this.#retryAtMs = clock.nowMs() + WRITE_RETRY_MS
+      return this.#steps.callIn(WRITE_RETRY_MS)
+    }
+    this.#retryAtMs = null
     for (const { address, before, key } of moved) {
       log.warn({ lease: key, before, address }, 'duplicate address; the newer lease was reassigned')
     }
     this.#steps.callIn(nextMs - wallMs)
-    if (writes.length === 0) return
-    link.write(writes.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value && encodeRow(value) })))
   }
 }

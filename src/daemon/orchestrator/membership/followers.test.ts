@@ -1,8 +1,15 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
+import { LimitError } from '../../../base/errors.ts'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { Followers, where } from './followers.ts'
+import { FOLLOW_RETRY_MS, Followers, where } from './followers.ts'
+
+function partsOf() {
+  const errors: string[] = []
+  return { clock: new FakeClock(), errors, log: { error: ({ err }) => errors.push(err.message) } }
+}
 
 test('a follower runs once for the changes of a turn, and only for its inputs', async t => {
   const rows = new WatchedMap<number>()
@@ -11,7 +18,7 @@ test('a follower runs once for the changes of a turn, and only for its inputs', 
     { follow: () => runs.push('always') },
     { follow: () => runs.push('any'), inputs: () => [rows] },
     { follow: () => runs.push('b'), inputs: () => [where(rows, key => key === 'b')] },
-  ])
+  ], partsOf())
   const runsAfter = async (change: () => void): Promise<string[]> => {
     change()
     await turn()
@@ -31,10 +38,31 @@ test('a follower runs once for the changes of a turn, and only for its inputs', 
 test('a start after the stop does nothing', async t => {
   const rows = new WatchedMap<number>()
   let runs = 0
-  const followers = new Followers({} as ClusterLink, [{ follow: () => runs++, inputs: () => [rows] }])
+  const followers = new Followers({} as ClusterLink, [{ follow: () => runs++, inputs: () => [rows] }], partsOf())
   followers.stop()
   followers.start()
   rows.set('a', 1)
   await turn()
   t.is(runs, 0)
+})
+
+test('a follower whose write is refused is logged once and retried, and the others still run', async t => {
+  const parts = partsOf()
+  const runs: string[] = []
+  const write = () => {
+    if (runs.push('writer') < 4) throw new LimitError('full')
+  }
+  const followers = new Followers({} as ClusterLink,
+    [{ follow: write, inputs: () => [] }, { follow: () => runs.push('next'), inputs: () => [] }], parts)
+  followers.start()
+  for (let count = 0; count < 5; count += 1) {
+    parts.clock.advance(FOLLOW_RETRY_MS)
+    await turn()
+  }
+  t.deepEqual([runs, parts.errors], [['writer', 'next', 'writer', 'writer'], ['full']])
+})
+
+test('any other error of a follower is not caught', t => {
+  const followers = new Followers({} as ClusterLink, [{ follow: () => JSON.parse('') }], partsOf())
+  t.throws(() => followers.start(), { instanceOf: SyntaxError })
 })

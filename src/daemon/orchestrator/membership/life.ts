@@ -154,7 +154,7 @@ export class ClusterLife implements ClusterLink {
       { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
       { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
       { follow: () => this.#logFaults(), inputs: ({ records }) => [records.nodes] },
-    ])
+    ], host)
     const { tables } = this.node
     for (const { name } of SHARED_TABLES) {
       for (const { row, isShown } of tables.allRows(name)) {
