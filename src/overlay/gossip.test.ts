@@ -4,13 +4,14 @@ import { pino } from 'pino'
 import { systemClock } from '../base/clock.ts'
 import { OWN_HOSTS, unusedPort } from '../base/own-address.test-kit.ts'
 import { until } from '../base/until.test-kit.ts'
+import { VALUE_OCTETS_MAX } from '../cluster/tables/rows.ts'
 import { ClusterNode } from './gossip.ts'
 
 const port = unusedPort()
 const [FIRST, SECOND] = OWN_HOSTS.map(host => ({ host, port }))
 const ignore = () => {}
 
-async function start(t, name, address, epoch) {
+async function start(t, name, address, epoch, more = {}) {
   const node = new ClusterNode({
     nodeId: name.repeat(25),
     name,
@@ -30,6 +31,7 @@ async function start(t, name, address, epoch) {
     onRestarting: ignore,
     onRemoved: ignore,
     onEvent: ignore,
+    ...more,
   })
   t.teardown(() => node.close())
   await node.open(address === FIRST ? [] : [FIRST])
@@ -59,4 +61,22 @@ test.serial('a message goes to the handler of its tag, with its sender', async t
   b.send('a', Uint8Array.of(1, 8))
   await until(() => heard.length > 0, 'a has received a message')
   t.deepEqual(heard, [{ name: 'b', id: 'b'.repeat(25), bytes: [1, 8] }])
+})
+
+test.serial('a refused write in reaction to a row is logged, and does not fail what brought that row', async t => {
+  const errors = []
+  const rowOf = (key, bytes) => ({ table: 'notes', key, value: new Uint8Array(bytes) })
+  const node = await start(t, 'a', FIRST, 2000, {
+    tables: [{ name: 'notes', owned: false }],
+    log: pino({ level: 'error' }, { write: line => errors.push(JSON.parse(line).err.message) }),
+    onRows(changes) {
+      if (!changes.some(({ key }) => key === 'cause')) return
+      node.write([rowOf('refused', VALUE_OCTETS_MAX + 1)])
+      node.write([rowOf('later', 1)])
+    },
+  })
+  node.write([rowOf('cause', 1)])
+  t.deepEqual(Array.from(node.tables.rows('notes'), ({ key }) => key).sort(), ['cause', 'later'])
+  t.regex(errors.join(), /^value of refused .* is too large/)
+  t.throws(() => node.write([rowOf('direct', VALUE_OCTETS_MAX + 1)]), { code: 'TM_LIMIT' })
 })

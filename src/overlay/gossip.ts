@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import { z } from 'zod'
 import { type Alarm, makeAlarm } from '../base/alarm.ts'
 import type { Clock } from '../base/clock.ts'
-import { ConflictError } from '../base/errors.ts'
+import { ConflictError, LimitError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { parseJson } from '../base/parse-json.ts'
 import { makeRandom } from '../base/prng.ts'
@@ -384,7 +384,7 @@ export class ClusterNode {
     try {
       for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
         if (next.type === 'write' && this.tables.hasLeft) continue // by who has not heard of it
-        for (const effect of this.tables.step(clock.nowMs(), next)) this.#do(effect)
+        for (const effect of this.#effectsOf(next, next !== event)) this.#do(effect)
         this.#parts.onStep?.(next)
       }
     } finally {
@@ -392,6 +392,17 @@ export class ClusterNode {
     }
     this.#alarm.set(this.tables.nextMs() - clock.nowMs(), () => this.#step({ type: 'tick' }))
     for (const check of this.#checks) check()
+  }
+
+  /** The author of a deferred write has already returned, so its refusal would reach an unrelated caller or a socket. */
+  #effectsOf(event: TablesEvent, isDeferred: boolean): TablesEffect[] {
+    try {
+      return this.tables.step(this.#parts.clock.nowMs(), event)
+    } catch (err) {
+      if (!isDeferred || !(err instanceof LimitError)) throw err
+      this.#parts.log.error({ err }, 'failed to write cluster state')
+      return []
+    }
   }
 
   #do(effect: TablesEffect): void {
