@@ -19,7 +19,7 @@ import { DEADLINE_MS } from './wait.ts'
 /** This working tree. */
 export const ROOT = join(import.meta.dirname, '..', '..')
 /** What labs run by default: this working tree, or its packaged form (scripts/test.d/packaged-tree.ts). */
-const OWN_TREE = process.env['PACKAGED_TREE'] ?? ROOT
+export const OWN_TREE = process.env['PACKAGED_TREE'] ?? ROOT
 /** Where the API of a node answers. */
 export const SOCKET = '/run/tapmesh/tapmesh.sock'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
