@@ -39,9 +39,9 @@ const LEFT = '{ ip -o link; ip rule; } | grep -E " tm[rt][0-9a-f]{12}|^100[01]:"
 const hosts = new Map<string, string>()
 const seenBy = (where: string, target: string) => curl(lab, where, `http://${target}/`)
 
-async function addPod(node: string, name: string, network: string, address?: string) {
+async function addPod(node: string, name: string, network: string, address?: string, labels = {}) {
   await lab.out(node, 'ip', 'netns', 'add', name)
-  return lab.client(node).runTask({ name, netns: `/run/netns/${name}`, routed: true, remove: true,
+  return lab.client(node).runTask({ name, netns: `/run/netns/${name}`, routed: true, remove: true, labels,
     networks: [{ network, address }] })
 }
 
@@ -134,6 +134,31 @@ lab.test('local traffic needs no daemon, and the next daemon repairs what is mis
   }
   await lab.daemon('node1', 'planned-restart')
   t.equal(await seenBy('node1/one', '10.96.0.3'), ONE)
+})
+
+lab.test('the embedded DNS refuses a Kubernetes pod under an egress policy, also across restarts', async t => {
+  const client = lab.client('node1')
+  const value = { uid: 'u', workload: 'shut', labels: {}, ports: [], addresses: [] }
+  const objects = [{ kind: 'namespace', key: 'shop', value: {} }, { kind: 'pod', key: 'shop/shut', value }]
+  const time = new Date().toISOString()
+  const policy = { kind: 'policy', key: 'shop/deny', value: { version: 1, createdAt: time, updatedAt: time, warnings: [],
+    spec: { name: 'shop/deny', labels: {}, audit: false, egress: [],
+      targets: [{ pods: { namespace: 'shop', namespaceLabels: [], labels: [] } }] } } }
+  const statusIn = async (name: string) => /status: (\w+)/.exec(
+    await lab.out(`node1/${name}`, 'dig', '+time=30', '@127.0.0.11', '-x', NEAR))?.[1]
+  await client.updateKubernetes({ sequence: 0, changes: objects })
+  await addPod('node1', 'shut', 'pods', undefined,
+    { 'io.kubernetes.pod.namespace': 'shop', 'io.kubernetes.pod.name': 'shut' })
+  t.equal(await statusIn('shut'), 'NOERROR')
+  await client.updateKubernetes({ sequence: 0, changes: [...objects, policy] })
+  t.equal(await statusIn('shut'), 'REFUSED')
+  for (const actions of [['planned-restart'], ['kill', 'start']] as const) {
+    for (const action of actions) await lab.daemon('node1', action)
+    t.equal(await until('the resolver responds', () => statusIn('shut').catch(() => false)), 'REFUSED', actions[0])
+  }
+  await until('other containers resolve names', async () => await statusIn('one').catch(() => '') === 'NOERROR')
+  await client.removeTask('shut', true)
+  await client.updateKubernetes({ sequence: 0, changes: [] })
 })
 
 lab.test('pods leave nothing behind', async t => {

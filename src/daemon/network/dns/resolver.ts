@@ -26,6 +26,8 @@ export const HOST_ID = ''
 export type NameSource = Readonly<{
   askerOf(task: NamedTask): Asker
   mayAskOutside(task: NamedTask): boolean
+  /** Whether all its queries are refused, also those for names of the cluster. */
+  isRefused(task: NamedTask): boolean
   /** The servers of --dns. */
   serversOf(task: NamedTask): readonly NameServer[]
   /** The reason, if a policy denies all of those servers. */
@@ -87,6 +89,7 @@ export class Resolver {
       random: this.#random,
       ...own ?? this.#upstream,
       ttlSeconds: this.settings.ttlSeconds,
+      isRefused: () => this.source.isRefused(task),
       directory: { askerOf: one => this.source.askerOf(one), mayAskOutside: one => this.source.mayAskOutside(one) },
       host: {
         get search() {

@@ -40,6 +40,7 @@ function cluster(): TestNode {
 const sourceOf = ({ names }: TestNode): NameSource => ({
   askerOf: task => names.askerOf(task),
   mayAskOutside: ({ id }) => id === 'a',
+  isRefused: ({ id }) => id === 'b',
   serversOf: ({ dns = [], id }) => dns.map(address => ({ address, port: 53, netns: `tm-${id}` })),
   denial: ({ id }, protocol) => id === 'b' ? `no ${protocol}` : null,
 })
@@ -100,7 +101,8 @@ test('the saved directory gives the same responses and has the same rules', t =>
     verdicts: names.flatMap(name =>
       [TYPE_A, TYPE_AAAA, TYPE_PTR, TYPE_SRV].map(type => answerName(source.askerOf(task), { name, type }, () => 0))
     ),
-    rules: [source.mayAskOutside(task), source.serversOf(task), source.denial(task, 'tcp'), task.dnsSearch],
+    rules: [source.mayAskOutside(task), source.isRefused(task), source.serversOf(task), source.denial(task, 'tcp'),
+      task.dnsSearch],
   })
   tasks.forEach((task, n) => t.deepEqual(behavior(savedSource(saved), saved.clients[n].task), behavior(live, task)))
   t.is(behavior(live, tasks[0]).verdicts[0].records[0].data, VIP)

@@ -22,6 +22,7 @@ type SavedNetwork =
 type SavedClient =
   & Client
   & Readonly<{ mayAskOutside: boolean; servers: readonly NameServer[]; denials: Record<'tcp' | 'udp', string | null> }>
+  & Readonly<{ isRefused?: boolean }>
 
 export type SavedNames = Readonly<{
   version: number
@@ -40,6 +41,7 @@ export function saveNames(source: NameSource, clients: readonly Client[]): Saved
       inode,
       task: namedFields(task),
       mayAskOutside: source.mayAskOutside(task),
+      isRefused: source.isRefused(task),
       servers: source.serversOf(task),
       denials: { tcp: source.denial(task, 'tcp'), udp: source.denial(task, 'udp') },
     })),
@@ -67,6 +69,7 @@ export function savedSource(saved: SavedNames): NameSource {
       others: () => all,
     }),
     mayAskOutside: task => clientOf(task)?.mayAskOutside ?? false,
+    isRefused: task => clientOf(task)?.isRefused ?? false,
     serversOf: task => clientOf(task)?.servers ?? [],
     denial: (task, protocol) => clientOf(task)?.denials[protocol] ?? null,
   }

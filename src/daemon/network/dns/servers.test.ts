@@ -69,7 +69,8 @@ test.serial('a query fails early, with the reason, only if an enforcing policy d
   const { selected, servers } = world(t)
   const task = { id: 'web', name: 'web', dns: ['192.0.2.53', '192.0.2.54'], endpoints: [{ network: 'n' }] } as TaskRecord
   const ask = (isAudit: boolean, cidr: string) => {
-    selected.set('web', { egress: { isAudit, policies: [{ spec: { egress: [{ peers: [{ cidr }], ports: [] }] } }] } })
+    const policies = [{ spec: { egress: [{ peers: [{ cidr }], ports: [] }] } }]
+    selected.set('web', { identity: {}, egress: { isAudit, policies } })
     const notes: string[] = []
     const reply = servers.namesFor(task).reply(readQuery(QUERY).query, { isTcp: false, limitOctets: 512 },
       note => notes.push(note))
@@ -79,6 +80,26 @@ test.serial('a query fails early, with the reason, only if an enforcing policy d
   const { notes, reply } = ask(false, '10.0.0.0/8')
   t.is(dnsPacket.decode(await reply).rcode, 'SERVFAIL')
   t.regex(notes.join('\n'), /no egress policy allows task web to query 192.0.2.53, 192.0.2.54.*within 100 ms: SERVFAIL$/s)
+})
+
+test.serial('only a pod under an enforced egress policy is refused, from its next query on', t => {
+  const { selected, serve, servers } = world(t)
+  const restriction = { isAudit: false, policies: [] }
+  const pod = { pod: { namespace: 'shop', name: 'web' } }
+  // Without a network, it may ask the host's name servers.
+  servers.look({ id: 'web', name: 'web', endpoints: [] } as unknown as TaskRecord)
+  const rcodeOf = (reply: Buffer | Promise<Buffer>) => (Buffer.isBuffer(reply) ? dnsPacket.decode(reply).rcode : 'forwarded')
+  const askWith = (selection: object) => {
+    selected.set('web', selection)
+    return rcodeOf(answers.get('tm-web')!(QUERY, false))
+  }
+  t.is(askWith({ identity: pod, ingress: restriction, egress: null }), 'forwarded')
+  t.is(askWith({ identity: pod, egress: restriction }), 'REFUSED')
+  t.is(askWith({ identity: pod, egress: { ...restriction, isAudit: true } }), 'forwarded')
+  t.is(askWith({ identity: {}, egress: restriction }), 'forwarded', 'a task, or a container of Nomad or podman')
+
+  selected.set('inner', { identity: pod, egress: restriction })
+  t.is(rcodeOf(serve('inner', [])()), 'REFUSED', 'not the NXDOMAIN of the cluster')
 })
 
 test.serial('the limit of pending queries applies to all tasks together', t => {

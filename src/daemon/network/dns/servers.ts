@@ -55,7 +55,9 @@ export class DnsServers {
     const directory = this.directory = new NameDirectory(owner)
     this.#resolver = new Resolver({
       askerOf: task => directory.askerOf(task),
-      mayAskOutside: task => directory.mayAskOutside(task),
+      // A standby of an earlier release reads only the first of these two.
+      mayAskOutside: task => !this.#isRestrictedPod(task) && directory.mayAskOutside(task),
+      isRefused: task => this.#isRestrictedPod(task),
       // As in Docker, a task's own servers are queried from its namespace, so they can be on its networks.
       serversOf: task => task.dns?.map(address => ({ address, port: DNS_PORT, netns: netnsOf(task) })) ?? [],
       denial: (task, protocol) => this.#denial(task, protocol),
@@ -192,6 +194,12 @@ export class DnsServers {
       onLack: error => this.#lacks(error),
       onFailure: error => this.#failed(task, error),
     })
+  }
+
+  /** In Kubernetes, egress policies apply to DNS too, and queries to this resolver would bypass them. */
+  #isRestrictedPod({ id = '' }: NamedTask): boolean {
+    const selection = this.#policies.selected.get(id)
+    return selection?.egress?.isAudit === false && selection.identity.pod !== undefined
   }
 
   #denial({ dns = [], endpoints, id = '', name }: NamedTask, protocol: 'tcp' | 'udp'): string | null {

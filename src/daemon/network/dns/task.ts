@@ -25,6 +25,8 @@ export type NameParts = Readonly<{
   random: Random32
   counts: DnsCounts
   directory: Pick<NameDirectory, 'askerOf' | 'mayAskOutside'>
+  /** See NameSource. */
+  isRefused?: () => boolean
   forwarder: Forwarder
   /** Absent: single-label names are never forwarded. */
   shortNames?: ShortNames | undefined
@@ -73,6 +75,10 @@ export class TaskNames {
 
   reply(query: Query, way: Way, note?: Note): Buffer | Promise<Buffer> {
     const { counts } = this.#parts
+    if (this.#parts.isRefused?.() === true) {
+      note?.('an egress policy restricts this pod, and no rule can allow the embedded DNS: REFUSED')
+      return writeReply(query, 'REFUSED', [], way.limitOctets)
+    }
     if (query.class !== CLASS_IN) {
       note?.('only class IN is supported: REFUSED')
       return writeReply(query, 'REFUSED', [], way.limitOctets)
