@@ -38,7 +38,7 @@ export type SwarmService = {
   Spec: SwarmSpec
   PreviousSpec?: SwarmSpec
   Endpoint?: { Ports?: SwarmPort[] }
-  UpdateStatus?: { State?: string }
+  UpdateStatus?: { State?: string; StartedAt?: string }
 }
 
 export type SwarmTask = {

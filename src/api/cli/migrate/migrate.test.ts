@@ -226,6 +226,34 @@ test('a container that outlives its task, or a copy that fails, keeps the servic
   t.is(recordOf(service.Spec), null)
 })
 
+test('a service is refused while its running tasks differ from its specification', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  const update = (name: string, State: string | undefined, template: object, others: object = {}): void => {
+    const service = swarm.addService(name, { on: ['node1'] })
+    const { Spec } = service
+    swarm.running(name)[0]!.CreatedAt = '2026-01-01T00:00:00.123456789Z'
+    Object.assign(service, { PreviousSpec: Spec, UpdateStatus: { State, StartedAt: '2026-01-02T00:00:00Z' },
+      Spec: { ...Spec, ...others, TaskTemplate: { ...Spec.TaskTemplate, ...template, Runtime: 'container' } } })
+  }
+  const broken = { ContainerSpec: { Image: 'local/app:2' } }
+  const ports = { EndpointSpec: { Ports: [{ Protocol: 'tcp', TargetPort: 80, PublishMode: 'host' }] } }
+  update('paused', 'paused', broken)
+  update('stuck', 'rollback_paused', broken)
+  update('unreported', undefined, broken)
+  update('ports', 'paused', {}, ports)
+  update('placed', undefined, { Placement: { Constraints: ['node.role==manager'] } })
+  update('labeled', 'paused', {}, { Labels: { team: 'a' }, UpdateConfig: { Parallelism: 2 } })
+  update('replaced', 'paused', {}, ports)
+  swarm.running('replaced')[0]!.CreatedAt = '2026-01-02T00:00:01Z'
+  update('failed', 'paused', broken)
+  swarm.running('failed')[0]!.Status.State = 'failed'
+
+  const { error, output } = await migrate()
+  t.deepEqual(output.match(/(?<=running tasks differ.*`docker service rollback )\w+/g),
+    ['paused', 'ports', 'stuck', 'unreported'])
+  t.is(error, 'the plan has 4 problems, and nothing was changed')
+})
+
 test('a secret is read only from its own mount', async t => {
   const { client, migrate, swarm } = await startBoth(t)
   swarm.addService('db', { on: ['node1'], container: swarm.addSecret('key', 'one') })

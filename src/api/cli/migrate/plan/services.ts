@@ -9,6 +9,7 @@ import type { NodeView } from '../../../client.ts'
 import { parseServiceSpec } from '../../../docker/service-spec.ts'
 import { hasLocalData, hasWritableBind, networksOf, type SwarmService, type SwarmSpec } from '../engine.ts'
 import type { Port } from '../node/host.ts'
+import { outdatedTasks } from '../outdated.ts'
 import { currentTasks, type MigrationRecord, originalSpec, recordOf, wasRestarted } from '../record.ts'
 import { networkNamed, type Swarm } from '../swarm.ts'
 import type { Findings } from './findings.ts'
@@ -98,6 +99,10 @@ function checkState({ record, spec, swarm: service }: Member, swarm: Swarm, refu
       + `\`tapmesh migrate --rollback ${spec.Name}\` first`)
   } else if (['updating', 'rollback_started'].includes(service.UpdateStatus?.State ?? '')) {
     refuse('Swarm is updating it; wait until that has finished')
+  } else if (outdatedTasks(service, swarm.tasks).length > 0) {
+    const cause = service.UpdateStatus?.State?.endsWith('paused') === true ? ', because Swarm has paused an update' : ''
+    refuse(`running tasks differ from its specification${cause}, and neither system could start them again; run `
+      + `\`docker service rollback ${spec.Name}\`, or update it to a version that works`)
   } else if (usesSlot(spec, swarm)) {
     const slots = currentTasks(service, swarm.tasks).flatMap(({ Slot }) => Slot ?? [])
     if (slots.every((slot, n) => slot === n + 1)) return
