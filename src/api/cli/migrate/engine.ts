@@ -29,6 +29,7 @@ export type SwarmSpec = {
     }
     Networks?: { Target: string }[]
     Placement?: { Constraints?: string[]; Platforms?: object[] }
+    RestartPolicy?: { Condition?: string }
   }
 }
 

@@ -1,9 +1,11 @@
 // Migrations and rollbacks between a fake Swarm and real daemons, with interruptions.
 import { writeFileSync } from 'node:fs'
 import test from 'ava'
+import { until } from '../../../base/until.test-kit.ts'
+import { processes } from '../../../daemon/fake-kernel/processes.test-kit.ts'
 import { withLock } from './lock.ts'
 import { recordOf } from './record.ts'
-import { type Intercept, startBoth, volume } from './swarm.test-kit.ts'
+import { type FakeSwarm, type Intercept, startBoth, volume } from './swarm.test-kit.ts'
 
 const CHANGES = /^\w+ (?:create|update|remove|import|load|pull)/
 
@@ -252,6 +254,84 @@ test('a service is refused while its running tasks differ from its specification
   t.deepEqual(output.match(/(?<=running tasks differ.*`docker service rollback )\w+/g),
     ['paused', 'ports', 'stuck', 'unreported'])
   t.is(error, 'the plan has 4 problems, and nothing was changed')
+})
+
+/** "seed" has completed, "setup" has on node1, and "pool" in its first slot. */
+function addCompleted(swarm: FakeSwarm): void {
+  swarm.addVolume('node2', 'dump', 'rows')
+  swarm.addService('seed', { on: ['node2'], stack: 'shop', restart: 'none', container: volume('dump') })
+  swarm.addService('setup', { stack: 'shop', restart: 'on-failure' })
+  swarm.addService('pool', { on: ['node1', 'node2', 'node1'], stack: 'shop', restart: 'on-failure' })
+  for (const name of ['seed', 'setup', 'pool']) swarm.complete(name)
+}
+
+const startedIn = (swarm: FakeSwarm) => ({
+  seed: swarm.running('seed').length,
+  setup: swarm.running('setup').map(({ NodeID }) => NodeID),
+  pool: swarm.running('pool').length,
+})
+
+test('what has completed in either system runs in neither again', async t => {
+  const { client, daemons, migrate, placesOf, swarm, valueIn } = await startBoth(t)
+  addCompleted(swarm)
+  t.regex((await migrate({ dryRun: true })).output,
+    /seed: completed tasks .* 0 of 1 replica; `tapmesh service scale seed=1`/)
+  await dieAtEachStep(intercept => migrate({}, intercept), async () => {})
+  t.deepEqual(await client.serviceTasks('seed'), [])
+  t.is(await valueIn('node2', 'dump'), 'rows')
+  t.deepEqual(await placesOf('setup'), ['node2'])
+  t.is((await placesOf('pool')).length, 2)
+
+  const complete = async (service: string): Promise<void> => {
+    const [node, slot] = (await client.serviceTasks(service)).flatMap(task => [task.node!.name, task.slot])
+    const { pid } = (await daemons[node!]!.client.tasks()).find(({ name }) => name.startsWith(`${service}.${slot}.`))!
+    processes.get(pid!)!.exit(0)
+    await until(async () => (await client.serviceTasks(service))[0]!.state === 'complete', `${service} to complete`)
+  }
+  await complete('setup')
+  t.regex((await migrate({ rollback: true, confirm: () => complete('pool') })).error, /"pool" has completed or started/)
+  t.regex((await migrate({ rollback: true, dryRun: true })).output, /1 of 3 replicas; `docker service scale pool=3`/)
+  await dieAtEachStep(intercept => migrate({ rollback: true }, intercept), async () => {})
+  t.deepEqual(startedIn(swarm), { seed: 0, setup: [], pool: 1 })
+})
+
+test('a task with a bind mount that completes during the migration runs once', async t => {
+  const { client, daemons, migrate, swarm } = await startBoth(t)
+  const Mounts = [{ Type: 'bind', Source: daemons['node1']!.folder, Target: '/files' }]
+  swarm.addService('import', { on: ['node1'], restart: 'none', container: { Mounts } })
+  const { error, output } = await migrate({}, async (what, call) => {
+    const result = await call()
+    if (!what.includes('createService')) return result
+    const hasState = (wanted: string) => async () => (await client.serviceTasks('import'))[0]?.state === wanted
+    await until(hasState('running'), 'the start')
+    processes.get((await client.tasks())[0]!.pid!)!.exit(0)
+    await until(hasState('complete'), 'the exit')
+    return result
+  })
+  t.is(error, '')
+  t.regex(output, /import keeps the constraints node\.id!=/)
+  t.is((await client.service('import')).generation, (await client.serviceTasks('import')).at(-1)!.generation)
+})
+
+test('the rollback of an interrupted migration does not run completed tasks', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  addCompleted(swarm)
+  const failed = await migrate({},
+    (what, call) => (what.includes('importVolume') ? Promise.reject(new Error('full')) : call()))
+  t.regex(failed.error, /^full/)
+  t.is((await migrate({ rollback: true })).error, '')
+  t.deepEqual(startedIn(swarm), { seed: 0, setup: ['swarm-node2'], pool: 2 })
+})
+
+test('nothing stops if a slot would get the data of a completed one, or a task completes after the plan', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  swarm.addService('shards', { on: ['node1', 'node2'], restart: 'none', container: volume('part') })
+  swarm.addService('import', { on: ['node1'], restart: 'none' })
+  swarm.complete('shards')
+  t.regex((await migrate()).output, /Problems:\n.*shards: some of its slots have completed/)
+  t.regex((await migrate({ names: ['import'], confirm: async () => swarm.complete('import') })).error,
+    /"import" has completed or started since the plan/)
+  t.deepEqual(swarm.services.map(({ Spec }) => recordOf(Spec)), [null, null])
 })
 
 test('a secret is read only from its own mount', async t => {

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../../base/errors.ts'
 import { GRACE_MS_MAX } from '../../limits.ts'
 import { progressOf } from '../service/progress.ts'
+import { completedSince } from './completed.ts'
 import { hasEnded, hasLocalData, type SwarmTask } from './engine.ts'
 import type { Group, Plan } from './plan/plan.ts'
 import { ingressPortsOf, type PlannedService } from './plan/services.ts'
@@ -74,19 +75,31 @@ export async function moveGroup(session: Session, { hosts }: Plan, { copies, ser
       throw new ConflictError(`tapmesh has meanwhile got another service "${service.spec.Name}"`)
     await advance(session, service, 'starting')
   }
-  for (const { request: { constraints, ...others }, steering } of fresh) {
-    report(`Starting ${others.name} in tapmesh`)
-    await client.createService({ ...others, constraints: [...constraints, ...steering] })
+  for (const { request: whole, steering, unfinished } of fresh) {
+    report(`Starting ${whole.name} in tapmesh`)
+    await client.createService({ ...whole, ...unfinished, constraints: [...unfinished.constraints, ...steering] })
   }
   for (const service of services) await waitUntilRunning(session, service)
   const downtime = running.length < services.length ? ''
     : `, after ${Math.ceil((performance.now() - stoppedMs) / 1000)} s`
   report(`Running in tapmesh${downtime}: ${services.map(({ spec }) => spec.Name).join(', ')}`)
   for (const service of services) {
-    const { spec, steering } = service
-    if (steering.length > 0) await client.updateService(spec.Name, { constraintsRemove: steering })
+    await endSteering(session, service)
     await advance(session, service, 'moved')
   }
+}
+
+/** An update would run a task again that has completed meanwhile. */
+async function endSteering(session: Session,
+  { record, spec: { Name: name }, steering }: PlannedService): Promise<void> {
+  const { client, report } = session
+  if (steering.length === 0) return
+  const completed = await completedSince(session, record, await client.service(name))
+  if (completed.length === 0) await client.updateService(name, { constraintsRemove: steering })
+  else
+    report(
+      `Warning: ${name} keeps the constraints ${steering.join(', ')}; removing them runs its completed tasks again`,
+    )
 }
 
 /** The user may have confirmed the plan long after it was made. */
@@ -94,9 +107,12 @@ async function stop({ engine, report }: Session, { record, spec, swarm }: Planne
   report(`Stopping ${spec.Name} in Swarm`)
   await updateSwarmService(engine, swarm.ID, async now => {
     const filters = encodeURIComponent(JSON.stringify({ service: [swarm.ID] }))
-    const { nodes } = firstRecord(record.id, now, await engine.json(`/tasks?filters=${filters}`))
+    const { completed, nodes } = firstRecord(record.id, now, await engine.json(`/tasks?filters=${filters}`))
     if (!isDeepStrictEqual(now.Spec, swarm.Spec) || (hasLocalData(spec) && !isDeepStrictEqual(nodes, record.nodes))) {
       throw new ConflictError(`Swarm service "${spec.Name}" has changed or moved since the plan was made`)
+    }
+    if (!isDeepStrictEqual(completed, record.completed)) {
+      throw new ConflictError(`a task of Swarm service "${spec.Name}" has completed or started since the plan was made`)
     }
     return stoppedSpec(now.Spec, record)
   })

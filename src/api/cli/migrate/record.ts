@@ -28,6 +28,10 @@ const recordShape = z.object({
   /** The Swarm node of each slot, or null if it has never run. For a global service, those that run it. */
   nodes: z.array(z.string().nullable()),
   running: z.number(),
+  /** The slots that had completed when it stopped: positions in `nodes`, from 1, or node IDs for a global service. */
+  completed: z.array(z.string()).optional(),
+  /** Those that had completed since then when a rollback started. */
+  completedInTapmesh: z.array(z.string()).optional(),
   constraints: z.array(z.string()),
   /** With the numbers that Swarm has chosen. */
   ports: z.array(z.custom<SwarmPort>()),
@@ -56,6 +60,19 @@ export function currentTasks({ ID, Spec }: SwarmService, all: readonly SwarmTask
     .sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || compareText(a.NodeID ?? '', b.NodeID ?? ''))
 }
 
+/** The slots whose last task has completed and is not restarted. They are named as in a record. */
+export function completedSlots(service: SwarmService, all: readonly SwarmTask[]): string[] {
+  const tasks = all.filter(({ DesiredState, ServiceID }) => ServiceID === service.ID && DesiredState !== 'remove')
+  const done = [...Map.groupBy(tasks, ({ NodeID, Slot }) => Slot ?? NodeID).values()]
+    .filter(own => !own.some(isRunning))
+    .map(own => own.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt))[0]!)
+    .filter(({ Spec, Status }) => Status.State === 'complete' && (Spec.RestartPolicy?.Condition ?? 'any') !== 'any')
+  const { Replicated } = service.Spec.Mode
+  if (Replicated === undefined) return done.flatMap(({ NodeID }) => NodeID ?? []).sort()
+  return currentTasks(service, all).slice(0, Replicated.Replicas)
+    .flatMap(({ Slot }, n) => (done.some(task => task.Slot === Slot) ? [String(n + 1)] : []))
+}
+
 /** The record that a service gets when it stops. */
 export function firstRecord(id: string, service: SwarmService, all: readonly SwarmTask[]): MigrationRecord {
   const { Endpoint, Spec } = service
@@ -73,6 +90,7 @@ export function firstRecord(id: string, service: SwarmService, all: readonly Swa
     phase: 'stopped',
     nodes: Array.from({ length: Spec.Mode.Replicated?.Replicas ?? tasks.length }, (_, n) => tasks[n]?.NodeID ?? null),
     running: tasks.filter(isRunning).length,
+    completed: completedSlots(service, all),
     constraints: Spec.TaskTemplate.Placement?.Constraints ?? [],
     ports: ports.map(withNumber),
   }

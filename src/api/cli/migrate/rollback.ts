@@ -1,12 +1,16 @@
 // Returns services to Swarm. They continue with their Docker volumes, which the migration has only read.
+import { isDeepStrictEqual } from 'node:util'
+import { ConflictError } from '../../../base/errors.ts'
 import type { NodeView, ServiceView } from '../../client.ts'
+import { completedNotes, completedSince, isRenumbered, withoutCompleted } from './completed.ts'
 import { hasLocalData, isRunning, namedVolumesOf, type SwarmNode, type SwarmService, type SwarmTask } from './engine.ts'
 import { START_MS_MAX } from './move.ts'
 import { type Findings, makeFindings } from './plan/findings.ts'
 import { takesJobs } from './plan/hosts.ts'
-import { ingressPortsOf, type Member, memberOf } from './plan/services.ts'
+import { ingressPortsOf, type Member, memberOf, usesSlot } from './plan/services.ts'
 import { mayMatch } from './plan/volumes.ts'
-import { type MigrationRecord, originalSpec, placed, recordOf, updateSwarmService, withRecord } from './record.ts'
+import { completedSlots, type MigrationRecord, originalSpec, placed, recordOf, updateSwarmService,
+  withRecord } from './record.ts'
 import { groupsOf, readSwarm, type Session, type Swarm } from './swarm.ts'
 import { REACTION_MS_MAX, waitFor } from './wait.ts'
 
@@ -21,25 +25,45 @@ export type Rollback = Findings & Readonly<{
 
 const mayRunInTapmesh = ({ record }: Member): boolean => ['starting', 'moved', 'returning'].includes(record.phase)
 
+const unfinished = (member: Member): Member => ({ ...member, record: withoutCompleted(member.spec, member.record) })
+
+/** Once the service is removed from tapmesh, only its record knows what had completed there. */
+async function withCompleted(session: Session, member: Member, services: readonly ServiceView[]): Promise<Member> {
+  const service = services.find(({ name }) => name === member.spec.Name)
+  if (service === undefined || !mayRunInTapmesh(member)) return member
+  const completedInTapmesh = await completedSince(session, member.record, service)
+  return { ...member, record: { ...member.record, completedInTapmesh } }
+}
+
 /** @returns null if no migration has stopped any of these services */
 export async function planRollback(session: Session, names: readonly string[]): Promise<Rollback | null> {
   const { client } = session
   const findings = makeFindings()
   const { notes, problems, steps } = findings
   const swarm = await readSwarm(session)
-  const members = groupsOf(swarm, names).flat().flatMap(service => {
+  const recorded = groupsOf(swarm, names).flat().flatMap(service => {
     const record = recordOf(service.Spec)
     return record === null ? [] : [memberOf(service, record)]
   })
-  if (members.length === 0) return null
-  const started = members.filter(mayRunInTapmesh).map(({ spec }) => spec.Name)
+  if (recorded.length === 0) return null
   const services = await client.services()
+  const members: Member[] = []
+  for (const member of recorded) members.push(await withCompleted(session, member, services))
+  const started = members.filter(mayRunInTapmesh).map(({ spec }) => spec.Name)
   const removed = services.filter(({ name }) => started.includes(name))
   if (removed.length > 0) {
     steps.push(`remove from tapmesh: ${removed.map(({ name }) => name).join(', ')}`)
     notes.push('all services: they return as they were in Swarm, without the changes that you have made in tapmesh')
   }
   steps.push(`start in Swarm: ${members.map(({ spec }) => spec.Name).join(', ')}`)
+  for (const { record, spec } of members) {
+    notes.push(...completedNotes(spec, record, 'docker'))
+    if (!isRenumbered(spec, record) || !usesSlot(spec, swarm)) continue
+    problems.push(
+      `service ${spec.Name}: some of its slots have completed, and later ones would get their numbers; wait `
+        + `until all have completed, or run them again with \`tapmesh service update --force ${spec.Name}\``,
+    )
+  }
 
   const sources = members.flatMap(({ spec }) => namedVolumesOf(spec))
   const networks = removed.flatMap(service => service.networks).filter(({ name }) => name !== 'ingress').map(({ id }) =>
@@ -73,7 +97,7 @@ export async function planRollback(session: Session, names: readonly string[]): 
         : `start it, or make sure that it is off and run \`tapmesh node rm ${node.name}\``
     }`)
   }
-  for (const { record, spec } of members.filter(member => hasLocalData(member.spec))) {
+  for (const { record, spec } of members.filter(member => hasLocalData(member.spec)).map(unfinished)) {
     const paused = spec.Mode.Replicated ? record.nodes.flatMap((_, n) => rivalsOf(record.nodes, n + 1)) : []
     if (paused.length > 0) steps.push(`pause Swarm nodes briefly, so that each slot of ${spec.Name} finds its data`)
     for (const id of new Set(record.nodes.filter(one => one !== null))) {
@@ -96,6 +120,11 @@ export async function rollBack(session: Session, { members, nodes, removed, swar
   const started = members.filter(mayRunInTapmesh)
   const advance = ({ record, swarm: { ID } }: Member, phase: MigrationRecord['phase']): Promise<void> =>
     updateSwarmService(engine, ID, ({ Spec }) => withRecord(Spec, { ...record, phase }))
+  for (const member of started) {
+    // The user may have confirmed the plan long after it was made.
+    if (isDeepStrictEqual((await withCompleted(session, member, removed)).record, member.record)) continue
+    throw new ConflictError(`a task of service "${member.spec.Name}" has completed or started since the plan was made`)
+  }
   for (const member of started) await advance(member, 'returning')
   for (const { name } of removed) {
     report(`Removing ${name} from tapmesh`)
@@ -115,11 +144,15 @@ export async function rollBack(session: Session, { members, nodes, removed, swar
   for (const member of members) await advance(member, 'restoring')
   for (const member of members) {
     report(`Starting ${member.spec.Name} in Swarm`)
-    await restore(session, member, swarm)
+    await restore(session, unfinished(member), swarm)
   }
-  for (const { record, spec, swarm: service } of members) {
+  for (const { record, spec, swarm: service } of members.map(unfinished)) {
+    const restored = { ...service, Spec: originalSpec(spec, record) }
     await waitFor(async () => {
-      const count = (await tasksOf(session, service)).filter(isRunning).length
+      const tasks = await tasksOf(session, service)
+      // A short task may complete between two polls. A global service keeps the history of its earlier ones.
+      const done = completedSlots(restored, tasks).filter(slot => spec.Mode.Replicated || record.nodes.includes(slot))
+      const count = tasks.filter(isRunning).length + done.length
       return count >= record.running ? undefined
         : `service ${spec.Name} (see \`docker service ps ${spec.Name}\`) runs only ${count} of ${record.running} tasks`
     }, START_MS_MAX)

@@ -25,6 +25,7 @@ type ServiceOptions = Readonly<{
   network?: string
   stack?: string
   constraints?: string[]
+  restart?: string
 }>
 
 export const volume = (Source: string) => ({ Mounts: [{ Type: 'volume', Source, Target: '/data' }] })
@@ -69,7 +70,7 @@ export class FakeSwarm {
     return { Secrets: [{ SecretID: `id-${Name}`, SecretName: Name, File: { Name, UID: '0', GID: '0', Mode: 0o444 } }] }
   }
 
-  addService(Name: string, { constraints = [], container, network, on, stack }: ServiceOptions): SwarmService {
+  addService(Name: string, { constraints = [], container, network, on, restart, stack }: ServiceOptions): SwarmService {
     if (network !== undefined && !this.networks.some(one => one.Name === network)) {
       this.networks.push({ Id: `id-${network}`, Name: network, Driver: 'overlay', Scope: 'swarm',
         IPAM: { Config: [{ Subnet: `10.7.${this.networks.length}.0/24` }] } })
@@ -80,7 +81,8 @@ export class FakeSwarm {
       Mode: on === undefined ? { Global: {} } : { Replicated: { Replicas: on.length } },
       EndpointSpec: { Ports: [] },
       TaskTemplate: { ContainerSpec: { Image: 'local/app:1', ...container }, Placement: { Constraints: constraints },
-        Networks: network === undefined ? [] : [{ Target: `id-${network}` }] },
+        Networks: network === undefined ? [] : [{ Target: `id-${network}` }],
+        RestartPolicy: { Condition: restart ?? 'any' } },
     } }
     this.services.push(service)
     for (const [n, host] of (on ?? this.nodes.map(node => node.Description.Hostname)).entries()) {
@@ -93,6 +95,12 @@ export class FakeSwarm {
     return this.tasks.filter(task => task.ServiceID === `id-${name}` && !hasEnded(task))
   }
 
+  /** Its task at this position exits with 0, and is not restarted. */
+  complete(name: string, at = 0): void {
+    const task = this.running(name)[at]!
+    Object.assign(task, { DesiredState: 'shutdown', Status: { ...task.Status, State: 'complete' } })
+  }
+
   /** As Swarm's scheduler, it knows nothing of volumes, and here prefers the first of the emptiest nodes. */
   async update(service: SwarmService, spec: SwarmSpec): Promise<void> {
     Object.assign(service, { PreviousSpec: service.Spec, Spec: spec, Version: { Index: service.Version.Index + 1 } })
@@ -102,6 +110,9 @@ export class FakeSwarm {
     ).map(({ ID }) => ID)
     const replicas = spec.Mode.Replicated?.Replicas
     const own = (): SwarmTask[] => this.running(spec.Name).filter(({ DesiredState }) => DesiredState === 'running')
+    this.tasks = this.tasks.filter(task =>
+      task.ServiceID !== service.ID || !hasEnded(task) || !(task.Slot! > replicas!)
+    )
     for (const task of own())
       if (task.Slot! > replicas! || !eligible.includes(task.NodeID!)) task.DesiredState = 'remove'
     const load = (id: string): number => own().filter(({ NodeID }) => NodeID === id).length

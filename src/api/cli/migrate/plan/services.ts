@@ -7,6 +7,7 @@ import { digestOf, repositoryOf, withTag } from '../../../../cluster/services/sp
 import type { Pinned, ServiceInput } from '../../../../cluster/services/spec/requests.ts'
 import type { NodeView } from '../../../client.ts'
 import { parseServiceSpec } from '../../../docker/service-spec.ts'
+import { completedNotes, isRenumbered, withoutCompleted } from '../completed.ts'
 import { hasLocalData, hasWritableBind, networksOf, type SwarmService, type SwarmSpec } from '../engine.ts'
 import type { Port } from '../node/host.ts'
 import { outdatedTasks } from '../outdated.ts'
@@ -27,6 +28,8 @@ export type PlannedService = Member & Readonly<{
   request: ServiceInput & { name: string; pinned: Pinned }
   /** Constraints that keep it with the files of its bind mounts. They are removed once it runs. */
   steering: string[]
+  /** Replaces that part of the request, so that completed slots do not run. */
+  unfinished: Pick<ServiceInput, 'constraints' | 'replicas'>
 }>
 
 export const portsOf = ({ ports }: MigrationRecord): Port[] =>
@@ -78,16 +81,26 @@ export function planService(member: Member, swarm: Swarm, hosts: readonly Paired
   if (input.dockerApi === undefined && input.mounts?.some(isDockerSocketMount) === true) {
     note(`its Docker socket will be that of tapmesh, and read-only without the service label ${DOCKER_API_LABEL}=full`)
   }
-  if (input.restart.condition !== 'any' && record.running < record.nodes.length)
-    note('its tasks that have ended run again')
+  const left = withoutCompleted(spec, record)
+  findings.notes.push(...completedNotes(spec, record, 'tapmesh'))
+  if (input.restart.condition !== 'any' && left.running < left.nodes.length)
+    note('its tasks that have failed run again')
   const excluded = used.filter(({ node }) => !eligible.includes(node)).map(({ node }) => node.name)
   if (excluded.length > 0 && (hasLocalData(spec) || eligible.length === 0)) {
     refuse(`it has run on ${excluded.join(', ')}, where tapmesh could not start it; check the availability, name, role `
       + `and labels of the node against its constraints (${record.constraints.join(', ') || 'none'})`)
   }
-  const isSteered = spec.Mode.Replicated !== undefined && hasWritableBind(spec) && used.length > 0
-  const others = isSteered ? eligible.filter(node => !used.some(host => host.node === node)) : []
-  return { ...member, request, steering: others.map(({ id }) => `node.id!=${id}`) }
+  const homes = used.filter(host => left.nodes.includes(host.swarm.ID))
+  const isSteered = spec.Mode.Replicated !== undefined && hasWritableBind(spec) && homes.length > 0
+  const others = isSteered ? eligible.filter(node => !homes.some(host => host.node === node)) : []
+  const finished = hosts.filter(host => record.completed?.includes(host.swarm.ID)).map(({ node }) =>
+    `node.id!=${node.id}`
+  )
+  const unfinished = {
+    replicas: spec.Mode.Replicated ? left.nodes.length : request.replicas,
+    constraints: [...request.constraints, ...finished.filter(text => !request.constraints.includes(text))],
+  }
+  return { ...member, request, unfinished, steering: others.map(({ id }) => `node.id!=${id}`) }
 }
 
 function checkState({ record, spec, swarm: service }: Member, swarm: Swarm, refuse: (text: string) => void): void {
@@ -103,6 +116,9 @@ function checkState({ record, spec, swarm: service }: Member, swarm: Swarm, refu
     const cause = service.UpdateStatus?.State?.endsWith('paused') === true ? ', because Swarm has paused an update' : ''
     refuse(`running tasks differ from its specification${cause}, and neither system could start them again; run `
       + `\`docker service rollback ${spec.Name}\`, or update it to a version that works`)
+  } else if (isRenumbered(spec, record) && (hasLocalData(spec) || usesSlot(spec, swarm))) {
+    refuse('some of its slots have completed, and later ones would get their numbers and data; wait until all have '
+      + `completed, or run them again with \`docker service update --force ${spec.Name}\``)
   } else if (usesSlot(spec, swarm)) {
     const slots = currentTasks(service, swarm.tasks).flatMap(({ Slot }) => Slot ?? [])
     if (slots.every((slot, n) => slot === n + 1)) return
@@ -111,7 +127,7 @@ function checkState({ record, spec, swarm: service }: Member, swarm: Swarm, refu
   }
 }
 
-function usesSlot(spec: SwarmSpec, { configs }: Swarm): boolean {
+export function usesSlot(spec: SwarmSpec, { configs }: Swarm): boolean {
   const templates = configs.filter(({ Spec }) =>
     Spec.Templating?.Name && spec.TaskTemplate.ContainerSpec?.Configs?.some(one => one.ConfigName === Spec.Name)
   )
