@@ -28,6 +28,7 @@ import type { Containers } from './runtime/containers/containers.ts'
 import { makeImageControl } from './runtime/images/control.ts'
 import { makeLb } from './network/lb/show.ts'
 import type { AddressClient } from './network/leases/client.ts'
+import type { GuestWarnings } from './network/policy-tables/guests.ts'
 import type { KubernetesSync } from './network/kubernetes/sync.ts'
 import type { Lookups } from './network/fqdn/lookups.ts'
 import type { Connections } from './network/policy/connections.ts'
@@ -78,6 +79,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   cluster: Cluster
   services: Services
   policies: Policies
+  guestWarnings: GuestWarnings
   floating: FloatingAddresses
   kubernetes: KubernetesSync
   secrets: Secrets
@@ -172,8 +174,10 @@ export function makeControl(parts: Parts) {
       if (spec.routed === true) await parts.kubernetes.admit(spec.labels)
       const contents = await contentsFor(parts, files)
       // A network may have been replaced during the pull, so they are checked again.
-      return tasks.withFiles(withImageName(spec), ready => addresses.with(withPermitted(spec.networks, spec), given =>
+      const task = await tasks.withFiles(withImageName(spec), ready => addresses.with(withPermitted(spec.networks, spec), given =>
         tasks.start({ ...ready, contents, networks: given }, checkNetworks)))
+      const warnings = parts.guestWarnings.ofTask(task.id)
+      return warnings.length === 0 ? task : { ...task, warnings }
     },
     waitTask: (which: string, signal: AbortSignal) => waitFor(tasks, which, signal),
     readTaskLog,
@@ -184,6 +188,7 @@ export function makeControl(parts: Parts) {
     containers: parts.containers,
     copies: new Copies(parts),
     policies: parts.policies,
+    guestWarnings: parts.guestWarnings,
     floating: parts.floating,
     kubernetes: parts.kubernetes,
     lb: makeLb(parts),

@@ -41,6 +41,7 @@ import { openLookups } from './network/fqdn/open.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
 import { MovedConnections } from './network/ingress/moved-connections.ts'
+import { GuestWarnings } from './network/policy-tables/guests.ts'
 import { KubernetesSync } from './network/kubernetes/sync.ts'
 import { flowsTo } from './network/lb/show.ts'
 import { Leases } from './network/leases/leases.ts'
@@ -187,7 +188,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     await plane.publisher.policies.settled()
     await Promise.all([plane.datapath.caughtUp(), gatewayPolicy.apply()])
   }
-  const policies = new Policies({ ...base, enforced, kubernetes: plane.publisher.policies.kubernetes })
+  const guestWarnings = new GuestWarnings(state, plane.publisher.policies)
+  const policies = new Policies({ ...base, enforced, guestWarnings, kubernetes: plane.publisher.policies.kubernetes })
   const kubernetes = new KubernetesSync({ ...base, enforced, objects: plane.publisher.policies.kubernetes })
   const agent = new ServiceAgent({ ...base, tasks, contentsOf, mayStop: (task, service) => holder.mayStop(task, service),
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
@@ -282,7 +284,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
-      connections, containers, flows, kubernetes, lookups, floating,
+      connections, containers, flows, kubernetes, lookups, floating, guestWarnings,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

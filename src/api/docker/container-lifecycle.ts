@@ -52,6 +52,7 @@ async function create({ body, control, query }: Context): Promise<object> {
     warnings.push(`published ports will not work: ${egressProblem}`)
   warnings.push(...control.containers.floatingWarnings(settings))
   const task = await control.containers.create({ ...spec, name }, settings)
+  warnings.push(...control.guestWarnings.ofTask(task.id))
   return { Id: task.id,
     Warnings: [...warnings, ...control.containers.socketWarnings(task, spec.dockerApi !== undefined)] }
 }

@@ -23,6 +23,7 @@ function setUp() {
     handlers: { observe: () => {} },
     kubernetes: new KubernetesObjects(),
     enforced: async () => {},
+    guestWarnings: { ofPolicy: () => [] },
   }
   return {
     ...all,

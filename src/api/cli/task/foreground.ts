@@ -108,6 +108,7 @@ function passOn(client: Client, id: string, signal: NodeJS.Signals): void {
 export async function startTask(client: Client, body: TaskRun): Promise<TaskView> {
   try {
     const task = await showingPulls(client, client.runTask(body))
+    for (const line of task.warnings ?? []) complain(line)
     if (task.state !== 'failed') return task
     complain(task.error ?? `${task.name} could not be started`)
   } catch (error) {

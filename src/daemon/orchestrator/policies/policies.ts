@@ -12,12 +12,13 @@ import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
+import type { GuestWarnings } from '../../network/policy-tables/guests.ts'
 import type { KubernetesObjects } from '../../network/policy-tables/kubernetes.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
-import { Acknowledgements } from './acknowledgements.ts'
+import { type Acknowledged, Acknowledgements } from './acknowledgements.ts'
 import { networkPolicyViews } from './kubernetes.ts'
 import { affectedServices, ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
@@ -26,6 +27,7 @@ import type { PolicyChanged, PolicyView } from './views.ts'
 type Parts = Needs<'clock' | 'handlers' | 'log' | 'state'> & Readonly<{
   /** Resolves when this node enforces the policies that its records have now. */
   enforced: () => Promise<void>
+  guestWarnings: Pick<GuestWarnings, 'ofPolicy'>
   kubernetes: KubernetesObjects
 }>
 
@@ -72,7 +74,7 @@ export class Policies {
       return { writes: [policyWrite(link, id, row)], result: () => policyViewer(link.records)({ ...row, id }) }
     })
     this.#parts.log.info({ policy: name, id }, 'policy created')
-    return { policy, pending: await this.#settle(link, id) }
+    return this.#changed(link, policy)
   }
 
   /** A policy that is the same already keeps its version. @param version compare-and-set */
@@ -91,7 +93,7 @@ export class Policies {
         return policyViewer(link.records)({ ...row, id })
       } }
     })
-    return { policy, pending: await this.#settle(link, policy.id) }
+    return this.#changed(link, policy)
   }
 
   async remove(which: string, version?: number): Promise<{ pending: string[] }> {
@@ -102,7 +104,7 @@ export class Policies {
       return { writes: [{ table: TABLE_POLICY, key: policy.id, value: null }, ...retired], result: () => policy }
     }, { isRemoval: true })
     this.#parts.log.info({ policy: name, id }, 'policy removed')
-    return { pending: await this.#settle(link, id) }
+    return { pending: (await this.#settle(link, id)).pending }
   }
 
   start(): void {
@@ -114,9 +116,15 @@ export class Policies {
     this.#acknowledgements.stop()
   }
 
-  async #settle(link: ClusterLink, id: string): Promise<string[]> {
+  async #changed(link: ClusterLink, policy: PolicyView): Promise<PolicyChanged> {
+    const { pending, warnings } = await this.#settle(link, policy.id)
+    return { policy: { ...policy, warnings: [...policy.warnings, ...warnings] }, pending }
+  }
+
+  async #settle(link: ClusterLink, id: string): Promise<Acknowledged> {
     const unmarked = await this.#marker.mark(link, affectedServices(link.records, new Set([id])))
-    return [...unmarked, ...await this.#acknowledgements.collect(link, id)]
+    const { pending, warnings } = await this.#acknowledgements.collect(link, id)
+    return { pending: [...unmarked, ...pending], warnings }
   }
 
   #findVersion(records: ClusterRecords, which: string, version: number | undefined): NamedPolicy {

@@ -70,6 +70,7 @@ export const taskShape = z.strictObject({
   endpoints: z.array(endpointShape),
   wayOut: plugShape.nullable().describe('Egress interface; null if the task has none'),
   routed: routedShape.optional().describe('Present if all traffic of the task is routed through its host'),
+  warnings: z.array(z.string()).optional().describe('Only in the response that starts the task, if there are any'),
 }).meta({ id: 'Task' })
 export interface TaskView extends z.output<typeof taskShape> {}
 
