@@ -107,7 +107,8 @@ lab.test('a stopped container starts with the networks that it was connected to 
 })
 
 lab.test('"bridge" names the egress network', async t => {
-  t.equal(await docker('network', 'inspect', '-f', '{{.Name}}', 'bridge'), 'tapmesh_gwbridge')
+  t.equal(await docker('network', 'inspect', '-f', '{{.IPAM}}', 'bridge'),
+    await docker('network', 'inspect', '-f', '{{.IPAM}}', 'tapmesh_gwbridge'))
   await t.rejects(docker('network', 'connect', 'bridge', 'shop-db-1'), /carries only egress/)
 })
 

@@ -19,6 +19,10 @@ const load = (image: string, ...variables: string[]) =>
 lab.test('init, join and an overlay network', async t => {
   t.match(await sh('docker info'), 'Swarm: inactive')
   t.match(await sh('docker swarm init --advertise-addr 192.168.56.11'), 'Swarm initialized')
+  t.same((await sh(`docker network ls --format '{{.Name}} {{.Driver}} {{.Scope}}'`)).split('\n'),
+    ['bridge bridge local', 'host host local', 'ingress overlay swarm', 'none null local',
+      'tapmesh_gwbridge bridge local'])
+  t.match(await sh('docker network inspect $(docker network ls -q)'), /"bridge"[^]*"host"[^]*10\.0\.0\.0\/24[^]*"none"/)
   const token = await sh('docker swarm join-token -q worker')
   for (const node of ['node2', 'node3']) await sh(`docker swarm join --token ${token} 192.168.56.11:2377`, node)
   await until('three nodes are ready', async () => (await sh('docker node ls')).match(/Ready/g)?.length === 3)
@@ -30,8 +34,7 @@ lab.test('services from busybox and whoami: names, VIP and routing mesh', async 
   const output = await sh(
     'docker service create --name web --network mynet -p 8080:80 --replicas 2 containous/whoami 2>&1',
   )
-  t.match(output, /using a stand-in[^]*converged/)
-  t.notMatch(output, /could not be accessed[^]*could not be accessed/)
+  t.match(output, /^(?:.*using a stand-in\n)?[0-9a-z]{25}\n[^]*converged/, 'at most one line precedes the ID')
   t.match(await sh('docker service ls'), /web +replicated +2\/2 +containous\/whoami:latest +\*:8080->80\/tcp/)
   t.equal((await inUtil('nslookup -type=a tasks.web')).match(/10\.0\.1\.\d+/g)?.length, 2)
   t.match(await inUtil('ping -c 1 web'), 'ttl=64')
@@ -39,6 +42,10 @@ lab.test('services from busybox and whoami: names, VIP and routing mesh', async 
   for (const node of lab.nodes) t.match(await sh(`curl -s ${node}:8080`, 'client'), /^RemoteAddr: 10\.0\.0\.[234]:/m)
   t.match(await sh('curl -si node1:8080/x', 'client'), /404[^]*load the real image/)
   t.match(await sh('docker network inspect ingress docker_gwbridge'), /"4096"[^]*172\.18\.0\.0\/16/)
+  const plain = await sh('docker run -d busybox sleep 1000')
+  const address = await sh(`docker inspect -f '{{.NetworkSettings.Networks.bridge.IPAddress}}' ${plain}`)
+  t.equal(await sh(`docker network inspect -f '{{range .Containers}}{{.IPv4Address}}{{end}}' bridge`), `${address}/16`)
+  await sh(`docker rm -f ${plain}`)
   await sh('docker service create --name whoami -p 8000:8000 -d jwilder/whoami; docker service scale whoami=3')
   t.equal(await sh(`for n in 1 2 3; do curl -s 127.0.0.1:8000; done | sort -u | grep -c "^I'm "`), '3')
   await sh('docker service rm util web whoami')

@@ -142,6 +142,7 @@ export function makeControl(parts: Parts) {
       const warning = `the MTU is ${view.mtu}, the largest that tapmesh supports on this node`
       return { ...view, warnings: [warning, ...view.warnings ?? []] }
     },
+    provideIngress: () => changes.run(() => networks.makeIngress(true)),
     exposeNetwork: async (which: string, route: boolean | undefined, pods = false) => {
       const view = await parts.exposures.expose(which, route)
       await (pods ? parts.obstacles.expectPods(view.id) : parts.obstacles.look())

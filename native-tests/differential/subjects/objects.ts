@@ -24,6 +24,16 @@ async function networks(side: Side): Promise<void> {
   await side.exits('removal of an unknown network', 'docker network rm nothing')
 }
 
+async function predefinedNetworks(side: Side): Promise<void> {
+  const names = 'bridge host ingress none'
+  await side.prints('predefined networks',
+    `docker network ls --format '{{.Name}} {{.Driver}} {{.Scope}}' | grep -E '^(${names.replaceAll(' ', '|')}) '`)
+  await side.prints('fields of the predefined networks',
+    `docker network inspect -f '{{.Name}} {{.Driver}} {{.Scope}} {{.Ingress}} {{.Attachable}} {{.Labels}}' ${names}`)
+  side.check('subnet of the ingress network', (await side.get('networks/ingress')).IPAM.Config)
+  for (const name of ['bridge', 'host', 'none']) await side.exits(`removal of ${name}`, `docker network rm ${name}`)
+}
+
 async function secretsAndConfigs(side: Side): Promise<void> {
   for (const kind of ['secret', 'config']) {
     await side.sh(
@@ -51,7 +61,7 @@ async function volumes(side: Side): Promise<void> {
 }
 
 export async function scenario(side: Side): Promise<void> {
-  await Promise.all([networks(side), secretsAndConfigs(side), volumes(side)])
+  await Promise.all([networks(side), predefinedNetworks(side), secretsAndConfigs(side), volumes(side)])
   await side.sh(`create --name user --constraint node.hostname==node1 --network plain --secret first --config first \
     --mount source=store,target=/store ${BOX}`)
   for (const object of ['network rm plain', 'secret rm first', 'config rm first', 'volume rm store']) {

@@ -1,6 +1,7 @@
 // The responses of container list and inspect, from the view and the record of a task.
 import { existsSync } from 'node:fs'
 import { constants } from 'node:os'
+import { BRIDGE_NETWORK, BRIDGE_NETWORK_ID } from '../../cluster/networks/bridge-network.ts'
 import { CONTAINER_NETWORK_PREFIX } from '../../cluster/networks/container-network.ts'
 import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/spec/image-names.ts'
@@ -20,8 +21,8 @@ import { containerConfig, containerNetworks, containerState } from './views/cont
 
 export type Container = Readonly<{ view: TaskView; record: TaskRecord; networks: ReturnType<Control['networkNames']> }>
 
-/** Docker's name for the network of a container that specifies none. Here it has only the egress interface. */
-const DEFAULT_NETWORK = 'bridge'
+export const NO_NETWORK = 'none'
+export const NO_NETWORK_ID = NO_NETWORK.padEnd(25, '0')
 const NO_ENDPOINT = { NetworkID: '', IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0, GlobalIPv6Address: '',
   MacAddress: '', Aliases: null, Links: null, DriverOpts: null }
 
@@ -56,7 +57,7 @@ export function containerInspection(container: Container, checks: readonly Check
   const [path = '', ...args] = view.command
   const bindings = portBindings(container)
   const networks = networksOf(container)
-  const { Gateway, IPAddress, IPPrefixLen, MacAddress } = networks[DEFAULT_NETWORK] ?? NO_ENDPOINT
+  const { Gateway, IPAddress, IPPrefixLen, MacAddress } = networks[BRIDGE_NETWORK] ?? NO_ENDPOINT
   const { Env: unset = [], Healthcheck: givenCheck, ...submitted } = record.container?.config ?? {}
   return {
     Id: view.id, Created: view.createdAt, Path: path, Args: args,
@@ -115,10 +116,13 @@ export function networksOf({ networks, record, view }: Container): Record<string
       IPAMConfig: (address ?? address6) === undefined ? null : { IPv4Address: address, IPv6Address: address6 } }
   }
   if (Object.keys(all).length > 0) return all
-  if (container?.isIsolated === true) return container.hostConfig['NetworkMode'] === 'none' ? { none: NO_ENDPOINT } : {}
+  if (container?.isIsolated === true) {
+    if (container.hostConfig['NetworkMode'] !== NO_NETWORK) return {}
+    return { [NO_NETWORK]: { ...NO_ENDPOINT, NetworkID: NO_NETWORK_ID } }
+  }
   const { wayOut: plug } = view
   if (plug === null && container === undefined) return {}
-  return { [DEFAULT_NETWORK]: { ...NO_ENDPOINT, NetworkID: networks.egressId ?? '',
+  return { [BRIDGE_NETWORK]: { ...NO_ENDPOINT, NetworkID: BRIDGE_NETWORK_ID,
     ...plug && { Gateway: plug.gateway, IPAddress: plug.address, IPPrefixLen: plug.prefix, MacAddress: plug.mac } } }
 }
 

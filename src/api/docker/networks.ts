@@ -2,7 +2,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
-import { BRIDGE_NETWORK, BRIDGE_NETWORK_ID, isBridgeNetwork } from '../../cluster/networks/bridge-network.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { NetworkView } from '../client.ts'
@@ -10,9 +9,9 @@ import { decode } from './body.ts'
 import { endpointSpecOf } from './endpoint-spec.ts'
 import { Fields } from '../options/fields.ts'
 import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
-import { hostNetworkView, LISTED_HOST_NETWORK, type ListedNetwork, namesHostNetwork } from './host-network.ts'
 import { nameFilter } from './name-pattern.ts'
 import { networkSpecOf } from './network-spec.ts'
+import { findPredefined, inspectPredefined, type ListedNetwork, predefinedNetworks, predefinedView } from './predefined-networks.ts'
 import { pruneSpecOf } from './prune-filters.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
@@ -55,9 +54,9 @@ function list({ control, query }: Context): object[] {
   const filters = parseFilters(query, Object.keys(tests))
   const type = filters.get('type')?.find(value => value !== 'builtin' && value !== 'custom')
   if (type !== undefined) throw new UsageError(`invalid filter 'type=${type}': must be builtin or custom`)
-  const hasHost = namesHostNetwork(control, LISTED_HOST_NETWORK.name) && matches(LISTED_HOST_NETWORK, filters, tests)
-  return [...control.networks().filter(network => matches(network, filters, tests))
-    .map(network => ({ ...networkView(network), Containers: {} })), ...hasHost ? [hostNetworkView()] : []]
+  const isWanted = (network: ListedNetwork): boolean => matches(network, filters, tests)
+  return [...control.networks().filter(isWanted).map(network => ({ ...networkView(network), Containers: {} })),
+    ...predefinedNetworks(control).filter(isWanted).map(network => predefinedView(control, network))]
 }
 
 function networkView(network: NetworkView): object {
@@ -65,32 +64,19 @@ function networkView(network: NetworkView): object {
 }
 
 function inspect({ control, params, query }: Context): object {
-  if (namesHostNetwork(control, params['id']!)) {
-    return hostNetworkView(query.get('scope') === 'swarm' ? 'swarm' : 'local',
-      control.tasks.list().filter(({ hostNetwork, pid }) => hostNetwork === true && pid !== null))
-  }
-  if (params['id'] === BRIDGE_NETWORK_ID
-    || (query.get('scope') === 'swarm' && isBridgeNetwork(params['id']!, control.networks()))) {
-    return { ...hostNetworkView('swarm'), Name: BRIDGE_NETWORK, Id: BRIDGE_NETWORK_ID, Driver: 'bridge' }
-  }
-  const network = defaultBridge(control, params['id']!) ?? control.network(params['id']!)
+  const predefined = findPredefined(control, params['id']!)
+  if (predefined !== undefined) return inspectPredefined(control, predefined, query.get('scope'))
+  const network = control.network(params['id']!)
   const scope = query.get('scope') || network.scope
   if (scope !== network.scope) throw new NotFoundError(`network "${params['id']}" not found in the scope "${scope}"`)
   if (!isSet(query, 'verbose')) return networkView(network)
   return { ...networkView(network), Services: servicesInspection(control.networkServices(network.id)) }
 }
 
-/** Containers without a network show their egress interface under Docker's name "bridge". */
-function defaultBridge(control: Control, which: string): NetworkView | undefined {
-  if (which !== 'bridge') return undefined
-  const all = control.networks()
-  return all.some(({ name }) => name === which) ? undefined : all.find(({ vni }) => vni === 0)
-}
-
 /** Null for a network of a user, which may have one of these names. */
 function builtInNamed(control: Control, which: string): 'bridge' | 'none' | null {
-  const all = control.networks()
-  if (which === 'bridge' || which === 'none') return all.some(({ name }) => name === which) ? null : which
+  const name = findPredefined(control, which)?.name
+  if (name === 'bridge' || name === 'none') return name
   return which === control.networkNames().egressId ? 'bridge' : null
 }
 
@@ -108,10 +94,9 @@ async function create({ body, control }: Context): Promise<object> {
  * stop, and then for the node to drop the network, which the next deploy would otherwise take for an existing one.
  */
 async function remove({ control, params, signal }: Context): Promise<void> {
-  if (namesHostNetwork(control, params['id']!)) {
-    throw new ConflictError('host is a predefined network and cannot be removed')
-  }
-  // In Swarm it exists from the start, so scripts remove it without a check before they create their own.
+  const predefined = findPredefined(control, params['id']!)
+  if (predefined !== undefined) throw new ConflictError(`${predefined.name} is a predefined network and cannot be removed`)
+  // It may not exist after `tapmesh init`, but scripts for Swarm remove it without a check before they create their own.
   if (params['id'] === INGRESS_NETWORK && isManager(control) && !control.networks().some(one => one.ingress)) return
   const { id, scope } = control.network(params['id']!)
   if (scope === 'swarm') control.cluster.checkManager('remove networks')

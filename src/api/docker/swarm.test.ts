@@ -74,8 +74,8 @@ test('networks get their subnets from the pool of init, also after an update', a
   await docker.post('/swarm/update?version=1', {})
   t.like(await docker.get('/swarm'),
     { DefaultAddrPool: ['172.30.0.0/16'], SubnetSize: 26, Spec: { Name: 'lab', Labels: { a: 'b' } } })
-  t.is((await client.createNetwork({ name: 'a' })).subnet, '172.30.0.0/26')
-  t.is((await client.createNetwork({ name: 'b' })).subnet, '172.30.0.64/26')
+  t.is((await client.network('ingress')).subnet, '172.30.0.0/26')
+  t.is((await client.createNetwork({ name: 'a' })).subnet, '172.30.0.64/26')
 })
 
 test('a setting that has no effect is refused, and no cluster is created', async t => {

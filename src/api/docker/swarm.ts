@@ -56,7 +56,13 @@ async function init(context: Context): Promise<string> {
     ? await cluster.init({ ...spec, subnetSize, forceNewCluster: true })
     : await enter(context, () => cluster.init(spec))
   if (Availability === 'pause' || Availability === 'drain') await cluster.updateNode(nodeId, { availability: Availability })
+  if (!request.ForceNewCluster) await provideIngress(context)
   return nodeId
+}
+
+/** A new swarm has its ingress network. After a failure, the first published port creates it or reports the cause. */
+async function provideIngress({ control, log }: Context): Promise<void> {
+  await control.provideIngress().catch(error => log.warn({ err: error }, 'failed to create the ingress network'))
 }
 
 async function join(context: Context): Promise<void> {

@@ -2,7 +2,7 @@
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
-import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
+import { fromUint32, parseAddress, parsePrefix, Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { BRIDGE_POOL, checkBridge, chooseBridgeSubnet } from '../../../cluster/networks/bridge.ts'
@@ -38,7 +38,7 @@ import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { endpointView } from '../endpoints/endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
-import { hostSubnets, subnetsElsewhere } from './host-subnets.ts'
+import { hostSubnets, overlapsWith, subnetsElsewhere } from './host-subnets.ts'
 import { ingressAliasOf, ingressSpecOf } from './ingress-spec.ts'
 import { ipv6Warnings } from './ipv6-warnings.ts'
 import { checkIpv6Mtu, MTU_MIN_OCTETS } from '../endpoints/mtu.ts'
@@ -85,14 +85,17 @@ export class Networks {
     const cluster = this.#clusterOf(spec)
     if (cluster !== null) {
       return cluster.change(() => {
-        const network = this.#planNew(spec, ofHost)
-        return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
+        const displaced = this.#displacedBy(spec)
+        const network = this.#planNew(spec, ofHost, displaced)
+        const removals = displaced === undefined || displaced.id === network.id ? []
+          : [{ table: TABLE_NETWORK, key: displaced.id, value: null }]
+        return { writes: [...removals, { table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
           // Following the tables has made it ours, unless another manager has removed it already.
           result: () => ({ ...this.view(state.networks.get(network.id) ?? network),
             ...spec.name !== asked.name && { warnings } }) }
       }, { what: 'create networks' })
     }
-    const network = this.#planNew(spec, ofHost)
+    const network = this.#planNew(spec, ofHost, this.#displacedBy(spec))
     checkMembers(state.networks.size + 1, state.vteps.list())
     const pool = poolOf(this.#parts, network)
     state.networks.add(network)
@@ -107,7 +110,22 @@ export class Networks {
     return bridge === undefined ? this.#parts.state.link : null
   }
 
-  #planNew(spec: NetworkSpec, ofHost: Awaited<ReturnType<typeof hostSubnets>>): NetworkRecord {
+  /** The provisional ingress network, if nothing uses it. */
+  #spareIngress(): NetworkRecord | undefined {
+    const { link, networks } = this.#parts.state
+    const network = networks.named(INGRESS_NETWORK)
+    if (network === undefined || link?.records.networks.get(network.id)?.isProvisional !== true) return undefined
+    return usersOf(this.#parts, network).length === 0 ? network : undefined
+  }
+
+  /** The spare ingress network, if a new network asks for its name or its addresses. */
+  #displacedBy({ name, subnet = '' }: NetworkSpec): NetworkRecord | undefined {
+    const spare = this.#spareIngress()
+    if (spare === undefined || name === INGRESS_NETWORK) return spare
+    return Prefix.tryParse(subnet)?.overlaps(parsePrefix(spare.subnet)) === true ? spare : undefined
+  }
+
+  #planNew(spec: NetworkSpec, ofHost: readonly Taken[], displaced?: NetworkRecord): NetworkRecord {
     const { state } = this.#parts
     const cluster = this.#clusterOf(spec)
     checkNetworkName(spec.name)
@@ -121,7 +139,7 @@ export class Networks {
     if (spec.defaultDeny === true) checkDefaultDeny(cluster, spec.name)
     for (const name of [spec.name, ingressAliasOf(spec) ?? spec.name]) {
       const other = state.networks.named(name) ?? this.#ingressCalled(name)
-      if (other === undefined) continue
+      if (other === undefined || other === displaced) continue
       const next = other.vni === VNI_INGRESS && isIngress ? `; first run \`tapmesh network rm ${other.name}\`` : ''
       throw new ConflictError(`network with name "${name}" already exists${next}`, { name })
     }
@@ -130,19 +148,26 @@ export class Networks {
     if (state.networks.size >= NETWORKS_MAX) {
       throw new LimitError(`this node has reached the limit of ${NETWORKS_MAX} networks`)
     }
-    return this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost)
+    return this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost, displaced)
   }
 
-  /** The network of published ports, which the first one of a cluster brings with it. */
-  async makeIngress(): Promise<void> {
-    if (!lacksIngress(this.#parts.state.link)) return
+  /**
+   * Ensures that the network of published ports exists. A spare one moves if its subnet has been taken meanwhile, for
+   * example by the LAN of a new node.
+   * @param isProvisional no port needs it yet
+   */
+  async makeIngress(isProvisional = false): Promise<void> {
+    if (!lacksIngress(this.#parts.state.link) && this.#spareIngress() === undefined) return
     const ofHost = await this.#hostSubnets({})
     const { log, state: { link: cluster } } = this.#parts
     await cluster?.change(() => {
-      if (!lacksIngress(cluster)) return { writes: [] } // created meanwhile, possibly encrypted
+      const spare = this.#spareIngress()
+      const mustMove = spare !== undefined && overlapsWith(this.#taken(ofHost, spare), [spare]).length > 0
+      if (!mustMove && !lacksIngress(cluster)) return { writes: [] } // it may have been created meanwhile, and encrypted
       const spec = { name: INGRESS_NETWORK, labels: {}, attachable: false, internal: false }
-      const network = this.#plan(spec, ofHost)
-      return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(sharedRow(network, spec)) }],
+      const network = this.#plan(spec, ofHost, spare)
+      const row = { ...sharedRow(network, spec), ...isProvisional && { isProvisional } }
+      return { writes: [{ table: TABLE_NETWORK, key: network.id, value: encodeRow(row) }],
         result: () => log.info({ network: network.name, subnet: network.subnet }, 'ingress network created') }
     })
   }
@@ -272,10 +297,10 @@ export class Networks {
     return plane.hasIpv6Vteps({ id: '', scope: state.link === null ? 'local' : 'swarm', encrypted })
   }
 
-  #plan(spec: NetworkSpec, ofHost: readonly Taken[]): NetworkRecord {
+  #plan(spec: NetworkSpec, ofHost: readonly Taken[], displaced?: NetworkRecord): NetworkRecord {
     const { plane: { underlay }, state } = this.#parts
     const isIngress = spec.name === INGRESS_NETWORK
-    const taken = this.#taken(ofHost)
+    const taken = this.#taken(ofHost, displaced)
     const vnis = state.networks.list().map(network => network.vni)
     const { bridge } = spec
     const cluster = this.#clusterOf(spec)
@@ -360,10 +385,10 @@ export class Networks {
   }
 
   /** Subnets that cannot be used here or on another node, each with the reason. */
-  #taken(ofHost: readonly Taken[]): Taken[] {
+  #taken(ofHost: readonly Taken[], displaced?: NetworkRecord): Taken[] {
     const { state } = this.#parts
     const { link: cluster } = state
-    const own = state.networks.list().flatMap(({ name, subnet, subnet6 }) =>
+    const own = state.networks.list().filter(network => network !== displaced).flatMap(({ name, subnet, subnet6 }) =>
       [subnet, ...subnet6 === undefined ? [] : [subnet6]].map(cidr => takenByNetwork(cidr, name)))
     const elsewhere = cluster === null ? [] : subnetsElsewhere(cluster.records, cluster.nodeId)
     return [...own, ...ofHost, ...elsewhere]
@@ -373,8 +398,8 @@ export class Networks {
 /** Docker's predefined networks. An overlay with such a name would not do what a Docker user expects of it. */
 const RESERVED_NAMES: ReadonlyMap<string, string> = new Map([
   ['host', '--network host uses the network namespace of the node'],
-  ['bridge', 'tapmesh has no default bridge (a task without --network has egress anyway)'],
-  ['none', 'tapmesh has no "none" network (an --internal network has no egress)'],
+  ['bridge', 'it stands for egress alone, which a task without --network has'],
+  ['none', 'it stands for no network at all (an --internal network has no egress)'],
 ])
 
 /** @throws ConflictError */
@@ -396,7 +421,7 @@ function exposureView(state: Parts['state'], network: NetworkRecord): Pick<Netwo
     error: state.exposureErrors.get(id) ?? state.resolverError } }
 }
 
-function lacksIngress(cluster: ClusterLink | null): cluster is ClusterLink {
+function lacksIngress(cluster: ClusterLink | null): boolean {
   return cluster !== null && !cluster.records.networks.has(networkIdOf(INGRESS_NETWORK))
 }
 

@@ -82,6 +82,8 @@ const plainNetwork = z.object({
   expose: z.boolean().optional(),
   /** Its tasks accept only what a policy allows. Older releases ignore this, and never rewrite the row. */
   defaultDeny: z.boolean().optional(),
+  /** An ingress network that nobody asked for: while it is unused, it gives way to others. Older releases ignore this. */
+  isProvisional: z.boolean().optional(),
   /** As a client of the Docker API specified them, only to be shown. */
   driverOptions: z.record(z.string(), z.string()).optional(),
   createdAt: z.string().max(32),
