@@ -46,8 +46,11 @@ async function inspectDistribution(context: Context): Promise<object> {
   const image = context.params['name']!
   checkImageName(image)
   const auths = authsOf(context, image)
-  const { fault, name, reference } = await context.control.images.pin(image, auths === 'token' ? undefined : auths)
+  const pinned = await context.control.images.pin(image, auths === 'token' ? undefined : auths)
+  const { fault, name, reference } = pinned
   if (digestOf(reference) !== '' && fault === null) return { Descriptor: { digest: digestOf(reference) }, Platforms: [] }
+  // Without a digest, clients keep the name. After an error, they would add a warning of three lines to the daemon's.
+  if (pinned.isStandIn) return { Descriptor: { digest: '' }, Platforms: [] }
   if (!fault) throw new NotFoundError(`image ${name} was not found on its registry; check its name and tag`)
   throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)
 }

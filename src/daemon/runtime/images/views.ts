@@ -67,7 +67,7 @@ export interface ImageControl {
   /** @param auths for this pull only */
   pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
   /** Pulls it to learn its digest. @param auths for this pull only */
-  pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned>
+  pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned & { isStandIn?: true }>
   /**
    * Loads an archive from `docker save`.
    * @returns the names of its images
