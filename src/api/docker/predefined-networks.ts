@@ -35,7 +35,9 @@ export function findPredefined(control: Control, which: string): ListedNetwork |
 
 export function predefinedView(control: Control, network: ListedNetwork): object {
   const egress = network === BRIDGE ? control.networks().find(({ vni }) => vni === 0) : undefined
+  const identity = { Name: network.name, Id: network.id, Scope: network.scope, Driver: network.driver }
   return {
+    ...identity,
     Created: new Date(0).toISOString(),
     EnableIPv6: false,
     IPAM: { Driver: 'default', Options: null, Config: [] },
@@ -44,12 +46,8 @@ export function predefinedView(control: Control, network: ListedNetwork): object
     Ingress: false,
     Options: {},
     Labels: {},
-    // A container on "bridge" has only its interface in the egress network, which exists while a task needs it.
-    ...egress && networkInspection(egress),
-    Name: network.name,
-    Id: network.id,
-    Scope: network.scope,
-    Driver: network.driver,
+    // A container on "bridge" has only its interface in the egress network.
+    ...egress && { ...networkInspection(egress), ...identity },
     EnableIPv4: true,
     ConfigOnly: false,
     ConfigFrom: { Network: '' },
