@@ -1,5 +1,5 @@
 // The trace view: three example paths, a form, and the path of each traced packet.
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { View } from '../model.ts'
 import type { TraceView } from '../../client.ts'
 import { commandOf, type Form, hasPort, type PacketState, type TraceState } from './following.ts'
@@ -108,9 +108,14 @@ function Way({ names, onSelect, traced, view, words }:
   const select = (index: number): void => {
     setPicked({ traced, index })
     onSelect()
-    // In a narrow window, the headers are below the list.
-    box.current?.parentElement?.querySelector('.hop-view')?.scrollIntoView({ block: 'nearest' })
   }
+  // On a phone, the headers move to below the selected hop. If both do not fit, the hop stays visible.
+  useLayoutEffect(() => {
+    if (picked === null) return
+    for (const part of ['.hop-view', 'li [aria-pressed=true]']) {
+      box.current?.parentElement?.querySelector(part)?.scrollIntoView({ block: 'nearest' })
+    }
+  }, [picked])
   let textEnd = -Infinity
   const isSimulated = traced.startedAt === null
   return <div class="way" data-simulated={isSimulated}>
@@ -133,7 +138,7 @@ function Way({ names, onSelect, traced, view, words }:
             microsText(step.micros!)}</text>}</g>
       })}
     </svg>}</div>
-    <ol>{steps.map((step, n) => <li key={n} class={isStepBad(n) ? 'bad' : ''}>
+    <ol>{steps.map((step, n) => <li key={n} class={isStepBad(n) ? 'bad' : ''} data-later={n > selected}>
       <button aria-pressed={n === selected} onClick={() => select(n)}><i style={{ background: colour(n) }} aria-hidden="true">{n + 1}</i>
       <span class="time">{step.micros === null ? '' : microsText(step.micros)}</span>
       <span>{step.node !== steps[n - 1]?.node && <b>{step.node} </b>}{words.step(names.factsOf(traced, n))}</span></button></li>)}</ol>
