@@ -103,7 +103,11 @@ async function traceAndCapture({ from, port, protocol, receivers, send, sender, 
   await Promise.all(captures.map(one => one.stop()))
   const file = Buffer.concat(captures.map((one, n) => one.file().subarray(n === 0 ? 0 : PCAP_HEADER_BYTES)))
   const frames = (await tsharkFields(file, COLUMNS)).map(capturedFields)
-  return [0, 2, 2, 4, 5, 3, 3, 1].map(n => frames[n]!)
+  // A client's Ethernet header ends at the host, and is not drawn.
+  const isDrawn = (n: number, key: string) => n > 1 || sender[1] !== 'eth1' || !key.startsWith('Ethernet')
+  return [0, 2, 2, 4, 5, 3, 3, 1].map(n =>
+    Object.fromEntries(Object.entries(frames[n]!).filter(([key]) => isDrawn(n, key)))
+  )
 }
 
 /** Compares every hop, and leaves the second one selected. Returns what was captured there. */
@@ -182,10 +186,10 @@ lab.test('a published port', async t => {
   await untilLed(lab, 'web', 2)
   await untilSteered(lab, 'node2', 8080)
   const sent = await compare(t, { from: 'client', to: 'node2', protocol: 'tcp', port: '8080',
-    sender: ['node2', 'tm-ingress'], receivers: await backendsIn('10.0.0.0/24'),
+    sender: ['client', 'eth1'], receivers: await backendsIn('10.0.0.0/24'),
     send: () => request(lab, 'client', 'http://192.168.56.12:8080/') })
   await checkBalancer(t, 'ingress', sent['IPv4 destination']!)
-  t.equal((await drawn('.changed del'))['IPv4 source'], '192.168.56.1')
+  t.has(await drawn('.changed del'), { 'IPv4 source': '192.168.56.1', 'IPv4 ttl': '64', 'TCP mss': '1460' })
   const nested = ['IPv4', 'UDP', 'VXLAN', 'Ethernet', 'IPv4', 'TCP'].map(name => `[data-protocol=${name}]`).join('>')
   t.equal(await page.locator(nested).count(), 1)
 })
@@ -198,6 +202,9 @@ lab.test('the picture works in both languages, and on a phone', async t => {
     await page.setViewportSize({ width: 390, height: 1600 })
     await page.waitForFunction('document.documentElement.scrollWidth <= 390')
     t.same(await barriersOf(page), [])
+    const tops = await Promise.all(['.way li >> nth=1', '.hop-view', '.way li >> nth=2']
+      .map(async part => (await page.locator(part).boundingBox())!.y))
+    t.same(tops, tops.toSorted((a, b) => a - b), 'the headers are between the selected hop and the next')
     await page.setViewportSize({ width: 1440, height: 1200 })
     if (IS_WRITING) {
       await page.locator('.hop-view').screenshot({ path: join(ROOT, 'docs/course/images', `6-headers${suffix}.png`) })
@@ -205,6 +212,16 @@ lab.test('the picture works in both languages, and on a phone', async t => {
     await page.getByRole('button', { name: other }).click()
   }
   t.same(errors, [])
+})
+
+lab.test('the host still clamps the MSS of a request to a narrower route back to the client', async t => {
+  await lab.sh('node2', 'ip route add 192.168.56.1 dev eth1 mtu 1300')
+  const capture = await tcpdump(lab, 'node2', 'tm-ingress', FIRST_PACKETS, '-c', '1')
+  await request(lab, 'client', 'http://192.168.56.12:8080/')
+  await until('the SYN', () => capture.frames().length === 1)
+  await capture.stop()
+  t.same(await tsharkFields(capture.file(), ['tcp.options.mss_val']), [['1260']])
+  await lab.sh('node2', 'ip route del 192.168.56.1 dev eth1')
 })
 
 lab.test('a simulated packet for the egress interface has no field of the overlay', async t => {

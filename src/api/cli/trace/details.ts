@@ -1,5 +1,5 @@
 // Formats what `trace --verbose` adds to a step: its headers, outermost first, and the table rows that decided.
-import { fdbTarget, FIELD_NAMES, hasFrame, headerName, lacksOuterHeaders, markText,
+import { fdbOrigin, fdbTarget, FIELD_NAMES, hasFrame, headerName, lacksOuterHeaders, markText,
   SCHEDULER_NAMES } from '../../../daemon/diagnostics/trace/labels.ts'
 import type { TraceBalancerView, TraceFieldView, TraceHeaderView } from '../../../daemon/diagnostics/trace/views.ts'
 import type { TraceStepView } from '../../client.ts'
@@ -20,7 +20,7 @@ export function detailLines(step: TraceStepView): string[] {
     ...headers.filter(one => !removed.includes(one)).map(headerLine),
     ...hasFrame(step) ? [line(' ', 'frame', frame)] : [],
     ...balancer ? balancerLines(balancer) : [],
-    ...fdb ? [line(' ', 'FDB', `${fdb.mac} → ${fdbTarget(fdb)}, ${fdb.isLearned ? 'learned' : 'static'} entry`)] : [],
+    ...fdb ? [line(' ', 'FDB', `${fdb.mac} → ${fdbTarget(fdb)}, ${fdbOrigin(fdb)} entry`)] : [],
   ]
 }
 
@@ -51,12 +51,12 @@ function balancerLines({ choice, mark, service }: TraceBalancerView): string[] {
 
 /** For a daemon of release 0.3.0, which reports no headers. */
 function summaryText(step: TraceStepView): string {
-  const { copies, from, fromMac, generation, isLearned, octets, to, toMac, vni, vtep, what } = step
+  const { copies, from, fromMac, generation, octets, to, toMac, vni, vtep, what } = step
   const out = what === 'to-tunnel' || what === 'to-task'
   return [
     `${from} > ${to}`, `${fromMac} > ${toMac}`, `${octets} bytes`, `VNI ${vni}`, `generation ${generation}`,
     ...vtep === null ? [] : [`VTEP ${vtep}`],
-    ...out ? [isLearned ? 'learned FDB entry' : 'static entry'] : [],
+    ...out ? [`${fdbOrigin(step)} FDB entry`] : [],
     ...copies > 1 ? [`${copies} copies`] : [],
   ].join(', ')
 }

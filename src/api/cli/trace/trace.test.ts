@@ -136,7 +136,7 @@ test('--verbose shows the headers, their changes and the table rows', t => {
     '  frame       54 bytes, VNI 4096, generation 5',
     '  balancer    mark 0x101 (web), round robin chose #2 of 2',
     '  backends    #1 10.0.0.6 (web.1), #2 10.0.0.7 (web.2)',
-    '  FDB         02:42:0a:00:00:07 → VTEP 192.168.56.12 (node2), static entry',
+    '  FDB         02:42:0a:00:00:07 → VTEP 192.168.56.12 (node2), replicated entry',
   ])
   t.deepEqual(detailLines(steps[2]!).slice(0, 2),
     ['  outer       IP and UDP headers not recorded', '  VXLAN       VNI 4096'], 'on a node of release 0.3.0')
@@ -145,7 +145,7 @@ test('--verbose shows the headers, their changes and the table rows', t => {
 test('--verbose shows a summary of each step if the daemon reports no headers', t => {
   t.is(traceText(answeredIn(559), { ...PLAIN, isVerbose: true }).split('\n')[4],
     '                     10.0.1.2 > 10.0.1.6, 02:42:0a:00:01:02 > 02:42:0a:00:01:06, 98 bytes, VNI 4097, '
-      + 'generation 7, VTEP 192.168.56.13, static entry')
+      + 'generation 7, VTEP 192.168.56.13, replicated FDB entry')
 })
 
 test('times and medians', t => {

@@ -1,5 +1,5 @@
 // The text of the picture of a hop, in both languages.
-import { FIELD_NAMES, headerName, SCHEDULER_NAMES } from '../../../daemon/diagnostics/trace/labels.ts'
+import { type FdbOrigin, FIELD_NAMES, headerName, SCHEDULER_NAMES } from '../../../daemon/diagnostics/trace/labels.ts'
 
 export const HOP_EN = {
   title: (hop: number, node: string) => `The packet at hop ${hop}, on ${node}`,
@@ -22,7 +22,7 @@ export const HOP_EN = {
     `New connection: ${scheduler} chose #${position} of ${positions}`,
   chosen: 'chosen',
   existing: 'Existing connection: the connection table has its addresses',
-  fdb: (isLearned: boolean) => `FDB: ${isLearned ? 'learned' : 'static'} entry`,
+  fdb: (origin: FdbOrigin) => `FDB: ${origin} entry`,
   localPort: 'local port',
 }
 
@@ -48,6 +48,6 @@ export const HOP_ZH: typeof HOP_EN = {
   choice: (scheduler, position, positions) => `新连接：${scheduler}选中 ${positions} 项中的第 ${position} 项`,
   chosen: '选中',
   existing: '已有连接：地址取自连接表',
-  fdb: isLearned => `FDB：${isLearned ? '学习到的' : '静态'}表项`,
+  fdb: origin => `FDB：${{ learned: '学习到的', local: '本地', replicated: '复制来的' }[origin]}表项`,
   localPort: '本地端口',
 }

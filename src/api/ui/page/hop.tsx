@@ -1,5 +1,6 @@
 // One hop of a trace: the packet as nested headers, with the changes marked, and the table rows that decided.
-import { fdbTarget, hasFrame, lacksOuterHeaders, markText } from '../../../daemon/diagnostics/trace/labels.ts'
+import { fdbOrigin, fdbTarget, hasFrame, lacksOuterHeaders,
+  markText } from '../../../daemon/diagnostics/trace/labels.ts'
 import type { TraceBalancerView, TraceFieldView, TraceHeaderView } from '../../../daemon/diagnostics/trace/views.ts'
 import type { TraceStepView } from '../../client.ts'
 import type { Words } from './words.ts'
@@ -36,7 +37,7 @@ export function Hop({ index, select, steps, text }: HopProps) {
         {balancer && <Balancer balancer={balancer} text={text} />}
         {fdb && (
           <div data-table="fdb">
-            <h5>{text.fdb(fdb.isLearned)}</h5>
+            <h5>{text.fdb(fdbOrigin(fdb))}</h5>
             <p class="entry used">
               <code>{fdb.mac} →</code> <code>{fdbTarget(fdb, text.localPort)}</code>
             </p>

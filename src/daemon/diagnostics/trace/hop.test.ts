@@ -7,7 +7,7 @@ import { detailsShape } from './details.ts'
 import { headersOf } from './headers.ts'
 import type { TraceRecord } from './order.ts'
 import { makeFrame } from './synthetic-frames.ts'
-import { at, ping, DETAILED, RESOLVER, seen, syn, udp } from './trace.test-kit.ts'
+import { at, ping, DETAILED, INGRESS, RESOLVER, seen, syn, udp } from './trace.test-kit.ts'
 import type { TraceHeaderView } from './views.ts'
 
 const [A, B] = ['10.0.1.2', '10.0.1.6']
@@ -34,6 +34,26 @@ test('MSS clamping and translation to IPv4 are changes', t => {
     changesAt([seen(0, 'node1', 'from-task', before), seen(1, 'node1', 'to-task', after)])
   t.deepEqual(changes(withMss(1460), withMss(1410)), ['TCP mss 1410 was 1460'])
   t.true(changes(SYN6, syn(A, B, [5000, 80])).includes(`IPv4 source ${A} was fd00::1`))
+})
+
+test("a published port's packets are shown as on the client's side of the host", t => {
+  const [device, backend] = [{ vni: INGRESS, portId: 9 }, { vni: INGRESS, portId: 1 }]
+  const summary = (records: readonly TraceRecord[]) =>
+    stepsOf(records).map(({ headers }) =>
+      [headers![0]!.protocol, headers![0]!.change ?? '-',
+        fieldsOf(headers).find(field => field.includes('ttl'))].join(' ')
+    )
+  const exchange = (client: string) => [
+    seen(0, 'node1', 'from-task', syn(client, '192.168.56.11', [5000, 8080]), device),
+    seen(1, 'node1', 'to-task', syn('10.0.0.2', '10.0.0.6', [5000, 80]), backend),
+    seen(2, 'node1', 'from-task', syn('10.0.0.6', '10.0.0.2', [80, 5000]), { ...backend, isAnswer: true }),
+    seen(3, 'node1', 'to-task', syn('192.168.56.11', client, [8080, 5000]), { ...device, isAnswer: true }),
+  ]
+  t.deepEqual(summary(exchange('192.168.56.1')), ['IPv4 - IPv4 ttl 65', 'Ethernet added IPv4 ttl 64 was 65',
+    'Ethernet - IPv4 ttl 64', 'Ethernet removed IPv4 ttl 63 was 64'])
+  t.true(summary(exchange('192.168.56.11')).every(line => line.endsWith('ttl 64')), 'the host does not forward its own')
+  const [request] = exchange('192.168.56.1')
+  t.is(summary([request!, { ...request!, hop: 'dropped', portId: -1 }])[1], 'IPv4 - IPv4 ttl 65')
 })
 
 test('a lost packet and a generated error have no headers, and a flooded frame has no FDB entry', t => {

@@ -1,11 +1,9 @@
 // What one hop did to a packet: the headers and fields that it changed, and the table rows that decided.
+import { clientHeaders, isAtIngressDevice } from './client-side.ts'
 import { headersOf } from './headers.ts'
 import type { NameResolver } from './names.ts'
-import type { TraceRecord } from './order.ts'
-import type { Packet } from './packet.ts'
+import type { Step, TraceRecord } from './order.ts'
 import type { TraceBalancerView, TraceFdbView, TraceFieldView, TraceHeaderView, TraceStepView } from './views.ts'
-
-export type Step = Readonly<{ record: TraceRecord; packet: Packet }>
 
 /** The other fields of a simulated packet have arbitrary values. */
 const SIMULATED_FIELDS: readonly TraceFieldView['name'][] = ['source', 'destination', 'vni', 'flags', 'type',
@@ -19,8 +17,13 @@ export function describeHop(step: Step, earlier: readonly Step[], resolver: Name
   const { packet, record } = step
   // When a node generates a reply, the record has the request. Only an echo reply is built in its place.
   if (record.hop === 'answered' && packet.kind !== 'pong') return { headers: [] }
-  const decode = (one: Step): TraceHeaderView[] => isSimulated ? simulatedHeaders(one) : headersOf(one.record)
   const input = inputOf(record, earlier)
+  const decode = (one: Step): TraceHeaderView[] => {
+    const headers = isSimulated ? simulatedHeaders(one) : headersOf(one.record)
+    // A dropped packet is still where it entered.
+    const place = one.record.hop === 'dropped' ? input ?? one : one
+    return isAtIngressDevice(place, resolver) ? clientHeaders(headers, one, resolver) : headers
+  }
   const [balancer, fdb] = [balancerOf(record, resolver), fdbOf(step, resolver)]
   return { headers: input === undefined ? decode(step) : compare(decode(input), decode(step), record.hop),
     ...balancer && { balancer }, ...fdb && { fdb } }
@@ -45,10 +48,12 @@ const layerOf = ({ isOuter, protocol }: TraceHeaderView): string => `${isOuter} 
 
 function compare(before: readonly TraceHeaderView[], after: readonly TraceHeaderView[],
   hop: TraceRecord['hop']): TraceHeaderView[] {
-  const removed = before.filter(({ isOuter }) => isOuter && hop === 'to-task')
-    .map(({ protocol }): TraceHeaderView => ({ protocol, isOuter: true, change: 'removed', fields: [] }))
+  const lacks = (headers: readonly TraceHeaderView[], { protocol }: TraceHeaderView): boolean =>
+    protocol === 'Ethernet' && headers.length > 0 && !headers.some(one => one.protocol === protocol)
+  const removed = before.filter(header => hop === 'to-task' && (header.isOuter || lacks(after, header)))
+    .map(({ isOuter, protocol }): TraceHeaderView => ({ protocol, isOuter, change: 'removed', fields: [] }))
   return removed.concat(after.map(header => {
-    if (header.isOuter && hop === 'to-tunnel') return { ...header, change: 'added' }
+    if ((header.isOuter && hop === 'to-tunnel') || lacks(before, header)) return { ...header, change: 'added' }
     const earlier = before.find(one => layerOf(one) === layerOf(header))
     return { ...header, fields: header.fields.map(field => {
       const previous = earlier?.fields.find(({ name }) => name === field.name)?.value ?? field.value

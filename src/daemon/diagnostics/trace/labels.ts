@@ -47,5 +47,14 @@ export function fdbTarget({ name, vtep }: TraceFdbView, localPort = 'local port'
 export const lacksOuterHeaders = ({ headers, what }: TraceStepView): boolean =>
   (what === 'to-tunnel' || what === 'from-tunnel') && headers?.[0]?.protocol === 'VXLAN'
 
-/** False if nothing was recorded, and for a simulated packet that never becomes a frame in the overlay. */
-export const hasFrame = ({ headers = [] }: TraceStepView): boolean => headers.some(one => one.protocol === 'Ethernet')
+/** False if nothing was recorded, and outside the overlay, such as between a client and a published port. */
+export const hasFrame = ({ headers = [] }: TraceStepView): boolean =>
+  headers.some(({ change, protocol }) => protocol === 'Ethernet' && change !== 'removed')
+
+/** As in the ORIGIN column of `tapmesh fdb ls`. */
+export function fdbOrigin({ isLearned, vtep }: Pick<TraceFdbView, 'isLearned' | 'vtep'>): FdbOrigin {
+  if (isLearned) return 'learned'
+  return vtep === null ? 'local' : 'replicated'
+}
+
+export type FdbOrigin = 'learned' | 'local' | 'replicated'

@@ -1,6 +1,7 @@
 // Sorts the records of one packet causally. The clocks of two nodes agree only to within microseconds, so the order
 // comes from the path: a tunnel leads from one node to the next, and a reply follows its request.
 import type { PacketRecord } from '../../../path/trace/reader.ts'
+import type { Packet } from './packet.ts'
 
 /** The fields of a packet record that a trace uses. */
 export type TraceRecord = Omit<PacketRecord, 'monotonicMs' | 'portId'> & Readonly<{
@@ -10,6 +11,8 @@ export type TraceRecord = Omit<PacketRecord, 'monotonicMs' | 'portId'> & Readonl
   /** Unix time in milliseconds, by the clock of the node that runs the trace. */
   wallMs: number
 }>
+
+export type Step = Readonly<{ record: TraceRecord; packet: Packet }>
 
 /** @param nodeAt returns the name of the node with a VTEP address */
 export function inOrder<T extends TraceRecord>(records: readonly T[],

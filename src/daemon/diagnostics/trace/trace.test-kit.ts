@@ -35,7 +35,7 @@ export const NAMES: Names = {
     task('a', 'node1', '10.0.1.2'), task('b', 'node3', '10.0.1.6'),
     task('web.1', 'node1', '10.0.1.3'), task('web.2', 'node2', '10.0.1.4'),
     task('web.1', 'node1', '10.0.0.6', INGRESS), task('web.2', 'node2', '10.0.0.7', INGRESS),
-    { ...task('node1', 'node1', '10.0.0.2', INGRESS), id: 'ingress' },
+    { ...task('node1', 'node1', '10.0.0.2', INGRESS), id: 'ingress', portId: 9 },
   ],
   services: [
     service('web', [[MYNET, '10.0.1.100'], [INGRESS, '10.0.0.5']],

@@ -9,7 +9,7 @@ import { requireModules } from '../../../base/requirements.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
-import { takenByNetwork } from '../../../cluster/networks/subnets.ts'
+import { INGRESS_NETWORK, takenByNetwork } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import type { HostFacts } from '../host/facts.ts'
@@ -34,7 +34,7 @@ import { type ServicePort, StaleFlows } from './stale-flows.ts'
 import { address6Of, CANDIDATES, chooseWayOutSubnet, egressMtuOf, gateway6Of,
   gatewayOf } from '../networks/gateway-subnet.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'host' | 'changes' | 'modules'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes' | 'modules'> & Readonly<{
   reconciler: HostReconciler
   /** `protect` throws if the task's veth pair must stay down. */
   policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
@@ -124,7 +124,8 @@ export class Egress implements HostFeature {
   }
 
   plan(host: HostFacts, family: Family): HostPlan | null {
-    const { config, state: { wayOut } } = this.#parts
+    const { config, plane, state: { networks, wayOut } } = this.#parts
+    const ingress = networks.named(INGRESS_NETWORK)
     // The host may have started to use the stored subnet.
     if (this.#phase === 'created' && !this.#isUsed[4]) return null
     return planEgress({
@@ -132,6 +133,7 @@ export class Egress implements HostFeature {
       isUsed: { 4: this.#isUsed[4], 6: this.#isUsed[6] && host.hasIpv6 },
       tunnelPort: config.underlay.port,
       gossipPort: config.mesh.port,
+      ingressMtu: ingress && plane.inUse(ingress).mtu,
       forwarded: [...this.#attached('').values()]
         .flatMap(task => task.boundPorts?.map(port => ({ ...port, address: task.wayOut!.address })) ?? []),
       senders6: this.#senders6,

@@ -22,6 +22,7 @@ export type EgressState = Readonly<{
   forwarded?: readonly ForwardedPort[]
   /** The devices and IPv6 addresses of the tasks that have egress in that family. */
   senders6?: readonly Sender[]
+  ingressMtu?: number | undefined
 }>
 
 export function planEgress(state: EgressState, host: HostFacts, family: Family): HostPlan {

@@ -11,8 +11,11 @@ export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 
 const IS_SYN = match('!=', { '&': [field('flags', 'tcp'), 'syn'] }, 0)
+const ROUTE_MSS = { rt: { key: 'mtu' } }
 /** To what fits the routes to both the source and the destination. The kernel never raises it. */
-const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: { rt: { key: 'mtu' } } } }
+const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: ROUTE_MSS } }
+/** IP and TCP, without options. */
+const HEADER_BYTES = { 4: 40, 6: 60 } as const
 
 /** The host's end of a task's veth pair, and the task's address on it. */
 export type Sender = Readonly<{ device: string; address: string }>
@@ -28,13 +31,15 @@ export type EgressRulesPlan = Readonly<{
   portRules?: readonly NftCommand[]
   /** For IPv6 on a kernel that cannot check the route back to a source: the only sources that are allowed. */
   senders?: readonly Sender[] | null
+  ingressMtu?: number | undefined
 }>
 
 /**
  * Masquerading has netfilter follow the connections of the whole host, so a node without tasks does
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
-export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules = [], senders = null }: EgressRulesPlan,
+export function egressRules(
+  { subnet, tunnelPort, gossipPort, isUsed, portRules = [], senders = null, ingressMtu }: EgressRulesPlan,
   family: Family = 4): NftCommand[] {
   const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
@@ -52,6 +57,9 @@ export function egressRules({ subnet, tunnelPort, gossipPort, isUsed, portRules 
     table.chain('forward', 'filter', PRIORITY_FILTER),
     table.regularChain('clamp-mss'),
     table.rule('forward', 'new TCP connections', IS_SYN, jump('clamp-mss')),
+    // The daemon clamps to the same value, where a trace can show it.
+    ...ingressMtu === undefined ? [] : [table.rule('clamp-mss', 'left to the daemon', device('oifname', INGRESS_DEVICE),
+      match('==', ROUTE_MSS, ingressMtu - HEADER_BYTES[family]), { return: null })],
     ...[ours, INGRESS_DEVICE].flatMap(name => [device('iifname', name), device('oifname', name)])
       .map(test => table.rule('clamp-mss', 'TCP works without ICMP errors', test, CLAMP_MSS, { return: null })),
     ...portRules,
