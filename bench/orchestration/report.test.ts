@@ -13,9 +13,8 @@ const report = {
   },
 }
 
-test("the README's row has medians, and ratios of the figures that it shows", t => {
-  t.deepEqual(swarmLineOf(report).slice(1),
-    ['2.0, 12.0 and 30.0 s', 'Docker Swarm 26.1.5: 4.0, 16.0 and 20.0 s', '0.50×, 0.75× and 1.50×'])
+test("the README's row has medians, and the ratio of the figures that it shows", t => {
+  t.deepEqual(swarmLineOf(report).slice(1), ['12.0 s', '16.0 s', '0.75×'])
 })
 
 test('a ratio has a label only if the ranges do not overlap', t => {

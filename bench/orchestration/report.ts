@@ -58,13 +58,9 @@ export function swarmTextOf(report: SwarmReport): string {
 }
 
 export function swarmLineOf(report: SwarmReport): string[] {
-  const listed = (textOf: (row: Row) => string) =>
-    `${textOf('startSeconds')}, ${textOf('updateSeconds')} and ${textOf('failoverSeconds')}`
   return [
-    `[Start ${REPLICAS} replicas, update them, and fail over](bench/SWARM.md), `
-    + `with three nodes on ${report.machine.cores} cores`,
-    `${listed(row => shown(report, 'tapmesh', row))} s`,
-    `Docker Swarm ${report.versions['Docker Engine']}: ${listed(row => shown(report, 'swarm', row))} s`,
-    listed(row => `${ratioOf(report, row)?.toFixed(2)}×`),
+    `[Rolling update of ${REPLICAS} replicas](bench/SWARM.md), against Docker ${report.versions['Docker Engine']}`,
+    ...SUBJECTS.map(subject => `${shown(report, subject, 'updateSeconds')} s`),
+    lineOf(report, 'updateSeconds').at(-1)!,
   ]
 }

@@ -2,50 +2,39 @@ import test from 'ava'
 import { ROWS } from '../applications/rows.ts'
 import { headlineOf, withHeadline } from './headline.ts'
 
-const VALUES = { tapmesh: 2.004, swarm: 3.996, kernel: 1.5, nebula: 1, 'wireguard-go': 0.5 }
+const VALUES = { tapmesh: 2.004, swarm: 3.996 }
 const SCALES = { '/s': 10_000, 'Gbit/s': 1, µs: 100 }
 
-function report({ nebula = '1.11.1', turns = 20 } = {}) {
+function report({ turns = 20 } = {}) {
   const subjects = Object.entries(VALUES)
   return {
     machine: { processor: 'Example', kernel: '6.1.0-9-amd64' },
-    versions: { nebula, 'wireguard-go': '0.0.20250522' },
     results: ROWS.flatMap(({ key, unit }) =>
       subjects.map(([subject, value]) => ({ layout: 'separate', row: key, subject,
-        values: Array(turns).fill(value * SCALES[unit]), p99Us: 1000 / value })
+        values: Array(turns).fill(value * SCALES[unit]) })
       )
     ),
-    memory: subjects.map(([subject, value]) => ({ subject, host: 2, privateBytes: value * 40e6, fileBytes: 6e6 })),
   }
 }
 
-test('the table has seven rows, and each ratio follows from the figures beside it', t => {
+test('each row has one measurement, and its ratio follows from the figures beside it', t => {
   t.deepEqual(headlineOf(report()).split('\n').slice(2, -2).map(line => line.split(' | ').slice(1).join(' | ')), [
-    "2.00 and 2.00 Gbit/s | Swarm's path: 4.00 and 4.00 Gbit/s | 0.50× and 0.50× |",
-    "0.20 and 0.50 ms | Swarm's path: 0.40 and 0.25 ms | -0.20 and +0.25 ms |",
-    "0.20 ms | Swarm's path: 0.40 ms<br>Plain kernel VXLAN: 0.15 ms | -0.20 ms<br>+0.05 ms |",
-    "20,000/s | Swarm's path: 40,000/s | 0.50× |",
-    "20,000/s | Swarm's path: 40,000/s | 0.50× |",
-    '20,000/s | Nebula 1.11.1: 10,000/s<br>wireguard-go 0.0.20250522: 5,000/s | 2.00×<br>4.00× |',
-    '80 and 6 MB | Nebula 1.11.1: 40 and 6 MB<br>wireguard-go 0.0.20250522: 20 and 6 MB |  |',
+    '2.00 Gbit/s | 4.00 Gbit/s | 0.50× (worse) |',
+    '20,000/s | 40,000/s | 0.50× (worse) |',
+    '0.20 ms | 0.40 ms | 0.50× (better) |',
   ])
 })
 
 test('a later run supplies only the lines for which it has every figure, and both kernels are named', t => {
-  const results = report().results.filter(({ row, subject }) => row === 'ping-bulk' || subject === 'tapmesh')
+  const results = report().results.filter(({ row, subject }) => row === 'ping' || subject === 'tapmesh')
     .map(result => ({ ...result, values: result.values.map(value => value * 10) }))
   const complete = headlineOf(report())
   const later = headlineOf(report(), { ...report(), results, machine: { processor: 'Other', kernel: '6.12.3' } })
   const changed = later.split('\n').filter(line => !complete.includes(line))
   t.is(changed.length, 2)
-  t.regex(changed[0], /bulk transfer.* † \| 2\.00 ms \| Swarm's path: 4\.00 ms/)
+  t.regex(changed[0], /Ping.* † \| 2\.00 ms \| 4\.00 ms/)
   t.regex(changed[1], /^† .*Linux 6\.12 .*Other/)
-  t.regex(later, /Measured on Linux 6\.1 /)
-})
-
-test('an outdated peer stays out of the table', t => {
-  for (const nebula of ['1.6.1', '1.9.3', 'unknown']) t.notRegex(headlineOf(report({ nebula })), /Nebula/)
-  t.regex(headlineOf(report({ nebula: '1.12.0' })), /Nebula 1\.12\.0/)
+  t.regex(later, /measured on Linux 6\.1 /)
 })
 
 test('too few turns are refused', t => {
