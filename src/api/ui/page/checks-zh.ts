@@ -4,6 +4,7 @@ import type { CheckId } from '../../../daemon/diagnostics/doctor/definitions.ts'
 export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   daemon: '守护进程未运行',
   status: '守护进程报告了问题',
+  requirements: '主机缺少所需的程序或内核模块',
   nodes: '有节点离线或无法访问',
   majority: '管理节点未达多数或未参与表决',
   gossip: '节点之间的 gossip 通信异常',
