@@ -267,11 +267,19 @@ export class Images {
 
   async #unpack(reference: string, name: string): Promise<Unpacked> {
     checkImageName(reference)
-    const known = await this.#unpacked.get(reference)?.catch(() => undefined)
-    if (known !== undefined && isMountpoint(known.folder) && !this.#isPullDue(known.facts, reference)) return known
+    // Nothing is awaited between the last look at the map and the new entry, so concurrent tasks share one mount.
+    const earlier = this.#unpacked.get(reference)
+    if (earlier !== undefined) {
+      const known = await earlier
+      if (isMountpoint(known.folder) && !this.#isPullDue(known.facts, reference)) return known
+      const latest = this.#unpacked.get(reference)
+      if (latest !== undefined && latest !== earlier) return latest
+    }
     const unpacking = this.#mount(reference, name)
     this.#unpacked.set(reference, unpacking)
-    unpacking.catch(() => this.#unpacked.delete(reference))
+    unpacking.catch(() => {
+      if (this.#unpacked.get(reference) === unpacking) this.#unpacked.delete(reference)
+    })
     return unpacking
   }
 

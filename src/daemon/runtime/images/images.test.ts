@@ -1,0 +1,74 @@
+// How often podman runs for the tasks of a node, and which image they get.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import test, { type ExecutionContext } from 'ava'
+import { pino } from 'pino'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { memoryState } from '../../store/node-state.test-kit.ts'
+import type { TaskSpec } from '../tasks/views.ts'
+import { Images } from './images.ts'
+import { PodmanError } from './podman.ts'
+
+const APP = 'registry.test/app:1'
+const [OLD, NEW] = ['a', 'b'].map(digit => digit.repeat(64)) as [string, string]
+
+function setUp(t: ExecutionContext) {
+  const state = mkdtempSync(join(tmpdir(), 'tapmesh-images-'))
+  t.teardown(() => rmSync(state, { recursive: true }))
+  const parts = { config: { paths: { state, run: state } }, state: memoryState(), log: pino({ level: 'silent' }) }
+  const images = new Images(parts as unknown as ConstructorParameters<typeof Images>[0], new FakeClock())
+  const podman = {
+    /** Image IDs by name. */
+    local: new Map<string, string>(),
+    registry: new Map<string, string>(),
+    /** Any mount point will do. */
+    folder: '/proc',
+    commands: [] as string[],
+  }
+  images.podman.run = async (words, { onLine } = {}) => {
+    const [command, name] = [words[0] === 'image' ? words[1]! : words[0]!, words.at(-1)!]
+    podman.commands.push(command)
+    const id = (command === 'pull' ? podman.registry : podman.local).get(name)
+    await nextTurn()
+    if (command === 'create' || command === 'mount') return podman.folder
+    if (id === undefined) throw new PodmanError(`Error: ${command} failed`, words)
+    if (command === 'inspect') return JSON.stringify([{ Id: id, Config: { Cmd: ['app'] } }])
+    podman.local.set(name, id)
+    for (const line of [`Trying to pull ${name}...`, id]) onLine?.(line)
+    return ''
+  }
+  /** @returns the ID of the task's image */
+  const start = (fields: Partial<TaskSpec> = {}) =>
+    images.withImage({ image: APP, command: [], env: [], labels: {}, ...fields } as TaskSpec,
+      async ready => ready.unpacked!.id)
+  const startTen = (fields?: Partial<TaskSpec>) => Promise.all(Array.from({ length: 10 }, () => start(fields)))
+  return { images, podman, start, startTen }
+}
+
+test('tasks that start together pull and mount their image once', async t => {
+  const { podman, startTen } = setUp(t)
+  podman.registry.set(APP, OLD)
+  t.deepEqual(await startTen(), Array(10).fill(OLD))
+  t.deepEqual(podman.commands, ['inspect', 'pull', 'inspect', 'create', 'mount'])
+})
+
+test('tasks that start together mount an unmounted image again only once', async t => {
+  const { podman, start, startTen } = setUp(t)
+  podman.local.set(APP, OLD)
+  podman.folder = '/proc/sys/none'
+  await start()
+  Object.assign(podman, { folder: '/proc', commands: [] })
+  await startTen()
+  await start()
+  t.deepEqual(podman.commands, ['inspect', 'create', 'mount'])
+})
+
+test('tasks that start together share a failure, and a later task tries again', async t => {
+  const { podman, start } = setUp(t)
+  await Promise.all([1, 2, 3].map(() => t.throwsAsync(start(), { message: /^No such image/ })))
+  t.deepEqual(podman.commands, ['inspect', 'pull'])
+  podman.registry.set(APP, NEW)
+  t.is(await start(), NEW)
+})
