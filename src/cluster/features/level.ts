@@ -14,11 +14,12 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  * 6. The managers' rows carry their position in the log.
  * 7. Floating addresses, and services that prefer the nearest task.
  * 8. Services that behave as in Swarm where level 7 differs: see FEATURES.
+ * 9. Nodes pull the tag of a service.
  */
-export const FEATURE_LEVEL = 8
+export const FEATURE_LEVEL = 9
 
 /** The levels of the earlier releases at which a cluster can be held. */
-export const HOLD_LEVELS = [3, 4, 7] as const
+export const HOLD_LEVELS = [3, 4, 7, 8] as const
 export type HoldLevel = typeof HOLD_LEVELS[number]
 
 /** The level that introduced each feature. */
@@ -79,6 +80,8 @@ export const FEATURES = {
   floatingFitness: 8,
   /** Floating addresses whose holder needs no majority. */
   floatingWithoutMajority: 8,
+  /** Services with `pullsTag`. An older node would run its own copy of the image, however old. */
+  tagPulls: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 
