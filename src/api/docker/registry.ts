@@ -1,8 +1,10 @@
 // What the Docker Engine API asks of registries: the digest of an image, and the credentials of clients.
+import type { Socket } from 'node:net'
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
+import { FEATURES } from '../../cluster/features/level.ts'
 import { fullName, scopeOf } from '../../cluster/secrets/registry-logins.ts'
-import { checkImageName, digestOf, repositoryOf } from '../../cluster/services/spec/image-names.ts'
+import { checkImageName, digestOf, familiarName, repositoryOf, withTag } from '../../cluster/services/spec/image-names.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { Auths } from '../../daemon/runtime/images/logins.ts'
 import { decode } from './body.ts'
@@ -12,6 +14,9 @@ import type { Context, Route } from './route.ts'
 const field = z.string().default('')
 const authConfig = z.object({ username: field, password: field, auth: field, identitytoken: field, registrytoken: field,
   serveraddress: field })
+
+/** The last image that the docker CLI resolved on each connection. Its next request creates or updates the service. */
+const resolvedOn = new WeakMap<Socket, PinnedImage>()
 
 export const DISTRIBUTION_ROUTES: readonly Route[] = [
   // It pulls the image, so it does not only read.
@@ -47,6 +52,7 @@ async function inspectDistribution(context: Context): Promise<object> {
   checkImageName(image)
   const auths = authsOf(context, image)
   const pinned = await context.control.images.pin(image, auths === 'token' ? undefined : auths)
+  if (cliVersionOf(context) !== undefined) resolvedOn.set(context.request.socket, pinned)
   const { fault, name, reference } = pinned
   if (digestOf(reference) !== '' && fault === null) return { Descriptor: { digest: digestOf(reference) }, Platforms: [] }
   // Without a digest, clients keep the name. After an error, they would add a warning of three lines to the daemon's.
@@ -55,11 +61,37 @@ async function inspectDistribution(context: Context): Promise<object> {
   throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)
 }
 
-/** Resolves the image of a service. Clients append the digest to the name, and tapmesh records the two separately. */
-export async function pinServiceImage(context: Context, image: string): Promise<PinnedImage> {
-  const pinned = await context.control.images.pin(image)
-  const tagged = image.split('@')[0]!
-  return pinned.fault === null && tagged !== repositoryOf(image) ? { ...pinned, name: tagged } : pinned
+/** The major version of the docker CLI; undefined for other clients. */
+export function cliVersionOf({ request }: Context): number | undefined {
+  const [, major] = /^Docker-Client\/(\d*)/.exec(request.headers['user-agent'] ?? '') ?? []
+  return major === undefined ? undefined : Number(major)
+}
+
+/**
+ * The image to record for a service. As in Docker, it is the client that resolves a tag, and nodes pull one that it has
+ * not resolved. Clients append the digest to the name, and tapmesh records the two separately.
+ * @param needsDigest resolve a tag on behalf of the client
+ */
+export async function serviceImage(context: Context, image: string, needsDigest = false): Promise<PinnedImage> {
+  checkImageName(image)
+  const { images, services } = context.control
+  const [tagged, digest] = [image.split('@')[0]!, digestOf(image)]
+  const name = tagged === repositoryOf(image) ? withTag(image) : tagged
+  const resolved = takeResolved(context, name)
+  if (digest !== '') {
+    // Only a pull reveals which registry a short name belongs to.
+    const isResolved = resolved?.fault === null && digestOf(resolved.reference) === digest
+    return { name, reference: isResolved ? resolved.reference : `${repositoryOf(image)}@${digest}`, fault: null }
+  }
+  if (resolved !== undefined) return { ...resolved, name }
+  if (needsDigest || services.featureLevel().level < FEATURES.tagPulls) return images.pin(image)
+  return { name, reference: name, fault: null, pullsTag: true }
+}
+
+function takeResolved({ request: { socket } }: Context, name: string): PinnedImage | undefined {
+  const resolved = resolvedOn.get(socket)
+  resolvedOn.delete(socket)
+  return resolved !== undefined && familiarName(resolved.name) === familiarName(name) ? resolved : undefined
 }
 
 /**

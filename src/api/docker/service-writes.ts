@@ -9,7 +9,7 @@ import { encodeService } from '../../cluster/services/service-codec.ts'
 import { shownSpec } from '../../cluster/services/shown-spec.ts'
 import { parseConstraint, storedConstraint } from '../../cluster/services/spec/constraints.ts'
 import { DOCKER_API_LABEL, isDockerSocketMount } from '../../cluster/services/spec/docker-socket.ts'
-import { familiarName, withTag } from '../../cluster/services/spec/image-names.ts'
+import { digestOf, familiarName, repositoryOf, withTag } from '../../cluster/services/spec/image-names.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import { firstVersion } from '../../cluster/services/versions.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../cluster/tables/rows.ts'
@@ -20,7 +20,7 @@ import { type JsonObject, setAt, valueAt } from '../values/paths.ts'
 import { DockerError, OUT_OF_SEQUENCE } from './errors.ts'
 import { FORCE_UPDATE, isReturned, storedForceUpdate } from './force-update.ts'
 import { versionIndex } from './query.ts'
-import { pinServiceImage, shareCredentials } from './registry.ts'
+import { cliVersionOf, serviceImage, shareCredentials } from './registry.ts'
 import type { Context } from './route.ts'
 import { mergeService } from './service-merge.ts'
 import { parseServiceSpec, type SubmittedSpec } from './service-spec.ts'
@@ -30,10 +30,12 @@ import { atLevel, newerOptionsIn } from '../../cluster/legacy/ignored-options.ts
 
 /** Enough for the counters, times and policy stamps that a row has besides its specification. */
 const HISTORY_BYTES = 512
+/** From this version on, `docker service update --image TAG` does not resolve the tag. */
+const CLI_WITHOUT_DIGESTS = 29
 
 export async function createService(context: Context): Promise<object> {
   const spec = parseServiceSpec(context.body)
-  const { input, pinned, warnings } = await prepare(context, spec)
+  const { input, pinned, warnings } = await prepare(context, spec, image => serviceImage(context, image))
   const { pending, service } = await context.control.services.create(input, pinned).catch(error => {
     // To Docker's clients, 409 means that the name is in use.
     throw error instanceof ConflictError && 'port' in error.facts ? new UsageError(error.message) : error
@@ -80,35 +82,47 @@ async function replace(context: Context, { name, spec: current, version }: Servi
   if (spec.input.mode !== current.mode) {
     throw new DockerError(501, `service mode change is not allowed; remove "${name}" and create it again`)
   }
-  const shown = submittedSpec(services.specsOf(name).current)
+  const stored = services.specsOf(name).current
+  const shown = submittedSpec(stored)
   const shownCount = BigInt(valueAt(shown, FORCE_UPDATE) as number | string)
   const forceUpdate = isReturned(spec.forceUpdate, shownCount, userAgent) ? shownCount : spec.forceUpdate
   const isForced = forceUpdate !== 0n && forceUpdate !== shownCount
   const [image, shownImage] = [spec.input.image!, valueAt(shown, `${CONTAINER}.Image`) as string]
   const isTag = !image.includes('@')
-  // The nodes of a Swarm would pull a tag again for their new tasks.
+  // As in Swarm, the new tasks get the newest image of a tag.
   const pullsAgain = isForced && isTag && current.image !== undefined
   const keepsImage = !pullsAgain && familiarName(image) === familiarName(shownImage)
-  // Version 29 of the docker CLI adds no digest in an update. Its next `--image TAG` must differ from what is shown.
-  if (isTag && shownImage.includes('@') && userAgent.startsWith('Docker-Client/')) {
+  // Such a CLI must still be shown a digest: its next `--image TAG` would otherwise change nothing.
+  const needsDigest = isTag && shownImage.includes('@') && (cliVersionOf(context) ?? 0) >= CLI_WITHOUT_DIGESTS
+  if (isTag && shownImage.includes('@') && cliVersionOf(context) !== undefined) {
     delete (valueAt(spec.json, CONTAINER) as JsonObject)['Image']
   }
-  const kept = keepsImage && current.image !== undefined
-    ? { name: withTag(current.task.command[0]!), reference: current.image.reference, fault: null }
-    : undefined
+  const imageOf = async (wanted: string): Promise<PinnedImage> => {
+    const { image: reference, imageName, pullsTag } = stored.task
+    if (reference === undefined) return serviceImage(context, wanted)
+    if (keepsImage) return { name: withTag(imageName!), reference, fault: null, pullsTag }
+    const next = await serviceImage(context, wanted, needsDigest)
+    // The stored reference may also have the registry of a short name, and another spelling would replace the tasks.
+    const hasSameDigest = digestOf(reference) !== '' && digestOf(next.reference) === digestOf(reference)
+    return hasSameDigest && hasSameRepository(wanted, imageName!) ? { ...next, reference } : next
+  }
   const merged = mergeService(current, spec.input, keepsImage)
-  const { input, pinned, warnings } = await prepare(context, { ...spec, forceUpdate, input: merged }, kept)
+  const { input, pinned, warnings } = await prepare(context, { ...spec, forceUpdate, input: merged }, imageOf)
   const force = current.task.force + Number(isForced)
   const { pending } = await services.replace(name, { ...input, force }, version, pinned, true)
   return [...warnings, ...socketNotice(spec.input, current), ...pending]
 }
 
-/** @param kept the image, if it stays the same */
-async function prepare(context: Context, { forceUpdate, input, json, warnings }: SubmittedSpec, kept?: PinnedImage) {
+function hasSameRepository(a: string, b: string): boolean {
+  return repositoryOf(familiarName(a)) === repositoryOf(familiarName(b))
+}
+
+async function prepare(context: Context, { forceUpdate, input, json, warnings }: SubmittedSpec,
+  imageOf: (image: string) => Promise<PinnedImage>) {
   // The daemon would return 404, which Docker's clients take for a missing image or service.
   for (const constraint of input.constraints) parseConstraint(storedConstraint(constraint))
   const notes = await shareCredentials(context, input.image)
-  const pinned = input.image === undefined ? undefined : kept ?? await pinServiceImage(context, input.image)
+  const pinned = input.image === undefined ? undefined : await imageOf(input.image)
   setAt(json, FORCE_UPDATE, storedForceUpdate(forceUpdate))
   omitUnsetWindow(json, context)
   const describe = (planned: ServiceSpec) => {

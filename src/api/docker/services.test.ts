@@ -45,15 +45,16 @@ test('a service is created, listed, inspected and removed', async t => {
 
 test('scaling keeps the digest after the tag has moved, and a new digest replaces the tasks', async t => {
   const { client, docker, registry, update } = await lab(t)
-  await docker.post('/services/create', specOf({}, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }))
+  await docker.post('/services/create', specOf({ Image: `web:1@${digest('a')}` },
+    { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }))
   registry.digest = digest('b')
   t.is((await update(spec => spec.Mode.Replicated.Replicas = 3)).status, 200)
   t.like(await client.service('web'), { generation: 1, spec: { replicas: 3 } })
-  t.is(registry.asked.length, 1)
+  t.is(registry.asked.length, 0)
   const { Descriptor } = await docker.get('/distribution/web:1/json')
   await update(spec => spec.TaskTemplate.ContainerSpec.Image = `web:1@${Descriptor.digest}`)
   t.like(await client.service('web'), { generation: 2,
-    spec: { task: { command: ['web:1'] }, image: { reference: `docker.io/library/web@${digest('b')}` } } })
+    spec: { task: { command: ['web:1'] }, image: { reference: `web@${digest('b')}` } } })
 })
 
 test('of concurrent updates of one version, one succeeds and the others are out of sequence', async t => {

@@ -125,17 +125,6 @@ test('ForceUpdate has 64 bits, and replaces the tasks if it is another value tha
     t.is((await update(body(digits))).status, 400)
 })
 
-test('an image without a digest stays pinned until an update is forced', async t => {
-  const { client, docker, generation, registry, update } = await lab(t)
-  await docker.post('/services/create', specOf())
-  registry.digest = digest('b')
-  await update(specOf())
-  t.is(await generation(), 1)
-  await update(specOf({}, { ForceUpdate: 1 }))
-  t.is((await client.service('web')).spec.image!.reference, `docker.io/library/web@${digest('b')}`)
-  t.is((await docker.get('/services/web')).Spec.TaskTemplate.ContainerSpec.Image, 'web:1')
-})
-
 test("the docker CLI's --image resolves a tag each time, although it sends no digest", async t => {
   const { docker, generation, registry, update } = await lab(t)
   await docker.post('/services/create', specOf({ Image: `web:1@${digest('a')}` }))

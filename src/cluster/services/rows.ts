@@ -116,6 +116,8 @@ export const storedTemplate = z.object({
   image: text.min(1).optional(),
   /** As the user gave it. */
   imageName: text.optional(),
+  /** No manager has resolved the tag, so each node pulls it for its first task of a generation. */
+  pullsTag: z.literal(true).optional(),
   entrypoint: z.array(text).optional(),
   noHealthcheck: z.boolean().optional(),
   env: z.array(text),

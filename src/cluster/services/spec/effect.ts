@@ -22,7 +22,7 @@ export function liveOptionsOf(task: ServiceTemplate): Pick<ServiceTemplate, type
 
 /** A text that is equal for two templates exactly when their tasks behave alike. */
 export function effectOf(template: ServiceTemplate): string {
-  const { configs, identity: _, secrets, ...task } = template
+  const { configs, identity: _, pullsTag: _pullsTag, secrets, ...task } = template
   const { entrypoint, hosts = [], imageName, mounts = [], resources, stopSignal } = task
   const hostName = (entry: string): string => entry.slice(0, entry.indexOf(':'))
   return canonical({

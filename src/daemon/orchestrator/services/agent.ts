@@ -252,7 +252,7 @@ export class ServiceAgent {
       for (const { id } of order.service.spec.task.networks) {
         if (link.records.networks.get(id)?.encrypted === true) await link.sealing.awaitKey(id)
       }
-      const spec = taskSpecOf(order, contents)
+      const spec = { ...taskSpecOf(order, contents), pullsFor: deploymentOf(order, link) }
       const task = await tasks.withFiles(spec, async ready => {
         if (order.isStandby) await this.#standBy(ready, link, order.task)
         return this.#run(ready, link, order.task)
@@ -444,9 +444,15 @@ function localState(task: TaskRecord, row: ServiceTaskRow): RestoredTask['local'
 /** The names that Docker gives them: `ps --filter label=…` is used with these. */
 const LABEL = 'com.docker.swarm'
 
+function deploymentOf({ service: { generation, id, spec } }: StartOrder, link: ClusterLink): TaskSpec['pullsFor'] {
+  // A service that is removed and created again has the same ID, and starts at generation 1.
+  const createdAt = link.records.facts.rows.get(id)?.createdAt
+  return spec.task.pullsTag && { service: id, deployment: `${createdAt}/${generation}` }
+}
+
 /** @throws UsageError when a template in it cannot be filled */
 function taskSpecOf({ task, service, slot, node, networks }: StartOrder, contents: readonly FilledFile[]): TaskSpec {
-  const { name, task: { identity: _, ...template } } = service.spec
+  const { name, task: { identity: _, pullsTag: _pullsTag, ...template } } = service.spec
   const fullName = taskName(name, slot, task)
   const context = {
     Service: { ID: service.id, Name: name, Labels: service.spec.labels },

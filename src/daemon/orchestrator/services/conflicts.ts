@@ -33,7 +33,7 @@ export function changedFields(a: ServiceSpec, b: ServiceSpec): string[] {
 }
 
 function fieldsOf({ submitted: _submitted, task: template, ...spec }: ServiceSpec): Map<string, unknown> {
-  const { env, force: _force, identity: _identity, image, imageName, job, ...task } = template
+  const { env, force: _force, identity: _identity, image, imageName, job, pullsTag: _pullsTag, ...task } = template
   const parts = {
     ...spec, ...task, image: [imageName, image], maxConcurrent: job?.maxConcurrent,
     env: Object.fromEntries(env.map(entry => [entry.split('=', 1)[0], entry])),

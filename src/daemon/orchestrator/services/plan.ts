@@ -77,7 +77,7 @@ export type PlanFacts = Pick<VipFacts, 'userOf' | 'warn'> & Readonly<{
 }>
 
 /** An image as all nodes are to have it. `name`: as people say it. */
-export type ServiceImage = Readonly<{ name: string; reference: string }>
+export type ServiceImage = Readonly<{ name: string; reference: string; pullsTag?: true | undefined }>
 /** A request with what only the Docker API adds. */
 export type ForcibleInput = ServiceInput & {
   /** A value above the service's counter replaces the tasks. */
@@ -112,7 +112,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
     mode: isGlobalMode(mode) ? 'global' : 'replicated',
     replicas: isGlobalMode(mode) ? replicas : replicas ?? (maxConcurrent || 1),
     task: {
-      ...present(task), image: image?.reference, imageName: image?.name,
+      ...present(task), image: image?.reference, imageName: image?.name, ...image?.pullsTag && { pullsTag: true },
       health: health == null ? undefined
         : keptHealth(before?.task.health, plannedHealth(name, health, image !== undefined)),
       resources: changeResources(undefined, task.resources ?? {}),
@@ -222,7 +222,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
     // A program of the hosts is not an argument for an image.
     ...image !== undefined && task.image === undefined && { command: [] },
     ...Object.fromEntries(replaced.map(([key, value]) => [key, value ?? undefined])),
-    ...image && { image: image.reference, imageName: image.name },
+    ...image && { image: image.reference, imageName: image.name, pullsTag: image.pullsTag },
     ...changedOptions(task, change),
     noHealthcheck: noHealthcheck ?? (health == null && task.noHealthcheck),
     health: changedHealth(before, change),

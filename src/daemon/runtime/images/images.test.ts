@@ -72,3 +72,49 @@ test('tasks that start together share a failure, and a later task tries again', 
   podman.registry.set(APP, NEW)
   t.is(await start(), NEW)
 })
+
+const deployed = (deployment: string, image = APP) => ({ image, pullsFor: { service: 'web', deployment } })
+
+test('the tasks of a deployment share one pull of their tag, and the next deployment gets a newer image', async t => {
+  const { podman, start, startTen } = setUp(t)
+  podman.registry.set(APP, OLD)
+  t.is(await start(deployed('1')), OLD)
+  podman.registry.set(APP, NEW)
+  podman.commands = []
+  t.is(await start(deployed('1')), OLD)
+  t.deepEqual(await startTen(deployed('2')), Array(10).fill(NEW))
+  t.deepEqual(podman.commands, ['pull', 'inspect', 'create', 'mount'])
+})
+
+test('a deployment does not join a pull that started before it', async t => {
+  const { podman, start } = setUp(t)
+  podman.registry.set(APP, OLD)
+  const first = start(deployed('1'))
+  while (podman.commands.length === 0) await Promise.resolve()
+  podman.registry.set(APP, NEW)
+  t.is(await start(deployed('2')), NEW)
+  await first
+})
+
+test("if the pull fails, a deployment runs the node's copy, and without one its next task tries again", async t => {
+  const { podman, start } = setUp(t)
+  await t.throwsAsync(start(deployed('1')), { message: `No such image: ${APP} (pull failed)` })
+  podman.local.set(APP, OLD)
+  t.is(await start(deployed('1')), OLD)
+  t.is(await start(deployed('1')), OLD)
+  t.is(podman.commands.filter(command => command === 'pull').length, 2)
+})
+
+test('no registry is asked for an ID, or for an image in localhost/ that did not come from one', async t => {
+  const { images, podman, start } = setUp(t)
+  for (const name of ['localhost/app:1', `sha256:${OLD}`]) {
+    podman.local.set(name, OLD)
+    t.is(await start(deployed(name, name)), OLD)
+    t.like(await images.pin(name), { reference: name, fault: 'it is a local image' })
+  }
+  t.false(podman.commands.includes('pull'))
+  for (const id of [OLD, NEW]) {
+    podman.registry.set('localhost/served:1', id)
+    t.is(await start(deployed(id, 'localhost/served:1')), id)
+  }
+})

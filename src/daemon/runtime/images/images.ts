@@ -29,6 +29,8 @@ export const PULLS_AT_ONCE = 3
 /** The attempts for a pull that is interrupted after it has started, and the pause between them. */
 export const PULL_TRIES_MAX = 5
 const PULL_PAUSE_MS = 3000
+/** The services whose last pull is remembered. One that is forgotten has its tag pulled again. */
+const DEPLOYMENTS_MAX = 4096
 
 /** How a service refers to an image. */
 export type PinnedImage = Readonly<{
@@ -38,6 +40,8 @@ export type PinnedImage = Readonly<{
   /** Why it has no digest; null if it has one. */
   fault: string | null
   isStandIn?: true
+  /** No registry was asked, so the nodes pull the tag. */
+  pullsTag?: true | undefined
 }>
 
 type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
@@ -73,6 +77,8 @@ export class Images {
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
   /** By reference, for as long as the image is mounted. */
   readonly #unpacked = new Map<string, Promise<Unpacked>>()
+  /** By service: the pull of its tag for its newest deployment, which gives the reference to run. */
+  readonly #deployments = new Map<string, Readonly<{ deployment: string; reference: Promise<string> }>>()
   /** By the ID of a substitute image: when to try again to pull the real one. */
   readonly #retryAtMs = new Map<string, number>()
   /** The images of tasks that are about to start. */
@@ -138,9 +144,10 @@ export class Images {
    */
   async withImage<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
     if (spec.image === undefined) return change(spec)
+    const reference = spec.pullsFor === undefined ? spec.image : await this.#pullOnce(spec.image, spec.pullsFor)
     const removals = this.#removals
     await removals
-    const unpacking = this.#unpack(spec.image, spec.imageName ?? withTag(spec.image))
+    const unpacking = this.#unpack(reference, spec.imageName ?? withTag(spec.image))
     const [result] = await Promise.allSettled([unpacking])
     if (removals !== this.#removals) return this.withImage(spec, change) // that removal did not see it as used
     if (result.status === 'rejected') throw result.reason
@@ -161,6 +168,9 @@ export class Images {
   async pin(said: string, auths?: Auths): Promise<PinnedImage> {
     checkImageName(said)
     const name = withTag(said)
+    if (this.#isInNoRegistry(name) && await this.inspect(name).then(() => true, () => false)) {
+      return { name, reference: name, fault: 'it is a local image' }
+    }
     try {
       const pulling = this.pull(name, auths)
       const sinceMs = Date.parse(this.#pulls.get(name)!.view.since)
@@ -263,6 +273,47 @@ export class Images {
     const done = work().finally(() => this.#unpacked.clear())
     this.#removals = Promise.allSettled([this.#removals, done]).then(() => {})
     return done
+  }
+
+  /** Later tasks of a deployment share its pull, so a restart or a failover does not wait for the registry. */
+  #pullOnce(name: string, { deployment, service }: NonNullable<TaskSpec['pullsFor']>): Promise<string> {
+    const known = this.#deployments.get(service)
+    if (known?.deployment === deployment) return known.reference
+    const reference = this.#pullNewest(name)
+    this.#deployments.delete(service)
+    this.#deployments.set(service, { deployment, reference })
+    if (this.#deployments.size > DEPLOYMENTS_MAX) this.#deployments.delete(this.#deployments.keys().next().value!)
+    reference.catch(() => {
+      if (this.#deployments.get(service)?.reference === reference) this.#deployments.delete(service)
+    })
+    return reference
+  }
+
+  /**
+   * As in Swarm, the node's own copy serves if the pull fails.
+   * @returns the name with its registry if it was pulled, because a short name may also match another local image
+   */
+  async #pullNewest(name: string): Promise<string> {
+    checkImageName(name)
+    if (this.#isInNoRegistry(name)) return name
+    // A pull that has started may have read the tag before it moved.
+    await this.#pulls.get(name)?.done.catch(() => {})
+    try {
+      return await this.pull(name)
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+      const local = await this.inspect(name).catch(() => undefined)
+      if (local === undefined) throw noSuchImage(name, error.message)
+      const reason = pullFailure(name, error.message, true)
+      if (standsInFor(local, name)) this.#keepStandIn(local, name, error)
+      else this.#parts.log.warn({ image: name, reason }, 'image pull failed; using the local image')
+      return name
+    }
+  }
+
+  /** An ID, or podman's name for an image that was built or loaded, unless a registry on this host has served it. */
+  #isInNoRegistry(name: string): boolean {
+    return /^sha256:[0-9a-f]{64}$/.test(name) || (/^localhost\/[^@]+$/.test(name) && !this.pulled.hasName(name))
   }
 
   async #unpack(reference: string, name: string): Promise<Unpacked> {

@@ -47,6 +47,10 @@ export class PulledImages {
     return pulled.length > 0 && names.every(name => pulled.includes(name))
   }
 
+  hasName(name: string): boolean {
+    return this.ids().some(id => this.#namesOf(id).includes(name))
+  }
+
   async forget(id: string): Promise<void> {
     if (!existsSync(`${this.#directory}/${id}`)) return
     rmSync(`${this.#directory}/${id}`)

@@ -104,6 +104,8 @@ export type TaskSpec = Omit<TaskTemplate, 'secrets' | 'configs' | 'mounts'> & {
   service?: TaskView['service'] | undefined
   /** As the user gave it; absent: `image`. */
   imageName?: string | undefined
+  /** The tag is pulled even if the node has it, once for each deployment of this service. */
+  pullsFor?: Readonly<{ service: string; deployment: string }> | undefined
   /** The first word of `command` is an image where this node has no such program. */
   orImage?: boolean | undefined
   /** Names of the image's variables that it does not get. */
