@@ -19,6 +19,7 @@ import {
 import { setprivArguments } from '../../../kernel/process/setpriv.ts'
 import { type Ran, runProgram, spawnProgram, type Streams } from '../../../kernel/process/spawn.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
+import { CompiledFilters } from '../images/compiled-filters.ts'
 import { rootIn } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hostCapabilities, mayLowerNice } from './capabilities.ts'
@@ -42,6 +43,8 @@ const SHIM = fileURLToPath(new URL('./task-shim.sh', import.meta.url))
 export const KILL_TIMEOUT_MS = 5000
 
 const KILL_POLL_MS = 10
+
+const filters = new CompiledFilters()
 
 export type Started = Readonly<{
   pid: number
@@ -90,6 +93,8 @@ type StartParts = Readonly<{
   window?: WindowSize | undefined
 }>
 
+type TaskLaunch = Launch & Readonly<{ onSetUp?: () => void }>
+
 /** Start the command in its namespaces. */
 export function startProcess(task: TaskRecord, home: Home, parts: StartParts): Started {
   const { contents, mounts, stdio } = parts
@@ -102,7 +107,7 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   let listener: number | undefined
   try {
     listener = openDockerSocket(task, directory)
-    const { argv, env } = task.rootfs === null
+    const { argv, env, onSetUp }: TaskLaunch = task.rootfs === null
       ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
     const { pid, ended, notified } = inNetns(home.netns, () => spawnProgram({
       argv: [
@@ -114,7 +119,11 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
       ...stdio,
       handed, listener, cwd: '/', env,
     }))
-    return { pid, pidStart: processStart(pid) ?? '', setUp: notified, ended }
+    const setUp = notified.then(isSetUp => {
+      if (isSetUp) onSetUp?.()
+      return isSetUp
+    })
+    return { pid, pidStart: processStart(pid) ?? '', setUp, ended }
   } finally {
     if (listener !== undefined) closeDescriptor(listener)
     if (handed !== undefined) closeDescriptor(handed)
@@ -198,21 +207,22 @@ function hostCommand(task: TaskRecord, command: readonly string[]): Launch {
 }
 
 /** crun(1), told by a config.json what to run; it passes the exit code back. The shim adds the last words. */
-function rootfsCommand(task: TaskRecord, home: Home, parts: StartParts): Launch {
+function rootfsCommand(task: TaskRecord, home: Home, parts: StartParts): TaskLaunch {
   const { directory, layer } = home
   const mounts = [...parts.mounts, ...applyDevices(task, home, parts.mounts)]
   const rootfs = task.rootfs!
   const user = userOf(task)
   const env = { ...environmentOf(task, user.home), PATH: searchPathOf(task) }
-  const config = ociConfig({
+  const { config, keep } = filters.apply(ociConfig({
     rootfs, root: layer === null ? rootfs : rootIn(layer), isFiltered: layer !== null,
     directory, user, mounts, command: task.command, workdir: task.workdir, isReadonly: task.readOnly,
     env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     hostname: hostnameOf(task), ulimits: task.resources?.ulimits ?? [],
     tty: task.tty, window: parts.window, options: task, noNewPrivileges: task.container?.noNewPrivileges,
-  })
+  }), hostProgram('crun'))
   writeFileSync(`${directory}/config.json`, JSON.stringify(config, null, 1), { mode: 0o600 })
-  return crunCommand(directory, 'run', '--bundle', directory)
+  const onSetUp = () => keep?.(`${directory}/crun/${task.id}`)
+  return { ...crunCommand(directory, 'run', '--bundle', directory), onSetUp }
 }
 
 function crunCommand(directory: string, ...words: string[]): Launch {
