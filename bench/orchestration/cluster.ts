@@ -5,7 +5,7 @@ import { descends, takeSnapshot } from '../common/cpu.ts'
 import { BenchError } from '../common/error.ts'
 import { type Memory, memoryOf, programName } from '../common/memory.ts'
 import { type Lab, run } from './lab.ts'
-import { REPLICAS, type Subject, UPDATE_PARALLELISM } from './report.ts'
+import { MANY_REPLICAS, REPLICAS, type Subject, UPDATE_PARALLELISM } from './report.ts'
 
 type Task = Readonly<{ NodeID: string; Status: { State: string }; Spec: { ContainerSpec: { Env?: string[] } } }>
 type Node = Readonly<{
@@ -15,7 +15,7 @@ type Node = Readonly<{
   ManagerStatus?: { Leader?: boolean; Reachability: string }
 }>
 
-const IMAGE = 'localhost/whoami'
+const REPOSITORY = 'localhost/whoami'
 const SOCKETS = { swarm: '/run/docker.sock', tapmesh: '/run/tapmesh/docker.sock' }
 const NODES = { swarm: ['node1', 'node2', 'node3'], tapmesh: ['node4', 'node5', 'node6'] }
 /** As the docker CLI polls while it waits for a service. */
@@ -29,6 +29,7 @@ export class Cluster {
   readonly #nodes: readonly string[]
   readonly #lab: Lab
   readonly #engine: string
+  #tag = 0
 
   /** @param engine the directory of Docker Engine */
   constructor(subject: Subject, lab: Lab, engine: string) {
@@ -48,8 +49,6 @@ export class Cluster {
     for (const node of this.#nodes) {
       if (this.subject === 'swarm') await this.#lab.script(['swarm', 'start', node])
       else await this.#lab.script(['daemon', node, 'start'], tree)
-      await this.#docker(['import', '--change', 'CMD ["httpd", "-f", "-h", "/www"]', '--change', 'STOPSIGNAL SIGKILL',
-        `${this.#engine}/whoami.tar`, IMAGE], node)
     }
     await this.#docker(['swarm', 'init', '--advertise-addr', 'eth1'])
     const join = /swarm join --token .*/.exec(await this.#docker(['swarm', 'join-token', 'manager']))![0].split(' ')
@@ -62,15 +61,34 @@ export class Cluster {
     return (await this.#get<{ Version: string }>('version')).Version.replace(/\+.*/, '')
   }
 
+  /** Gives every node an image that it has not run yet, for the following starts. */
+  async importImage(): Promise<void> {
+    const changes = ['CMD ["httpd", "-f", "-h", "/www"]', 'STOPSIGNAL SIGKILL', `ENV TAG=${++this.#tag}`]
+    for (const node of this.#nodes) {
+      await this.#docker(['import', ...changes.flatMap(change => ['--change', change]), `${this.#engine}/whoami.tar`,
+        `${REPOSITORY}:${this.#tag}`], node)
+    }
+  }
+
   async start(): Promise<void> {
     await this.#docker(['service', 'create', '--detach', '--no-resolve-image', '--name', 'web', '--network', 'bench',
-      '--replicas', String(REPLICAS), '--update-parallelism', String(UPDATE_PARALLELISM), IMAGE])
+      '--replicas', String(REPLICAS), '--update-parallelism', String(UPDATE_PARALLELISM), `${REPOSITORY}:${this.#tag}`])
     await this.#untilRunning('the start', () => true)
   }
 
   async update(): Promise<void> {
     await this.#docker(['service', 'update', '--detach', '--no-resolve-image', '--env-add', 'NEW=1', 'web'])
     await this.#untilRunning('the update', task => task.Spec.ContainerSpec.Env?.includes('NEW=1') === true)
+  }
+
+  async scaleUp(): Promise<void> {
+    await this.#docker(['service', 'scale', '--detach', `web=${MANY_REPLICAS}`])
+    await this.#untilRunning('the scaling', () => true, MANY_REPLICAS)
+  }
+
+  async remove(): Promise<void> {
+    await this.#docker(['service', 'rm', 'web'])
+    await this.#untilEmpty()
   }
 
   /** A node with tasks that is neither the leader nor the one that the benchmark polls. */
@@ -92,8 +110,7 @@ export class Cluster {
   /** Reconnects the node, and removes the service. */
   async reset({ Description }: Node): Promise<void> {
     await this.#lab.setCable(Description.Hostname, 'up')
-    await this.#docker(['service', 'rm', 'web'])
-    await this.#untilEmpty()
+    await this.remove()
   }
 
   /** The mean of the nodes. */
@@ -115,10 +132,10 @@ export class Cluster {
     return this.#get(`tasks?filters=${encodeURIComponent('{"desired-state":["running"]}')}`)
   }
 
-  #untilRunning(what: string, counts: (task: Task) => boolean): Promise<void> {
+  #untilRunning(what: string, counts: (task: Task) => boolean, replicas = REPLICAS): Promise<void> {
     return this.#until(what,
       async () =>
-        (await this.#tasks()).filter(task => task.Status.State === 'running' && counts(task)).length === REPLICAS)
+        (await this.#tasks()).filter(task => task.Status.State === 'running' && counts(task)).length === replicas)
   }
 
   #untilEmpty(): Promise<void> {

@@ -12,7 +12,7 @@ import { BENCH, SWARM_LATEST, writePages } from '../pages/pages.ts'
 import { ROOT, treeOf, version } from '../tunnel/tapmesh.ts'
 import { Cluster } from './cluster.ts'
 import { Lab, run } from './lab.ts'
-import { type Row, type Samples, SUBJECTS, type SwarmReport, swarmTextOf } from './report.ts'
+import { MANY_REPLICAS, REPLICAS, type Row, type Samples, SUBJECTS, type SwarmReport, swarmTextOf } from './report.ts'
 
 const SETTLE_MS = 4000
 const IDLE_MS = 8000
@@ -40,13 +40,14 @@ class Rounds {
   }
 
   async next(): Promise<void> {
-    for (const step of ['start', 'update'] as const) {
-      await takeTurns(this.#clusters, 1, async cluster => {
-        const [before, after] = await this.#around(() => cluster[step]())
-        this.#add(cluster, `${step}Seconds`, secondsBetween(before, after))
-        this.#add(cluster, `${step}CpuSeconds`, treeSeconds(before, after, cluster.roots))
-      })
-    }
+    for (const cluster of this.#clusters) await cluster.importImage()
+    await sleep(SETTLE_MS)
+    await this.#time('firstStart', cluster => cluster.start())
+    await this.#furtherContainers()
+    for (const cluster of this.#clusters) await cluster.remove()
+    await sleep(SETTLE_MS)
+    await this.#time('start', cluster => cluster.start())
+    await this.#time('update', cluster => cluster.update())
     await this.#idle('loaded')
     await takeTurns(this.#clusters, 1, async cluster => {
       const victim = await cluster.victim()
@@ -54,6 +55,26 @@ class Rounds {
       await cluster.reset(victim)
     })
     await this.#idle('empty')
+  }
+
+  async #time(step: 'firstStart' | 'start' | 'update', action: (cluster: Cluster) => Promise<void>): Promise<void> {
+    await takeTurns(this.#clusters, 1, async cluster => {
+      const [before, after] = await this.#around(() => action(cluster))
+      this.#add(cluster, `${step}Seconds`, secondsBetween(before, after))
+      this.#add(cluster, `${step}CpuSeconds`, treeSeconds(before, after, cluster.roots))
+    })
+  }
+
+  async #furtherContainers(): Promise<void> {
+    const totalBytes = (cluster: Cluster): number => cluster.memory().privateBytes * cluster.roots.length
+    await sleep(SETTLE_MS)
+    const beforeBytes = this.#clusters.map(totalBytes)
+    for (const cluster of this.#clusters) await cluster.scaleUp()
+    await sleep(SETTLE_MS)
+    for (const [n, cluster] of this.#clusters.entries()) {
+      const addedBytes = totalBytes(cluster) - beforeBytes[n]!
+      this.#add(cluster, 'containerMegabytes', addedBytes / (MANY_REPLICAS - REPLICAS) / 1e6)
+    }
   }
 
   /** Idle clusters do not compete, so both are measured at once. */

@@ -23,3 +23,9 @@ test('a ratio has a label only if the ranges do not overlap', t => {
   t.true(text.includes('| 12.0 (9.0–15.0) | 16.0 (10.0–20.0) | 0.75× |'))
   t.true(text.includes('| 1.50× (worse) |'))
 })
+
+test("an image's first use has its own row, in a run that measured it", t => {
+  t.notRegex(swarmTextOf(report), /first use/)
+  const samples = { tapmesh: { firstStartSeconds: [2] }, swarm: { firstStartSeconds: [4] } }
+  t.regex(swarmTextOf({ ...report, rounds: 1, samples }), /first use of the image +\| s +\| 2\.0 +\| 4\.0 +\| 0\.50×/)
+})

@@ -3,6 +3,8 @@ import { conditionLines, type Conditions, ratioCell, tableOf } from '../common/m
 import { median } from '../common/statistics.ts'
 
 export const REPLICAS = 20
+/** The memory of a container is the difference between this many replicas and REPLICAS. */
+export const MANY_REPLICAS = 65
 export const UPDATE_PARALLELISM = 5
 export const SUBJECTS = ['tapmesh', 'swarm'] as const
 export type Subject = typeof SUBJECTS[number]
@@ -10,6 +12,8 @@ export type Subject = typeof SUBJECTS[number]
 const ROWS = {
   startSeconds: { title: `Start ${REPLICAS} replicas`, unit: 's', digits: 1 },
   startCpuSeconds: { title: 'CPU time of the start', unit: 's', digits: 1 },
+  firstStartSeconds: { title: `Start ${REPLICAS} replicas, first use of the image`, unit: 's', digits: 1 },
+  firstStartCpuSeconds: { title: 'CPU time of that start', unit: 's', digits: 1 },
   updateSeconds: { title: `Update them, ${UPDATE_PARALLELISM} at a time`, unit: 's', digits: 1 },
   updateCpuSeconds: { title: 'CPU time of the update', unit: 's', digits: 1 },
   failoverSeconds: { title: 'Replace the tasks of a node that is cut off', unit: 's', digits: 1 },
@@ -18,6 +22,7 @@ const ROWS = {
   emptyCpuPercent: { title: 'Idle CPU of a node, without tasks', unit: '% of a core', digits: 2 },
   loadedMegabytes: { title: `Private memory of a node, with ${REPLICAS} tasks in the cluster`, unit: 'MB', digits: 0 },
   emptyMegabytes: { title: 'Private memory of a node, without tasks', unit: 'MB', digits: 0 },
+  containerMegabytes: { title: 'Private memory of each further container', unit: 'MB', digits: 2 },
   loadedFileMegabytes: { title: `Mapped files of a node, with ${REPLICAS} tasks in the cluster`, unit: 'MB',
     digits: 0 },
   emptyFileMegabytes: { title: 'Mapped files of a node, without tasks', unit: 'MB', digits: 0 },
@@ -52,7 +57,10 @@ function lineOf(report: SwarmReport, row: Row): string[] {
 export function swarmTextOf(report: SwarmReport): string {
   const values = report.rounds === 1 ? 'in one round'
     : `in ${report.rounds} rounds. Values are medians with their ranges, and a ratio has no label if the ranges overlap`
-  const lines = (Object.keys(ROWS) as Row[]).map(row => lineOf(report, row))
+  // A stored run may be older than a row.
+  const lines = (Object.keys(ROWS) as Row[]).filter(row => row in report.samples.tapmesh).map(row =>
+    lineOf(report, row)
+  )
   return [`Measured on ${report.when.slice(0, 10)} ${values}.`, '', ...conditionLines(report), '',
     ...tableOf([['Metric', 'Unit', 'tapmesh', 'Swarm', 'tapmesh ÷ Swarm'], ...lines]), ''].join('\n')
 }
