@@ -24,7 +24,7 @@ const create = (name: string, node: string, ...words: string[]) =>
     '--stop-grace-period', '0s', '--update-monitor', '100ms', ...words)
 const update = (...words: string[]) => docker('service', 'update', '--detach', ...words, 'site')
 
-/** The page of the task that runs once the last change has been applied. */
+/** What the task serves once the last change has been applied. */
 async function page(): Promise<string> {
   const { generation } = await serviceOf(lab, MANAGER, 'site')
   const { container } = await until('the new task runs',

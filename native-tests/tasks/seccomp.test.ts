@@ -1,4 +1,4 @@
-// The seccomp filter of images is compiled once, and refuses the same calls whichever way a container gets it.
+// The seccomp filter of images is compiled once, and refuses the same calls in the first container and in later ones.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { loadImage, makeRootfs } from '../harness/images.ts'
 import { useLab } from '../harness/lab.ts'

@@ -318,7 +318,7 @@ export class Images {
 
   async #unpack(reference: string, name: string): Promise<Unpacked> {
     checkImageName(reference)
-    // Nothing is awaited between the last look at the map and the new entry, so concurrent tasks share one mount.
+    // Nothing is awaited between the last check of the map and the new entry, so concurrent tasks share one mount.
     const earlier = this.#unpacked.get(reference)
     if (earlier !== undefined) {
       const known = await earlier
