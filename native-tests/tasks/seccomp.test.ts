@@ -68,8 +68,10 @@ lab.test('another crun compiles the filter again, and one that ignores the annot
 lab.test('a profile that cannot be compiled starts no container', async t => {
   writeFileSync(lab.path(NODE, '/etc/containers/seccomp.json'), '{"defaultAction": "SCMP_ACT_NONE", "syscalls": []}')
   for (const attempt of ['first', 'second']) {
-    const { code, stdout } = await lab.run(NODE, 'tapmesh', 'run', '--rm', '--network', 'mynet', 'localhost/box:1',
+    const { code, stderr, stdout } = await lab.run(NODE, 'tapmesh', 'run', '--rm', '--network', 'mynet',
+      'localhost/box:1',
       'echo', 'started')
     t.same([code === 0, stdout], [false, ''], attempt)
+    t.match(stderr, /seccomp/)
   }
 })
