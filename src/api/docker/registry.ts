@@ -78,8 +78,9 @@ export async function serviceImage(context: Context, image: string, needsDigest 
   const [tagged, digest] = [image.split('@')[0]!, digestOf(image)]
   const name = tagged === repositoryOf(image) ? withTag(image) : tagged
   const resolved = takeResolved(context, name)
+  // Only a pull reveals which registry a short name belongs to.
+  if (resolved === undefined && images.mayNeedSearchLogin(image)) return { ...await images.pin(image), name }
   if (digest !== '') {
-    // Only a pull reveals which registry a short name belongs to.
     const isResolved = resolved?.fault === null && digestOf(resolved.reference) === digest
     return { name, reference: isResolved ? resolved.reference : `${repositoryOf(image)}@${digest}`, fault: null }
   }

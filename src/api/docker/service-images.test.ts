@@ -65,6 +65,18 @@ for (const userAgent of ['dockerode', 'Docker-Client/28.2.2 (linux)']) {
   })
 }
 
+test('a short name is resolved if its workers may need the login of a search registry', async t => {
+  const { control, create, registry, stored, update } = await lab(t)
+  await control.tasks.images.logins.cluster.share('docker.io', 'dTpw')
+  await create(specOf('web:1'))
+  await control.tasks.images.logins.cluster.share('registry.example', 'dTpw')
+  await update(specOf('registry.example/web:2'))
+  t.deepEqual(registry.pulls, [])
+  await update(specOf('web:3'))
+  t.deepEqual(registry.pulls, ['web:3'])
+  t.like(stored(), { imageName: 'web:3', pullsTag: undefined })
+})
+
 test('a node pulls a tag once for each deployment, and not for a scale', async t => {
   const { client, create, registry, untilRunning, update } = await lab(t)
   await client.pullImage('app:1')

@@ -6,7 +6,7 @@ import type { ContentRow } from './rows.ts'
 
 /** The label of such a secret. Its value is the scope of the login: a registry, perhaps with a namespace. */
 export const SCOPE_LABEL = 'tapmesh.registry'
-const DEFAULT_REGISTRY = 'docker.io'
+export const DEFAULT_REGISTRY = 'docker.io'
 
 export function loginSecretName(scope: string): string {
   return `registry-login-${createHash('sha256').update(scope).digest('hex').slice(0, 16)}`

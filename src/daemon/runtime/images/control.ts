@@ -53,6 +53,7 @@ export function makeImageControl(images: Images, release?: (tasks: string[]) => 
     inspect: id => inspections.get(id),
     pulls: () => images.pulls(),
     pin: (name, auths) => images.pin(name, auths),
+    mayNeedSearchLogin: name => images.logins.mayNeedSearchLogin(name),
     pull: async (said, auths) => {
       checkImageName(said)
       const name = withTag(said)

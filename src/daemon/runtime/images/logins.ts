@@ -3,7 +3,7 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { z } from 'zod'
 import { ConflictError } from '../../../base/errors.ts'
 import { Exclusive } from '../../common/exclusive.ts'
-import { fullName, isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
+import { DEFAULT_REGISTRY, fullName, hasRegistry, isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
 import { type Podman, PodmanError } from './podman.ts'
 import type { Login } from './views.ts'
 
@@ -99,6 +99,14 @@ export class Logins {
       .filter(one => isInScope(image, one)).sort((a, b) => b.length - a.length)
     if (scope !== undefined && !shared.includes(scope)) await cluster.share(scope, own[scope]!.auth)
     return scope ?? null
+  }
+
+  /**
+   * Whether a shared login may be for the search registry of this short name. A worker gets a login only for the image
+   * that a service names, which without a registry counts as Docker Hub's.
+   */
+  mayNeedSearchLogin(image: string): boolean {
+    return !hasRegistry(image) && (this.cluster?.scopes() ?? []).some(scope => scope.split('/')[0] !== DEFAULT_REGISTRY)
   }
 
   /** A short name for which podman has neither an alias nor a search registry is on Docker Hub. */

@@ -68,6 +68,8 @@ export interface ImageControl {
   pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
   /** Pulls it to learn its digest. @param auths for this pull only */
   pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned & { isStandIn?: true }>
+  /** Whether workers may need the registry of this short name, which only pin() finds, to get its login. */
+  mayNeedSearchLogin(name: string): boolean
   /**
    * Loads an archive from `docker save`.
    * @returns the names of its images
