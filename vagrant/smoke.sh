@@ -109,7 +109,7 @@ power_off() {
   fi
   # A host of the lab has no switch. Its daemon dies, its cable is out, its tasks are gone.
   "$root/scripts/lab" daemon "$1" kill --name "$lab"
-  on "$1" ip link set eth1 down
+  on "$1" ip link set dev eth1 down
   # shellcheck disable=SC2016
   on "$1" sh -c 'for name in $(ip netns list | cut -d" " -f1); do
     kill -KILL $(ip netns pids "$name") 2>/dev/null; ip netns delete "$name"; done'
@@ -122,7 +122,7 @@ power_on() {
     lab_ssh -O exit "$1" 2>/dev/null || true
     return
   fi
-  on "$1" ip link set eth1 up
+  on "$1" ip link set dev eth1 up
   "$root/scripts/lab" daemon "$1" start --name "$lab"
 }
 

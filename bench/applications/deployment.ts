@@ -60,10 +60,10 @@ export function fromOutside(host: Host, backend: string): Target {
 async function addOutsideClient(host: Host): Promise<void> {
   await host.run(['sh', '-ec', `
     ip netns add outside
-    ip link add eth2 up type veth peer name eth0 netns outside
+    ip link add name eth2 up type veth peer name eth0 netns outside
     ip addr add 192.168.57.1/24 dev eth2
     ip -n outside addr add 192.168.57.2/24 dev eth0
-    ip -n outside link set eth0 up
+    ip -n outside link set dev eth0 up
     ip -n outside route add default via 192.168.57.1`])
 }
 

@@ -49,9 +49,9 @@ export async function addOverlay(hosts: Hosts['pair'], vni: number): Promise<Ove
     // Docker's overlay bridges have their own namespace, so bridged frames must not pay for the host's NAT rules.
     await host.run(['sh', '-ec', `
       sysctl -qew net.bridge.bridge-nf-call-iptables=0
-      ip link add ${bridge} up type bridge
-      ip link add vx${vni} mtu ${mtu} type vxlan id ${vni} local ${local} remote ${remote} dstport ${VXLAN_PORT}
-      ip link set vx${vni} master ${bridge} up`])
+      ip link add name ${bridge} up type bridge
+      ip link add name vx${vni} mtu ${mtu} type vxlan id ${vni} local ${local} remote ${remote} dstport ${VXLAN_PORT}
+      ip link set dev vx${vni} master ${bridge} up`])
   }
   return { bridge, mtu, prefix: `10.78.${vni}` }
 }
@@ -62,8 +62,8 @@ export async function addContainer(host: Host, { bridge, mtu }: Overlay, name: s
     ip link add name ${name} mtu ${mtu} type veth peer name eth0 mtu ${mtu} netns ${name}
     ip link set dev ${name} master ${bridge} up
     ip -n ${name} addr add ${address}/24 dev eth0
-    ip -n ${name} link set eth0 up
-    ip -n ${name} link set lo up`])
+    ip -n ${name} link set dev eth0 up
+    ip -n ${name} link set dev lo up`])
 }
 
 async function publish(host: Host, { bridge, prefix }: Overlay, backend: string): Promise<void> {

@@ -55,7 +55,7 @@ function nft(host: Host, netns: Netns, rules: string): Promise<string> {
 async function addGateway(host: Host): Promise<void> {
   await host.run(['sh', '-ec', `
     [ -e /proc/sys/net/bridge ] || modprobe br_netfilter
-    ip link add docker_gwbridge up type bridge
+    ip link add name docker_gwbridge up type bridge
     ip addr add 172.18.0.1/16 dev docker_gwbridge
     sysctl -qw net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=1`])
   await nft(host, null, `table ip docker {
@@ -84,11 +84,11 @@ async function addGateway(host: Host): Promise<void> {
 async function addOverlay(host: Host, other: Host, { netns, prefix, vni }: Overlay): Promise<void> {
   await host.run(['sh', '-ec', `
     ip netns add ${netns}
-    ip -n ${netns} link add br0 up type bridge
+    ip -n ${netns} link add name br0 up type bridge
     ip -n ${netns} addr add ${prefix}.1/24 dev br0
-    ip link add vxlan0 mtu ${TUNNEL_MTU} type vxlan id ${vni} remote ${other.address} dstport ${VXLAN_PORT}
-    ip link set vxlan0 netns ${netns}
-    ip -n ${netns} link set vxlan0 master br0 up`])
+    ip link add name vxlan0 mtu ${TUNNEL_MTU} type vxlan id ${vni} remote ${other.address} dstport ${VXLAN_PORT}
+    ip link set dev vxlan0 netns ${netns}
+    ip -n ${netns} link set dev vxlan0 master br0 up`])
 }
 
 async function attach(host: Host, overlay: Overlay, netns: string, address: string): Promise<void> {
@@ -97,8 +97,8 @@ async function attach(host: Host, overlay: Overlay, netns: string, address: stri
     ip -n ${overlay.netns} link add name v-${netns} mtu ${TUNNEL_MTU} up master br0 type veth \
       peer name eth0 mtu ${TUNNEL_MTU} netns ${netns}
     ip -n ${netns} addr add ${address}/24 dev eth0
-    ip -n ${netns} link set eth0 up
-    ip -n ${netns} link set lo up`])
+    ip -n ${netns} link set dev eth0 up
+    ip -n ${netns} link set dev lo up`])
 }
 
 /** The rule for Docker's DNS server makes a task's namespace track its connections. */
@@ -139,9 +139,9 @@ async function addBalancer(host: Host, overlay: Overlay, netns: string): Promise
 
 async function publish(host: Host): Promise<void> {
   await host.run(['sh', '-ec', `
-    ip link add v-sandbox up master docker_gwbridge type veth peer name eth1 netns ingress_sbox
+    ip link add name v-sandbox up master docker_gwbridge type veth peer name eth1 netns ingress_sbox
     ip -n ingress_sbox addr add ${SANDBOX_ADDRESS}/16 dev eth1
-    ip -n ingress_sbox link set eth1 up
+    ip -n ingress_sbox link set dev eth1 up
     ip -n ingress_sbox route add default via 172.18.0.1`])
 }
 

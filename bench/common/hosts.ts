@@ -91,7 +91,7 @@ export async function openHosts(setting: Setting, roundTripMs = 0): Promise<Host
 
 // A sysfs of its own, because /sys shows the devices of the namespace that mounted it.
 const HOST_SCRIPT = 'mount -t tmpfs -o mode=755 tmpfs /run && mkdir /run/netns '
-  + '&& mount -t sysfs sysfs /sys && hostname "$0" && ip link set lo up && echo ready && exec cat'
+  + '&& mount -t sysfs sysfs /sys && hostname "$0" && ip link set dev lo up && echo ready && exec cat'
 
 async function openHost(index: 1 | 2, holders: ChildProcess[]): Promise<Host> {
   const name = `h${index}`
@@ -132,14 +132,14 @@ async function connectByVeth([one, two]: Hosts['pair']): Promise<void> {
   const mtu = String(UNDERLAY_MTU)
   // Entered without the PID namespace: the number of the other host must mean what it means here.
   const joined = await exec(['nsenter', '-t', String(one.pid), '-n', 'ip', 'link', 'add',
-    UNDERLAY_DEVICE, 'mtu', mtu, 'type', 'veth', 'peer', 'name', UNDERLAY_DEVICE, 'mtu', mtu,
+    'name', UNDERLAY_DEVICE, 'mtu', mtu, 'type', 'veth', 'peer', 'name', UNDERLAY_DEVICE, 'mtu', mtu,
     'netns', String(two.pid)])
   if (joined.code !== 0) throw new BenchError(`cannot connect the two hosts: ${joined.stderr.trim()}`)
 }
 
 async function configureUnderlay(host: Host, setting: Setting): Promise<void> {
   await host.run(['ip', 'addr', 'add', `${host.address}/24`, 'dev', UNDERLAY_DEVICE])
-  await host.run(['ip', 'link', 'set', UNDERLAY_DEVICE, 'up'])
+  await host.run(['ip', 'link', 'set', 'dev', UNDERLAY_DEVICE, 'up'])
   if (setting !== 'B') return
   await host.run(['ethtool', '-K', UNDERLAY_DEVICE,
     ...['tso', 'gso', 'gro', 'tx', 'rx'].flatMap(feature => [feature, 'off'])])

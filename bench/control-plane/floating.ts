@@ -51,7 +51,7 @@ type Fault = Readonly<{
   end: (lab: Lab) => Promise<unknown>
 }>
 
-const setPort = (lab: Lab, ...words: string[]) => lab.out('client', 'ip', 'link', 'set', VICTIM, ...words)
+const setPort = (lab: Lab, ...words: string[]) => lab.out('client', 'ip', 'link', 'set', 'dev', VICTIM, ...words)
 /** It writes its process ID to /run/proxy-PORT.pid. */
 const proxy = (
   port: number,
@@ -88,11 +88,11 @@ const FAULTS: readonly Fault[] = [{
 /** The clients' LAN, apart from that of the cluster: eth2 of each node, and the bridge `front` in the client. */
 async function addLan(lab: Lab): Promise<void> {
   await lab.sh('client',
-    'ip link add front up address 02:00:00:00:77:01 type bridge; ip address add 192.168.77.1/24 dev front')
+    'ip link add name front up address 02:00:00:00:77:01 type bridge; ip address add 192.168.77.1/24 dev front')
   for (const [n, node] of lab.nodes.entries()) {
     await lab.addCable('client', node, node, 'eth2')
-    await lab.out('client', 'ip', 'link', 'set', node, 'up', 'master', 'front')
-    await lab.sh(node, `ip link set eth2 up; ip address add 192.168.77.1${n + 1}/24 dev eth2`)
+    await lab.out('client', 'ip', 'link', 'set', 'dev', node, 'up', 'master', 'front')
+    await lab.sh(node, `ip link set dev eth2 up; ip address add 192.168.77.1${n + 1}/24 dev eth2`)
   }
 }
 

@@ -72,7 +72,7 @@ export class GossipGroup {
   async start(count: number): Promise<void> {
     const made = await exec(['ip', 'netns', 'add', this.#namespace])
     if (made.code !== 0) throw new BenchError(made.stderr.trim())
-    await exec(['ip', '-n', this.#namespace, 'link', 'set', 'lo', 'up'])
+    await exec(['ip', '-n', this.#namespace, 'link', 'set', 'dev', 'lo', 'up'])
     for (let index = 0; index < count; index += 1) {
       // One after the other, as machines join. A burst would measure the burst.
       this.#members.push(await this.#startOne(index))

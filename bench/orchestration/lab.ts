@@ -28,6 +28,6 @@ export class Lab {
   }
 
   async setCable(node: string, state: 'up' | 'down'): Promise<void> {
-    await run(['nsenter', '--target', String(this.pidOf()), '--net', 'ip', 'link', 'set', node, state])
+    await run(['nsenter', '--target', String(this.pidOf()), '--net', 'ip', 'link', 'set', 'dev', node, state])
   }
 }

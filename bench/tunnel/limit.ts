@@ -14,7 +14,7 @@ export const limit: Subject = {
     const daemons = await onBoth(hosts, (host, other) =>
       host.start([programOf('limit'), host.address, other.address], null, /ready/))
     const ends = await onBoth(hosts, async host => {
-      await host.run(['ip', 'link', 'set', 'tap0', 'gso_max_size', String(SUPERFRAME_OCTETS_MAX)])
+      await host.run(['ip', 'link', 'set', 'dev', 'tap0', 'gso_max_size', String(SUPERFRAME_OCTETS_MAX)])
       return moveToEndpoint(host, 'tap0')
     })
     return { mtu: TUNNEL_MTU, ends, daemons }

@@ -57,7 +57,7 @@ export async function onBoth<T>(
 export async function configure(
   host: Host, netns: Netns, device: string, mtu = TUNNEL_MTU, address = tunnelAddress(host),
 ): Promise<End> {
-  await host.run(['ip', 'link', 'set', device, 'mtu', String(mtu), 'up'], netns)
+  await host.run(['ip', 'link', 'set', 'dev', device, 'mtu', String(mtu), 'up'], netns)
   await host.run(['ip', 'addr', 'add', `${address}/24`, 'dev', device], netns)
   return { host, netns, address }
 }
@@ -67,9 +67,9 @@ export async function addEndpoint(host: Host, mtu = TUNNEL_MTU, number = 0): Pro
   const netns = number === 0 ? `e${host.index}` : `e${host.index}-${number}`
   const device = `p${number}`
   await host.run(['ip', 'netns', 'add', netns])
-  await host.run(['ip', 'link', 'add', device, 'mtu', String(mtu), 'type', 'veth',
+  await host.run(['ip', 'link', 'add', 'name', device, 'mtu', String(mtu), 'type', 'veth',
     'peer', 'name', 'eth0', 'mtu', String(mtu), 'netns', netns])
-  await host.run(['ip', 'link', 'set', device, 'up'])
+  await host.run(['ip', 'link', 'set', 'dev', device, 'up'])
   return configure(host, netns, 'eth0', mtu, tunnelAddress(host, number))
 }
 
@@ -77,12 +77,12 @@ export async function addEndpoint(host: Host, mtu = TUNNEL_MTU, number = 0): Pro
 export async function moveToEndpoint(host: Host, device: string, mtu = TUNNEL_MTU): Promise<End> {
   const netns = `e${host.index}`
   await host.run(['ip', 'netns', 'add', netns])
-  await host.run(['ip', 'link', 'set', device, 'netns', netns])
+  await host.run(['ip', 'link', 'set', 'dev', device, 'netns', netns])
   return configure(host, netns, device, mtu)
 }
 
 async function addVxlan(host: Host, other: Host): Promise<void> {
-  await host.run(['ip', 'link', 'add', 'vx0', 'mtu', String(TUNNEL_MTU), 'type', 'vxlan',
+  await host.run(['ip', 'link', 'add', 'name', 'vx0', 'mtu', String(TUNNEL_MTU), 'type', 'vxlan',
     'id', String(VNI), 'local', host.address, 'remote', other.address,
     'dstport', String(VXLAN_PORT), 'dev', UNDERLAY_DEVICE])
 }
@@ -90,15 +90,15 @@ async function addVxlan(host: Host, other: Host): Promise<void> {
 /** VXLAN device and bridge: what Docker makes of a network on a host. */
 export async function addBridge(host: Host, other: Host): Promise<void> {
   await addVxlan(host, other)
-  await host.run(['ip', 'link', 'add', BRIDGE, 'type', 'bridge'])
-  await host.run(['ip', 'link', 'set', 'vx0', 'master', BRIDGE, 'up'])
-  await host.run(['ip', 'link', 'set', BRIDGE, 'up'])
+  await host.run(['ip', 'link', 'add', 'name', BRIDGE, 'type', 'bridge'])
+  await host.run(['ip', 'link', 'set', 'dev', 'vx0', 'master', BRIDGE, 'up'])
+  await host.run(['ip', 'link', 'set', 'dev', BRIDGE, 'up'])
 }
 
 /** An endpoint at that bridge. */
 export async function addBridged(host: Host, number = 0): Promise<End> {
   const end = await addEndpoint(host, TUNNEL_MTU, number)
-  await host.run(['ip', 'link', 'set', `p${number}`, 'master', BRIDGE])
+  await host.run(['ip', 'link', 'set', 'dev', `p${number}`, 'master', BRIDGE])
   return end
 }
 

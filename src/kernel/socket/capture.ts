@@ -118,7 +118,7 @@ function faultOf(pcap: Pcap, handle: number, device: string, status: number): Er
     return new AbsentError('packet capture requires root or CAP_NET_RAW', { device })
   }
   if (status === NOT_UP) {
-    return new KernelError('capture', constants.errno.ENETDOWN, { device }, `run \`ip link set ${device} up\``)
+    return new KernelError('capture', constants.errno.ENETDOWN, { device }, `run \`ip link set dev ${device} up\``)
   }
   return new AbsentError(`cannot capture on ${device}: ${pcap.getError(handle) || pcap.statusText(status)}`, { device })
 }

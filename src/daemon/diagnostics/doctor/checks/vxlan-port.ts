@@ -12,7 +12,7 @@ export const vxlanPort: Check = {
     const others = (await vxlanDevices(parts.host)).filter(one => one.port === port)
     return findingsOf(NAME, parts, others.map(({ name }) => ({
       text: `kernel VXLAN device ${name} is also configured for UDP port ${port}, which tapmesh needs`,
-      mend: `ip link del ${name}   # or set another underlay.port on all nodes`,
+      mend: `ip link del dev ${name}   # or set another underlay.port on all nodes`,
     })))
   },
 }
