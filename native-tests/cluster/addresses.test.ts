@@ -140,10 +140,10 @@ lab.test('after a split the younger of two with one address moves, while its tas
   const [{ address: next, mac }] = moved.endpoints as [typeof moved.endpoints[number]]
   await until('the move is logged, after the device is configured', async () =>
     (await lab.log(late)).includes('duplicate address; the task was assigned a new one'))
-  const device = await lab.out(`${late}/younger`, 'ip', '-o', 'address', 'show', 'eth0')
+  const device = await lab.out(`${late}/younger`, 'ip', '-o', 'address', 'show', 'dev', 'eth0')
   t.match(device, ` ${next}/`)
   t.notMatch(device, ` ${address}/`)
-  t.match(await lab.out(`${late}/younger`, 'ip', '-o', 'link', 'show', 'eth0'), mac)
+  t.match(await lab.out(`${late}/younger`, 'ip', '-o', 'link', 'show', 'dev', 'eth0'), mac)
   await untilReached(lab, `${early}/elder`, next)
 })
 

@@ -175,7 +175,7 @@ lab.test('a join fails whole with an unreachable address, or with NAT that chang
 
 lab.test('--data-path-addr moves the tunnels to another interface', async t => {
   await lab.out('router4', 'ip', 'link', 'add', 'link', 'wan', 'name', 'eth2', 'netns', 'node4', 'type', 'macvlan')
-  await lab.sh('node4', `ip address add 192.168.57.14/24 dev eth2; ip link set eth2 up
+  await lab.sh('node4', `ip address add 192.168.57.14/24 dev eth2; ip link set dev eth2 up
     ip rule add from 192.168.57.14 lookup 57; ip route add default dev eth2 table 57
     echo 2 >/proc/sys/net/ipv4/conf/eth2/rp_filter`)
   await lab.out('node1', 'ip', 'route', 'add', '192.168.57.0/24', 'dev', 'eth1')

@@ -87,7 +87,7 @@ lab.test('two nodes give one address at the same moment: one of them gives anoth
   for (const node of lab.nodes) {
     const { endpoints } = await lab.task(node, `r0-${node}`)
     await untilSame(t, 'the device has its address, and no other', async () =>
-      (await lab.out(`${node}/r0-${node}`, 'ip', '-4', '-o', 'address', 'show', 'eth0')).match(/inet \S+/g)?.join(),
+      (await lab.out(`${node}/r0-${node}`, 'ip', '-4', '-o', 'address', 'show', 'dev', 'eth0')).match(/inet \S+/g)?.join(),
     `inet ${endpoints[0]!.address}/24`)
   }
   const { address } = (await lab.task('node3', 'r1-node3')).endpoints[0]!

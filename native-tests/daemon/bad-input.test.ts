@@ -190,9 +190,9 @@ lab.test('port 4789 in use', async t => {
 })
 
 lab.test('port 4789 in use by a kernel VXLAN device', async t => {
-  await lab.sh(NODE, 'ip link add vx0 type vxlan id 1 dstport 4789 && ip link set vx0 up')
+  await lab.sh(NODE, 'ip link add name vx0 type vxlan id 1 dstport 4789 && ip link set dev vx0 up')
   await refuses(t, 1, /192\.168\.56\.11:4789 is already in use/, 'tapmesh', 'daemon')
-  await lab.out(NODE, 'ip', 'link', 'delete', 'vx0')
+  await lab.out(NODE, 'ip', 'link', 'delete', 'dev', 'vx0')
 }, { links: ['vxlan'] })
 
 lab.test('no /dev/net/tun', async t => {

@@ -135,12 +135,12 @@ lab.test('the standby serves a daemon whose underlay address has moved to anothe
     await lab.sh('node1', `${script}; ip address add 192.168.56.11/24 dev ${to}; ip address flush dev ${from} to 192.168.56.11`)
     await until(`the underlay is on ${to}`, async () => (await lab.status('node1')).underlay.device === to)
   }
-  await move('eth1', 'br0', 'ip link add br0 up type bridge; ip link set eth1 master br0')
+  await move('eth1', 'br0', 'ip link add name br0 up type bridge; ip link set dev eth1 master br0')
   t.notMatch((await outcomesOf(() => lab.daemon('node1', 'planned-restart'))).join(), 'has changed')
   t.equal((await lab.status('node1')).underlay.device, 'br0')
   await ping()
-  await move('br0', 'eth1', 'ip link set eth1 nomaster')
-  await lab.out('node1', 'ip', 'link', 'del', 'br0')
+  await move('br0', 'eth1', 'ip link set dev eth1 nomaster')
+  await lab.out('node1', 'ip', 'link', 'del', 'dev', 'br0')
   await ping()
 })
 

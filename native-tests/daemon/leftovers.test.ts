@@ -25,9 +25,9 @@ lab.test('a task on each of two nodes', async () => {
 })
 
 lab.test('a device that somebody took away is made again', async t => {
-  await lab.out(NODE, 'ip', '-n', 'tm-echo', 'link', 'delete', 'eth0')
+  await lab.out(NODE, 'ip', '-n', 'tm-echo', 'link', 'delete', 'dev', 'eth0')
   await untilReached(lab, 'node2/user', '10.0.1.11')
-  t.match(JSON.parse(await lab.out('node1/echo', 'ip', '-j', 'link', 'show', 'eth0')),
+  t.match(JSON.parse(await lab.out('node1/echo', 'ip', '-j', 'link', 'show', 'dev', 'eth0')),
     [{ address: '02:42:0a:00:01:0b', mtu: 1450 }])
 })
 
@@ -54,7 +54,7 @@ lab.test('a task with NET_ADMIN keeps its routes through repairs, new networks a
   const changes = {
     replaced: 'ip route replace default via 10.70.0.99; ip -6 route replace default via fd00:70::63',
     deleted: 'ip route flush table main; ip -6 route flush via $(ip -6 route | awk "/via/ { print \\$3; exit }")',
-    down: 'ip link set eth1 down; ip link set eth0 mtu 1300',
+    down: 'ip link set dev eth1 down; ip link set dev eth0 mtu 1300',
   }
   const names = Object.keys(changes)
   const settings = () =>
@@ -135,7 +135,7 @@ lab.test('devices that go while tasks come and go cost the daemon nothing', asyn
   const { pid } = await lab.status(NODE)
   await lab.sh(NODE, `
     api() { curl -s --unix-socket ${SOCKET} -H 'content-type: application/json' "$@"; }
-    taking() { for i in {1..100}; do ip -n tm-echo link delete eth0 2>/dev/null || true; done; }
+    taking() { for i in {1..100}; do ip -n tm-echo link delete dev eth0 2>/dev/null || true; done; }
     coming() {
       for i in {1..20}; do
         api -d '{"name":"come","networks":[{"network":"mynet"}]}' http://tapmesh/v1/tasks

@@ -168,7 +168,7 @@ lab.test('without a configuration: the device of the default route', async t => 
 })
 
 lab.test('the MTU of a network is that of the underlay less 50', async t => {
-  await lab.sh(NODE, `cp ${CONFIG}.first ${CONFIG}; ip link set eth1 mtu 1400`)
+  await lab.sh(NODE, `cp ${CONFIG}.first ${CONFIG}; ip link set dev eth1 mtu 1400`)
   await lab.daemon(NODE, 'restart')
   await lab.createNetwork('narrow', [NODE])
   t.match((await lab.status(NODE)).networks.at(-1), { name: 'narrow', mtu: 1350 })

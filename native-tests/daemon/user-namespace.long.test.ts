@@ -8,8 +8,9 @@ const BUFFER_BYTES = 8 << 20
 
 lab.test('the daemon runs tasks in a user namespace, and reports what the kernel refuses', async t => {
   await lab.daemon(NODE, 'stop')
-  const daemon = lab.start(NODE, 'unshare', '-Urmn', 'sh', '-ec', `mount -t tmpfs netns /run/netns; ip link set lo up
-    ip link add eth1 up type veth peer name peer; ip link set peer up; ip address add 192.168.56.11/24 dev eth1
+  const daemon = lab.start(NODE, 'unshare', '-Urmn', 'sh', '-ec',
+    `mount -t tmpfs netns /run/netns; ip link set dev lo up
+    ip link add name eth1 up type veth peer name peer; ip link set dev peer up; ip address add 192.168.56.11/24 dev eth1
     exec tapmesh daemon >/run/daemon.log 2>&1`)
   await until('the daemon responds', () => lab.status(NODE).then(() => true, () => false))
   t.match(await lab.out(NODE, 'cat', '/run/daemon.log'), 'running in a user namespace')

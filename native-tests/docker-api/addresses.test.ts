@@ -183,7 +183,7 @@ lab.test("published ports work after Swarm's recipe has moved the ingress subnet
   await shOn(MANAGER, `docker network create -d overlay --ingress --subnet 10.11.0.0/16 --gateway 10.11.0.2 \
     --opt com.docker.network.driver.mtu=1200 my-ingress; ${publish}`)
   await isServedFrom('10.11.')
-  t.match(await sh('ip link show tm-ingress'), /mtu 1200/)
+  t.match(await sh('ip link show dev tm-ingress'), /mtu 1200/)
 
   await shOn(MANAGER, 'ip route add 10.11.7.0/24 via 192.168.56.1')
   const { stdout } = await lab.run(MANAGER, 'tapmesh', 'doctor')

@@ -113,7 +113,7 @@ lab.test('"bridge" names the egress network', async t => {
 })
 
 lab.test('a container on "bridge" resolves its own hostname', async t => {
-  t.match(await docker('run', '--rm', 'localhost/box:1', 'sh', '-c', 'hostname -i; ip -o -4 address show eth0'),
+  t.match(await docker('run', '--rm', 'localhost/box:1', 'sh', '-c', 'hostname -i; ip -o -4 address show dev eth0'),
     /^([\d.]+)\n.* inet \1\b/)
 })
 

@@ -19,7 +19,7 @@ export async function createService(lab: Lab, port: number, command: readonly st
   const backend = await placeOf(lab, (await untilConverged(lab, 'web', 1))[0])
   await untilListens(lab, backend, port)
   const [direct, VIP] = [
-    await lab.out(backend, 'ip', '-4', '-br', 'address', 'show', 'eth0'),
+    await lab.out(backend, 'ip', '-4', '-br', 'address', 'show', 'dev', 'eth0'),
     await lab.tapmesh('node1', 'service', 'inspect', '--format', '{{json .Endpoint.VirtualIPs}}', 'web'),
   ].map(text => /10\.77\.0\.\d+/.exec(text)![0])
   await untilReached(lab, CLIENT, VIP)

@@ -89,7 +89,7 @@ lab.test('a kernel VXLAN device cannot be added as a peer, is sent nothing, and 
   t.match(await lab.run('node1', 'tapmesh', 'vtep', 'add', '--network', 'private', address),
     { code: 1, stderr: /is encrypted/ })
   await lab.client('node1').addVtep({ address })
-  await lab.sh('client', `ip link add vx0 type vxlan id ${VNI} dstport 4789; ip link set vx0 up`)
+  await lab.sh('client', `ip link add name vx0 type vxlan id ${VNI} dstport 4789; ip link set dev vx0 up`)
   const { datagram, inner } = await recorded(lab)
   const capture = await tcpdump(lab, 'client', 'vx0', 'not ip6')
   await ping(lab, 'node1/a', '10.9.0.255', '-b', '-c1', '-W0.1')

@@ -173,12 +173,12 @@ lab.test('one that was removed is sent nothing, and not listened to', async t =>
 
 lab.test('a VTEP on another UDP port', async t => {
   await lab.sh('client', `
-    ip link add vx0 mtu 1450 type vxlan id 4097 local 192.168.56.1 dev eth1 dstport 8472 nolearning
+    ip link add name vx0 mtu 1450 type vxlan id 4097 local 192.168.56.1 dev eth1 dstport 8472 nolearning
     for mac in 00:00:00:00:00:00 ${A_MAC}; do
       bridge fdb append $mac dst 192.168.56.11 port 4789 dev vx0
     done
     ip address add 10.0.1.101/24 dev vx0
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
   await vtep('node1', 'add', '192.168.56.1:8472')
   await untilReached(lab, 'node1/a', '10.0.1.101')
   t.match(await lab.tapmesh('node1', 'fdb', 'ls'), / 192\.168\.56\.1 /)

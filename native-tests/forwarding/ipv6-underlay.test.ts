@@ -88,10 +88,10 @@ lab.test('a planned restart loses no packet, and the standby forwards in both fa
 
 lab.test('a kernel VXLAN device is dropped until it is added, and then it is a peer', async t => {
   await lab.sh('client', `
-    ip link add vx0 address 02:00:00:00:00:65 mtu 1430 type vxlan id ${VNI} local ${CLIENT} remote ${NODE1} dev eth1 dstport 4789
+    ip link add name vx0 address 02:00:00:00:00:65 mtu 1430 type vxlan id ${VNI} local ${CLIENT} remote ${NODE1} dev eth1 dstport 4789
     ip address add 10.0.1.101/24 dev vx0
     ip address add fd00:1::65/64 dev vx0 nodad
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
   t.equal((await ping(lab, 'client', '10.0.1.11', '-c1', '-W0.2')).received, 0)
   await until('the drop is counted', async () => await lab.drops('node1', 'unknown_vtep') > 0)
   t.equal((await lab.tapmesh('node1', 'vtep', 'add', '[FD00:56:0::1]:4789')).trim(), CLIENT)

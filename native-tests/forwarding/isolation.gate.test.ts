@@ -37,13 +37,13 @@ lab.test('red and blue have the same subnet, on different hosts', async t => {
     await lab.runTask(node, 'web', `${network},ip=${address}`, 'tapmesh', 'whoami', '--port', '80')
   }
   await lab.sh('client', `
-    ip link add vx0 address ${NINE_MAC} mtu 1450 type vxlan id 5002 local 192.168.56.1 dev eth1 \
+    ip link add name vx0 address ${NINE_MAC} mtu 1450 type vxlan id 5002 local 192.168.56.1 dev eth1 \
       dstport 4789
     for node in 1 2 3; do
       bridge fdb append 00:00:00:00:00:00 dst "192.168.56.1$node" dev vx0
     done
     ip address add ${NINE}/24 dev vx0
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
   lab.start('client', 'tapmesh', 'whoami', '--port', '80')
   t.equal((await lab.task('node1', 'web')).endpoints[0]?.mac, EIGHT_MAC)
   t.equal((await lab.task('node3', 'web')).endpoints[0]?.mac, EIGHT_MAC)

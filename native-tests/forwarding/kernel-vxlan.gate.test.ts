@@ -33,13 +33,13 @@ const TAG = '8100e007'
 /** The device, with the two nodes as the VTEPs that it floods to. */
 async function makeDevice(checksum: 'udpcsum' | 'noudpcsum'): Promise<void> {
   await lab.sh('client', `
-    ip link delete vx0 2>/dev/null || true
-    ip link add vx0 address ${PEER_MAC} mtu 1450 type vxlan id 4097 local 192.168.56.1 dev eth1 \
+    ip link delete dev vx0 2>/dev/null || true
+    ip link add name vx0 address ${PEER_MAC} mtu 1450 type vxlan id 4097 local 192.168.56.1 dev eth1 \
       dstport 4789 ${checksum}
     bridge fdb append 00:00:00:00:00:00 dst 192.168.56.11 dev vx0
     bridge fdb append 00:00:00:00:00:00 dst 192.168.56.12 dev vx0
     ip address add ${PEER}/24 dev vx0
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
 }
 
 async function flushNeighbours(): Promise<void> {
@@ -145,7 +145,7 @@ lab.test('ping between VLAN devices on both sides', async t => {
   const vlan = (where: string, device: string, address: string) => lab.sh(where, `
     ip link add link ${device} name tagged mtu 1400 type vlan id 7
     ip address add ${address}/24 dev tagged
-    ip link set tagged up`)
+    ip link set dev tagged up`)
   await lab.bareTask('node1', 'trunk', 'mynet,ip=10.0.1.14', { promiscuous: true })
   await vlan('node1/trunk', 'eth0', '10.7.0.14')
   await vlan('client', 'vx0', '10.7.0.101')

@@ -21,7 +21,7 @@ const REFUSED = ['-c1', '-W0.1', '-M', 'do']
 /** Also makes the kernel forget the path MTUs that it has learned. */
 async function setMtu(where: string, octets: number): Promise<void> {
   await lab.sh(where,
-    `ip link set eth0 mtu ${octets}; ip route flush cache; ip -6 route flush cache`)
+    `ip link set dev eth0 mtu ${octets}; ip route flush cache; ip -6 route flush cache`)
 }
 
 lab.test('tasks have the MTU of the underlay less 50', async t => {
@@ -29,7 +29,7 @@ lab.test('tasks have the MTU of the underlay less 50', async t => {
   await lab.createNetwork('mynet', NODES, { ipv6: true, subnet6: MYNET.subnet6 })
   await lab.bareTask('node1', 'a', 'mynet,ip=10.0.1.11')
   await lab.runTask('node2', 'b', `mynet,ip=${B}`, process.execPath, SERVER, '8000')
-  t.match(await lab.out(A, 'ip', 'link', 'show', 'eth0'), 'mtu 1450')
+  t.match(await lab.out(A, 'ip', 'link', 'show', 'dev', 'eth0'), 'mtu 1450')
   await untilReached(lab, A, B)
   await untilListens(lab, 'node2/b', 8000)
 })
@@ -83,18 +83,18 @@ for (const { name, flag, headerBytes, host, inNetwork, version } of FAMILIES) {
 
 lab.test('what does not fit the underlay is dropped and counted, not cut in parts', async t => {
   const before = await lab.drops('node1', 'underlay_too_large')
-  await lab.out('node1', 'ip', 'link', 'set', 'eth1', 'mtu', '1400')
+  await lab.out('node1', 'ip', 'link', 'set', 'dev', 'eth1', 'mtu', '1400')
   t.equal((await ping(lab, A, B, '-c1', '-W1', '-s', String(FITS))).received, 0)
   await until('the drop is counted', async () => await lab.drops('node1', 'underlay_too_large') > before)
   t.equal((await ping(lab, A, B, ...ONCE, '-s', '1322')).received, 1, 'what fits still passes')
-  await lab.out('node1', 'ip', 'link', 'set', 'eth1', 'mtu', '1500')
+  await lab.out('node1', 'ip', 'link', 'set', 'dev', 'eth1', 'mtu', '1500')
   t.equal((await ping(lab, A, B, ...ONCE, '-s', String(FITS))).received, 1)
 })
 
 lab.test('a network may have a smaller MTU, but not a larger one', async t => {
   await lab.tapmesh('node1', 'network', 'create', '--mtu', '1400', 'small')
   await lab.bareTask('node1', 'small', 'small')
-  t.match(await lab.out('node1/small', 'ip', 'link', 'show', 'eth0'), 'mtu 1400')
+  t.match(await lab.out('node1/small', 'ip', 'link', 'show', 'dev', 'eth0'), 'mtu 1400')
   const large = await lab.run('node1', 'tapmesh', 'network', 'create', '--mtu', '1451', 'large')
   t.match(large, { code: 2, stderr: /--mtu 1451.*576 to 1450.*eth1/ })
 })

@@ -136,7 +136,7 @@ lab.test('tapmesh ping shows it', async t => {
 lab.test('a task with a larger MTU of its own is told the right one, in ICMP', async t => {
   const told = /Frag needed.*\(mtu = 1350\)/
   await until('fragmentation needed', async () => {
-    await lab.sh(A, 'ip link set eth0 mtu 1450; ip route flush cache')
+    await lab.sh(A, 'ip link set dev eth0 mtu 1450; ip route flush cache')
     return told.test((await ping(lab, A, B, '-c1', '-W2', '-M', 'do', '-s', '1400')).text)
   })
   await untilTasksHave(NARROW - VXLAN)
@@ -151,12 +151,12 @@ lab.test('a new task gets the MTU that fits', async t => {
 lab.test('a restart begins with what was known', async t => {
   const watch = lab.start(A, 'ip', 'monitor', 'link')
   await until('changes are seen', async () => {
-    await lab.sh(A, 'ip link set lo down; ip link set lo up')
+    await lab.sh(A, 'ip link set dev lo down; ip link set dev lo up')
     return watch.stdout.includes('lo:')
   })
   await lab.daemon(NEAR, 'restart')
   await until('the path is known again', async () => (await pathsOf(NEAR))[FAR] === NARROW)
-  await lab.out(A, 'ip', 'link', 'set', 'lo', 'mtu', '60000')
+  await lab.out(A, 'ip', 'link', 'set', 'dev', 'lo', 'mtu', '60000')
   await until('the last change', () => watch.stdout.includes('mtu 60000'))
   await watch.stop()
   t.notMatch(watch.stdout, 'mtu 1450')

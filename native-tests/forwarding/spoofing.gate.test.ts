@@ -163,7 +163,7 @@ lab.test('the same with ordinary programs: a macvlan device', async t => {
   const macvlan = (where: string, address: string) => lab.sh(where, `
     ip link add link eth0 name mv0 type macvlan mode bridge
     ip address add ${address}/32 dev mv0
-    ip link set mv0 up
+    ip link set dev mv0 up
     ip route add ${B_IP} dev mv0 src ${address} metric 1`)
   await macvlan(A, '10.0.1.97')
   await macvlan('node1/free', '10.0.1.96')
@@ -171,7 +171,7 @@ lab.test('the same with ordinary programs: a macvlan device', async t => {
     t.equal((await ping(lab, A, B_IP, '-c1', '-W1', '-I', 'mv0')).received, 0)
   })
   t.equal((await ping(lab, 'node1/free', B_IP, ...ONE_REPLY, '-I', 'mv0')).received, 1)
-  for (const where of [A, 'node1/free']) await lab.out(where, 'ip', 'link', 'delete', 'mv0')
+  for (const where of [A, 'node1/free']) await lab.out(where, 'ip', 'link', 'delete', 'dev', 'mv0')
 }, { links: ['macvlan'] })
 
 const inner = frame(A_MAC, STRANGER_MAC, EXPERIMENT, '68656c6c6f')

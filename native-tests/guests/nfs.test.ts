@@ -129,7 +129,7 @@ async function testFailover(): Promise<void> {
 
   step('the slot waits while node2 is cut off, although other tasks move', async t => {
     t.ok(await runsStateless('node2'))
-    await lab.sh('node2', 'ip link set eth0 down; ip link set eth1 down')
+    await lab.sh('node2', 'ip link set dev eth0 down; ip link set dev eth1 down')
     t.match(await lab.get('node1', 'nodes/node2', '"Down"'), { status: 'Down' })
     t.ok(await runsStateless('node1'), 'a task without the option is replaced')
     await checkWaiting(t)

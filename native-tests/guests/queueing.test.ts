@@ -40,17 +40,17 @@ t.before(async () => {
     await lab.post(node, 'tasks', { name: `bulk${n}`, networks: [{ network: 'net', address: `10.0.1.10${n}` }] })
     await lab.post(node, 'tasks', { name: `light${n}`, networks: [{ network: 'net', address: `10.0.1.11${n}` }] })
     await lab.sh(node, `ip netns add kernel${n}
-      ip link add vx mtu 1450 type vxlan id 9 dstport 4790 remote 192.168.56.1${3 - n}
-      ip link set vx netns kernel${n}
+      ip link add name vx mtu 1450 type vxlan id 9 dstport 4790 remote 192.168.56.1${3 - n}
+      ip link set dev vx netns kernel${n}
       ip -n kernel${n} address add 10.0.9.${n}/24 dev vx
-      ip -n kernel${n} link set vx up`)
+      ip -n kernel${n} link set dev vx up`)
   }
   // Without offloads, netem drops single frames, as a cable does.
   await lab.sh('node1', `ethtool -K eth1 tx off tx-udp-segmentation off
     tc qdisc add dev eth1 root handle 1: htb default 1
     tc class add dev eth1 parent 1: classid 1:1 htb rate ${LINK_MBITS}mbit burst 15k cburst 15k quantum 1514`)
   // netem is at the receiver, because at the sender it would release packets from their sockets.
-  await lab.sh('node2', `ip link add wire up type ifb
+  await lab.sh('node2', `ip link add name wire up type ifb
     tc qdisc add dev eth1 ingress
     tc filter add dev eth1 ingress u32 match u32 0 0 action mirred egress redirect dev wire`)
   for (const { bulk, bulkAddress, light, lightAddress } of [TAPMESH, KERNEL]) {

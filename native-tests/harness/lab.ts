@@ -216,14 +216,14 @@ export class Lab {
 
   /** Sets the node's port of the LAN switch, so that its eth1 stays up and loses its carrier. */
   async setCable(node: string, isPlugged: boolean): Promise<void> {
-    const { code, stderr } = await exec(['nsenter', '--target', this.#initOf('')!, '--net', 'ip', 'link', 'set', node,
+    const { code, stderr } = await exec(['nsenter', '--target', this.#initOf('')!, '--net', 'ip', 'link', 'set', 'dev', node,
       isPlugged ? 'up' : 'down'], DEADLINE_MS)
     if (code !== 0) throw new Error(`cannot set the switch port of ${node}: ${stderr}`)
   }
 
   /** Connects two hosts with a veth pair, whose ends are down. */
   async addCable(host: string, device: string, otherHost: string, otherDevice: string): Promise<void> {
-    const { code, stderr } = await exec(['nsenter', '--target', this.#initOf(host)!, '--net', 'ip', 'link', 'add', device,
+    const { code, stderr } = await exec(['nsenter', '--target', this.#initOf(host)!, '--net', 'ip', 'link', 'add', 'name', device,
       'type', 'veth', 'peer', 'name', otherDevice, 'netns', this.#initOf(otherHost)!], DEADLINE_MS)
     if (code !== 0) throw new Error(`cannot connect ${host} to ${otherHost}: ${stderr}`)
   }

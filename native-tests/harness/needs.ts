@@ -44,7 +44,7 @@ export const DOCKER_CLIENTS = {
 } as const
 
 const LINKS = {
-  vxlan: ['lack1', 'type', 'vxlan', 'id', '1', 'dstport', '4789'],
+  vxlan: ['name', 'lack1', 'type', 'vxlan', 'id', '1', 'dstport', '4789'],
   vlan: ['link', 'lack0', 'name', 'lack1', 'type', 'vlan', 'id', '7'],
   macvlan: ['link', 'lack0', 'name', 'lack1', 'type', 'macvlan', 'mode', 'bridge'],
 } as const
@@ -64,7 +64,7 @@ export function lacking(needs: Needs): string | false {
   const file = needs.files?.find(path => !existsSync(path))
   if (file !== undefined) return `needs ${file}`
   const link = needs.links?.find(kind => !works(['unshare', '--net', 'sh', '-c',
-    `ip link add lack0 type veth peer name lack2 && ip link add ${LINKS[kind].join(' ')}`]))
+    `ip link add name lack0 type veth peer name lack2 && ip link add ${LINKS[kind].join(' ')}`]))
   if (link !== undefined) return `needs a kernel with ${link} devices`
   if (needs.cgroup2 === true && !works(['sh', '-c', CGROUP])) {
     return 'needs control groups of version 2 that can be written'

@@ -14,7 +14,7 @@ export async function whileWide<P, T>(lab: Lab, devices: readonly Device[], mtu:
   return until('devices that stay wide meanwhile', async () => {
     const prepared = await prepare()
     await Promise.all(devices.map(({ where, name }) =>
-      lab.out(where, 'ip', 'link', 'set', name, 'mtu', String(mtu))))
+      lab.out(where, 'ip', 'link', 'set', 'dev', name, 'mtu', String(mtu))))
     const found = await fn()
     const now = await Promise.all(devices.map(({ where, name }) =>
       lab.out(where, 'cat', `/sys/class/net/${name}/mtu`)))

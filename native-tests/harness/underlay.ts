@@ -30,12 +30,12 @@ export async function setOffloads(lab: Lab, setting: 'on' | 'off', hosts: readon
 export async function setUnderlayMtu(lab: Lab, mtu: number): Promise<void> {
   const anchor = readFileSync(`/run/tapmesh-lab/${lab.name}/init`, 'utf8').split(' ')[0] ?? ''
   for (const device of [...lab.nodes, 'client', 'lan']) {
-    const words = ['ip', 'link', 'set', device, 'mtu', String(mtu)]
+    const words = ['ip', 'link', 'set', 'dev', device, 'mtu', String(mtu)]
     const { code, stderr } = await exec(['nsenter', '--target', anchor, '--net', ...words])
     if (code !== 0) throw new Error(`${device}: ${stderr}`)
   }
   await Promise.all(lab.nodes.map(async node => {
-    await lab.out(node, 'ip', 'link', 'set', 'eth1', 'mtu', String(mtu))
+    await lab.out(node, 'ip', 'link', 'set', 'dev', 'eth1', 'mtu', String(mtu))
     await lab.daemon(node, 'restart')
   }))
 }
@@ -49,7 +49,7 @@ export async function resetUnderlay(lab: Lab, nodes: readonly string[] = lab.nod
     await setVteps(lab, node, nodes.includes(node) ? nodes.filter(other => other !== node).map(addressOf) : [])
   }
   await setOffloads(lab, 'on', [...lab.nodes, 'client'])
-  await lab.sh('client', '! ip link show vx0 || ip link delete vx0')
+  await lab.sh('client', '! ip link show dev vx0 || ip link delete dev vx0')
 }
 
 /** The forwarding table of a node, a line for each entry: "NETWORK MAC VTEP". */

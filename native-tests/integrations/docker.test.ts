@@ -104,8 +104,8 @@ lab.test('a daemon that is killed between two calls of the engine resumes', asyn
   // Like the engine, use an unnamed namespace.
   const living = lab.start('node1', 'unshare', '-n', 'sh', '-c', 'echo $$ >/run/box.pid; exec sleep 1000')
   await until('the namespace exists', async () => (await lab.run('node1', 'test', '-s', '/run/box.pid')).code === 0)
-  await killAnd(() => lab.sh('node1', `pid=$(cat /run/box.pid); ip link set tmdb2b2b2b2b2b2 netns "$pid"
-    nsenter -t "$pid" -n sh -ec 'ip link set tmdb2b2b2b2b2b2 name eth0; ip address add ${Address} dev eth0; ip link set eth0 up'`))
+  await killAnd(() => lab.sh('node1', `pid=$(cat /run/box.pid); ip link set dev tmdb2b2b2b2b2b2 netns "$pid"
+    nsenter -t "$pid" -n sh -ec 'ip link set dev tmdb2b2b2b2b2b2 name eth0; ip address add ${Address} dev eth0; ip link set dev eth0 up'`))
   const task = await until('the endpoint is found', async () => (await tasks()).find(({ givenNetns }) => givenNetns !== null))
   t.match(task, { name: 'container-b2b2b2b2b2b2', endpoints: [{ interface: 'eth0', address: '10.0.1.50' }] })
   await lab.bareTask('node2', 'peer', 'mynet')
@@ -113,8 +113,8 @@ lab.test('a daemon that is killed between two calls of the engine resumes', asyn
   await lab.client('node2').removeTask('peer')
 
   // The engine takes the device back without notifying the daemon.
-  await killAnd(() => lab.sh('node1', `nsenter -t "$(cat /run/box.pid)" -n sh -ec 'ip link set eth0 down
-    ip link set eth0 name tmdb2b2b2b2b2b2; ip link set tmdb2b2b2b2b2b2 netns 1'`))
+  await killAnd(() => lab.sh('node1', `nsenter -t "$(cat /run/box.pid)" -n sh -ec 'ip link set dev eth0 down
+    ip link set dev eth0 name tmdb2b2b2b2b2b2; ip link set dev tmdb2b2b2b2b2b2 netns 1'`))
   await untilClean()
   for (const name of ['Leave', 'DeleteEndpoint']) t.same(await ask(`NetworkDriver.${name}`, both), {})
   t.same(await ask('IpamDriver.ReleaseAddress', { PoolID: pool, Address: '10.0.1.50' }), {})

@@ -114,14 +114,14 @@ lab.test('an unsuitable namespace is refused, and nothing changes', async t => {
     ['with such a device', { netns: '/run/netns/hand' }, '409', /interface "eth0" already exists/],
   ]
   await lab.bareTask(NODE, 'far', 'mynet')
-  await lab.sh(NODE, 'ip -n hand tuntap add eth0 mode tap')
+  await lab.sh(NODE, 'ip -n hand tuntap add dev eth0 mode tap')
   for (const [what, body, status, message] of rows) {
     const got = await run({ name: 'guest', networks: [{ network: 'mynet' }], ...body })
     t.equal(got.status, status, what)
     t.match(got.view.error.message, message, what)
   }
   t.same(await devicesIn('hand'), ['lo', 'eth0'])
-  await lab.sh(NODE, 'ip -n hand link del eth0')
+  await lab.sh(NODE, 'ip -n hand link del dev eth0')
   await lab.client(NODE).removeTask('far')
   await checkNothingIsLeft(t)
 })

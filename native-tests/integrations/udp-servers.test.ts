@@ -20,7 +20,7 @@ lab.test('wireguard-go in host mode starts a handshake from its published port',
     wireguard-go -f ${device} & trap "kill $!" TERM
     until wg show ${device} >/dev/null 2>&1; do sleep 0.1; done
     echo ${key} | wg set ${device} listen-port 51820 private-key /dev/stdin peer ${peer} allowed-ips 10.99.0.0/24
-    ip address add ${address}/24 dev ${device}; ip link set ${device} up; wait`]
+    ip address add ${address}/24 dev ${device}; ip link set dev ${device} up; wait`]
   lab.start('client', ...script('wgpeer', other[0]!, '10.99.0.2', own[1]!))
   const [task] = await deploy(lab, { name: 'vpn', constraints: ['node.hostname==node1'], capAdd: ['NET_ADMIN'],
     ports: [{ published: 51_820, target: 51_820, protocol: 'udp', mode: 'host' }],

@@ -30,7 +30,7 @@ const SPOILING = ['MALLOC_PERTURB_=165', 'GLIBC_TUNABLES=glibc.malloc.tcache_cou
 const HEADERS_OCTETS = 42
 
 t.test('a finished capture leaves no freed handle in the event loop', { skip: lacking({ cap: true }) }, async t => {
-  const { code, stderr, stdout } = await exec(['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh',
+  const { code, stderr, stdout } = await exec(['unshare', '--net', 'sh', '-c', 'ip link set dev lo up && exec "$@"', 'sh',
     'env', '-u', 'NODE_OPTIONS', ...SPOILING, process.execPath, '--expose-gc', '--input-type=module', '--eval', LOOKS],
   DEADLINE_MS)
   t.equal(code, 0, stderr)

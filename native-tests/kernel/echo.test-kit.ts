@@ -24,15 +24,15 @@ export async function makeHosts(): Promise<void> {
   await primeThreadPool()
   for (const netns of [NEAR, ROUTER, FAR]) createNetns(netns)
   await sh(ROUTER, `
-    ip link set lo up
-    ip link add v1 type veth peer name v1 netns ${NEAR}
-    ip link add v2 type veth peer name v2 netns ${FAR}
-    ip address add ${ROUTER_ADDRESS}/24 dev v1; ip link set v1 up
-    ip address add 10.9.2.254/24 dev v2; ip link set v2 mtu ${ROUTER_MTU} up
+    ip link set dev lo up
+    ip link add name v1 type veth peer name v1 netns ${NEAR}
+    ip link add name v2 type veth peer name v2 netns ${FAR}
+    ip address add ${ROUTER_ADDRESS}/24 dev v1; ip link set dev v1 up
+    ip address add 10.9.2.254/24 dev v2; ip link set dev v2 mtu ${ROUTER_MTU} up
     echo 1 > /proc/sys/net/ipv4/ip_forward`)
-  await sh(NEAR, `ip link set lo up; ip address add ${NEAR_ADDRESS}/24 dev v1; ip link set v1 up
+  await sh(NEAR, `ip link set dev lo up; ip address add ${NEAR_ADDRESS}/24 dev v1; ip link set dev v1 up
     ip route add default via ${ROUTER_ADDRESS}`)
-  await sh(FAR, `ip link set lo up; ip address add ${FAR_ADDRESS}/24 dev v2; ip link set v2 up
+  await sh(FAR, `ip link set dev lo up; ip address add ${FAR_ADDRESS}/24 dev v2; ip link set dev v2 up
     ip route add default via 10.9.2.254`)
 }
 

@@ -70,7 +70,7 @@ lab("a routing daemon's changes wake nobody, and a large table is read again onl
   ]
   const noticed = ['ip route add default via 10.0.2.2 table 7 proto bgp', 'ip route add 12.0.5.0/24 dev v1']
   const probe = join(import.meta.dirname, 'route-cache-probe.ts')
-  const lines = await inNetns(process.execPath, probe, ...ignored, ...noticed, 'ip link set v0 down')
+  const lines = await inNetns(process.execPath, probe, ...ignored, ...noticed, 'ip link set dev v0 down')
   const results = lines.trim().split('\n').map(line => JSON.parse(line))
   for (const change of ignored) t.same(results.shift(), { read: 0, isCounted: false, isNotified: false }, change)
   for (const change of noticed) {
@@ -116,11 +116,11 @@ lab('the underlay device is found by address and by name', async ({ rt, t }) => 
   t.equal(await found('192.168.56.11'), null)
   await ip('address add 192.168.56.11/24 dev v1')
   await ip('address add 192.168.56.99/24 dev v1')
-  await ip('link set v1 mtu 1400')
+  await ip('link set dev v1 mtu 1400')
   const main = { device: 'v1', address: '192.168.56.11', prefix: 24, mtu: 1400, isUp: true }
   t.strictSame(await found('192.168.56.11'), main)
   t.strictSame(await addressedDevices(rt), [main, { ...main, address: '192.168.56.99' }])
-  await ip('link add d0 type veth peer name d1')
+  await ip('link add name d0 type veth peer name d1')
   await ip('address add 192.168.56.99/32 dev d0')
   t.match(await found('192.168.56.99'), { device: 'v1' }, 'd0 is down')
 })

@@ -17,7 +17,7 @@ const SOCKETS = 200
 lab('links are as ip sees them', async ({ rt, t }) => {
   await ip('tuntap add dev tap0 mode tap')
   await ip('tuntap add dev tun0 mode tun')
-  await ip('link add x0 type vxlan id 7 dstport 4789 dev v0')
+  await ip('link add name x0 type vxlan id 7 dstport 4789 dev v0')
   const seen = (await ipJson('link')).map(link => ({
     index: link['ifindex'],
     name: link['ifname'],
@@ -36,10 +36,10 @@ lab('links are as ip sees them', async ({ rt, t }) => {
 })
 
 lab('a link is set once', async ({ rt, t, changes }) => {
-  await ip('link set v0 down')
+  await ip('link set dev v0 down')
   const wanted = { up: true, mtu: 1450, mac: '02:42:0A:00:01:08', name: 'eth0' }
   await setLink(rt, 'v0', wanted)
-  const [link] = await ipJson('link show eth0')
+  const [link] = await ipJson('link show dev eth0')
   t.match(link, { mtu: 1450, address: '02:42:0a:00:01:08' })
   t.ok((link?.['flags'] as string[]).includes('UP'))
   await setLink(rt, 'eth0', wanted)
@@ -139,7 +139,7 @@ lab('who listens hears of each address that comes and goes, on any device', asyn
   // The kernel announces an IPv6 address from a work queue.
   await until('both addresses are announced', () => ours().length >= 2)
   await ip('address del 10.0.1.8/24 dev v0')
-  await ip('link del v1')
+  await ip('link del dev v1')
   await until('the last address is gone', () =>
     ours().some(({ address, isThere }) => address === 'fd00::8' && !isThere))
   t.strictSame(ours(), wanted)

@@ -38,9 +38,9 @@ export function lab(name: string, body: (lab: Lab) => Promise<void>): void {
       changes += 1
       return Rtnetlink.prototype.change.apply(rt, words)
     }
-    await ip('link add v0 type veth peer name v1')
-    await ip('link set v0 up')
-    await ip('link set v1 up')
+    await ip('link add name v0 type veth peer name v1')
+    await ip('link set dev v0 up')
+    await ip('link set dev v1 up')
     await carriersUp()
     await body({ rt, t, changes: () => changes })
   })

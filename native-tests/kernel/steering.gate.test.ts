@@ -37,7 +37,7 @@ function closeAll({ fds }: Tap): void {
 }
 
 async function bringUp(name: string, n: number): Promise<void> {
-  for (const words of [['link', 'set', name, 'up'],
+  for (const words of [['link', 'set', 'dev', name, 'up'],
     ['address', 'add', `10.9.${n}.1/24`, 'dev', name],
     ['neigh', 'replace', `10.9.${n}.2`, 'lladdr', '02:00:00:00:00:02', 'dev', name],
     ['address', 'add', `fd00:${n}::1/64`, 'dev', name, 'nodad'],
@@ -50,7 +50,7 @@ async function bringUp(name: string, n: number): Promise<void> {
 /** After a device is reopened, the kernel drops its frames until a work queue has noticed the carrier. */
 async function untilCarrier(name: string): Promise<void> {
   await until(`${name} has a carrier`, async () =>
-    / state (UP|UNKNOWN) /.test((await exec(['ip', '-n', NETNS, 'link', 'show', name])).stdout))
+    / state (UP|UNKNOWN) /.test((await exec(['ip', '-n', NETNS, 'link', 'show', 'dev', name])).stdout))
 }
 
 /** FLOWS datagrams from that many ports. */
@@ -143,7 +143,7 @@ t.test('a device keeps its kind, and is used with any number of workers', { skip
 })
 
 t.test('a device that is no TAP is refused in words', { skip }, async t => {
-  await exec(['ip', '-n', NETNS, 'link', 'add', 'other', 'type', 'veth', 'peer', 'name', 'other2'])
+  await exec(['ip', '-n', NETNS, 'link', 'add', 'name', 'other', 'type', 'veth', 'peer', 'name', 'other2'])
   for (const count of [1, 2]) {
     t.throws(() => tap('other', count, -1), { message: /an incompatible device with this name already exists/ })
   }

@@ -37,7 +37,7 @@ t.test('a frame arrives intact from any offset of the ring', { skip: lacking({ t
   t.same(starts.map(start => send(start, payloadOf(10))), starts.map(() => -EIO), 'a device that is down refuses it')
 
   await exec(['ip', '-n', NETNS, 'address', 'add', '10.9.0.1/24', 'dev', 'tap0'])
-  await exec(['ip', '-n', NETNS, 'link', 'set', 'tap0', 'address', MAC, 'up'])
+  await exec(['ip', '-n', NETNS, 'link', 'set', 'dev', 'tap0', 'address', MAC, 'up'])
   const receiver = new Running(['ip', 'netns', 'exec', NETNS, 'perl', '-MSocket', '-e', RECEIVER])
   t.teardown(() => receiver.stop())
   await until('the receiver listens', () => receiver.stdout !== '')

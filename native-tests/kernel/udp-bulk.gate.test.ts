@@ -45,7 +45,7 @@ t.test('bulk sockets', { skip }, async t => {
   await primeThreadPool()
   createNetns(NETNS)
   t.teardown(() => deleteNetns(NETNS))
-  await exec(['ip', '-n', NETNS, 'link', 'set', 'lo', 'up'])
+  await exec(['ip', '-n', NETNS, 'link', 'set', 'dev', 'lo', 'up'])
 
   for (const [address, workers] of [['127.0.0.1', 1], ['127.0.0.1', 3], ['::1', 2], ['::1', 16]] as const) {
     await t.test(`each of ${workers} workers at ${address} sends light and bulk flows to one worker`, async t => {

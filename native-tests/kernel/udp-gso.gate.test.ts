@@ -174,7 +174,7 @@ if (skip === false) {
   t.before(async () => {
     await primeThreadPool()
     createNetns(NETNS)
-    await exec(['ip', '-n', NETNS, 'link', 'set', 'lo', 'up'])
+    await exec(['ip', '-n', NETNS, 'link', 'set', 'dev', 'lo', 'up'])
   })
   t.teardown(() => deleteNetns(NETNS))
 }
@@ -348,9 +348,9 @@ const [DEVICE, DEVICE_ADDRESS, SHAPED, SILENT] = ['tm-w', '10.9.9.1', '10.9.9.2'
 
 t.test('a device that is slow, and has no neighbours', { skip }, async () => {
   for (const words of [
-    ['link', 'add', DEVICE, 'type', 'veth', 'peer', 'name', 'tm-w1'],
+    ['link', 'add', 'name', DEVICE, 'type', 'veth', 'peer', 'name', 'tm-w1'],
     ['address', 'add', `${DEVICE_ADDRESS}/24`, 'dev', DEVICE],
-    ['link', 'set', DEVICE, 'up'], ['link', 'set', 'tm-w1', 'up'],
+    ['link', 'set', 'dev', DEVICE, 'up'], ['link', 'set', 'dev', 'tm-w1', 'up'],
     ['neighbour', 'add', SHAPED, 'lladdr', '02:00:00:00:00:02', 'dev', DEVICE],
     ['ntable', 'change', 'name', 'arp_cache', 'dev', DEVICE, 'retrans', '50'],
   ]) await exec(['ip', '-n', NETNS, ...words])

@@ -70,7 +70,7 @@ if (skip === false) {
   t.before(async () => {
     await primeThreadPool()
     createNetns(NETNS)
-    await exec(['ip', '-n', NETNS, 'link', 'set', 'lo', 'mtu', '1500', 'up'])
+    await exec(['ip', '-n', NETNS, 'link', 'set', 'dev', 'lo', 'mtu', '1500', 'up'])
     for (const n of [1, 2, 3]) await exec(['ip', '-n', NETNS, 'address', 'add', `fd00::${n}`, 'dev', 'lo', 'nodad'])
   })
   t.teardown(() => deleteNetns(NETNS))

@@ -43,7 +43,7 @@ t.test('parts of a read', { skip }, async t => {
   await primeThreadPool()
   createNetns(NETNS)
   t.teardown(() => deleteNetns(NETNS))
-  await exec(['ip', '-n', NETNS, 'link', 'set', 'lo', 'up'])
+  await exec(['ip', '-n', NETNS, 'link', 'set', 'dev', 'lo', 'up'])
   t.equal(partsOf(t, 4, 16, 100), '32/32 32/32', 'a part ends with the batch that brings it to 20 frames')
   t.equal(partsOf(t, 12, 30, 100), '90/90 90/90 90/90 90/90', 'there are at most four')
   t.equal(partsOf(t, 4, 40, 1400), '160/4', 'the segments of a bulk transfer are not divided')

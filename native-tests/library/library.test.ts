@@ -95,7 +95,7 @@ lab.test('process.exit() and an uncaught exception end the process, and delete i
 })
 
 lab.test('attach: refusals change nothing, and concurrent calls run in order', async t => {
-  await lab.sh('node1', 'ip netns add mine && ip -n mine tuntap add eth0 mode tap')
+  await lab.sh('node1', 'ip netns add mine && ip -n mine tuntap add dev eth0 mode tap')
   await one.run("overlay.attach('a', { address: '10.9.0.11' })")
   const refusals: [string, RegExp][] = [
     ["attach('a', { address: '10.9.0.12' })", /^TM_CONFLICT: namespace "a" is already attached/],
@@ -188,7 +188,7 @@ lab.test('a VIP has the backends of all hosts, and loses those that are detached
     /^TM_CONFLICT: .* scheduler rr on host node1; use the same scheduler/)
   await two.run("overlay.setVip('10.9.0.100', { backends: ['b', 'second'] })")
   await backends(one, '10.9.0.11,10.9.0.21,10.9.0.50')
-  await lab.out('node2', 'ip', '-n', 'second', 'link', 'delete', 'eth0')
+  await lab.out('node2', 'ip', '-n', 'second', 'link', 'delete', 'dev', 'eth0')
   t.match(await two.until("events.find(({ type }) => type === 'error')"),
     { isFatal: false, error: { message: /^interface eth0 of namespace "second" was deleted/ } })
   await backends(one, '10.9.0.11,10.9.0.21')

@@ -141,7 +141,7 @@ export class FirewallScenario {
     const address = FAMILIES[0].ofNode(NODE)
     await lab.sh(NODE, commandsOf('Set the MTU', 'tapmesh'))
     const task = await this.#deploy('mynet')
-    t.match(await lab.out(task, 'ip', 'link', 'show', 'eth0'), 'mtu 1350 ')
+    t.match(await lab.out(task, 'ip', 'link', 'show', 'dev', 'eth0'), 'mtu 1350 ')
     const server = lab.start(NODE, 'python3', '-c', ECHO_SERVER, String(GUIDE_PORT))
     await untilListens(lab, NODE, GUIDE_PORT)
     await start()

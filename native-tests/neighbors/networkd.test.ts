@@ -63,7 +63,7 @@ testNeighbor(lab, 'systemd-networkd', node => {
         run: async () => {
           await lab.sh(node, `${eth0('10.0.2.16/24')}\nnetworkctl reload`)
           await until('eth0 has the new address',
-            async () => (await lab.out(node, 'ip', 'address', 'show', 'eth0')).includes('10.0.2.16'))
+            async () => (await lab.out(node, 'ip', 'address', 'show', 'dev', 'eth0')).includes('10.0.2.16'))
           await untilConfigured()
         },
       },

@@ -33,7 +33,7 @@ async function untilFits(uplinkMtu: number): Promise<void> {
   const mtu = uplinkMtu - TUNNELS_BYTES
   const { address } = (await lab.task('node3', 'b')).endpoints[0]!
   await until(`task a has MTU ${mtu}`,
-    async () => (await lab.out('node2/a', 'ip', 'link', 'show', 'eth0')).includes(`mtu ${mtu} `))
+    async () => (await lab.out('node2/a', 'ip', 'link', 'show', 'dev', 'eth0')).includes(`mtu ${mtu} `))
   await until(`${mtu} bytes reach task b`,
     async () => (await ping(lab, 'node2/a', address, '-c1', '-W1', '-Mdo', `-s${mtu - ECHO_BYTES}`)).received === 1)
 }
@@ -86,7 +86,7 @@ lab.test('WireGuard restarts on every node', async t => {
 lab.test('the MTU of tasks follows that of wg0', async t => {
   for (const uplinkMtu of [1400, 1500]) {
     await wgQuick(lab, 'node2', 'down')
-    await lab.out('node2', 'ip', 'link', 'set', 'eth1', 'mtu', String(uplinkMtu))
+    await lab.out('node2', 'ip', 'link', 'set', 'dev', 'eth1', 'mtu', String(uplinkMtu))
     await wgQuick(lab, 'node2', 'up')
     await untilFits(uplinkMtu)
     await t.resolves(

@@ -176,20 +176,21 @@ lab.test('with egress disabled, a routed pod reaches no cluster port, but those 
 
 // With egress enabled, packets for the tunnel port bypass conntrack, so no engine masquerades them.
 lab.test('a container that another engine masquerades reaches no cluster port of another node', async t => {
-  await lab.sh('node1', `ip netns add tm-foreign; ip link add foreign0 type bridge; sysctl -qw net.ipv4.ip_forward=1
-    ip link add foreign1 up master foreign0 type veth peer eth0 netns tm-foreign
-    ip address add 172.30.0.1/24 dev foreign0; ip link set foreign0 up
-    ip -n tm-foreign address add 172.30.0.2/24 dev eth0; ip -n tm-foreign link set eth0 up
+  await lab.sh('node1',
+    `ip netns add tm-foreign; ip link add name foreign0 type bridge; sysctl -qw net.ipv4.ip_forward=1
+    ip link add name foreign1 up master foreign0 type veth peer name eth0 netns tm-foreign
+    ip address add 172.30.0.1/24 dev foreign0; ip link set dev foreign0 up
+    ip -n tm-foreign address add 172.30.0.2/24 dev eth0; ip -n tm-foreign link set dev eth0 up
     ip -n tm-foreign route add default via 172.30.0.1
     nft 'table ip foreign { chain out { type nat hook postrouting priority 100; ip saddr 172.30.0.0/24 masquerade; }; }'`)
   t.same(await reached('node2', 'node1/foreign', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS])
 })
 
 lab.test("a node's own outgoing packets pass a bridge", async t => {
-  await lab.sh('node1', `ip netns add tm-beyond; ip link add lan up type bridge nf_call_iptables 1
-    ip link add near up type veth peer near-port; ip link set near-port up master lan
-    ip link add far-port up master lan type veth peer eth0 netns tm-beyond
-    ip -n tm-beyond address add ${IPV4.ofNode('node2')}/24 dev eth0; ip -n tm-beyond link set eth0 up
+  await lab.sh('node1', `ip netns add tm-beyond; ip link add name lan up type bridge nf_call_iptables 1
+    ip link add name near up type veth peer name near-port; ip link set dev near-port up master lan
+    ip link add name far-port up master lan type veth peer name eth0 netns tm-beyond
+    ip -n tm-beyond address add ${IPV4.ofNode('node2')}/24 dev eth0; ip -n tm-beyond link set dev eth0 up
     ip route add ${IPV4.ofNode('node2')} dev near src ${IPV4.ofNode('node1')}`)
   await lab.out('node1/beyond', 'nft', WITNESS)
   t.same(await reached('node1/beyond', 'node1', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS, TUNNEL, GOSSIP])

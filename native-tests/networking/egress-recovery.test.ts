@@ -71,8 +71,8 @@ lab.test('it needs no daemon, and the next one recreates what is missing', async
   await lab.client(NODE).removeTask('gone')
   await lab.daemon(NODE, 'kill')
   t.ok(await isEchoed(lab, `${NODE}/web`, INET), 'without a daemon')
-  await lab.sh(NODE, `nft delete table ip tapmesh; ip link delete ${device}
-    ip link delete tapmesh_gw; sysctl -qw net.ipv4.conf.eth0.forwarding=0`)
+  await lab.sh(NODE, `nft delete table ip tapmesh; ip link delete dev ${device}
+    ip link delete dev tapmesh_gw; sysctl -qw net.ipv4.conf.eth0.forwarding=0`)
   t.ok(await isSilent(lab, `${NODE}/web`, INET))
   await lab.daemon(NODE, 'start')
   t.ok(await isEchoed(lab, `${NODE}/web`, INET))
@@ -84,7 +84,7 @@ lab.test('it needs no daemon, and the next one recreates what is missing', async
 
 lab.test('a running daemon recreates it too', async () => {
   const device = await hostEnd(NODE, 'web')
-  await lab.sh(NODE, `nft flush ruleset; ip link set ${device} name elsewhere
+  await lab.sh(NODE, `nft flush ruleset; ip link set dev ${device} name elsewhere
     sysctl -qw net.ipv4.conf.eth0.forwarding=0`)
   await lab.out(NODE, 'ip', '-n', 'tm-other', 'route', 'delete', 'default')
   for (const task of ['web', 'other']) await untilReached(lab, `${NODE}/${task}`, INET)

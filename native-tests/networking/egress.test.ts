@@ -58,7 +58,7 @@ lab.test('B2, B15, E7, E9: host, network ls and inspect show it as Docker does',
   const { id, wayOut } = await lab.task(NODE, 'web')
   t.match(wayOut, { network: 'tapmesh_gwbridge', interface: 'eth1', address: '172.18.0.3',
     prefix: 16, gateway: '172.18.0.1', mac: '02:42:ac:12:00:03', mtu: 1500 })
-  t.match(await lab.out(NODE, 'ip', 'address', 'show', 'tapmesh_gw'),
+  t.match(await lab.out(NODE, 'ip', 'address', 'show', 'dev', 'tapmesh_gw'),
     /mtu 1500[^]*inet 172\.18\.0\.1\/16/)
   t.match(await lab.tapmesh(NODE, 'network', 'ls'),
     /^[0-9a-f]{12} +tapmesh_gwbridge +bridge +local +172\.18\.0\.0\/16/m)
@@ -147,7 +147,7 @@ lab.test('a host that answers no question for its addresses is a way out, too', 
 })
 
 lab.test('a narrow path is told of, and long transfers pass', async t => {
-  await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1300')
+  await inRouter('nat1', 'ip', 'link', 'set', 'dev', 'wan', 'mtu', '1300')
   const long = ['-c1', '-W2', '-M', 'do', '-s', '1400']
   lab.start('inet', process.execPath, SERVER, '8000')
   await until('the server of files', async () =>
@@ -161,7 +161,7 @@ lab.test('a narrow path is told of, and long transfers pass', async t => {
     t.equal(got, `${hash}  -\n`, name)
     t.equal(await curl(lab, `${NODE}/web`, '--upload-file', FILE, url), hash, name)
   }
-  await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1500')
+  await inRouter('nat1', 'ip', 'link', 'set', 'dev', 'wan', 'mtu', '1500')
 })
 
 lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", async t => {
@@ -187,8 +187,8 @@ lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", 
   // The path carries 1,340 bytes, and reports nothing.
   await inRouter('nat1', 'nft', `add table inet hole; add chain inet hole out { type filter hook output priority 0; }
     add rule inet hole out icmp type destination-unreachable drop; add rule inet hole out icmpv6 type packet-too-big drop`)
-  await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1340')
-  await inRouter('nat1', 'ip', 'link', 'set', 'lan', 'mtu', '1340')
+  await inRouter('nat1', 'ip', 'link', 'set', 'dev', 'wan', 'mtu', '1340')
+  await inRouter('nat1', 'ip', 'link', 'set', 'dev', 'lan', 'mtu', '1340')
 
   const hops = await Promise.all(FAMILIES.map(async ({ inet }) =>
     `${inet} ${/via \S+ dev \S+/.exec(await lab.out(NODE, 'ip', 'route', 'get', inet))![0]}`))
@@ -197,21 +197,21 @@ lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", 
   t.equal(await mtuOf('web'), 1500)
   for (const hop of hops) await lab.sh(NODE, `ip route del ${hop}`)
 
-  await lab.sh(NODE, `ip link add unplugged up mtu 600 type veth peer unplugged-peer
-    ip route add default dev unplugged metric 9000; ip link set eth0 mtu 1340`)
+  await lab.sh(NODE, `ip link add name unplugged up mtu 600 type veth peer name unplugged-peer
+    ip route add default dev unplugged metric 9000; ip link set dev eth0 mtu 1340`)
   await untilMtu('web', 1340)
   t.equal((await lab.task(NODE, 'web')).wayOut?.mtu, 1340)
   t.equal(await mtuOf('narrow'), 1300)
 
-  await lab.sh(NODE, `ip link add vpn up mtu 1200 type veth peer vpn-peer; ip link set vpn-peer up
+  await lab.sh(NODE, `ip link add name vpn up mtu 1200 type veth peer name vpn-peer; ip link set dev vpn-peer up
     ip route add default dev vpn table 51820`)
   await untilMtu('narrow', 1200)
   await untilMtu('web', 1280)
   await until('the IPv4 route has the MTU', async () => /^default .* mtu 1200/.test(await lab.sh(`${NODE}/web`, 'ip route')))
   await transfer('a VPN below the minimum of IPv6')
 
-  await lab.sh(`${NODE}/narrow`, 'ip link set eth1 mtu 1000')
-  await lab.sh(NODE, 'ip link del vpn; ip link del unplugged; ip link set eth0 mtu 1500')
+  await lab.sh(`${NODE}/narrow`, 'ip link set dev eth1 mtu 1000')
+  await lab.sh(NODE, 'ip link del dev vpn; ip link del dev unplugged; ip link set dev eth0 mtu 1500')
   await untilMtu('web', 1500)
   await until('the route is as before', async () => !(await lab.sh(`${NODE}/web`, 'ip route')).includes('mtu'))
   const { device } = (await lab.task(NODE, 'narrow')).wayOut!
@@ -229,7 +229,7 @@ lab.test("egress has the uplink's MTU or its network's, and TCP needs no ICMP", 
   await untilMtu('web', 1360)
   await lab.tapmesh(NODE, 'network', 'rm', 'docker_gwbridge')
   await untilMtu('web', 1500)
-  for (const link of ['wan', 'lan']) await inRouter('nat1', 'ip', 'link', 'set', link, 'mtu', '1500')
+  for (const link of ['wan', 'lan']) await inRouter('nat1', 'ip', 'link', 'set', 'dev', link, 'mtu', '1500')
   await inRouter('nat1', 'nft', 'delete table inet hole')
   await lab.client(NODE).removeTask('narrow')
 })

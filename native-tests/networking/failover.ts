@@ -96,7 +96,7 @@ export class Failover {
   async setUp(): Promise<void> {
     const { addresses } = this.#site
     for (const node of HOLDERS)
-      this.#nodes.set(JSON.parse(await this.#on(node, 'ip', '-json', 'link', 'show', 'eth1'))[0].address, node)
+      this.#nodes.set(JSON.parse(await this.#on(node, 'ip', '-json', 'link', 'show', 'dev', 'eth1'))[0].address, node)
     const create = (name: string, server: readonly string[], ...options: string[]) =>
       this.#tapmesh('service', 'create', '-d', '--name', name, '--constraint', 'node.hostname==node1', ...options, '--',
         ...server, '7')

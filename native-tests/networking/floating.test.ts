@@ -135,10 +135,10 @@ lab.test('a holder whose MAC changes announces the address again', async t => {
   const [holder, mac] = [await holderOf(FIRST), '08:00:27:00:99:99']
   const before = (await lab.out(holder, 'cat', '/sys/class/net/eth1/address')).trim()
   const isKnown = (one: string) => async () => (await lab.out('client', 'ip', 'neighbor', 'show', FIRST)).includes(one)
-  await lab.out(holder, 'ip', 'link', 'set', 'eth1', 'address', mac)
+  await lab.out(holder, 'ip', 'link', 'set', 'dev', 'eth1', 'address', mac)
   // Sooner than the announcement of each minute.
   t.ok(await until('the client has the new MAC', isKnown(mac), DEADLINE_MS / 4))
-  await lab.out(holder, 'ip', 'link', 'set', 'eth1', 'address', before)
+  await lab.out(holder, 'ip', 'link', 'set', 'dev', 'eth1', 'address', before)
   await until('the client has the former MAC', isKnown(before))
 })
 
@@ -240,10 +240,10 @@ lab.test('the address leaves a holder whose tunnels are blocked', async t => {
 lab.test('addresses leave a holder whose switch port is silent, and doctor reports that node', async t => {
   const addresses = ['192.168.77.20', 'fd00:77::20']
   await lab.sh('client',
-    `set -e; ip link add front up type bridge mcast_snooping 0; ip address add 192.168.77.1/24 dev front
-    for n in 1 2 3; do ip link add port$n up master front type vxlan id 7$n remote 192.168.56.1$n dstport 8472; done`)
+    `set -e; ip link add name front up type bridge mcast_snooping 0; ip address add 192.168.77.1/24 dev front
+    for n in 1 2 3; do ip link add name port$n up master front type vxlan id 7$n remote 192.168.56.1$n dstport 8472; done`)
   for (const n of [1, 2, 3]) {
-    await lab.sh(`node${n}`, `set -e; ip link add eth2 up type vxlan id 7${n} remote 192.168.56.1 dstport 8472
+    await lab.sh(`node${n}`, `set -e; ip link add name eth2 up type vxlan id 7${n} remote 192.168.56.1 dstport 8472
       echo 0 > /proc/sys/net/ipv6/conf/eth2/disable_ipv6; ip address add 192.168.77.1${n}/24 dev eth2
       ip address add fd00:77::1${n}/128 dev eth2 nodad; ip route add fd00:77::/64 dev eth2`)
   }
@@ -252,12 +252,12 @@ lab.test('addresses leave a holder whose switch port is silent, and doctor repor
     await unpin('node3', address)
   }
   await untilPage('client', `${addresses[0]}:92`, 'far')
-  await lab.out('client', 'ip', 'link', 'set', 'port3', 'nomaster')
+  await lab.out('client', 'ip', 'link', 'set', 'dev', 'port3', 'nomaster')
   for (const address of addresses) {
     await untilMovedFrom('node3', address)
     await untilFinding(`${address} could not be served by node3, which gets no response from the other nodes on eth2`)
   }
   await untilPage('client', `${addresses[0]}:92`, 'far')
-  await lab.out('client', 'ip', 'link', 'set', 'port3', 'master', 'front')
+  await lab.out('client', 'ip', 'link', 'set', 'dev', 'port3', 'master', 'front')
   t.ok(await until('no node is cut off', async () => (await findings()).every(text => !text.includes('no response'))))
 })

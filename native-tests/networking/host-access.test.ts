@@ -80,7 +80,7 @@ lab.test('other hosts get in only with --route, and tasks never get out', async 
 
 lab.test('the device and the rules come back, also after a reboot', async t => {
   const before = await exposureOn('node1')
-  const remove = `ip link del ${before.interface} && nft delete table ip tapmesh_host`
+  const remove = `ip link del dev ${before.interface} && nft delete table ip tapmesh_host`
   await lab.shWithDaemonPaused('node1', remove)
   await untilReached(lab, 'node2/far', before.address)
   await lab.daemon('node1', 'kill')

@@ -66,7 +66,7 @@ lab.test('long responses pass when the underlay becomes narrow, in both modes', 
   const ports = [8083, 8084]
   const clients = []
   for (const port of [...ports, ...ports, ...ports]) clients.push(await waitingClient(port))
-  for (const node of lab.nodes) await lab.sh(node, `ip link set eth1 mtu ${NARROW}`)
+  for (const node of lab.nodes) await lab.sh(node, `ip link set dev eth1 mtu ${NARROW}`)
   for (const client of clients) client.write('\n')
   const fresh = await Promise.all(ports.map(port =>
     download(lab, 'client', `http://${addressOf('node1')}:${port}`, OCTETS)))
@@ -82,7 +82,7 @@ lab.test('long responses pass when the underlay becomes narrow, in both modes', 
         streamHash(OCTETS), `${node}:${port}`)
     }
   }
-  for (const node of lab.nodes) await lab.sh(node, 'ip link set eth1 mtu 1500')
+  for (const node of lab.nodes) await lab.sh(node, 'ip link set dev eth1 mtu 1500')
   await undeploy(lab, 'long')
 })
 
@@ -116,7 +116,7 @@ async function checkSegments(t: Test, devices: IngressDevice[], node: string, po
 }
 
 lab.test('long responses pass in both modes, also over a narrow underlay', async t => {
-  for (const node of [...lab.nodes, 'client']) await lab.sh(node, 'ip link set eth1 mtu 1400')
+  for (const node of [...lab.nodes, 'client']) await lab.sh(node, 'ip link set dev eth1 mtu 1400')
   const tasks = await publish(lab,
     { name: 'long', replicas: 2, ports: BOTH_MODES, command: ['perl', '-e', LONG_SERVER] })
   await untilMeasured()
@@ -132,5 +132,5 @@ lab.test('long responses pass in both modes, also over a narrow underlay', async
     for (const port of [8083, 8084]) await checkSegments(t, devices, node, port)
   }
   await undeploy(lab, 'long')
-  for (const node of [...lab.nodes, 'client']) await lab.sh(node, 'ip link set eth1 mtu 1500')
+  for (const node of [...lab.nodes, 'client']) await lab.sh(node, 'ip link set dev eth1 mtu 1500')
 })

@@ -144,10 +144,10 @@ lab.test("a published port 53 leaves the host's resolver alone", async t => {
 })
 
 lab.test('a bridge with br_netfilter still bridges, and the host does not route on it', async t => {
-  await lab.sh(NODE, `ip link add br0 up type bridge nf_call_iptables 1 nf_call_ip6tables 1
+  await lab.sh(NODE, `ip link add name br0 up type bridge nf_call_iptables 1 nf_call_ip6tables 1
     for n in 1 2; do
-      ip netns add tm-vm$n; ip link add port$n up master br0 type veth peer eth0 netns tm-vm$n
-      ip -n tm-vm$n link set eth0 up
+      ip netns add tm-vm$n; ip link add name port$n up master br0 type veth peer name eth0 netns tm-vm$n
+      ip -n tm-vm$n link set dev eth0 up
       ip -n tm-vm$n address add 10.77.0.1$n/24 dev eth0; ip -n tm-vm$n address add fd00:77::1$n/64 dev eth0 nodad
     done
     ip address add 10.77.0.1/24 dev br0; ip address add fd00:77::1/64 dev br0 nodad`)
@@ -156,12 +156,12 @@ lab.test('a bridge with br_netfilter still bridges, and the host does not route 
   await lab.sh(`${NODE}/vm1`, 'ip route add 10.77.0.12 via 10.77.0.1')
   t.ok(await isSilent(lab, `${NODE}/vm1`, '10.77.0.12'))
   await lab.sh(NODE, `ip address flush dev br0; sysctl -qw net.ipv4.conf.br0.arp_ignore=1
-    ip link add own up type veth peer port0; ip link set port0 up master br0
+    ip link add name own up type veth peer name port0; ip link set dev port0 up master br0
     ip address add 10.77.0.2/24 dev own; ip address add fd00:77::2/64 dev own nodad`)
   // The host is now only one more machine on the bridge.
   for (const address of ['10.77.0.2', 'fd00:77::2']) await untilEchoed(`${NODE}/vm1`, address)
   await lab.sh(NODE,
-    'ip link del br0; ip link del own; for n in 1 2; do ip link del port$n; ip netns del tm-vm$n; done')
+    'ip link del dev br0; ip link del dev own; for n in 1 2; do ip link del dev port$n; ip netns del tm-vm$n; done')
 })
 
 lab.test('ports and egress return after another program has switched forwarding on and off', async t => {
@@ -171,7 +171,7 @@ lab.test('ports and egress return after another program has switched forwarding 
   await lab.sh(NODE, 'sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0')
   for (const address of [HOST, IPV6.ofNode(NODE)]) await untilEchoed('client', address)
   await untilReached(lab, `${NODE}/named`, INET)
-  await lab.sh(NODE, 'ip link del tapmesh_gw')
+  await lab.sh(NODE, 'ip link del dev tapmesh_gw')
   await t.resolves(untilReached(lab, `${NODE}/named`, INET), 'also after the gateway was deleted')
 })
 
@@ -184,7 +184,7 @@ lab.test('with 100,000 routes, subnets avoid them, and what tapmesh needs is sti
   await t.rejects(client.createNetwork({ name: 'a', subnet: '10.65.134.128/26' }),
     /overlaps route 10\.65\.134\.128\/32 dev eth1/)
   await client.createNetwork({ name: 'beside', subnet: '10.65.134.160/27' })
-  for (const change of ['ip route del 0.0.0.0/8 dev tm-ingress table local', 'ip link set tm-ingress down']) {
+  for (const change of ['ip route del 0.0.0.0/8 dev tm-ingress table local', 'ip link set dev tm-ingress down']) {
     await client.hostPlan() // the second reading is the first that is kept
     await lab.sh(NODE, change)
     await untilEchoed('client', HOST)

@@ -71,7 +71,7 @@ lab.test('a service publishes the source ports of the tunnel', async t => {
 lab.test('the ingress device queues a burst that arrives while the worker does not run', async t => {
   const { pid } = await lab.status('node2')
   const sent = async () =>
-    JSON.parse(await lab.out('node2', 'ip', '-s', '-j', 'link', 'show', 'tm-ingress'))[0].stats64.tx
+    JSON.parse(await lab.out('node2', 'ip', '-s', '-j', 'link', 'show', 'dev', 'tm-ingress'))[0].stats64.tx
   const before = await sent()
   await lab.sh('node2', `kill -STOP ${pid}
     bash -c 'for n in $(seq ${BURST}); do echo; done >/dev/udp/${IPV4.ofNode('node2')}/5300' || true

@@ -127,8 +127,8 @@ lab.test('local traffic needs no daemon, and the next daemon repairs what is mis
     await lab.daemon('node1', action)
     t.equal(await seenBy('node1', NEAR), hosts.get('node1'))
     t.equal(await seenBy('node1/one', '10.96.0.2'), ONE)
-    await lab.sh('node1', action === 'kill' ? `ip link del ${tap}; ip rule del priority 1000`
-      : `ip link del ${device}; ip netns del tm-one`)
+    await lab.sh('node1', action === 'kill' ? `ip link del dev ${tap}; ip rule del priority 1000`
+      : `ip link del dev ${device}; ip netns del tm-one`)
     await lab.daemon('node1', 'start')
     await untilReached(lab, 'node2/far', ONE)
   }

@@ -276,6 +276,6 @@ lab.test('encryption and policies apply, and the address follows when its node d
   t.notMatch(capture.stdout, 'Hostname: node')
   await capture.stop()
 
-  await lab.out(master, 'ip', 'link', 'set', 'eth1', 'down')
+  await lab.out(master, 'ip', 'link', 'set', 'dev', 'eth1', 'down')
   t.not(await untilServed('node1', 'friend', floating, master), master)
 })

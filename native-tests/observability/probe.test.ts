@@ -170,7 +170,7 @@ lab.test('a path silently limited to 1400 bytes is found, and an unknown sender 
 })
 
 lab.test('dropped UDP GSO batches, and a kernel VXLAN device that wants the same port', async t => {
-  const add = 'ip link add vx0 type vxlan id 42 dstport 4789 dev eth1'
+  const add = 'ip link add name vx0 type vxlan id 42 dstport 4789 dev eth1'
   await lab.sh(FAR, add)
   await drop(FAR, 'udp dport 4789 meta length > 1500')
   const [setting, mend] = await found(t, ['node1 → node3', /^UDP GSO batches are dropped/],
@@ -180,7 +180,7 @@ lab.test('dropped UDP GSO batches, and a kernel VXLAN device that wants the same
   // For the downgrade in the next test.
   await lab.tapmesh(FAR, 'cluster', 'feature-level', '--max', '3')
   await lab.daemon(FAR, 'stop')
-  await lab.sh(FAR, `${add}; ip link set vx0 up`)
+  await lab.sh(FAR, `${add}; ip link set dev vx0 up`)
   const { code, stderr, stdout } = await lab.run(FAR, 'timeout', '100', 'tapmesh', 'daemon')
   t.not(code, 0)
   t.match(stderr + stdout, /UDP 192\.168\.56\.13:4789 is already in use by a kernel VXLAN device /)

@@ -99,11 +99,11 @@ lab.test('what would happen is shown without sending anything', async t => {
 })
 
 lab.test('a VTEP that is no node never sees a mark', async t => {
-  await lab.sh('client', `ip link add vx0 address 02:42:0a:00:01:65 mtu 1450 type vxlan id 4097 local 192.168.56.1 \
+  await lab.sh('client', `ip link add name vx0 address 02:42:0a:00:01:65 mtu 1450 type vxlan id 4097 local 192.168.56.1 \
       dev eth1 dstport 4789
     for node in 11 12 13; do bridge fdb append 00:00:00:00:00:00 dst 192.168.56.$node dev vx0; done
     ip address add ${PEER}/24 dev vx0
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
   await lab.client('node1').addVtep({ address: '192.168.56.1' })
   const isMarked = 'udp port 4789 and udp[10:2] != 0'
   const [strange, between] = await Promise.all([tcpdump(lab, 'client', 'eth1', `${isMarked} and dst 192.168.56.1`),
@@ -116,7 +116,7 @@ lab.test('a VTEP that is no node never sees a mark', async t => {
   await until('nodes mark what they follow', () => between.frames().length > 0)
   t.same(strange.frames(), [])
   await lab.client('node1').removeVtep({ address: '192.168.56.1' })
-  await lab.out('client', 'ip', 'link', 'delete', 'vx0')
+  await lab.out('client', 'ip', 'link', 'delete', 'dev', 'vx0')
 })
 
 lab.test('a worker sees its own packets only, and reports that', async t => {

@@ -51,7 +51,7 @@ lab.test('a network with a task on each node', async t => {
 
 lab.test('what a full queue drops is counted, and nothing else is lost', async t => {
   // With backpressure the qdisc fills too. pfifo_fast is as long as the device's queue, and others differ.
-  const isFifo = (await lab.out(A, 'ip', 'link', 'show', 'eth0')).includes('pfifo_fast')
+  const isFifo = (await lab.out(A, 'ip', 'link', 'show', 'dev', 'eth0')).includes('pfifo_fast')
   const queued = !await hasBackpressure() ? QUEUE_FRAMES : isFifo ? 2 * QUEUE_FRAMES : null
   const before = await counted()
   await whileStopped(lab, 'node1', () => send(SENT))

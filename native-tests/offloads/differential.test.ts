@@ -104,15 +104,15 @@ lab.test('a task of ours, and a device of the kernel\'s, with the same addresses
   }
   // The kernel's device stands in a namespace of its own, so that its stack is a task's.
   await lab.sh('client', `
-    ip link add vx0 address ${A.mac} mtu ${MTU} type vxlan id 4097 local ${KERNELS} dev eth1 \
+    ip link add name vx0 address ${A.mac} mtu ${MTU} type vxlan id 4097 local ${KERNELS} dev eth1 \
       dstport 4789 udpcsum tos inherit
     ip netns add tm-kernel
-    ip link set vx0 netns tm-kernel
-    ip -n tm-kernel link set lo up
+    ip link set dev vx0 netns tm-kernel
+    ip -n tm-kernel link set dev lo up
     bridge -n tm-kernel fdb append ${B.mac} dst 192.168.56.12 dev vx0
     bridge -n tm-kernel fdb append 00:00:00:00:00:00 dst 192.168.56.12 dev vx0
     ip -n tm-kernel address add ${A.address}/24 dev vx0
-    ip -n tm-kernel link set vx0 up`)
+    ip -n tm-kernel link set dev vx0 up`)
   await makeTcpPatient(lab, 'client/kernel', 'vx0')
   for (const where of ['node1/a', 'node2/b']) await makeTcpPatient(lab, where)
   await untilListens(lab, 'node2/b', 8000)
@@ -246,7 +246,7 @@ lab.test('a stream of TCP is on the wire as the kernel has it', async t => {
 })
 
 lab.test('the kernel\'s device is removed', async () => {
-  await lab.sh('client', 'ip -n tm-kernel link delete vx0; ip netns delete tm-kernel')
+  await lab.sh('client', 'ip -n tm-kernel link delete dev vx0; ip netns delete tm-kernel')
 })
 
 /** The first difference of two lists, in few words, or ''. */

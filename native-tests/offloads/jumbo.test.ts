@@ -28,7 +28,7 @@ lab.test('tasks have the MTU of the underlay less 50', async t => {
   await lab.createNetwork('mynet', lab.nodes)
   await lab.runTask('node1', 'a', `mynet,ip=${A_ADDRESS}`, ...streamServer(8000))
   await lab.bareTask('node2', 'b', 'mynet,ip=10.0.1.12')
-  t.match(await lab.out(A, 'ip', 'link', 'show', 'eth0'), `mtu ${MTU}`)
+  t.match(await lab.out(A, 'ip', 'link', 'show', 'dev', 'eth0'), `mtu ${MTU}`)
   await untilStreams(lab, B, URL)
 })
 

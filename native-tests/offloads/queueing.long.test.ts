@@ -21,7 +21,8 @@ lab.test('IPv6 inside and as the underlay', async t => {
 lab.test('a kernel VTEP as the peer', async t => {
   const { vni, mtu } = await lab.client('node1').network('plain')
   await lab.tapmesh('node1', 'vtep', 'add', CLIENT_ADDRESS, '--network', 'plain')
-  await lab.sh('client', `ip link add vx0 mtu ${mtu} up type vxlan id ${vni} remote 192.168.56.11 dev eth1 dstport 4789
+  await lab.sh('client',
+    `ip link add name vx0 mtu ${mtu} up type vxlan id ${vni} remote 192.168.56.11 dev eth1 dstport 4789
     ip address add 10.1.0.200/24 dev vx0`)
   await checkQueueing(t, lab, { from: 'node1/plain1', to: 'client', address: '10.1.0.200' })
   await transfer(t, lab, { ...pathOf('plain', 2, 1), from: 'client' })

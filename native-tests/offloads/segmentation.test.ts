@@ -127,12 +127,12 @@ for (const setting of ['on', 'off'] as const) {
 lab.test('the kernel\'s device joins', async () => {
   for (const node of lab.nodes) await lab.client(node).addVtep({ address: CLIENT_ADDRESS })
   await lab.sh('client', `
-    ip link add vx0 address ${PEER_MAC} mtu 1450 type vxlan id 4097 local 192.168.56.1 dev eth1 \
+    ip link add name vx0 address ${PEER_MAC} mtu 1450 type vxlan id 4097 local 192.168.56.1 dev eth1 \
       dstport 4789 udpcsum
     bridge fdb append 00:00:00:00:00:00 dst 192.168.56.11 dev vx0
     bridge fdb append 00:00:00:00:00:00 dst 192.168.56.12 dev vx0
     ip address add ${PEER}/24 dev vx0
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
   await untilReached(lab, 'client', A_ADDRESS)
 })
 

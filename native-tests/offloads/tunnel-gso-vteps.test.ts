@@ -12,7 +12,7 @@ const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 1 },
 const B = 'node2/b'
 const URL = 'http://10.0.1.11:8000'
 
-const hasDevice = async (): Promise<boolean> => (await lab.run('node1', 'ip', 'link', 'show', 'tm-gso')).code === 0
+const hasDevice = async (): Promise<boolean> => (await lab.run('node1', 'ip', 'link', 'show', 'dev', 'tm-gso')).code === 0
 
 lab.test('another tapmesh passes the probe, also after the device was deleted', async t => {
   await lab.createNetwork('mynet', lab.nodes)
@@ -20,16 +20,16 @@ lab.test('another tapmesh passes the probe, also after the device was deleted', 
   await lab.bareTask('node2', 'b', 'mynet,ip=10.0.1.12')
   await untilStreams(lab, B, URL)
   await checkUsesTun(t, lab, B, URL)
-  await lab.run('node1', 'ip', 'link', 'delete', 'tm-gso')
+  await lab.run('node1', 'ip', 'link', 'delete', 'dev', 'tm-gso')
   await checkUsesTun(t, lab, B, URL)
 })
 
 lab.test('the device gets its MAC back after another program, such as udev, has changed it', async t => {
   const other = '02:00:00:00:00:01'
   if (await hasTunnelGso(lab)) {
-    await lab.out('node1', 'ip', 'link', 'set', 'tm-gso', 'address', other)
+    await lab.out('node1', 'ip', 'link', 'set', 'dev', 'tm-gso', 'address', other)
     await until('the MAC is restored', async () =>
-      !(await lab.out('node1', 'ip', 'link', 'show', 'tm-gso')).includes(other))
+      !(await lab.out('node1', 'ip', 'link', 'show', 'dev', 'tm-gso')).includes(other))
   }
   await checkUsesTun(t, lab, B, URL)
 })
@@ -44,9 +44,9 @@ lab.test('it is not used on a veth without TSO, where only the sockets batch', a
 lab.test('a kernel VXLAN device does not reply to the probe', async t => {
   await lab.client('node1').addVtep({ address: CLIENT_ADDRESS })
   await lab.sh('client', `
-    ip link add vx0 mtu 1450 type vxlan id 4097 local ${CLIENT_ADDRESS} remote 192.168.56.11 dev eth1 dstport 4789
+    ip link add name vx0 mtu 1450 type vxlan id 4097 local ${CLIENT_ADDRESS} remote 192.168.56.11 dev eth1 dstport 4789
     ip address add 10.0.1.101/24 dev vx0
-    ip link set vx0 up`)
+    ip link set dev vx0 up`)
   await untilStreams(lab, 'client', URL)
   await untilReason(lab, CLIENT_ADDRESS, /no reply/, () => framesThroughTun(lab, 'client', URL))
   t.equal(await framesThroughTun(lab, 'client', URL), 0)

@@ -52,7 +52,7 @@ lab.test('queued frames share system calls, in both directions', async t => {
 })
 
 lab.test('a frame that a device refuses counts as dropped, not as sent', async t => {
-  await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'down')
+  await lab.out('node1/a', 'ip', 'link', 'set', 'dev', 'eth0', 'down')
   const before = await lab.status('node1')
   await burst('node2/b', A)
   await until('all are dropped', async () => await lab.drops('node1', 'tap_down') >= before.drops['tap_down'] + BURST)
@@ -61,7 +61,7 @@ lab.test('a frame that a device refuses counts as dropped, not as sent', async t
     return { 'frames.tap_out': counters['frames.tap_out'], 'octets.tap_out': counters['octets.tap_out'] }
   })
   for (const name of ['frames.tap_out', 'octets.tap_out']) t.equal(after[name], before.counters[name], name)
-  await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'up')
+  await lab.out('node1/a', 'ip', 'link', 'set', 'dev', 'eth0', 'up')
 })
 
 lab.test('a worker that is stopped or killed during batches releases its devices to the next one', async t => {
@@ -72,7 +72,7 @@ lab.test('a worker that is stopped or killed during batches releases its devices
     await until('frames pass', async () => await lab.count('node1', 'frames.tap_in') > before + 1000)
     await lab.daemon('node1', how)
     await flood.stop()
-    await until('nobody has the device', async () => /NO-CARRIER/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'eth0')))
+    await until('nobody has the device', async () => /NO-CARRIER/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'dev', 'eth0')))
     await lab.daemon('node1', 'start')
     t.equal((await lab.status('node1')).plane.ports, 1)
     await untilReached(lab, 'node1/a', B)

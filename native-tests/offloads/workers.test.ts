@@ -74,7 +74,7 @@ lab.test('two workers on each node, and a queue for each', async t => {
   const { plane } = await lab.status('node1')
   t.match(plane, { workers: 2, ports: 1, multiQueuePorts: 1, features: { multiQueue: true } })
   t.match(await lab.tapmesh('node1', 'status'), /, 2 workers\n/)
-  t.match(await lab.out(A, 'ip', '-d', 'link', 'show', 'eth0'), /multi_queue/)
+  t.match(await lab.out(A, 'ip', '-d', 'link', 'show', 'dev', 'eth0'), /multi_queue/)
   const receivers = await lab.sh('node1', 'ss -ulnH sport = :4789 | wc -l')
   t.equal(Number(receivers), 4, 'a light and a bulk socket for each')
 })
@@ -180,7 +180,7 @@ lab.test('a task and its connections outlive kills and other numbers of workers'
 lab.test('a device of one queue stays so: one worker reads it, and all write to it', async t => {
   await restartWith(lab, 'node2', { workers: 1 })
   await lab.bareTask('node2', 'old', 'mynet,ip=10.0.1.13')
-  t.notMatch(await lab.out('node2/old', 'ip', '-d', 'link', 'show', 'eth0'), /multi_queue/)
+  t.notMatch(await lab.out('node2/old', 'ip', '-d', 'link', 'show', 'dev', 'eth0'), /multi_queue/)
   await restartWith(lab, 'node2', { workers: 2 }, 'kill')
   const { plane } = await lab.status('node2')
   t.match(plane, { workers: 2, ports: 2, multiQueuePorts: 1 })
@@ -210,7 +210,7 @@ lab.test('without queues in the TAPs each task has one worker, and status says s
 lab.test('a device that is taken away from all workers comes back once', async t => {
   await restartWith(lab, 'node2', { workers: 2 })
   await untilReached(lab, B, A_ADDRESS)
-  await lab.out(B, 'ip', 'link', 'delete', 'eth0')
+  await lab.out(B, 'ip', 'link', 'delete', 'dev', 'eth0')
   await untilReached(lab, B, A_ADDRESS)
   t.match((await lab.status('node2')).plane, { ports: 2, multiQueuePorts: 2 })
   const log = await lab.log('node2')

@@ -21,10 +21,10 @@ exec unshare --pid --mount --net --uts --ipc --cgroup --propagation private --fo
     ln -s pts/ptmx "$root/dev/ptmx"
     # Timers such as apt-daily create files and take the lock of dpkg, depending on the time of day.
     ln -sf /dev/null "$root/etc/systemd/system/timers.target"
-    ip link set lo up
-    ip link add eth1 type veth peer name wire1
-    ip link set wire1 up
-    ip link set eth1 up
+    ip link set dev lo up
+    ip link add name eth1 type veth peer name wire1
+    ip link set dev wire1 up
+    ip link set dev eth1 up
     ip address add "$address/24" dev eth1
     hostname "$name"
     cd "$root"

@@ -88,10 +88,10 @@ export class DebianHost {
     await once(lan.stdout, 'data')
     const ip = (pid: number, ...commands: string[]) =>
       execFileSync('nsenter', [`--net=/proc/${pid}/ns/net`, 'ip', '-batch', '-'], { input: `${commands.join('\n')}\n` })
-    ip(lan.pid!, 'link add lan up type bridge stp_state 0 forward_delay 0')
+    ip(lan.pid!, 'link add name lan up type bridge stp_state 0 forward_delay 0')
     for (const host of [this, ...others]) {
-      ip(host.#pid, `link set wire1 netns ${lan.pid} name wire-${host.name}`)
-      ip(lan.pid!, `link set wire-${host.name} master lan up`)
+      ip(host.#pid, `link set dev wire1 netns ${lan.pid} name wire-${host.name}`)
+      ip(lan.pid!, `link set dev wire-${host.name} master lan up`)
     }
   }
 

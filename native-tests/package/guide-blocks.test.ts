@@ -120,9 +120,9 @@ t.test('nginx passes on the web UI and its live updates', { skip }, async t => {
 })
 
 t.test('ssh forwards the web UI', { skip }, async t => {
-  await host.sh(`ip netns add desk; ip link add desk up type veth peer name eth0 netns desk
+  await host.sh(`ip netns add desk; ip link add name desk up type veth peer name eth0 netns desk
     ip address add 192.168.57.11/24 dev desk; ip -n desk address add 192.168.57.1/24 dev eth0
-    ip -n desk link set eth0 up; ip -n desk link set lo up; echo 192.168.57.11 node1 >>/etc/hosts
+    ip -n desk link set dev eth0 up; ip -n desk link set dev lo up; echo 192.168.57.11 node1 >>/etc/hosts
     mkdir -p ~/.ssh; cd ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f id_ed25519; cp id_ed25519.pub authorized_keys
     echo node1 "$(cat /etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts; systemctl start ssh`)
   const desk = ['ip', 'netns', 'exec', 'desk']

@@ -207,7 +207,7 @@ t.test('provisioning survives a request that the daemon completes after the clie
 t.test('an underlay interface with another name is also eth1', { skip: lacking({ tools: ['unshare', 'ip'] }) }, async t => {
   const real = 'PATH=/usr/sbin:/usr/bin ip'
   const { stdout } = await provisionFakeGuest('node2', {
-    ip: `${real} link add enp0s8 type veth 2>/dev/null && ${real} address add 192.168.56.12/24 dev enp0s8; ${real} "$@"`,
+    ip: `${real} link add name enp0s8 type veth 2>/dev/null && ${real} address add 192.168.56.12/24 dev enp0s8; ${real} "$@"`,
     tapmesh: 'case $1 in node) test -e /run/member ;; join) touch /run/member ;; --version) ip -br a show eth1 ;; esac',
   })
   t.match(stdout, /node2 is ready: enp0s8\S* +DOWN +192\.168\.56\.12\/24/)

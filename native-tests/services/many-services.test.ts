@@ -86,7 +86,7 @@ lab.test('B10: the VIP is the first address after the gateway, and tasks follow 
   const [first] = (await servicesOf(lab, 'node2')).filter(({ name }) => name === 'first')
   t.same(first!.vips.map(({ address }) => address), ['10.0.1.2/24'])
   for (const place of await placesOf('first')) {
-    t.match(await lab.out(place, 'ip', '-4', '-o', 'addr', 'show', 'eth0'),
+    t.match(await lab.out(place, 'ip', '-4', '-o', 'addr', 'show', 'dev', 'eth0'),
       /inet 10\.0\.1\.[34]\/24 /)
   }
 })

@@ -55,7 +55,7 @@ lab.test('run makes a namespace with a TAP that is ready', async t => {
 lab.test('people enter by ip netns, nsenter and tapmesh exec', async t => {
   const { id, pid, hostname } = await lab.task(NODE, 'web')
   t.equal(hostname, id.slice(0, 12))
-  const address = ['ip', '-4', '-o', 'address', 'show', 'eth0']
+  const address = ['ip', '-4', '-o', 'address', 'show', 'dev', 'eth0']
   const entries = [
     ['ip', 'netns', 'exec', 'tm-web'], ['nsenter', '--net=/run/netns/tm-web'],
     ['nsenter', '-t', String(pid), '-n'], ['tapmesh', 'exec', 'web', '--'],

@@ -121,9 +121,9 @@ t.test('hosts reach each other by name', async t => {
 t.test('a node is a host: names, routes, MTU, IPv6', async t => {
   t.equal((await run('node2', 'hostname')).stdout.trim(), 'node2')
   t.match((await run('node2', 'ip', 'route', 'show', 'default')).stdout, 'via 10.0.2.2 dev eth0')
-  t.match((await run('node2', 'ip', '-4', 'addr', 'show', 'eth0')).stdout, '10.0.2.15/24')
+  t.match((await run('node2', 'ip', '-4', 'addr', 'show', 'dev', 'eth0')).stdout, '10.0.2.15/24')
   t.equal((await run('node2', 'cat', '/proc/sys/net/ipv4/ip_forward')).stdout, '0\n')
-  t.match((await run('node2', 'ip', '-6', 'addr', 'show', 'eth1')).stdout, 'fe80::')
+  t.match((await run('node2', 'ip', '-6', 'addr', 'show', 'dev', 'eth1')).stdout, 'fe80::')
   t.equal((await run('node2', 'ls', '/sys/class/net')).stdout.replace('tm-gso\n', ''), 'eth0\neth1\nlo\n')
   t.equal((await ping('node1', 'node2', '-Mdo', '-s1472')).code, 0, '1500 bytes pass')
   t.equal((await ping('node1', 'node2', '-Mdo', '-s1473', '-W1')).code, 1, '1501 bytes do not')

@@ -17,7 +17,7 @@ const PRELUDE = `
   overlay "$2" "$scratch/tree"
   for directory in /etc /usr /var; do overlay $directory $directory; done
   mount -t tmpfs -o mode=755 run /run
-  ip link set lo up
+  ip link set dev lo up
   mkdir -m 1777 "$scratch/tmp"
   export TMPDIR=$scratch/tmp HOME=$scratch
   cd "$scratch/tree"

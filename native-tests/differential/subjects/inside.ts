@@ -89,7 +89,7 @@ async function options(side: Side): Promise<void> {
     'volume-nocopy': 'ls /www | wc -l',
     'read-only volume': `cat /again/file; ${writes('/again/x')}`,
     'read-only bind mount': 'grep " /share " /proc/mounts | grep -o " r[ow]"',
-    'added capability': 'ip link set lo mtu 2000 && echo allowed',
+    'added capability': 'ip link set dev lo mtu 2000 && echo allowed',
     'dropped capability': 'chown 1 /tmp',
     'terminal': 'readlink /proc/1/fd/1; tr "\\0" "\\n" </proc/1/environ | grep ^TERM',
   })

@@ -39,10 +39,12 @@ const firstPacket = (tcpdump: string,
 /** By the number of the chapter. */
 const STATEMENTS: Record<string, Pick<Page<Swarm>, 'setUp' | 'check'>> = {
   1: {
-    setUp: swarm => swarm.sh('swarm1', 'ip link set eth1 mtu 1400'),
+    setUp: swarm => swarm.sh('swarm1', 'ip link set dev eth1 mtu 1400'),
     async check(t, swarm) {
-      t.match(await swarm.sh('swarm1', `${namespaceOf('task-a')} ip -d link show eth0; ip link set eth1 mtu 1500`),
-        /eth0@if\d+: .* mtu 1450 [^]* veth /, 'eth0 is a veth, whose MTU ignores the underlay')
+      t.match(
+        await swarm.sh('swarm1', `${namespaceOf('task-a')} ip -d link show dev eth0; ip link set dev eth1 mtu 1500`),
+        /eth0@if\d+: .* mtu 1450 [^]* veth /, 'eth0 is a veth, whose MTU ignores the underlay',
+      )
     },
   },
   3: {

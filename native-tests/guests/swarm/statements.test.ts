@@ -120,7 +120,7 @@ t.test('a real Swarm', { skip: lacking({ tools: ['curl'] }) }, async t => {
     await manager('docker node update --availability active swarm1')
     await swarm.sh('swarm2', `for protocol in tcp udp; do
       iptables -A INPUT -p $protocol -m multiport --ports 7946 -j DROP; done`)
-    await swarm.sh('swarm3', 'ip link set eth1 down')
+    await swarm.sh('swarm3', 'ip link set dev eth1 down')
     const onSwarm1 = 'swarm1 Running swarm1 Running'
     t.equal(await swarm.poll('swarm1', TASKS, onSwarm1), onSwarm1, 'has its tasks replaced')
     t.equal(await swarm.sh('swarm3', running), '2', 'keeps them')
@@ -128,7 +128,7 @@ t.test('a real Swarm', { skip: lacking({ tools: ['curl'] }) }, async t => {
       'does not restart them')
     t.equal(await manager(`${STATE} swarm2`), 'ready', 'a node without gossip stays ready')
     await swarm.sh('swarm2', 'iptables -F INPUT; iptables -A OUTPUT -p tcp --dport 2377 -j DROP')
-    await swarm.sh('swarm3', 'ip link set eth1 up')
+    await swarm.sh('swarm3', 'ip link set dev eth1 up')
     t.equal(await swarm.poll('swarm1', `${STATE} swarm2 swarm3 | xargs`, 'down ready'), 'down ready',
       'a node without heartbeats is down')
     await swarm.sh('swarm2', 'iptables -F INPUT; iptables -F OUTPUT')
@@ -147,10 +147,10 @@ t.test('a real Swarm', { skip: lacking({ tools: ['curl'] }) }, async t => {
     ) => `nsenter --net=$(docker inspect -f {{.NetworkSettings.SandboxKey}} ${DB}) ping -c 1 -W 2 -M do -s ${bytes} \
         ${address} || true`
     // PID 1 is in the namespace of the underlay's switch.
-    const switchPort = 'nsenter --target 1 --net ip link set swarm3 mtu'
+    const switchPort = 'nsenter --target 1 --net ip link set dev swarm3 mtu'
     t.match(await manager(`${switchPort} 1400; ${ping(100)}; ${ping(1390)}; ${switchPort} 1500`),
       /1 received[^]*0 received, 100%/, 'on the path, it drops large packets without an error')
-    t.match(await manager(`ip link set eth1 mtu 1400; ${ping(1390)}; ip link set eth1 mtu 1500`), /Frag needed/,
+    t.match(await manager(`ip link set dev eth1 mtu 1400; ${ping(1390)}; ip link set dev eth1 mtu 1500`), /Frag needed/,
       'on the node, it is reported to the task')
   })
 
@@ -159,7 +159,7 @@ t.test('a real Swarm', { skip: lacking({ tools: ['curl'] }) }, async t => {
     const managers = 'Leader Reachable Reachable'
     t.equal(await swarm.poll('swarm1', 'docker node ls --format {{.ManagerStatus}} | sort | xargs', managers), managers)
     await manager('echo text | docker secret create acknowledged -')
-    for (const node of ['swarm2', 'swarm3']) await swarm.sh(node, 'ip link set eth1 down')
+    for (const node of ['swarm2', 'swarm3']) await swarm.sh(node, 'ip link set dev eth1 down')
     t.equal(await manager(`${OBSERVE}; docker kill ${DB} >/dev/null; ${OBSERVE}; docker ps --quiet | wc -l`), '0',
       'tasks are not replaced')
     for (const command of ['docker service ls', 'echo text | docker secret create refused -']) {

@@ -29,9 +29,9 @@ export class GossipNet {
     this.#guard = downAfter(process.pid, this.#namespaces())
     for (const namespace of this.#namespaces()) await run(['ip', 'netns', 'add', namespace])
     const hub = ['ip', '-n', this.#hub]
-    await run([...hub, 'link', 'add', 'switch', 'type', 'bridge', 'stp_state', '0',
+    await run([...hub, 'link', 'add', 'name', 'switch', 'type', 'bridge', 'stp_state', '0',
       'forward_delay', '0'])
-    await run([...hub, 'link', 'set', 'switch', 'up'])
+    await run([...hub, 'link', 'set', 'dev', 'switch', 'up'])
     for (let host = 0; host < this.#count; host += 1) await this.#plug(host)
   }
 
@@ -61,8 +61,8 @@ export class GossipNet {
       'netns', namespace])
     await run([...inHub, 'set', `port${host}`, 'master', 'switch', 'up'])
     await run([...inHost, 'address', 'add', `${this.address(host)}/24`, 'dev', 'eth0'])
-    await run([...inHost, 'link', 'set', 'lo', 'up'])
-    await run([...inHost, 'link', 'set', 'eth0', 'up'])
+    await run([...inHost, 'link', 'set', 'dev', 'lo', 'up'])
+    await run([...inHost, 'link', 'set', 'dev', 'eth0', 'up'])
   }
 }
 
