@@ -1,43 +1,31 @@
 // The README's first command on a minimal Debian, from a source archive without .git.
 // DEBIAN_RELEASE in the environment selects another release than Debian 12, such as "trixie".
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { exec } from '../../src/base/exec.ts'
-import { ROOT } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
 import { checkDemoOutput } from '../tooling/demo-output.ts'
+import { copySource, inRoot, makeRoot, output } from './debian-root.ts'
 
 const RELEASE = process.env['DEBIAN_RELEASE'] ?? 'bookworm'
-const ENTER = join(import.meta.dirname, 'enter-root.sh')
 const ADDED_BYTES_MAX = 600e6
-const TIMEOUT_MS = 20 * 60_000
 const NOT_FOR_THE_DEMO = ['usr/bin/chromium', 'usr/bin/go', 'usr/bin/podman', 'usr/bin/g++', 'usr/bin/jq',
   'usr/bin/git', 'src/.git', 'src/node_modules/.databases', 'src/node_modules/tap']
-
-async function output(...command: string[]): Promise<string> {
-  const { code, stdout, stderr } = await exec(command, TIMEOUT_MS)
-  if (code !== 0) throw new Error(`${command.join(' ')}: exit ${code}: ${stdout.slice(-2000)}${stderr}`)
-  return stdout
-}
 
 t.test('the demo runs on a minimal Debian, adds under 600 MB and starts no service', {
   skip: lacking({ tools: ['debootstrap', 'npm', 'pivot_root'] }),
 }, async t => {
-  const root = mkdtempSync(join(tmpdir(), 'tapmesh-bare-'))
-  t.teardown(() => rmSync(root, { recursive: true, force: true }))
-  // In its own mount namespace, an interrupted debootstrap leaves no mount below the directory.
-  await output('unshare', '--mount', 'debootstrap', '--variant=minbase', RELEASE, root)
-  await output('chmod', '755', root)
-  mkdirSync(join(root, 'src'))
-  await output('bash', '-o', 'pipefail', '-c', 'tar -C "$0" --exclude=./{.git,.tap,.vagrant,node_modules,dist} '
-    + '--exclude=./bench/.cache -c . | tar -C "$1" -x', ROOT, join(root, 'src'))
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-bare-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  const root = join(directory, 'root')
+  await makeRoot(RELEASE, root)
+  await copySource(root)
   const usedBytes = async () => Number.parseInt(await output('du', '-sx', '--block-size=1', root))
   const bootLinks = () => output('find', join(root, 'etc'), '-path', '*.wants/*', '-o', '-path', '*/rc?.d/S*')
   const before = { bytes: await usedBytes(), links: await bootLinks() }
 
-  const stdout = await output(ENTER, root, 'bash', '-ec',
+  const stdout = await inRoot(root,
     '/src/scripts/demo --name "$0"; echo "processes:"; exec ps -e -o stat= -o comm=', `r${process.pid.toString(36)}`)
   checkDemoOutput(t, stdout)
 
@@ -50,5 +38,5 @@ t.test('the demo runs on a minimal Debian, adds under 600 MB and starts no servi
   t.notOk(existsSync(join(root, 'usr/sbin/policy-rc.d')), 'the temporary policy is removed')
 
   // The linter and the type checker are binaries in optional packages, which the distribution's old npm may omit.
-  t.match(await output(ENTER, root, 'bash', '-ec', '/src/scripts/test --types'), /^[1-9]\d* passed, 0 failed, 0 skipped/m)
+  t.match(await inRoot(root, '/src/scripts/test --types'), /^[1-9]\d* passed, 0 failed, 0 skipped/m)
 })

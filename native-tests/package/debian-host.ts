@@ -2,19 +2,17 @@
 // namespaces (boot-host.sh). Nothing of it is outside its folder, and it ends with the test.
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import {
-  existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync,
-} from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
 import { cgroupMount } from '../../src/kernel/process/cgroup.ts'
 import { Running } from '../harness/running.ts'
 import { until, within } from '../harness/wait.ts'
+import { makeRoot } from './debian-root.ts'
 
-const PACKAGES = 'systemd,systemd-sysv,iproute2,iputils-ping,nftables,curl,crun,busybox-static'
+const PACKAGES = ['systemd', 'systemd-sysv', 'iproute2', 'iputils-ping', 'nftables', 'curl', 'crun', 'busybox-static']
 const BOOT = join(import.meta.dirname, 'boot-host.sh')
-const BOOTSTRAP_TIMEOUT_MS = 1_200_000
 const COMMAND_TIMEOUT_MS = 180_000
 /** Longer than the TimeoutStopSec of the units together. */
 const POWER_OFF_TIMEOUT_MS = 180_000
@@ -46,20 +44,23 @@ export class DebianHost {
     this.#cgroup = join(mount ?? '/sys/fs/cgroup', `tapmesh-test-${process.pid}-${this.name}`)
   }
 
-  /**
-   * DEBIAN_ROOTS in the environment: a folder where each release is kept by its name, and copied
-   * from; one that is not there is made. DEBIAN_ROOT: that of bookworm alone.
-   */
-  static async make(release: Release = 'bookworm', number = NUMBERS[release]): Promise<DebianHost> {
-    const { DEBIAN_ROOT: one, DEBIAN_ROOTS: kept } = process.env
+  /** DEBIAN_ROOT in the environment: a root of bookworm to copy. */
+  static make(release: Release = 'bookworm', number = NUMBERS[release]): Promise<DebianHost> {
+    const ready = release === 'bookworm' ? process.env['DEBIAN_ROOT'] : undefined
+    return DebianHost.#make(number, async root => {
+      if (ready === undefined) await makeRoot(release, root, PACKAGES)
+      else execFileSync('cp', ['--archive', ready, root])
+    })
+  }
+
+  /** A host with only the essential packages. It boots after the caller has installed systemd. */
+  static makeMinimal(release: string): Promise<DebianHost> {
+    return DebianHost.#make(1, root => makeRoot(release, root))
+  }
+
+  static async #make(number: number, fill: (root: string) => Promise<void>): Promise<DebianHost> {
     const host = new DebianHost(mkdtempSync(join(tmpdir(), 'tapmesh-debian-')), number)
-    const ready = release === 'bookworm' && one !== undefined ? one
-      : kept === undefined ? undefined : join(kept, release)
-    if (ready === undefined) await bootstrap(release, host.root)
-    else {
-      if (!existsSync(ready)) await bootstrapShared(release, ready)
-      execFileSync('cp', ['--archive', ready, host.root])
-    }
+    await fill(host.root)
     writeFileSync(join(host.root, 'etc/hostname'), `${host.name}\n`) // it had that of this machine
     return host
   }
@@ -159,25 +160,4 @@ export class DebianHost {
     }
     rmSync(this.#folder, { recursive: true, force: true })
   }
-}
-
-/** Other processes may do the same: the directory is complete once it has its name, and the first one wins. */
-async function bootstrapShared(release: Release, folder: string): Promise<void> {
-  const partial = `${folder}.${process.pid}`
-  try {
-    await bootstrap(release, partial)
-    renameSync(partial, folder)
-  } catch (error) {
-    if (!existsSync(folder)) throw error
-  } finally {
-    rmSync(partial, { recursive: true, force: true })
-  }
-}
-
-async function bootstrap(release: Release, folder: string): Promise<void> {
-  // In its own namespaces, an interrupted debootstrap leaves no mounts and no processes.
-  const { code, stdout, stderr } = await exec(['setpriv', '--pdeathsig', 'KILL',
-    'unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'debootstrap', '--variant=minbase',
-    `--include=${PACKAGES}`, release, folder], BOOTSTRAP_TIMEOUT_MS)
-  if (code !== 0) throw new Error(`debootstrap ${release}: ${stdout.slice(-500)}${stderr}`)
 }
