@@ -7,7 +7,8 @@
 
 require_relative "vagrant/triggers"
 
-memory = Integer(ENV.fetch("TAPMESH_MEMORY", "768"), exception: false)
+# With less than 1024 MB, an arm64 guest of VirtualBox 7.2 hangs in the firmware.
+memory = Integer(ENV.fetch("TAPMESH_MEMORY", Tapmesh::Boxes::ARM64 ? "1024" : "768"), exception: false)
 cpus = Integer(ENV.fetch("TAPMESH_CPUS", "1"), exception: false)
 emulate = ENV["TAPMESH_EMULATE"] == "1"
 
@@ -33,12 +34,16 @@ Vagrant.configure("2") do |config|
     trigger.name = "prepare the provider"
     trigger.ruby { |_, machine| Tapmesh::Triggers.before_up(machine) }
   end
+  config.trigger.after :up do |trigger|
+    trigger.name = "check the cluster after the last machine"
+    trigger.ruby { |_, machine| Tapmesh::Triggers.after_up(machine) }
+  end
   config.trigger.after :destroy do |trigger|
     trigger.name = "clean up"
     trigger.ruby { |_, machine| Tapmesh::Triggers.after_destroy(machine) }
   end
 
-  # Without --provider, Vagrant uses the first of these that is installed.
+  # Without --provider, Vagrant uses the first of these that is usable. vagrant/providers.rb has the same order.
   config.vm.provider :virtualbox do |machine|
     machine.memory = memory
     machine.cpus = cpus
@@ -91,11 +96,6 @@ Vagrant.configure("2") do |config|
       end
       node.vm.provision :tapmesh_node
       node.vm.provision "smoke", type: :tapmesh_smoke, run: "never" if first
-      next unless name == Tapmesh::NODES.keys.last
-      node.trigger.after :up do |trigger|
-        trigger.name = "first steps"
-        trigger.ruby { |environment, _| Tapmesh::Triggers.print_first_steps(environment) }
-      end
     end
   end
 end

@@ -1,5 +1,6 @@
 # Selects the box of a virtual machine without a box registry.
 require "digest"
+require "vagrant/util/downloader"
 require_relative "failure"
 
 module Tapmesh
@@ -14,6 +15,7 @@ module Tapmesh
     ]].freeze
     # Canonical publishes no box of Ubuntu 24.04 or later.
     UBUNTU = "https://cloud-images.ubuntu.com/jammy/current/jammy-server-cloudimg-amd64-vagrant.box".freeze
+    UBUNTU_RELEASE = "https://cloud-images.ubuntu.com/releases/22.04/release/ubuntu-22.04-server-cloudimg-amd64-vagrant.box".freeze
     FORMATS = { vmware_desktop: %i[vmware_desktop vmware_fusion vmware_workstation] }.freeze
     VARIABLES = %w[TAPMESH_BOX TAPMESH_BOX_URL TAPMESH_BOX_SHA256].freeze
     NAME, URL, SHA256 = VARIABLES.map { |name| ENV[name].strip unless ENV[name].to_s.strip.empty? }
@@ -55,6 +57,21 @@ module Tapmesh
       raise Failure, no_box(machine.provider_name) unless NAME || url
       machine.ui.warn("The box is not installed. If the download fails, set TAPMESH_BOX_URL to a .box file or its URL, " \
         "or run: vagrant up --provider=docker")
+      fall_back(machine) if URL.nil? && Array(url) == [UBUNTU]
+    end
+
+    # Vagrant accepts a list of URLs, but fails if any one of them does.
+    def fall_back(machine)
+      return if available?(UBUNTU) || !available?(UBUNTU_RELEASE)
+      machine.ui.warn("#{UBUNTU} is not available, so the box comes from #{UBUNTU_RELEASE}")
+      machine.config.vm.box_url = [UBUNTU_RELEASE]
+    end
+
+    def available?(url)
+      Vagrant::Util::Downloader.new(url, File::NULL, box_extra_download_options: %w[--max-time 30]).head
+      true
+    rescue Vagrant::Errors::DownloaderError
+      false
     end
 
     def no_box(provider)

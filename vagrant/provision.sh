@@ -8,7 +8,7 @@ readonly name=${1-} here=${TAPMESH_LAB:-/tapmesh}
 readonly nodes=$here/vagrant/nodes packages=$here/packages token=$here/token
 readonly config=/etc/tapmesh/tapmesh.yaml mesh_port=7946
 # The package's dependencies, the programs of the course, and what images need.
-readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy podman crun tini busybox-static)
+readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy podman crun tini-static busybox-static)
 # This only detects a hang. An emulated guest with a tenth of a CPU needs minutes to start the daemon.
 readonly daemon_seconds=900
 
@@ -96,7 +96,15 @@ name_hosts() {
 }
 
 # Ubuntu 24.04 and Debian 13 add "t64" to the name of libpcap0.8.
-is_installed() { [[ $(dpkg-query -Wf '${db:Status-Status}\n' "$1" "$1t64" 2>/dev/null) =~ (^|[^-])installed ]]; }
+is_installed() {
+  if [[ $1 == tini-static ]]; then
+    command -v tini-static >/dev/null
+  else
+    [[ $(dpkg-query -Wf '${db:Status-Status}\n' "$1" "$1t64" 2>/dev/null) =~ (^|[^-])installed ]]
+  fi
+}
+
+is_available() { [[ $(LC_ALL=C apt-cache policy "$1" 2>/dev/null) =~ Candidate:\ [0-9] ]]; }
 
 with_proxy() (
   [[ -z ${TAPMESH_PROXY-} ]] || export http_proxy=$TAPMESH_PROXY https_proxy=$TAPMESH_PROXY
@@ -132,8 +140,10 @@ install_tools() {
     say "note: TAPMESH_OFFLINE=1, and the box lacks ${missing[*]}; add their .deb files to dist/packages"
     return
   fi
-  say "installing ${missing[*]}"
   update_package_lists
+  # Before tini 0.19.0-5, the package tini has that program.
+  is_available tini-static || missing=("${missing[@]/#tini-static/tini}")
+  say "installing ${missing[*]}"
   run_apt install --no-install-recommends "${missing[@]}" ||
     die "apt could not install ${missing[*]}; check the machine's access to the Internet, or set TAPMESH_PROXY"
   # The course starts HAProxy by hand.

@@ -33,6 +33,10 @@ module Tapmesh
       @machine = machine
     end
 
+    def name
+      @machine.name.to_s
+    end
+
     def running?
       @machine.communicate.ready?
     end

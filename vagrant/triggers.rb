@@ -1,19 +1,12 @@
 # What happens on the host before and after "vagrant up" starts a machine.
 require_relative "boxes"
 require_relative "containers"
+require_relative "providers"
 require_relative "provisioners"
 
 module Tapmesh
   module Triggers
     module_function
-
-    # By itself, Vagrant chooses for each new machine separately. On macOS and Windows, it also tries to install
-    # VirtualBox although another provider is usable.
-    def choose_provider(environment)
-      ENV["VAGRANT_DEFAULT_PROVIDER"] ||= (environment.active_machines.dig(0, 1) || environment.default_provider).to_s
-    rescue Vagrant::Errors::NoDefaultProvider
-      raise Failure, "Vagrant found no usable provider; start Docker, or install a provider that vagrant/README.md lists"
-    end
 
     def before_up(machine)
       provider = machine.provider_name
@@ -32,9 +25,36 @@ module Tapmesh
       Containers.clean_up(machine) if machine.provider_name == :docker
     end
 
-    def print_first_steps(environment)
-      first = Guest.find(FIRST, environment)
-      return unless first&.running? && first.member?
+    def after_up(machine)
+      return unless machine.name.to_s == last_to_start
+      guests = NODES.keys.filter_map { |name| Guest.find(name, machine.env) }.select(&:running?)
+      members, others = guests.partition(&:member?)
+      unless others.empty? || ARGV.include?("--no-provision")
+        raise Failure, "#{others.first.name} is running, but is not in the cluster; run: vagrant up --provision"
+      end
+      return if members.empty?
+      verify(members)
+      print_first_steps(members.first) if members.size > 1 && members.first.name == FIRST
+    end
+
+    # Vagrant has no stable trigger for the end of a command. An argument is a name or a /regular expression/.
+    def last_to_start
+      targets = ARGV.flat_map do |word|
+        pattern = word[%r{\A/(.+)/\z}, 1]
+        pattern ? NODES.keys.grep(Regexp.new(pattern)) : NODES.keys & [word]
+      end
+      targets.last || NODES.keys.last
+    end
+
+    def verify(members)
+      guest = members.first
+      guest.info("Checking the cluster...")
+      guest.prepare
+      guest.run("verify.sh", *members.map(&:name),
+        failure: "the cluster does not work; fix the cause above and run: vagrant up")
+    end
+
+    def print_first_steps(first)
       ports = first.machine.provider_name == :docker ? Containers.forwarded_ports(first.machine) : {}
       ui = ports.delete(UI_PORT) || "#{NODES[FIRST]}:#{UI_PORT}"
       token = first.read("cat #{Guest::HOME}/ui-token 2>/dev/null || true")
@@ -42,15 +62,7 @@ module Tapmesh
       lines.unshift("Web UI: http://#{ui}/#token=#{token}") unless token.empty?
       steps = File.readlines(File.join(ROOT, "scripts", "lab.d", "first-steps.txt"), chomp: true, encoding: "UTF-8")
       lines += ["", "Open a root shell with \"vagrant ssh #{FIRST}\" and \"sudo -s\", and try:", ""]
-      environment.ui.info(["", *lines, *steps.map { |step| "  #{step}" }].join("\n"))
-    end
-
-    class Plugin < Vagrant.plugin("2")
-      name "tapmesh provider"
-      action_hook(:tapmesh_provider, :environment_load) do |hook|
-        next unless ARGV.grep_v(/\A-/).first == "up" && ARGV.none?(/\A(--provider|--help|-h)/)
-        hook.append(->(env) { Triggers.choose_provider(env[:env]) })
-      end
+      first.machine.env.ui.info(["", *lines, *steps.map { |step| "  #{step}" }].join("\n"))
     end
   end
 end

@@ -1,17 +1,20 @@
 # fake-machines.rb PROJECT MACHINES NAME…: runs the project's node provisioner for each named machine. A machine is the
 # directory MACHINES/NAME, which takes the place of /tapmesh, and exists for Vagrant if that directory does.
+# With "up" before the names, it runs each machine's last trigger of "vagrant up NAME…" instead.
 require "etc"
 require "open3"
 require "vagrant"
 
 project, MACHINES, *names = ARGV
-require File.join(project, "vagrant", "provisioners")
+require File.join(project, "vagrant", "triggers")
 
 FakeMachine = Struct.new(:name) do
   def communicate = self
   def env = self
   def ui = self
-  def ready? = true
+  def ready? = !File.exist?(local("/tapmesh/halted"))
+  def provider_name = :fake
+  def info(text) = puts(text)
   def ssh_info = { username: Etc.getpwuid.name }
   def detail(text) = puts("#{name}: #{text}")
   def active_machines = Dir.children(MACHINES).map { |child| [child.to_sym, :fake] }
@@ -32,7 +35,12 @@ FakeMachine = Struct.new(:name) do
 end
 
 begin
-  names.each { |name| Tapmesh::NodeProvisioner.new(FakeMachine.new(name.to_sym), nil).provision }
+  if names.first == "up"
+    targets = names & Tapmesh::NODES.keys
+    (targets.empty? ? Tapmesh::NODES.keys : targets).each { |name| Tapmesh::Triggers.after_up(FakeMachine.new(name.to_sym)) }
+  else
+    names.each { |name| Tapmesh::NodeProvisioner.new(FakeMachine.new(name.to_sym), nil).provision }
+  end
 rescue Tapmesh::Failure => error
   abort error.message
 end

@@ -7,11 +7,20 @@ class FakeProvider < Vagrant.plugin("2", :provider)
     url = @machine.config.vm.box_url&.first
     Vagrant::Action::Builder.new.tap do |steps|
       # Only the test's own server is contacted.
-      steps.use Vagrant::Action::Builtin::HandleBox if url&.start_with?("http://127.0.0.1:")
+      steps.use Vagrant::Action::Builtin::HandleBox if url&.start_with?("http://127.0.0.1:") || ENV["DOWNLOAD_UBUNTU"]
+      steps.use ->(_) { puts "memory #{memory}" if memory }
       steps.use ->(_) { puts @machine.box ? "installed #{@machine.box.name}" : "would download #{url}" }
     end
   end
+
+  def memory = @machine.provider_name == :virtualbox && @machine.provider_config.customizations.flatten.join(" ")[/--memory \K\d+/]
 end
+
+# The test's server takes the place of Ubuntu's.
+require "vagrant/util/downloader"
+Vagrant::Util::Downloader.prepend(Module.new do
+  def initialize(source, *rest) = super(source.sub("https://cloud-images.ubuntu.com", ENV["UBUNTU_SERVER"]), *rest)
+end)
 
 class FakeProviders < Vagrant.plugin("2")
   name "fake providers"

@@ -20,6 +20,8 @@ const FILES = {
   'vagrant/provision.sh': `#!/bin/sh
     cd "$MACHINE"; echo $(cat packages/* token 2>/dev/null) $TAPMESH_PROXY
     rm -f token; mkdir -p identity\n`,
+  'vagrant/verify.sh': '#!/bin/sh\necho "verified $*"; test ! -e "$MACHINE/broken"\n',
+  'scripts/lab.d/first-steps.txt': 'first step\n',
 }
 const PROGRAMS = {
   dpkg: 'echo arm64',
@@ -89,3 +91,28 @@ t.test('a failure names its cause and the next step', { skip }, async t => {
   t.match(await provision(['node2']), { code: 1, stderr: /^node1: .* failed: not in a cluster; run: vagrant prov/ })
   t.match(await provision(['node1'], 'TAPMESH_OFFLINE=1'), { code: 0, stdout: 'node1: released\n' })
 })
+
+t.test('`vagrant up` checks the running nodes once, and prints the first steps only if they work', { skip },
+  async t => {
+    const { machines, provision } = windowsHost(t)
+    const up = (...words: string[]) => provision(['up', ...words])
+    const checked = (node: string, nodes: string) => `${node}: Checking the cluster...\n${node}: verified ${nodes}\n`
+    await provision(['node1'])
+    t.same(await up('node1'), { code: 0, stdout: checked('node1', 'node1'), stderr: '' })
+    await provision(['node2'])
+    mkdirSync(join(machines, 'node3'))
+    t.match(await up(), { code: 1, stderr: 'node3 is running, but is not in the cluster; run: vagrant up --provision' })
+    t.match(await up('--no-provision'), { code: 0, stdout: checked('node1', 'node1 node2') })
+    await provision(['node3'])
+    const { stdout } = await up()
+    t.equal(stdout.split('\n\n')[0] + '\n', checked('node1', 'node1 node2 node3'))
+    t.match(stdout, 'first step')
+    write(join(machines, 'node1/broken'), '')
+    t.same(await up(), {
+      code: 1,
+      stdout: checked('node1', 'node1 node2 node3'),
+      stderr: 'node1: the cluster does not work; fix the cause above and run: vagrant up\n',
+    })
+    write(join(machines, 'node1/halted'), '')
+    t.same(await up('node3', 'node2'), { code: 0, stdout: checked('node2', 'node2 node3'), stderr: '' })
+  })

@@ -54,7 +54,7 @@ t.test('a machine for each line of the table, and too little memory is refused',
 
 t.test('the scripts for the machines are sound, and say what is wrong', { skip }, async t => {
   const provision = join(ROOT, 'vagrant', 'provision.sh')
-  for (const script of ['build.sh', 'provision.sh', 'smoke.sh', 'vmlab']) {
+  for (const script of ['build.sh', 'provision.sh', 'smoke.sh', 'verify.sh', 'vmlab']) {
     t.equal((await exec(['bash', '-n', join(ROOT, 'vagrant', script)])).code, 0, script)
   }
   const settings = ['env', '-u', 'NODE_OPTIONS', `TAPMESH_LAB=${ROOT}`, provision]
@@ -177,7 +177,7 @@ function provisionFakeGuest(node: string, programs: Record<string, string>, ...s
     'ip': 'echo "eth1 UP 192.168.56.11/24 192.168.56.12/24"',
     'apt-get': 'echo "apt-get $*" >&3',
     'dpkg-query': 'echo installed',
-    ...Object.fromEntries(['docker', 'hostnamectl', 'systemctl'].map(name => [name, 'exit 0'])),
+    ...Object.fromEntries(['apt-cache', 'docker', 'hostnamectl', 'systemctl', 'tini-static'].map(name => [name, 'exit 0'])),
     ...programs,
   }
   for (const [name, script] of Object.entries(scripts)) {
@@ -244,6 +244,17 @@ t.test('provisioning installs only the programs that the box lacks', { skip: lac
   t.match(await provisionFakeGuest('node2', box), { code: 0, stdout: 'the box lacks curl haproxy;' })
   t.match(await provisionFakeGuest('node2', { ...box, 'apt-get': 'exit 100' }, 'TAPMESH_OFFLINE=0'),
     { code: 1, stderr: /apt could not install curl haproxy; .*TAPMESH_PROXY/ })
+})
+
+t.test('provisioning installs the package that has tini-static', { skip: lacking({ tools: ['unshare'] }) }, async t => {
+  // A Bash function hides the program, which this machine may have.
+  const hide = join(folder, 'hide-tini')
+  writeFileSync(hide, 'command() { [[ $2 != tini-static ]] && builtin command "$@"; }\n')
+  for (const [candidate, name] of [['0.19.0-6', 'tini-static'], ['(none)', 'tini']]) {
+    const box = { 'tapmesh': 'exit 0', 'apt-cache': `echo '  Candidate: ${candidate}'` }
+    const { stderr } = await provisionFakeGuest('node2', box, 'TAPMESH_OFFLINE=0', `BASH_ENV=${hide}`)
+    t.match(stderr, ` install --no-install-recommends ${name}\n`)
+  }
 })
 
 t.test('the smoke test passes on the namespace lab', { skip: lab.lacks }, async t => {
