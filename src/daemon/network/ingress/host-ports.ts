@@ -98,7 +98,6 @@ export class HostPorts {
   async #look(): Promise<void> {
     try {
       await this.#publish()
-      this.#once.clear()
     } catch (err) {
       if (this.#once.isNew('ports')) this.#parts.log.error({ err }, "failed to publish the host's ports; retrying")
     }
@@ -122,8 +121,9 @@ export class HostPorts {
     if (link === null || link !== state.link) return
     const value = encodeRow({ ports: this.#own })
     const known = link.records.ports.get(link.nodeId)
-    if (known !== undefined && encodeRow({ ports: known.ports }).join() === value.join()) return
-    link.write([{ table: TABLE_PORTS, key: nodeKey(link.nodeId), value }])
+    const isKnown = known !== undefined && encodeRow({ ports: known.ports }).join() === value.join()
+    if (!isKnown) link.write([{ table: TABLE_PORTS, key: nodeKey(link.nodeId), value }])
+    this.#once.clear()
   }
 }
 
