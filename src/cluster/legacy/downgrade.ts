@@ -18,7 +18,7 @@ import { newerOptions } from './template.ts'
  */
 export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel,
   needsOf: (spec: ServiceSpec) => OuterNeeds): Map<string, ServiceRow | null> {
-  const unlisted = withoutSlotLists(rows, level)
+  const unlisted = level < FEATURES.slotGaps ? withoutSlotLists(rows, level) : []
   return new Map([...unlisted, ...withTemplatesOf(new Map([...rows, ...unlisted]), level, needsOf)])
 }
 
