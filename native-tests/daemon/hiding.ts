@@ -28,13 +28,14 @@ export async function withCovered(lab: Lab, path: string, cover: string, body: (
  * Writes a wrapper to mount on NFT, and returns its path.
  * @param refused an extended regular expression for the JSON of the commands that fail
  */
-export async function refusingNft(lab: Lab, node: string, refused: string): Promise<string> {
+export async function refusingNft(lab: Lab, node: string, refused: string,
+  message = 'internal:0:0-0: Error: Could not process rule: No such file or directory'): Promise<string> {
   await lab.sh(node, `cp ${NFT} /run/real-nft; cat >/run/nft-wrapper <<'SCRIPT'; chmod +x /run/nft-wrapper
 #!/bin/bash
 [[ $* == '-j -f -' ]] || exec /run/real-nft "$@"
 input=$(mktemp -p /run); trap 'rm "$input"' EXIT; cat >"$input"
 if sed 's/{"add":/\\n&/g' "$input" | grep -E '${refused}' >/dev/null; then
-  echo 'internal:0:0-0: Error: Could not process rule: No such file or directory' >&2
+  echo '${message}' >&2
   exit 1
 fi
 /run/real-nft "$@" <"$input"

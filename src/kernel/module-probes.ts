@@ -24,9 +24,9 @@ const UNKNOWN_ERRNOS = [EOPNOTSUPP, ENOENT, EINVAL]
 const is = (left: object, right: unknown): NftCommand => ({ match: { op: '==', left, right } })
 const IS_LOCAL = is({ fib: { result: 'type', flags: ['daddr'] } }, 'local')
 
-/** The others depend on the first. */
+/** The others depend on the first. It avoids the family inet, which a kernel without IPv6 lacks. */
 const NFT_PROBES: ReadonlyMap<ModuleId, NftProbe> = new Map([
-  ['nftables', { family: 'inet', rules: [[{ counter: null }]] }],
+  ['nftables', { family: 'ip', rules: [[{ counter: null }]] }],
   ['nat', { family: 'ip', type: 'nat', hook: 'postrouting',
     rules: [[is({ ct: { key: 'direction' } }, 'reply'), { masquerade: null }], [{ snat: { addr: '192.0.2.1' } }]] }],
   ['fib4', { family: 'ip', rules: [[IS_LOCAL]] }],
@@ -37,7 +37,7 @@ const NFT_PROBES: ReadonlyMap<ModuleId, NftProbe> = new Map([
   ['dup6', { family: 'ip6', rules: [[{ dup: { addr: '2001:db8::1' } }]] }],
   ['tproxy', { family: 'ip',
     rules: [[is({ payload: { protocol: 'udp', field: 'dport' } }, 0), { tproxy: { port: 1 } }]] }],
-  ['log', { family: 'inet', rules: [[{ log: { group: 1 } }]] }],
+  ['log', { family: 'ip', rules: [[{ log: { group: 1 } }]] }],
 ])
 
 /** Without tun, which checkMachine() requires. */

@@ -20,6 +20,9 @@ export const NFT_TIMEOUT_MS = 10_000
 /** A host of Kubernetes with ten thousand services has some megabytes. */
 export const NFT_LIST_OCTETS_MAX = 32 << 20
 const COMPLAINT_LETTERS_MAX = 200
+/** The last is from a kernel that has nfnetlink, but not nf_tables. */
+const LACKS_MODULE =
+  /^nft failed: .*(?:No such file or directory|not supported|cache initialization failed: Invalid argument)/
 
 // linux/netfilter/nfnetlink.h, nf_tables.h: a message's type is subsystem and kind.
 const NFNL_SUBSYS_NFTABLES = 10
@@ -41,7 +44,7 @@ export function hasNft(): boolean {
 
 /** Whether changeNft() has failed as it does when the kernel lacks nftables, a type of chain or an expression. */
 export function lacksModule(error: unknown): boolean {
-  return /^nft failed: .*(?:No such file or directory|not supported)/.test(messageOf(error))
+  return LACKS_MODULE.test(messageOf(error))
 }
 
 /**
