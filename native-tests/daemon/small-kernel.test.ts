@@ -71,7 +71,18 @@ lab.test('only the holder serves a floating address, also after it has moved', a
   for (const client of ['client', 'node1']) await servedBy('node2', client)
 })
 
-lab.test('after a stop, the host refuses new connections', async t => {
+lab.test('after a stop, the host refuses new connections, and resets no open one', async t => {
+  const open = lab.start('client', 'python3', '-IS', '-uc', `import socket
+client = socket.create_connection(('node1', 8081))
+print('connected'); input()
+client.settimeout(1); client.send(b'GET')
+try: client.recv(1)
+except OSError as error: print(error)`)
+  await until('the client is connected', () => open.stdout.includes('connected'))
   await lab.daemon('node1', 'stop')
+  open.stdout = ''
+  open.write('\n')
+  await until('the client has sent', () => open.stdout.endsWith('\n'))
+  t.equal(open.stdout, 'timed out\n')
   t.match(await lab.run('client', 'curl', '-s', '--max-time', '20', 'http://node1:8081/'), { code: CURL_REFUSED })
 })

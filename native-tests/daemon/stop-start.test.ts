@@ -10,7 +10,7 @@ import { addressOf, publish } from '../networking/ingress-lab.ts'
 const PORT = 7000
 const PUBLISHED = 8001
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['busybox'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['busybox', 'python3'] } })
 
 /** Opens several connections, so that balancing them again would move some to the other task, which resets them. */
 async function surviveStops(where: string, address: string, port: number): Promise<void> {
@@ -53,6 +53,22 @@ lab.test('connections through a VIP of an encrypted network survive a stop of ea
 
 lab.test('so do connections through a published port', async t => {
   await t.resolves(surviveStops('client', addressOf('node1'), PUBLISHED))
+})
+
+lab.test('a program that takes the port after a stop resets the connections that it has lost', async t => {
+  await lab.daemon('node1', 'stop')
+  // With TCP_REPAIR (19), close() sends nothing.
+  const { stderr } = await lab.run('node1', 'python3', '-IS', '-c', `import socket
+server = socket.create_server(('', ${PUBLISHED}))
+client = socket.create_connection(('${addressOf('node1')}', ${PUBLISHED}), timeout=10)
+lost = server.accept()[0]
+lost.setsockopt(socket.IPPROTO_TCP, 19, 1)
+lost.close()
+client.send(b'hello')
+client.recv(1)`)
+  await lab.daemon('node1', 'start')
+  await untilWhole(lab)
+  t.match(stderr, /ConnectionResetError/)
 })
 
 lab.test('a node that has left its cluster and has no tasks keeps no forwarding state', async t => {

@@ -56,7 +56,7 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
     const devices = family === 6 || (state.kind === 'stopped' && state.isOpen) ? [] : [INGRESS_DEVICE]
     if (held.length === 0) return { rules, loops, obsolete: { ...obsolete, devices, tables: [table] } }
     const why = `keeps the host from resetting open connections to ${portsText(held)}`
-    const tables = [{ table, commands: holdingRules(family, held), why }]
+    const tables = [{ table, commands: holdingRules(family, held, host), why }]
     return { tables, rules, loops, obsolete: { ...obsolete, devices } }
   }
 

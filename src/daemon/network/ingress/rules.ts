@@ -9,7 +9,7 @@ import { canResend, resendReplies, resendRequest } from '../host/bound-clients.t
 import type { HostFacts } from '../host/facts.ts'
 import { localTest } from '../host/local-addresses.ts'
 import { INGRESS_DEVICE } from '../host/names.ts'
-import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, meta, NftTable, otherDevice,
+import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, meta, NftTable, otherDevice, PRIORITY_FILTER,
   PRIORITY_RAW } from '../host/nft-rules.ts'
 import { ALIAS_RANGES, LOOPBACK } from './aliases.ts'
 import type { SteeredRange } from './steered-ports.ts'
@@ -148,13 +148,26 @@ function reassemblyRules(table: NftTable): NftCommand[] {
 
 /**
  * For the time after a stop. The host refuses new connections, and resets no open one, so that it can continue with the
- * next daemon. A program that takes one of the ports is not affected.
- *
- * Only the reset for a segment without a connection lacks ACK (RFC 9293, section 3.5.2). It is dropped before conntrack
- * sees it.
+ * next daemon. A program that takes one of the ports is not affected, unless the kernel lacks nft_socket.
  */
-export function holdingRules(family: Family, ports: readonly SteeredRange[]): NftCommand[] {
+export function holdingRules(family: Family, ports: readonly SteeredRange[], host: HostFacts): NftCommand[] {
   const table = PORT_TABLES[family]
+  if (host.missingModules.has('socket')) return resetRules(table, ports)
+  return table.replacement([
+    table.regularChain('hold'),
+    table.chain('input', 'filter', PRIORITY_FILTER),
+    ...portTests(table, ports, 'd')
+      .map(tests => table.rule('input', 'published until the stop', ...tests, goto('hold'))),
+    table.rule('hold', 'another program has the port', match('<=', { socket: { key: 'transparent' } }, 1), ACCEPT),
+    table.rule('hold', 'open connections', match('==', { '&': [field('flags', 'tcp'), 'syn'] }, 0), COUNTED, DROP),
+  ])
+}
+
+/**
+ * Only the reset for a segment without a connection lacks ACK (RFC 9293, section 3.5.2). It is dropped before conntrack
+ * sees it, even if another program has taken the port and lost that connection.
+ */
+function resetRules(table: NftTable, ports: readonly SteeredRange[]): NftCommand[] {
   return table.replacement([
     table.chain('output', 'filter', PRIORITY_RAW, 'resets'),
     ...portTests(table, ports, 's').map(tests =>
