@@ -2,13 +2,13 @@
 import { isIPv4 } from 'node:net'
 import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { CONTAINER_NETWORK_PREFIX, containerNamedIn } from '../../cluster/networks/container-network.ts'
-import { isHostNetwork } from '../../cluster/networks/host-network.ts'
 import { NETWORKS_PER_TASK_MAX } from '../../cluster/services/spec/limits.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ImageFacts } from '../../daemon/runtime/images/image-config.ts'
 import type { ContainerNetwork, PortRequest } from '../../daemon/store/container-record.ts'
 import { endpointSpecOf } from './endpoint-spec.ts'
 import type { Fields } from '../options/fields.ts'
+import { findPredefined } from './predefined-networks.ts'
 
 /** Each has a socket and an nftables rule. */
 export const CONTAINER_PORTS_MAX = 1024
@@ -30,17 +30,17 @@ export function readNetworks(control: Control, config: Fields): Networking {
   }
   const names = config.child('NetworkingConfig').keys('EndpointsConfig')
   const endpoints = config.child('NetworkingConfig').child('EndpointsConfig')
-  const known = control.networks()
   const networks = new Map<string, ContainerNetwork>()
   const builtIn = new Set<string>()
   for (const name of new Set([mode, ...names])) {
     const { aliases = [], ...spec } = endpointSpecOf(endpoints.child(name))
-    const isHost = isHostNetwork(name, known)
-    if (isHost || name === 'default' || (['bridge', 'none'].includes(name) && !known.some(one => one.name === name))) {
+    const predefined = name === 'default' ? name : findPredefined(control, name)?.name
+    if (predefined !== undefined) {
       if (aliases.length > 0 || Object.keys(spec).some(key => key !== 'links')) {
         throw endpoints.error(name, 'has aliases or addresses, which require a user-defined network; create one')
       }
-      builtIn.add(isHost ? 'host' : name)
+      builtIn.add(predefined)
+      if (predefined === 'none' && name === mode && name !== predefined) host.show('NetworkMode', predefined)
     } else {
       const { id } = control.network(name)
       networks.set(id, { ...spec, aliases: [...aliases], network: id })

@@ -48,6 +48,23 @@ test('"bridge" and "none" have the containers that name them', async t => {
   }
 })
 
+test('a container can specify them by the IDs that are listed', async t => {
+  const { docker } = await dockerLab(t)
+  await docker.open('POST', '/images/create?fromImage=web:1').then(text)
+  for (const name of ['bridge', 'host', 'none']) {
+    const { Id } = await docker.get(`/networks/${name}`)
+    for (const NetworkMode of [Id, Id.slice(0, 12)]) {
+      const container = await docker.post('/containers/create', { Image: 'web:1', HostConfig: { NetworkMode } })
+      t.deepEqual(Object.keys((await docker.get(`/containers/${container.Id}/json`)).NetworkSettings.Networks), [name])
+    }
+  }
+})
+
+test('a name such as "bridge0" is not a short ID', async t => {
+  const { docker } = await dockerLab(t)
+  for (const name of ['bridge0', 'host0', 'none0']) t.is((await docker.call('GET', `/networks/${name}`)).status, 404)
+})
+
 test('the first published port gets the ingress network that was shown, which then stays', async t => {
   const { docker } = await newSwarm(t)
   const { Created, Id, IPAM } = await docker.get('/networks/ingress')

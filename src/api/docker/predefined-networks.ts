@@ -19,6 +19,7 @@ const BRIDGE = predefined(BRIDGE_NETWORK, BRIDGE_NETWORK_ID, 'bridge')
 const HOST = predefined(HOST_NETWORK, HOST_NETWORK_ID, 'host')
 const NONE = predefined(NO_NETWORK, NO_NETWORK_ID, 'null')
 const ALL = [BRIDGE, HOST, NONE]
+const SHORT_ID_LENGTH = 12
 
 /** A network that an earlier release allowed to have one of these names keeps it, and hides the predefined one. */
 export function predefinedNetworks(control: Control): ListedNetwork[] {
@@ -26,9 +27,9 @@ export function predefinedNetworks(control: Control): ListedNetwork[] {
   return ALL.filter(({ name }) => !names.has(name))
 }
 
-/** @param which a name, or an ID that may be shortened, as `docker network ls` prints it */
+/** @param which a name, or an ID that may be shortened as `docker network ls` does; "bridge0" is a likely name */
 export function findPredefined(control: Control, which: string): ListedNetwork | undefined {
-  const found = ALL.find(({ id, name }) => which.startsWith(name) && id.startsWith(which))
+  const found = ALL.find(({ id, name }) => which === name || (which.length >= SHORT_ID_LENGTH && id.startsWith(which)))
   if (found === undefined || which === found.id) return found
   return control.networks().some(({ name }) => name === which) ? undefined : found
 }
