@@ -150,6 +150,9 @@ lab.test('the embedded DNS refuses a Kubernetes pod under an egress policy, also
   await addPod('node1', 'shut', 'pods', undefined,
     { 'io.kubernetes.pod.namespace': 'shop', 'io.kubernetes.pod.name': 'shut' })
   t.equal(await statusIn('shut'), 'NOERROR')
+  const open = { ...policy.value, spec: { ...policy.value.spec, name: 'shop/open', egress: [{ peers: [], ports: [] }] } }
+  await client.updateKubernetes({ sequence: 0, changes: [...objects, policy, { ...policy, key: 'shop/open', value: open }] })
+  t.equal(await statusIn('shut'), 'NOERROR', 'a rule allows all egress')
   await client.updateKubernetes({ sequence: 0, changes: [...objects, policy] })
   t.equal(await statusIn('shut'), 'REFUSED')
   for (const actions of [['planned-restart'], ['kill', 'start']] as const) {

@@ -199,7 +199,9 @@ export class DnsServers {
   /** In Kubernetes, egress policies apply to DNS too, and queries to this resolver would bypass them. */
   #isRestrictedPod({ id = '' }: NamedTask): boolean {
     const selection = this.#policies.selected.get(id)
-    return selection?.egress?.isAudit === false && selection.identity.pod !== undefined
+    if (selection?.egress?.isAudit !== false || selection.identity.pod === undefined) return false
+    const rules = selection.egress.policies.flatMap(({ spec }) => spec.egress ?? [])
+    return !rules.some(({ peers, ports }) => peers.length === 0 && ports.length === 0)
   }
 
   #denial({ dns = [], endpoints, id = '', name }: NamedTask, protocol: 'tcp' | 'udp'): string | null {

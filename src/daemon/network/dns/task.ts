@@ -76,7 +76,7 @@ export class TaskNames {
   reply(query: Query, way: Way, note?: Note): Buffer | Promise<Buffer> {
     const { counts } = this.#parts
     if (this.#parts.isRefused?.() === true) {
-      note?.('an egress policy restricts this pod, and no rule can allow the embedded DNS: REFUSED')
+      note?.('an egress policy restricts this pod, so it may not use the embedded DNS: REFUSED')
       return writeReply(query, 'REFUSED', [], way.limitOctets)
     }
     if (query.class !== CLASS_IN) {
