@@ -8,7 +8,8 @@ readonly name=${1-} here=${TAPMESH_LAB:-/tapmesh}
 readonly nodes=$here/vagrant/nodes packages=$here/packages token=$here/token
 readonly config=/etc/tapmesh/tapmesh.yaml mesh_port=7946
 # The package's dependencies, the programs of the course, and what images need.
-readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy podman crun tini-static busybox-static)
+readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy podman crun tini-static busybox-static
+  util-linux-extra)
 # This only detects a hang. An emulated guest with a tenth of a CPU needs minutes to start the daemon.
 readonly daemon_seconds=900
 
@@ -99,6 +100,8 @@ name_hosts() {
 is_installed() {
   if [[ $1 == tini-static ]]; then
     command -v tini-static >/dev/null
+  elif [[ $1 == util-linux-extra ]]; then
+    [[ -x /sbin/pivot_root ]]
   else
     [[ $(dpkg-query -Wf '${db:Status-Status}\n' "$1" "$1t64" 2>/dev/null) =~ (^|[^-])installed ]]
   fi

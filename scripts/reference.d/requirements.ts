@@ -33,5 +33,5 @@ function names(list: readonly string[], { isRequired }: Pick<ModuleNeed, 'isRequ
 
 function debianPackage({ debian, formerly }: ProgramNeed): string {
   if (formerly === undefined) return code(debian)
-  return `${code(debian)}; before version ${formerly.before}, ${code(formerly.in)}`
+  return `${code(debian)}; in older releases, ${code(formerly.in)}`
 }

@@ -32,7 +32,8 @@ export const PROGRAMS = {
     isRequired: true, without: 'tasks cannot run commands' },
   'mount': { programs: ['mount', 'umount'], ...packaged('util-linux'), debian: 'mount', isRequired: true,
     without: 'tasks cannot run commands' },
-  'pivot_root': { programs: ['pivot_root'], ...packaged('util-linux'), debian: 'util-linux-extra', isRequired: true,
+  // Debian 13 has a later util-linux that still includes it, so no version can make the package a dependency.
+  'pivot_root': { programs: ['pivot_root'], ...packaged('util-linux'), debian: 'util-linux-extra',
     formerly: { in: 'util-linux', before: '2.41.2-4' },
     without: 'a host program cannot have a mount in a top-level directory that the host lacks' },
   'tar': { programs: ['tar'], ...packaged('tar'), isRequired: true,
