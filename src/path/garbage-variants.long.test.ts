@@ -17,3 +17,4 @@ testNoGarbage('new connections, while flows are watched', 'out-vip-begin', 64, '
 
 testNoGarbage('from a TAP and into a socket whose queues persist', 'out-super', 8, 'IPv4', 'congested')
 testNoGarbage('from a socket whose queue persists', 'in-train', 64, 'IPv4', 'congested')
+testNoGarbage('datagrams that overrun their socket', 'out-fragments', 64, 'IPv4', 'congested')

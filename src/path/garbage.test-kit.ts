@@ -70,6 +70,7 @@ const FAMILY = FAMILIES.find(({ name }) => name === process.argv[5]) ?? FAMILIES
 const IS_TRANSLATED = FAMILY.ipv6 && process.argv[2]!.includes('host')
 /** Every queue stands. */
 const IS_CONGESTED = process.argv[6] === 'congested'
+const IS_DATAGRAMS = process.argv[2] === 'out-fragments'
 const L4 = FAMILY.l4At
 const HEAD_OCTETS = L4 + 20
 /** 1,460: more than fits, so each frame that begins a flow is changed. */
@@ -240,7 +241,9 @@ class ReplayUnderlay implements Underlay {
   }
 
   queuedBytes(): number {
-    return IS_CONGESTED ? 1 << 28 : 0
+    // Datagrams pass only while their queue is short.
+    const hasDrained = IS_DATAGRAMS && (time[0]! & 3) === 0
+    return IS_CONGESTED && !hasDrained ? 1 << 28 : 0
   }
 
   flush(): void {}
@@ -356,6 +359,7 @@ function makeTarget(traffic: string, batch: number): Plane {
     inheritDscp: true, offload: { tcp: true, udp: true }, folds: true, seed: OWN_ADDRESS, hasCache,
     queueing: makeQueueing(), ...flows && { flows } })
   ring.isFullRead[0] = IS_CONGESTED ? 1 : 0
+  if (IS_CONGESTED) plane.queueing!.sockets.roundTrips = new Map([[PEER_ADDRESS | 0, 20]])
   if (traffic.endsWith('-recorded')) plane.trace.control[CONTROL_ON] = ON_RECORDER
   const Port = traffic === 'wasteful' ? WastefulPort : ReplayPort
   plane.ports[0] = new Port(ring, outgoing(traffic), batch, traffic)

@@ -8,7 +8,7 @@ import { vtepNumber, vtepText } from '../../path/vtep-numbers.ts'
 import type { ToWorker, WorkerSpec } from '../../overlay/workers/packet-worker.ts'
 
 const EMPTY_TABLE = { used: 0, capacity: 1024, holder: null, held: 0 }
-const USAGE = { tables: Object.fromEntries(TABLE_NAMES.map(name => [name, EMPTY_TABLE])), storm: null }
+const USAGE = { tables: Object.fromEntries(TABLE_NAMES.map(name => [name, EMPTY_TABLE])), storm: null, overruns: [] }
 
 /** By underlay address. */
 const packetWorkers = new Map<string, FakeWorker>()

@@ -1,5 +1,6 @@
 // All packet workers as one: what is told to it goes to each of them, what is asked of it is their
 // sum.
+import { isDeepStrictEqual } from 'node:util'
 import { type Clock, monotonicOffsetMs, systemClock } from '../../base/clock.ts'
 import type { Scheduling } from '../../kernel/io/priority.ts'
 import { closeUnderlay, receiveQueueDrops, type UnderlaySockets } from '../../kernel/io/underlay.ts'
@@ -14,6 +15,7 @@ import type { TableUpdate } from '../../path/fib/editor.ts'
 import type { ConnectionReport } from '../../path/policy/reports.ts'
 import type { TaskSockets } from '../../path/policy/sockets.ts'
 import type { PrivatePeer } from '../../path/private-peers.ts'
+import type { RoundTrips } from '../../path/queueing/send-queues.ts'
 import type { SealedTunnel } from '../../path/sealing/associations.ts'
 import { mergeUsage, type Usage } from '../../path/shares/usage.ts'
 import type { TraceMemory } from '../../path/trace/memory.ts'
@@ -44,6 +46,7 @@ export class Datapath {
   readonly #stopWatching: () => void
   #stopped: Promise<void> | undefined
   #unreported = 0
+  #roundTrips: RoundTrips = new Map()
   /** The flows of each worker, which it goes on changing. */
   readonly flows: readonly Shard[]
   readonly sealing: SealingStore
@@ -150,6 +153,12 @@ export class Datapath {
 
   setPrivatePeers(peers: readonly PrivatePeer[]): void {
     for (const worker of this.#workers) worker.send({ type: 'private-peers', peers })
+  }
+
+  setRoundTrips(roundTrips: RoundTrips): void {
+    if (isDeepStrictEqual(roundTrips, this.#roundTrips)) return
+    this.#roundTrips = roundTrips
+    for (const worker of this.#workers) worker.send({ type: 'round-trips', roundTrips })
   }
 
   /** null: the workers segment all GSO packets themselves. */

@@ -41,6 +41,7 @@ import { adoptPrivatePeers, adoptTables, adoptWatch, makePlane, makeWritesWait }
 import type { PrivatePeer } from '../../path/private-peers.ts'
 import { sendProbes } from '../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../path/probes-state.ts'
+import type { RoundTrips } from '../../path/queueing/send-queues.ts'
 import { makeQueueing } from '../../path/queueing/state.ts'
 import { type SealedTunnel, Sealing } from '../../path/sealing/associations.ts'
 import { measureUsage } from '../../path/shares/usage.ts'
@@ -179,6 +180,7 @@ function takeMessages(): boolean {
     else if (message.type === 'gso-tun') useGsoTun(message.tun)
     else if (message.type === 'faults') faults.set(message.rules)
     else if (message.type === 'private-peers') usePrivatePeers(message.peers)
+    else if (message.type === 'round-trips') useRoundTrips(message.roundTrips)
     else if (message.type === 'handles') for (const change of message.changes) vteps.apply(change)
     else if (message.type === 'probes') {
       const { address, contents, flow, isTrain, port, sizeOctets } = message
@@ -195,6 +197,10 @@ function takeMessages(): boolean {
 function usePrivatePeers(peers: readonly PrivatePeer[]): void {
   adoptPrivatePeers(plane, peers)
   faults.follow()
+}
+
+function useRoundTrips(roundTrips: RoundTrips): void {
+  if (plane.queueing !== null) plane.queueing.sockets.roundTrips = roundTrips
 }
 
 function useGsoTun(tun: GsoTun | null): void {

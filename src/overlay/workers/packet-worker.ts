@@ -16,6 +16,7 @@ import type { LearnedRow } from '../../path/fdb/rows.ts'
 import type { TableUpdate } from '../../path/fib/editor.ts'
 import type { PolicyMemory } from '../../path/policy/state.ts'
 import type { PrivatePeer } from '../../path/private-peers.ts'
+import type { RoundTrips } from '../../path/queueing/send-queues.ts'
 import type { SealedTunnel } from '../../path/sealing/associations.ts'
 import type { Usage } from '../../path/shares/usage.ts'
 import type { TraceMemory } from '../../path/trace/memory.ts'
@@ -81,6 +82,7 @@ export type ToWorker =
   | { type: 'error'; packet: Uint8Array }
   | { type: 'faults'; rules: readonly FaultRule[] }
   | { type: 'private-peers'; peers: readonly PrivatePeer[] }
+  | { type: 'round-trips'; roundTrips: RoundTrips }
   | { type: 'handles'; changes: readonly HandleChange[] }
   | ProbesToSend & { type: 'probes' }
   | { type: 'learned' | 'alive' | 'usage'; ask: number }

@@ -7,6 +7,9 @@
 export const MS_MASK = 0x3fff_ffff
 
 const SIGNALS_MAX = 255
+const ROOT_SCALE = 1024
+/** By the number of signals so far: its square root, times ROOT_SCALE. */
+const ROOTS = Int32Array.from({ length: SIGNALS_MAX + 1 }, makeRoot)
 /** Congestion that returns within this many intervals continues at half the earlier count. */
 const MEMORY_INTERVALS = 16
 
@@ -18,7 +21,12 @@ const SIGNALS = 2
 const SIGNALED_MS = 3
 /** 1 from the first signal until the queue is below its target. */
 const IS_SIGNALING = 4
-const WORDS = 5
+const INTERVAL_MS = 5
+const WORDS = 6
+
+function makeRoot(_: unknown, signals: number): number {
+  return Math.round(ROOT_SCALE * Math.sqrt(signals || 1))
+}
 
 export function elapsedMs(sinceMs: number, nowMs: number): number {
   return nowMs - sinceMs & MS_MASK
@@ -26,18 +34,20 @@ export function elapsedMs(sinceMs: number, nowMs: number): number {
 
 export class Codel {
   readonly #words: Int32Array
-  readonly #intervalMs: number
   readonly #stepMsMax: number
-  /** By the number of signals so far. */
-  readonly #spacingMs: Int32Array
 
   /** @param stepMsMax the most that the time between two observations counts for */
   constructor(queues: number, intervalMs: number, stepMsMax = intervalMs) {
     this.#words = new Int32Array(queues * WORDS)
-    this.#intervalMs = intervalMs
     this.#stepMsMax = stepMsMax
-    this.#spacingMs = Int32Array.from({ length: SIGNALS_MAX + 1 }, (_, n) => Math.ceil(intervalMs / Math.sqrt(n || 1)))
-    for (let queue = 0; queue < queues; queue++) this.observeBelow(queue)
+    for (let queue = 0; queue < queues; queue++) {
+      this.setInterval(queue, intervalMs)
+      this.observeBelow(queue)
+    }
+  }
+
+  setInterval(queue: number, intervalMs: number): void {
+    this.#words[queue * WORDS + INTERVAL_MS] = intervalMs
   }
 
   observeBelow(queue: number): void {
@@ -50,25 +60,27 @@ export class Codel {
     const row = queue * WORDS
     const waitedMs = words[row + WAITED_MS]!
     const stepMs = Math.min(elapsedMs(words[row + OBSERVED_MS]!, nowMs), this.#stepMsMax)
-    words[row + WAITED_MS] = waitedMs < 0 ? 0 : Math.min(waitedMs + stepMs, this.#intervalMs)
+    words[row + WAITED_MS] = waitedMs < 0 ? 0 : Math.min(waitedMs + stepMs, words[row + INTERVAL_MS]!)
     words[row + OBSERVED_MS] = nowMs
   }
 
-  isSignaling(queue: number): boolean {
+  #isSignaling(queue: number): boolean {
     return this.#words[queue * WORDS + IS_SIGNALING] === 1
   }
 
   isDue(queue: number): boolean {
-    const signals = this.isSignaling(queue) ? this.#words[queue * WORDS + SIGNALS]! : 0
-    return this.#words[queue * WORDS + WAITED_MS]! >= this.#spacingMs[signals]!
+    const words = this.#words
+    const row = queue * WORDS
+    const signals = this.#isSignaling(queue) ? words[row + SIGNALS]! : 0
+    return words[row + WAITED_MS]! * ROOTS[signals]! >= words[row + INTERVAL_MS]! * ROOT_SCALE
   }
 
   noteSignal(queue: number): void {
     const words = this.#words
     const row = queue * WORDS
     const nowMs = words[row + OBSERVED_MS]!
-    const isRecent = elapsedMs(words[row + SIGNALED_MS]!, nowMs) < MEMORY_INTERVALS * this.#intervalMs
-    const earlier = this.isSignaling(queue) ? words[row + SIGNALS]! : isRecent ? words[row + SIGNALS]! >> 1 : 0
+    const isRecent = elapsedMs(words[row + SIGNALED_MS]!, nowMs) < MEMORY_INTERVALS * words[row + INTERVAL_MS]!
+    const earlier = this.#isSignaling(queue) ? words[row + SIGNALS]! : isRecent ? words[row + SIGNALS]! >> 1 : 0
     words[row + SIGNALS] = Math.min(earlier + 1, SIGNALS_MAX)
     words[row + SIGNALED_MS] = nowMs
     words[row + WAITED_MS] = 0

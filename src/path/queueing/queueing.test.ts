@@ -10,6 +10,9 @@ import { payloadOf, udpFrame } from '../frames.test-kit.ts'
 import { Lab } from '../lab.test-kit.ts'
 import { A, ACK, B, faultOf, payloadAt, PSH, shapeOf, TCP, unpacked } from '../offload/offload.test-kit.ts'
 import { anySpec, specOf, superFrame } from '../offload/superpacket.test-kit.ts'
+import { measureUsage } from '../shares/usage.ts'
+import { SERIES_GAP_SECONDS } from './overruns.ts'
+import { DATAGRAM_BYTES, SHARED_SOCKET, TARGET_BYTES_MIN } from './send-queues.ts'
 import { signalCongestion } from './signal.ts'
 import { RECEIVE_INTERVAL_MS, TAP_INTERVAL_MS } from './state.ts'
 
@@ -41,7 +44,7 @@ function linkLab(bytesPerMs, hasQueueing = true) {
       credit = Math.min(credit, 0)
     }
   }
-  return { lab, near, far, send, sent, queuedBytes: () => bytesOf(queue) }
+  return { a, lab, near, far, send, sent, queuedBytes: () => bytesOf(queue) }
 }
 
 test('light flows share one socket and replay window, and each bulk flow has others', t => {
@@ -97,12 +100,99 @@ test('the last segment of a message is never dropped', t => {
 for (const [name, frames, tos] of [['in batches', 8, 0], ['by the flow cache', 1, 0], ['with ECN', 8, ECN_ECT_0]]) {
   test(`UDP that ignores signals keeps a bounded queue and a full link: ${name}`, t => {
     const { near, queuedBytes, send, sent } = linkLab(725 * frames)
-    send(1000, ...Array(frames).fill(datagram(1400, { tos })))
-    t.true(queuedBytes() < 170_000)
-    t.true(sent.length >= 499 * frames)
+    send(1500, ...Array(frames).fill(datagram(1400, { tos })))
+    t.true(queuedBytes() < 1.3 * (DATAGRAM_BYTES + TARGET_BYTES_MIN))
+    t.true(sent.length >= 749 * frames)
     t.is(near.count('flow_cache.hits') > 0, frames === 1)
   })
 }
+
+test('a fast flood is bounded sooner than a slow one', t => {
+  const firstDropMs = frames => {
+    const { near, send } = linkLab(2900)
+    let ms = 0
+    for (; near.drops().congestion === undefined; ms++) send(1, ...Array(frames).fill(datagram(1400)))
+    return ms
+  }
+  t.true(firstDropMs(20) < 150)
+  t.true(firstDropMs(4) < 600)
+})
+
+test('key frames that take 0.4 s to leave a slow link pass whole', t => {
+  const { near, send, sent } = linkLab(1250)
+  for (let frame = 0; frame < 200; frame++) {
+    if (frame % 50 === 0) send(6, ...Array(62).fill(datagram(1400)))
+    else send(6, datagram(1400))
+    send(34)
+  }
+  t.deepEqual([near.drops(), sent.length], [{}, 4 * 372 + 196 * 6])
+})
+
+test('datagrams lose nothing for the queue of TCP streams, however long it is', t => {
+  const { queuedBytes, send, sent } = linkLab(10_000)
+  const streams = Array.from({ length: 16 }, (_, n) => stream({ sourcePort: n + 1, segments: 2 }))
+  send(60, ...streams)
+  for (let n = 0; n < 500; n++)
+    send(1, ...[0, 1, 2].map(k => streams[(3 * n + k) % 16]), datagram(1400), datagram(1400))
+  t.true(queuedBytes() > 2_000_000)
+  send(300)
+  t.is(sent.filter(({ octets }) => octets.length === 8 + datagram(1400).octets.length).length, 1000)
+})
+
+test('datagrams with ECN are marked for a queue that is too short for drops', t => {
+  for (const [tos, isMarked] of [[0, false], [ECN_ECT_0, true]]) {
+    const { near, send } = linkLab(5000)
+    send(300, ...Array(4).fill(datagram(1400, { tos })))
+    t.deepEqual([near.drops(), near.count('congestion.marked') > 0], [{}, isMarked])
+  }
+})
+
+test("datagrams on the shared socket are not dropped, because its queue may be another peer's", t => {
+  const { near, send, sent } = linkLab(Infinity)
+  const { sockets } = near.plane.queueing
+  near.underlay.queuedBytes = () => 8 << 20
+  for (let peer = 0; peer < SHARED_SOCKET; peer++) {
+    sockets.sample(sockets.assign(peer, peer, 0), near.underlay, 0, 0, near.plane.clock.nowMs())
+  }
+  send(1500, ...Array(4).fill(datagram(1400)))
+  t.deepEqual([near.drops(), socketOf(sent.at(-1))], [{}, SHARED_SOCKET + 1])
+})
+
+test('a flow that becomes bulk does not overtake its frames that wait for the flush', t => {
+  const { near, send } = linkLab(Infinity)
+  const { underlay } = near
+  const [queue, flush] = [underlay.queue.bind(underlay), underlay.flush.bind(underlay)]
+  const batches = [new Set()]
+  underlay.queue = (destination, flow, ...rest) => {
+    batches.at(-1).add(socketOf({ flow }))
+    queue(destination, flow, ...rest)
+  }
+  underlay.flush = () => {
+    batches.push(new Set())
+    flush()
+  }
+  send(1, ...Array(20).fill(stream()))
+  t.deepEqual(batches.filter(({ size }) => size > 0).map(sockets => [...sockets]), [[0], [1]])
+})
+
+test('a stream on a long path gets one signal in four round trips', t => {
+  const { far, near, send } = linkLab(10_000)
+  near.plane.queueing.sockets.roundTrips = new Map([[far.address | 0, 80]])
+  send(750, stream())
+  t.deepEqual(near.drops(), { congestion: 2 })
+})
+
+test('the worker reports the port whose datagrams it keeps dropping, until that ends', t => {
+  const { a, lab, near, send } = linkLab(1450)
+  while (near.drops().congestion === undefined) send(1, datagram(1400), datagram(1400))
+  send(3000, datagram(1400), datagram(1400))
+  const [overrun, ...others] = measureUsage(near.plane).overruns
+  t.like(overrun, { sender: { kind: 'port', slot: a.slot }, dropped: near.drops().congestion, seconds: 3 })
+  t.deepEqual([overrun.sent + overrun.dropped, others], [6002, []])
+  lab.clock.advance(1000 * (SERIES_GAP_SECONDS + 1))
+  send(1)
+  t.deepEqual(measureUsage(near.plane).overruns, [])
+})
 
 test('with queueing off, nothing is dropped', t => {
   const { near, send } = linkLab(10_000, false)

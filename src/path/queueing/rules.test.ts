@@ -1,9 +1,10 @@
 // The control law, the classification of flows and the choice of sockets, in virtual time.
 import test from 'ava'
-import { BULK_BYTES, BulkFlows, IDLE_MS, LIGHT, LIGHT_BYTES_PER_MS } from './bulk-flows.ts'
+import { BULK_BYTES, BULK_BYTES_PER_MS, BulkFlows, EMPTY_MS, IDLE_MS, LIGHT, LIGHT_BYTES_PER_MS, NO_SOCKET,
+  SIGNAL_BYTES } from './bulk-flows.ts'
 import { Codel, MS_MASK } from './codel.ts'
 import { ReadQueues } from './read-queues.ts'
-import { SendQueues, SHARED_SOCKET, TARGET_MS } from './send-queues.ts'
+import { ROUND_TRIP_MS_MAX, SendQueues, SHARED_SOCKET, TARGET_MS, TCP_SOURCE } from './send-queues.ts'
 
 const range = length => [...Array(length).keys()]
 
@@ -47,53 +48,124 @@ test('a read queue persists only while every iteration reads a full batch', t =>
   t.is(firstDue(1000, n => n < 4), undefined, 'stalls of the worker')
 })
 
-const makeFlows = () => new BulkFlows({ assign: peer => peer, isBacklogged: () => false })
+const BULK = 5
 
-test('a flow is bulk from when it is far ahead of the light rate until it pauses', t => {
-  const flows = makeFlows()
-  t.true(range(10_000).every(n => flows.add(1, 100 * LIGHT_BYTES_PER_MS, 5, 100 * n) === LIGHT))
-  t.deepEqual(range(3).map(() => flows.add(2, BULK_BYTES / 2, 5, 0)), [LIGHT, LIGHT, 5])
-  t.is(flows.add(2, 0, 6, IDLE_MS - 1), 5, 'its small frames follow')
-  t.is(flows.add(2, 0, 6, IDLE_MS), LIGHT)
+/** add() returns LIGHT, or the socket that a flow got when it became bulk. */
+function makeFlows(sockets = { isBacklogged: () => false }) {
+  const flows = new BulkFlows(sockets)
+  const add = (hash, bytes, nowMs, socket = BULK) => {
+    const row = flows.add(hash, bytes, nowMs)
+    if (row === LIGHT) return LIGHT
+    if (flows.socketOf(row) === NO_SOCKET) flows.setSocket(row, socket)
+    return flows.socketOf(row)
+  }
+  return { flows, add }
+}
+
+test('a flow becomes bulk when it is far ahead of the light rate', t => {
+  const { add } = makeFlows()
+  t.true(range(10_000).every(n => add(1, 100 * LIGHT_BYTES_PER_MS, 100 * n) === LIGHT))
+  t.deepEqual(range(3).map(() => add(2, BULK_BYTES / 2, 0)), [LIGHT, LIGHT, BULK])
+  t.is(add(2, 0, 1, 6), BULK, 'its small frames follow')
+})
+
+test('a flow keeps its class between large requests, and is light after a long pause', t => {
+  const { add } = makeFlows()
+  const request = nowMs => range(16).map(() => add(1, 65_000, nowMs))
+  t.is(request(0)[0], LIGHT)
+  for (const nowMs of [1200, 6000, 36_000]) t.deepEqual(request(nowMs), Array(16).fill(BULK))
+  t.is(request(36_000 + EMPTY_MS)[0], LIGHT)
 })
 
 test('a flow that slows down becomes light when its bucket is empty', t => {
-  const flows = makeFlows()
-  for (let n = 0; n < 1000; n++) flows.add(1, 65_000, 5, 0)
-  t.is(range(100).findIndex(n => flows.add(1, 10, 5, 500 * n) === LIGHT),
-    Math.ceil(2 * BULK_BYTES / LIGHT_BYTES_PER_MS / 500))
+  const { add } = makeFlows()
+  for (let n = 0; n < 1000; n++) add(1, 65_000, 0)
+  t.is(range(100).findIndex(n => add(1, 10, 500 * n) === LIGHT), Math.ceil(EMPTY_MS / 500))
 })
 
 test('a flow stays bulk while its own queue delays it by seconds', t => {
-  const queues = new SendQueues()
-  const flows = new BulkFlows(queues)
-  flows.add(1, BULK_BYTES, 5, 0)
-  const sockets = range(10).map(n => {
-    const socket = flows.add(1, 3000, 5, 3000 * n)
-    queues.sample(0, { queuedBytes: () => n < 8 ? 3000 : 0 }, 0, 0, 3000 * n)
-    return socket
-  })
-  t.deepEqual(sockets, [...Array(9).fill(0), LIGHT])
+  let nowMs = 0
+  const { add } = makeFlows({ isBacklogged: () => nowMs < 300_000 })
+  add(1, BULK_BYTES, 0)
+  for (; nowMs < 300_000; nowMs += 3000) t.is(add(1, 3000, nowMs), BULK)
+  t.is(add(1, 3000, nowMs + EMPTY_MS), LIGHT)
 })
 
-test('short flows in the same set do not add up, hide a bulk flow or displace one', t => {
-  const flows = makeFlows()
-  const results = range(2000).map(n => [flows.add(1, 1400, 5, 0), flows.add(2 + n, 1400, 6, 0)])
-  t.true(results.slice(100).every(([bulk, short]) => bulk === 5 && short === LIGHT))
-  const sockets = range(5).map(n => [flows.add(3000 + n, BULK_BYTES, n, 0), flows.add(3000 + n, 1, n, 0)][1])
-  t.deepEqual([...sockets, flows.add(1, 0, 9, 0)], [0, 1, 2, LIGHT, LIGHT, 5])
+test('short flows in the same set do not add up, hide a bulk flow or displace an active one', t => {
+  const { add } = makeFlows()
+  const results = range(2000).map(n => [add(1, 1400, 0), add(2 + n, 1400, 0)])
+  t.true(results.slice(100).every(([bulk, short]) => bulk === BULK && short === LIGHT))
+  const start = (n, nowMs) => [add(3000 + n, 2 * BULK_BYTES, nowMs), add(3000 + n, 1, nowMs, n)][1]
+  t.deepEqual([...range(5).map(n => start(n, 0)), add(1, 0, 0, 9)], [0, 1, 2, LIGHT, LIGHT, BULK])
+  t.is(start(7, IDLE_MS), 7, 'a flow that has ended gives up its row')
 })
 
-test('bulk flows get a socket each, and then share those of their peer', t => {
+test('between two signals a flow sends enough to recover, and has time to respond', t => {
+  const signalsAt = (bytesPerMs, reactionMs) => {
+    const { flows } = makeFlows()
+    flows.add(1, BULK_BYTES, 0)
+    flows.setSocket(flows.add(1, 0, 0), BULK)
+    return range(1000).filter(nowMs => flows.takeSignal(flows.add(1, bytesPerMs, nowMs), reactionMs, nowMs))
+  }
+  t.deepEqual(signalsAt(SIGNAL_BYTES / 256 + BULK_BYTES_PER_MS, 0), [0, 256, 512, 768])
+  t.deepEqual(signalsAt(100_000, 320), [0, 320, 640, 960])
+})
+
+function makeSockets() {
   const queues = new SendQueues()
-  const start = (peer, nowMs) => {
-    const socket = queues.assign(peer, nowMs)
+  const start = (peer, nowMs, source = TCP_SOURCE) => {
+    const socket = queues.assign(peer, source, nowMs)
     queues.sample(socket, {}, peer, 0, nowMs)
     return socket
   }
+  return { queues, start }
+}
+
+test('bulk flows get a socket each, and then share those of their peer', t => {
+  const { start } = makeSockets()
   t.deepEqual(range(10).map(() => start(7, 1)), [...range(8), 0, 1])
   t.deepEqual([1, 2, 1, 3, 4, 5].map(peer => start(peer, 2)), [8, 9, 8, 10, SHARED_SOCKET, SHARED_SOCKET])
   t.deepEqual([start(4, IDLE_MS), start(4, IDLE_MS + 1)], [SHARED_SOCKET, 0])
+})
+
+test('datagrams share a socket neither with TCP nor with another task', t => {
+  const { start } = makeSockets()
+  for (let n = 0; n < 16; n++) start(7, 1)
+  t.deepEqual([start(7, 1, 100), start(7, 1, 200), start(7, 1, 100)], [8, 9, 8])
+  t.true(range(16).every(() => start(7, 1) < 8))
+})
+
+test('a flow that has paused loses its socket only if another owner has taken it', t => {
+  const { queues, start } = makeSockets()
+  for (const peer of range(12)) start(peer, 1)
+  t.true(queues.belongsTo(SHARED_SOCKET, 11, TCP_SOURCE, 2))
+  t.is(start(0, 5000, 100), 0)
+  t.deepEqual([0, 1, SHARED_SOCKET].map(n => queues.belongsTo(n, n, TCP_SOURCE, 5000)), [false, true, false])
+})
+
+/** The time of the first signal for the first of some sockets, which all send 10 kB/ms and have `queuedMs` of it queued. */
+function firstSignalMs(roundTripsMs, queuedMs) {
+  const { queues, start } = makeSockets()
+  queues.roundTrips = new Map(roundTripsMs.entries())
+  const sockets = roundTripsMs.map((_, peer) => start(peer, 0))
+  const found = range(2000).find(nowMs => {
+    for (const socket of sockets) {
+      queues.sample(socket, { queuedBytes: () => nowMs < 1000 ? 1 : queuedMs * 10_000 }, 0, 0, nowMs)
+      queues.noteSent(socket, socket, 10_000, nowMs)
+    }
+    return queues.codel.isDue(0)
+  })
+  return found === undefined ? 'never' : found - 1000
+}
+
+test('the target and the interval follow the round trip', t => {
+  t.deepEqual([firstSignalMs([0], 6), firstSignalMs([80], 30), firstSignalMs([80], 31)], [100, 'never', 160])
+  t.is(firstSignalMs([60_000], 151), 2 * ROUND_TRIP_MS_MAX)
+})
+
+test('flows share the target, and a short path has the same as a long one beside it', t => {
+  t.deepEqual([15, 16].map(ms => firstSignalMs([80, 80, 80, 80], ms)), ['never', 160])
+  t.deepEqual([10, 11].map(ms => firstSignalMs([0, 80], ms)), ['never', 100])
 })
 
 /** Sends a frame each millisecond for a second. Returns how many could use tunnel GSO, and whether a signal is due. */
@@ -101,7 +173,7 @@ function sendBeside(queuedBytes, frameBytes) {
   const queues = new SendQueues()
   const bypassed = range(1000).filter(nowMs => {
     queues.sample(0, { queuedBytes: () => queuedBytes }, 0, 0, nowMs)
-    return queues.noteSent(0, frameBytes, nowMs)
+    return queues.noteSent(0, 0, frameBytes, nowMs)
   })
   return { bypassed: bypassed.length, isDue: queues.codel.isDue(0) }
 }

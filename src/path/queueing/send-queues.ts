@@ -1,31 +1,64 @@
-// hot: what a worker's bulk sockets have queued in the host's qdisc and NIC.
+// hot: what a worker's bulk sockets have queued in the host's qdisc and NIC, and how much they may queue.
 //
 // A TAP releases a packet from its socket at once, so neither TCP Small Queues nor a send buffer limits a task. The
 // kernel does charge our own socket until the packet has left, so a socket for each flow measures that flow's queue.
 import { BULK_SENDERS, type Underlay } from '../../kernel/io/port.ts'
-import { BACKLOG_MS, IDLE_MS, type SocketSource } from './bulk-flows.ts'
+import { type Backlogs, IDLE_MS, NO_SOCKET } from './bulk-flows.ts'
 import { Codel, elapsedMs } from './codel.ts'
 
-/** It must exceed the round-trip time, or a flow is slowed several times for one excess. */
+/** On a long path it is two round trips, because a window that fits the path drains once in each. */
 export const SEND_INTERVAL_MS = 100
-/** A socket may keep this much of its own traffic queued, but at least TARGET_BYTES_MIN. */
+/** A socket may keep at least this much of its own traffic queued. */
 export const TARGET_MS = 3
 export const TARGET_BYTES_MIN = 48 << 10
+/** Above this, a longer round trip changes nothing. */
+export const ROUND_TRIP_MS_MAX = 400
+/** What datagrams may keep queued above the target: about the default send buffer of a UDP socket. */
+export const DATAGRAM_BYTES = 256 << 10
+/** Datagrams may exceed their limit n-fold for an n-th of this time. */
+export const BURST_MS = 1000
+/** The socket of all owners for which no other is free. */
+export const SHARED_SOCKET = BULK_SENDERS - 1
+/** The `source` of all TCP flows. That of other flows stands for their task, and is not negative. */
+export const TCP_SOURCE = -1
+
+/** Time below the limit cancels this many times as much time above it. */
+const RECOVERY_FACTOR = 8
+/** Until a sender has noticed a signal, halved its window and drained its queue. */
+const REACTION_ROUND_TRIPS = 4
+/**
+ * The target in 256ths of the round trip, by the number of queues. One CUBIC flow keeps a link full if about 3/8 of a
+ * round trip is queued when it is signaled, and n flows need 1/√n of that.
+ */
+const TARGET_PARTS = Int32Array.from({ length: BULK_SENDERS + 1 }, makeTargetPart)
 /** A socket's rate is measured over this time. */
 const WINDOW_MS = 64
 /** A frame that is still charged to its socket after this time shows that the link has a queue. */
 const PROBE_MS = 2
 const QUEUE_MEMORY_MS = 500
-/** The socket of all peers for which no other is free. */
-export const SHARED_SOCKET = BULK_SENDERS - 1
-/** A peer that has a socket leaves this many free for others. */
+/** A measured queue is assumed to be gone after this time. */
+const BACKLOG_MS = 10_000
+/** An owner that has a socket leaves this many free for others. */
 const RESERVED_SOCKETS = 3
 
+/** Whole milliseconds, by the peer's address as the tables store it. Nearby and unmeasured peers are absent. */
+export type RoundTrips = ReadonlyMap<number, number>
+
+function makeTargetPart(_: unknown, queues: number): number {
+  return Math.round(96 / Math.sqrt(queues))
+}
+
 class SendQueue {
+  /** With `source`, the socket's owner. */
   peer = 0
+  source = TCP_SOURCE
+  roundTripMs = 0
   sampledMs = -IDLE_MS
   queuedBytes = 0
   targetBytes = TARGET_BYTES_MIN
+  /** How long datagrams have been above their limit, up to BURST_MS. */
+  excessMs = 0
+  isOverrun = false
   windowMs = -WINDOW_MS
   windowBytes = 0
   /** The first frame of the window has been sent through the socket, and has not been checked for yet. */
@@ -34,10 +67,9 @@ class SendQueue {
   queuedMs = -QUEUE_MEMORY_MS
 }
 
-export class SendQueues implements SocketSource {
+export class SendQueues implements Backlogs {
   readonly codel = new Codel(BULK_SENDERS, SEND_INTERVAL_MS)
-  /** Set by assign(), for the caller to clear. */
-  hasNewFlow = false
+  roundTrips: RoundTrips | null = null
   readonly #queues: readonly SendQueue[]
   #lastAssigned = -1
 
@@ -46,26 +78,35 @@ export class SendQueues implements SocketSource {
   }
 
   /**
-   * Chooses the socket of a new bulk flow: a free one, or else the next one of the same peer. Flows that share a socket
-   * get each other's signals, so a slow or dead peer must not share one with a healthy peer.
+   * Chooses the socket of a bulk flow: a free one, or else the next one of the same owner. Flows that share a socket
+   * answer for each other's queue, so TCP shares one only with TCP to the same peer, and datagrams only with those of
+   * the same task.
    */
-  assign(peer: number, nowMs: number): number {
+  assign(peer: number, source: number, nowMs: number): number {
     let own = -1
     let free = -1
     let freeCount = 0
     for (let step = SHARED_SOCKET; step > 0; step--) {
       const socket = (this.#lastAssigned + step) % SHARED_SOCKET
-      if (elapsedMs(this.#queues[socket]!.sampledMs, nowMs) >= IDLE_MS && !this.isBacklogged(socket, nowMs)) {
+      if (this.#isFree(socket, nowMs)) {
         free = socket
         freeCount += 1
-      } else if (this.#queues[socket]!.peer === peer) own = socket
+      } else if (this.belongsTo(socket, peer, source, nowMs)) own = socket
     }
-    this.hasNewFlow = true
     const socket = own < 0 || freeCount > RESERVED_SOCKETS ? free : own
     if (socket < 0) return SHARED_SOCKET
     this.#queues[socket]!.peer = peer
+    this.#queues[socket]!.source = source
     this.#lastAssigned = socket
     return socket
+  }
+
+  /** Whether a flow may go on using its socket, which can have been given away while the flow paused. */
+  belongsTo(socket: number, peer: number, source: number, nowMs: number): boolean {
+    if (socket === NO_SOCKET) return false
+    if (socket === SHARED_SOCKET) return !this.#isFree(socket, nowMs)
+    const queue = this.#queues[socket]!
+    return queue.peer === peer && queue.source === source
   }
 
   isBacklogged(socket: number, nowMs: number): boolean {
@@ -77,28 +118,35 @@ export class SendQueues implements SocketSource {
   sample(socket: number, underlay: Underlay, destination: number, flow: number, nowMs: number): void {
     const queue = this.#queues[socket]!
     if (queue.sampledMs === nowMs) return
+    const stepMs = Math.min(elapsedMs(queue.sampledMs, nowMs), BURST_MS)
     queue.sampledMs = nowMs
     queue.queuedBytes = underlay.queuedBytes?.(destination, flow) ?? 0
     if (queue.isProbing && (queue.queuedBytes === 0 || elapsedMs(queue.windowMs, nowMs) >= PROBE_MS)) {
       queue.isProbing = false
       if (queue.queuedBytes > 0) queue.queuedMs = nowMs
     }
+    if (queue.source !== TCP_SOURCE) this.#checkLimit(queue, stepMs, nowMs)
     if (queue.queuedBytes <= queue.targetBytes) return this.codel.observeBelow(socket)
     queue.queuedMs = nowMs
     this.codel.observeAbove(socket, nowMs)
   }
 
-  /** Whether the socket's queue is far above its target although it has been signaled. */
+  /** Whether the socket's datagrams must be dropped. The shared socket's queue may be another owner's, so it never is. */
   isOverrun(socket: number): boolean {
     const queue = this.#queues[socket]!
-    return queue.queuedBytes > 3 * queue.targetBytes && this.codel.isSignaling(socket)
+    return queue.source !== TCP_SOURCE && queue.isOverrun
+  }
+
+  /** How long a flow on this socket needs to respond to a signal. */
+  reactionMs(socket: number): number {
+    return REACTION_ROUND_TRIPS * this.#queues[socket]!.roundTripMs
   }
 
   /**
    * Accounts for a frame, and returns whether it may use tunnel GSO. No socket is charged for such a frame, so they
    * are allowed only while the first frame of each window finds no queue.
    */
-  noteSent(socket: number, bytes: number, nowMs: number): boolean {
+  noteSent(socket: number, peer: number, bytes: number, nowMs: number): boolean {
     const queue = this.#queues[socket]!
     const windowMs = elapsedMs(queue.windowMs, nowMs)
     const hasQueue = elapsedMs(queue.queuedMs, nowMs) < QUEUE_MEMORY_MS
@@ -106,10 +154,50 @@ export class SendQueues implements SocketSource {
       queue.windowBytes += bytes
       return !hasQueue
     }
-    queue.targetBytes = Math.max(TARGET_BYTES_MIN, (queue.windowBytes / windowMs | 0) * TARGET_MS)
+    queue.roundTripMs = Math.min(this.roundTrips?.get(peer) ?? 0, ROUND_TRIP_MS_MAX)
+    this.codel.setInterval(socket, Math.max(SEND_INTERVAL_MS, 2 * queue.roundTripMs))
+    queue.targetBytes = Math.max(TARGET_BYTES_MIN, (queue.windowBytes / windowMs | 0) * this.#targetMs(queue, nowMs))
     queue.windowMs = nowMs
     queue.windowBytes = bytes
     queue.isProbing = !hasQueue
     return false
   }
+
+  #isFree(socket: number, nowMs: number): boolean {
+    return elapsedMs(this.#queues[socket]!.sampledMs, nowMs) >= IDLE_MS && !this.isBacklogged(socket, nowMs)
+  }
+
+  /**
+   * In a FIFO all sockets wait equally long, and one with a lower target would get all the signals. So the target
+   * follows the mean round trip of this socket and the TCP ones that have a queue.
+   */
+  #targetMs(own: SendQueue, nowMs: number): number {
+    let count = 0
+    let sumMs = 0
+    for (let socket = 0; socket < BULK_SENDERS; socket++) {
+      const queue = this.#queues[socket]!
+      if (queue !== own && !hasTcpQueue(queue, nowMs)) continue
+      count += 1
+      sumMs += queue.roundTripMs
+    }
+    return Math.max(TARGET_MS, (sumMs / count | 0) * TARGET_PARTS[count]! >> 8)
+  }
+
+  /** In a FIFO, datagrams also wait for TCP's queue. While they hold less than TCP does, they are not its cause. */
+  #checkLimit(own: SendQueue, stepMs: number, nowMs: number): void {
+    let tcpBytes = 0
+    for (let socket = 0; socket < BULK_SENDERS; socket++) {
+      const queue = this.#queues[socket]!
+      if (hasTcpQueue(queue, nowMs)) tcpBytes += queue.queuedBytes
+    }
+    const limitBytes = Math.max(DATAGRAM_BYTES + own.targetBytes, tcpBytes)
+    if (own.queuedBytes > limitBytes) own.excessMs = Math.min(own.excessMs + stepMs, BURST_MS)
+    else own.excessMs = Math.max(own.excessMs - RECOVERY_FACTOR * stepMs, 0)
+    // In KiB, because larger numbers would be allocated.
+    own.isOverrun = (own.queuedBytes >> 10) * own.excessMs > (limitBytes >> 10) * BURST_MS
+  }
+}
+
+function hasTcpQueue(queue: SendQueue, nowMs: number): boolean {
+  return queue.source === TCP_SOURCE && queue.queuedBytes > 0 && elapsedMs(queue.sampledMs, nowMs) < IDLE_MS
 }

@@ -2,6 +2,7 @@
 import { BULK_SENDERS, defaultSenders, RECEIVERS } from '../../kernel/io/port.ts'
 import { PORTS_MAX } from '../fib/image.ts'
 import { BulkFlows } from './bulk-flows.ts'
+import { Overrun } from './overruns.ts'
 import { ReadQueues } from './read-queues.ts'
 import { SendQueues } from './send-queues.ts'
 
@@ -12,6 +13,8 @@ export const RECEIVE_INTERVAL_MS = 100
 export type Queueing = {
   readonly flows: BulkFlows
   readonly sockets: SendQueues
+  /** By bulk socket. */
+  readonly overruns: readonly Overrun[]
   /** By slot. */
   readonly taps: ReadQueues
   readonly receivers: ReadQueues
@@ -35,6 +38,7 @@ export function makeQueueing(worker = 0, workers = 1, senders = defaultSenders(w
   return {
     flows: new BulkFlows(sockets),
     sockets,
+    overruns: Array.from({ length: BULK_SENDERS }, () => new Overrun()),
     taps: new ReadQueues(PORTS_MAX, TAP_INTERVAL_MS),
     receivers: new ReadQueues(RECEIVERS, RECEIVE_INTERVAL_MS),
     senders,

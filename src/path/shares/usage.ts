@@ -4,13 +4,15 @@ import { formatIpv4 } from '../../base/text.ts'
 import { ownerOfFlow, sampledRow } from '../conntrack/eviction.ts'
 import { FLOW_BACKEND, FLOW_KIND, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE, KIND_TRANSLATED, PHASE_CLOSED,
   PHASE_CLOSING, PHASE_MASK, SHARD_FRESH } from '../conntrack/memory.ts'
-import { FDB_NETWORK_MAX, sourceEntries } from '../fdb/fdb.ts'
-import { HEAD_GUARDS, NETWORK_LEARNED_MAX, NETWORK_VNI, STATION_ADDRESS, STATION_KEY } from '../fib/image.ts'
-import { findNetwork, networkWord, stationWord, type Tables } from '../fib/tables.ts'
+import { FDB_NETWORK_MAX, findLearned, sourceEntries } from '../fdb/fdb.ts'
+import { HEAD_GUARDS, NETWORK_LEARNED_MAX, NETWORK_VNI, STATION_ADDRESS, STATION_KEY,
+  STATION_PLACE } from '../fib/image.ts'
+import { findNetwork, findStation, networkWord, stationWord, type Tables } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
 import { connectionSeconds, type Plane } from '../plane.ts'
 import { sampleConnections } from '../policy/admission.ts'
 import { BUCKET_SLOTS } from '../policy/connections.ts'
+import { DROPPED_COUNT, type Overrun, SENT_COUNT, SERIES_GAP_SECONDS } from '../queueing/overruns.ts'
 import { REASSEMBLED_MAX } from '../sealing/reassembly.ts'
 import { FRAGMENT_SLOTS, type FragmentSlots, isRecent } from './fragment-slots.ts'
 import { countRow, makeTally, startSample } from './tally.ts'
@@ -33,10 +35,14 @@ export type Holder = Readonly<
 /** `holder` has the most entries: `held` of them. */
 export type TableUsage = Readonly<{ used: number; capacity: number; holder: Holder | null; held: number }>
 
+/** A sender whose datagrams queueing has been dropping for `seconds`, and still drops. */
+export type OverrunUsage = Readonly<{ sender: Holder; seconds: number; dropped: number; sent: number }>
+
 export type Usage = Readonly<{
   tables: Readonly<Record<TableName, TableUsage>>
   /** The heaviest sender of the last storm, and when it last lost a frame. */
   storm: Readonly<{ sender: Holder; atSeconds: number }> | null
+  overruns: readonly OverrunUsage[]
 }>
 
 const tally = makeTally()
@@ -56,6 +62,7 @@ export function measureUsage(plane: Plane): Usage {
       reassembly: { ...empty(REASSEMBLED_MAX), used: plane.sealing?.reassembly.used ?? 0 },
     },
     storm: vni === 0 ? null : { sender, atSeconds },
+    overruns: overrunUsage(plane),
   }
 }
 
@@ -72,7 +79,26 @@ export function mergeUsage(all: readonly Usage[]): Usage {
   return {
     tables: Object.fromEntries(TABLE_NAMES.map(name => [name, merge(name)])) as Usage['tables'],
     storm: all.flatMap(({ storm }) => storm ?? []).sort((a, b) => b.atSeconds - a.atSeconds)[0] ?? null,
+    overruns: all.flatMap(({ overruns }) => overruns),
   }
+}
+
+function overrunUsage(plane: Plane): OverrunUsage[] {
+  return (plane.queueing?.overruns ?? []).flatMap(overrun => {
+    const { counts, firstSeconds, lastSeconds } = overrun
+    if (counts[DROPPED_COUNT] === 0 || plane.nowSeconds - lastSeconds > SERIES_GAP_SECONDS) return []
+    return [{ sender: { kind: 'port', slot: slotOf(plane, overrun) }, seconds: lastSeconds - firstSeconds,
+      dropped: counts[DROPPED_COUNT]!, sent: counts[SENT_COUNT]! }]
+  })
+}
+
+/** The local port with this MAC address, or a negative number. */
+function slotOf({ learned, tables }: Plane, { sourceHigh, sourceLow, vni }: Overrun): number {
+  const network = findNetwork(tables, vni)
+  const station = network < 0 ? -1 : findStation(tables, network, sourceHigh, sourceLow)
+  if (station >= 0) return stationWord(tables, station, STATION_PLACE)
+  const entry = findLearned(learned, vni, sourceHigh, sourceLow)
+  return entry < 0 ? -1 : learned.port[entry]!
 }
 
 function empty(capacity: number): TableUsage {

@@ -110,7 +110,7 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   congestion: {
     description: 'a bulk flow sends faster than the link or a packet worker can carry',
     remedy: 'This is normal in a transfer: the sender slows down, and other flows keep a short delay. A flow that uses ECN '
-      + 'is marked instead. `plane.queueing: false` turns it off.',
+      + 'is marked instead. For datagrams, `tapmesh doctor` names the sender. `plane.queueing: false` turns it off.',
     nextStep: sender,
   },
   tap_full: {

@@ -102,7 +102,8 @@ export const DOCTOR_CHECKS = [
     description: 'Reports recent kernel drops from full socket buffers and TAP queues.' },
   { id: 'flows', severity: 'error', scope: 'node', title: 'the tables that tasks share have free capacity',
     description: 'Reports tables of the packet path that drop or evict traffic, and broadcast storms, each with the task '
-      + 'that causes it; warns when a connection table is nearly full.' },
+      + 'that causes it; warns when a connection table is nearly full, or when queueing keeps dropping the '
+      + 'datagrams of a task.' },
   { id: 'host-limits', severity: 'warning', scope: 'node', title: 'no limit of the host is nearly reached',
     description: 'Reports a kernel table, a thread limit or the daemon\'s file descriptors at 80% or more, and socket '
       + 'buffers that a user namespace keeps small.' },

@@ -13,7 +13,9 @@ import type { ClusterNode } from '../../../overlay/gossip.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import { sourceFor } from '../../network/dataplane/families.ts'
 import type { HeardProbes, ProbesToSend } from '../../../overlay/workers/packet-worker.ts'
+import type { TrafficRow } from '../../../overlay/workers/traffic.ts'
 import type { AddressPair } from '../../store/records/addresses.ts'
+import { BaseRoundTrips } from './base-round-trips.ts'
 import type { ClusterHost } from './host.ts'
 import { type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence } from './tunnel-words.ts'
 import { Unanswered } from './unanswered.ts'
@@ -23,7 +25,7 @@ import type { PeerView, TriedDatagrams } from './views.ts'
 const FRESH_MS = 1000
 /** How long a request waits at most: longer than it takes to detect a closed port. */
 const LOOK_MS_MAX = 2500
-/** How often to check for peers that receive frames but send none. */
+/** How often to check for peers that receive frames but send none, and to update the round trips of queueing. */
 const TRAFFIC_MS = 5000
 /** For this long after a flood of apparent probes, a missing probe proves nothing. */
 const FLOODED_MS = 5000
@@ -53,6 +55,7 @@ export class ClusterTunnels {
   #flow = 0
   #isClosed = false
   readonly #unanswered = new Unanswered()
+  readonly #roundTrips = new BaseRoundTrips()
   #stopLooking: Cancel | undefined
 
   /** @param closed gets the names of the nodes that have faults() */
@@ -71,7 +74,11 @@ export class ClusterTunnels {
 
   start(): void {
     this.#host.plane.tunnel.hearProbes(heard => this.#arrived(heard))
-    this.#stopLooking = this.#host.clock.every(TRAFFIC_MS, () => this.#lookAtSilent())
+    this.#stopLooking = this.#host.clock.every(TRAFFIC_MS, () => {
+      const traffic = this.#host.plane.tunnel.traffic.rows()
+      this.#lookAtSilent(traffic)
+      this.#publishRoundTrips(traffic)
+    })
   }
 
   /** Probe the tunnels to `ends`. @param peers all nodes, also those that are down or restarting */
@@ -174,11 +181,22 @@ export class ClusterTunnels {
   }
 
   /** Probe the tunnels to nodes that are sent frames and send none. */
-  #lookAtSilent(): void {
-    for (const address of this.#unanswered.look(this.#host.plane.tunnel.traffic.rows())) {
+  #lookAtSilent(traffic: readonly TrafficRow[]): void {
+    for (const address of this.#unanswered.look(traffic)) {
       const name = [...this.#ends.values()].find(end => end.address === address)?.name
       if (name !== undefined) this.#do(this.#probe.look(this.#nowMs, this.#nowMs - FRESH_MS, name))
     }
+  }
+
+  #publishRoundTrips(traffic: readonly TrafficRow[]): void {
+    const { mesh } = this.#node
+    const measured = new Map<string, number>()
+    for (const { address, name } of this.#ends.values()) {
+      const ms = mesh.keepAliveOf(name)?.roundTripMs ?? mesh.swim.member(name)?.roundTripMs ?? null
+      if (ms !== null) measured.set(address, ms)
+    }
+    const base = this.#roundTrips.update(measured, traffic.reduce((sum, row) => sum + row.outOctets, 0))
+    this.#host.plane.tunnel.datapath.setRoundTrips(new Map([...base].map(([address, ms]) => [vtepNumber(address) | 0, ms])))
   }
 
   get #nowMs(): number {

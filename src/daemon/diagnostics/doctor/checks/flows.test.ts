@@ -3,13 +3,15 @@ import test from 'ava'
 import { type Holder, TABLE_NAMES, type TableName, type Usage } from '../../../../path/shares/usage.ts'
 import { capacityProblems } from './flows.ts'
 
-function problems(table: TableName, used: number, grown: Record<string, number> = {}) {
+function problems(table: TableName, used: number, grown: Record<string, number> = {},
+  overruns: Usage['overruns'] = []) {
   const holder: Holder = { kind: 'port', slot: 1 }
   const tables = Object.fromEntries(
     TABLE_NAMES.map(name => [name, { capacity: 1000, used: name === table ? used : 0, holder, held: used - 10 }]),
   ) as Usage['tables']
   const since = (name: string): number => grown[name] ?? 0
-  return capacityProblems({ tables, storm: { sender: holder, atSeconds: 1 } }, { counter: since, drops: since },
+  return capacityProblems({ tables, storm: { sender: holder, atSeconds: 1 }, overruns }, { counter: since,
+    drops: since },
     () => 'task leak')
 }
 
@@ -41,4 +43,12 @@ test('a storm names its sender', t => {
   t.like(problems('flows', 0, { broadcast_storm: 9 }), [{
     text: 'storm control dropped 9 broadcast or multicast frames; task leak sends the most',
   }])
+})
+
+test('datagrams that queueing keeps dropping are a warning that names the task', t => {
+  const of = (seconds: number, dropped: number) =>
+    problems('flows', 0, {}, [{ sender: { kind: 'port', slot: 1 }, seconds, dropped, sent: 1000 - dropped }])
+  t.like(of(12, 30), [{ severity: 'warning' }])
+  t.regex(of(12, 30)[0]!.text, /^queueing dropped 30 datagrams of task leak in 12 s \(3\.0%\)/)
+  t.deepEqual([of(1, 500), of(60, 2)], [[], []])
 })

@@ -1,4 +1,4 @@
-// Shared tables of the packet path that are full, and broadcast storms, each with the task that causes it.
+// Shared tables of the packet path that are full, broadcast storms and datagram floods, each with the task that causes it.
 import { plural } from '../../../../base/text.ts'
 import { FLOWS_MAX } from '../../../../path/conntrack/memory.ts'
 import { CONNECTIONS_MAX } from '../../../../path/policy/connections.ts'
@@ -8,6 +8,9 @@ import type { Growth } from '../history.ts'
 import { holderName } from '../holders.ts'
 
 const NAME = 'flows'
+/** Dropped datagrams are reported from this duration and loss ratio. QUIC without ECN needs a little loss to find its rate. */
+const OVERRUN_SECONDS = 5
+const OVERRUN_PART = 0.005
 
 type Table = Readonly<{
   title: string
@@ -78,6 +81,16 @@ export function capacityProblems(usage: Usage, growth: Pick<Growth, 'counter' | 
     problems.push({
       text: `storm control dropped ${plural(limited, 'broadcast or multicast frame')}${sender}`,
       mend: 'lower the rate of that sender, or attach fewer tasks to its network',
+    })
+  }
+  for (const { dropped, seconds, sender, sent } of usage.overruns) {
+    const part = dropped / (dropped + sent)
+    if (seconds < OVERRUN_SECONDS || part < OVERRUN_PART) continue
+    problems.push({
+      severity: 'warning',
+      text: `queueing dropped ${plural(dropped, 'datagram')} of ${nameOf(sender)} in ${seconds} s `
+        + `(${(100 * part).toFixed(1)}%), because it sends faster than this node's link can carry`,
+      mend: 'lower the rate or the burst size of that sender, or use a faster link',
     })
   }
   return problems
