@@ -1,6 +1,6 @@
-// cable PID PID ROUND_TRIP_MS: gives the network namespace of each process a TAP named eth1, and copies single frames
-// between the two. Like a cable between two NICs, it carries nothing but bytes: the sender segments and completes
-// checksums, and the receiver coalesces with GRO.
+// cable PID PID ROUND_TRIP_MS NAME: gives the network namespace of each process a TAP with that name, and copies
+// single frames between the two. Like a cable between two NICs, it carries nothing but bytes: the sender segments and
+// completes checksums, and the receiver coalesces with GRO.
 #define _GNU_SOURCE
 #define PROGRAM "cable"
 #include "program.h"
@@ -20,13 +20,14 @@ static struct line {
   struct frame { int64_t due_ns; ssize_t bytes; char data[FRAME_BYTES]; } frames[IN_FLIGHT_MAX];
 } lines[ENDS];
 
-static int open_end(const char *pid) {
+static int open_end(const char *pid, const char *name) {
   char path[64];
   snprintf(path, sizeof path, "/proc/%s/ns/net", pid);
   must(setns(open(path, O_RDONLY), CLONE_NEWNET) == 0, path);
-  struct ifreq request = { .ifr_name = "eth1", .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_NAPI };
+  struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_NAPI };
+  snprintf(request.ifr_name, IFNAMSIZ, "%s", name);
   int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK);
-  must(ioctl(fd, TUNSETIFF, &request) == 0, "eth1");
+  must(ioctl(fd, TUNSETIFF, &request) == 0, name);
   return fd;
 }
 
@@ -58,10 +59,11 @@ static int copy_delayed(int from, int to, struct line *line, int64_t delay_ns) {
 }
 
 int main(int argc, char **argv) {
-  must(argc == 2 + ENDS, "usage: cable PID PID ROUND_TRIP_MS");
+  must(argc == 3 + ENDS, "usage: cable PID PID ROUND_TRIP_MS NAME");
   int64_t delay_ns = atol(argv[3]) * 1000000 / 2;
   struct pollfd polled[] = {
-    { open_end(argv[1]), POLLIN, 0 }, { open_end(argv[2]), POLLIN, 0 }, { STDIN_FILENO, POLLIN, 0 },
+    { open_end(argv[1], argv[4]), POLLIN, 0 }, { open_end(argv[2], argv[4]), POLLIN, 0 },
+    { STDIN_FILENO, POLLIN, 0 },
   };
   puts("ready");
   fflush(stdout);

@@ -74,13 +74,14 @@ export async function waitUntil(
   }
 }
 
-/** @param roundTripMs the delay that the cable of setting C adds */
+/** @param roundTripMs the delay of the link. With a veth pair, only the frames from host 2 wait, for all of it. */
 export async function openHosts(setting: Setting, roundTripMs = 0): Promise<Hosts> {
   const holders: ChildProcess[] = []
   const close = async () => void await Promise.all(holders.map(closeHolder))
   try {
     const pair = [await openHost(1, holders), await openHost(2, holders)] as const
     await (setting === 'C' ? connectByCable(pair, holders, roundTripMs) : connectByVeth(pair))
+    if (setting !== 'C' && roundTripMs > 0) await delayReplies(pair, holders, roundTripMs)
     for (const host of pair) await configureUnderlay(host, setting)
     return { pair, close }
   } catch (error) {
@@ -121,11 +122,24 @@ async function openHost(index: 1 | 2, holders: ChildProcess[]): Promise<Host> {
   }
 }
 
-async function connectByCable(pair: Hosts['pair'], holders: ChildProcess[], roundTripMs: number): Promise<void> {
+async function connectByCable(pair: Hosts['pair'], holders: ChildProcess[], roundTripMs: number,
+  device = UNDERLAY_DEVICE): Promise<void> {
   await compile('common/cable')
-  const cable = spawn(programOf('cable'), [...pair.map(({ pid }) => String(pid)), String(roundTripMs)])
+  const cable = spawn(programOf('cable'), [...pair.map(({ pid }) => String(pid)), String(roundTripMs), device])
   holders.push(cable)
   await watch(cable, 1).until(/^ready$/m, 'cable')
+}
+
+/** Diverts what host 2 sends through a cable. The other direction still carries GSO packets, which costs far less CPU. */
+async function delayReplies(pair: Hosts['pair'], holders: ChildProcess[], delayMs: number): Promise<void> {
+  await connectByCable(pair, holders, 2 * delayMs, 'detour')
+  // With the address of eth1, the TAP does not take the frames for another host's.
+  const divert = (hook: string, from: string, to: string): string[] => ['sh', '-ec', `
+    ip link set detour address $(cat /sys/class/net/${UNDERLAY_DEVICE}/address) txqueuelen 10000 up
+    tc qdisc add dev ${from} clsact
+    tc filter add dev ${from} ${hook} u32 match u32 0 0 action mirred ${hook} redirect dev ${to}`]
+  await pair[0].run(divert('ingress', 'detour', UNDERLAY_DEVICE))
+  await pair[1].run(divert('egress', UNDERLAY_DEVICE, 'detour'))
 }
 
 async function connectByVeth([one, two]: Hosts['pair']): Promise<void> {

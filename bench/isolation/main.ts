@@ -1,5 +1,6 @@
 // Entry of bench/queueing: deploys the subjects, measures each row in alternating turns, and prints a table.
 import { availableParallelism } from 'node:os'
+import { UsageError } from '../../src/base/errors.ts'
 import { ratioOf, threeDigits } from '../applications/report.ts'
 import { compile } from '../common/compile.ts'
 import { foreignCores, takeSnapshot } from '../common/cpu.ts'
@@ -13,6 +14,7 @@ import { median } from '../common/statistics.ts'
 import { takeTurns } from '../common/turns.ts'
 import { ROOT, treeOf } from '../tunnel/tapmesh.ts'
 import { setLink, UNLIMITED } from './links.ts'
+import { drawMixes, missesBounds, mixLines } from './mixes.ts'
 import { type Row, ROWS } from './rows.ts'
 import { deploy, kernel, type Subject, tapmesh, type Tasks } from './subjects.ts'
 import { beside, type Readings } from './traffic.ts'
@@ -21,6 +23,7 @@ type Side = Readonly<{ subject: Subject; tasks: Tasks }>
 type Result = Readonly<{ row: Row; turns: ReadonlyMap<Subject, Readings[]>; isDisturbed: boolean }>
 
 const TURNS_MAX = 100
+const MIXES_MAX = 1000
 /** V8 compiles the packet path meanwhile. */
 const WARM_UP = { count: 4, leadSeconds: 0, seconds: 4 }
 
@@ -30,9 +33,10 @@ const takesPart = (subject: Subject, row: Row): boolean => subject !== kernel ||
 
 /** @param rows all have the same round trip, which is fixed when the hosts are created */
 async function measureRows(subjects: readonly Subject[], rows: readonly Row[]): Promise<Result[]> {
-  const { roundTripMs } = rows[0]!
+  const { replyDelayMs, roundTripMs } = rows[0]!
   const present = subjects.filter(subject => rows.some(row => takesPart(subject, row)))
-  for (const _ of present) opened.push(await openHosts(roundTripMs === undefined ? 'A' : 'C', roundTripMs))
+  for (const _ of present)
+    opened.push(await openHosts(roundTripMs === undefined ? 'A' : 'C', roundTripMs ?? replyDelayMs))
   const deployments = await Promise.all(present.map(async (subject, n) => {
     const tasks = await deploy(subject, opened[n]!.pair, new Set(rows.map(row => row.isEncrypted === true)))
     for (const { bulk } of subject === kernel ? [] : tasks.values()) await beside(bulk, WARM_UP)
@@ -86,14 +90,22 @@ await runCommand({
   options: {
     rows: { short: 'r', value: 'LIST', help: 'only these rows' },
     turns: { short: 't', value: 'N',
-      help: 'turns of each subject (default 2 to 8, by row); gossip rows always have one' },
+      help: 'turns of each subject (default 2 to 8, by row); rows whose subjects run at once have one' },
+    mixes: { value: 'N', help: 'instead of the rows, compare N random mixes with kernel VXLAN' },
+    seed: { value: 'N', help: 'of the mixes (default 1)' },
     tree: { value: 'TREE', help: 'measure this working tree or unpacked package as "tapmesh"' },
     before: { value: 'TREE', help: 'also measure another one' },
   },
   notes: `Rows:\n${ROWS.map(({ key, title }) => `  ${key.padEnd(23)}${title}`).join('\n')}\n\n`
     + 'Example: bench/queueing -r eight,fifo100 --before ../main',
 }, async values => {
-  const rows = select('row', values.rows, ROWS, ({ key }) => key)
+  if (values.mixes === undefined && values.seed !== undefined) throw new UsageError('--seed requires --mixes')
+  if (values.mixes !== undefined && (values.before ?? values.turns) !== undefined) {
+    throw new UsageError('--mixes cannot be combined with --before or --turns; use --tree to measure another version')
+  }
+  const mixes = values.mixes === undefined ? null
+    : drawMixes(integerOf('--mixes', values.mixes, 1, MIXES_MAX), integerOf('--seed', values.seed, 1, 2 ** 31))
+  const rows = select<Row>('row', values.rows, mixes ?? ROWS, ({ key }) => key)
     .map(row =>
       row.turns === undefined ? row : { ...row, turns: integerOf('--turns', values.turns, row.turns, TURNS_MAX) }
     )
@@ -107,18 +119,26 @@ await runCommand({
   closeOnSignals(closeHosts)
   const results: Result[] = []
   try {
-    for (const group of Map.groupBy(rows, row => row.roundTripMs).values()) {
+    for (const group of Map.groupBy(rows, row => `${row.roundTripMs} ${row.replyDelayMs}`).values()) {
       results.push(...await measureRows(subjects, group).finally(closeHosts))
     }
   } finally {
     await unlock()
   }
   const names = subjects.map(({ name }) => name)
-  const lines = results.flatMap(result => linesOf(result, subjects))
   const disturbed = results.filter(({ isDisturbed }) => isDisturbed).length
-  process.stdout.write(
-    [...tableOf([['', '', ...names, ...names.slice(1).map(name => `tapmesh ÷ ${name}`)], ...lines]), '',
-      ...conditionLines({ machine: await machineNow(loadBefore), versions, disturbed }), ''].join('\n'),
-  )
+  const conditions = conditionLines({ machine: await machineNow(loadBefore), versions, disturbed })
+  const print = (lines: readonly string[]): void =>
+    void process.stdout.write([...lines, '', ...conditions, ''].join('\n'))
+  if (mixes !== null) {
+    const outcomes = mixes.flatMap(mix =>
+      results.filter(({ row }) => row === mix)
+        .map(({ turns }) => ({ mix, tapmesh: turns.get(subjects[0]!)![0]!, kernel: turns.get(kernel)![0]! }))
+    )
+    print(mixLines(outcomes))
+    return outcomes.some(missesBounds) ? 1 : 0
+  }
+  const lines = results.flatMap(result => linesOf(result, subjects))
+  print(tableOf([['', '', ...names, ...names.slice(1).map(name => `tapmesh ÷ ${name}`)], ...lines]))
   return lines.some(([, label]) => label === 'failed') ? 1 : 0
 })

@@ -1,6 +1,8 @@
 // The bulk traffic of bench/queueing, and the probes that run beside it.
 import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BenchError, waitUntil } from '../common/hosts.ts'
 import { median } from '../common/statistics.ts'
@@ -10,9 +12,17 @@ export type Pair = readonly [from: End, to: End]
 /** Values by their label, which includes the unit. */
 export type Readings = Readonly<Record<string, number>>
 /** The streams last `seconds`, an integer, of which the first `leadSeconds` are not measured. */
-export type Streams = Readonly<{ count: number; leadSeconds: number; seconds: number }>
+export type Streams = Readonly<{ count: number; leadSeconds: number; seconds: number; control?: Control }>
+export type Control = 'cubic' | 'reno' | 'bbr'
+/** Without key frames, the datagrams are evenly spaced. */
+export type Video = Readonly<{ mbits: number; keyFrameBytes: number }>
 
-type Interval = Readonly<{ sum: { bytes: number; seconds: number } }>
+export const RATE = 'Mbit/s'
+export const LOST = 'datagrams lost, %'
+/** Those that the sender could not send in time, because its socket was full. */
+export const HELD_BACK = 'datagrams held back, %'
+
+type Interval = Readonly<{ sum: { bytes: number; seconds: number }; streams: { bytes: number }[] }>
 type IperfReport = Readonly<{
   error?: string
   end: { sum_sent: { bytes: number; retransmits: number } }
@@ -30,7 +40,7 @@ export async function startReceiver([, to]: Pair): Promise<void> {
 }
 
 /** Sends TCP streams, and runs the probe during their measured part. The rate is the receiver's. */
-export async function beside([from, to]: Pair, { count, leadSeconds, seconds }: Streams,
+export async function beside([from, to]: Pair, { control = 'cubic', count, leadSeconds, seconds }: Streams,
   probe: (seconds: number) => Promise<Readings> = async () => ({})): Promise<Readings> {
   // The server reopens its socket after each test.
   const isIdle = async (): Promise<boolean> =>
@@ -39,7 +49,7 @@ export async function beside([from, to]: Pair, { count, leadSeconds, seconds }: 
     )
   await waitUntil(isIdle, MARGIN_MS, 'the iperf3 server')
   const [output, readings] = await Promise.all([
-    from.host.run(['iperf3', '--json', '--get-server-output', '-i0', '-C', 'cubic', '-c', to.address, `-P${count}`,
+    from.host.run(['iperf3', '--json', '--get-server-output', '-i0', '-C', control, '-c', to.address, `-P${count}`,
       `-t${seconds}`],
       from.netns, seconds * 1000 + MARGIN_MS),
     sleep(leadSeconds * 1000).then(() => probe(seconds - leadSeconds)),
@@ -48,7 +58,10 @@ export async function beside([from, to]: Pair, { count, leadSeconds, seconds }: 
   if (error !== undefined) throw new BenchError(`iperf3: ${error}`)
   const measured = server.intervals.slice(leadSeconds / INTERVAL_SECONDS, seconds / INTERVAL_SECONDS)
   const total = (field: keyof Interval['sum']): number => measured.reduce((sum, one) => sum + one.sum[field], 0)
-  return { ...readings, 'Mbit/s': total('bytes') * 8 / 1e6 / total('seconds'),
+  const mbitsOf = (bytes: number): number => bytes * 8 / 1e6 / total('seconds')
+  const streams = Array.from({ length: count }, (_, n) => measured.reduce((sum, one) => sum + one.streams[n]!.bytes, 0))
+  return { ...readings, [RATE]: mbitsOf(total('bytes')),
+    ...count > 1 && { 'slowest stream, Mbit/s': mbitsOf(Math.min(...streams)) },
     'retransmitted, %': 100 * end.sum_sent.retransmits * start.tcp_mss_default / end.sum_sent.bytes }
 }
 
@@ -60,6 +73,20 @@ export async function pingMs([from, to]: Pair, seconds: number): Promise<number>
     from.netns)
   const times = [...output.matchAll(/time=([\d.]+)/g)].map(([, ms]) => Number(ms))
   return median(Array.from({ length: count }, (_, n) => times[n] ?? Infinity))
+}
+
+export async function sendVideo([from, to]: Pair, { keyFrameBytes, mbits }: Video, seconds: number): Promise<Readings> {
+  const program = ['python3', join(import.meta.dirname, 'datagrams.py')]
+  const receiver = to.host.spawn([...program, 'receive'], to.netns)
+  const closed = once(receiver, 'close')
+  const lines = createInterface({ input: receiver.stdout })[Symbol.asyncIterator]()
+  if ((await lines.next()).done === true) throw new BenchError('the UDP receiver did not start')
+  const output = await from.host.run([...program, 'send', to.address, ...[mbits, keyFrameBytes, seconds].map(String)],
+    from.netns, seconds * 1000 + MARGIN_MS).finally(() => receiver.stdin.end())
+  const [due, sent] = output.split(' ').map(Number) as [number, number]
+  const received = Number((await lines.next()).value)
+  await closed
+  return { [LOST]: 100 * (1 - received / sent), [HELD_BACK]: 100 * (1 - sent / due) }
 }
 
 export async function delayedPercent([from, to]: Pair): Promise<number> {
