@@ -1,7 +1,7 @@
 # Usage: datagrams.py receive | send ADDRESS MBITS KEY_FRAME_BYTES SECONDS
 # The sender is a video with 30 frames a second and a key frame every two seconds, or an even stream if KEY_FRAME_BYTES
 # is 0. It blocks when its socket is full, stops on time, and prints how many datagrams were due and how many it sent.
-# The receiver prints how many have arrived when its input ends and the link has drained.
+# The receiver reads the second number from its input, waits for the rest, and prints how many have arrived.
 import select
 import socket
 import sys
@@ -9,7 +9,7 @@ import time
 
 PORT, DATAGRAM_BYTES, SO_RCVBUFFORCE = 5004, 1200, 33
 FRAMES_PER_SECOND, FRAMES_PER_KEY, EVEN_BURSTS_PER_SECOND = 30, 60, 500
-DRAIN_SECONDS, LATE_SECONDS = 0.4, 0.5
+DRAIN_SECONDS, LATE_SECONDS = 3, 0.5
 
 
 def receive(sock):
@@ -17,14 +17,14 @@ def receive(sock):
     sock.bind(('', PORT))
     sock.setblocking(False)
     print('ready', flush=True)
-    count, last = 0, None
-    while last is None or time.monotonic() - last < DRAIN_SECONDS:
-        if select.select([sys.stdin] if last is None else [], [], [], 0.02)[0]:
-            last = time.monotonic()
+    count, sent, last = 0, None, None
+    while sent is None or (count < sent and time.monotonic() - last < DRAIN_SECONDS):
+        if select.select([sys.stdin] if sent is None else [], [], [], 0.02)[0]:
+            sent, last = int(sys.stdin.readline() or 0), time.monotonic()
         try:
             while sock.recv(1):
                 count += 1
-                last = last and time.monotonic()
+                last = time.monotonic()
         except BlockingIOError:
             pass
     print(count)

@@ -82,8 +82,12 @@ export async function sendVideo([from, to]: Pair, { keyFrameBytes, mbits }: Vide
   const lines = createInterface({ input: receiver.stdout })[Symbol.asyncIterator]()
   if ((await lines.next()).done === true) throw new BenchError('the UDP receiver did not start')
   const output = await from.host.run([...program, 'send', to.address, ...[mbits, keyFrameBytes, seconds].map(String)],
-    from.netns, seconds * 1000 + MARGIN_MS).finally(() => receiver.stdin.end())
+    from.netns, seconds * 1000 + MARGIN_MS).catch((error: Error) => {
+      receiver.stdin.end()
+      throw error
+    })
   const [due, sent] = output.split(' ').map(Number) as [number, number]
+  receiver.stdin.end(`${sent}\n`)
   const received = Number((await lines.next()).value)
   await closed
   return { [LOST]: 100 * (1 - received / sent), [HELD_BACK]: 100 * (1 - sent / due) }
