@@ -67,3 +67,17 @@ export async function limitLink(hosts: Hosts['pair'], gbits: number | undefined)
     : ['add', ...root, 'tbf', 'rate', `${gbits}gbit`, 'burst', '256k', 'latency', '50ms']
   for (const host of hosts) await host.run(['tc', 'qdisc', ...change])
 }
+
+/**
+ * Makes the tasks of a host accept connections with CUBIC, or again with their default. It uses the routes, because a
+ * namespace may select as its default only what net.ipv4.tcp_allowed_congestion_control of the machine lists.
+ */
+export async function useCubic(host: Host, isOn: boolean): Promise<void> {
+  for (const netns of readdirSync(fileIn(host, '/run/netns'))) {
+    const routes = (await host.run(['ip', 'route'], netns)).split('\n').filter(line => line !== '')
+    for (const route of routes) {
+      const words = route.replace(/ congctl cubic| linkdown/g, '').trim().split(/ +/)
+      await host.run(['ip', 'route', 'change', ...words, ...isOn ? ['congctl', 'cubic'] : []], netns)
+    }
+  }
+}

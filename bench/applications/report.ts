@@ -67,13 +67,21 @@ function sectionOf(report: AppsReport, layout: Layout): string[] {
 function comparisonOf(report: AppsReport, layout: Layout, rows: readonly Row[]): string[] {
   const subjects = report.subjects.filter(subject => resultOf(report, layout, rows[0]!.key, subject) !== undefined)
   const references = subjects.includes('tapmesh') ? subjects.filter(subject => subject !== 'tapmesh') : []
-  return tableOf([['', ...subjects, ...references.map(reference => `tapmesh ÷ ${reference}`)], ...rows.map(row => {
+  return tableOf([['', ...subjects, ...references.map(reference => `tapmesh ÷ ${reference}`)], ...rows.flatMap(row => {
     const valuesOf = (subject: string): readonly number[] => resultOf(report, layout, row.key, subject)!.values
-    return [
+    const medians = [
       row.title,
       ...subjects.map(subject => `${threeDigits(median(valuesOf(subject)))}${row.unit === '/s' ? '' : ' '}${row.unit}`),
       ...references.map(reference => ratioOf(valuesOf('tapmesh'), valuesOf(reference))),
     ]
+    if (row.hasDownload !== true) return [medians]
+    // A queue that is short most of the time can still have long peaks.
+    const p99Of = (subject: string): number => resultOf(report, layout, row.key, subject)!.p99Us
+    return [medians, [
+      'The same, p99',
+      ...subjects.map(subject => `${threeDigits(p99Of(subject))} µs`),
+      ...references.map(reference => (p99Of('tapmesh') / p99Of(reference)).toFixed(2)),
+    ]]
   })])
 }
 

@@ -18,7 +18,7 @@ export type Row = Readonly<{
   isBusy?: boolean
   /** The rate of the link between the hosts. Otherwise it has no limit. */
   linkGbits?: number
-  /** The client also downloads from the server, without a pause. */
+  /** The client also downloads from the server, without a pause and with CUBIC. */
   hasDownload?: boolean
 }>
 
@@ -57,7 +57,8 @@ export const ROWS: readonly Row[] = [
   row('postgres', 'PostgreSQL SELECT, 16 connections', POSTGRES, tcp('postgres', 5432, 16)),
   row('link1', 'Download, 1 Gbit/s link', WEB, http('download', 1), { unit: 'Gbit/s', linkGbits: 1 }),
   row('link10', 'Download, 10 Gbit/s link', WEB, http('download', 1), { unit: 'Gbit/s', linkGbits: 10 }),
-  row('ping-bulk', 'Ping beside a download, 1 Gbit/s link', WEB, ping, { unit: 'µs', linkGbits: 1, hasDownload: true }),
+  row('ping-cubic', 'Ping beside a CUBIC download, 1 Gbit/s FIFO', WEB, ping,
+    { unit: 'µs', linkGbits: 1, hasDownload: true }),
   row('ping-busy', 'Busy: ping', WEB, ping, { unit: 'µs', isBusy: true }),
   row('http64-busy', 'Busy: HTTP 600 B, 64 connections', WEB, http('small', 64), { isBusy: true }),
   row('http4-busy', 'Busy: HTTP 600 B, 4 connections', WEB, http('small', 4), { isBusy: true }),

@@ -5,7 +5,7 @@ import { memoryOf, processesOf, programName } from '../common/memory.ts'
 import { median } from '../common/statistics.ts'
 import { takeTurns } from '../common/turns.ts'
 import { type Client, type Load, startClient } from './client.ts'
-import { keepBusy, type Layout, limitLink, pinned, placeHost } from './conditions.ts'
+import { keepBusy, type Layout, limitLink, pinned, placeHost, useCubic } from './conditions.ts'
 import { deploy, type Deployment, type Platform } from './deployment.ts'
 import { downloadFor } from './programs.ts'
 import { type Failure, type MemorySample, Results } from './results.ts'
@@ -98,6 +98,7 @@ export class Session {
     }
     const stopBusy = row.isBusy === true ? await keepBusy(deployments[0]!.hosts, layout) : null
     if (row.linkGbits !== undefined) { for (const { hosts } of deployments) await limitLink(hosts, row.linkGbits) }
+    if (row.hasDownload === true) { for (const { hosts } of deployments) await useCubic(hosts[1], true) }
     try {
       // After its first turn a client has connected, so the server has started all its processes.
       await takeTurns(sides, 1, takeTurn)
@@ -118,6 +119,7 @@ export class Session {
     }
     await stopBusy?.()
     if (row.linkGbits !== undefined) { for (const { hosts } of deployments) await limitLink(hosts, undefined) }
+    if (row.hasDownload === true) { for (const { hosts } of deployments) await useCubic(hosts[1], false) }
     await Promise.all(sides.map(({ client }) => client.close()))
   }
 
